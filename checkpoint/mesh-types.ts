@@ -2,4 +2,4 @@
 
 export type { ActorKey, BootId, CallerId, LogKey, PeerId, StoreId } from '../mesh/ids.ts'
 export type { Copied, FactsPatch, LogFacts, Pointer, RecordedLife, StoreFacts } from '../mesh/log-types.ts'
-export type { Births } from '../mesh/registry/types.ts'
+export type { Tally } from '../mesh/registry/types.ts'

@@ -23,7 +23,7 @@ export const actorsCommand: CommandSpec = {
     command
       .option('--type <type>', 'only actors of this type')
       .option('--prefix <text>', 'only names that begin with this text; needs --type')
-      .option('--all', 'include stopped and dead actors', false)
+      .option('--all', 'include names that were deleted with --keep-name', false)
   },
   async run(run) {
     const { dataDir, type, prefix, all, json } = run.options<Options>()
@@ -37,7 +37,7 @@ export const actorsCommand: CommandSpec = {
       const page = await client.send('POST /v1/actors', { type, prefix, after, limit: LARGEST_PAGE })
       after = page.next
       for (const why of page.unreadable ?? []) unreadable.add(why)
-      const actors = page.actors.filter(({ status }) => all || !['stopped', 'dead'].includes(status))
+      const actors = page.actors.filter(({ status }) => all || status !== 'stopped')
       if (actors.length === 0) continue
       // All pages together are one JSON list.
       if (json) run.io.out(`${isFirst ? '[' : ','}${JSON.stringify(actors, null, 2).slice(1, -2)}`)

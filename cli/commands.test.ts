@@ -237,10 +237,10 @@ test('history, rewind and terminate', async () => {
 
 test('create, leave, invite and reports', async () => {
   const node = await fakeNode()
-  const created = await cli(['create', 'Counter/new', '3', 'x', '--options', '{"keepers":5}'], { node })
+  const created = await cli(['create', 'Counter/new', '3', 'x'], { node })
   expect(created.out).toBe('Counter/new is created\n')
-  expect((await cli(['create', 'Counter/new', '--options', '5'], { node })).err).toContain(
-    'is not a JSON object',
+  expect((await cli(['delete', '--all', 'Old', '--yes'], { node })).out).toBe(
+    'all actors of the type Old are deleted\n',
   )
   expect((await cli(['invite'], { node })).out).toBe(
     `MESH_INVITE=mesh2-fake-invite mesh node --data-dir ${node.dataDir}-3\n`,
@@ -257,20 +257,22 @@ test('create, leave, invite and reports', async () => {
       cause: 'its port refuses',
       more: 3,
       kind: 'lost',
-      actors: [
-        { actor: 'Counter/a' as never, outcome: 'recovered', detail: 'at record 7' },
-        { actor: 'Counter/b' as never, outcome: 'waiting', detail: 'no peer runs Counter' },
+      shards: [
+        { shard: 'Counter shard 7' as never, count: 2, outcome: 'recovered', detail: 'at record 7' },
+        { shard: 'Counter/b' as never, count: 1, outcome: 'waiting', detail: 'no peer runs Counter' },
       ],
     },
   ]
   expect((await cli(['reports'], { node })).out).toBe(
     '1970-01-01T00:00:00.000Z  shop-2 was lost: its port refuses\n' +
-      '  5 actors: 1 recovered, 1 waiting, and 3 more that are not listed\n' +
+      '  6 actors: 2 recovered, 1 waiting, and 3 more that are not listed\n' +
       '  Counter/b: waiting, no peer runs Counter\n',
   )
-  expect((await cli(['reports', '--all'], { node })).out).toContain('Counter/a: recovered, at record 7')
+  expect((await cli(['reports', '--all'], { node })).out).toContain(
+    'Counter shard 7 (2 actors): recovered, at record 7',
+  )
   expect((await cli(['leave'], { node })).out).toBe('shop-1 has handed its actors over, and stopped\n')
-  expect(node.asked).toEqual(['create Counter/new [3,"x"] {"keepers":5}', 'leave'])
+  expect(node.asked).toEqual(['create Counter/new [3,"x"]', 'delete all Old', 'leave'])
 })
 
 test('a rescue does nothing, and says so, until the loss is accepted', async () => {
@@ -281,7 +283,7 @@ test('a rescue does nothing, and says so, until the loss is accepted', async () 
   expect(asked.out).toContain('Nothing was done. To proceed: mesh rescue --accept-loss')
   const boot = await cli(['rescue', 'shop-2'], { node })
   expect(boot.code).toBe(2)
-  expect(boot.out).toContain('1 actor concerned: Counter/visits')
+  expect(boot.out).toContain('1 shard concerned: Counter/visits')
   expect(boot.out).toContain('To proceed: mesh rescue')
   expect((await cli(['rescue', '--accept-loss'], { node })).code).toBe(0)
   expect((await cli(['rescue', 'shop-2', '--accept-loss'], { node })).code).toBe(0)
@@ -388,4 +390,16 @@ test('an error is wrapped for a terminal, and is one line in a pipe', async () =
   expect(piped.err).toMatch(/^.{101,}\n$/)
   expect(shown.err).toMatch(/^(.{1,100}\n)+$/)
   expect(shown.err.replaceAll('\n  ', ' ')).toBe(piped.err)
+})
+
+test('erase names the peers that have not erased yet', async () => {
+  const node = await fakeNode()
+  expect(await cli(['erase'], { node })).toMatchObject({
+    code: 10,
+    out: expect.stringContaining('Not erased yet on away.'),
+  })
+  expect(await cli(['erase', '--check'], { node })).toMatchObject({
+    code: 0,
+    out: expect.stringContaining('All peers'),
+  })
 })

@@ -27,6 +27,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Comm
     restart: async () => (await import('./restart.ts')).restartCommand,
     rewind: async () => (await import('./rewind.ts')).rewindCommand,
     delete: async () => (await import('./delete.ts')).deleteCommand,
+    erase: async () => (await import('./erase.ts')).eraseCommand,
     terminate: async () => (await import('./terminate.ts')).terminateCommand,
     'dead-letters': async () => (await import('./dead-letters.ts')).deadLettersCommand,
     kv: async () => (await import('./kv.ts')).kvCommand,

@@ -3,6 +3,7 @@
 import type { DeleteOptions } from '../node/api/actor-options.ts'
 import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
+import { UsageError } from './helpers/errors.ts'
 import { findActor } from './helpers/peers.ts'
 
 export const deleteCommand: CommandSpec = {
@@ -13,11 +14,22 @@ export const deleteCommand: CommandSpec = {
   destroys: true,
   options: (command) => {
     command
+      .option('--all', '<actor> is a type whose class is gone: delete all its actors')
       .option('--force', 'interrupt its running calls')
       .option('--keep-name', 'later calls fail, until "mesh create" makes a new actor')
   },
   async run(run) {
-    const { dataDir, force, keepName } = run.options<CommonOptions & DeleteOptions>()
+    const { dataDir, all, force, keepName } = run.options<
+      CommonOptions & DeleteOptions & { readonly all?: true }
+    >()
+    if (all) {
+      if (keepName) throw new UsageError('--all keeps no names: leave out --keep-name')
+      const type = argument(run, 0)
+      await confirm(run, `deletes all actors of the type ${type} with their states, histories and alarms`)
+      await run.services.control(dataDir).send('POST /v1/delete-type', { type })
+      run.print({ deleted: type }, () => `all actors of the type ${type} are deleted\n`)
+      return undefined
+    }
     const { type, name } = await findActor(run, argument(run, 0))
     await confirm(run, `deletes ${type}/${name} with its state, its history and its alarms`)
     await run.services.control(dataDir).send('POST /v1/delete', { type, name, force, keepName })

@@ -129,17 +129,21 @@ test('events are printed in words, and many recovered actors are counted', async
   for (let i = 0; i < 8; i += 1)
     node.emit('actor:recovered', {
       type: 'Counter',
-      name: `${i}`,
+      name: undefined,
+      shard: `Counter shard ${i}`,
+      count: 2,
       outcome: 'recovered',
       detail: `at record ${i}`,
     })
   node.emit('actor:recovered', {
     type: 'Counter',
     name: 'x',
-    outcome: 'dead',
+    shard: 'Counter/x',
+    count: 1,
+    outcome: 'lost',
     detail: 'two of three keepers are gone',
   })
-  await vi.waitFor(() => expect(run.out()).toContain('3 more actors recovered'))
+  await vi.waitFor(() => expect(run.out()).toContain('16 Counter actors recovered'))
   const lines = run
     .out()
     .split('\n')
@@ -147,8 +151,7 @@ test('events are printed in words, and many recovered actors are counted', async
   expect(lines).toContain('shop-3?[2J (12D3KooWx) joined')
   expect(lines).toContain('shop-3 (12D3KooWx) is lost: recovering its actors')
   expect(lines).toContain('this peer is the head now (term 4)')
-  expect(lines).toContain('Counter/x is not recoverable: two of three keepers are gone')
-  expect(lines).toContain('Counter/0 recovered: at record 0')
+  expect(lines).toContain('Counter/x is lost: two of three keepers are gone')
   await node.close()
 })
 

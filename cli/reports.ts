@@ -1,5 +1,6 @@
-// `mesh reports`: lists the actors of lost peers, and whether each was recovered.
+// `mesh reports`: lists the shards of lost peers, and whether each was recovered.
 
+import { isHashed } from '../mesh/ids.ts'
 import { withNames } from '../mesh/peer-names.ts'
 import { actorsIn } from '../mesh/registry/reports.ts'
 import type { Report } from '../mesh/registry/types.ts'
@@ -15,7 +16,7 @@ export const reportsCommand: CommandSpec = {
   usage: 'reports',
   summary: 'Say which actors of lost peers were recovered.',
   options: (command) => {
-    command.option('--all', 'also list the recovered actors, not only their number', false)
+    command.option('--all', 'also list the shards that were recovered', false)
   },
   async run(run) {
     const { dataDir, all } = run.options<Options>()
@@ -36,22 +37,22 @@ export const describeReports = (reports: readonly Report[], nameOf: NameOf, all:
 
 function describe(report: Report, nameOf: NameOf, all: boolean): string {
   const name = nameOf(report.boot.slice(0, report.boot.indexOf('/')))
-  const by = (outcome: string): number => actorsIn(report.actors.filter((actor) => actor.outcome === outcome))
-  const counts = (['recovered', 'uncertain', 'lost', 'waiting', 'stopped', 'dead'] as const)
+  const by = (outcome: string): number => actorsIn(report.shards.filter((shard) => shard.outcome === outcome))
+  const counts = (['recovered', 'uncertain', 'lost', 'waiting'] as const)
     .filter((outcome) => by(outcome) > 0)
     .map((outcome) => `${by(outcome)} ${outcome}`)
-  // A report names first the actors that need a person.
-  const rest = report.actors.at(-1)?.outcome === 'recovered' ? 'were recovered too' : 'are not listed'
+  // A report names first the shards that need a person.
+  const rest = report.shards.at(-1)?.outcome === 'recovered' ? 'were recovered too' : 'are not listed'
   const more = report.more > 0 ? `, and ${report.more} more that ${rest}` : ''
-  const listed = report.actors.filter((actor) => all || actor.outcome !== 'recovered')
+  const listed = report.shards.filter((shard) => all || shard.outcome !== 'recovered')
   const when = new Date(report.at).toISOString()
   const line = (text: string, indent = '  '): string => wrap(withNames(text, nameOf), `${indent}  `, indent)
   if (report.kind === 'rescue') return line(`${when}  rescue on ${name}: ${report.cause}`, '')
   return [
     line(`${when}  ${name} was lost: ${report.cause}`, ''),
-    line(`${count(actorsIn(report.actors) + report.more, 'actor')}: ${counts.join(', ') || 'none'}${more}`),
-    ...listed.map(({ actor, count: unnamed, outcome, detail }) =>
-      line(`${unnamed ? `${count(unnamed, 'actor')} of ` : ''}${actor}: ${outcome}, ${detail}`),
+    line(`${count(actorsIn(report.shards) + report.more, 'actor')}: ${counts.join(', ') || 'none'}${more}`),
+    ...listed.map(({ shard, count: size, outcome, detail }) =>
+      line(`${shard}${isHashed(shard) ? ` (${count(size, 'actor')})` : ''}: ${outcome}, ${detail}`),
     ),
   ].join('')
 }

@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test } from 'vitest'
 import { createTestnet } from '../testnet/testnet.ts'
-import { answering } from '../testnet/view.ts'
+import { answering, groupOf } from '../testnet/view.ts'
 import { cli } from './test-support/run-cli.ts'
 
 const NAMES = Array.from({ length: 8 }, (_, i) => `ledger-${i}`)
@@ -44,7 +44,8 @@ test('mesh rescue: three of five peers are gone for good, and the other two cont
   for (const name of NAMES) {
     const tokens = (await net.call(1, 'Ledger', name, 'tokens', [], 60_000)) as string[]
     // The report names every loss, and nothing else.
-    const told = reports.split('\n').filter((line) => line.includes(`Ledger/${name}:`))
+    const { shard } = groupOf(answering(await net.views())[0]!.seen, 'Ledger', name)!
+    const told = reports.split('\n').filter((line) => line.includes(`Ledger shard ${shard!.index} (`))
     expect(told.length, name).toBeGreaterThan(0)
     if (!tokens.includes('before')) expect(told.join()).toContain('possible loss')
     await add(name, 'after')
@@ -64,8 +65,10 @@ test('mesh rescue <peer>: a lost peer has one keeper left, and its actors contin
   for (const each of NAMES) await net.call(0, 'Ledger', each, 'add', ['before'], 60_000)
   const views = await net.settled()
   // The head's own journals have five keepers and survive the loss of two, so this loses a journal of another peer.
-  const chosen = answering(views)[0]!.seen.groups.find(({ keepers }) => keepers.length === 3)!
-  const host = net.hostOf(views, 'Ledger', chosen.names[0]!)
+  const { seen } = answering(views)[0]!
+  const ledger = NAMES.find((each) => groupOf(seen, 'Ledger', each)?.keepers.length === 3)!
+  const chosen = groupOf(seen, 'Ledger', ledger)!
+  const host = net.hostOf(views, 'Ledger', ledger)
   const keepers = chosen.keepers.map(({ peerId }) => net.peers.findIndex((peer) => peer.peerId === peerId))
   const second = keepers.find((index) => index !== host)!
   const at = net.peers.findIndex(({ index }) => index !== host && !keepers.includes(index))
@@ -85,6 +88,6 @@ test('mesh rescue <peer>: a lost peer has one keeper left, and its actors contin
   expect((await recover()).code).toBe(2)
   const done = await recover('--accept-loss')
   expect(done.err).toBe('')
-  expect(done.out).toContain('possible loss: 1 of 3 keepers')
-  expect(await net.call(at, 'Ledger', chosen.names[0]!, 'tokens', [], 60_000)).toEqual(['before'])
+  expect(done.out.replace(/\s+/g, ' ')).toContain('possible loss: 1 of 3 keepers')
+  expect(await net.call(at, 'Ledger', ledger, 'tokens', [], 60_000)).toEqual(['before'])
 })

@@ -1,6 +1,5 @@
 // `mesh rescue`: continues although most copies of the registry, or of a lost peer's actors, are gone for good.
 
-import { isShard, parseActorKey } from '../mesh/ids.ts'
 import { withNames } from '../mesh/peer-names.ts'
 import type { ActorsRescue, RegistryRescue } from '../node/api/node.ts'
 import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
@@ -13,7 +12,7 @@ interface Options extends CommonOptions {
   readonly acceptLoss: boolean
 }
 
-/** Before the loss is accepted, the command names at most this many actors. */
+/** Before the loss is accepted, the command names at most this many shards. */
 const MAX_NAMED = 20
 
 export const rescueCommand: CommandSpec = {
@@ -58,7 +57,7 @@ function registryText(outcome: RegistryRescue, nameOf: NameOf): string {
   return [
     `${missing.length} of the ${count(keepers.length, 'peer')} that kept the registry are not here: ${missing.map(({ peerId }) => nameOf(peerId)).join(', ')}`,
     `A rescue continues from the longest copy that is here: ${copy}.`,
-    'It loses later changes of the registry, such as actors stopped and peers admitted. Later records in the journals that are here are used.',
+    'It loses later changes of the registry, such as shards moved and peers admitted. Later records in the journals that are here are used.',
     'If an actor has lost a majority of its keepers too, its latest acknowledged calls may be lost. Every actor is reported.',
     'If one of the missing peers may return with its disk, start it instead: with a majority nothing is lost.',
     'Nothing was done. To proceed: mesh rescue --accept-loss',
@@ -71,11 +70,9 @@ function actorsText({ boot, peer, actors, waitingFor, done, reports }: ActorsRes
   if (done) return describeReports(reports, nameOf, true)
   const more = actors.length > MAX_NAMED ? `, and ${actors.length - MAX_NAMED} more` : ''
   const named = actors.slice(0, MAX_NAMED).join(', ')
-  const shards = actors.map(parseActorKey).filter(isShard).length
-  const unnamed = shards > 0 ? ` and all others of ${count(shards, 'shard')}` : ''
   return [
     `${nameOf(peer.peerId)}${waitingFor === '' ? ' is to be recovered with loss' : `: ${waitingFor}`}`,
-    `${count(actors.length - shards, 'actor')}${unnamed} concerned${actors.length > 0 ? `: ${named}${more}` : ''}`,
+    `${count(actors.length, 'shard')} concerned${actors.length > 0 ? `: ${named}${more}` : ''}`,
     'Each would continue from its last record on a keeper that is here. Later calls are lost, acknowledged or not.',
     'If one of the missing peers may return with its disk, start it instead: with a majority nothing is lost.',
     `Nothing was done. To proceed: mesh rescue ${boot} --accept-loss`,

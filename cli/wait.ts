@@ -145,17 +145,13 @@ function lackingCopies({ status, members, groups }: MeshAnswers): string | undef
   const lacking = notWhole({ members, groups })
   if (lacking.length === 0)
     return status.registrySafe ? undefined : 'the registry has fewer live keepers than it could'
-  const listed = lacking.flatMap((group) => {
-    const { type, names, shard, status, keepersWanted, cause } = group
+  const listed = lacking.map((group) => {
+    const { type, name, shard, status, keepersWanted, cause } = group
     const copies = `${copiesOf(group, members)} of ${count(keepersWanted, 'copy', 'copies')}`
-    const titles =
-      shard && group.count > names.length
-        ? [`${shardKey(type, shard.index)} with ${count(group.count, 'actor')}:`]
-        : names.map((name) => `${type}/${name}`)
-    return titles.map(
-      (title) =>
-        `${title} ${status === 'running' ? copies : status}${cause === undefined ? '' : ` (${cause})`}`,
-    )
+    const title = shard
+      ? `${shardKey(type, shard.index)} with ${count(group.count, 'actor')}:`
+      : `${type}/${name}`
+    return `${title} ${status === 'running' ? copies : status}${cause === undefined ? '' : ` (${cause})`}`
   })
   return `${actorsIn(lacking)} of ${count(actorsIn(groups), 'actor')}: ${some(listed, '; ')}`
 }

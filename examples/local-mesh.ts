@@ -46,7 +46,6 @@ export async function startLocalMesh(size: number, actors: readonly ActorClass[]
         nodes.some((node) => !closed.has(node) && node.peerId === peer?.peerId)
       const isCopied = ({ count, status, peer, keepers }: GroupStatus): boolean =>
         count === 0 ||
-        status === 'dead' ||
         status === 'stopped' ||
         (isUp(peer) && (keepers.filter(isUp).length - 1) * 2 > keepers.length)
       for (const node of nodes)

@@ -135,7 +135,8 @@ export class Admission {
           if (rival) this.#rival = { boot: rival, isNewer: true }
           else this.#beAnother()
         } else if (result.why === 'wrong-key') env.emit({ type: 'keyRefused', detail: result.detail })
-        else if (result.why === 'not-storable') env.emit({ type: 'entryRefused', detail: result.detail })
+        else if (result.why === 'not-storable' || result.why === 'class-conflict')
+          env.emit({ type: 'entryRefused', detail: result.detail })
         else if (result.why === 'boot-dead') fenced()
       },
     )

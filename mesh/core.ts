@@ -18,7 +18,7 @@ import { type BootId, type LogKey, type PeerId, peerOfBoot } from './ids.ts'
 import type { Input } from './input.ts'
 import { Journals } from './journals.ts'
 import { Leaving } from './leaving.ts'
-import type { DamagedCopy, Pointer, StoreFacts } from './log-types.ts'
+import type { DamagedCopy, LogFacts, Pointer, StoreFacts } from './log-types.ts'
 import { Damage } from './logs/damage.ts'
 import { LogKeeper } from './logs/keeper.ts'
 import { KeptLogs, soundLength } from './logs/kept-logs.ts'
@@ -210,6 +210,9 @@ export class MeshCore {
   get heldLogs(): readonly LogKey[] {
     return this.#parts.logs.held().map(({ facts }) => facts.key)
   }
+  get logsOnDisk(): readonly LogFacts[] {
+    return this.#parts.logs.onDisk()
+  }
   /** The copies on which a take-over or a recovery could rely, with their lengths. */
   get soundCopies(): readonly (readonly [LogKey, number])[] {
     const { logs } = this.#parts
@@ -223,7 +226,7 @@ export class MeshCore {
   get damagedCopies(): readonly DamagedCopy[] {
     return this.#damage.copies
   }
-  /** Why actors of lost boots are not back yet. Only the head knows. */
+  /** Why shards of lost boots are not back yet. Only the head knows. */
   recoveries(): ReadonlyMap<BootId, WaitingRecovery> {
     return this.#leadership.recoveries()
   }
@@ -231,7 +234,7 @@ export class MeshCore {
   lossRefusal(boot: BootId): string | null | undefined {
     return this.registry && this.#leadership.lossRefusal(this.registry, boot)
   }
-  /** Where actors could live. */
+  /** Where shards could live. */
   get homes(): Pick<Plan, 'whyNoHome' | 'homeWith' | 'olderHome'> {
     return this.#parts.plan
   }
@@ -374,8 +377,8 @@ export class MeshCore {
       case 'roll':
         return this.#journals.roll(message.journal)
       case 'suggest': {
-        const { actor, epoch, to } = message
-        return env.emit({ type: 'suggested', move: { kind: 'move', actor, epoch, to } })
+        const { shard, epoch, to } = message
+        return env.emit({ type: 'suggested', move: { kind: 'move', shard, epoch, to } })
       }
       case 'relay': {
         const { to, message: passed } = message

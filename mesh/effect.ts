@@ -106,15 +106,15 @@ export type Effect =
   | { readonly type: 'rolled'; readonly from: LogKey; readonly to: LogKey }
   /** This store has sealed a journal, because the head recovers its writer. */
   | { readonly type: 'sealed'; readonly journal: LogKey }
-  /** The head suggests to move an actor of this boot, unless the actor is busy. */
+  /** The head suggests to move a shard of this boot, unless the shard is busy. */
   | { readonly type: 'suggested'; readonly move: MoveCommand }
   | { readonly type: 'event'; readonly event: MeshEvent }
   /** The directory is a copy or a restored backup, and its original is running, or may be. */
   | { readonly type: 'storeForeign'; readonly detail: string }
   /** The mesh has another encryption key than this peer. */
   | { readonly type: 'keyRefused'; readonly detail: string }
-  /** Its name, labels or classes are beyond what the registry stores. */
+  /** Its name, labels or classes are beyond what the registry stores, or a class does not fit its type's shards. */
   | { readonly type: 'entryRefused'; readonly detail: string }
   | { readonly type: 'stopAnnounced' }
-  /** This peer may stop. `isFinished`: its actors are handed over, or nobody stays who could take them. */
+  /** This peer may stop. `isFinished`: its shards are handed over, or nobody stays who could take them. */
   | { readonly type: 'leaveDone'; readonly isFinished: boolean }

@@ -13,13 +13,16 @@ import type { Candidacy, ChosenLog, Vote } from './log-types.ts'
 import type { KeptLogs } from './logs/kept-logs.ts'
 import type { Parts } from './parts.ts'
 import { snapshotBlocks } from './registry/blocks.ts'
-import { emptyRegistry } from './registry/state.ts'
+import { emptyRegistry, noErasure } from './registry/state.ts'
 
 /** The founder's log 0 has one keeper: itself. Its key is the identity of the mesh. */
 export function foundMesh(env: Env, logs: KeptLogs, then: (log: ChosenLog, length: number) => void): void {
   env.createLog((key) => {
     const keepers = [{ peer: env.self, store: env.store }]
-    const blocks = snapshotBlocks({ ...emptyRegistry(key, env.settings.shards), keepers }, env.codec)
+    const blocks = snapshotBlocks(
+      { ...emptyRegistry(key, env.settings.shards), keepers, erasure: noErasure(Math.floor(env.wall)) },
+      env.codec,
+    )
     const first: ChosenLog = {
       term: 0,
       writer: env.boot,

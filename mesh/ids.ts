@@ -29,8 +29,8 @@ export const actorKey = (type: string, name: string): ActorKey => `${type}/${nam
 export const parseActorKey = (text: string): ActorKey => text as ActorKey
 export const shardKey = (type: string, n: number): ActorKey => `${type} shard ${n}` as ActorKey
 export const indexOfShard = (key: ActorKey): number => Number(key.slice(key.lastIndexOf(' ')))
-export const isShard = (key: ActorKey): boolean => !key.includes('/')
-export const typeOfActor = (key: ActorKey): string => key.slice(0, key.indexOf(isShard(key) ? ' ' : '/'))
+export const isHashed = (key: ActorKey): boolean => !key.includes('/')
+export const typeOfActor = (key: ActorKey): string => key.slice(0, key.indexOf(isHashed(key) ? ' ' : '/'))
 export const nameOfActor = (key: ActorKey): string => key.slice(key.indexOf('/') + 1)
 
 /** The caller ID of an actor's agenda: `actor:<incarnation>:<key>`. No peer ID contains a colon. */

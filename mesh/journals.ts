@@ -127,15 +127,15 @@ export class Journals {
     const { now, settings, boot } = this.#env
     const waitedMs = now - drainingSince
     if (waitedMs >= settings.stepTimeoutMs) return true
-    const groups = waitedMs < settings.tickMs ? [] : this.#parts.follower.state!.actors.unusual()
-    return groups.some(({ census, home, status }) => census && home === boot && status.kind === 'moving')
+    const shards = waitedMs < settings.tickMs ? [] : this.#parts.follower.state!.shards.unusual()
+    return shards.some(({ home, status }) => home === boot && status.kind === 'moving')
   }
 
   reconnected(peer: PeerId): void {
     for (const { writer } of this.#written.values()) writer.reconnected(peer)
   }
 
-  /** Closes every drained journal for good, because the peer is leaving and has no actors any more. */
+  /** Closes every drained journal for good, because the peer is leaving and has no shards any more. */
   closeAll(): void {
     for (const [key, journal] of this.#written)
       if (journal.state !== 'closing' && journal.writer.drained) this.#close(key, journal)

@@ -1,11 +1,11 @@
-// A planned stop: this peer announces it, its actors move away, it passes the head on, and it goes. It stays a keeper,
+// A planned stop: this peer announces it, its shards move away, it passes the head on, and it goes. It stays a keeper,
 // and waits for successors only where a log would lose its majority (docs/adr/0047). All of it takes at most
 // leaveTimeoutMs. What could not be handed over stays on this disk and returns with it.
 //
 //  L1 A peer departs only once the committed registry has its present boot as leaving. Before that, it can become a
 //     home at any moment.
 //  L2 If no peer that could keep its logs stays, they stay on its disk. But it waits until the others that are leaving
-//     have written what they have: their actors are released and their journals closed. The head goes last, because it
+//     have written what they have: their shards are released and their journals closed. The head goes last, because it
 //     tells them.
 //  L3 Without a head nothing can be handed over. A peer that has had none for longer than a take-over lasts says so and
 //     goes, with everything on its disk. So in the smaller part of a split mesh, leaving does not last as long as the
@@ -187,7 +187,7 @@ export class Leaving {
   }
 
   #hosts(state: RegistryState, boot = this.#parts.env.boot): boolean {
-    for (const { home } of state.actors.values()) if (home === boot) return true
+    for (const { home } of state.shards.values()) if (home === boot) return true
     return false
   }
 

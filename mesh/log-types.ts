@@ -151,10 +151,9 @@ export const DEFAULT_KEEPERS = 3
 /** A life of an actor that has records in a journal. */
 export interface RecordedLife {
   readonly actor: ActorKey
-  readonly incarnation: number
   readonly epoch: number
-  readonly isBornInShard: boolean
-  readonly isTombstone: boolean
+  /** One of its records has a tally, which only hashed shards keep. */
+  readonly isHashed: boolean
 }
 
 /** The copy of a log at one of its keepers. */

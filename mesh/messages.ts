@@ -165,8 +165,8 @@ export type RegistryMessage =
   | { readonly kind: 'offer'; readonly log: LogKey }
   /** The head asks a writer to continue in a new journal. */
   | { readonly kind: 'roll'; readonly journal: LogKey }
-  /** The head suggests another home for an actor. Its host moves it, unless it is busy (balancer B5). */
-  | { readonly kind: 'suggest'; readonly actor: ActorKey; readonly epoch: number; readonly to: PeerId }
+  /** The head suggests another home for a shard. Its host moves it, unless it is busy (balancer B5). */
+  | { readonly kind: 'suggest'; readonly shard: ActorKey; readonly epoch: number; readonly to: PeerId }
   /** A peer that considers a rescue asks others what they know of the registry. */
   | { readonly kind: 'survey'; readonly id: number }
   | {

@@ -1,4 +1,4 @@
-// Resources that peers offer and actors need, by name: `gpu`, `slots`, or whatever an app counts. Amounts are compared
+// Resources that peers offer and shards need, by name: `gpu`, `slots`, or whatever an app counts. Amounts are compared
 // in whole thousandths, so that three times 0.1 is 0.3.
 
 /** Amounts by name, each a multiple of 0.001 from 0 to {@link MAX_AMOUNT}. */

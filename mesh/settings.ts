@@ -7,7 +7,7 @@ import type { MembershipSettings } from './membership/types.ts'
 export interface MeshSettings {
   readonly membership: MembershipSettings
   /**
-   * A silent peer keeps its actors for this long if its process is there: it computes, collects garbage, or is frozen.
+   * A silent peer keeps its shards for this long if its process is there: it computes, collects garbage, or is frozen.
    * Well below the default time limit of calls, so that they outlast a process that never wakes. 0: no extra time.
    */
   readonly busyTimeoutMs: number
@@ -50,6 +50,8 @@ export interface MeshSettings {
   readonly journalMaxBytes: number
   /** …and beyond this many times its live size. At 2, half of it is history, and a copy costs as much as was written. */
   readonly journalGrowth: number
+  /** Deleted data leaves all files this often. Each time rewrites everything, and laws commonly allow a month. */
+  readonly eraseEveryMs: number
   /** The shards of each type, and so the most hosts that share its actors. The founder's number counts, for ever. */
   readonly shards: number
   /** A store forgets the names of retired logs once it has this many. That takes one sync; until then each costs some 200 bytes. */
@@ -58,9 +60,9 @@ export interface MeshSettings {
   readonly commandsPerBlock: number
   /** Bytes of blocks in one message to a follower that is behind. */
   readonly catchUpBytes: number
-  /** How many actors the head moves to better homes at the same time; 0: only those that must follow the head… */
+  /** How many shards the head moves to better homes at the same time; 0: only those that must follow the head… */
   readonly rebalanceMoves: number
-  /** …and the shortest time between two rounds of moves. Callers of a moving actor wait for a moment, so few should move at once. */
+  /** …and the shortest time between two rounds of moves. Callers of a moving shard wait for a moment, so few should move at once. */
   readonly rebalanceEveryMs: number
   /** The longest hand-over when a peer leaves. */
   readonly leaveTimeoutMs: number
@@ -93,6 +95,7 @@ export const defaultMeshSettings: MeshSettings = {
   journalMaxBlocks: 65_536,
   journalMaxBytes: 16 * 1024 * 1024,
   journalGrowth: 2,
+  eraseEveryMs: 7 * 24 * 3600_000,
   shards: 128,
   retiredNames: 16,
   commandsPerBlock: 256,

@@ -8,6 +8,7 @@ import { generationOf } from './generation.ts'
 import type { StoreId } from './ids.ts'
 import type { Pointer } from './log-types.ts'
 import type { KeptLog, KeptLogs } from './logs/kept-logs.ts'
+import { TERMS_KEPT } from './registry/erasure.ts'
 import type { Follower } from './registry/follower.ts'
 import type { RegistryState } from './registry/types.ts'
 
@@ -24,7 +25,7 @@ export function retireUnneededLogs(
     const { key, class: logClass, order, promised } = log.facts
     if (logClass === 'registry') {
       const aside = generationOf(order) < generationOf(pointer.term) // U1
-      if (!aside && order >= 0 && order < pointer.term - 1) logs.retire(key)
+      if (!aside && order >= 0 && order <= pointer.term - TERMS_KEPT) logs.retire(key)
       continue
     }
     const entry = state.journals.get(key)

@@ -1,5 +1,6 @@
 // Backups of whole meshes, made under load and restored elsewhere.
 
+import { randomBytes } from 'node:crypto'
 import {
   lstatSync,
   mkdtempSync,
@@ -493,3 +494,55 @@ test('a workflow goes on in a restored mesh, and in a deleted actor that is rest
   }
   expect(done).toEqual(['charge', 'ship', 'ship'])
 })
+
+class Profile extends Actor<{ text: string }> {
+  static readonly options = { retry: { attempts: 1 } }
+  override state = { text: '' }
+  set(text: string): string {
+    this.state.text = text
+    return text
+  }
+  refuse(text: string): void {
+    throw new Error(text)
+  }
+}
+
+test.each([false, true])(
+  '[backup-omits-deleted], and so do all files after an erasure (encrypted: %s)',
+  async (isEncrypted) => {
+    const options = { actors: { Profile }, ...(isEncrypted && { encryption: { key: randomBytes(32) } }) }
+    const node = await start(options)
+    const secret = randomBytes(20).toString('hex')
+    const hasSecret = (file: string): boolean =>
+      lstatSync(file, { throwIfNoEntry: false })?.isFile() === true && readFileSync(file).includes(secret)
+    const files = () =>
+      readdirSync(node.dataDir, { recursive: true }).filter((name) =>
+        hasSecret(join(node.dataDir, `${name}`)),
+      )
+    const keyed = (on: MeshNode) => on.actor(Profile, 'keyed').with({ idempotencyKey: 'once' }).set(secret)
+    await keyed(node)
+    for (const name of ['large', 'again', 'stopped'])
+      await node.actor(Profile, name).set(secret + randomBytes(8000).toString('hex'))
+    await node.actor(Profile, 'large').send.refuse(secret)
+    await node.actor(Profile, 'other').send.refuse('stays')
+    await vi.waitFor(async () => expect(await node.deadLetters()).toHaveLength(2), 10_000)
+    await node.erase() // puts the blocks into tables and blob files
+    for (const name of ['keyed', 'again', 'stopped', 'large'])
+      await node.deleteActor(Profile, name, { keepName: name === 'stopped' })
+    await node.actor(Profile, 'again').set('new')
+    const [file, dataDir] = [join(tempDir(), 'backup'), tempDir()]
+    expect(await node.backup(file)).toMatchObject({ actors: 2 }) // with that of the dead letters
+    expect([hasSecret(file), readFileSync(file).includes('Profile/large')]).toEqual([false, false])
+    expect(files().length > 0).toBe(!isEncrypted)
+    expect(await node.erase()).toMatchObject({ done: true })
+    expect(files()).toEqual([])
+
+    await restoreBackup(file, dataDir, options)
+    const restored = await start({ ...options, dataDir })
+    await expect(keyed(restored)).rejects.toMatchObject({ code: 'CALL_EXPIRED' })
+    await expect(restored.actor(Profile, 'stopped').set('')).rejects.toMatchObject({ code: 'ACTOR_DIED' })
+    expect(await restored.hasActor(Profile, 'large')).toBe(false)
+    expect((await restored.actorState(Profile, 'again')).state).toEqual({ text: 'new' })
+    expect(await restored.deadLetters()).toMatchObject([{ args: ['stays'] }])
+  },
+)

@@ -5,8 +5,8 @@ import { isBytes } from '../checkpoint/realms.ts'
 import { CIPHER_KEY_BYTES, Cipher } from '../checkpoint/records/cipher.ts'
 import { list, object, text } from '../checkpoint/shapes.ts'
 import type { KeyIds } from '../mesh/placement/candidates.ts'
-import { namesIn, sizeOf } from '../mesh/registry/actor-table.ts'
 import { actorsWithOldKey, peersWithKeys } from '../mesh/registry/keys.ts'
+import { sizeOf } from '../mesh/registry/shard-table.ts'
 import type { RegistryState } from '../mesh/registry/types.ts'
 import { BadInputError, WrongKeyError } from './api/errors.ts'
 import type { EncryptionStatus, NodeOptions } from './api/node.ts'
@@ -107,12 +107,10 @@ export function encryptionStatus(registry: RegistryState): EncryptionStatus | un
     const left = actorsWithOldKey(registry)
     // Those without a home come first, because they do not get on by themselves.
     const homeless = left.filter(({ home }) => home === null)
-    const names = [...new Set([...homeless, ...left])].flatMap((group) =>
-      (sizeOf(group) > 0 ? namesIn(group) : [group.key]).map((name) =>
-        group.home === null ? `${name} (has no home)` : name,
-      ),
+    const names = [...new Set([...homeless, ...left])].map(({ key, home }) =>
+      home === null ? `${key} (has no home)` : key,
     )
-    const actorsLeft = left.reduce((sum, group) => sum + Math.max(1, sizeOf(group)), 0)
+    const actorsLeft = left.reduce((sum, shard) => sum + Math.max(1, sizeOf(shard)), 0)
     const work =
       left.length === 0
         ? 'all actors have the new key, and the logs with the old one are being deleted'

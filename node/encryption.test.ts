@@ -5,10 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { Cipher, type CipherPlace } from '../checkpoint/records/cipher.ts'
-import { decode, encode } from '../checkpoint/records/codec.ts'
 import { piecesOf, readHeader } from '../checkpoint/records/records.ts'
 import { openHypercoreStore } from '../checkpoint/store/hypercore-store.ts'
-import { BlockReader } from '../mesh/registry/blocks.ts'
 import type { MeshNode, NodeOptions } from './api/node.ts'
 import { Actor, createNode, type MeshError, restoreBackup } from './index.ts'
 import { realRandom } from './real-world.ts'
@@ -172,19 +170,13 @@ test('a wrong key does not open the disk either, because the stored ID is not th
   expect(await again.actor(Vault, 'v').said()).toEqual([mark('state')])
 })
 
-/** Every encrypted text in the logs of a stopped peer: records, carried records, and first arguments. */
+/** Every encrypted text in the logs of a stopped peer: records, and carried records. */
 async function textsIn(dataDir: string): Promise<(readonly [CipherPlace, Uint8Array])[]> {
   const store = await openHypercoreStore({ directory: join(dataDir, 'store'), random: realRandom.id })
   const texts: (readonly [CipherPlace, Uint8Array])[] = []
   for (const { key, class: logClass, dropped } of Object.values(store.facts.logs)) {
-    const registry = new BlockReader({ encode, decode })
     for (let index = 0; !dropped && index < (await store.length(key)); index++) {
       const [block] = (await store.read(key, index, index + 1)) as [Uint8Array]
-      const read = logClass === 'registry' ? registry.next(block) : undefined
-      for (const { key: actor, init } of read && 'table' in read ? read.table.actors.values() : [])
-        texts.push([{ what: 'init', actor }, init])
-      for (const { command } of read && 'commands' in read ? read.commands : [])
-        if (command.kind === 'create') texts.push([{ what: 'init', actor: command.actor }, command.init])
       for (const piece of logClass === 'registry' ? [] : piecesOf(block).map(({ bytes }) => bytes()))
         for (const entry of readHeader(piece))
           texts.push([

@@ -1,9 +1,5 @@
-// The readers for those parts of the registry's commands that actor runtimes send each other, too.
-
-import { isBytes } from '../checkpoint/realms.ts'
 import {
   amount,
-  count,
   integer,
   list,
   object,
@@ -14,11 +10,11 @@ import {
   text,
   where,
 } from '../checkpoint/shapes.ts'
+import type { ClassOptions } from '../mesh/abilities.ts'
 import type { ActorKey, BootId, LogKey, PeerId } from '../mesh/ids.ts'
 import type { JournalClass } from '../mesh/log-types.ts'
 import type { Placement } from '../mesh/placement/occupancy.ts'
 import { ROLES } from '../mesh/registry/roles.ts'
-import type { GroupOptions, ShardMember } from '../mesh/registry/types.ts'
 import { MAX_AMOUNT } from '../mesh/resources.ts'
 import { MAX_TEXT } from './net/transport/limits.ts'
 
@@ -50,11 +46,6 @@ export const time = where<number>(
   (value) => typeof value === 'number' && Math.abs(value) <= 8.64e15,
   'a time',
 )
-/** They leave room in a command for a change of the key, which sends them again with those of other actors. */
-export const firstArguments = where<Uint8Array>(
-  (value) => isBytes(value) && value.length <= 8 * 1024 * 1024,
-  '8 MiB at most',
-)
 export const name = text(MAX_TEXT)
 export const yes = optional(oneOf(true))
 export const role = oneOf(...ROLES)
@@ -79,20 +70,8 @@ const placement = object<Placement>({
   home: optional(oneOf('head')),
   peer: optional(peer),
 })
-export const actorOptions = object<GroupOptions>({
-  maxRestarts: integer(-1),
+export const classOptions = object<ClassOptions>({
   class: journalClass,
   labels,
   placement: optional(placement),
-  keyId,
-})
-export const shardMember = object<ShardMember>({
-  actor: singleActor,
-  incarnation: integer(1),
-  epoch: integer(1),
-  shardEpoch: count,
-  asOf: count,
-  init: optional(firstArguments),
-  version: optional(count),
-  wasLost: yes,
 })

@@ -60,8 +60,8 @@ export interface AlarmFailed {
   readonly error: unknown
 }
 
-/** `moved`: to another peer. `stopped`: also if it was deleted. `dead`: ActorDiedError has the cause. */
-export type StopReason = 'moved' | 'stopped' | 'dead'
+/** `moved`: to another peer. `stopped`: also if it was deleted. */
+export type StopReason = 'moved' | 'stopped'
 
 /** The part of a pino logger that is used. */
 export interface RuntimeLogger {

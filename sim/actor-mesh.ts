@@ -3,9 +3,8 @@
 
 import type { Cipher } from '../checkpoint/records/cipher.ts'
 import { anything } from '../checkpoint/shapes.ts'
-import { type ActorKey, actorKey, type BootId, type PeerId, peerOfBoot } from '../mesh/ids.ts'
-import { namesIn } from '../mesh/registry/actor-table.ts'
-import type { ActorEntry, JournalEntry, RegistryState } from '../mesh/registry/types.ts'
+import { type ActorKey, actorKey, type BootId, type PeerId, peerOfBoot, typeOfActor } from '../mesh/ids.ts'
+import type { JournalEntry, RegistryState, ShardEntry } from '../mesh/registry/types.ts'
 import type { MeshSettings } from '../mesh/settings.ts'
 import { KV_TYPE } from '../node/actors/kv/shard.ts'
 import type { Frame } from '../node/actors/messages/frames.ts'
@@ -117,13 +116,13 @@ export class ActorMesh {
   registry(at = this.head): RegistryState {
     return this.mesh.peers.get(at)!.driver.registry!
   }
-  entry(name: string, at?: PeerId): ActorEntry | undefined {
-    return this.registry(at).actors.groupOf(this.key(name))
+  /** The shard of that name. It does not say that the actor exists. */
+  entry(name: string, at?: PeerId): ShardEntry | undefined {
+    return this.registry(at).shards.of(this.key(name))
   }
-  /** Whether the registry names the actor. It names the first few members of each shard. */
-  isNamed(name: string, at?: PeerId): boolean {
-    const group = this.entry(name, at)
-    return group !== undefined && namesIn(group).includes(this.key(name))
+  /** Asks the owner of its shard, from the head or the given peer. Lets time pass. */
+  exists(name: string, from = this.head): Promise<boolean> {
+    return this.mesh.await(this.runtimes.get(from)!.has(typeOfActor(this.key(name)), name), 90_000)
   }
   key(name: string): ActorKey {
     return name.startsWith('wide') ? actorKey('WideLedger', name) : actorKey('Ledger', name)
@@ -166,9 +165,9 @@ export class ActorMesh {
   }
 
   async move(name: string, to: PeerId): Promise<void> {
-    const { key: actor, epoch } = this.entry(name)!
+    const { key: shard, epoch } = this.entry(name)!
     const at = this.mesh.peers.get(this.head)!
-    await this.mesh.await(at.driver.command({ kind: 'move', actor, epoch, to }))
+    await this.mesh.await(at.driver.command({ kind: 'move', shard, epoch, to }))
     await this.mesh.until(`${name} is at ${to}`, () => this.#isAt(name, to))
   }
   /** Creates the actor on that peer, or moves it there. Then its state is only in the journal of that host. */
@@ -214,7 +213,7 @@ export class ActorMesh {
   }
 
   #isAt(name: string, peer: PeerId): boolean {
-    const entry = this.mesh.peers.get(peer)?.driver.registry?.actors.groupOf(this.key(name))
+    const entry = this.mesh.peers.get(peer)?.driver.registry?.shards.of(this.key(name))
     return entry?.home != null && peerOfBoot(entry.home) === peer && entry.status.kind === 'running'
   }
 
@@ -266,8 +265,8 @@ export class ActorMesh {
 const ciphersOf = ({ cipher }: ActorMeshOptions, id: PeerId): readonly Cipher[] => [cipher?.(id) ?? []].flat()
 
 /** Sources that the registry no longer knows, so that nothing can be read from them (protocol I9). */
-export function unreadable({ actors, journals }: RegistryState): string[] {
-  return [...actors.values()].flatMap(({ key, sources }) =>
+export function unreadable({ shards, journals }: RegistryState): string[] {
+  return [...shards.values()].flatMap(({ key, sources }) =>
     sources
       .filter(({ journal }) => !journals.has(journal))
       .map(({ journal }) => `${key} needs ${journal}, which is gone`),

@@ -1,6 +1,8 @@
 // Shared helpers for tests of actors in simulated meshes.
 
 import { afterEach } from 'vitest'
+import type { PeerId } from '../mesh/ids.ts'
+import type { Notice } from '../mesh/registry/types.ts'
 import { MeshError } from '../node/api/errors.ts'
 import { ActorMesh } from './actor-mesh.ts'
 import { Ledger, WideLedger } from './ledger.ts'
@@ -25,6 +27,16 @@ export const code = async (promise: Promise<unknown>): Promise<string> => {
   }
 }
 
+/** What the registry of the head, or of the given peer, shows about a ledger. */
+export const noticeOf = (at: ActorMesh, name: string, peer?: PeerId): Notice | undefined =>
+  at.entry(name, peer)?.notices?.find(({ actor }) => actor === at.key(name))
+
+/** Sets the wall clocks of the running peers forward by more than a tombstone lasts. */
+export async function expireTombstones(at: ActorMesh): Promise<void> {
+  for (const { clock } of at.live) clock.jump(26 * 3600_000)
+  await at.mesh.clock.run(20_000) // A new setting counts only after a while.
+}
+
 /** Reports whether a promise has settled so far. */
 export function watch(promise: Promise<unknown>): { settled: boolean } {
   const seen = { settled: false }
@@ -39,16 +51,13 @@ export function watch(promise: Promise<unknown>): { settled: boolean } {
   return seen
 }
 
-class Unsharded extends Ledger {
+class Dedicated extends Ledger {
   static readonly actorName = 'Ledger'
   static override readonly options = { ...Ledger.options, spread: 'peer' }
 }
 
-/**
- * The two kinds of ledgers, for tests of calls that wait for a state. Those of a member wait while its name is looked up,
- * the others in the mailbox.
- */
+/** Ledgers with each layout of shards. */
 export const LEDGER_KINDS = [
-  ['in a shard', [Ledger, WideLedger]],
-  ['with an entry of its own', [Unsharded, WideLedger]],
+  ['in a hashed shard', [Ledger, WideLedger]],
+  ['in a dedicated shard', [Dedicated, WideLedger]],
 ] as const

@@ -5,7 +5,7 @@ import { Actor } from '../node/api/actor.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
 import { SIM_ISOLATION } from './sim-thread.ts'
 
-test('absence A2: a peer whose registry lags does not miss an actor whose first call was answered', async () => {
+test('a peer whose registry lags does not miss an actor whose first call was answered', async () => {
   const at = await meshOf(4)
   const [writer, reader] = at.others(at.head)
   at.mesh.network.fate = (_from, to, { kind }) => (to === reader && kind === 'records' ? 'lost' : 0)
@@ -24,14 +24,14 @@ test('absence A2: a peer whose registry lags does not miss an actor whose first 
   expect(await at.mesh.await(read)).toMatchObject({ tokens: ['first'] })
 })
 
-test('catch-ups U1: a read does not take the confirmation that was asked for an earlier one', async () => {
+test('catch-ups U1: a catch-up does not take the confirmation that was asked for an earlier one', async () => {
   const at = await meshOf(3)
   const [writer, reader] = at.others(at.head)
   await at.call(writer!, 'warm', 'add', 'so that no journal has to be opened')
   at.mesh.network.fate = (_from, to, { kind }) => (to === reader && kind === 'done' ? 300 : 0)
-  const earlier = at.send(reader!, 'other', 'all')
-  await at.mesh.clock.run(50)
   const { driver } = at.mesh.peers.get(reader!)!
+  const earlier = driver.catchUp()
+  await at.mesh.clock.run(50)
   const later = watch(driver.catchUp())
   await at.mesh.await(earlier)
   expect(later.settled).toBe(false)
@@ -48,8 +48,10 @@ test('head H4: a head that was replaced without knowing it confirms no absence',
   expect(await at.mesh.await(code(at.send(old, 'new', 'all', [], 3000)))).toBe('ACTOR_UNAVAILABLE')
 })
 
-test('head H4: a flood of reads writes nothing, and asks the head a few times', async () => {
-  const at = await meshOf(3)
+test('[only-creators-create] a flood of reads writes nothing once their shard has an owner', async () => {
+  const at = await meshOf(3, { settings: { shards: 1 } })
+  await at.tokens(at.head, 'first')
+  await at.mesh.clock.run(1000)
   const [reader] = at.others(at.head)
   const sent: string[] = []
   at.mesh.network.trace = (_from, _to, message) => {
@@ -57,8 +59,8 @@ test('head H4: a flood of reads writes nothing, and asks the head a few times', 
       sent.push(message.kind)
   }
   await at.mesh.await(Promise.all(Array.from({ length: 500 }, (_, n) => at.send(reader!, `no-${n}`, 'all'))))
-  expect(sent).toEqual(['cmd', 'cmd'])
-  expect(at.registry().actors.size).toBe(0)
+  expect(sent).toEqual([])
+  expect(await at.exists('no-0')).toBe(false)
 })
 
 test('a peer that gets the records of the head but no answers still confirms an absence', async () => {
@@ -90,5 +92,16 @@ test('a read of a class with isolation runs in a thread, of which there are few 
   expect(await at.call(at.head, 'unlucky', 'all')).toBe('unlucky')
   threads.stillborn = 2
   expect(await at.mesh.await(code(at.send(at.head, 'deadly', 'all')))).toBe('ACTOR_UNAVAILABLE')
-  expect(at.registry().actors.size).toBe(0)
+  expect(await at.exists('no-0')).toBe(false)
+})
+
+test('an owner that was replaced without knowing it confirms no absence', async () => {
+  const at = await meshOf(3, { settings: { shards: 1 } })
+  const old = at.others(at.head)[0]!
+  await at.place('a', old, 'a1')
+  at.split([old], at.others(old))
+  await at.call(at.head, 'new', 'add', 'first')
+  const answers = [at.send(old, 'new', 'all', [], 3000), at.runtimes.get(old)!.has('Ledger', 'new')]
+  for (const answer of await at.mesh.await(Promise.all(answers.map(code))))
+    expect(answer).toMatch(/UNAVAILABLE|TIMEOUT/)
 })

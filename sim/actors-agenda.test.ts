@@ -174,7 +174,7 @@ test('callers Y1: after a stop and a new creation, old sends, alarms and late fr
   await post(at, zero, 'old')
   await at.call(zero, 'a', 'arm', 'armed', 3000)
   await at.mesh.until('it was sent', () => late !== undefined)
-  await at.mesh.await(at.runtimes.get(zero)!.stop('Ledger', 'a', 60_000))
+  await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a', { keepName: true, timeoutMs: 60_000 }))
   await at.mesh.await(at.runtimes.get(zero)!.create('Ledger', 'a'))
   at.onFrame = () => true
   at.repeat(late!, two)
@@ -185,7 +185,7 @@ test('callers Y1: after a stop and a new creation, old sends, alarms and late fr
   expect(at.boot(one)).toBeDefined()
 })
 
-test('outbox S5: a recreated target gets no sends that were meant for the former one', async () => {
+test('[repeat-outlives-actor] a recreated target does not run a send that the former one has run', async () => {
   const { at, zero, one, two } = await pair()
   const seen = endAt(
     at,
@@ -196,16 +196,16 @@ test('outbox S5: a recreated target gets no sends that were meant for the former
   await post(at, zero, 's')
   await at.mesh.until('it died', () => seen.dead)
   at.mesh.network.fate = (_from, _to, { kind }) => (kind === 'seal' ? 'lost' : 0) // nobody delivers it at the moment
-  await at.mesh.await(at.runtimes.get(zero)!.stop('Ledger', 'b', 60_000))
+  await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'b', { keepName: true, timeoutMs: 60_000 }))
   await at.mesh.await(at.runtimes.get(zero)!.create('Ledger', 'b'))
   await at.call(zero, 'b', 'add', 'new')
   at.mesh.network.fate = undefined
   await at.mesh.clock.run(15_000)
   expect(await at.tokens(zero, 'b')).toEqual(['new'])
-  expect(at.failed.map(({ error }) => (error as { code: string }).code)).toEqual(['ACTOR_DIED'])
+  expect(at.failed).toEqual([])
 })
 
-test('outbox S5: a repeated send to a deleted actor does not create another one', async () => {
+test('[repeat-outlives-actor] a repeated send to a deleted actor does not create another one', async () => {
   const at = await meshOf(5)
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -228,8 +228,8 @@ test('outbox S5: a repeated send to a deleted actor does not create another one'
   at.mesh.network.fate = undefined
   await at.recovered(boot)
   await at.mesh.clock.run(15_000)
-  expect(at.isNamed('c')).toBe(false)
-  expect(at.failed.map(({ error }) => (error as { code: string }).code)).toEqual(['ACTOR_DIED'])
+  expect(await at.exists('c')).toBe(false)
+  expect(at.failed).toEqual([])
   await at.call(zero, 'a', 'post', 's2', 'Ledger', 'c')
   await quiet(at)
   expect(await at.tokens(zero, 'c')).toEqual(['s2.sent'])

@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { isSetAside } from '../mesh/registry/trials.ts'
-import { STEADY_MS } from '../node/actors/activation/restarts.ts'
+import { STEADY_MS } from '../node/actors/activation/health.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, LEDGER_KINDS, meshOf, watch } from './actor-stage.ts'
 import { Ledger, WideLedger } from './ledger.ts'
@@ -125,6 +125,21 @@ test('trials B1 B2: a call that ends its hosts is set aside, even if its caller 
   expect(await at.call(zero, 'a', 'add', 'a2')).toMatchObject({ size: 2 })
 })
 
+test.each(['deadly', 'onActivate'])(
+  'trials B1 B2: the first call of a name is set aside, too, although it creates nothing: %s',
+  async (poison) => {
+    const { at, ended } = await supervised()
+    const [zero, one] = at.ids as [PeerId, PeerId]
+    await at.tokens(zero, 'a')
+    await at.move('a', one)
+    deadly.is = (what) => what === poison
+    at.send(zero, 'a', 'add', ['deadly'])
+    await until(at, 'it is set aside', () => setAsideOf(at, 'a').length > 0)
+    await at.mesh.clock.run(5000)
+    expect([ended.length, await at.exists('a')]).toEqual([3, false])
+  },
+)
+
 /** After this time at its next home, the registry has forgotten that an actor lost a host (ADR 0034). */
 const FORGOTTEN_MS = STEADY_MS + 3000
 
@@ -153,7 +168,7 @@ test('trials B1 B2: a call that is abandoned, and repeated only after its actor 
     answers.push(await call)
     await at.call(zero, 'a', 'size')
     await at.mesh.clock.run(FORGOTTEN_MS)
-    expect(at.entry('a')!.failures).toBeUndefined()
+    expect(at.entry('a')!.crashes).toBeUndefined()
   }
   expect([answers.at(-1), ended.length]).toEqual(['SET_ASIDE', 3])
 })
@@ -176,7 +191,7 @@ test('trials B1 B2: an actor that ends its hosts at its start has to wait, until
   await at.mesh.clock.run(20_000)
   expect(ended.length).toBe(length)
   deadly.is = () => false
-  await at.mesh.await(at.runtimes.get(caller)!.kill('Ledger', 'a', true))
+  await at.mesh.await(at.runtimes.get(caller)!.restart('Ledger', 'a', { force: true }))
   expect(await at.mesh.await(waiting)).toMatchObject({ tokens: ['a1', 'a2'] })
 })
 

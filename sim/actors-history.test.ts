@@ -2,14 +2,10 @@
 
 import { expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { toSend } from '../node/actors/activation/system-calls.ts'
-import { START } from '../node/actors/activation/trials.ts'
-import { makeTarget } from '../node/actors/call/target.ts'
-import { BECOME } from '../node/actors/type/reserved.ts'
 import type { ActorHistory } from '../node/api/history.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
-import { Ledger, type Listed, WideLedger } from './ledger.ts'
+import { Ledger, WideLedger } from './ledger.ts'
 
 /** A ledger whose type promises its history. */
 class Kept extends Ledger {
@@ -20,7 +16,6 @@ class Kept extends Ledger {
 const ref = (at: ActorMesh, from: PeerId, name: string) => at.runtimes.get(from)!.ref('Ledger', name)
 const history = (at: ActorMesh, from: PeerId, name = 'a'): Promise<ActorHistory> =>
   at.mesh.await(ref(at, from, name).history())
-const isReserved = (at: ActorMesh, peer: PeerId): boolean => at.registry(peer).actors.has(at.key('copy'))
 const numbers = ({ records }: ActorHistory): readonly number[] => records.map(({ record }) => record)
 
 test('guarantees R10: an unacknowledged record is in no history, and its number goes to another record', async () => {
@@ -102,74 +97,6 @@ test.each([
     expect(await code(at.mesh.await(ref(at, reader, 'a').rewind(undefined as never)))).toBe('BAD_INPUT')
   },
 )
-
-/** Makes the ledger `copy` as if it was deleted, and a backup had it with the state of `a`. */
-async function restoreCopy(at: ActorMesh, from: PeerId): Promise<void> {
-  const { backups, inspection } = at.runtimes.get(from)!
-  const state = (await inspection.state(at.key('a'), undefined)).state as object
-  const first = toSend({ state, version: 0, fields: Object.keys(state) })
-  await backups.recreate(makeTarget('Ledger', 'copy', undefined, []), at.entry('a')!, first)
-}
-
-test('first-state N1: hosts of a copy die while it is made: nobody sees it with another state than the original’s', async () => {
-  for (let moment = 0; moment < 8; moment++) {
-    const at = await meshOf(5, { seed: moment + 1 })
-    const [zero, one] = at.ids as [PeerId, PeerId]
-    await at.place('a', one, 'a1')
-    await at.call(zero, 'a', 'add', 'a2')
-    const origin = await at.call<Listed>(zero, 'a', 'all')
-    const restoring = at.mesh.await(restoreCopy(at, zero), 90_000)
-    restoring.catch(() => {})
-    await at.mesh.until('the copy is in the registry', () => isReserved(at, zero))
-    const early = at.send(zero, 'copy', 'all')
-    await at.mesh.clock.run(moment * 3)
-    const home = at.home('copy', zero)
-    if (home !== zero) at.mesh.kill(home)
-    await restoring
-    expect(await at.mesh.await(early, 90_000)).toEqual(origin)
-    expect(await at.tokens(zero, 'copy')).toEqual(['a1', 'a2'])
-    expect(await at.tokens(zero, 'a')).toEqual(['a1', 'a2'])
-  }
-})
-
-test('first-state N2: a copy without its creator is abandoned at its home, and keeps no journal of lost peers', async () => {
-  const at = await meshOf(5)
-  const [zero, one] = at.ids as [PeerId, PeerId]
-  await at.place('a', zero, 'a1')
-  restoreCopy(at, one).catch(() => {})
-  await at.mesh.until('the copy is in the registry', () => isReserved(at, one))
-  at.mesh.kill(one)
-  expect(await code(at.mesh.await(at.send(zero, 'copy', 'all', [], 2000)))).toBe('ACTOR_UNAVAILABLE')
-  await at.mesh.until('it is given up', () => at.entry('copy')?.status.kind === 'dead', 120_000)
-  expect(at.entry('copy')!.sources).toEqual([])
-  await at.mesh.await(restoreCopy(at, zero))
-  expect(await at.tokens(zero, 'copy')).toEqual(['a1'])
-})
-
-test('trials B1: a copy that waits for its state is not blamed for the loss of its hosts', async () => {
-  const at = await meshOf(7)
-  const [zero] = at.ids as [PeerId]
-  await at.place('a', zero, 'a1')
-  let isHeld = true
-  at.onFrame = ({ frame }) => !(isHeld && 'method' in frame && frame.method === BECOME)
-  const restoring = restoreCopy(at, zero)
-  restoring.catch(() => {})
-  await at.mesh.until('the copy is in the registry', () => isReserved(at, zero))
-  const reading = at.send(zero, 'copy', 'all')
-  for (let losses = 0; losses < 4; losses++) {
-    if (at.home('copy') === zero) await at.move('copy', at.others(zero)[0]!)
-    const { home } = at.entry('copy')!
-    const peer = at.home('copy')
-    at.mesh.kill(peer)
-    await at.recovered(home!)
-    await at.mesh.start(peer)
-    await at.mesh.clock.run(3000)
-    expect(at.entry('copy')!.trials ?? []).not.toContainEqual(expect.objectContaining(START))
-  }
-  isHeld = false
-  await at.mesh.await(restoring, 90_000)
-  expect(await at.mesh.await(reading)).toMatchObject({ tokens: ['a1'] })
-})
 
 /** Checks that each addition has a record whose state can be read. */
 async function expectAll(at: ActorMesh, from: PeerId, tokens: readonly string[]): Promise<void> {

@@ -4,14 +4,14 @@ import { describe, expect, test } from 'vitest'
 import type { LogKey, PeerId } from '../mesh/ids.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
 import type { ActorMesh, ActorMeshOptions, SentFrame } from './actor-mesh.ts'
-import { code, LEDGER_KINDS, meshOf, watch } from './actor-stage.ts'
+import { code, LEDGER_KINDS, meshOf, noticeOf, watch } from './actor-stage.ts'
 import { Ledger, type Seen, WideLedger } from './ledger.ts'
 
 /** Asks the head for a move, and waits only for its commit. */
 async function beginMove(at: ActorMesh, name: string, to: PeerId): Promise<void> {
-  const { key: actor, epoch } = at.entry(name)!
+  const { key: shard, epoch } = at.entry(name)!
   const { driver } = at.mesh.peers.get(at.head)!
-  await at.mesh.await(driver.command({ kind: 'move', actor, epoch, to }))
+  await at.mesh.await(driver.command({ kind: 'move', shard, epoch, to }))
 }
 
 /** The head does not hear that this peer has released an actor, until the messages pass again. */
@@ -25,7 +25,7 @@ function holdReleases(at: ActorMesh, peer: PeerId): { readonly came: boolean } {
   return report
 }
 
-test('activation H3 serveAfterRelease: between its release and the commit of that, an actor answers nothing', async () => {
+test('[nothing-after-release] serveAfterRelease: between its release and the commit of that, an actor answers nothing', async () => {
   const at = await meshOf(5)
   const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -43,7 +43,7 @@ test('activation H3 serveAfterRelease: between its release and the commit of tha
 })
 
 test.each(LEDGER_KINDS)(
-  'activation H3 startAfterRelease: a call that waited for a state is not executed if the state has moved, %s',
+  '[nothing-after-release] startAfterRelease: a call that waited for a state is not executed if the state has moved, %s',
   async (_, types) => {
     const at = await meshOf(7, { types })
     const [zero, one] = at.ids as [PeerId, PeerId]
@@ -70,7 +70,7 @@ test.each(LEDGER_KINDS)(
   },
 )
 
-test('activation H1 passOverASource: a new home that cannot read the state waits for it', async () => {
+test('[no-segment-skipped] passOverASource: a new home that cannot read the state waits for it', async () => {
   const at = await meshOf(7)
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -181,20 +181,18 @@ test('outgoing-call C2 believeALateResult: the old home has changed nothing, but
   expect(answer).toBe(true)
 })
 
-test('outgoing-call C4 believeAnOldEnd: a caller with an old registry asks the head before it reports that an actor has ended', async () => {
+test('a caller whose old registry shows an actor as stopped reaches the next one', async () => {
   const at = await meshOf(5)
   const [zero, , , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.call(zero, 'a', 'add', 'a1')
   const runtime = at.runtimes.get(zero)!
-  await at.mesh.await(runtime.stop('Ledger', 'a'))
-  await at.mesh.until('all know', () => at.entry('a', three)?.status.kind === 'stopped')
+  await at.mesh.await(runtime.delete('Ledger', 'a', { keepName: true }))
+  await at.mesh.until('all know', () => noticeOf(at, 'a', three)?.status === 'stopped')
   at.mesh.network.fate = (_from, to, { kind }) => (to === three && kind === 'records' ? 'lost' : 0)
   await at.mesh.await(runtime.create('Ledger', 'a'))
   await at.call(zero, 'a', 'add', 'new')
   const reading = at.send(three, 'a', 'all')
-  const seen = watch(reading)
   await at.mesh.clock.run(300)
-  expect(seen.settled).toBe(false)
   at.mesh.network.fate = undefined
   expect(await at.mesh.await(reading, 90_000)).toMatchObject({ tokens: ['new'] })
 })

@@ -238,7 +238,7 @@ test('a thread that is still starting ends when its actor is stopped', async () 
     const first = code(runtime.call('Ledger', name, 'add', ['t']))
     await at.mesh.until('its thread starts', () => running() > 0)
     await at.mesh.clock.run(n / 2)
-    await at.mesh.await(runtime.stop('Ledger', name))
+    await at.mesh.await(runtime.delete('Ledger', name, { keepName: true }))
     expect(running()).toBe(0)
     await at.mesh.await(first)
   }

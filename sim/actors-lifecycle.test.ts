@@ -2,11 +2,9 @@
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import type { MeshMessage } from '../mesh/messages.ts'
-import { isHalted } from '../mesh/registry/endings.ts'
 import type { DeactivateReason } from '../node/api/actor.ts'
 import type { ActorMesh, SentFrame } from './actor-mesh.ts'
-import { code, LEDGER_KINDS, meshOf, watch } from './actor-stage.ts'
+import { code, LEDGER_KINDS, meshOf, noticeOf, watch } from './actor-stage.ts'
 import { Ledger, WideLedger } from './ledger.ts'
 
 const IDLE_MS = 2000
@@ -70,13 +68,13 @@ test('a passivated actor is stopped, and its name begins again', async () => {
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('a', one, 'old')
   await asleep(at, 'a')
-  await at.mesh.await(at.runtimes.get(zero)!.stop('Ledger', 'a'))
+  await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a', { keepName: true }))
   expect(await code(at.mesh.await(at.send(two, 'a', 'all')))).toBe('ACTOR_DIED')
   await at.mesh.await(at.runtimes.get(zero)!.create('Ledger', 'a'))
   expect(await at.tokens(two, 'a')).toEqual([])
 })
 
-test('passive P2: a late copy of a call that threw gets the old answer after a passivation, and is never executed', async () => {
+test('[sleeper-keeps-answers] a late copy of a call that threw gets the old answer after a passivation, and is never executed', async () => {
   const at = await meshOf(5, { idleMs: IDLE_MS })
   const [zero, one, , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -101,7 +99,7 @@ test('passive P2: a late copy of a call that threw gets the old answer after a p
   expect(await at.tokens(zero, 'a')).toEqual(['a1'])
 })
 
-test('passive P2: a passivated actor is copied into the next journal with its answers to calls that threw', async () => {
+test('[sleeper-keeps-answers] a passivated actor is copied into the next journal with its answers to calls that threw', async () => {
   const at = await meshOf(5, { idleMs: IDLE_MS, settings: { journalMaxBytes: 200_000 } })
   const [zero, one, , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -124,7 +122,7 @@ test('passive P2: a passivated actor is copied into the next journal with its an
   expect(await at.tokens(zero, 'a')).toEqual(['a1'])
 })
 
-test('passive P1: an actor with an unacknowledged record is not passivated, and answers nothing that may be lost', async () => {
+test('[sleep-only-saved] an actor with an unacknowledged record is not passivated, and answers nothing that may be lost', async () => {
   const at = await meshOf(5, { idleMs: IDLE_MS })
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -235,7 +233,7 @@ test('outbox S1: sends of onActivate leave once, when their record is acknowledg
   expect(await at.tokens(zero, 'other')).toEqual(['o1', 'a is up'])
 })
 
-test('activation H3: an actor that is moved while onActivate runs reveals nothing more of that life', async () => {
+test('[nothing-after-release] an actor that is moved while onActivate runs reveals nothing more of that life', async () => {
   let goOn: (() => void) | undefined
   class Newborn extends Ledger {
     override async onActivate(): Promise<void> {
@@ -269,15 +267,15 @@ test('kill: the life ends in the middle of a call; the state returns, and calls 
   await at.place('a', one, 'a1')
   await at.place('b', two, 'b1')
   await at.call(zero, 'a', 'add', 'a2')
-  const { epoch, restarts } = at.entry('a')!
+  const { epoch } = at.entry('a')!
   // The method waits for an answer that never comes, so only the end of this life frees the actor.
-  at.onFrame = ({ frame }) =>
-    !(frame.kind === 'call' && frame.id.path !== '' && at.entry('a')!.epoch === epoch)
+  at.onFrame = ({ frame }) => !(frame.kind === 'call' && frame.id.path !== '')
   const slow = at.send(zero, 'a', 'slowly', ['s1', 'Ledger', 'b', 1])
   const behind = at.send(two, 'a', 'add', ['a3'])
   await at.mesh.clock.run(500)
-  await at.mesh.await(at.runtimes.get(zero)!.kill('Ledger', 'a', true))
-  expect(at.entry('a', zero)).toMatchObject({ epoch: epoch + 1, restarts: restarts + 1 })
+  await at.mesh.await(at.runtimes.get(zero)!.restart('Ledger', 'a', { force: true }))
+  expect(at.entry('a', zero)).toMatchObject({ epoch })
+  at.onFrame = () => true
   await at.mesh.await(Promise.all([slow, behind]))
   const tokens = await at.tokens(zero, 'a')
   expect(tokens.slice(0, 2)).toEqual(['a1', 'a2'])
@@ -297,7 +295,7 @@ test('kill: a running method can make no more calls', async () => {
   await at.place('b', two, 'b1')
   const looping = code(at.send(zero, 'a', 'loop'))
   await at.mesh.clock.run(500)
-  await at.mesh.await(at.runtimes.get(zero)!.kill('Ledger', 'a', false))
+  await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a', { force: true, keepName: true }))
   const { length } = await at.tokens(three, 'b')
   expect(length).toBeGreaterThan(10)
   await at.mesh.clock.run(3000)
@@ -327,22 +325,22 @@ test.each(['passivated', 'stopping', 'moving'] as const)(
     if (reason === 'stopping')
       at.runtimes
         .get(zero)!
-        .stop('Ledger', 'a')
+        .delete('Ledger', 'a', { keepName: true })
         .catch(() => {})
     if (reason === 'moving') {
-      const { key: actor, epoch } = at.entry('a')!
-      await at.mesh.await(at.mesh.peers.get(at.head)!.driver.command({ kind: 'move', actor, epoch, to: two }))
+      const { key: shard, epoch } = at.entry('a')!
+      await at.mesh.await(at.mesh.peers.get(at.head)!.driver.command({ kind: 'move', shard, epoch, to: two }))
     }
     for (let waited = 0; waited < 50 && (await said()) === 0; waited++) await at.mesh.clock.run(100)
     expect(await said()).toBeGreaterThan(0)
     const before = at.mesh.clock.now
-    await at.mesh.await(at.runtimes.get(zero)!.kill('Ledger', 'a', false))
+    await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a', { force: true, keepName: true }))
     expect(at.mesh.clock.now - before).toBeLessThan(1000)
     const then = await said()
     await at.mesh.clock.run(3000)
     expect(await said()).toBe(then)
     talkative.is = false
-    expect(at.entry('a')!.status.kind).toBe('dead')
+    expect(noticeOf(at, 'a')?.status).toBe('stopped')
     await at.mesh.await(at.runtimes.get(zero)!.create('Ledger', 'a'))
     expect(await at.tokens(zero, 'a')).toEqual([])
   },
@@ -368,12 +366,12 @@ test('kill of a passivated actor, and of one whose host is lost meanwhile', asyn
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
   await asleep(at, 'a')
-  await at.mesh.await(at.runtimes.get(zero)!.kill('Ledger', 'a', true))
+  await at.mesh.await(at.runtimes.get(zero)!.restart('Ledger', 'a', { force: true }))
   expect(await at.tokens(two, 'a')).toEqual(['a1'])
   const victim = at.home('a')
   const from = at.others(victim)[0]!
   at.split([victim], at.others(victim))
-  const killing = at.runtimes.get(from)!.kill('Ledger', 'a', true, 60_000)
+  const killing = at.runtimes.get(from)!.restart('Ledger', 'a', { force: true, timeoutMs: 60_000 })
   await at.mesh.await(killing, 60_000)
   expect(await at.tokens(from, 'a')).toEqual(['a1'])
   at.mesh.network.heal()
@@ -383,15 +381,15 @@ test('kill without restart: later calls fail with ActorDiedError; create makes a
   const at = await meshOf(5)
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
-  await at.mesh.await(at.runtimes.get(zero)!.kill('Ledger', 'a', false))
-  expect(at.entry('a', zero)!.status).toEqual({ kind: 'dead', cause: 'it was killed' })
+  await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a', { force: true, keepName: true }))
+  expect(noticeOf(at, 'a', zero)?.status).toBe('stopped')
   for (const from of [zero, one, two])
     expect(await code(at.mesh.await(at.send(from, 'a', 'all')))).toBe('ACTOR_DIED')
   await at.mesh.await(at.runtimes.get(zero)!.create('Ledger', 'a'))
   expect(await at.tokens(two, 'a')).toEqual([])
 })
 
-test('apply A7 delete: a late call to a deleted actor has no effect, and the name begins again', async () => {
+test('a late call to a deleted actor has no effect, and the name begins again', async () => {
   const at = await meshOf(5, { idleMs: IDLE_MS })
   const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'old')
@@ -404,48 +402,41 @@ test('apply A7 delete: a late call to a deleted actor has no effect, and the nam
   const life = () => at.mesh.await(at.runtimes.get(zero)!.directory.entryOf(at.key('a')))
   const before = await life()
   await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a'))
-  expect(at.isNamed('a', zero)).toBe(false)
+  expect(await at.exists('a', zero)).toBe(false)
   const again = { ...late!, frame: { ...late!.frame, method: 'add' } as SentFrame['frame'] }
   for (const id of at.ids) at.repeat(again, id)
   await at.mesh.clock.run(4000)
-  expect(at.isNamed('a')).toBe(false)
+  expect(await at.exists('a')).toBe(false)
   // A call creates a missing actor, as if it had never existed.
-  await at.mesh.until('one knows it', () => !at.isNamed('a', one))
   await at.place('a', one, 'new')
   for (const id of at.ids) at.repeat(again, id)
   await at.mesh.clock.run(4000)
   expect(await at.tokens(two, 'a')).toEqual(['new'])
   const after = await life()
   expect(after.incarnation).toBeGreaterThan(before.incarnation)
-  expect(after.epoch).toBeGreaterThan(before.epoch)
   const boot = at.boot(one)
   at.mesh.kill(one)
   await at.recovered(boot)
   expect(await at.tokens(two, 'a')).toEqual(['new'])
 })
 
-test('apply A5: a peer that was cut off does not repeat the creation of an actor that others have stopped since', async () => {
+test('a peer that was cut off does not repeat the creation of an actor that others have stopped since', async () => {
   const at = await meshOf(5)
   const [zero, one] = at.ids as [PeerId, PeerId]
   const boot = at.boot(one)
-  let asked = 0
-  at.mesh.network.trace = (from, _to, message) => {
-    if (from === one && message.kind === 'cmd' && message.issued.command.kind === 'create') asked++
-  }
-  at.mesh.network.fate = (_from, to, { kind }) =>
-    to === one && (kind === 'done' || kind === 'records') ? 'lost' : 0
-  const created = code(at.runtimes.get(one)!.create('Ledger', 'a', { options: { maxRestarts: 77 } }))
-  await at.mesh.until('it is made', () => at.entry('a') !== undefined)
+  await at.tokens(one, 'a')
+  await at.move('a', zero)
+  at.onFrame = ({ to }) => to !== one
+  const created = code(at.runtimes.get(one)!.create('Ledger', 'a'))
+  await at.mesh.clock.run(500)
   at.split([one], at.others(one))
-  at.mesh.network.fate = undefined
+  at.onFrame = () => true
   await at.recovered(boot)
-  await at.mesh.await(at.runtimes.get(zero)!.stop('Ledger', 'a'))
-  const before = asked
+  await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a', { keepName: true }))
   at.mesh.network.heal()
   await at.mesh.clock.run(10_000)
-  expect(asked).toBeGreaterThan(before)
-  expect(at.entry('a')).toMatchObject({ incarnation: 1, status: { kind: 'stopped' } })
-  expect(await at.mesh.await(created)).toBe('MESH_UNAVAILABLE')
+  expect(await code(at.tokens(zero, 'a'))).toBe('ACTOR_DIED')
+  expect(await at.mesh.await(created)).toBe('CALL_EXPIRED')
 })
 
 test.each([2, 3, 4])(
@@ -461,17 +452,18 @@ test.each([2, 3, 4])(
       // The peer first hears that its command has no effect, then the reason, and finally both at once.
       if (to === one && message.kind === 'done') isAnswered ||= isCut
       if (isCut && !isAnswered && to === one && message.kind === 'records') return 'lost'
-      if (isCut || from !== one || message.kind !== 'cmd' || message.issued.command.kind !== 'stop') return 0
+      if (isCut || from !== one || message.kind !== 'cmd' || message.issued.command.kind !== 'move') return 0
       isCut = true
       at.split([one], at.others(one))
       return 'lost'
     }
-    const stopped = at.runtimes.get(one)!.stop('Ledger', 'b', 60_000)
+    const { key: shard, epoch } = at.entry('b')!
+    const moved = at.mesh.peers.get(one)!.driver.command({ kind: 'move', shard, epoch }, 60_000)
     await at.mesh.until('it is cut off', () => isCut)
     await at.recovered(boot)
     at.mesh.network.heal()
-    await at.mesh.await(stopped, 90_000)
-    expect(at.entry('b')!.status.kind).toBe('stopped')
+    await at.mesh.await(moved, 90_000)
+    await at.mesh.until('it has moved', () => at.entry('b')!.epoch > epoch)
   },
 )
 
@@ -487,7 +479,6 @@ test.each(LEDGER_KINDS)(
     await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a', { timeoutMs: 60_000 }), 60_000)
     expect(at.registry(zero).boots.get(boot)?.status).toBe('dead')
     expect(write.settled).toBe(false)
-    await at.mesh.until('two knows it', () => !at.isNamed('a', two))
     await at.call(two, 'a', 'add', 'new')
     at.mesh.network.heal()
     await at.mesh.until('the old host has a new boot', () => {
@@ -499,7 +490,7 @@ test.each(LEDGER_KINDS)(
 )
 
 test.each([3, 5, 6])(
-  'apply A7, outgoing-call C3: a caller that has not heard of a deletion reaches the new actor, and never the deleted one, seed %i',
+  'a caller that has not heard of a deletion reaches the new actor, and never the deleted one, seed %i',
   async (seed) => {
     const at = await meshOf(5, { seed })
     const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
@@ -510,20 +501,17 @@ test.each([3, 5, 6])(
     const early = code(at.send(three, 'a', 'add', ['early']))
     await at.mesh.clock.run(500)
     // Created again at the same home, so only the numbers of its life distinguish the two.
-    await at.mesh.until('one knows it', () => !at.isNamed('a', one))
     await at.place('a', one, 'new')
     const late = code(at.send(three, 'a', 'add', ['late']))
     const read = code(at.send(three, 'a', 'all'))
     await at.mesh.clock.run(2000)
-    expect(at.registry(three).forgotten.names.size).toBe(0)
-    expect(await at.tokens(two, 'a')).toEqual(['new'])
     at.mesh.network.fate = undefined
     expect(await at.mesh.await(Promise.all([early, late, read]))).not.toContain('ACTOR_DIED')
     expect((await at.tokens(two, 'a')).toSorted()).toEqual(['early', 'late', 'new'])
   },
 )
 
-/** Ledger `a` was deleted, and the registry of `behind` still has it at `host`. */
+/** Ledger `a` was deleted, and the registry of `behind` has not changed since. */
 async function deletedUnheard(): Promise<{ at: ActorMesh; host: PeerId; behind: PeerId }> {
   const at = await meshOf(5)
   const [zero, host, , behind] = at.ids as [PeerId, PeerId, PeerId, PeerId]
@@ -535,19 +523,18 @@ async function deletedUnheard(): Promise<{ at: ActorMesh; host: PeerId; behind: 
   return { at, host, behind }
 }
 
-test('outgoing-call C9: a call after a deletion creates the actor, also if later calls overtake it and the registry comes first', async () => {
+test('a call after a deletion creates the actor, also if later calls overtake it', async () => {
   const { at, behind } = await deletedUnheard()
   at.onFrame = ({ frame }) => !(frame.kind === 'call' && frame.actor === at.key('a'))
   const call = at.send(behind, 'a', 'add', ['new'])
   await at.call(behind, 'b', 'add', 'later')
   at.mesh.network.fate = undefined
-  await at.mesh.until('it has heard', () => !at.isNamed('a', behind))
   at.onFrame = () => true
   await at.mesh.await(call)
   expect(await at.tokens(behind, 'a')).toEqual(['new'])
 })
 
-test('outgoing-call C8: a call after a deletion creates the actor if the former host is gone', async () => {
+test('a call after a deletion creates the actor if the former host is gone', async () => {
   const { at, host, behind } = await deletedUnheard()
   at.mesh.kill(host)
   await at.mesh.clock.run(200)
@@ -558,21 +545,21 @@ test('outgoing-call C8: a call after a deletion creates the actor if the former 
   expect(await at.tokens(behind, 'a')).toEqual(['new'])
 })
 
-test('outgoing-call C9: a call that the deleted actor has run is not run by a new one, although its answer was lost', async () => {
+test('a call that the deleted actor has run is not run by a new one, although its answer was lost', async () => {
   const at = await meshOf(5)
   const [zero, one, , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'old')
   await at.mesh.until('it is known', () => at.entry('a', three)?.home === at.boot(one))
-  at.onFrame = ({ frame }) => !(frame.kind === 'answer' && frame.answer.kind === 'result')
+  at.onFrame = ({ to }) => to !== three
   const call = code(at.send(three, 'a', 'add', ['once']))
   await at.mesh.clock.run(500)
   await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a'))
   at.onFrame = () => true
-  expect(await at.mesh.await(call)).toBe('ACTOR_DIED')
-  expect(at.isNamed('a')).toBe(false)
+  expect(await at.mesh.await(call)).toMatch('"size":2')
+  expect(await at.exists('a')).toBe(false)
 })
 
-test('a call that waits for an actor while that is deleted gets an error, and creates nothing', async () => {
+test('a forced deletion fails the running call, and the waiting one reaches the next actor', async () => {
   const at = await meshOf(5)
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('a', one, 'old')
@@ -582,15 +569,10 @@ test('a call that waits for an actor while that is deleted gets an error, and cr
   await at.mesh.clock.run(500)
   const behind = at.send(two, 'a', 'add', ['late'])
   await at.mesh.clock.run(500)
-  const deleting = at.runtimes.get(zero)!.delete('Ledger', 'a')
-  deleting.catch(() => {})
-  await at.mesh.until('it is being deleted', () => at.entry('a')?.status.kind === 'stopping')
-  // A stop waits for a running call, but a kill does not.
-  await at.mesh.await(at.runtimes.get(two)!.kill('Ledger', 'a', false))
-  await at.mesh.await(deleting)
-  for (const call of [slow, behind]) expect(await code(at.mesh.await(call))).toBe('ACTOR_DIED')
-  await at.mesh.clock.run(4000)
-  expect(at.isNamed('a')).toBe(false)
+  await at.mesh.await(at.runtimes.get(two)!.delete('Ledger', 'a', { force: true }))
+  expect(await code(at.mesh.await(slow))).toBe('ACTOR_DIED')
+  await at.mesh.await(behind)
+  expect(await at.tokens(zero, 'a')).toEqual(['late'])
 })
 
 test('a start that throws at every home is retried, shows its cause meanwhile, and works once it is repaired', async () => {
@@ -602,21 +584,16 @@ test('a start that throws at every home is retried, shows its cause meanwhile, a
   at.mesh.kill(one)
   await at.recovered(boot)
   const read = at.call<{ tokens: string[] }>(zero, 'a', 'all')
-  await at.mesh.until('its failures are known', () => (at.entry('a')?.failures?.count ?? 0) > 3)
-  expect(at.entry('a')).toMatchObject({
-    status: { kind: 'running' },
-    failures: { cause: expect.stringContaining('not now') },
-  })
+  await at.mesh.until('it has failed a few times', () => hooked.failing < 4)
+  expect(noticeOf(at, 'a')).toMatchObject({ status: 'failing', text: expect.stringContaining('not now') })
   // The registry is on every disk, so it contains only the beginning of a cause.
-  expect(at.entry('a')!.failures!.cause.length).toBeLessThan(1100)
+  expect(noticeOf(at, 'a')!.text.length).toBeLessThan(1100)
   expect((await read).tokens.filter((token) => token === 'back').length).toBeGreaterThan(0)
   expect(await at.tokens(two, 'a')).toContain('a1')
-  await at.mesh.until('its cause is gone', () => at.entry('a')!.failures?.cause === '')
-  await at.mesh.clock.run(100_000)
-  expect(at.entry('a')!.failures).toBeUndefined()
+  await at.mesh.until('its cause is gone', () => noticeOf(at, 'a') === undefined)
 })
 
-test('guarantees R4: a late report of failed starts halts an actor, which keeps what it has answered since', async () => {
+test('a failed start halts an actor also at its next owner, although the registry never hears of it', async () => {
   class Brittle extends Hooked {
     static override readonly options = { ...Ledger.options, maxRestarts: 0 }
   }
@@ -625,32 +602,14 @@ test('guarantees R4: a late report of failed starts halts an actor, which keeps 
   const one = at.others(at.head)[0]!
   await at.place('a', one, 'a1')
   await asleep(at, 'a')
-  const { head } = at
-  const { network } = at.mesh
-  const isReport = (message: MeshMessage): boolean =>
-    message.kind === 'cmd' && message.issued.command.kind === 'failed'
-  let reports = 0
-  // The host abandons the report after 15 s. By then, the only copy on its way has not arrived.
-  network.fate = (_from, _to, message) => (!isReport(message) ? 0 : ++reports === 1 ? 16_000 : 'lost')
-  network.onDelivery = (_from, _to, message) => {
-    if (!isReport(message)) return
-    network.cut(one, head, 'unnoticed')
-    network.cut(head, one, 'unnoticed')
-  }
+  at.mesh.network.fate = (_from, _to, message) =>
+    message.kind === 'cmd' && message.issued.command.kind === 'notice' ? 'lost' : 0
   hooked.failing = 1
-  await at.call(one, 'a', 'add', 'a2')
-  expect(reports).toBeGreaterThan(0)
-  await at.mesh.until('the report is counted', () => at.entry('a', head)!.status.kind !== 'running')
-  const late = await code(at.mesh.await(at.send(one, 'a', 'add', ['a3'], 1000)))
-  network.heal()
-  await at.mesh.until(
-    'it is halted',
-    () => isHalted(at.entry('a')!) && at.entry('a')!.status.kind === 'running',
-  )
-  await expect(at.call(one, 'a', 'add', 'a4')).rejects.toThrow('not now')
-  await at.mesh.await(at.runtimes.get(one)!.restart('Ledger', 'a'))
-  const answered = ['a1', 'a2', ...(late.startsWith('{') ? ['a3'] : [])]
-  expect(await at.tokens(one, 'a')).toEqual(expect.arrayContaining(answered))
+  await expect(at.call(one, 'a', 'add', 'a2')).rejects.toThrow('not now')
+  at.mesh.kill(one)
+  await expect(at.call(at.head, 'a', 'add', 'a3')).rejects.toThrow('not now')
+  await at.mesh.await(at.runtimes.get(at.head)!.restart('Ledger', 'a'))
+  expect((await at.tokens(at.head, 'a')).filter((token) => token.startsWith('a'))).toEqual(['a1'])
 })
 
 test('crash loop: an actor that ends its hosts is slowed down, and halted after maxRestarts', async () => {
@@ -671,7 +630,7 @@ test('crash loop: an actor that ends its hosts is slowed down, and halted after 
     at.mesh.kill(at.ids.find((id) => id === peer)!)
   }
   const isOver = () =>
-    at.live.some(({ driver }) => [...(driver.registry?.actors.values() ?? [])].some(isHalted))
+    at.live.some(({ id, driver }) => driver.registry && noticeOf(at, 'a', id)?.status === 'halted')
   for (let time = 0; time < 200 && !isOver(); time++) {
     at.send(at.live[time % at.live.length]!.id, 'a', 'size', [time], 900) // a different call each time, so none of them is blamed twice
     await at.mesh.clock.run(1000)
@@ -737,7 +696,7 @@ test('the journal of a passivated actor is rolled, and its alarm still runs', as
   expect(await at.tokens(zero, 'a')).toEqual(['a1', 'l', 'l.rung'])
 })
 
-test('apply A7, outbox S5: a send to a free name does not reach a later actor of that name', async () => {
+test('[repeat-outlives-actor] a send to a free name does not reach a later actor of that name', async () => {
   const at = await meshOf(5)
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -752,7 +711,6 @@ test('apply A7, outbox S5: a send to a free name does not reach a later actor of
     if (isAnswer) lost++
     return !isAnswer
   }
-  await at.mesh.until('one knows that it is free', () => !at.isNamed('b', one))
   await at.call(zero, 'a', 'post', 's', 'Ledger', 'b')
   await at.mesh.until(
     'it has arrived, and nobody knows',
@@ -774,10 +732,8 @@ test('a forced deletion frees the name, although the peer that has asked for it 
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('a', one, 'old')
   watch(at.runtimes.get(two)!.delete('Ledger', 'a', { force: true }))
-  await at.mesh.until('it is ending', () => at.entry('a')?.status.kind === 'stopping')
-  expect(at.entry('a')!.status).toMatchObject({ killed: true })
+  await at.mesh.until('it is ending', () => at.runtimes.get(one)!.savedOf(at.key('a'))?.unsaved !== 0)
   at.mesh.kill(two)
-  await at.mesh.until('its name is free', () => !at.isNamed('a', zero))
   await at.call(zero, 'a', 'add', 'new')
   expect(await at.tokens(zero, 'a')).toEqual(['new'])
 })

@@ -82,7 +82,7 @@ test('a field that a method has deleted or emptied stays so after a start and a 
   await at.call(from, 'a', 'unset', 'likes')
   const ref = runtime.ref('Ledger', 'a')
   const { record } = (await at.mesh.await(ref.history())).records[0]!
-  await at.mesh.await(runtime.kill('Ledger', 'a', true))
+  await at.mesh.await(runtime.restart('Ledger', 'a', { force: true }))
   expect(await at.call(from, 'a', 'all')).toStrictEqual({ title: undefined })
   await at.mesh.await(ref.rewind({ record }))
   expect(await at.call(from, 'a', 'all')).toStrictEqual({ title: undefined })

@@ -52,7 +52,14 @@ async function spoiled(token: string, type: ActorClass = Touchy, idleMs = 0) {
   const [from] = at.others(at.home('a')) as [PeerId]
   const runtime = at.runtimes.get(from)!
   const ref = runtime.ref('Ledger', 'a').with({ timeoutMs: 4000 })
-  return { at, types, from, runtime, ref, kill: () => at.mesh.await(runtime.kill('Ledger', 'a', true)) }
+  return {
+    at,
+    types,
+    from,
+    runtime,
+    ref,
+    kill: () => at.mesh.await(runtime.restart('Ledger', 'a', { force: true })),
+  }
 }
 
 const asleep = (at: ActorMesh): Promise<unknown> =>
@@ -82,7 +89,7 @@ test('no code of a sleeping actor sees the state that a restore replaces', async
 test.each([
   { where: 'in the peer’s thread', options: {} },
   { where: 'in a thread of its own', options: { isolation: { worker: import.meta.url } } },
-])('repairs F2: a start that hangs is interrupted by a restore, $where', async ({ options }) => {
+])('a start that hangs is interrupted by a restore, $where', async ({ options }) => {
   class Hanging extends Touchy {
     static override readonly options: ActorOptions = options
   }
@@ -129,7 +136,7 @@ test('a restore migrates the earlier state if the present one cannot be migrated
   const record = await at.mesh.await(runtime.ref('Ledger', 'a').rewind({ record: 2 }))
   const { state } = await at.mesh.await(runtime.inspection.state(at.key('a'), record))
   expect(state).toEqual({ tokens: ['good', 'migrated'] })
-  await at.mesh.await(runtime.kill('Ledger', 'a', true))
+  await at.mesh.await(runtime.restart('Ledger', 'a', { force: true }))
   expect(await at.tokens(from, 'a')).toEqual(['good', 'migrated'])
 })
 
@@ -197,7 +204,7 @@ test('a restore interrupts an alarm that hangs on the present state, and the ala
   expect([await at.tokens(from, 'a'), badStarts]).toEqual([['good', 'rung'], 1])
 })
 
-test('repairs F1: a restore takes effect once, although its answer is lost and the actor still cannot start', async () => {
+test('[order-is-a-record] a restore takes effect once, although its answer is lost and the actor still cannot start', async () => {
   const { at, runtime, kill } = await spoiled('throw')
   await kill()
   const ref = runtime.ref('Ledger', 'a')
@@ -210,7 +217,7 @@ test('repairs F1: a restore takes effect once, although its answer is lost and t
   expect(records.filter(({ kind }) => kind === 'rewind')).toHaveLength(1)
 })
 
-test('repairs F3: calls and a restore keep their order while a sleeping actor starts', async () => {
+test('calls and a restore keep their order while a sleeping actor starts', async () => {
   let pause = async (): Promise<void> => {}
   class Drowsy extends Touchy {
     protected override onActivate(): Promise<void> {
@@ -242,7 +249,7 @@ function dawdling() {
   return { Dawdling, goOn: goOn.resolve }
 }
 
-test('repairs F1: a restore that waited for a start is left to the object, also while it waits for its turn there', async () => {
+test('[order-is-a-record] a restore that waited for a start is left to the object, also while it waits for its turn there', async () => {
   const { Dawdling, goOn } = dawdling()
   const { at, from, ref } = await spoiled('odd', Dawdling, IDLE_MS)
   await asleep(at)

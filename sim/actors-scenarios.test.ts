@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { ActorMesh, type SentFrame } from './actor-mesh.ts'
-import { code, LEDGER_KINDS, meshOf, watch } from './actor-stage.ts'
+import { code, LEDGER_KINDS, meshOf, noticeOf, watch } from './actor-stage.ts'
 import type { Listed, Relayed, Seen } from './ledger.ts'
 
 test('move-to-a-host-with-an-older-journal: the newest epoch wins, not the newest journal', async () => {
@@ -80,7 +80,7 @@ test('stop-then-recreate-while-the-host-is-cut-off: the old host answers nothing
   await at.place('a', one, 'old')
   const boot = at.boot(one)
   at.split([one], at.others(one))
-  const stopping = at.runtimes.get(zero)!.stop('Ledger', 'a', 60_000)
+  const stopping = at.runtimes.get(zero)!.delete('Ledger', 'a', { keepName: true, timeoutMs: 60_000 })
   const read = at.send(one, 'a', 'all')
   const write = at.send(one, 'a', 'add', ['lost'])
   const seen = [watch(read), watch(write)]
@@ -101,18 +101,17 @@ test('a stop that meets the recovery of the host ends the actor; its name is fre
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('a', one, 'old')
   at.mesh.kill(one)
-  const stopping = at.runtimes.get(zero)!.stop('Ledger', 'a', 60_000)
+  const stopping = at.runtimes.get(zero)!.delete('Ledger', 'a', { keepName: true, timeoutMs: 60_000 })
   await at.mesh.await(stopping, 60_000)
-  expect(at.entry('a')?.status.kind).toBe('stopped')
-  expect(at.entry('a')?.home).toBe(null)
+  expect(noticeOf(at, 'a')?.status).toBe('stopped')
   await at.mesh.start(one)
   await at.mesh.clock.run(5000)
-  expect(at.entry('a')?.status.kind).toBe('stopped')
+  expect(noticeOf(at, 'a')?.status).toBe('stopped')
   await at.mesh.await(at.runtimes.get(two)!.create('Ledger', 'a'))
   expect(await at.tokens(two, 'a')).toEqual([])
 })
 
-test('if a host dies while it stops an actor, the actor stays stopped', async () => {
+test('if a host dies while a stop waits for a call, the next one stops the actor', async () => {
   const at = await meshOf(5)
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -121,13 +120,14 @@ test('if a host dies while it stops an actor, the actor stays stopped', async ()
   at.onFrame = ({ frame }) => !(frame.kind === 'call' && frame.id.path !== '')
   at.send(zero, 'a', 'slowly', ['a2', 'Ledger', 'b', 1])
   await at.mesh.clock.run(500)
-  const stopping = at.runtimes.get(zero)!.stop('Ledger', 'a', 60_000)
-  await at.mesh.until('it is stopping', () => at.entry('a')?.status.kind === 'stopping')
+  const stopping = at.runtimes.get(zero)!.delete('Ledger', 'a', { keepName: true, timeoutMs: 60_000 })
+  const seen = watch(stopping)
   await at.mesh.clock.run(1000)
-  expect(at.entry('a')?.status.kind).toBe('stopping')
+  expect(seen.settled).toBe(false)
+  at.onFrame = () => true
   at.mesh.kill(one)
   await at.mesh.await(stopping, 60_000)
-  expect(at.entry('a')?.status.kind).toBe('stopped')
+  expect(noticeOf(at, 'a')?.status).toBe('stopped')
   expect(await code(at.mesh.await(at.send(two, 'a', 'all')))).toBe('ACTOR_DIED')
 })
 
@@ -144,7 +144,7 @@ test('release-acknowledged-then-head-dies: the actor is moved by the next head, 
   }
   expect(at.head).toBe(zero)
   const { driver } = at.mesh.peers.get(zero)!
-  await at.mesh.await(driver.command({ kind: 'move', actor: at.entry('a')!.key, epoch, to: two }))
+  await at.mesh.await(driver.command({ kind: 'move', shard: at.entry('a')!.key, epoch, to: two }))
   await at.mesh.until('the head is dead', () => dead)
   expect(await at.tokens(three, 'a')).toEqual(['a1'])
   await at.mesh.until('it moved', () => at.entry('a', three)!.epoch > epoch && at.home('a', three) === two)
@@ -164,7 +164,7 @@ test('release-acknowledged-then-its-host-dies: recovery reads the release', asyn
     at.mesh.kill(one)
   }
   const { driver } = at.mesh.peers.get(zero)!
-  await at.mesh.await(driver.command({ kind: 'move', actor: at.entry('a')!.key, epoch, to: two }))
+  await at.mesh.await(driver.command({ kind: 'move', shard: at.entry('a')!.key, epoch, to: two }))
   await at.mesh.until('the host is dead', () => dead)
   expect(await at.tokens(three, 'a')).toEqual(['a1'])
 })
@@ -573,9 +573,9 @@ test('move away, write there, and back to a host that dies before its first snap
   await at.place('a', one, 'a1')
   await at.move('a', two)
   await at.call(zero, 'a', 'add', 'a2')
-  const { key: actor, epoch } = at.entry('a')!
+  const { key: shard, epoch } = at.entry('a')!
   const { driver } = at.mesh.peers.get(zero)!
-  await at.mesh.await(driver.command({ kind: 'move', actor, epoch, to: one }))
+  await at.mesh.await(driver.command({ kind: 'move', shard, epoch, to: one }))
   await at.mesh.until('it is back', () => at.entry('a', zero)!.home === at.boot(one))
   at.mesh.kill(one) // its journal only has the state of the first stay
   expect(await at.tokens(zero, 'a')).toEqual(['a1', 'a2'])
@@ -646,7 +646,7 @@ test('guarantees G5: a read waits for the sync that its base needs', async () =>
   expect(calls.map(({ settled }) => settled)).toEqual(calls.map(() => false))
 })
 
-test('activation H2: the first state of a new actor survives the loss of its host', async () => {
+test('[start-is-a-change] the first state of a new actor survives the loss of its host', async () => {
   const at = await meshOf(5)
   const [zero] = at.ids as [PeerId]
   for (const name of ['a', 'b', 'c']) {
@@ -675,17 +675,17 @@ test("a dead caller's call is refused after its results were dropped, in the ver
   expect((await at.tokens(zero, 'a')).filter((token) => token === 'a2')).toEqual(['a2'])
 })
 
-test('outgoing-call C3: a call that was sent to one incarnation is never executed by the next', async () => {
+test('[repeat-outlives-actor] a call that one incarnation has run is never executed by the next', async () => {
   const at = await meshOf(5)
   const [zero, one, , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
   const { call } = await withLostAnswer(at, three, 'a', 'a2')
   const runtime = at.runtimes.get(zero)!
   at.split([three], at.others(three))
-  await at.mesh.await(runtime.stop('Ledger', 'a'))
+  await at.mesh.await(runtime.delete('Ledger', 'a', { keepName: true }))
   await at.mesh.await(runtime.create('Ledger', 'a'))
   at.mesh.network.heal()
-  expect(['ACTOR_DIED', 'CALL_EXPIRED']).toContain(await code(at.mesh.await(call, 90_000)))
+  expect(await code(at.mesh.await(call, 90_000))).toMatch(/"size":2|CALL_EXPIRED/)
   expect(await at.tokens(zero, 'a')).toEqual([])
 })
 
@@ -702,14 +702,14 @@ test('moveWithoutDrain: a release waits for the method that runs, so nothing is 
   }
   const call = at.send(three, 'a', 'slowly', ['s', 'Ledger', 'b', 1])
   await at.mesh.until('it runs', () => nested !== undefined)
-  const { key: actor, epoch } = at.entry('a')!
+  const { key: shard, epoch } = at.entry('a')!
   const { driver } = at.mesh.peers.get(zero)!
   let released = false
   at.mesh.network.trace = (_from, _to, message) => {
     if (message.kind === 'cmd' && message.issued.command.kind === 'released')
-      released ||= message.issued.command.actors.some((each) => each.actor === at.entry('a')!.key)
+      released ||= message.issued.command.shards.some((each) => each.shard === shard)
   }
-  await at.mesh.await(driver.command({ kind: 'move', actor, epoch, to: three }))
+  await at.mesh.await(driver.command({ kind: 'move', shard, epoch, to: three }))
   await at.mesh.until('the host knows', () => at.entry('a', one)?.status.kind === 'moving')
   await at.mesh.clock.run(1000)
   expect(released).toBe(false)
@@ -734,9 +734,9 @@ test('retireEarly: an old journal remains a source until the copy of its actor i
   }
   const host = next[0]!
   at.split([host], at.keepers(`at-${host}`)) // it reaches the head, but none of its writes is acknowledged
-  const { key: actor, epoch } = at.entry('a')!
+  const { key: shard, epoch } = at.entry('a')!
   const { driver } = at.mesh.peers.get(zero)!
-  await at.mesh.await(driver.command({ kind: 'move', actor, epoch, to: host }))
+  await at.mesh.await(driver.command({ kind: 'move', shard, epoch, to: host }))
   await at.mesh.until('it is there', () => at.entry('a')!.home === at.boot(host))
   await at.mesh.clock.run(800)
   expect(at.entry('a')).toMatchObject({ epoch: epoch + 1 })
@@ -753,11 +753,11 @@ test('an actor stops although its journal loses its majority just then: the rele
   const [one, two] = at.keepers('a').filter((peer) => peer !== host) as [PeerId, PeerId]
   const write = at.send(host, 'a', 'add', ['second'], 20_000)
   for (const keeper of [one, two]) at.mesh.kill(keeper)
-  const stopping = at.runtimes.get(host)!.stop('Ledger', 'a', 60_000)
+  const stopping = at.runtimes.get(host)!.delete('Ledger', 'a', { keepName: true, timeoutMs: 60_000 })
   await at.mesh.await(stopping, 60_000)
   await write.catch(() => {})
   expect(at.mesh.peers.has(one) || at.mesh.peers.has(two)).toBe(false)
-  expect(at.entry('a', host)?.status.kind).toBe('stopped')
+  expect(noticeOf(at, 'a', host)?.status).toBe('stopped')
   at.end()
 })
 
@@ -775,10 +775,10 @@ test('guarantees R9: a peer that is not the home of an actor sends its callers a
   }
   await at.call(caller, 'a', 'add', 'a2')
   await at.mesh.clock.run(1000)
-  expect(answers).toEqual(['moved'])
+  expect(answers).toEqual(['retry'])
 })
 
-test('outgoing-call C13: a call that begins as its actor appears in the registry does not overtake the first', async () => {
+test('a call that begins as its shard appears in the registry does not overtake the first', async () => {
   const at = await meshOf(3)
   const [caller] = at.others(at.head) as [PeerId]
   let second: Promise<unknown> | undefined
@@ -797,8 +797,8 @@ test.each(LEDGER_KINDS)(
     const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
     await at.place('a', one, 'a1')
     at.mesh.network.fate = (from, _to, { kind }) => (from === one && kind === 'append' ? 'lost' : 0)
-    const { key: actor, epoch } = at.entry('a')!
-    await at.mesh.await(at.mesh.peers.get(zero)!.driver.command({ kind: 'move', actor, epoch, to: two }))
+    const { key: shard, epoch } = at.entry('a')!
+    await at.mesh.await(at.mesh.peers.get(zero)!.driver.command({ kind: 'move', shard, epoch, to: two }))
     await at.mesh.clock.run(500)
     expect(at.home('a')).toBe(one)
     at.mesh.network.fate = () => 0

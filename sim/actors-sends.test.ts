@@ -145,7 +145,7 @@ test('a send that ends its hosts is set aside alone, and ends no more of them be
   expect(ended).toBe(3)
 })
 
-test('when the target is deleted, each send has run or is a dead letter, and none makes another actor', async () => {
+test('when the target is deleted, each send runs once and in its order, in that actor or the next', async () => {
   const { at, caller, runs, post } = await stage(
     () => new Promise((resolve) => at.mesh.clock.set(5, resolve)),
   )
@@ -155,9 +155,7 @@ test('when the target is deleted, each send has run or is a dead letter, and non
   await at.mesh.await(runtime.delete('Ledger', 'b'))
   await at.mesh.clock.run(10_000)
   const letters = await at.mesh.await(runtime.deadLetters.list())
-  expect(letters.length).toBeGreaterThan(0)
-  expect([...runs, ...letters.map(({ args }) => args[0])]).toEqual(tokensUpTo(80))
-  expect(at.isNamed('b')).toBe(false)
+  expect([runs, letters, await at.exists('b')]).toEqual([tokensUpTo(80), [], true])
 })
 
 test.each([

@@ -2,10 +2,9 @@
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { isHalted } from '../mesh/registry/endings.ts'
 import { leave } from '../node/peer/leave.ts'
 import type { ActorMesh } from './actor-mesh.ts'
-import { code, watch } from './actor-stage.ts'
+import { code, noticeOf, watch } from './actor-stage.ts'
 import { meshWithJobs } from './jobs.ts'
 
 type How = 'leave' | 'close'
@@ -213,9 +212,11 @@ test.each(['restart', 'kill'] as const)(
     if (at.home(one) === zero) await at.move(one, at.ids[2]!)
     at.mesh.kill(at.home(one))
     await at.mesh.clock.run(40_000)
-    expect([isHalted(at.entry(one)!), begun.slice(5)]).toEqual([true, []])
+    expect([noticeOf(at, one)?.status, begun.slice(5)]).toEqual(['halted', []])
     const runtime = at.runtimes.get(zero)!
-    await at.mesh.await(how === 'kill' ? runtime.kill('Ledger', one, true) : runtime.restart('Ledger', one))
+    await at.mesh.await(
+      how === 'kill' ? runtime.restart('Ledger', one, { force: true }) : runtime.restart('Ledger', one),
+    )
     await at.mesh.clock.run(2000)
     expect((await done(zero, one)).toSorted()).toEqual(['alarm', 'before', 'sent'])
   },
@@ -228,7 +229,7 @@ test('a halted daemon is not started, although daemons start without a call', as
   at.mesh.kill(only)
   await at.mesh.start(only)
   await at.mesh.clock.run(20_000)
-  expect([isHalted(at.entry(only)!), begun]).toEqual([true, []])
+  expect([noticeOf(at, only)?.status, begun]).toEqual(['halted', []])
   await at.mesh.await(at.runtimes.get(only)!.restart('Ledger', only))
   await at.mesh.until('its alarm rings', () => begun.length > 0)
 })
@@ -237,7 +238,7 @@ test('a halted actor can be deleted', async () => {
   const { at, done } = await strictMesh(1)
   const [only] = at.ids as [PeerId]
   const runtime = at.runtimes.get(only)!
-  await at.mesh.await(runtime.kill('Ledger', only, true))
+  await at.mesh.await(runtime.restart('Ledger', only, { force: true }))
   expect(await code(done(only, only))).toBe('ACTOR_UNAVAILABLE')
   await at.mesh.await(runtime.delete('Ledger', only))
   expect(await done(only, only)).toEqual([])

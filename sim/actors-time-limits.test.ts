@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { code, meshOf } from './actor-stage.ts'
+import { code, meshOf, noticeOf } from './actor-stage.ts'
 import { meshWithJobs } from './jobs.ts'
 import { Ledger } from './ledger.ts'
 
@@ -44,7 +44,7 @@ test('live-actor L5: a method that ignores its signal is dropped with its change
   expect(await code(at.mesh.await(ref(zero, 'a').with({ timeoutMs: 10_000 }).work('next')))).toBe('"next"')
   await at.mesh.clock.run(20_000)
   expect([await done(zero, 'a'), aborted]).toEqual([['next'], ['stubborn']])
-  expect(at.entry('a')!.failures).toBeUndefined()
+  expect(noticeOf(at, 'a')).toBeUndefined()
 })
 
 test('a method that returns soon after its caller has given up keeps its changes', async () => {

@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { ActorLog } from '../checkpoint/records/actor-log.ts'
 import type { RegistryTable } from '../mesh/registry/state.ts'
-import { meshOf } from './actor-stage.ts'
+import { meshOf, watch } from './actor-stage.ts'
 
 /** With an actor on the head. Its failure is expected, and so kept from the mesh, which would fail the test. */
 async function stage() {
@@ -39,8 +39,20 @@ test('a broken rule of the runtime stops the peer, even if the error is caught',
 
 test('a simulated mesh validates its registry after a command', async () => {
   const { at, host, expectStop } = await stage()
-  const { actors } = host.driver.registry as RegistryTable
-  actors.set(at.key('a'), { ...at.entry('a')!, status: { kind: 'stopped' } })
+  const { shards } = host.driver.registry as RegistryTable
+  const shard = at.entry('a')!
+  shards.set(shard.key, { ...shard, home: null, status: { kind: 'moving' } })
   host.driver.command({ kind: 'noop' }).catch(() => {})
-  await expectStop('an ended actor has no home')
+  await expectStop('a shard that moves has a home')
+})
+
+test('it breaks no rule that a peer stops while an answer without an object waits for its replicas', async () => {
+  const { at, host } = await stage()
+  at.mesh.network.fate = (_from, _to, { kind }) => (kind === 'confirmed' ? 'lost' : 0)
+  const deletion = watch(at.runtimes.get(host.id)!.delete('Ledger', 'a'))
+  await at.mesh.clock.run(300)
+  expect(deletion.settled).toBe(false)
+  at.mesh.kill(host.id)
+  at.mesh.network.fate = undefined
+  expect(await at.tokens(at.others()[0]!, 'a')).toEqual([])
 })

@@ -35,7 +35,7 @@ import type { MeshEvent } from '../mesh/effect.ts'
 import { type ActorKey, type BootId, type LogKey, type PeerId, peerOfBoot } from '../mesh/ids.ts'
 import { comparePointers } from '../mesh/pointer.ts'
 import { sameClass } from '../mesh/registry/class.ts'
-import type { ActorEntry } from '../mesh/registry/types.ts'
+import type { ShardEntry } from '../mesh/registry/types.ts'
 import { ALWAYS_ANSWERED_MS, SETTLED_MS, UNTOUCHED_MS } from '../testnet/bounds.ts'
 import { NEVER } from '../testnet/in-process/contact.ts'
 import type { SimMesh, SimPeer } from '../testnet/in-process/mesh.ts'
@@ -154,7 +154,7 @@ export class Availability {
     const { contact } = this.#mesh.network
     const from = call.from.id
     if (driver.pointer!.term === 0 || this.#isStretched(from)) call.served = now
-    const entry = driver.registry?.actors.groupOf(call.actor)
+    const entry = driver.registry?.shards.of(call.actor)
     if (!entry) return
     const home = entry.home && peerOfBoot(entry.home)
     const journals = this.#journals(
@@ -166,7 +166,7 @@ export class Availability {
       Math.max(0, ...journals.map((keepers) => contact.majority(id, keepers)))
     const writes = home !== null && this.#mayWrite(driver, entry) && reaches(home) < NEVER
     const { registry: known, admitted } = call.from.driver
-    const knows = admitted && known?.actors.groupOf(call.actor)?.epoch === entry.epoch
+    const knows = admitted && known?.shards.of(call.actor)?.epoch === entry.epoch
     const { key, keepers, writer } = driver.pointer!
     const registry = keepers.map(({ peer }) => peer)
     const headed = writes && registry.length === 1 ? contact.majority(home, registry) : 0
@@ -226,7 +226,7 @@ export class Availability {
   }
 
   /** The boot has not ended, and need not ask the head for a journal of the actor's class first. */
-  #mayWrite(driver: SimPeer['driver'], { home: boot, options }: ActorEntry): boolean {
+  #mayWrite(driver: SimPeer['driver'], { home: boot, options }: ShardEntry): boolean {
     const isOn = boot !== null && this.#mesh.peers.get(peerOfBoot(boot))?.driver.boot === boot
     return (
       isOn &&

@@ -61,7 +61,7 @@ describe.each([25 * HOUR_MS, -25 * HOUR_MS])('a clock that is %i ms ahead', (ms)
     for (const name of 'bcdefghijk') await at.call(wrong, name, 'add', 'x')
     await expectNoHarm()
     expect(blamed()).toEqual([wrong])
-    const load = (): number => at.registry().actors.at(at.boot(wrong)).load
+    const load = (): number => at.registry().shards.at(at.boot(wrong)).load
     expect([load(), at.entry('k')!.epoch]).toEqual([0, at.entry('b')!.epoch])
     expect(at.live[0]!.driver.pointer).toEqual(pointer)
     set(wrong, 0)

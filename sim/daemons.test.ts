@@ -2,10 +2,10 @@
 
 import { expect, test } from 'vitest'
 import { actorKey, type PeerId, peerOfBoot } from '../mesh/ids.ts'
-import type { ActorEntry } from '../mesh/registry/types.ts'
+import type { ShardEntry } from '../mesh/registry/types.ts'
 import { Actor } from '../node/api/actor.ts'
 import type { ActorMesh } from './actor-mesh.ts'
-import { code, meshOf, watch } from './actor-stage.ts'
+import { code, meshOf, noticeOf, watch } from './actor-stage.ts'
 import { Ledger, WideLedger } from './ledger.ts'
 
 const made: string[] = []
@@ -18,8 +18,8 @@ class Agent extends Ledger {
   }
 }
 const types = [Agent, WideLedger]
-const agents = (at: ActorMesh): ActorEntry[] =>
-  [...at.registry(at.live[0]!.id).actors.values()].filter(({ key }) => key.startsWith('Ledger/'))
+const agents = (at: ActorMesh): ShardEntry[] =>
+  [...at.registry(at.live[0]!.id).shards.values()].filter(({ key }) => key.startsWith('Ledger/'))
 const homes = (at: ActorMesh): Record<string, string | null> =>
   Object.fromEntries(agents(at).map(({ key, home }) => [key, home && peerOfBoot(home)]))
 const all = (ids: readonly PeerId[]) => Object.fromEntries(ids.map((id) => [actorKey('Ledger', id), id]))
@@ -125,20 +125,22 @@ test('daemons D2: a stopped daemon stays stopped after a restart; a deleted one 
   const [stopped, deleted] = at.others(at.head) as [PeerId, PeerId]
   const runtime = at.runtimes.get(at.head)!
   await at.call(at.head, deleted, 'add', 'gone')
-  await at.mesh.await(Promise.all([runtime.stop('Ledger', stopped), runtime.delete('Ledger', deleted)]))
+  await at.mesh.await(
+    Promise.all([runtime.delete('Ledger', stopped, { keepName: true }), runtime.delete('Ledger', deleted)]),
+  )
   await at.mesh.clock.run(5000)
-  expect(at.entry(deleted)).toBeUndefined()
+  expect(await at.exists(deleted)).toBe(false)
   for (const id of [stopped, deleted]) {
     await lose(at, id)
     await at.mesh.start(id)
     await at.mesh.clock.run(5000)
   }
-  await at.mesh.until('it is made again', () => homes(at)[`Ledger/${deleted}`] === deleted)
-  expect(at.entry(stopped)!.status.kind).toBe('stopped')
+  expect(await at.exists(deleted)).toBe(true)
+  expect(noticeOf(at, stopped)?.status).toBe('stopped')
   expect(runtime.daemons('Ledger')).not.toContain(stopped)
   expect(await at.tokens(at.head, deleted)).toEqual([])
   await at.mesh.await(at.runtimes.get(stopped)!.create('Ledger', stopped))
-  await at.mesh.until('it is back', () => homes(at)[`Ledger/${stopped}`] === stopped)
+  expect(await at.tokens(at.head, stopped)).toEqual([])
 })
 
 test('daemons D1: a daemon cannot be created elsewhere, nor moved', async () => {
@@ -147,8 +149,8 @@ test('daemons D1: a daemon cannot be created elsewhere, nor moved', async () => 
   expect(await code(at.mesh.await(at.runtimes.get(at.head)!.create('Ledger', 'nobody')))).toBe('BAD_INPUT')
   const [id, to] = at.others(at.head) as [PeerId, PeerId]
   await at.call(id, id, 'add', 'here')
-  const { epoch, key: actor } = at.entry(id)!
-  await at.mesh.await(at.mesh.peers.get(at.head)!.driver.command({ kind: 'move', actor, epoch, to }))
+  const { epoch, key: shard } = at.entry(id)!
+  await at.mesh.await(at.mesh.peers.get(at.head)!.driver.command({ kind: 'move', shard, epoch, to }))
   await at.mesh.until('the move is over', () => at.entry(id)!.epoch > epoch && at.entry(id)!.home !== null)
   await at.mesh.clock.run(20_000)
   expect(homes(at)).toEqual(all(at.ids))
@@ -179,4 +181,16 @@ test('the daemon of a new peer can be called through a peer that has not heard o
   await at.mesh.clock.run(50)
   at.mesh.network.fate = undefined
   expect(await at.mesh.await(added)).toMatch('"size":1')
+})
+
+test('only force deletes a daemon whose peer is away, because its last sends would be lost', async () => {
+  const at = await meshWithAgents(4)
+  const id = otherThanHead(at)
+  const runtime = at.runtimes.get(at.head)!
+  await at.mesh.await(runtime.call('Ledger', id, 'add', ['kept']))
+  await lose(at, id)
+  await expect(at.mesh.await(runtime.delete('Ledger', id))).rejects.toThrow('mesh delete --force')
+  expect(runtime.daemons(Agent)).toContain(id)
+  await at.mesh.await(runtime.delete('Ledger', id, { force: true }))
+  expect(runtime.daemons(Agent)).not.toContain(id)
 })

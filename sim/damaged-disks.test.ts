@@ -271,7 +271,7 @@ test('a single peer with a shortened disk loses nothing quietly, and the advice 
   expect(warnings(at, id)).toMatch(/No other peer has a copy.*"mesh rescue"/)
   expect(await at.mesh.await(driverOf(at, id).rescue(true))).toMatchObject({ done: true })
   expect(await at.tokens(id, 'a')).toEqual(['kept'])
-  expect(at.registry().reports.find((report) => report.boot === boot)?.actors).toMatchObject([
+  expect(at.registry().reports.find((report) => report.boot === boot)?.shards).toMatchObject([
     { detail: expect.stringContaining('possible loss') },
   ])
 })

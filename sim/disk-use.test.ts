@@ -38,6 +38,7 @@ async function startMesh(settings: Partial<MeshSettings>): Promise<[SimMesh, Map
     seed: 1,
     types: ['Board', 'Broken'],
     settings,
+    abilities: (id) => runtimes.get(id)!.abilities,
     onStart: ({ id, driver, store, clock }) =>
       void runtimes.set(id, new Runtime({ mesh: driver, store, clock, types: [Board, Broken] })),
   })
@@ -100,7 +101,7 @@ test('an actor that could not be created keeps no journal of its host', async ()
   const names = ['x', 'y', 'z']
   for (const [i, name] of names.entries()) {
     const call = runtimes.get(mesh.name(i))!.call('Broken', name, 'touch', [])
-    await expect(mesh.await(call)).rejects.toThrow('is dead')
+    await expect(mesh.await(call)).rejects.toThrow('was not created')
   }
   const most = await load(mesh, runtimes, 400)
   expect(most).toBeLessThan(5 * ACTORS * STATE_BYTES)

@@ -5,7 +5,7 @@ import { Cipher } from '../checkpoint/records/cipher.ts'
 import { actorKey, type PeerId, peerId, peerOfBoot } from '../mesh/ids.ts'
 import type { MeshError } from '../node/api/errors.ts'
 import type { ActorMesh } from './actor-mesh.ts'
-import { code, meshOf } from './actor-stage.ts'
+import { meshOf } from './actor-stage.ts'
 import { Ledger, WideLedger } from './ledger.ts'
 
 const MARKER = 'marker-3f9a7c51'
@@ -51,8 +51,6 @@ async function fill(at: ActorMesh): Promise<void> {
   const done = [
     runtime.ref(Named, 'made', `${MARKER} first`).all(),
     runtime.create(Named, 'created', { init: [`${MARKER} first`] }),
-    // With options of its own, it has an entry in the registry, which holds its first arguments.
-    runtime.create(Named, 'apart', { init: [`${MARKER} first`], options: { spread: 'peer' } }),
     at.send(from!, 'full', 'add', [`${MARKER} token`]),
     at.send(from!, 'full', 'arm', [`${MARKER} alarm`, 60_000]),
     at.send(from!, 'full', 'post', [`${MARKER} sent`, 'Ledger', 'other']),
@@ -62,7 +60,7 @@ async function fill(at: ActorMesh): Promise<void> {
   await at.mesh.clock.run(3000)
 }
 const homes = (at: ActorMesh): string[] =>
-  [...at.registry(at.live[0]!.id).actors.values()].map(({ home }) => (home ? peerOfBoot(home) : 'nowhere'))
+  [...at.registry(at.live[0]!.id).shards.values()].map(({ home }) => (home ? peerOfBoot(home) : 'nowhere'))
 
 test('without a key, the disks of keepers contain readable data of actors', async () => {
   const at = await meshOf(5, { types })
@@ -82,10 +80,10 @@ test('with a key, no disk contains readable data, even after moves, kills and fa
   expect(await at.tokens(at.others(host)[0]!, 'full')).toContain(`${MARKER} token`)
   failing = true
   const asked = at.others(host)[0]!
-  await at.mesh.await(at.runtimes.get(asked)!.kill('Ledger', 'full', true))
+  await at.mesh.await(at.runtimes.get(asked)!.restart('Ledger', 'full', { force: true }))
   const refused = at.send(asked, 'full', 'all', [], 3000)
   expect(await at.mesh.await(refused.catch(({ message }: MeshError) => message))).toContain(MARKER)
-  expect(at.entry('full', asked)?.failures?.cause).toBe('onActivate failed. The log of its host says why')
+  expect(at.entry('full', asked)?.notices?.[0]?.text).toBe('onActivate failed. The log of its host says why')
   failing = false
   await at.mesh.clock.run(30_000)
   expect(await at.tokens(asked, 'full')).toContain(`${MARKER} token`)
@@ -107,7 +105,9 @@ test('apply A8: peers without the key never run an encrypted actor, but can call
     expect(homes(at).filter((home) => KEYLESS.includes(peerId(home)))).toEqual([])
     if (id !== at.others(...KEYLESS).at(-1)) await at.mesh.start(id)
   }
-  expect(await code(at.mesh.await(at.runtimes.get(keyless!)!.create('Ledger', 'mine')))).toBe('BAD_INPUT')
+  await at.mesh.await(at.runtimes.get(keyless!)!.create('Ledger', 'mine', { init: [MARKER] }))
+  expect(await at.tokens(keyless!, 'mine')).toEqual([MARKER])
+  expect(holding(at, MARKER)).toEqual([])
 })
 
 test('only peers without the key are left: the actors wait, and say for what', async () => {

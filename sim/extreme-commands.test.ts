@@ -2,7 +2,7 @@
 
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { actorKey, logKey, typeOfActor } from '../mesh/ids.ts'
+import { actorKey, isHashed, logKey, typeOfActor } from '../mesh/ids.ts'
 import { applyIssued } from '../mesh/registry/apply.ts'
 import { BlockReader, snapshotBlocks } from '../mesh/registry/blocks.ts'
 import { journalsToEnd } from '../mesh/registry/recover.ts'
@@ -11,7 +11,7 @@ import { MAX_COMMAND_BYTES, sizeOrRefusal } from '../mesh/registry/storable.ts'
 import type { Command, CommandResult, IssuedCommand } from '../mesh/registry/types.ts'
 import { decodeMeshMessage, registryCodec } from '../node/net/transport/codec.ts'
 import { commands as readers } from '../node/net/transport/schemas.ts'
-import { boot, commands, log, peer, shardOptions } from '../node/net/transport/test-support/samples.ts'
+import { boot, commands, log, peer } from '../node/net/transport/test-support/samples.ts'
 import { meshOf } from './actor-stage.ts'
 
 const MOST = Number.MAX_SAFE_INTEGER
@@ -49,17 +49,16 @@ function extremesOf(value: unknown): readonly unknown[] {
   )
 }
 
-const init = new Uint8Array()
+const options = { class: { keepers: 3 }, labels: {} }
 const keepers = [{ peer, store: 's' }]
-const opening = (journal: string) => ({ kind: 'open', journal, boot, class: shardOptions.class, keepers })
-const creation = (actor: string, more = {}) => ({
-  kind: 'create',
-  again: true,
-  actor,
-  options: shardOptions,
-  init,
-  home: boot,
-  ...more,
+const opening = (journal: string) => ({ kind: 'open', journal, boot, class: options.class, keepers })
+const use = (actor: string) => ({ kind: 'shard', actor, home: boot })
+const ability = (layout: string) => ({
+  layout,
+  options,
+  version: 0,
+  methods: ['m'],
+  creates: ['m'],
 })
 const entry = {
   ...keepers[0],
@@ -68,6 +67,7 @@ const entry = {
   addresses: [],
   labels: {},
   types: [],
+  abilities: { A: ability('dedicated'), B: ability('hashed') },
   canHost: true,
   canKeep: true,
 }
@@ -76,10 +76,10 @@ const BEGINNING = [
   { kind: 'admit', entry, previous: [] },
   ...commands.filter(({ kind }) => kind === 'invite' || kind === 'redeem'),
   opening(log),
-  creation('A/b'),
-  { kind: 'shard', actor: 'B/c', options: shardOptions, home: boot },
+  use('A/b'),
+  use('B/c'),
 ]
-const USUAL = [...commands, BEGINNING[0], opening('cd'.repeat(32)), creation('C/d')]
+const USUAL = [...commands, BEGINNING[0], opening('cd'.repeat(32)), use('A/d')]
 const EXTREME = USUAL.flatMap(extremesOf)
 
 function staysUsableAfter(given: readonly unknown[]): void {
@@ -106,23 +106,21 @@ function staysUsableAfter(given: readonly unknown[]): void {
   for (const { at } of [...table.reports, ...table.access.expelled])
     expect(new Date(at).getTime()).not.toBeNaN()
 
-  // Every boot can be recovered, every actor deleted and made again, and every group placed.
+  // Every boot can be recovered, every dedicated shard dropped and used again, and every shard placed.
   for (const lost of [...table.boots.values()]) {
     const journals = Object.fromEntries(
       journalsToEnd(table, lost).map(({ key }) => [key, { length: 1, hash: '' }]),
     )
     works({ kind: 'recover', boot: lost.boot, journals, cause: '', at: 1, homes: {} })
   }
-  for (const { key, incarnation, census, status } of [...table.actors.values()]) {
-    if (census) expect([status.kind, census.count < MOST / 2]).toEqual(['running', true])
-    else works({ kind: 'delete', actor: key, incarnation })
-    const actor = census ? actorKey(typeOfActor(key), `new-${n}`) : key
-    const options = { ...shardOptions, keyId: table.keyId }
-    works(creation(actor, { options, shardEpoch: table.actors.groupOf(actor)?.epoch }))
+  for (const { key: shard, epoch, census } of [...table.shards.values()]) {
+    expect(Math.abs(census?.count ?? 0)).toBeLessThan(MOST / 2)
+    if (!isHashed(shard)) works({ kind: 'occupy', shard, epoch, by: 'nothing' })
+    works(use(isHashed(shard) ? actorKey(typeOfActor(shard), `new-${n}`) : shard))
   }
-  for (const { key: actor, epoch, incarnation } of [...table.actors.values()]) {
-    works({ kind: 'assign', actors: [{ actor, epoch, home: boot }] })
-    expect(Math.max(epoch, incarnation)).toBeLessThan(2 ** 32)
+  for (const { key: shard, epoch } of [...table.shards.values()]) {
+    works({ kind: 'assign', shards: [{ shard, epoch, home: boot }] })
+    expect(epoch).toBeLessThan(2 ** 32)
   }
   const next = `${peer}/next`
   works({ kind: 'admit', entry: { ...entry, boot: next, store: 'next' }, previous: [] })
@@ -132,13 +130,13 @@ function staysUsableAfter(given: readonly unknown[]): void {
   works({ kind: 'rotate', key: 'z'.repeat(43) })
 }
 
-test.each(Object.keys(readers))('storable Q1 Q3: each field of %s', (kind) => {
+test.each(Object.keys(readers))('storable Q1: each field of %s', (kind) => {
   const samples = USUAL.filter((command) => command!.kind === kind)
   expect(samples).not.toEqual([])
   for (const command of samples.flatMap(extremesOf)) staysUsableAfter([command])
 })
 
-test('storable Q1 Q3: sequences of usual and extreme commands', () => {
+test('storable Q1: sequences of usual and extreme commands', () => {
   const storable = EXTREME.filter(
     (command) => !registryCodec.whyUnreadable({ boot, n: 1, floor: 1, command }),
   )
@@ -148,32 +146,30 @@ test('storable Q1 Q3: sequences of usual and extreme commands', () => {
   })
 })
 
-const inMesh = (name: string, more: object) =>
-  creation(`Nobody/${name}`, { home: null, ...more }) as unknown as Command
-
 test('storable Q1: each peer gets a refusal, and the head does not rely on their checks', async () => {
   const at = await meshOf(3)
-  const command = inMesh('a', { options: { ...shardOptions, maxRestarts: 0.5 } })
+  const command: Command = { kind: 'shard', actor: `Ledger/${LONG.repeat(129)}` as never, home: null }
   for (const { driver } of at.live)
     expect(await at.mesh.await(driver.command(command))).toMatchObject({
       why: 'not-storable',
-      detail: expect.stringContaining('maxRestarts'),
+      detail: expect.stringContaining('actor'),
     })
   const { driver: head } = at.live.find(({ driver }) => driver.isHead)!
   head.message(head.self, head.boot, { kind: 'cmd', issued: { boot: head.boot, n: 999, floor: 1, command } })
   expect(await at.mesh.await(head.command({ kind: 'noop' }))).toEqual({ ok: true })
-  expect(at.registry().actors.has(actorKey('Nobody', 'a'))).toBe(false)
+  expect(at.registry().shards.size).toBe(0)
 })
 
 test('storable Q2: large commands get a block each, and one that fits into none is refused', async () => {
   const at = await meshOf(1)
   const { driver } = at.live[0]!
-  const large = new Uint8Array(8 * 1024 * 1024)
-  const rekey = (count: number): Command => ({
-    kind: 'rekey',
-    keyId: 'k',
-    actors: Array(count).fill({ actor: 'A/b', incarnation: 1, init: large }),
+  const notice = { actor: at.key('a'), epoch: 1, status: 'failing', text: 'x'.repeat(4096) }
+  /** Of 8 MB times `count`. */
+  const large = (count: number): Command => ({
+    kind: 'notice',
+    boot: driver.boot,
+    notices: Array(2000 * count).fill(notice),
   })
-  const results = [0, 1, 1, 2].map((count) => driver.command(rekey(count)).then(({ ok }) => ok, String))
+  const results = [0, 1, 1, 2].map((count) => driver.command(large(count)).then(({ ok }) => ok, String))
   expect(await at.mesh.await(Promise.all(results))).toEqual([true, true, true, false])
 })

@@ -6,23 +6,29 @@ import { checkList, type ListOperation } from '../testnet/check/linearizability.
 import { ABSENT, brief, type Listed, type Seen, type Tried } from './ledger.ts'
 import { Lives } from './lives.ts'
 
-/** An entry of an actor's agenda, which must still take effect, with the life of the actor. */
+/** An entry of an actor's agenda, which must still take effect. */
 export interface Owed {
   readonly kind: 'send' | 'alarm'
+  /** It is owed as long as none of these ends. */
+  readonly needs: readonly string[]
   readonly by: string
-  readonly life: number
   readonly to: string
   readonly what: string
 }
+
+/** The token of the client's call that has caused this one. */
+const rootOf = (token: string): string => token.split(/[. ]/)[0]!
 
 export class LedgerHistory {
   readonly wrong: string[] = []
   readonly lives = new Lives()
   readonly #appends = new Map<string, Map<string, ListOperation & { kind: 'append' }>>()
   readonly #reads = new Map<string, ListOperation[]>()
-  /** Tokens that must never appear in a ledger, or in one life of it. */
+  /** Tokens that must never appear in a ledger. */
   readonly #never = new Map<string, Set<string>>()
   readonly #owed: Owed[] = []
+  /** Calls that were unanswered when the shard of their actor was dropped. */
+  readonly #repeatable = new Set<string>()
   #answered = 0
   /** Called when a caller learns that its token is durable. */
   onWrote: (actor: string, token: string) => void = () => {}
@@ -40,6 +46,12 @@ export class LedgerHistory {
   never(actor: string, token: string): void {
     this.#never.set(actor, (this.#never.get(actor) ?? new Set()).add(token))
   }
+  /** A deletion without an owner loses the actor's undelivered sends, and its answers for repeats. */
+  dropped(actor: string): void {
+    this.lives.dropped(actor)
+    for (const { value, end } of this.#appends.get(actor)?.values() ?? [])
+      if (end === undefined) this.#repeatable.add(rootOf(value))
+  }
   /** An actor has answered a call, so this entry must take effect once. */
   owes(owed: Owed): void {
     this.#owed.push(owed)
@@ -53,7 +65,7 @@ export class LedgerHistory {
   /** A call that has answered that it changed nothing must not take effect later. */
   tried(actor: string, token: string, tried: Tried, start: number, end: number): void {
     if (tried.isAdded) return this.wrote(actor, token, tried, start, end)
-    this.never(`${actor} ${tried.life}`, token)
+    this.never(actor, token)
     this.read(actor, 'no change', tried, start, end)
   }
   read(actor: string, what: string, seen: Seen | Listed, start: number, end: number): void {
@@ -76,7 +88,10 @@ export class LedgerHistory {
         operations.filter(({ place }) => place?.life !== ABSENT),
         false,
       )
-      this.wrong.push(...wrong.map((text) => `${actor}: ${text}`), ...this.lives.check(actor, operations))
+      const unexcused = wrong.filter(
+        (text) => !(text.includes('applied twice') && this.#repeatable.has(rootOf(text))),
+      )
+      this.wrong.push(...unexcused.map((text) => `${actor}: ${text}`), ...this.lives.check(actor, operations))
       for (const [life, list] of lists) lives.set(`${actor} ${life}`, list)
     }
     for (const [key, tokens] of lives) this.#checkTokens(key, tokens, lives, final)
@@ -87,22 +102,24 @@ export class LedgerHistory {
 
   /**
    * Reports entries that neither took effect nor are a dead letter, although all agendas are empty, and those with two
-   * letters. Stopping an actor ends its alarms, so this is only for runs without stops. The other checks find entries that
-   * took effect twice.
+   * letters. The other checks find entries that took effect twice.
    */
   checkOwed(final: ReadonlyMap<string, Listed>, kind: Owed['kind'], letters: readonly DeadLetter[]): void {
     for (const owed of this.#owed) {
-      if (owed.kind !== kind || final.get(owed.by)?.life !== owed.life) continue
+      if (owed.kind !== kind || owed.needs.some((actor) => this.lives.mayHaveEnded(actor))) continue
+      if (this.lives.wasDropped(owed.by)) continue
       const own = letters.filter(
         ({ args: [token] }) => token === owed.what || owed.what.startsWith(`${token}.`),
       )
       if (own.length > 1 || own.some(({ runs }) => runs > 1))
         this.wrong.push(`${owed.what} became a dead letter twice`)
       // Only these fail by themselves. A `relay` does if, in both attempts, the ledger that it calls is waiting for it.
+      // A deleted actor waits only a while for the targets of its last sends.
       const isKept = own.some(
         ({ method, code }) =>
           method === 'addIfLucky' ||
           code === 'SET_ASIDE' ||
+          (code === 'ACTOR_DIED' && this.lives.mayHaveEnded(owed.by)) ||
           (method === 'relay' && code === 'REENTRANT_CALL'),
       )
       if (!isKept && !final.get(owed.to)?.tokens.includes(owed.what))
@@ -119,9 +136,8 @@ export class LedgerHistory {
     const actor = key.slice(0, key.lastIndexOf(' '))
     for (const token of tokens) {
       if (token === undefined) continue
-      if (this.#never.get(actor)?.has(token)) this.wrong.push(`${key}: ${token} was said not to be executed`)
-      if (this.#never.get(key)?.has(token))
-        this.wrong.push(`${key}: ${token} was said to have changed nothing`)
+      if (this.#never.get(actor)?.has(token) && !this.#repeatable.has(rootOf(token)))
+        this.wrong.push(`${key}: ${token} was said to have no effect`)
       const saw = token.split(' saw ')[1]
       if (saw === undefined && !this.#appends.get(actor)?.has(token))
         this.wrong.push(`${key}: nobody appended ${token}`)
@@ -141,18 +157,21 @@ export class LedgerHistory {
     const newest = new Map<string, string>()
     for (const token of tokens) {
       const [call, part] = token?.split('.part') ?? []
-      if (call === undefined || part === undefined) continue
+      if (call === undefined || part === undefined || this.#repeatable.has(call)) continue
       if (part < (newest.get(call) ?? '')) this.wrong.push(`${key}: a later send has overtaken ${token}`)
       newest.set(call, part)
     }
   }
 
-  /** A client's call belongs to one incarnation. A call by a method may be repeated for the next one. */
+  /** A call takes effect once over all lives of a name ([repeat-outlives-actor]). */
   #checkLives(lives: ReadonlyMap<string, readonly string[]>): void {
     const where = new Map<string, string>()
     for (const [key, tokens] of lives)
       for (const token of tokens) {
-        if (token === undefined || token.endsWith('.other') || token.includes(' saw ')) continue
+        if (token === undefined) continue
+        const isUnannounced =
+          token.includes(' saw ') && this.lives.wasDropped(key.slice(0, key.lastIndexOf(' ')))
+        if (isUnannounced || this.#repeatable.has(rootOf(token))) continue
         const before = where.get(token)
         if (before !== undefined && before !== key) this.wrong.push(`${token} is in ${before} and in ${key}`)
         where.set(token, key)

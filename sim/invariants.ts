@@ -197,7 +197,7 @@ export class Invariants {
           `${peer.id}: protocol I7 journal ${key.slice(0, 6)} ended at ${status.length}, held by ${holding.length} of ${keepers.length}`,
         )
     }
-    for (const actor of state.actors.values())
+    for (const actor of state.shards.values())
       for (const source of actor.sources)
         if (!state.journals.has(source.journal))
           this.#fail(`${peer.id}: protocol I9 a source of ${actor.key} was retired`)

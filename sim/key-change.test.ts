@@ -96,12 +96,9 @@ test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))(
       await at.mesh.await(first.create(Kept, name, { init: [`word of ${name}`] }))
       for (const token of ['one', 'two', 'three']) await at.call(KEYLESS, name, 'add', token)
     }
-    // Its own options put its encrypted arguments into the registry.
-    await at.mesh.await(first.create(Kept, 'own', { init: ['word of own'], options: { maxRestarts: 99 } }))
-    for (const token of ['one', 'two', 'three']) await at.call(KEYLESS, 'own', 'add', token)
     await at.mesh.await(first.kv.put('k', 'v'))
     const { records } = await at.mesh.await(first.ref(Kept, 'rest-1').history())
-    expect(holding(at, old)).toEqual(at.ids)
+    expect(holding(at, old)).toEqual(expect.arrayContaining(keyed))
 
     // A peer without a key calls, and is spared. In odd seeds it is not the head, so that heads crash, too.
     const caller = seed % 2 === 0 ? KEYLESS : at.mesh.name(5)
@@ -142,7 +139,7 @@ test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))(
     isCalling = false
     await at.mesh.await(calls)
     for (const name of busy) expect(await at.tokens(caller, name)).toEqual(sent)
-    for (const name of [...resting, 'own']) {
+    for (const name of resting) {
       expect(await at.tokens(caller, name)).toEqual(['one', 'two', 'three'])
       expect(await at.call(caller, name, 'word')).toBe(`word of ${name}`)
     }
@@ -200,7 +197,7 @@ test('keys Y1, keys Y3: an actor without a home keeps the old key in use, and a 
   labels = {}
   for (const id of keyed) await restart(id, NEW, old)
   await at.mesh.clock.run(20_000)
-  const detail = expect.stringContaining('Ledger/a (has no home)')
+  const detail = expect.stringContaining(`${at.entry('a')!.key} (has no home)`)
   expect(status()).toEqual({ keyId: NEW.keyId, stage: 'rewriting', actorsLeft: 1, detail })
   labels = { gpu: 'yes' }
   expect((await restart(one, NEW))?.message).toContain(`still needs the old one (id ${old.keyId})`)
@@ -219,8 +216,8 @@ test('an actor whose creation crosses the change of the key is created with the 
   await restart(others.at(-1)!, NEW, old)
   await at.mesh.until('the change has begun', () => status().keyId === NEW.keyId)
   const created = at.runtimes.get(creator)!.create(Kept, 'a', { init: ['first'] })
-  expect(old.tags).not.toEqual([])
   at.mesh.thaw(creator)
   await at.mesh.await(created)
   expect(await at.call(KEYLESS, 'a', 'word')).toBe('first')
+  expect(holding(at, old)).toEqual([])
 })

@@ -5,13 +5,14 @@ import { hash } from 'node:crypto'
 import { Actor } from '../node/api/actor.ts'
 import type { ActorOptions, CheckpointPolicy } from '../node/api/actor-options.ts'
 
-/** `life` distinguishes incarnations: it is the epoch in which the first state was made. */
+/** `life` is the epoch in which the first state was made. Seeds tell the lives of one epoch apart, too (lives.ts). */
 export interface LedgerState {
   life: number
   tokens: string[]
 }
 /** The `life` that a read of a ledger sees which does not exist. */
 export const ABSENT = 0
+export const NOBODY: Listed = { life: ABSENT, size: 0, tokens: [] }
 
 export interface Seen {
   readonly life: number
@@ -105,6 +106,11 @@ export class Ledger extends Actor<LedgerState> {
     this.state.tokens.push(token)
     await this.context.actor(type, name).send.add!(`${token}.sent`)
     return this.#seen()
+  }
+  /** The last write of this life, and perhaps its last send. */
+  async addAndEnd(token: string, to?: readonly [type: string, name: string]): Promise<Seen> {
+    this.context.deleteSelf()
+    return to ? this.post(token, ...to) : this.add(token)
   }
   async postAndThrow(token: string, type: string, name: string): Promise<never> {
     await this.context.actor(type, name).send.add!(`${token}.sent`)

@@ -24,6 +24,7 @@ test.each(losses)('%s', async (_title, comeBack) => {
   const runtimes = new Map<PeerId, Runtime>()
   const mesh: SimMesh = new SimMesh({
     seed: 11,
+    abilities: (id) => runtimes.get(id)!.abilities,
     onStart: (peer) => {
       invariants.watch(peer)
       const { id, driver, store, clock } = peer
@@ -41,7 +42,7 @@ test.each(losses)('%s', async (_title, comeBack) => {
     runtimes.get(from)!.call('Counter', 'a', 'increment', [], { timeoutMs: 60_000 })
   expect(await mesh.await(call(ids[0]!))).toBe(1)
   const registry = () => mesh.peers.get(ids[0]!)!.driver.registry!
-  const actor = [...registry().actors.values()][0]!
+  const actor = [...registry().shards.values()][0]!
   const journal = [...registry().journals.values()].find(({ boot }) => boot === actor.home)!
   const host = journal.keepers.find(({ peer }) => actor.home!.startsWith(peer))!.peer
   const keepers = journal.keepers.map(({ peer }) => peer).filter((peer) => peer !== host)

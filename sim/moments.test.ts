@@ -3,8 +3,8 @@
 
 import { expect, test } from 'vitest'
 import { replay } from '../checkpoint/records/replay.ts'
-import { type PeerId, storeId } from '../mesh/ids.ts'
-import { restoreRegistry } from '../mesh/registry/restored.ts'
+import type { PeerId } from '../mesh/ids.ts'
+import { cutRegistry } from '../mesh/registry/restored.ts'
 import { decodeRegistry } from '../mesh/registry/state.ts'
 import type { Moment } from '../node/actors/moment.ts'
 import type { ActorMesh } from './actor-mesh.ts'
@@ -14,16 +14,12 @@ import { Ledger, type LedgerState, WideLedger } from './ledger.ts'
 /** The content of the ledgers in a mesh that is made from that moment. */
 function tokensIn(at: ActorMesh, { registry, lengths }: Moment, name: string): readonly string[] {
   const table = decodeRegistry(registry)
-  restoreRegistry(table, {
-    meshId: table.meshId,
-    keeper: { peer: at.ids[0]!, store: storeId('new') },
-    ends: new Map([...lengths].map(([log, length]) => [log, { length, hash: '' }])),
-  })
-  const { incarnation, sources } = table.actors.groupOf(at.key(name))!
+  cutRegistry(table, lengths)
+  const { sources } = table.shards.of(at.key(name))!
   for (const { journal, length, epoch } of sources) {
     const copies = [...at.mesh.disks.values()].map((disk) => disk.writtenLogs.get(journal) ?? [])
     const blocks = copies.find((copy) => copy.length >= length)!.slice(0, length)
-    const life = { actor: at.key(name), incarnation, epoch }
+    const life = { actor: at.key(name), incarnation: 1, epoch }
     const restored = replay(
       life,
       blocks.map(({ block }) => block),
@@ -106,9 +102,9 @@ test.each([71, 72, 73])(
       await at.mesh.clock.run(100 + 31 * round)
       const taken = at.runtimes.get(three!)!.backups.moments.take()
       await at.mesh.clock.run(2900 + 20 * round)
-      const { key: actor, epoch } = at.entry('a')!
+      const { key: shard, epoch } = at.entry('a')!
       const to = [one!, four!][round % 2]!
-      driver.command({ kind: 'move', actor, epoch, to }).catch(() => {})
+      driver.command({ kind: 'move', shard, epoch, to }).catch(() => {})
       const moment = await at.mesh.await(taken, 120_000)
       expect(moment.busy.length).toBeGreaterThan(0)
       const [a, b] = [new Set(tokensIn(at, moment, 'a')), tokensIn(at, moment, 'b')]

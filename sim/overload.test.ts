@@ -1,7 +1,7 @@
 // Peers that are behind with their work. Copies of what they have not answered yet must not put them further behind.
 
 import { describe, expect, test } from 'vitest'
-import type { PeerId } from '../mesh/ids.ts'
+import { nameOfActor, type PeerId } from '../mesh/ids.ts'
 import type { MeshMessage } from '../mesh/messages.ts'
 import { START, Trials } from '../node/actors/activation/trials.ts'
 import { PeerClock, VirtualClock } from '../testnet/in-process/clock.ts'
@@ -72,7 +72,7 @@ test.each(['dead', 'restarted'])('a head with many actors recovers a %s peer wit
   const [host] = at.others(at.head) as [PeerId]
   await at.place('busy', host, 'first')
   // The rest depends only on this number.
-  Object.defineProperty(at.registry().actors, 'size', { value: 25_000 })
+  Object.defineProperty(at.registry().shards, 'size', { value: 25_000 })
   const { driver } = at.mesh.peers.get(at.head)!
   let seals = 0
   at.mesh.network.fate = (_from, _to, { kind }) => {
@@ -129,13 +129,13 @@ describe('outgoing-call C7', () => {
 
 test('trials B1: a record that was late, but is committed, lets no later work begin without its own', async () => {
   const time = new VirtualClock()
-  const entry = { key: 'T/a', epoch: 2, failures: { count: 1 } } as never
+  const entry = { key: 'T/a', epoch: 2, crashes: 1 } as never
   let [takesMs, committed] = [1500, 0]
   const command = async ({ kind }: { readonly kind: string }): Promise<void> => {
     await new Promise<void>((resolve) => time.set(takesMs, resolve))
     if (kind === 'trying') committed++
   }
-  const mesh = { command, registry: { actors: { groupOf: () => entry } } }
+  const mesh = { command, registry: { shards: { of: () => entry } } }
   const trials = new Trials({ clock: new PeerClock(time, (run) => run(), 0), boot: 'p/1', mesh } as never)
   trials.expect(entry, () => START)
   await time.run(2000)
@@ -195,14 +195,32 @@ describe('large-messages L1: a large message without an answer is repeated only 
     await at.mesh.await(at.send(host, 'a', 'add', ['small']), 1000)
   })
 
-  /** An actor with options of its own has its arguments in the registry. */
-  const OWN = { maxRestarts: 77 }
+  /** Each of that many shards gets 64 KB of notices. */
+  async function enlargeRegistry(at: ActorMesh, shards: number): Promise<void> {
+    const table = at.registry().shards
+    const actors = Array.from({ length: 4000 }, (_, n) => at.key(`${n}`))
+    for (const alike of Map.groupBy(actors, (actor) => table.keyOf(actor))
+      .values()
+      .take(shards)) {
+      const name = nameOfActor(alike[0]!)
+      await at.tokens(at.head, name)
+      const { epoch } = at.entry(name)!
+      const { driver } = at.mesh.peers.get(at.home(name))!
+      const notices = alike.map((actor) => ({
+        actor,
+        epoch,
+        status: 'halted' as const,
+        text: LARGE.slice(0, 4000),
+      }))
+      expect(await at.mesh.await(driver.command({ kind: 'notice', boot: driver.boot, notices }))).toEqual({
+        ok: true,
+      })
+    }
+  }
 
   test('a newcomer gets a large registry with its first question', async () => {
     const at = await meshOf(3)
-    const init = [LARGE.repeat(5)]
-    for (let n = 0; n < 6; n++)
-      await at.mesh.await(at.runtimes.get(at.head)!.create('Ledger', `${n}`, { init, options: OWN }))
+    await enlargeRegistry(at, 25)
     for (const n of [3, 4]) {
       await at.mesh.start(at.mesh.name(n), false)
       await at.mesh.clock.run(300)
@@ -216,7 +234,7 @@ describe('large-messages L1: a large message without an answer is repeated only 
   ] as const)('the answer to %s', async (question, answer) => {
     const at = await meshOf(3)
     const { driver } = at.mesh.peers.get(at.head)!
-    await at.mesh.await(at.runtimes.get(at.head)!.create('Ledger', 'a', { init: [LARGE], options: OWN }))
+    await enlargeRegistry(at, 1)
     const asker = at.mesh.peers.get(at.others(at.head)[0]!)!
     const lost = losing(at, (message) => message.kind === answer && 'from' in message && message.from === 0)
     const log = driver.pointer!.key
@@ -237,14 +255,14 @@ describe('large-messages L1: a large message without an answer is repeated only 
   async function commandBehind() {
     const at = await meshOf(3)
     const { driver } = at.mesh.peers.get(at.others(at.head)[0]!)!
-    const actors = Array.from({ length: 500 }, (_, n) => ({ actor: at.key(`${n}`), epoch: 1 }))
+    const shards = Array.from({ length: 500 }, (_, n) => ({ shard: at.key(`${n}`), epoch: 1 }))
     const lost = losing(at, ({ kind }) => kind === 'cmd')
-    const done = driver.command({ kind: 'started', boot: driver.boot, steady: true, actors })
+    const done = driver.command({ kind: 'steady', boot: driver.boot, shards })
     await at.mesh.clock.run(BEHIND_MS)
     return { at, driver, lost, done }
   }
 
-  test('a command about many actors, which is committed in the end', async () => {
+  test('a command about many shards, which is committed in the end', async () => {
     const { at, lost, done } = await commandBehind()
     expect(lost.copies).toBeLessThanOrEqual(FEW)
     at.mesh.network.fate = undefined

@@ -1,11 +1,11 @@
 // Directed scenarios of placement: conditions for homes, waiting actors, and moves to better homes.
 
 import { expect, test } from 'vitest'
-import type { PeerId } from '../mesh/ids.ts'
+import { actorKey, type PeerId } from '../mesh/ids.ts'
 import { ActorUnavailableError } from '../node/api/errors.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf, watch } from './actor-stage.ts'
-import { Ledger, type Seen, WideLedger } from './ledger.ts'
+import { DaemonLedger, Ledger, type Seen, WideLedger } from './ledger.ts'
 
 class GpuLedger extends Ledger {
   static readonly actorName = 'Ledger'
@@ -34,7 +34,7 @@ const why = (at: ActorMesh, name: string, peer: PeerId): string =>
   at.mesh.peers.get(peer)!.driver.whyNoHome(at.key(name))
 /** Numbers of actors per peer. */
 const loads = (at: ActorMesh): number[] =>
-  at.live.map(({ driver }) => at.registry().actors.at(driver.boot).load)
+  at.live.map(({ driver }) => at.registry().shards.at(driver.boot).load)
 
 test('the host with the only gpu dies: its actor waits and says for what, and continues where the next gpu joins', async () => {
   const at = await meshOf(4, { types: [GpuLedger, WideLedger], describe: withGpu(1, 9) })
@@ -71,7 +71,7 @@ test('a waiting actor gets the resources that another one frees', async () => {
   expect(why(at, 'b', two)).toBe(
     'needs gpu=1: peer-01 has 0 of 1 left, peer-00 offers none, peer-02 offers none',
   )
-  await at.mesh.await(at.runtimes.get(zero)!.stop('Ledger', 'a'))
+  await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a', { keepName: true }))
   expect(((await at.mesh.await(waiting)) as Seen).size).toBe(1)
 })
 
@@ -86,9 +86,28 @@ test('apply A6: many simultaneous creations never exceed the room, and stops mak
   const homeless = () => names.filter((name) => at.entry(name)!.home === null)
   expect(homeless().length).toBe(4)
   const lucky = names.filter((name) => !homeless().includes(name))
-  for (const name of lucky.slice(0, 4)) await at.mesh.await(at.runtimes.get(at.ids[0]!)!.stop('Ledger', name))
+  for (const name of lucky.slice(0, 4))
+    await at.mesh.await(at.runtimes.get(at.ids[0]!)!.delete('Ledger', name, { keepName: true }))
   await at.mesh.await(Promise.allSettled(calls), 90_000)
-  expect(loads(at)).toEqual([2, 2, 2])
+  expect(homeless()).toEqual([])
+  expect(at.live.map(({ driver }) => at.registry().shards.at(driver.boot).resources.gpu)).toEqual([2, 2, 2])
+})
+
+test('[vacant-shard-holds-nothing] any peer keeps the tombstone of a daemon, but only its own starts the next', async () => {
+  const at = await meshOf(3, { types: [DaemonLedger], describe: () => ({ types: ['DaemonLedger'] }) })
+  const [zero, one] = at.ids as [PeerId, PeerId]
+  const runtime = at.runtimes.get(zero)!
+  const shard = () => at.registry().shards.of(actorKey('DaemonLedger', one))!
+  await at.mesh.await(runtime.delete('DaemonLedger', one, { keepName: true }))
+  const boot = at.boot(one)
+  at.mesh.kill(one)
+  await at.recovered(boot)
+  expect(shard()).toMatchObject({ vacancy: 'vacant', home: expect.any(String) })
+  const created = runtime.create('DaemonLedger', one)
+  await at.mesh.until('it waits for its peer', () => shard().home === null)
+  await at.mesh.start(one)
+  await at.mesh.await(created)
+  expect(shard().home).toBe(at.boot(one))
 })
 
 test('types that must be apart never share a peer, whichever comes first', async () => {
@@ -126,8 +145,8 @@ test('a pinned actor that is moved elsewhere returns to the head', async () => {
   const at = await meshOf(3, { types: [PinnedLedger, WideLedger] })
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.call(zero, 'a', 'add', 'a1')
-  const { key: actor, epoch } = at.entry('a')!
-  await at.mesh.await(at.mesh.peers.get(zero)!.driver.command({ kind: 'move', actor, epoch, to: one }))
+  const { key: shard, epoch } = at.entry('a')!
+  await at.mesh.await(at.mesh.peers.get(zero)!.driver.command({ kind: 'move', shard, epoch, to: one }))
   await at.mesh.until('it has moved', () => at.entry('a')!.epoch > epoch)
   expect(at.home('a')).toBe(zero)
 })
@@ -172,8 +191,8 @@ test('only a few actors move at a time: four begin, and more a second later', as
   await at.mesh.await(Promise.all(names.map((name) => at.send(at.ids[0]!, name, 'add', ['x']))))
   const begun = new Map<string, number>()
   let most = 0
-  at.mesh.peers.get(at.head)!.driver.onRegistry(({ actors }) => {
-    const moving = [...actors.values()].filter(({ status }) => status.kind === 'moving')
+  at.mesh.peers.get(at.head)!.driver.onRegistry(({ shards }) => {
+    const moving = [...shards.values()].filter(({ status }) => status.kind === 'moving')
     for (const { key } of moving) if (!begun.has(key)) begun.set(key, at.mesh.clock.now)
     most = Math.max(most, moving.length)
   })

@@ -58,7 +58,7 @@ async function stage(kind: 'call' | 'answer', type = Asking) {
     held.push(sent)
     return false
   }
-  const kill = () => watch(at.runtimes.get(zero)!.kill('Ledger', 'asking', true))
+  const kill = () => watch(at.runtimes.get(zero)!.restart('Ledger', 'asking', { force: true }))
   /** Prepares `a` so that the first call would change it now, and gives that call its chance. */
   const expectNoEffect = async (chance: () => unknown = () => at.move('a', two)): Promise<void> => {
     await at.call(one, 'a', 'add', 'a2')

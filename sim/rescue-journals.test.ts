@@ -36,8 +36,8 @@ async function stage(options: ActorMeshOptions) {
   const outcomes = (name: string) =>
     on
       .registry(last)
-      .reports.flatMap(({ actors }) => actors)
-      .flatMap(({ actor, outcome }) => (actor === on.key(name) ? outcome : []))
+      .reports.flatMap(({ shards }) => shards)
+      .flatMap(({ shard, outcome }) => (shard === on.entry(name, last)?.key ? outcome : []))
   return { on, first, second, last, fallBehind, rescue, outcomes }
 }
 

@@ -148,10 +148,10 @@ describe('mesh rescue', () => {
     await settled(on, 1)
     const state = on.registry()
     expect(state.reports.some(({ kind }) => kind === 'rescue')).toBe(true)
-    const told = state.reports.flatMap(({ actors }) => actors)
+    const told = state.reports.flatMap(({ shards }) => shards)
     for (const [index, name] of names.entries()) {
       const tokens = await on.tokens(on.live[1]!.id, name)
-      const details = told.filter(({ actor }) => actor === on.key(name)).map(({ detail }) => detail)
+      const details = told.filter(({ shard }) => shard === on.entry(name)!.key).map(({ detail }) => detail)
       expect(details.length).toBeGreaterThan(0)
       // No loss is silent: if the state is incomplete, the report says so.
       if (!tokens.includes('before')) expect(details.join()).toContain('possible loss')
@@ -262,8 +262,8 @@ describe('mesh rescue', () => {
   const reported = (on: ActorMesh, name: string): string =>
     on
       .registry()
-      .reports.flatMap(({ actors }) => actors)
-      .filter(({ actor }) => actor === on.key(name))
+      .reports.flatMap(({ shards }) => shards)
+      .filter(({ shard }) => shard === on.entry(name)!.key)
       .map(({ detail }) => detail)
       .join()
 
@@ -372,7 +372,7 @@ describe('mesh rescue', () => {
     await on.mesh.clock.run(10_000)
     expect(await giveUp(on, at, boot)).toEqual({ ok: true })
     await on.recovered(boot)
-    expect(reported(on, 'a')).toContain('from its initial arguments; possible loss: 0 of 3 keepers')
+    expect(reported(on, 'a')).toContain('empty; possible loss: 0 of 3 keepers')
     expect(await on.tokens(at, 'a')).toEqual([])
     on.end()
   })

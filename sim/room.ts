@@ -3,23 +3,24 @@
 // from its key (apply A6). This code is meant to be obvious, so it adds up everything each time.
 
 import { type BootId, peerOfBoot, typeOfActor } from '../mesh/ids.ts'
-import type { ActorEntry, PeerEntry, RegistryState } from '../mesh/registry/types.ts'
+import type { PeerEntry, RegistryState, ShardEntry } from '../mesh/registry/types.ts'
 
-export function overcommitted({ actors, peers, keyId, keyChange }: RegistryState): string[] {
+export function overcommitted({ shards, peers, keyId, keyChange }: RegistryState): string[] {
   const peerAt = new Map<BootId | null, PeerEntry>(Array.from(peers.values(), (peer) => [peer.boot, peer]))
-  const wrong = [...actors.values()]
+  const wrong = [...shards.values()]
     .filter(
-      ({ home, options: { placement } }) => home && placement?.peer && peerOfBoot(home) !== placement.peer,
+      ({ home, vacancy, options: { placement } }) =>
+        home && !vacancy && placement?.peer && peerOfBoot(home) !== placement.peer,
     )
     .map(({ key, home }) => `apply A6 ${key} is bound to another peer than that of ${home}`)
-  for (const { key, home, options } of actors.values()) {
+  for (const { key, home, options } of shards.values()) {
     const peer = peerAt.get(home)
     if (peer === undefined || options.keyId === undefined) continue
     const has = [peer.keyId, ...(peer.previousKeyIds ?? [])]
     if (![options.keyId, keyId, keyChange?.from ?? keyId].every((needed) => has.includes(needed)))
       wrong.push(`apply A6 ${key} is on ${home}, which has not its key`)
   }
-  for (const [home, there] of neighbours(actors.values())) {
+  for (const [home, there] of neighbours(shards.values())) {
     const sums: Record<string, number> = {}
     for (const { options } of there)
       for (const [name, amount] of Object.entries(options.placement?.resources ?? {}))
@@ -40,15 +41,15 @@ export function overcommitted({ actors, peers, keyId, keyChange }: RegistryState
   return wrong
 }
 
-/** Actors by home, for homes with at least one actor that has conditions. */
-function neighbours(actors: Iterable<ActorEntry>): Map<BootId, ActorEntry[]> {
-  const homes = new Map<BootId, ActorEntry[]>()
-  for (const actor of actors) {
-    const { home } = actor
-    if (home === null) continue
+/** Shards that are not vacant, by owner, for owners with at least one shard that has conditions. */
+function neighbours(shards: Iterable<ShardEntry>): Map<BootId, ShardEntry[]> {
+  const homes = new Map<BootId, ShardEntry[]>()
+  for (const shard of shards) {
+    const { home, vacancy } = shard
+    if (home === null || vacancy !== undefined) continue // [vacant-shard-holds-nothing]
     const there = homes.get(home)
-    if (there) there.push(actor)
-    else homes.set(home, [actor])
+    if (there) there.push(shard)
+    else homes.set(home, [shard])
   }
   for (const [home, there] of homes)
     if (!there.some(({ options: { placement } }) => placement?.resources || placement?.apartFrom))

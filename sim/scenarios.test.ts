@@ -272,21 +272,14 @@ test('uncommitted-assign-is-not-acted-on: nobody applies a command that only the
   on.mesh.network.fate = (from, _to, message) =>
     from === head && message.kind === 'append' && message.class === 'registry' ? 'lost' : 0
   on.driver(head)
-    .command({
-      kind: 'create',
-      again: true,
-      actor: 'Counter/a' as never,
-      options: { maxRestarts: -1, class: threeCopies, labels: {} },
-      init: new Uint8Array(),
-      home: null,
-    })
+    .command({ kind: 'shard', actor: 'Counter/a' as never, home: null })
     .catch(() => {})
   await on.mesh.clock.run(120)
-  for (const { driver } of on.mesh.peers.values()) expect(driver.registry?.actors.size).toBe(0)
+  for (const { driver } of on.mesh.peers.values()) expect(driver.registry?.shards.size).toBe(0)
   on.mesh.kill(head)
   on.mesh.network.fate = undefined
   await on.mesh.clock.run(8000)
-  expect(on.registry.actors.size).toBe(0)
+  expect(on.registry.shards.size).toBe(0)
   await on.whole()
 })
 
@@ -432,22 +425,19 @@ test('head H2 commandOfAnOldBoot: a late command of a dead process is not execut
   const { boot } = on.driver(id)
   let late: MeshMessage | undefined
   on.seen.push((from, _to, message) => {
-    if (from === id && message.kind === 'cmd' && message.issued.command.kind === 'create') late = message
+    if (from === id && message.kind === 'cmd' && message.issued.command.kind === 'shard') late = message
   })
   const actor = 'Counter/a' as never
-  // No peer can host the actor, so a stop ends it at once.
-  const options = { maxRestarts: -1, class: threeCopies, labels: { zone: 'nowhere' } }
-  const create = { kind: 'create', again: true, actor, options, init: new Uint8Array(), home: null } as const
-  await on.mesh.await(on.driver(id).command(create))
+  await on.mesh.await(on.driver(id).command({ kind: 'shard', actor, home: null }))
   on.mesh.kill(id)
   await on.mesh.until('its boot is recovered', () => on.registry.boots.get(boot)?.status === 'dead')
   await on.start(id)
-  const { incarnation } = on.registry.actors.groupOf(actor)!
-  await on.mesh.await(on.driver(head).command({ kind: 'stop', actor, incarnation }))
+  const { key: shard, epoch } = on.registry.shards.of(actor)!
+  await on.mesh.await(on.driver(head).command({ kind: 'occupy', shard, epoch, by: 'nothing' }))
   await on.mesh.clock.run(1000)
   on.driver(head).message(id, on.driver(id).boot, late!)
   await on.mesh.clock.run(2000)
-  expect(on.registry.actors.groupOf(actor)?.incarnation).toBe(incarnation)
+  expect(on.registry.shards.of(actor)).toBeUndefined()
   await on.whole()
 })
 

@@ -11,13 +11,11 @@ import type { ActorOptions } from '../node/api/actor-options.ts'
 import type { Workflow } from '../node/api/workflow-types.ts'
 import { encryptionStatus } from '../node/encryption-key.ts'
 import type { ActorMesh, ActorMeshOptions, SentFrame } from './actor-mesh.ts'
-import { code, meshOf, watch } from './actor-stage.ts'
+import { code, expireTombstones, meshOf, watch } from './actor-stage.ts'
 import { Ledger, type Listed, WideLedger } from './ledger.ts'
 
 const JOURNAL_BYTES = 32 * 1024
 const IDLE_MS = 400
-/** An actor that needs no entry is back in its shard after this time. */
-const ATTACH_MS = 15_000
 
 /** The names of the objects that have started, in their order. */
 const started: string[] = []
@@ -43,8 +41,9 @@ class Member extends Ledger {
   async _wait(flow: Workflow): Promise<void> {
     await flow.until('never', () => false)
   }
-  hang(): Promise<void> {
-    return new Promise(() => {})
+  async hangAt(peer: string): Promise<void> {
+    this.add(this.context.peer)
+    if (this.context.peer === peer) await new Promise(() => {})
   }
 }
 
@@ -73,7 +72,6 @@ const namesOf = (prefix: string, count: number): string[] =>
 const tokenOf = (name: string): string => name.padEnd(600, '.')
 const archives = (at: ActorMesh): JournalEntry[] =>
   [...at.registry().journals.values()].filter(({ archive }) => archive)
-const hasEntry = (at: ActorMesh, name: string): boolean => at.registry().actors.has(at.key(name))
 const each = <Result>(at: ActorMesh, names: readonly string[], work: (name: string) => Promise<Result>) =>
   at.mesh.await(Promise.all(names.map(work)))
 const tokensOf = (at: ActorMesh, names: readonly string[]) =>
@@ -119,12 +117,12 @@ async function restart(at: ActorMesh, ids: readonly PeerId[], losesPower = false
 }
 
 /** What thousands of later deletions would do. */
-function forgetDeletions(at: ActorMesh): void {
+function forgetSenders(at: ActorMesh): void {
   for (const { driver } of at.live) {
-    const { forgotten } = driver.registry as RegistryTable
-    expect([...forgotten.unburied]).toEqual([])
-    forgotten.names.clear()
-    forgotten.floor = { incarnation: forgotten.next.incarnation - 1, epoch: forgotten.next.epoch - 1 }
+    const { endedSenders } = driver.registry as RegistryTable
+    expect(endedSenders.digests.size).toBe(1)
+    endedSenders.digests.clear()
+    endedSenders.dropped++
   }
 }
 
@@ -136,11 +134,11 @@ async function expectRest(at: ActorMesh): Promise<void> {
   expect(journals()).toEqual(before)
 }
 
-test('shards S1 S2: a name that is created with options of its own during its first call is one actor', async () => {
+test('a name that is created with arguments during its first call is one actor', async () => {
   const { at, zero, two } = await stage()
   const outcomes = new Set<string>()
   for (const [n, name] of namesOf('n', 12).entries()) {
-    const create = () => code(at.runtimes.get(two)!.create('Ledger', name, { options: { maxRestarts: 77 } }))
+    const create = () => code(at.runtimes.get(two)!.create('Ledger', name, { init: ['mine'] }))
     const early = n % 2 === 0 ? create() : undefined
     if (early) await at.mesh.clock.run(n)
     const call = at.send(zero, name, 'add', ['first'])
@@ -148,32 +146,12 @@ test('shards S1 S2: a name that is created with options of its own during its fi
     const [outcome] = await at.mesh.await(Promise.all([early ?? create(), call]))
     outcomes.add(outcome)
     expect(await at.tokens(two, name)).toEqual(['first'])
-    expect(hasEntry(at, name)).toBe(outcome === undefined)
+    expect(await at.call(two, name, 'word')).toBe(outcome === undefined ? 'mine' : '')
   }
   expect(outcomes.size).toBe(2)
 })
 
-test('shards S1: a sleeper that is detached keeps its state', async () => {
-  const { at } = await stage()
-  const names = (await fill(at)).slice(0, 3)
-  await each(at, names, (name) => runtimeOf(at).directory.detached(at.key(name), 5000))
-  await expectFilled(at, names)
-})
-
-test('shards S2: only the home of a shard can say that a name is free, and only in the present epoch', async () => {
-  const { at, zero, two } = await stage()
-  const { driver } = at.mesh.peers.get(zero)!
-  const { options, init, epoch } = at.entry('a')!
-  const name = { actor: at.key('a'), shardEpoch: epoch }
-  await at.mesh.await(driver.command({ kind: 'create', again: true, ...name, options, init, home: null }))
-  await at.move('a', two)
-  await at.mesh.await(
-    driver.command({ kind: 'detach', actors: [{ ...name, incarnation: 1, epoch, asOf: 1 }] }),
-  )
-  expect([hasEntry(at, 'a'), await at.tokens(zero, 'a')]).toEqual([false, ['a1']])
-})
-
-test('residents E1: calls wait while a source is out of reach, and then find the old actor or one new one', async () => {
+test('[no-segment-skipped] calls wait while a source is out of reach, and then find the old actor or one new one', async () => {
   const { at, zero, one } = await stage()
   at.onRestore = () => false
   await at.move('a', at.others(one, ...at.keepers('a'))[0]!)
@@ -187,7 +165,7 @@ test('residents E1: calls wait while a source is out of reach, and then find the
   expect(tokens.map((own) => own.toSorted().join())).toEqual(['a1,x,y', 'x,y'])
 })
 
-test('residents E2: actors are found while their journals are closed, indexed and cleaned', async () => {
+test('[memory-has-own-records] actors are found while their journals are closed, indexed and cleaned', async () => {
   const { at, zero } = await stage()
   const names = await fill(at)
   for (const name of names) {
@@ -199,7 +177,7 @@ test('residents E2: actors are found while their journals are closed, indexed an
   expect(at.entry('a')!.census!.count).toBe(names.length + 1)
 })
 
-test('shards S3, copier T4: a deleted actor stays deleted when its tombstone is cleaned before its state', async () => {
+test('copier T4: a deleted actor stays deleted when its expired tombstone is cleaned before its state', async () => {
   const { at, two } = await stage()
   const [gone, ...names] = await fill(at)
   const [withState] = archives(at)
@@ -207,7 +185,7 @@ test('shards S3, copier T4: a deleted actor stays deleted when its tombstone is 
   await remove(at, [gone!])
   await at.mesh.clock.run(3000)
   const withTombstone = at.journals('a').at(-1)!
-  forgetDeletions(at)
+  await expireTombstones(at)
   await at.move('a', at.ids[3]!)
   const isSource = ({ key }: JournalEntry) => at.entry('a')!.sources.some(({ journal }) => journal === key)
   await at.mesh.until('the tombstone is cleaned', () => !isSource(withTombstone))
@@ -249,27 +227,15 @@ test('cleaner L2: births that a lost host has not reported are counted', async (
   expect(at.entry('a')!.census!.count).toBe(21)
 })
 
-test('shards S4: an actor is not attached with a journal that has closed', async () => {
-  const { at, one } = await stage()
-  const { key: actor, epoch } = (await at.mesh.await(runtimeOf(at).directory.detached(at.key('a'), 5000)))!
-  await fill(at)
-  const attach = { kind: 'attach', journal: archives(at)[0]!.key, actors: [{ actor, epoch }] } as const
-  await at.mesh.await(at.mesh.peers.get(one)!.driver.command(attach))
-  expect(hasEntry(at, 'a')).toBe(true)
-})
-
-test('detached actors return to their shard with state and alarms, while journals roll', async () => {
+test('restarted actors keep their state and alarms, while journals roll', async () => {
   const { at, zero, two } = await stage()
-  const names = ['stays', 'moves', 'killed']
+  const names = ['stays', 'restarted', 'killed']
   await each(at, names, (name) => at.send(zero, name, 'arm', ['x', 70_000]))
-  await each(at, names, (name) => runtimeOf(at).directory.detached(at.key(name), 5000))
-  await at.move('moves', two)
-  await at.mesh.await(runtimeOf(at).kill('Ledger', 'killed', true))
+  await at.mesh.await(runtimeOf(at).restart('Ledger', 'restarted'))
+  await at.mesh.await(runtimeOf(at).restart('Ledger', 'killed', { force: true }))
   await each(at, names, (name) => at.send(zero, name, 'add', ['y']))
   const sleepers = await fill(at, 's', 160)
-  expect(hasEntry(at, 'stays')).toBe(false)
-  await at.move('a', at.ids[3]!) // the others have left an epoch behind, so the shard has to, too
-  await at.mesh.until('all are attached', () => !names.some((name) => hasEntry(at, name)), 3 * ATTACH_MS)
+  await at.move('a', two)
   await loseHome(at)
   started.length = 0
   await at.mesh.until('the alarms ring', () => names.every((name) => started.includes(name)))
@@ -291,7 +257,7 @@ async function expectNoLateSend(
     return true
   }
   await at.call(zero, 'b', 'post', 'x', 'WideLedger', 'wide')
-  await at.mesh.await(runtimeOf(at)[end]('Ledger', 'b'))
+  await at.mesh.await(runtimeOf(at).delete('Ledger', 'b', { keepName: end === 'stop' }))
   await at.mesh.clock.run(2000)
   await at.call(zero, 'wide', 'add', 's2')
   await at.mesh.clock.run(2000)
@@ -302,16 +268,15 @@ async function expectNoLateSend(
   expect(await at.tokens(zero, 'wide')).toEqual(['s1', 'x.sent', 's2'])
 }
 
-test('callers Y1: a stopped life stays over when the next one has returned to its shard', () =>
+test('[ended-sender-stays-refused] a stopped actor sends nothing when the next one has its name', () =>
   expectNoLateSend('stop', async (at) => {
     await at.mesh.await(runtimeOf(at).create('Ledger', 'b'))
     await at.call(at.head, 'b', 'add', 'anew')
-    await at.mesh.until('it is attached', () => !hasEntry(at, 'b'), 3 * ATTACH_MS)
     expect(await at.tokens(at.head, 'b')).toEqual(['anew'])
   }))
 
-test('callers Y2: a deleted actor sends nothing, also when the registry has forgotten its name', () =>
-  expectNoLateSend('delete', async (at) => forgetDeletions(at)))
+test('[ended-sender-stays-refused] a deleted actor sends nothing, also when the registry has forgotten it', () =>
+  expectNoLateSend('delete', async (at) => forgetSenders(at)))
 
 test('archived Z1: all peers are replaced by empty ones, one after the other', async () => {
   const { at } = await stage({}, 3)
@@ -372,21 +337,19 @@ test('a new home starts the sleepers whose workflows wait, once and one by one, 
   expect(times.at(-1)! - times[0]!).toBeGreaterThan(3000)
 })
 
-test('releaser E2: a method that hangs does not keep its shard from moving', async () => {
+test('[slow-actors-leave-first] a method that hangs holds up no neighbour, and runs again once its shard has moved', async () => {
   const { at, zero, one, two } = await stage()
   await at.call(zero, 'hangs', 'add', 'h1')
-  void at.runtimes
-    .get(zero)!
-    .call('Ledger', 'hangs', 'hang', [], { maxRetries: 0 })
-    .catch(() => {})
+  const hanging = at.send(zero, 'hangs', 'hangAt', [one])
   await at.mesh.clock.run(100)
-  const before = at.mesh.clock.now
-  await at.move('a', two)
-  expect(await at.tokens(zero, 'a')).toEqual(['a1'])
-  expect(at.mesh.clock.now - before).toBeLessThan(1000)
-  expect(at.home('hangs')).toBe(one)
-  await at.mesh.await(runtimeOf(at).kill('Ledger', 'hangs', true))
-  expect(await at.tokens(zero, 'hangs')).toEqual(['h1'])
+  const { key: shard, epoch } = at.entry('a')!
+  await at.mesh.await(at.mesh.peers.get(zero)!.driver.command({ kind: 'move', shard, epoch, to: two }))
+  for (let n = 0; n < 60; n++) {
+    expect(await at.mesh.await(at.send(zero, 'a', 'add', ['x']), 500)).toMatchObject({ size: n + 2 })
+    await at.mesh.clock.run(200)
+  }
+  await at.mesh.await(hanging, 100)
+  expect(await at.tokens(zero, 'hangs')).toEqual(['h1', two])
 })
 
 test.each(['dead', 'cut off'])(
@@ -409,24 +372,13 @@ test.each([5, 5000])(
     await at.mesh.await(runtimeOf(at).ref('Ledger', 'called', word).add!('x'))
     await at.mesh.await(runtimeOf(at).create('Ledger', 'created', { init: [word] }))
     const names = ['called', 'created']
-    const kill = () => each(at, names, (name) => runtimeOf(at).kill('Ledger', name, true))
+    const kill = () => each(at, names, (name) => runtimeOf(at).restart('Ledger', name, { force: true }))
     for (const step of [() => at.mesh.clock.run(2000), () => fill(at), () => loseHome(at), kill]) {
       await step()
       for (const name of names) expect((await at.call(zero, name, 'word')) === word).toBe(true)
     }
   },
 )
-
-test('a member that gets an entry before its first record is acknowledged keeps its arguments', async () => {
-  const { at, zero, one } = await stage({ types: typesWith({ keepers: 5 }) })
-  for (const id of at.others(zero, one)) at.mesh.network.cut(one, id)
-  const call = runtimeOf(at).ref('Ledger', 'new', 'mine').word!()
-  await at.mesh.clock.run(50)
-  await at.mesh.await(runtimeOf(at).directory.detached(at.key('new'), 5000))
-  call.catch(() => {}) // its caller is lost, too
-  for (const id of [zero, one]) at.mesh.kill(id)
-  expect(await at.call(at.ids[2]!, 'new', 'word')).toBe('mine')
-})
 
 test('changed options of a class reach its sleepers once all hosts have them', async () => {
   let options: ActorOptions = {}
@@ -496,7 +448,7 @@ test('a list has each sleeper once, page by page, and wakes nobody', async () =>
   const names = await fill(at, 's', 130)
   await remove(at, names.splice(20, 5))
   await at.call(zero, names[3]!, 'add', 'x')
-  await at.mesh.await(runtimeOf(at).stop('Ledger', names[4]!))
+  await at.mesh.await(runtimeOf(at).delete('Ledger', names[4]!, { keepName: true }))
   await at.mesh.clock.run(2000)
   started.length = 0
   await loseHome(at)
@@ -514,7 +466,19 @@ test('deleted actors give their disk space back', async () => {
   await at.mesh.clock.run(10_000)
   await expectRest(at)
   expect([bytes(), at.entry('a')!.census!.count]).toEqual([0, 1])
-  forgetDeletions(at)
+  await loseHome(at)
+  expect(await listed(at)).toEqual(['a'])
+})
+
+test('tombstones that fill archives give their disk space back when they expire, although nothing else happens', async () => {
+  const { at } = await stage({}, 3)
+  const names = namesOf('t'.repeat(150), 150)
+  await each(at, names, (name) => at.send(at.head, name, 'size'))
+  for (const name of names) await remove(at, [name])
+  await expectRest(at)
+  expect(archives(at)).not.toEqual([])
+  await expireTombstones(at)
+  await at.mesh.until('they are gone', () => archives(at).length === 0, 90_000)
   await loseHome(at)
   expect(await listed(at)).toEqual(['a'])
 })
@@ -540,7 +504,6 @@ test.each(['throws', 'ends its host'])(
     }
     expect(ended).toBe(how === 'throws' ? 0 : 3)
     await expectFilled(at, names)
-    expect(names.filter((name) => hasEntry(at, name))).toEqual([])
     onStart = () => {}
     await at.mesh.await(runtimeOf(at).restart('Ledger', 'poisoned'))
     await at.mesh.clock.run(3000)
@@ -548,7 +511,7 @@ test.each(['throws', 'ends its host'])(
   },
 )
 
-test('activation H3: an actor whose move waits for a step does not fall asleep and wake up behind its release', async () => {
+test('[nothing-after-release] an actor whose move waits for a step does not fall asleep and wake up behind its release', async () => {
   let step = Promise.withResolvers<void>()
   class Working extends Member {
     static override readonly actorName = 'Ledger'
@@ -566,8 +529,8 @@ test('activation H3: an actor whose move waits for a step does not fall asleep a
     step = Promise.withResolvers()
     await at.call(from, 'a', 'begin')
     await at.mesh.clock.run(100)
-    const { key: actor, epoch } = at.entry('a')!
-    await at.mesh.await(at.mesh.peers.get(zero)!.driver.command({ kind: 'move', actor, epoch, to }))
+    const { key: shard, epoch } = at.entry('a')!
+    await at.mesh.await(at.mesh.peers.get(zero)!.driver.command({ kind: 'move', shard, epoch, to }))
     await at.mesh.clock.run(500 + 7 * round)
     at.mesh.freeze(zero) // so that the release is not committed at once
     step.resolve()
@@ -584,7 +547,7 @@ test('activation H3: an actor whose move waits for a step does not fall asleep a
 
 test('a new keeper asks for each block of an archive once, also if the first answer comes twice', async () => {
   const { at, zero, one } = await stage({ settings: { catchUpBytes: 600 } })
-  for (const name of namesOf('m', 40)) await at.call(one, name, 'add', tokenOf(name))
+  await fill(at)
   await at.mesh.until('there is an archive', () =>
     archives(at).some(({ archive }) => archive!.whole.length === 3),
   )

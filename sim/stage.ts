@@ -1,6 +1,7 @@
 // A mesh with writes on every peer, checked by invariants.ts, for directed scenarios about the registry and journals.
 
 import type { DiskImage } from '../checkpoint/store/memory-disk.ts'
+import type { Ability } from '../mesh/abilities.ts'
 import type { PeerId } from '../mesh/ids.ts'
 import type { JournalClass } from '../mesh/log-types.ts'
 import type { MeshMessage } from '../mesh/messages.ts'
@@ -10,6 +11,15 @@ import { Invariants } from './invariants.ts'
 import { Oracle } from './oracle.ts'
 
 export const threeCopies: JournalClass = { keepers: 3 }
+
+/** These peers have no runtime, so the shards of their only type ask for a label that nobody has. */
+const COUNTER: Ability = {
+  layout: 'dedicated',
+  options: { class: threeCopies, labels: { runtime: 'yes' } },
+  version: 0,
+  methods: [],
+  creates: [],
+}
 
 export class Stage {
   readonly mesh: SimMesh
@@ -32,6 +42,7 @@ export class Stage {
       seed,
       settings,
       describe,
+      abilities: () => ({ Counter: COUNTER }),
       onStart: (peer) => {
         this.#opening.delete(peer.id)
         this.oracle.watch(peer)

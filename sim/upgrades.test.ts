@@ -44,9 +44,9 @@ async function mixed(peers: number, newer: Set<number>, type: typeof Ledger = Ne
 function problemsOf(at: ActorMesh): string[] {
   const problems: string[] = []
   for (const { driver } of at.live)
-    driver.onRegistry(({ actors, peers }) => {
-      for (const { key, failures, home, version = 0 } of actors.values()) {
-        if (failures?.cause) problems.push(`${key}: ${failures.cause}`)
+    driver.onRegistry(({ shards, peers }) => {
+      for (const { key, notices = [], home, version = 0 } of shards.values()) {
+        for (const { actor, text } of notices) problems.push(`${actor}: ${text}`)
         const peer = [...peers.values()].find(({ boot }) => boot === home)
         if (peer && versionAt(peer, typeOfActor(key)) < version)
           problems.push(`apply A9: ${key} is of version ${version}, and its home ${home} has an older class`)
@@ -77,10 +77,10 @@ test('apply A9: a host is lost at any moment of a migration: the next one can re
     const { at, ids, problems } = await mixed(4, new Set([2, 3]))
     const [zero, one, two] = ids
     await at.place('a', zero, 'a1')
-    const { key: actor, epoch } = at.entry('a')!
+    const { key: shard, epoch } = at.entry('a')!
     at.mesh.peers
       .get(zero)!
-      .driver.command({ kind: 'move', actor, epoch, to: two })
+      .driver.command({ kind: 'move', shard, epoch, to: two })
       .catch(() => {})
     await at.mesh.until('it is at its new home', () => at.entry('a')?.home === at.boot(two))
     await at.mesh.clock.run(ms)
@@ -113,7 +113,7 @@ test('no remaining peer can read its state: the actor waits, says for what, and 
   expect(await at.tokens(zero, 'a')).toEqual(['a1', 'migrated'])
 })
 
-test('a migration that throws: the actor returns to a peer that can read its state', async () => {
+test('a migration that throws: the actor says why, and a peer with the older class can still read its state', async () => {
   class Faulty extends NewerLedger {
     static override migrate(): never {
       throw new RangeError('no such ledger')
@@ -122,17 +122,11 @@ test('a migration that throws: the actor returns to a peer that can read its sta
   const { at, ids, problems } = await mixed(3, new Set([2]), Faulty)
   const [zero, one, two] = ids
   await at.place('a', zero, 'a1')
-  const { key: actor, epoch } = at.entry('a')!
-  await at.mesh.await(at.mesh.peers.get(at.head)!.driver.command({ kind: 'move', actor, epoch, to: two }))
-  await at.mesh.until('it came back', () => {
-    const { home, epoch: now } = at.entry('a')!
-    return now >= epoch + 2 && home !== null && home !== at.boot(two)
-  })
+  await at.move('a', two)
+  expect(await at.mesh.await(code(at.send(one, 'a', 'all', [], 3000)))).toBe('ACTOR_UNAVAILABLE')
+  await at.move('a', zero)
   expect(await at.tokens(one, 'a')).toEqual(['a1'])
   expect(problems.join()).toContain('migrate failed for a state of version 0: RangeError: no such ledger')
-  // No other peer is left, so the actor tries to start there, and says why it cannot.
-  at.mesh.kill(zero)
-  at.mesh.kill(one)
 })
 
 test('a method that only the newer class has: the actor moves there, and unknown names are refused', async () => {
@@ -225,7 +219,7 @@ test('hosts P4: one of three peers is upgraded and rolled back: nothing was migr
     const late = `late ${upgraded.length}`
     await at.call(two, late, 'add', 'x')
     for (const name of [...names, late]) expect(await at.tokens(one, name)).toEqual(['x'])
-    expect(at.registry().actors.at(at.boot(two)).load > 0).toBe(upgraded.length === 0)
+    expect(at.registry().shards.at(at.boot(two)).load > 0).toBe(upgraded.length === 0)
   }
   expect(problems).toEqual([])
 })

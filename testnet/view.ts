@@ -1,8 +1,8 @@
 // The views of a testnet's peers, as values for conditions, and as text for the dump of a condition that was not met.
 
 import { actorKey } from '../mesh/ids.ts'
-import { shardIndexOf } from '../mesh/registry/actor-table.ts'
 import { actorsIn } from '../mesh/registry/reports.ts'
+import { shardIndexOf } from '../mesh/registry/shard-table.ts'
 import type { GroupStatus } from '../node/api/status.ts'
 import type { PeerSnapshot } from './ipc.ts'
 
@@ -67,11 +67,11 @@ export function isSettled(views: readonly PeerView[]): boolean {
 /** What one peer knows of members and actors. */
 export type SeenMesh = Pick<PeerSnapshot, 'members' | 'groups'>
 
-/** Where the actor lives, or would live. A shard does not name all its members. */
+/** Where the actor lives, or would live. */
 export function groupOf({ groups }: SeenMesh, type: string, name: string): GroupStatus | undefined {
   const alike = groups.filter((group) => group.type === type)
   return (
-    alike.find(({ names }) => names.includes(name)) ??
+    alike.find((group) => group.name === name) ??
     alike.find(({ shard }) => shard && shard.index === shardIndexOf(actorKey(type, name), shard.of))
   )
 }
@@ -94,7 +94,6 @@ export function notWhole({ members, groups }: SeenMesh): readonly GroupStatus[] 
     (group) =>
       group.count > 0 &&
       group.status !== 'stopped' &&
-      group.status !== 'dead' &&
       !(group.daemonOf !== undefined && !alive.has(group.daemonOf)) &&
       !(group.status === 'running' && group.peer !== null && alive.has(group.peer.peerId) && isKept(group)),
   )
@@ -149,7 +148,7 @@ export function dumpView(view: PeerView): string {
     `  actors ${[...homes].map(([home, n]) => `${home}×${n}`).join(' ') || 'none'}`,
     ...reports.map(
       (report) =>
-        `  report ${report.id}: boot ${end(report.boot.split('/')[0])}, ${report.cause}, ${actorsIn(report.actors) + report.more} actors`,
+        `  report ${report.id}: boot ${end(report.boot.split('/')[0])}, ${report.cause}, ${actorsIn(report.shards) + report.more} actors`,
     ),
     ...status.warnings.map((warning) => `  warning: ${warning}`),
   ].join('\n')

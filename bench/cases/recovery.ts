@@ -5,16 +5,16 @@ import type { Bench, Case, FigureRow, Row } from '../harness/case.ts'
 import { compare, type Subject } from '../harness/compare.ts'
 import { type Measured, measured, spread } from '../harness/statistics.ts'
 import { Worker } from '../harness/worker.ts'
-import { loseHost, populate, victimOf } from '../mesh/losses.ts'
+import { loseHost, populate, RETURN_AT_ONCE, victimOf } from '../mesh/losses.ts'
 import { named, startMesh } from '../mesh/mesh.ts'
+import { cellAt } from '../mesh/seated-actors.ts'
 
 const PEERS = 5
 const TCP_FAIL_OVER = 'raw TCP to a standby'
 /** A round with 10,000 actors takes most of a minute. */
 const LARGE_ROUNDS = 3
-/** No actor moves by itself, so all stay where the round needs them. */
 /** A frozen process stands for a vanished machine here, so it gets no extra time. */
-const settings = { rebalanceMoves: 0, busyTimeoutMs: 0 }
+const settings = { ...RETURN_AT_ONCE, busyTimeoutMs: 0 }
 
 async function tcpFailOver(bench: Bench): Promise<Measured> {
   type Jobs = typeof import('../floors/tcp.ts')
@@ -95,10 +95,11 @@ export const restore: Case = {
       const since = Date.now()
       mesh.hosts[victim]!.signal('SIGKILL')
       await mesh.client.run('noticed', `host-${victim}`)
-      times.push((await mesh.client.run('kept', { type: 'Cell', keepers: 3 })) - since)
+      times.push((await mesh.client.run('kept', { type: cellAt(victim), keepers: 3 })) - since)
       bench.say(`three keepers again after ${times.at(-1)} ms`)
       await mesh.hosts[victim]!.kill()
       await mesh.restart(victim)
+      await mesh.client.run('seated', victim)
     }
     return [
       {

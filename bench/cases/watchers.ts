@@ -3,7 +3,7 @@
 import type { Case, Row } from '../harness/case.ts'
 import { processorUs } from '../harness/processor.ts'
 import { spread } from '../harness/statistics.ts'
-import { seat, startMesh, startWebClient } from '../mesh/mesh.ts'
+import { startMesh, startWebClient } from '../mesh/mesh.ts'
 
 const POSTS = { name: 'wall', perSecond: 100, seconds: 5, bytes: 64 }
 /** Fills the buffers of the system within the first seconds. */
@@ -24,7 +24,7 @@ export const watchers: Case = {
     const { hosts, client: gateway } = await startMesh(bench, 3, { flags: ['--expose-gc'] })
     const [host, writer] = [hosts[0]!, hosts[1]!]
     const { name, seconds } = POSTS
-    await writer.run('create', { type: 'Wall', names: [name], inFlight: 1, near: seat(0) })
+    await writer.run('create', { type: 'Wall', names: [name], inFlight: 1 })
     const port = await gateway.run('serveGateway')
     const client = await startWebClient(bench)
 

@@ -81,7 +81,7 @@ export class Stepper extends Actor {
 
 /** Shows its last 50 posts. */
 export class Wall extends Actor {
-  static readonly options: ActorOptions = { readOnly: ['view'] }
+  static readonly options: ActorOptions = { readOnly: ['view'], preferLabels: { seat: '0' } }
   override state = { count: 0, posts: [] as { text: string }[] }
   post(bytes: number): void {
     const text = ''.padEnd(bytes, `${++this.state.count} `)

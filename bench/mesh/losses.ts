@@ -3,7 +3,11 @@
 
 import { processorUs } from '../harness/processor.ts'
 import type { Measured } from '../harness/statistics.ts'
-import { type Mesh, named, seat } from './mesh.ts'
+import { type Mesh, named } from './mesh.ts'
+import { cellAt } from './seated-actors.ts'
+
+/** A host that returns gets all its shards back at once, so that nothing moves during the next round. */
+export const RETURN_AT_ONCE = { rebalanceMoves: 128 }
 
 const BYTES = 64
 const IN_FLIGHT = 64
@@ -21,9 +25,10 @@ export interface Loss {
 
 /** Creates these actors, each with a state and three keepers, on host `victim`. */
 export async function populate(mesh: Mesh, names: readonly string[], victim: number): Promise<void> {
-  await mesh.client.run('create', { type: 'Cell', names, inFlight: 256, near: seat(victim) })
-  await mesh.client.run('once', { type: 'Cell', method: 'set', names, inFlight: 256, bytes: BYTES })
-  await mesh.client.run('kept', { type: 'Cell', keepers: 3 })
+  await mesh.client.run('create', { type: cellAt(victim), names, inFlight: 256 })
+  await mesh.client.run('seated', victim)
+  await mesh.client.run('once', { type: cellAt(victim), method: 'set', names, inFlight: 256, bytes: BYTES })
+  await mesh.client.run('kept', { type: cellAt(victim), keepers: 3 })
 }
 
 /** Index of a host that is the head, or that is not. */
@@ -43,7 +48,7 @@ export async function loseHost(
   const victim = await victimOf(mesh, turn, head)
   const names = named(`lost-${turn}`, actors)
   await populate(mesh, names, victim)
-  const target = { type: 'Cell', method: 'set', names, bytes: BYTES }
+  const target = { type: cellAt(victim), method: 'set', names, bytes: BYTES }
   await mesh.client.run('calls', { ...target, inFlight: IN_FLIGHT, forMs: busyMs })
   const survivors = mesh.all.filter((peer) => peer !== mesh.hosts[victim])
   const [usedBefore, since] = [processorUs(survivors), Date.now()]
@@ -52,6 +57,7 @@ export async function loseHost(
   const used = processorUs(survivors) - usedBefore
   await mesh.hosts[victim]!.kill()
   await mesh.restart(victim)
-  await mesh.client.run('remove', { type: 'Cell', names })
+  await mesh.client.run('seated', victim)
+  await mesh.client.run('remove', { type: cellAt(victim), names })
   return { ...result, processorUs: used / actors }
 }

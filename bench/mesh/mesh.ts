@@ -17,7 +17,7 @@ export interface Mesh {
 }
 
 /** The label of host `n`, for actors that should begin there. */
-export const seat = (n: number): Readonly<Record<string, string>> => ({ seat: `${n}` })
+const seat = (n: number): Readonly<Record<string, string>> => ({ seat: `${n}` })
 
 const PEER = new URL('./peer.ts', import.meta.url)
 

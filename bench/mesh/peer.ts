@@ -9,6 +9,7 @@ import { PrometheusMeter } from '../../node/ops/metrics/prometheus.ts'
 import { drive, each, type Plan, payload } from '../harness/drive.ts'
 import { type Measured, measured } from '../harness/statistics.ts'
 import * as actors from './actors.ts'
+import { cellAt, seatedActors } from './seated-actors.ts'
 import * as shapedActors from './shaped-actors.ts'
 
 const POLL_MS = 10
@@ -39,7 +40,7 @@ const until = async (
 
 /** Resolves with the peer's ID. */
 export async function start(options: Omit<NodeOptions, 'actors' | 'logger'>): Promise<string> {
-  node = await createNode({ ...options, actors: { ...actors, ...shapedActors } })
+  node = await createNode({ ...options, actors: { ...actors, ...shapedActors, ...seatedActors } })
   return node.peerId
 }
 
@@ -121,13 +122,24 @@ export function create(wanted: {
   readonly type: string
   readonly names: readonly string[]
   readonly inFlight: number
-  /** A label that their home should have if possible. */
-  readonly near?: Readonly<Record<string, string>>
 }): Promise<Measured> {
-  const { type, names, inFlight, near } = wanted
-  const options = near === undefined ? undefined : { options: { preferLabels: near } }
-  return each(names.length, inFlight, (n) => running().createActor(type, names[n]!, options))
+  const { type, names, inFlight } = wanted
+  return each(names.length, inFlight, (n) => running().createActor(type, names[n]!))
 }
+
+/** Waits until the shards that a host has lost in an earlier round are back. */
+export const seated = (seat: number): Promise<void> =>
+  until(
+    `all shards of ${cellAt(seat)} on their host`,
+    () =>
+      running()
+        .groups()
+        .every(
+          ({ type, status, peer }) =>
+            type !== cellAt(seat) || (status === 'running' && peer?.name === `host-${seat}`),
+        ),
+    120_000,
+  )
 
 /** Deletes actors, so that they do not affect the next measurement. */
 export async function remove({ type, names }: Pick<Target, 'type' | 'names'>): Promise<void> {

@@ -3,7 +3,7 @@
 
 import type { Case, NoteRow, Row } from '../harness/case.ts'
 import { compare, type Subject } from '../harness/compare.ts'
-import { loseHost } from '../mesh/losses.ts'
+import { loseHost, RETURN_AT_ONCE } from '../mesh/losses.ts'
 import { startMesh } from '../mesh/mesh.ts'
 import { ERLANG_HOW, type Erlang, startErlang } from './erlang.ts'
 import { skipped } from './foreign.ts'
@@ -17,7 +17,7 @@ export const peersRecovery: Case = {
   async run(bench) {
     const ray = await startRay(bench)
     const erlang = await startErlang(bench)
-    const mesh = await startMesh(bench, PEERS, { settings: { rebalanceMoves: 0 } })
+    const mesh = await startMesh(bench, PEERS, { settings: RETURN_AT_ONCE })
     let turn = 0
     const rivals: Subject[] = [
       ...(ray ? [{ name: 'Ray actor restart', measure: () => ray.restart() }] : []),

@@ -192,7 +192,7 @@ describe('actor log', () => {
     },
   )
 
-  test('activation H2: a migrated state is a record, and not durable before that is acknowledged', async () => {
+  test('[start-is-a-change]: a migrated state is a record, and not durable before that is acknowledged', async () => {
     let marked = 0
     const log = new ActorLog({
       life,

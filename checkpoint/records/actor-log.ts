@@ -20,7 +20,7 @@
 //     is written into the next one at once. The first acknowledgement counts.
 
 import { invariant, type Stoppable } from '../../mesh/invariant.ts'
-import type { CallerId, LogKey } from '../mesh-types.ts'
+import type { CallerId, LogKey, Tally } from '../mesh-types.ts'
 import { Agenda, type AgendaChange } from './agenda.ts'
 import type { RecordSource } from './batcher.ts'
 import type { CallTable, SettledCall } from './call-table.ts'
@@ -32,6 +32,7 @@ import { KeyTable, type SettledKey } from './key-table.ts'
 import type { Keys } from './keyring.ts'
 import { encodeLarge, type LargeSnapshot } from './large-snapshot.ts'
 import {
+  type Absence,
   type EncodedRecord,
   encodeDelta,
   encodeSnapshot,
@@ -39,6 +40,7 @@ import {
   PART_BYTES,
   type RecordHead,
   type RecordKind,
+  type SnapshotBody,
   type Tags,
 } from './records.ts'
 import type { MakeRef } from './reference.ts'
@@ -66,6 +68,7 @@ interface Pending {
   readonly sequence: number
   /** Undefined for a snapshot that carries no change. */
   readonly change?: Change
+  readonly tags?: Tags | undefined
   readonly kind: RecordKind
 }
 
@@ -106,7 +109,8 @@ interface Making {
   parts: readonly Uint8Array[] | undefined
 }
 
-type First = Omit<StoredState, 'state'> & { readonly copy: StateCopy }
+type First = Omit<StoredState, 'state'> &
+  Pick<SnapshotBody, 'calls' | 'keys'> & { readonly copy: StateCopy; readonly tags: Tags | undefined }
 
 interface Waiter {
   readonly sequence: number
@@ -114,7 +118,7 @@ interface Waiter {
   readonly reject: (error: unknown) => void
 }
 
-export interface ActorLogOptions {
+export interface ActorLogOptions extends Pick<Tags, 'absence' | 'endedAt'> {
   readonly life: ActorLife
   /** Is stopped if a rule of the log is broken. */
   readonly peer?: Stoppable
@@ -147,6 +151,8 @@ export interface ActorLogOptions {
   readonly makeRef?: MakeRef
   /** Encrypts its records' bodies. */
   readonly cipher?: Keys | undefined
+  /** Hears that the next record creates or deletes the actor, and returns the tally for it. */
+  readonly count?: (change: 'created' | 'deleted', log: ActorLog) => Tally | undefined
   readonly onChange?: OnChange | undefined
   /** Asks for {@link ActorLog.take} soon. */
   readonly mark: (source: RecordSource) => void
@@ -171,13 +177,16 @@ export class ActorLog implements RecordSource {
   readonly init: Uint8Array | undefined
   /** Set by its owner when the actor falls asleep, and cleared when it wakes up or changes (A4). */
   wakeAt: number | undefined
-  /** Set before the first record of a shard's member. */
-  birth: Tags['birth']
+  /** Of a tombstone. */
+  readonly endedAt: number | undefined
+  #absence: Absence | undefined
+  /** Records have it until the one with that number is acknowledged. */
+  #tally: { readonly tally: Tally | undefined; readonly sequence: number } | undefined
   /** That of the newest snapshot. */
   #wakeAtWritten: number | undefined
   readonly #options: Pick<
     ActorLogOptions,
-    'life' | 'peer' | 'isGone' | 'makeRef' | 'cipher' | 'mark' | 'slicing' | 'onChange'
+    'life' | 'peer' | 'isGone' | 'makeRef' | 'cipher' | 'mark' | 'slicing' | 'onChange' | 'count'
   >
   readonly #copies: StateCopies
   #version: number
@@ -224,6 +233,8 @@ export class ActorLog implements RecordSource {
       snapshot,
       init,
       wakeAt,
+      absence,
+      endedAt,
       bytes = 0,
       ...rest
     } = options
@@ -233,6 +244,8 @@ export class ActorLog implements RecordSource {
     this.unrecorded = unrecorded
     this.keys = keys
     this.init = init
+    this.#absence = absence
+    this.endedAt = endedAt
     this.wakeAt = wakeAt
     this.#wakeAtWritten = wakeAt
     this.#copies = new StateCopies(state)
@@ -258,6 +271,17 @@ export class ActorLog implements RecordSource {
   get copy(): StateCopy {
     return this.#copies.newest
   }
+  get incarnation(): number {
+    return this.#options.life.incarnation
+  }
+  /** Undefined while the actor exists. */
+  get absence(): Absence | undefined {
+    return this.#absence
+  }
+  /** The last record that has created or deleted the actor since it was loaded; else 0. */
+  get existenceChanged(): number {
+    return this.#tally?.sequence ?? 0
+  }
   get version(): number {
     return this.#version
   }
@@ -277,10 +301,6 @@ export class ActorLog implements RecordSource {
   }
   get isLargeCopy(): boolean {
     return this.#stateBytes >= LARGE_COPY_BYTES && this.#pending.every(({ change }) => change === undefined)
-  }
-  /** Its last record is made, and may still be on its way (A7). */
-  get isReleased(): boolean {
-    return this.#released
   }
 
   /** The last acknowledged sequence. */
@@ -311,6 +331,20 @@ export class ActorLog implements RecordSource {
     this.#durableCopy ??= this.copy.hold()
   }
 
+  /** A provisional actor exists from its next record on, which has to follow at once. */
+  create(): void {
+    invariant(this.#absence === 'provisional', 'an incarnation is created once', this.#options.peer)
+    this.#setAbsence(undefined)
+  }
+
+  #setAbsence(absence: Absence | undefined): void {
+    const isCounted = absence === undefined || this.#absence === undefined
+    this.#absence = absence
+    if (!isCounted) return
+    const tally = this.#options.count?.(absence === undefined ? 'created' : 'deleted', this)
+    this.#tally = { tally, sequence: this.#sequence + 1 }
+  }
+
   /** Applies a call's change (A1, A2). `putOff`: see A5. */
   commit(
     patches: Uint8Array | undefined,
@@ -327,7 +361,10 @@ export class ActorLog implements RecordSource {
     this.#options.onChange?.(this.#options.life.actor, change, (resolve) =>
       this.#waiters.push({ sequence: this.#sequence + 1, resolve, reject: () => {} }),
     )
-    this.#push({ sequence: this.#sequence + 1, change, kind: 'delta' }, putOff)
+    const ending = this.#absence === 'provisional' ? 'discarding' : 'deleting'
+    for (const [kind, keepsName] of agenda)
+      if (kind === 'deleted') this.#setAbsence(keepsName ? 'stopping' : ending)
+    this.#push({ sequence: this.#sequence + 1, change, kind: 'delta', tags: this.#tags(undefined) }, putOff)
     this.#changed = this.#sequence
     if (call !== undefined) this.calls.settle(call, this.#sequence)
     if (key !== undefined) {
@@ -424,7 +461,7 @@ export class ActorLog implements RecordSource {
    * Undefined where there are none, or one snapshot of all is better.
    */
   #fromFirst(
-    { copy: { state }, version, fields }: First,
+    { copy: { state }, version, fields, calls, keys, tags }: First,
     pending: readonly Pending[],
     journal: LogKey,
   ): readonly EncodedRecord[] | undefined {
@@ -433,7 +470,8 @@ export class ActorLog implements RecordSource {
       return undefined
     const head: RecordHead = { ...life, sequence: 1, kind: 'snapshot' }
     const tables = {
-      calls: [],
+      calls,
+      keys,
       agenda: new Agenda().toData(),
       unrecorded: undefined,
       version,
@@ -441,7 +479,7 @@ export class ActorLog implements RecordSource {
       init: this.init,
     }
     const body = this.#encrypted(head, encodeSnapshot({ state: encode(state), ...tables }))
-    const snapshot: Snapshot = { head, calls: 0, unrecorded: 0, folded: [], tags: this.#tags(undefined) }
+    const snapshot: Snapshot = { head, calls: 0, unrecorded: 0, folded: [], tags }
     this.#wrote(snapshot, body.length, journal)
     const deltas = this.#deltas(pending.slice(1))
     return deltas && [recordOf(snapshot, body), ...deltas]
@@ -536,11 +574,11 @@ export class ActorLog implements RecordSource {
   }
 
   #tags(wakeAt: number | undefined): Tags | undefined {
-    const birth = this.#durable === 0 ? this.birth : undefined
+    const { absence, endedAt } = this
+    const tally = this.#tally && this.#durable < this.#tally.sequence ? this.#tally.tally : undefined
+    if ((wakeAt ?? tally ?? absence) === undefined) return undefined
     const hasWorkflows = wakeAt !== undefined && this.agenda.workflows.openNames().length > 0
-    return (wakeAt ?? birth) === undefined
-      ? undefined
-      : { wakeAt, birth, ...(hasWorkflows && { hasWorkflows }) }
+    return { wakeAt, tally, absence, endedAt, ...(hasWorkflows && { hasWorkflows }) }
   }
 
   #wrote({ calls, unrecorded, tags }: Snapshot, bytes: number, journal: LogKey): void {
@@ -584,7 +622,14 @@ export class ActorLog implements RecordSource {
     if (item.kind === 'release') this.#released = true
     this.#sequence = item.sequence
     if (item.sequence === 1 && item.change === undefined)
-      this.#first = { copy: this.copy.hold(), version: this.#version, fields: this.#fields }
+      this.#first = {
+        copy: this.copy.hold(),
+        version: this.#version,
+        fields: this.#fields,
+        calls: this.calls.toData(),
+        keys: this.keys?.toData(),
+        tags: this.#tags(undefined),
+      }
     this.#pending.push(item)
     if (!putOff) return this.#ask()
     this.#pendingBytes += sizeOf(item)
@@ -609,14 +654,14 @@ export class ActorLog implements RecordSource {
     const records: EncodedRecord[] = []
     const { actor, incarnation, epoch } = this.#options.life
     let bytes = 0
-    for (const { change, sequence, kind } of pending) {
+    for (const { change, sequence, kind, tags } of pending) {
       if (change === undefined) return undefined
       const { patches, call, agenda, method, key } = change
       const head: RecordHead = { actor, incarnation, epoch, sequence, kind }
       const text = encodeDelta({ patches, calls: call === undefined ? [] : [call], agenda, key })
       const body = this.#encrypted(head, text)
       const isNoted = method !== '' && this.#options.cipher === undefined
-      records.push({ head, body, note: isNoted ? method : undefined })
+      records.push({ head, body, note: isNoted ? method : undefined, tags })
       bytes += body.length
     }
     if (this.#chain.isTooLongWith(records.length, bytes)) return undefined

@@ -78,7 +78,7 @@ export type Rhythm = number | readonly [cron: string, timeZone: string]
 export interface SendEntry extends SendExtras {
   readonly n: number
   readonly target: ActorKey
-  /** Names the only life of the target that may get it, which need not exist yet. */
+  /** The only incarnation of the target that may get it. 0: any. */
   readonly incarnation: number
   readonly method: string
   /** Encoded. */
@@ -118,7 +118,22 @@ export interface CallEntry {
   readonly isInterrupted: boolean
 }
 
+/** How an actor's starts have gone. */
+export interface Health {
+  /** Failed starts, kills and crashes of its host in a row. */
+  readonly failures: number
+  /** Why it starts no more until a person restarts it; empty unless it is halted. */
+  readonly haltedBy: string
+  readonly kills: number
+  /** Its shard's number of crashes when the last of them was counted here. */
+  readonly countedCrashes: number
+}
+
+const HEALTHY: Health = { failures: 0, haltedBy: '', kills: 0, countedCrashes: 0 }
+const health = object<Health>({ failures: count, haltedBy: text(), kills: count, countedCrashes: count })
+
 export type AgendaChange =
+  | readonly ['health', health: Health]
   /** Adds a send, and replaces any other with its number. */
   | readonly ['send', ...entry: SendLine]
   /** The send's method threw, and will be tried again at that time. */
@@ -142,8 +157,8 @@ export type AgendaChange =
   | readonly ['step', id: string, step: StepEntry]
   /** Removes a workflow. */
   | readonly ['finished', id: string]
-  /** The actor has deleted itself, and its home has to tell the registry. */
-  | readonly ['deleted']
+  /** The actor ends with this record. */
+  | readonly ['deleted', keepsName?: boolean]
 
 type CallLine = readonly [
   id: string,
@@ -190,7 +205,7 @@ export type AgendaData = readonly [
   alarms: readonly AlarmLine[],
   calls?: readonly (readonly [isInterrupted: boolean, ...CallLine])[],
   workflows?: readonly (readonly [WorkflowHead, readonly StepEntry[]])[],
-  isDeleted?: boolean,
+  health?: Health | undefined,
 ]
 
 const name = text()
@@ -223,7 +238,7 @@ export const agendaData = tuple<AgendaData>(
   list(tuple(...alarm, number, alarmExtras)),
   optional(list(tuple(flag, ...call))),
   optional(list(tuple(workflowHead, list(stepEntry)))),
-  optional(flag),
+  optional(health),
 )
 
 const CHANGES: { readonly [Kind in AgendaChange[0]]: Reader<AgendaChange> } = {
@@ -240,7 +255,8 @@ const CHANGES: { readonly [Kind in AgendaChange[0]]: Reader<AgendaChange> } = {
   workflow: tuple(name, workflowHead, optional(number)),
   step: tuple(name, name, stepEntry),
   finished: tuple(name, name),
-  deleted: tuple(name),
+  deleted: tuple(name, optional(flag)),
+  health: tuple(name, health),
 }
 const anyChange = tuple<AgendaChange>(oneOf(...Object.keys(CHANGES)))
 export const agendaChange: Reader<AgendaChange> = (value) => CHANGES[anyChange(value)[0]](value)
@@ -276,7 +292,7 @@ const NO_WORKFLOWS = new WorkflowTable()
 export class Agenda {
   #last = 0
   #sendBytes = 0
-  #isDeleted = false
+  #health: Health | undefined
   // Most actors never have any.
   #sends: Map<number, SendEntry> | undefined
   #alarms: Map<string, AlarmEntry> | undefined
@@ -287,8 +303,8 @@ export class Agenda {
   static from(data: AgendaData | undefined): Agenda {
     const agenda = new Agenda()
     if (data === undefined) return agenda
-    const [last, sends, alarms, calls = [], workflows = [], isDeleted = false] = data
-    agenda.#isDeleted = isDeleted
+    const [last, sends, alarms, calls = [], workflows = [], health] = data
+    agenda.#health = health
     for (const line of sends) agenda.#send(line)
     for (const [id, at, every, method, args, n, failures, extras] of alarms)
       agenda.#alarm({ id, at, every, method, args, n, failures, ...extras })
@@ -304,8 +320,7 @@ export class Agenda {
   /** Undefined if it was never used. */
   toData(): AgendaData | undefined {
     const workflows = this.workflows.all().map(({ head, steps }) => [head, [...steps.values()]] as const)
-    if (this.#last === 0 && this.alarmCount === 0 && workflows.length === 0 && !this.#isDeleted)
-      return undefined
+    if (this.#last === 0 && this.alarmCount === 0 && workflows.length === 0 && !this.#health) return undefined
     const calls = [...this.calls()].map(
       ({ isInterrupted, id, n, key, method, args, until, by }) =>
         [isInterrupted, id, n, key, method, args, until, by] as const,
@@ -323,8 +338,8 @@ export class Agenda {
         failures,
         ...ending(extras),
       ]),
-      ...(calls.length + workflows.length > 0 || this.#isDeleted
-        ? ([calls, workflows, this.#isDeleted] as const)
+      ...(calls.length + workflows.length > 0 || this.#health
+        ? ([calls, workflows, this.#health] as const)
         : ([] as const)),
     ]
   }
@@ -333,8 +348,8 @@ export class Agenda {
   get last(): number {
     return this.#last
   }
-  get isDeleted(): boolean {
-    return this.#isDeleted
+  get health(): Health {
+    return this.#health ?? HEALTHY
   }
   get sendCount(): number {
     return this.#sends?.size ?? 0
@@ -459,8 +474,8 @@ export class Agenda {
         this.#workflows?.setStep(change[1], change[2])
         this.#raise(change[2].n)
         break
-      case 'deleted':
-        this.#isDeleted = true
+      case 'health':
+        this.#health = change[1]
         break
       case 'finished':
         this.#workflows?.delete(change[1])

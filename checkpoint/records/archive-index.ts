@@ -10,11 +10,11 @@
 //  X1 The rows of an archive count only while they are complete. Its line is written before the first of them, and deleted
 //     after the last, so the remains of a crash are found.
 
-import type { ActorKey, Births, LogKey } from '../mesh-types.ts'
+import type { ActorKey, LogKey, Tally } from '../mesh-types.ts'
 import type { Change, SortedTable } from '../store/sorted-table.ts'
 import { decode, encode } from './codec.ts'
 import type { JournalIndex, Trace } from './journal-index.ts'
-import { NEVER } from './records.ts'
+import { type Absence, NEVER } from './records.ts'
 
 /** Names in one write. Preparing it takes some milliseconds. */
 const NAMES_PER_WRITE = 512
@@ -49,16 +49,15 @@ export interface NameRange {
 /** An actor that was awake is due at once. Its time is its last block, so that those that were called first come first. */
 export type Due = readonly [at: number, actor: ActorKey]
 
-export const dueOf = ({ wakeAt, blocks, isTombstone }: Trace): number =>
-  isTombstone ? NEVER : (wakeAt ?? blocks.at(-1)!)
+export const dueOf = ({ wakeAt, blocks }: Trace): number => wakeAt ?? blocks.at(-1)!
 
 const timesOf = (trace: Trace): readonly number[] => [
   ...(dueOf(trace) === NEVER ? [] : [dueOf(trace)]),
   ...(trace.hasWorkflows ? [NEVER] : []),
 ]
 
-/** The shards that have records in a journal, each with its last births there. */
-export type Summary = readonly (readonly [shard: ActorKey, births: readonly Births[]])[]
+/** The shards that have records in a journal, each with its last tallies there. */
+export type Summary = readonly (readonly [shard: ActorKey, tallies: readonly Tally[]])[]
 
 type TraceLine = [
   order: number,
@@ -67,7 +66,8 @@ type TraceLine = [
   sequence: number,
   blocks: readonly number[],
   wakeAt: number | null,
-  isTombstone: boolean,
+  absence: Absence | null,
+  endedAt: number | null,
   hasWorkflows: boolean,
 ]
 
@@ -186,9 +186,10 @@ function rowOf(actor: ActorKey, traces: readonly PlacedTrace[]): Change {
       sequence,
       blocks,
       wakeAt = null,
-      isTombstone,
+      absence = null,
+      endedAt = null,
       hasWorkflows = false,
-    }): TraceLine => [order, incarnation, epoch, sequence, blocks, wakeAt, isTombstone, hasWorkflows],
+    }): TraceLine => [order, incarnation, epoch, sequence, blocks, wakeAt, absence, endedAt, hasWorkflows],
   )
   return lines.length === 0 ? [`n${actor}`] : [`n${actor}`, encode(lines)]
 }
@@ -197,14 +198,14 @@ const tracesIn = (value: Uint8Array | undefined): readonly PlacedTrace[] =>
   value === undefined
     ? []
     : (decode(value) as TraceLine[]).map(
-        ([order, incarnation, epoch, sequence, blocks, wakeAt, isTombstone, hasWorkflows]) => ({
+        ([order, incarnation, epoch, sequence, blocks, wakeAt, absence, endedAt, hasWorkflows]) => ({
           order,
           incarnation,
           epoch,
           sequence,
           blocks,
           wakeAt: wakeAt ?? undefined,
-          isTombstone,
+          ...(absence && { absence, endedAt: endedAt ?? undefined }),
           ...(hasWorkflows && { hasWorkflows }),
         }),
       )

@@ -16,7 +16,7 @@ const [key, otherKey] = [new Cipher(Buffer.alloc(32, 1)), new Cipher(Buffer.allo
 
 /** The first line, and then each frame. */
 async function partsOf(at: number, by?: Cipher): Promise<Buffer[]> {
-  const pieces = [1, 2, 3].map((n) => ({ log: 'log' as LogKey, proofs: [Uint8Array.of(at, n)] }))
+  const pieces = [1, 2, 3].map((n) => ({ log: 'log' as LogKey, blocks: [Uint8Array.of(at, n)] }))
   await writeBackup(file, { at, registry: {}, logs: [] }, pieces, by)
   const bytes = readFileSync(file)
   const parts = [bytes.subarray(0, bytes.indexOf('\n') + 1)]

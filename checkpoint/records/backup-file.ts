@@ -3,9 +3,9 @@
 //     magic · frames: length, checksum (4 bytes each, big endian), one value (CBOR)
 //
 // The first value is the head, pieces of logs follow, and the last value is the number of frames. The pieces are the
-// blocks of the journals with their proofs. So they are encrypted exactly as in the journals.
+// blocks of the journals, without deleted actors. Their records are encrypted as in the journals.
 //
-// The proofs show only that a block belongs to its log, and anybody can make logs. So a backup with a key begins with the
+// Anybody can compute a checksum. So a backup with a key begins with the
 // key's ID, and each later frame ends with a tag.
 //
 //  B1 A tag covers its frame and the tag before it. So no frame can be changed, dropped, moved, or taken from another
@@ -23,7 +23,7 @@ import { openFile, syncDirectory } from '../store/files.ts'
 import type { Cipher } from './cipher.ts'
 import { decode, encode } from './codec.ts'
 
-const MAGIC = Buffer.from('ACTOR-MESH BACKUP 1\n')
+const MAGIC = Buffer.from('ACTOR-MESH BACKUP 2\n')
 const FRAME_BYTES = 8
 const TAG_BYTES = 32
 const FIRST_TAG: Uint8Array = new Uint8Array(TAG_BYTES)
@@ -49,10 +49,10 @@ export interface PeerHead {
   readonly peers: StoreFacts['peers']
 }
 
-/** Blocks of a log, each in a proof from which a store accepts it. The blocks of one log follow each other. */
+/** Some blocks of a log. The blocks of one log follow each other. */
 export interface BackupPiece {
   readonly log: LogKey
-  readonly proofs: readonly Uint8Array[]
+  readonly blocks: readonly Uint8Array[]
 }
 
 /** The file is no backup, or is damaged, cut off or forged, or needs another key. */
@@ -129,7 +129,7 @@ const FRAMES: Readonly<Record<string, (value: unknown) => unknown>> = {
     identity: bytes,
     secret: optional(bytes),
   }),
-  log: object<BackupPiece>({ log: text(), proofs: list(bytes) }),
+  log: object<BackupPiece>({ log: text(), blocks: list(bytes) }),
   taggedBy: object({
     taggedBy: where((id) => typeof id === 'string' && /^[0-9a-f]{32}$/.test(id), 'a key ID'),
   }),

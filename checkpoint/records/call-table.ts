@@ -13,6 +13,7 @@
 
 import type { CallerId } from '../mesh-types.ts'
 import { bytes, count, list, number, object, text, tuple } from '../shapes.ts'
+import { erased } from './erased.ts'
 import { kept } from './kept.ts'
 
 export interface CallId {
@@ -93,6 +94,18 @@ export class CallTable {
     return table
   }
 
+  /** A copy for the next incarnation, whose records are numbered anew. All entries must be durable. */
+  inherited(): CallTable {
+    return CallTable.from(
+      this.toData().map(([id, own, all, entries]) => [
+        id,
+        own,
+        all,
+        entries.map(([n, path, result]) => [n, path, result, 0]),
+      ]),
+    )
+  }
+
   toData(): CallTableData {
     return [...this.#callers].map(([boot, { own, all, entries }]) => [
       boot,
@@ -159,6 +172,13 @@ export class CallTable {
   forget(isGone: (caller: CallerId) => boolean): void {
     for (const caller of this.#callers.keys())
       if (isGone(caller) && this.#callers.delete(caller)) this.#changes++
+  }
+
+  /** See erased.ts. */
+  erase(upTo: number): void {
+    for (const { entries } of this.#callers.values())
+      for (const [key, entry] of entries)
+        if (entry.sequence <= upTo) entries.set(key, { ...entry, result: erased(bytesOf(entry.result)) })
   }
 
   #caller(id: CallerId): Caller {

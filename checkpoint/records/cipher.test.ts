@@ -34,8 +34,8 @@ test('E1 a text can be decrypted at its own place, and at no other', () => {
       expect(() => cipher.decrypt(record(read), encrypted)).toThrow(/belongs somewhere else/)
     }),
   )
-  const init: CipherPlace = { what: 'init', actor: 'A/a' as ActorKey }
-  expect(() => cipher.decrypt(record(), cipher.encrypt(init, text('x')))).toThrow(/belongs somewhere else/)
+  const sent: CipherPlace = { what: 'sent', actor: 'A/a' as ActorKey }
+  expect(() => cipher.decrypt(record(), cipher.encrypt(sent, text('x')))).toThrow(/belongs somewhere else/)
 })
 
 test('E3 a text with one changed bit, or another length, is refused', () => {

@@ -2,7 +2,7 @@
 // registry, but not read that data.
 //
 //  E1 An encrypted text is bound to its place: an actor's record of one epoch, sequence and kind, one of the parts of
-//     such a record, or an actor's first arguments. Nobody can read it in another place, so somebody with access to a
+//     such a record, or a state that is being sent. Nobody can read it in another place, so somebody with access to a
 //     disk cannot exchange two of them.
 //  E2 No key is used for two texts with one nonce. Each text gets 24 random bytes: 12 derive its own key from the mesh's
 //     key (HMAC-SHA256), and 12 are the AES-GCM nonce under that key. With random nonces alone, one key would be good
@@ -36,8 +36,6 @@ export const CIPHER_OVERHEAD_BYTES = 1 + NONCE_BYTES + TAG_BYTES
 export type CipherPlace =
   | ({ readonly what: 'record' } & RecordHead)
   | ({ readonly what: 'part'; readonly part: number; readonly parts: number } & RecordHead)
-  /** The arguments of the actor's first start. */
-  | { readonly what: 'init'; readonly actor: ActorKey }
   /** A state on its way from the actor, or to it. */
   | { readonly what: 'sent'; readonly actor: ActorKey }
 
@@ -114,7 +112,7 @@ const versionOf = ({ what }: CipherPlace): number => (what === 'part' ? PART_VER
 const bytesOf = (place: CipherPlace): Uint8Array =>
   Buffer.from(
     JSON.stringify(
-      place.what === 'init' || place.what === 'sent'
+      place.what === 'sent'
         ? [place.what, place.actor]
         : [
             ...[place.what, place.actor, place.incarnation, place.epoch, place.sequence, place.kind],
@@ -124,8 +122,6 @@ const bytesOf = (place: CipherPlace): Uint8Array =>
   )
 
 const textOf = (place: CipherPlace): string =>
-  place.what === 'init'
-    ? `the first arguments of ${place.actor}`
-    : place.what === 'sent'
-      ? `the state that was sent for ${place.actor}`
-      : `record ${place.sequence} of ${place.actor}, of its epoch ${place.epoch},`
+  place.what === 'sent'
+    ? `the state that was sent for ${place.actor}`
+    : `record ${place.sequence} of ${place.actor}, of its epoch ${place.epoch},`

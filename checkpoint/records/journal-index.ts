@@ -4,9 +4,16 @@
 //
 //  R10 A question names the journal's committed length. An answer never contains anything at or beyond it.
 
-import type { ActorKey, Births, LogKey, RecordedLife } from '../mesh-types.ts'
+import type { ActorKey, LogKey, RecordedLife, Tally } from '../mesh-types.ts'
 import type { LogStore } from '../store/port.ts'
-import { type AnyEntry, type BlockEntry, readEntries, readHeader, UnreadableBlock } from './records.ts'
+import {
+  type AnyEntry,
+  type BlockEntry,
+  readEntries,
+  readHeader,
+  type Tags,
+  UnreadableBlock,
+} from './records.ts'
 
 /** One life of an actor at one home. */
 export interface ActorLife {
@@ -27,17 +34,13 @@ const BACK_MOST = 512
 const ENTRIES_PER_SLICE = 4096
 
 /** What one journal has of one life of an actor: all that is known of it without reading its records. */
-export interface Trace {
+export interface Trace extends Omit<Tags, 'tally'> {
   readonly incarnation: number
   readonly epoch: number
   /** Of its last record. */
   readonly sequence: number
   /** The blocks from its last complete snapshot on, ascending. */
   readonly blocks: readonly number[]
-  /** Defined if it sleeps; see {@link Tags.wakeAt}. */
-  readonly wakeAt?: number | undefined
-  readonly hasWorkflows?: boolean | undefined
-  readonly isTombstone: boolean
 }
 
 /** A record in a block, or a part of one. */
@@ -61,16 +64,15 @@ export function headerOf(block: Uint8Array): Header {
   return header
 }
 
-/** The lives with a snapshot or a tombstone in these blocks, each once. */
+/** The lives with a snapshot in these blocks, each once. */
 export function livesIn(blocks: readonly Uint8Array[]): readonly RecordedLife[] {
   const lives = new Map<string, RecordedLife>()
   for (const block of blocks)
     try {
-      for (const { actor, incarnation, epoch, kind, tags } of readEntries(block)) {
-        if (kind === 'delta' || kind === 'carried') continue
-        const name = `${incarnation} ${epoch} ${actor}`
-        const isBornInShard = tags?.birth !== undefined || lives.get(name)?.isBornInShard === true
-        lives.set(name, { actor, incarnation, epoch, isBornInShard, isTombstone: kind === 'tombstone' })
+      for (const { actor, epoch, kind, tags } of readEntries(block)) {
+        const name = `${epoch} ${actor}`
+        const isHashed = tags?.tally !== undefined || lives.get(name)?.isHashed === true
+        if (isHashed || (kind !== 'delta' && kind !== 'carried')) lives.set(name, { actor, epoch, isHashed })
       }
     } catch (error) {
       // The actors that may depend on such a block fail when they are read back. The others need not.
@@ -137,7 +139,7 @@ export class JournalIndex {
       if (blocks === undefined) continue
       if (blocks.at(-1) !== mark.block) blocks.push(mark.block)
       if (mark.kind === 'delta' || mark.part > 0) continue
-      const { incarnation, epoch, sequence, kind, tags } = last
+      const { incarnation, epoch, sequence, tags } = last
       traces.push({
         incarnation,
         epoch,
@@ -145,7 +147,7 @@ export class JournalIndex {
         blocks: blocks.reverse(),
         wakeAt: tags?.wakeAt,
         ...(tags?.hasWorkflows && { hasWorkflows: true }),
-        isTombstone: kind === 'tombstone',
+        ...(tags?.absence && { absence: tags.absence, endedAt: tags.endedAt }),
       })
       blocks = undefined
     }
@@ -158,10 +160,10 @@ export class JournalIndex {
     return [...all].filter((block) => block < length).reverse() // R10
   }
 
-  births(actor: ActorKey, length: number): readonly Births[] {
+  tallies(actor: ActorKey, length: number): readonly Tally[] {
     return this.#marks
       .get(actor)!
-      .flatMap(({ block, tags }) => (tags?.birth && block < length ? [tags.birth] : []))
+      .flatMap(({ block, tags }) => (tags?.tally && block < length ? [tags.tally] : []))
   }
 
   /** All names that were read, in order. */
@@ -207,7 +209,13 @@ export class JournalIndex {
           const marks = read.get(actor)
           const before = marks?.at(-1)
           // Of the deltas in one block, the last says all.
-          if (before?.block === block && before.kind === 'delta' && kind === 'delta' && parts === 1)
+          if (
+            before?.block === block &&
+            before.kind === 'delta' &&
+            kind === 'delta' &&
+            parts === 1 &&
+            !before.tags?.tally
+          )
             marks!.pop()
           if (marks?.push(mark) === undefined) read.set(actor, [mark])
           work++

@@ -7,6 +7,7 @@
 //  K3 An answer is removed before that only if its session's floor is above it. Such a number is never executed again.
 
 import { bytes, flag, list, number, object, text, tuple } from '../shapes.ts'
+import { erased } from './erased.ts'
 import { kept } from './kept.ts'
 
 /** Keys and sessions of one actor, and unconfirmed answers of one session. All of them are in each of its snapshots. */
@@ -89,6 +90,14 @@ export class KeyTable {
     return table
   }
 
+  /** A copy for the next incarnation, whose records are numbered anew. All answers must be durable. */
+  inherited(): KeyTable {
+    const table = new KeyTable()
+    for (const [name, { until, floor, answers }] of this.#lines)
+      for (const [n, answer] of answers) table.settle({ ...answer, name, n, floor, until }, 0)
+    return table
+  }
+
   /** Undefined if it is empty. */
   toData(): KeyTableData | undefined {
     if (this.#lines.size === 0) return undefined
@@ -132,6 +141,17 @@ export class KeyTable {
       this.#raise(line, Number.POSITIVE_INFINITY)
       this.#lines.delete(name)
     }
+  }
+
+  /** See erased.ts. */
+  erase(upTo: number): void {
+    for (const { answers } of this.#lines.values())
+      for (const [n, answer] of answers) {
+        if (answer.sequence > upTo) continue
+        const result = erased(answer.result)
+        this.#bytes -= answer.result.length - result.length
+        answers.set(n, { ...answer, result })
+      }
   }
 
   /** K3. An answer that came out of turn goes with those before it. */

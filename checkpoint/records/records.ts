@@ -8,10 +8,9 @@
 // cut in the middle of a record ends before it.
 //
 // A carried record contains the records that one actor had written into a block of an older journal, unchanged. Only
-// the actor's history uses it; no state is restored from it. A tombstone has no body. It says that the earlier records
-// of its name are those of deleted actors.
+// the actor's history uses it; no state is restored from it.
 
-import type { ActorKey, Births, CallerId } from '../mesh-types.ts'
+import type { ActorKey, CallerId, Tally } from '../mesh-types.ts'
 import {
   bytes,
   count,
@@ -19,6 +18,7 @@ import {
   list,
   nullable,
   number,
+  oneOf,
   optional,
   type Reader,
   text,
@@ -42,14 +42,40 @@ export type RecordKind = 'snapshot' | 'delta' | 'release'
 /** The time of an actor that sleeps until it is called. */
 export const NEVER = Number.MAX_SAFE_INTEGER
 
-/** What an index needs to know of a snapshot. It is in the header, because keepers need not have the key. */
+/**
+ * Why a name with records has no actor. `provisional`: no call has succeeded yet. `deleting`: it delivers its last sends.
+ * `deleted`: the record is a tombstone, which has only the answers for repeats. `stopping` and `stopped`: the same, but the
+ * name stays taken. `discarding`: like `deleting`, but it was only provisional.
+ */
+export type Absence = 'provisional' | 'discarding' | 'deleting' | 'deleted' | 'stopping' | 'stopped'
+export const absence = oneOf<Absence>(
+  'provisional',
+  'discarding',
+  'deleting',
+  'deleted',
+  'stopping',
+  'stopped',
+)
+
+type Tagged = Pick<Tags, 'absence'> | undefined
+export const isTombstone = (of: Tagged): boolean => of?.absence === 'deleted' || of?.absence === 'stopped'
+export const isEnding = (of: Tagged): boolean =>
+  of?.absence === 'discarding' || of?.absence === 'deleting' || of?.absence === 'stopping'
+/** Whether lists show the name: it has an actor, or a stopped one. */
+export const isTaken = (of: Tagged): boolean =>
+  of !== undefined && (of.absence === undefined || of.absence === 'stopping' || of.absence === 'stopped')
+
+/** What an index needs to know of a record. It is in the header, because keepers need not have the key. */
 export interface Tags {
   /** The actor sleeps, and has to be awake at this time of the wall clock. */
   readonly wakeAt?: number | undefined
   /** It sleeps, and has workflows that wait. */
   readonly hasWorkflows?: boolean | undefined
-  /** It is a new member of a shard: the shard's epoch, and its running number among those born in it. */
-  readonly birth?: Births | undefined
+  /** The actor has just been created or deleted. */
+  readonly tally?: Tally | undefined
+  readonly absence?: Absence | undefined
+  /** Of a tombstone: when the actor ended, in wall-clock milliseconds. */
+  readonly endedAt?: number | undefined
 }
 
 export interface RecordHead {
@@ -99,7 +125,7 @@ export type Note = string | readonly FoldedChange[]
 
 /** A record ready to be put into a block. */
 export interface EncodedRecord {
-  readonly head: Omit<RecordHead, 'kind'> & { readonly kind: RecordKind | 'carried' | 'tombstone' }
+  readonly head: Omit<RecordHead, 'kind'> & { readonly kind: RecordKind | 'carried' }
   readonly body: Uint8Array
   /** Replaces the body if the record was made in parts. */
   readonly parts?: readonly Uint8Array[]
@@ -132,16 +158,12 @@ type HeaderLine = [
   number,
   (Note | null)?,
   (number | null)?,
-  (Births | null)?,
-  boolean?,
+  (Tally | null)?,
+  (boolean | null)?,
+  (Absence | null)?,
+  number?,
 ]
-const KINDS: readonly EncodedRecord['head']['kind'][] = [
-  'snapshot',
-  'delta',
-  'release',
-  'carried',
-  'tombstone',
-]
+const KINDS: readonly EncodedRecord['head']['kind'][] = ['snapshot', 'delta', 'release', 'carried']
 
 // Most actors do not have the last fields, which are left out then.
 
@@ -310,10 +332,11 @@ function lineOf(record: RecordPart): HeaderLine {
     parts,
     bytes.length,
   ]
-  if (tags?.hasWorkflows) line.push(note ?? null, tags.wakeAt ?? null, tags.birth ?? null, true)
-  else if (tags !== undefined)
-    line.push(note ?? null, tags.wakeAt ?? null, ...(tags.birth ? [tags.birth] : []))
-  else if (note !== undefined) line.push(note)
+  if (tags !== undefined) {
+    const { wakeAt = null, tally = null, hasWorkflows = null, absence = null, endedAt = null } = tags
+    line.push(note ?? null, wakeAt, tally, hasWorkflows, absence, endedAt)
+    while (line.at(-1) === null) line.pop()
+  } else if (note !== undefined) line.push(note)
   return line
 }
 
@@ -338,7 +361,7 @@ export class UnreadableBlock extends Error {
 }
 
 /**
- * Returns the records of a block without decoding their bodies, and without carried ones and tombstones. Throws
+ * Returns the records of a block without decoding their bodies, and without carried ones. Throws
  * {@link UnreadableBlock}.
  */
 export function readHeader(block: Uint8Array): readonly BlockEntry[] {
@@ -403,8 +426,7 @@ function blockOf(block: Uint8Array, own: readonly BlockEntry[]): Uint8Array {
 }
 
 export type AnyEntry = Omit<BlockEntry, 'kind'> & EncodedRecord['head']
-const isRecord = (entry: AnyEntry): entry is BlockEntry =>
-  entry.kind !== 'carried' && entry.kind !== 'tombstone'
+const isRecord = (entry: AnyEntry): entry is BlockEntry => entry.kind !== 'carried'
 
 const folded = list(tuple(number, text(), nullable(text())))
 const note: Reader<unknown> = (value) => (typeof value === 'string' ? value : folded(value))
@@ -421,8 +443,10 @@ const headerLines = list(
     count,
     optional(nullable(note)),
     optional(nullable(count)),
-    optional(nullable(tuple(count, count))),
-    optional(flag),
+    optional(nullable(tuple(count, count, count))),
+    optional(nullable(flag)),
+    optional(nullable(absence)),
+    optional(count),
   ),
 )
 const timed = tuple<[number, ...unknown[]]>(number)
@@ -436,7 +460,7 @@ function decodeHeader(header: Uint8Array): readonly [at: number, readonly Header
   }
 }
 
-/** Returns everything in a block, including carried records and tombstones. Throws {@link UnreadableBlock}. */
+/** Returns everything in a block, including carried records. Throws {@link UnreadableBlock}. */
 export function readEntries(block: Uint8Array): readonly AnyEntry[] {
   const version = block[0] ?? 0
   if (version !== VERSION)
@@ -460,8 +484,10 @@ export function readEntries(block: Uint8Array): readonly AnyEntry[] {
       length,
       note,
       wakeAt,
-      birth,
+      tally,
       hasWorkflows,
+      absence,
+      endedAt,
     ] = line
     const entry = {
       actor,
@@ -477,7 +503,13 @@ export function readEntries(block: Uint8Array): readonly AnyEntry[] {
       tags:
         wakeAt === undefined
           ? undefined
-          : { wakeAt: wakeAt ?? undefined, birth: birth ?? undefined, hasWorkflows },
+          : {
+              wakeAt: wakeAt ?? undefined,
+              tally: tally ?? undefined,
+              hasWorkflows: hasWorkflows ?? undefined,
+              absence: absence ?? undefined,
+              endedAt,
+            },
       at,
     }
     offset += length

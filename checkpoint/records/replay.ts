@@ -12,7 +12,7 @@ import type { Keys } from './keyring.ts'
 import { decodeLarge, isLarge, type LargeSnapshot } from './large-snapshot.ts'
 import { patched } from './patches.ts'
 import { PIECE_BYTES } from './pieces.ts'
-import { type BlockEntry, decodeDelta, decodeSnapshot, type RecordKind } from './records.ts'
+import { type BlockEntry, decodeDelta, decodeSnapshot, type RecordKind, type Tags } from './records.ts'
 import type { MakeRef } from './reference.ts'
 import { atOnce, type Sliced } from './slices.ts'
 
@@ -25,7 +25,7 @@ export interface StoredState {
   readonly fields: readonly string[]
 }
 
-export interface Replayed extends StoredState {
+export interface Replayed extends StoredState, Pick<Tags, 'absence' | 'endedAt'> {
   readonly calls: CallTable
   readonly agenda: Agenda
   /** Undefined if it has no idempotency keys or sessions. */
@@ -126,6 +126,8 @@ export function* replaying(
     kind: last.kind,
     init: snapshot.init && kept(snapshot.init),
     wakeAt: last.tags?.wakeAt,
+    absence: last.tags?.absence,
+    endedAt: last.tags?.endedAt,
     endsWithCall,
     bytes,
   }

@@ -140,10 +140,10 @@ export class HypercoreLogs {
   }
 
   /** Returns the space of removed logs to the file system. */
-  compact(): Promise<void> {
+  compact(options: Options = {}): Promise<void> {
     return this.gate.pass(async () => {
       await this.#store.storage.db.flush()
-      await this.#store.storage.compact()
+      await this.#store.storage.compact(options)
     })
   }
 

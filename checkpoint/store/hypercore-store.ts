@@ -34,6 +34,7 @@ import type { LengthsFile } from './lengths-file.ts'
 import { type OpenFiles, type OpeningOptions, openFiles } from './opening.ts'
 import { writePlace } from './place.ts'
 import { type LogStore, MAX_BLOCK_BYTES, type VerifiedBlock } from './port.ts'
+import { REWRITE_ALL } from './rocks-table.ts'
 import { replaceInUse } from './salvage.ts'
 import { SharedRun } from './shared-run.ts'
 import { Turns } from './turns.ts'
@@ -211,8 +212,16 @@ class HypercoreStore implements LogStore {
       this.#droppedBytes += open.byteLength
       await this.#logs.remove(open)
       this.#ahead.dropped(log)
-      if (this.#droppedBytes >= this.#compactAfterBytes) this.#compact()
+      if (this.#droppedBytes >= this.#compactAfterBytes) void this.#compact()
     })
+  }
+
+  async purge(): Promise<void> {
+    this.#assertOpen()
+    await this.#ahead.renew()
+    await this.sync()
+    this.#assertOpen()
+    await this.#compact(REWRITE_ALL)
   }
 
   onDamage(listener: (log: LogKey, index: number) => void): void {
@@ -269,10 +278,12 @@ class HypercoreStore implements LogStore {
     for (const [log, index] of unreadable) this.#damaged(log, index)
   }
 
-  #compact(): void {
+  #compact(options = {}): Promise<void> {
     this.#droppedBytes = 0
-    // Only disk space is at stake. The next write reports a disk that fails here.
-    this.#compacting = this.#compacting.then(() => this.#logs.compact()).catch(() => {})
+    const compacted = this.#compacting.then(() => this.#logs.compact(options))
+    // No block is at stake. The next write reports a disk that fails here.
+    this.#compacting = compacted.catch(() => {})
+    return compacted
   }
 
   /** S1, S3. */

@@ -62,7 +62,7 @@ declare module 'hypercore' {
     getAuth(discoveryKey: Buffer): Promise<{ readonly keyPair: unknown } | null>
     deleteCore(pointer: CorePointer): Promise<void>
     createDiscoveryKeyStream(): AsyncIterable<Buffer>
-    compact(): Promise<void>
+    compact(options: object): Promise<void>
     ready(): Promise<void>
     close(): Promise<void>
   }

@@ -178,6 +178,10 @@ class MemoryStore implements LogStore {
     await this.#syncing.request()
   }
 
+  purge(): Promise<void> {
+    return this.sync()
+  }
+
   async persist(patch: FactsPatch): Promise<void> {
     this.#assertOpen()
     this.#pending.push(patch)

@@ -56,6 +56,8 @@ export interface LogStore {
   persist(patch: FactsPatch): Promise<void>
   /** Deletes all blocks of a log here, for good. */
   drop(log: LogKey): Promise<void>
+  /** Resolves when no file has bytes of the logs that were dropped before. It rewrites all other logs, which stay usable. */
+  purge(): Promise<void>
   /** Sets the one listener that hears of every DamagedCopy error, and of damage that the store meets by itself. */
   onDamage(listener: (log: LogKey, index: number) => void): void
   close(): Promise<void>

@@ -16,6 +16,13 @@ const WRITE_BUFFER_BYTES = 8 * 1024 * 1024
 /** Rows that one trip to RocksDB's threads brings. */
 const ROWS_PER_TRIP = 256
 
+/** An ordinary compaction spares the last level and most blob files, with the deleted values in them. */
+export const REWRITE_ALL = {
+  bottommostLevelCompaction: RocksDB.constants.bottommostLevelCompaction.FORCE,
+  blobGarbageCollectionPolicy: RocksDB.constants.garbageCollectionPolicy.FORCE,
+  blobGarbageCollectionAgeCutoff: 1,
+}
+
 // The first byte of each key says what it is.
 const FIRST_WRITE = Buffer.of(1)
 const LAST_LINK = Buffer.of(2)
@@ -65,6 +72,12 @@ export class RocksTable implements SortedTable {
     const opened = await this.#open()
     opened.link = opened.link.then((before) => writeAfter(opened.db, before, changes))
     await opened.link
+  }
+
+  async purge(): Promise<void> {
+    const { db } = await this.#open()
+    await db.flush()
+    await db.compactRange(REWRITE_ALL)
   }
 
   async clear(): Promise<void> {

@@ -7,6 +7,12 @@ declare module 'rocksdb-native' {
 
   class RocksDB {
     constructor(path: string, options: { writeBufferSize: number })
+    static readonly constants: Record<
+      'garbageCollectionPolicy' | 'bottommostLevelCompaction',
+      { FORCE: number }
+    >
+    flush(): Promise<void>
+    compactRange(options: object): Promise<void>
     ready(): Promise<void>
     close(): Promise<void>
     get(key: Buffer): Promise<Buffer | null>

@@ -13,6 +13,8 @@ export interface SortedTable {
   /** The first rows with `from` ≤ key < `to`, as `<` compares texts. */
   range(from: string, to: string, limit: number): Promise<readonly Row[]>
   write(changes: readonly Change[]): Promise<void>
+  /** Removes deleted rows from the files. */
+  purge(): Promise<void>
   /** Deletes everything, also if the table cannot be read any more. */
   clear(): Promise<void>
   close(): Promise<void>
@@ -52,6 +54,8 @@ export class MemoryTable implements SortedTable {
       else this.#rows.set(key, value)
     }
   }
+
+  async purge(): Promise<void> {}
 
   async clear(): Promise<void> {
     this.#sorted = undefined

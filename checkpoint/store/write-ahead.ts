@@ -112,6 +112,15 @@ export class WriteAhead {
     await this.#file.sync()
   }
 
+  /** After this and a sync, the file has no block from before. */
+  async renew(): Promise<void> {
+    this.#preparing ??= this.#prepare()
+    const preparing = this.#preparing
+    await preparing
+    // Also if that has failed, so that the sync reports it.
+    if (this.#preparing === preparing) this.#isPrepared = true
+  }
+
   /** Leaves an empty file, so that the next start has nothing to replay. */
   async finish(): Promise<void> {
     await this.#beginAnew()

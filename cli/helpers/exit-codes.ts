@@ -24,6 +24,8 @@ export const EXIT = {
   unavailable: 10,
   /** The peer has stopped, but its hand-over did not finish. */
   notHandedOver: 11,
+  /** The actor does not exist, and this method does not create it. */
+  notFound: 12,
   /** A second Ctrl-C. */
   interrupted: 130,
 } as const
@@ -56,6 +58,7 @@ const BY_ERROR_CODE: ReadonlyMap<string, ExitCode> = new Map(
     JOIN_FAILED: EXIT.join,
     UNREACHABLE: EXIT.join,
     NOT_A_MESH_PEER: EXIT.join,
+    NOT_FOUND: EXIT.notFound,
     ACTORS_MODULE: EXIT.actorsModule,
     ACTOR_UNAVAILABLE: EXIT.unavailable,
     MESH_UNAVAILABLE: EXIT.unavailable,
@@ -85,5 +88,6 @@ export const EXIT_CODE_TABLE: readonly (readonly [ExitCode, string])[] = [
   [EXIT.nodeTooOld, 'Node is too old'],
   [EXIT.unavailable, 'not available now (no majority, no host, time-out): try again later'],
   [EXIT.notHandedOver, 'the peer has stopped, but its hand-over did not finish'],
+  [EXIT.notFound, 'the actor does not exist, and this method does not create it'],
   [EXIT.interrupted, 'interrupted'],
 ]

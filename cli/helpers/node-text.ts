@@ -1,6 +1,7 @@
 // The texts of `mesh node`: at the start, how to add a peer, and for events.
 
 import { shortId } from '../../mesh/peer-names.ts'
+import { actorsIn } from '../../mesh/registry/reports.ts'
 import { allows } from '../../mesh/registry/roles.ts'
 import type { ActorRecovered, MemberStatus, MeshNode, NodeEvents, NodeOptions } from '../../node/api/node.ts'
 import { FENCED_TEXT } from '../../node/peer/node-events.ts'
@@ -78,32 +79,17 @@ export function startText({ node, types, env, isVerbose }: StartText): string {
   return `${node.name} is up\n${about}\n${add}${reach}\n`
 }
 
-const record = (actor: ActorRecovered): string => {
-  const name = `${actor.type}/${actor.name}`
-  switch (actor.outcome) {
-    case 'recovered':
-      return `${name} recovered: ${actor.detail}`
-    case 'uncertain':
-    case 'lost':
-    case 'waiting':
-      return `${name} is ${actor.outcome}: ${actor.detail}`
-    case 'stopped':
-      return `${name} is stopped, as requested`
-    case 'dead':
-      return `${name} is not recoverable: ${actor.detail}`
-  }
-}
-
-/** Lines about the actors of one lost peer: each one that was not recovered, and the first few of the others. */
-export function recoveredLines(actors: readonly ActorRecovered[]): readonly string[] {
-  const MAX_GOOD = 5
-  const good = actors.filter((actor) => actor.outcome === 'recovered')
-  const bad = actors.filter((actor) => actor.outcome !== 'recovered')
-  const more = good.length - MAX_GOOD
+/** Lines about the shards of one lost peer: each one that was not recovered, and the number of actors in the others. */
+export function recoveredLines(shards: readonly ActorRecovered[]): readonly string[] {
+  const good = shards.filter(({ outcome }) => outcome === 'recovered')
+  const bad = shards.filter(({ outcome }) => outcome !== 'recovered')
+  const types = Array.from(
+    Map.groupBy(good, ({ type }) => type),
+    ([type, alike]) => count(actorsIn(alike), `${type} actor`),
+  )
   return [
-    ...bad.map(record),
-    ...good.slice(0, MAX_GOOD).map(record),
-    ...(more > 0 ? [`${count(more, 'more actor')} recovered ("mesh reports --all" lists them)`] : []),
+    ...bad.map(({ shard, outcome, detail }) => `${shard} is ${outcome}: ${detail}`),
+    ...(good.length > 0 ? [`${types.join(', ')} recovered ("mesh reports --all" says more)`] : []),
   ]
 }
 

@@ -34,5 +34,5 @@ export async function findActor(
     throw new UsageError(
       `${daemons.length} peers are called ${actor.name}: write ${actor.type}/ and the ID of one`,
     )
-  return { ...actor, name: daemons[0]?.names[0] ?? actor.name }
+  return { ...actor, name: daemons[0]?.name ?? actor.name }
 }

@@ -1,25 +1,25 @@
-// Moves actors to peers that fit better, a few at a time. This is the head's least urgent work. rebalance.ts chooses
-// the actors; this file decides when they move.
+// Moves shards to peers that fit better, a few at a time. This is the head's least urgent work. rebalance.ts chooses
+// the shards; this file decides when they move.
 //
-// B4 Nothing moves while a lost boot has to be recovered: its actors come first, and their new homes change the
+// B4 Nothing moves while a lost boot has to be recovered: its shards come first, and their new homes change the
 //    balance.
 // B5 No caller waits for the sake of a better fit. The head only suggests a move, and the host carries it out when no
-//    long call of the actor is running and nobody reads its items. Only actors that must follow the head are moved at
+//    long call is running in the shard. Only shards that must follow the head are moved at
 //    once.
 
 import { type ActorKey, type BootId, peerOfBoot } from '../ids.ts'
 import type { Parts } from '../parts.ts'
 import type { Places } from '../placement/hosts.ts'
 import { chooseMoves } from '../placement/rebalance.ts'
-import type { ActorEntry, MoveCommand, RegistryState } from '../registry/types.ts'
+import type { MoveCommand, RegistryState, ShardEntry } from '../registry/types.ts'
 import type { Head } from './head.ts'
-import { hostActorOf } from './home-plan.ts'
+import { hostedShardOf } from './home-plan.ts'
 
 export interface BalancerParts extends Parts {
   readonly head: Head
 }
 
-/** If a host does not move an actor, the head suggests others first, and this one again after so long. */
+/** If a host does not move a shard, the head suggests others first, and this one again after so long. */
 const SUGGEST_AGAIN_MS = 10_000
 
 interface Suggestion {
@@ -29,10 +29,10 @@ interface Suggestion {
 }
 
 /** It is pinned to its peer. */
-const isBound = ({ options }: ActorEntry): boolean => options.placement?.peer !== undefined
+const isBound = ({ options }: ShardEntry): boolean => options.placement?.peer !== undefined
 
 /** Its type requires it to live on the head. */
-export const hasToFollow = ({ placement }: ActorEntry['options']): boolean => placement?.home === 'head'
+export const hasToFollow = ({ placement }: ShardEntry['options']): boolean => placement?.home === 'head'
 
 export class Balancer {
   readonly #parts: BalancerParts
@@ -50,31 +50,31 @@ export class Balancer {
     if (env.now - Math.max(this.#lookedAt, head.startedAt) < rebalanceEveryMs) return []
     if ([...state.boots.values()].some((boot) => this.#isToRecover(boot.boot, state))) return [] // B4
     this.#lookedAt = env.now
-    const moving = state.actors.unusual().filter(({ status }) => status.kind === 'moving').length
-    // Actors that must follow the head do so in any case, one by one.
+    const moving = state.shards.unusual().filter(({ status }) => status.kind === 'moving').length
+    // Shards that must follow the head do so in any case, one by one.
     const { places } = plan.homes(state)
     const most = Math.max(1, rebalanceMoves) - moving - this.#countSuggested(state, places)
     if (most <= 0) return []
-    const actors = [...state.actors.values()].flatMap((entry) =>
+    const shards = [...state.shards.values()].flatMap((entry) =>
       (rebalanceMoves > 0 || hasToFollow(entry.options)) &&
       entry.home !== null &&
       entry.status.kind === 'running' &&
       !isBound(entry) &&
       !this.#suggested.has(entry.key)
-        ? { actor: hostActorOf(entry), home: entry.home }
+        ? { shard: hostedShardOf(entry), home: entry.home }
         : [],
     )
     const moves = chooseMoves({
       places,
-      actors,
+      shards,
       steady: this.#steady(state),
       most,
       pinnedOnly: rebalanceMoves === 0,
     })
-    return moves.map(({ actor, to }) => {
-      const { epoch, options } = state.actors.get(actor)!
-      if (!hasToFollow(options)) this.#suggested.set(actor, { epoch, to, at: env.now })
-      return { kind: 'move', actor, epoch, to: peerOfBoot(to) }
+    return moves.map(({ shard, to }) => {
+      const { epoch, options } = state.shards.get(shard)!
+      if (!hasToFollow(options)) this.#suggested.set(shard, { epoch, to, at: env.now })
+      return { kind: 'move', shard, epoch, to: peerOfBoot(to) }
     })
   }
 
@@ -82,12 +82,12 @@ export class Balancer {
   #countSuggested(state: RegistryState, places: Places): number {
     const { now, settings } = this.#parts.env
     let count = 0
-    for (const [actor, { epoch, to, at }] of this.#suggested) {
-      const entry = state.actors.get(actor)
+    for (const [shard, { epoch, to, at }] of this.#suggested) {
+      const entry = state.shards.get(shard)
       const isOpen = entry?.epoch === epoch && entry.status.kind === 'running' && entry.home !== null
-      if (!isOpen || now - at >= SUGGEST_AGAIN_MS) this.#suggested.delete(actor)
+      if (!isOpen || now - at >= SUGGEST_AGAIN_MS) this.#suggested.delete(shard)
       else if (now - at < settings.headTimeoutMs) {
-        places.send(hostActorOf(entry), entry.home, to)
+        places.send(hostedShardOf(entry), entry.home, to)
         count++
       }
     }
@@ -102,7 +102,7 @@ export class Balancer {
     return verdict.boot !== boot || verdict.peer === 'down'
   }
 
-  /** The boots that rebalancing may move actors to. */
+  /** The boots that rebalancing may move shards to. */
   #steady(state: RegistryState): ReadonlySet<BootId> {
     const boots = [...state.peers.values()].filter(({ peer, boot }) => {
       const verdict = this.#parts.membership.verdict(peer)

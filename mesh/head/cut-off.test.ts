@@ -16,7 +16,7 @@ function isRecovered(unreached: string[], verdicts: Record<string, Partial<Verdi
   const plan = { homes: () => ({ betterFor: () => 'a' }) }
   const state = {
     journals: new Map([['journal', { boot, keepers, status: { kind: 'open' } }]]),
-    actors: new Map([['Counter/x', { home: boot }]]),
+    shards: new Map([['Counter/x', { home: boot }]]),
   }
   const hosts = new CutOffHosts({ env, membership, plan } as never)
   hosts.has(state as never, boot)

@@ -1,5 +1,5 @@
 // Finds running hosts that cannot reach a majority of a journal's replicas. They can neither commit writes nor confirm
-// reads. If the head reaches those replicas, it recovers the host's actors as if the process had crashed.
+// reads. If the head reaches those replicas, it recovers the host's shards as if the process had crashed.
 
 import { type BootId, type PeerId, peerOfBoot } from '../ids.ts'
 import type { Parts } from '../parts.ts'
@@ -22,7 +22,7 @@ export class CutOffHosts {
     this.#since.clear()
   }
 
-  /** The host has lacked a quorum for {@link PATIENCE_MS}, and another peer could run at least one of its actors. */
+  /** The host has lacked a quorum for {@link PATIENCE_MS}, and another peer could run at least one of its shards. */
   has(state: RegistryState, boot: BootId): boolean {
     const { env, plan } = this.#parts
     if (!journalsOf(state, boot).some((journal) => this.#lacksQuorum(peerOfBoot(boot), journal))) {
@@ -33,8 +33,8 @@ export class CutOffHosts {
     this.#since.set(boot, since)
     if (env.now - since < PATIENCE_MS) return false
     const homes = plan.homes(state)
-    return [...state.actors.values()].some(
-      (actor) => actor.home === boot && homes.betterFor(actor) !== undefined,
+    return [...state.shards.values()].some(
+      (shard) => shard.home === boot && homes.betterFor(shard) !== undefined,
     )
   }
 
@@ -48,7 +48,7 @@ export class CutOffHosts {
     // A partitioned host suspects its replicas, so those that answer the head count although they are not stable.
     const up = replicas.filter(({ isStable, link }) => isStable || link === 'good')
     const direct = up.filter(({ link }) => link !== 'down')
-    // A degraded host normally hands its actors over. If probes over its last links fail too, that may never finish.
+    // A degraded host normally hands its shards over. If probes over its last links fail too, that may never finish.
     const owner = membership.verdict(host)
     if (owner.peer === 'degraded' && owner.link === 'down' && !owner.isStable && direct.length >= needed)
       return true

@@ -1,30 +1,30 @@
-// Plans homes for the actors of one registry. Each placed actor counts before the next one is placed.
+// Plans homes for the shards of one registry. Each placed shard counts before the next one is placed.
 
 import type { ActorKey, BootId, PeerId } from '../ids.ts'
-import { type HostActor, type HostCandidate, Places } from '../placement/keepers.ts'
-import { occupantOf } from '../registry/actor-table.ts'
+import { type HostCandidate, type HostedShard, Places } from '../placement/keepers.ts'
 import { neededVersion } from '../registry/homes.ts'
-import type { ActorEntry, RegistryState } from '../registry/types.ts'
+import { occupantOf } from '../registry/shard-table.ts'
+import { asPlacedNext } from '../registry/shards.ts'
+import type { RegistryState, ShardEntry } from '../registry/types.ts'
 
-export const hostActorOf = (actor: ActorEntry): HostActor => ({
-  ...occupantOf(actor),
-  key: actor.key,
-  labels: actor.options.labels,
-  ...(actor.options.keyId === undefined ? {} : { keyId: actor.options.keyId }),
-  version: neededVersion(actor),
-  ...(actor.unfit && { unfit: actor.unfit }),
+export const hostedShardOf = (shard: ShardEntry): HostedShard => ({
+  ...occupantOf(shard),
+  key: shard.key,
+  labels: shard.options.labels,
+  ...(shard.options.keyId === undefined ? {} : { keyId: shard.options.keyId }),
+  version: neededVersion(shard),
 })
 
 export class HomePlan {
   readonly #state: RegistryState
   readonly #candidates: () => readonly HostCandidate[]
-  readonly #holders: (actor: ActorEntry) => readonly PeerId[]
+  readonly #holders: (shard: ShardEntry) => readonly PeerId[]
   #made: Places | undefined
 
   constructor(
     state: RegistryState,
     candidates: () => readonly HostCandidate[],
-    holders: (actor: ActorEntry) => readonly PeerId[],
+    holders: (shard: ShardEntry) => readonly PeerId[],
   ) {
     this.#state = state
     this.#candidates = candidates
@@ -35,51 +35,50 @@ export class HomePlan {
   get places(): Places {
     if (this.#made) return this.#made
     const places = new Places(this.#candidates())
-    for (const actor of this.#state.actors.unusual()) {
-      const to = this.#target(actor)
-      if (actor.home !== null && to) places.send(occupantOf(actor), actor.home, to)
+    for (const shard of this.#state.shards.unusual()) {
+      const to = this.#target(shard)
+      if (shard.home !== null && to) places.send(occupantOf(shard), shard.home, to)
     }
     this.#made = places
     return places
   }
 
-  /** New homes, also for actors that are about to lose theirs. Actors that nobody can run are missing. */
-  place(actors: readonly ActorEntry[]): ReadonlyMap<ActorKey, BootId> {
+  /** New homes, also for shards that are about to lose theirs. Shards that nobody can run are missing. */
+  place(shards: readonly ShardEntry[]): ReadonlyMap<ActorKey, BootId> {
     const homes = new Map<ActorKey, BootId>()
-    for (const actor of actors) {
-      const home = this.#placeOne(actor)
-      if (home !== undefined) homes.set(actor.key, home)
+    for (const shard of shards) {
+      const home = this.#placeOne(shard)
+      if (home !== undefined) homes.set(shard.key, home)
     }
     return homes
   }
 
-  /** A better home than the present one, which has everything that the actor needs. */
-  betterFor(actor: ActorEntry, may = (_candidate: HostCandidate): boolean => true): PeerId | undefined {
+  /** A better home than the present one, which has everything that the shard needs. */
+  betterFor(shard: ShardEntry, may = (_candidate: HostCandidate): boolean => true): PeerId | undefined {
     const { places } = this
     const found = places.choose(
-      hostActorOf(actor),
-      this.#holders(actor),
-      ({ candidate }) => candidate.boot !== actor.home && may(candidate),
+      hostedShardOf(shard),
+      this.#holders(shard),
+      ({ candidate }) => candidate.boot !== shard.home && may(candidate),
     )
-    if (found && actor.home !== null) places.send(occupantOf(actor), actor.home, found.candidate.boot)
+    if (found && shard.home !== null) places.send(occupantOf(shard), shard.home, found.candidate.boot)
     return found?.candidate.peer
   }
 
-  #placeOne(actor: ActorEntry): BootId | undefined {
+  #placeOne(shard: ShardEntry): BootId | undefined {
     const { places } = this
-    const asked = hostActorOf(actor)
-    const to = this.#target(actor)
-    if (actor.home !== null && to) places.callBack(asked, actor.home, to)
-    if (actor.home !== null) places.withdraw(asked, actor.home)
-    // The target of its move, unless the actor cannot live there.
-    const chosen = (of: HostActor) => places.choose(of, this.#holders(actor))?.candidate.boot
-    // A peer on which it could not start before is better than no home: it is tried there again.
-    const home = to && places.allows(asked, to) ? to : (chosen(asked) ?? chosen({ ...asked, unfit: [] }))
+    const asked = hostedShardOf(asPlacedNext(this.#state, shard))
+    const to = this.#target(shard)
+    if (shard.home !== null && to) places.callBack(occupantOf(shard), shard.home, to)
+    if (shard.home !== null) places.withdraw(occupantOf(shard), shard.home)
+    // The target of its move, unless the shard cannot live there.
+    const home =
+      to && places.allows(asked, to) ? to : places.choose(asked, this.#holders(shard))?.candidate.boot
     if (home !== undefined) places.settle(asked, home)
     return home
   }
 
-  #target({ status }: ActorEntry): BootId | undefined {
+  #target({ status }: ShardEntry): BootId | undefined {
     return status.kind === 'moving' && status.to ? this.#state.peers.get(status.to)?.boot : undefined
   }
 }

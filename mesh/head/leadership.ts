@@ -90,7 +90,7 @@ export class Leadership {
   get behind(): Head['behind'] {
     return this.#head.behind
   }
-  /** Why actors of lost boots are not back yet. Only the head knows. */
+  /** Why shards of lost boots are not back yet. Only the head knows. */
   recoveries(): ReadonlyMap<BootId, WaitingRecovery> {
     return this.#steward.waiting()
   }

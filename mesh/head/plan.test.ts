@@ -3,8 +3,10 @@ import { actorKey, bootId, logKey, type PeerId, peerId, storeId } from '../ids.t
 import { Reach } from '../membership/reach.ts'
 import type { Member } from '../membership/types.ts'
 import { applyIssued } from '../registry/apply.ts'
+import { freshShard } from '../registry/shards.ts'
 import { emptyRegistry } from '../registry/state.ts'
 import { defaultMeshSettings } from '../settings.ts'
+import { PLAIN } from '../test-support/classes.ts'
 import { Plan } from './plan.ts'
 
 const peers = ['head', 'near', 'far'].map(peerId) as [PeerId, PeerId, PeerId]
@@ -74,21 +76,11 @@ test('a store keeps nothing new while the link to its peer is that of an unknown
   expect(keepers(planWith({ link: bootId(far, '2') }))).toEqual([head, near])
 })
 
-test('an actor gets no home without a working link to the head, although the connection still looks open', () => {
+test('a shard gets no home without a working link to the head, although the connection still looks open', () => {
   const { table, plan } = planWith({ unreached: [head] })
-  const actors = Array.from({ length: 12 }, (_, n) => ({
-    key: actorKey('Counter', `${n}`),
-    options: { maxRestarts: -1, class: { keepers: 3 }, labels: {} } as const,
-    init: new Uint8Array(),
-    incarnation: 1,
-    epoch: 0,
-    home: null,
-    sources: [],
-    base: 0,
-    restarts: 0,
-    status: { kind: 'running' } as const,
-  }))
-  const homes = new Set(plan.homes(table).place(actors).values())
+  table.shards.types.set('Counter', { layout: 'dedicated', options: PLAIN })
+  const shards = Array.from({ length: 12 }, (_, n) => freshShard(table, actorKey('Counter', `${n}`))!)
+  const homes = new Set(plan.homes(table).place(shards).values())
   expect([...homes].sort()).toEqual([boot(head), boot(near)])
 })
 

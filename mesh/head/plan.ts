@@ -24,11 +24,11 @@ import { whyNoHome } from '../placement/why.ts'
 import { majority, tolerance } from '../quorum.ts'
 import { roleIn } from '../registry/access.ts'
 import { sameClass } from '../registry/class.ts'
+import { isBeforeErasure } from '../registry/erasure.ts'
 import type { Follower } from '../registry/follower.ts'
-import { isBeforeChange } from '../registry/keys.ts'
 import { journalsOf } from '../registry/recover.ts'
-import type { ActorEntry, JournalEntry, PeerEntry, RegistryState } from '../registry/types.ts'
-import { HomePlan, hostActorOf } from './home-plan.ts'
+import type { JournalEntry, PeerEntry, RegistryState, ShardEntry } from '../registry/types.ts'
+import { HomePlan, hostedShardOf } from './home-plan.ts'
 
 /** A peer that only stops keeps its copies, unless the mesh has no quorum to protect (docs/adr/0046). */
 const givesUpCopies = (state: RegistryState, { peer, leaving, removed }: PeerEntry): boolean =>
@@ -175,11 +175,11 @@ export class Plan {
   }
 
   /**
-   * Ended journals that need other keepers, and from which no host copies the actors: these have no home. As archives,
+   * Ended journals that need other keepers, and from which no host copies the actors: their shards have no home. As archives,
    * they get new copies by themselves.
    */
   stranded(state: RegistryState): readonly LogKey[] {
-    const homeless = state.actors.unusual().filter(({ home }) => home === null)
+    const homeless = state.shards.unusual().filter(({ home }) => home === null)
     if (homeless.length === 0) return []
     const candidates = this.#keeperCandidates(state, this.#env.settings.keeperLostAfterMs)
     const sources = new Set(homeless.flatMap((group) => group.sources.map(({ journal }) => journal)))
@@ -221,9 +221,8 @@ export class Plan {
       host: { peer: entry.peer, store: entry.store },
       head: this.#env.self,
     })
-    // The old key is needed until such journals are retired (keys Y3).
-    const hasOldKey = isBeforeChange(state, journal)
-    if (reason === false && !hasOldKey) return false
+    const hasToGo = isBeforeErasure(state, journal)
+    if (reason === false && !hasToGo) return false
     // A set that survives fewer losses than the present one is no improvement, so wait until somebody can take the
     // place. A keeper that is leaving does not count as a copy any more, and waits for this.
     const next = this.journalKeepers(state, journal.boot, journal.class, journal.boot)
@@ -234,7 +233,7 @@ export class Plan {
       )
     const worse = losses(next) < losses(journal.keepers)
     const same = areSameKeepers(next, journal.keepers)
-    if (hasOldKey && next.length > 0 && !worse) return 'the encryption key has changed'
+    if (hasToGo && next.length > 0 && !worse) return 'an erasure has begun'
     return next.length === 0 || worse || same ? false : reason
   }
 
@@ -311,7 +310,7 @@ export class Plan {
   }
 
   /**
-   * The possible homes of actors, with the resources that are left. A batch of commands is decided before any of it is
+   * The possible homes of shards, with the resources that are left. A batch of commands is decided before any of it is
    * applied, so each planned home counts for the next command.
    */
   homes(state: RegistryState): HomePlan {
@@ -321,40 +320,40 @@ export class Plan {
     return new HomePlan(
       state,
       () => this.#hostCandidates(state),
-      (actor) => this.#holders(state, actor, actor.home === null ? [] : journalsAt(actor.home)),
+      (shard) => this.#holders(state, shard, shard.home === null ? [] : journalsAt(shard.home)),
     )
   }
 
-  /** Why the actor has no home, in words; empty if it has one, or is about to get one. */
+  /** Why the shard has no home, in words; empty if it has one, or is about to get one. */
   whyNoHome(key: ActorKey): string {
     const { state } = this.#follower
-    const actor = state?.actors.groupOf(key)
-    if (!state || actor?.home !== null || actor.status.kind !== 'running') return ''
-    return whyNoHome(hostActorOf(actor), this.#hostCandidates(state), namesOf(state.peers.values()))
+    const shard = state?.shards.of(key)
+    if (!state || shard?.home !== null || shard.status.kind !== 'running') return ''
+    return whyNoHome(hostedShardOf(shard), this.#hostCandidates(state), namesOf(state.peers.values()))
   }
 
-  /** Another peer that can run the actor and has the method; undefined if there is none. */
+  /** Another peer that can run the shard and has the method; undefined if there is none. */
   homeWith(key: ActorKey, method: string): PeerId | undefined {
     const { state } = this.#follower
-    const actor = state?.actors.groupOf(key)
-    if (!state || !actor) return undefined
+    const shard = state?.shards.of(key)
+    if (!state || !shard) return undefined
     const able = this.#hostCandidates(state).filter((peer) => hasMethod(peer, typeOfActor(key), method))
     if (able.length === 0) return undefined
     return new HomePlan(
       state,
       () => able,
       () => [],
-    ).betterFor(actor)
+    ).betterFor(shard)
   }
 
-  /** If no other home can read the actor's state: the newest version of its class among them. */
+  /** If no other home can read the shard's state: the newest version of its class among them. */
   olderHome(key: ActorKey): number | undefined {
     const { state } = this.#follower
-    const actor = state?.actors.groupOf(key)
-    if (!state || !actor) return undefined
-    const asked = hostActorOf(actor)
+    const shard = state?.shards.of(key)
+    if (!state || !shard) return undefined
+    const asked = hostedShardOf(shard)
     const others = this.#hostCandidates(state).filter(
-      (candidate) => isOpen(candidate) && candidate.boot !== actor.home,
+      (candidate) => isOpen(candidate) && candidate.boot !== shard.home,
     )
     if (others.some((candidate) => suits(candidate, asked))) return undefined
     const older = others.filter((candidate) => suits(candidate, { ...asked, version: 0 }))
@@ -376,7 +375,7 @@ export class Plan {
       hasWrongClock: this.#membership.hasWrongClock(entry.boot),
       shaky: this.#link(entry.peer) === 'degraded',
       head: entry.peer === this.#follower.head,
-      occupancy: state.actors.at(entry.boot),
+      occupancy: state.shards.at(entry.boot),
     }))
   }
 
@@ -387,10 +386,10 @@ export class Plan {
     return !this.#membership.reach().areApart(this.#follower.head ?? this.#env.self, entry.peer)
   }
 
-  /** Peers that keep the newest journal with the actor's state, and can load it without a transfer. */
-  #holders(state: RegistryState, actor: ActorEntry, ofHome: readonly JournalEntry[]): readonly PeerId[] {
-    const own = ofHome.findLast(({ class: of }) => sameClass(of, actor.options.class))
-    const newest = actor.sources[0]
+  /** Peers that keep the newest journal with the shard's state, and can load it without a transfer. */
+  #holders(state: RegistryState, shard: ShardEntry, ofHome: readonly JournalEntry[]): readonly PeerId[] {
+    const own = ofHome.findLast(({ class: of }) => sameClass(of, shard.options.class))
+    const newest = shard.sources[0]
     const journal = own ?? (newest ? state.journals.get(newest.journal) : undefined)
     return journal ? journal.keepers.map(({ peer }) => peer) : []
   }

@@ -1,5 +1,5 @@
 // The head's background work. All of it follows from the committed registry and the view, so a new head finds
-// everything that it needs. It recovers lost boots, gives homes to actors without one, moves actors to better ones,
+// everything that it needs. It recovers lost boots, gives homes to shards without one, moves shards to better ones,
 // keeps journals and the registry on enough keepers, retires unneeded journals, changes the encryption key, forgets peers
 // that stay away, and passes the head to a stable peer with a lower ID.
 
@@ -8,12 +8,13 @@ import type { Force, LogMessage } from '../messages.ts'
 import type { Parts } from '../parts.ts'
 import { isExpelled } from '../registry/access.ts'
 import { neededJournals } from '../registry/apply.ts'
+import { isCompacted } from '../registry/erasure.ts'
 import { isMisplaced, needsHome } from '../registry/homes.ts'
 import { isRewritten, nextKey } from '../registry/keys.ts'
 import { journalsToEnd, needsRecovery } from '../registry/recover.ts'
 import { freshShard } from '../registry/shards.ts'
 import { fittingHomes } from '../registry/storable.ts'
-import type { ActorEntry, BootEntry, Command, KeyChange, RegistryState } from '../registry/types.ts'
+import type { BootEntry, Command, RegistryState } from '../registry/types.ts'
 import { Absentees } from './absentees.ts'
 import { Balancer, hasToFollow } from './balancer.ts'
 import type { Candidate } from './candidate.ts'
@@ -59,8 +60,6 @@ export class Steward {
   readonly #offers = new Map<PeerId, { at: number; count: number }>()
   /** For each reader, until when it needs journals that are otherwise unneeded. */
   readonly #readers = new Map<string, number>()
-  /** The key rotation whose data is fully re-encrypted, and the term in which this peer noticed that. */
-  #rewritten: (KeyChange & { readonly term: number }) | undefined
   /** Since when this peer has worked as head without a break. A compaction begins a new term, but is no break. */
   #workingSince = 0
   #dirty = true
@@ -94,7 +93,7 @@ export class Steward {
     this.touch()
   }
 
-  /** Why the actors of lost boots are not back yet. */
+  /** Why the shards of lost boots are not back yet. */
   waiting(): ReadonlyMap<BootId, WaitingRecovery> {
     return new Map(
       [...this.#recoveries].map(([boot, { waitingFor, lacksKeepers }]) => [
@@ -136,64 +135,52 @@ export class Steward {
   #decide(state: RegistryState, command: Command, homes: HomePlan): Command {
     const { plan } = this.#parts
     switch (command.kind) {
+      case 'compacted':
+        return { ...command, term: this.#parts.follower.term }
+      case 'erase':
       case 'redeem':
         return { ...command, at: Math.floor(this.#parts.env.wall) }
       case 'open':
         return { ...command, keepers: plan.journalKeepers(state, command.boot, command.class, command.boot) }
-      case 'create': {
-        const { actor: key, options, init } = command
-        const fresh: ActorEntry = {
-          key,
-          options,
-          init,
-          incarnation: 0,
-          epoch: 0,
-          home: null,
-          sources: [],
-          restarts: 0,
-          status: { kind: 'running' },
-        }
-        return { ...command, home: homes.place([fresh]).get(key) ?? null }
-      }
       case 'shard': {
-        const shard = freshShard(state, command)
-        return state.actors.has(shard.key)
+        const shard = freshShard(state, command.actor)
+        return shard === undefined || state.shards.has(shard.key)
           ? command
           : { ...command, home: homes.place([shard]).get(shard.key) ?? null }
       }
       case 'released': {
-        const moving = command.actors.flatMap(({ actor, epoch, version, options }) => {
-          const entry = state.actors.get(actor)
+        const moving = command.shards.flatMap(({ shard, epoch, version }) => {
+          const entry = state.shards.get(shard)
           const isMoving = entry?.home === command.boot && entry.epoch === epoch
           return isMoving && entry.status.kind === 'moving'
-            ? { ...entry, version: version ?? entry.version ?? 0, options: options ?? entry.options }
+            ? { ...entry, version: version ?? entry.version ?? 0 }
             : []
         })
         const chosen = homes.place(moving)
         return {
           ...command,
-          actors: command.actors.map((each) => ({ ...each, home: chosen.get(each.actor) ?? null })),
+          shards: command.shards.map((each) => ({ ...each, home: chosen.get(each.shard) ?? null })),
         }
       }
       case 'recover': {
-        const actors = [...state.actors.values()].filter(({ home }) => home === command.boot)
+        const shards = [...state.shards.values()].filter(({ home }) => home === command.boot)
         return {
           ...command,
-          homes: Object.fromEntries(fittingHomes(homes.place(actors))) as Record<ActorKey, BootId>,
+          homes: Object.fromEntries(fittingHomes(homes.place(shards))) as Record<ActorKey, BootId>,
         }
       }
       case 'assign': {
         // The homes chosen when it was issued may be full by now, because of earlier commands in the batch.
-        const waiting = command.actors.flatMap(({ actor, epoch }) => {
-          const entry = state.actors.get(actor)
+        const waiting = command.shards.flatMap(({ shard, epoch }) => {
+          const entry = state.shards.get(shard)
           return entry?.home === null && entry.epoch === epoch ? entry : []
         })
         const chosen = fittingHomes(homes.place(waiting))
         return {
           ...command,
-          actors: waiting.flatMap(({ key: actor, epoch }) => {
-            const home = chosen.get(actor)
-            return home ? { actor, epoch, home } : []
+          shards: waiting.flatMap(({ key: shard, epoch }) => {
+            const home = chosen.get(shard)
+            return home ? { shard, epoch, home } : []
           }),
         }
       }
@@ -237,6 +224,7 @@ export class Steward {
     this.#retireJournals(state)
     this.#rekeepArchives(state)
     this.#changeKey(state)
+    this.#erase(state)
     for (const command of this.#absentees.due(state)) this.#issue(`forget ${command.peer}`, command)
     const next = this.#successor(state)
     // If this head is leaving, its successor will choose the keepers. A new term before that would only take time.
@@ -285,7 +273,7 @@ export class Steward {
     this.#settleRecoveries()
   }
 
-  /** Only an opinion: if a boot is wrongly considered lost, the seals fence it, and its actors never run twice. */
+  /** Only an opinion: if a boot is wrongly considered lost, the seals fence it, and its shards never run twice. */
   #lost(
     state: RegistryState,
     { boot, status, lossAccepted }: BootEntry,
@@ -364,14 +352,14 @@ export class Steward {
   }
 
   #assignHomeless(state: RegistryState): void {
-    const homeless = state.actors.unusual().filter(needsHome)
+    const homeless = state.shards.unusual().filter(needsHome)
     if (homeless.length === 0) return
     const homes = fittingHomes(this.#parts.plan.homes(state).place(homeless))
-    const actors = homeless.flatMap(({ key: actor, epoch }) => {
-      const home = homes.get(actor)
-      return home ? [{ actor, epoch, home }] : []
+    const shards = homeless.flatMap(({ key: shard, epoch }) => {
+      const home = homes.get(shard)
+      return home ? [{ shard, epoch, home }] : []
     })
-    if (actors.length > 0) this.#issue('assign', { kind: 'assign', actors })
+    if (shards.length > 0) this.#issue('assign', { kind: 'assign', shards })
   }
 
   /** Moves all of them at once: they cannot work where they are. */
@@ -380,43 +368,43 @@ export class Steward {
     const cutOff = [...state.boots.keys()].filter(
       (boot) => membership.verdict(peerOfBoot(boot)).peer === 'degraded',
     )
-    const areAnyCutOff = cutOff.some((boot) => state.actors.at(boot).load > 0)
-    const misplaced = (areAnyCutOff ? [...state.actors.values()] : state.actors.unusual()).filter(
-      (actor) =>
-        actor.status.kind === 'running' &&
-        actor.home !== null &&
-        (isMisplaced(state, actor) || cutOff.includes(actor.home)),
+    const areAnyCutOff = cutOff.some((boot) => state.shards.at(boot).load > 0)
+    const misplaced = (areAnyCutOff ? [...state.shards.values()] : state.shards.unusual()).filter(
+      (shard) =>
+        shard.status.kind === 'running' &&
+        shard.home !== null &&
+        (isMisplaced(state, shard) || cutOff.includes(shard.home)),
     )
     if (misplaced.length === 0) return
     const homes = this.#parts.plan.homes(state)
-    for (const actor of misplaced) {
-      const to = homes.betterFor(actor)
-      if (to) this.#issue(`move ${actor.key}`, { kind: 'move', actor: actor.key, epoch: actor.epoch, to })
+    for (const shard of misplaced) {
+      const to = homes.betterFor(shard)
+      if (to) this.#issue(`move ${shard.key}`, { kind: 'move', shard: shard.key, epoch: shard.epoch, to })
     }
   }
 
-  /** An actor that no peer with a right clock can run stays where it is (hosts P4). */
+  /** A shard that no peer with a right clock can run stays where it is (hosts P4). */
   #leaveWrongClocks(state: RegistryState): void {
     const { membership, plan } = this.#parts
     for (const { boot } of state.peers.values()) {
-      if (!membership.hasWrongClock(boot) || state.actors.at(boot).load === 0) continue
+      if (!membership.hasWrongClock(boot) || state.shards.at(boot).load === 0) continue
       const homes = plan.homes(state)
-      for (const actor of state.actors.values()) {
-        if (actor.home !== boot || actor.status.kind !== 'running') continue
-        const to = homes.betterFor(actor, ({ hasWrongClock }) => !hasWrongClock)
-        if (to) this.#issue(`move ${actor.key}`, { kind: 'move', actor: actor.key, epoch: actor.epoch, to })
+      for (const shard of state.shards.values()) {
+        if (shard.home !== boot || shard.status.kind !== 'running') continue
+        const to = homes.betterFor(shard, ({ hasWrongClock }) => !hasWrongClock)
+        if (to) this.#issue(`move ${shard.key}`, { kind: 'move', shard: shard.key, epoch: shard.epoch, to })
       }
     }
   }
 
   #rebalance(state: RegistryState): void {
-    if (this.#recoveries.size > 0 || this.#busy.has('assign')) return // balancer B4: lost actors come first, and change the balance
+    if (this.#recoveries.size > 0 || this.#busy.has('assign')) return // balancer B4: lost shards come first, and change the balance
     for (const move of this.#balancer.moves(state)) {
-      const { home, options } = state.actors.get(move.actor)!
-      const { actor, epoch, to } = move
-      if (hasToFollow(options) || !home || !to) this.#issue(`move ${actor}`, move)
+      const { home, options } = state.shards.get(move.shard)!
+      const { shard, epoch, to } = move
+      if (hasToFollow(options) || !home || !to) this.#issue(`move ${shard}`, move)
       // Only the host knows when no caller would wait (balancer B5).
-      else this.#parts.env.send(peerOfBoot(home), { kind: 'suggest', actor, epoch, to })
+      else this.#parts.env.send(peerOfBoot(home), { kind: 'suggest', shard, epoch, to })
     }
   }
 
@@ -449,7 +437,7 @@ export class Steward {
     const isEarly = env.now - this.#workingSince < env.settings.keeperLostAfterMs
     if (isEarly && [...state.peers.keys()].some((peer) => membership.verdict(peer).cause === 'unknown'))
       return
-    // The size is unknown here. Without one, the next host of these actors copies them out.
+    // The size is unknown here. Without one, the next host of these shards copies them out.
     for (const journal of plan.stranded(state))
       this.#issue(`archive ${journal}`, { kind: 'archive', journal, bytes: 0 })
     for (const [journal, keepers] of plan.rekeeping(state, head.keepers))
@@ -459,19 +447,17 @@ export class Steward {
   #changeKey(state: RegistryState): void {
     const keyId = nextKey(state)
     if (keyId !== undefined) this.#issue('key', { kind: 'useKey', keyId })
-    if (!isRewritten(state)) this.#rewritten = undefined
-    else if (
-      this.#rewritten?.order !== state.keyChange!.order ||
-      this.#rewritten.from !== state.keyChange!.from
-    )
-      this.#rewritten = { ...state.keyChange!, term: this.#parts.follower.term }
-    if (this.#rewritten && !this.#keepsOldKey())
-      this.#issue('key', { kind: 'dropKey', keyId: this.#rewritten.from })
+    if (isRewritten(state)) this.#issue('key', { kind: 'dropKey', keyId: state.keyChange!.from })
   }
 
-  /** The registry's log still has first arguments under the old key. Keepers delete a log two terms after its own. */
-  #keepsOldKey(): boolean {
-    return this.#rewritten !== undefined && this.#parts.follower.term < this.#rewritten.term + 2
+  #erase(state: RegistryState): void {
+    const { wall, settings } = this.#parts.env
+    const { at, left, term } = state.erasure
+    // A time in the future is from a wrong clock, and must not put off the next erasure for good.
+    const isDue = Math.abs(wall - at) >= settings.eraseEveryMs
+    const isRunning = left === undefined || this.#parts.follower.term < term
+    if (isCompacted(state)) this.#issue('erase', { kind: 'compacted', term: 0 })
+    else if (isDue && !isRunning) this.#issue('erase', { kind: 'erase', at: 0 })
   }
 
   #hasGrown(): boolean {
@@ -490,7 +476,8 @@ export class Steward {
     const needsKeepers = plan.registryNeedsChange(state, head.keepers)
     // A new term restarts each recovery, and one with loss first waits for absent replicas. Compaction must not starve it.
     const isRecovering = this.#recoveries.size > 0 && age < 2 * env.settings.absentPeerGraceMs
-    const isDue = (this.#hasGrown() && !isRecovering) || this.#keepsOldKey() || needsKeepers
+    const isErasing = this.#parts.follower.term < state.erasure.term
+    const isDue = ((this.#hasGrown() || isErasing) && !isRecovering) || needsKeepers
     if (isDue && plan.isTermPossible(state, head.keepers)) candidate.campaign('consent')
   }
 

@@ -66,6 +66,11 @@ export class KeptLogs {
     return [...this.#logs.values()].filter(({ facts }) => facts.retired !== true)
   }
 
+  /** The same with the retired logs whose blocks are not deleted yet. */
+  onDisk(): readonly LogFacts[] {
+    return [...this.#logs.values()].flatMap(({ facts }) => (facts.dropped === true ? [] : facts))
+  }
+
   /** This store has no facts about the log, but may have had it, dropped it, and forgotten it (K9). */
   isForgotten(key: LogKey, logClass: LogClass, order: number, pointer: Pointer | undefined): boolean {
     if (this.#logs.has(key)) return false

@@ -28,7 +28,7 @@ export class OwnFact {
     if (!sameDescription(description, own.description)) this.#change({ ...renew(own), description })
   }
 
-  /** Not published: it rides on every ping and pong, and whoever places an actor counts for itself anyway. */
+  /** Not published: it rides on every ping and pong, and whoever places a shard counts for itself anyway. */
   load(load: number): void {
     const own = this.#view.self
     if (load !== own.load) this.#view.setSelf({ ...own, load })

@@ -21,7 +21,7 @@ type Health = 'good' | 'degraded' | 'down'
 type Cause = 'unknown' | 'silent' | 'dead' | 'exited' | 'left'
 
 export interface Verdict {
-  /** `degraded`: it runs, but is cut off from most peers, so it should neither own actors nor lead. */
+  /** `degraded`: it runs, but is cut off from most peers, so it should neither own shards nor lead. */
   readonly peer: Health
   /**
    * `degraded`: the last ping is unanswered, or the link was bad within the hold-down time. Use it only for lack of a

@@ -1,12 +1,14 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { actorKey, bootId, peerId, peerOfBoot } from '../ids.ts'
+import { withClasses } from '../test-support/classes.ts'
 import { rendezvousScore } from './hash.ts'
-import { assignHomes, type HostActor, type HostCandidate } from './keepers.ts'
+import type { HostCandidate, HostedShard } from './keepers.ts'
 import { Occupancy } from './occupancy.ts'
 import {
-  anyActors,
   anyPeers,
+  anyShards,
+  assignHomes,
   candidatesOf,
   crowd,
   type Homes,
@@ -21,60 +23,60 @@ import { whyNoHome } from './why.ts'
 const compare = (a: readonly number[], b: readonly number[]): number =>
   a.reduce((order, mine, i) => order || mine - b[i]!, 0)
 
-/** One actor after the other, each to the best of all peers that nothing speaks against. */
-function dumbly(actors: readonly HostActor[], peers: readonly Peer[]): Homes {
+/** One shard after the other, each to the best of all peers that nothing speaks against. */
+function dumbly(shards: readonly HostedShard[], peers: readonly Peer[]): Homes {
   const homes: Homes = new Map()
-  for (const actor of actors) {
-    const able = peers.filter((peer) => objection(actor, peer, peers, homes) === '')
-    const wishes = (peer: Peer) => [missed(actor, peer), crowd(actor, peer, peers, homes)]
+  for (const shard of shards) {
+    const able = peers.filter((peer) => objection(shard, peer, peers, homes) === '')
+    const wishes = (peer: Peer) => [missed(shard, peer), crowd(shard, peer, peers, homes)]
     const tied = able.filter((peer) => !able.some((other) => compare(wishes(other), wishes(peer)) < 0))
     const mean = tied.reduce((sum, peer) => sum + loadOf(peer, homes), 0) / tied.length
-    const version = (peer: Peer) => peer.abilities?.[actor.type]?.version ?? 0
+    const version = (peer: Peer) => peer.abilities?.[shard.type]?.version ?? 0
     const isSpared = (peer: Peer): boolean =>
       version(peer) === Math.min(...tied.map(version)) && loadOf(peer, homes) <= 1.5 * mean + 4
     const rank = (peer: Peer) => [
       isSpared(peer) ? 0 : 1,
       loadOf(peer, homes),
-      -rendezvousScore(actor.key, peer.boot),
+      -rendezvousScore(shard.key, peer.boot),
     ]
     const [best] = tied.sort((a, b) => compare(rank(a), rank(b)))
-    if (best) homes.set(actor.key, { actor, home: best.boot })
+    if (best) homes.set(shard.key, { shard, home: best.boot })
   }
   return homes
 }
 
-test('P3, hosts P4: any batch of any actors: the homes are those of the rules in words', () => {
+test('P3, hosts P4: any batch of any shards: the homes are those of the rules in words', () => {
   fc.assert(
-    fc.property(anyPeers(), anyActors(), (peers, actors) => {
-      const expected = new Map([...dumbly(actors, peers)].map(([key, { home }]) => [key, home]))
-      expect(assignHomes(actors, candidatesOf(peers, new Map()))).toEqual(expected)
+    fc.property(anyPeers(), anyShards(), (peers, shards) => {
+      const expected = new Map([...dumbly(shards, peers)].map(([key, { home }]) => [key, home]))
+      expect(assignHomes(shards, candidatesOf(peers, new Map()))).toEqual(expected)
     }),
     { numRuns: 500 },
   )
 })
 
-test('P3 on peers that have actors already, nothing is overcommitted, and who is left out has a cause', () => {
+test('P3 on peers that have shards already, nothing is overcommitted, and who is left out has a cause', () => {
   fc.assert(
-    fc.property(anyPeers(), anyActors(), anyActors(), (peers, early, late) => {
+    fc.property(anyPeers(), anyShards(), anyShards(), (peers, early, late) => {
       const homes = dumbly(early, peers)
-      const renamed = late.map((actor) => ({ ...actor, key: actorKey(actor.type, `late ${actor.key}`) }))
+      const renamed = late.map((shard) => ({ ...shard, key: actorKey(shard.type, `late ${shard.key}`) }))
       for (const [key, home] of assignHomes(renamed, candidatesOf(peers, homes)))
-        homes.set(key, { actor: renamed.find((actor) => actor.key === key)!, home })
-      for (const { actor, home } of homes.values())
-        expect(objection(actor, peers.find(({ boot }) => boot === home)!, peers, homes)).toBe('')
-      for (const actor of renamed) {
-        const able = peers.some((peer) => objection(actor, peer, peers, homes) === '')
-        const why = whyNoHome(actor, candidatesOf(peers, homes), String)
-        if (!homes.has(actor.key)) expect([able, why === '']).toEqual([false, false])
+        homes.set(key, { shard: renamed.find((shard) => shard.key === key)!, home })
+      for (const { shard, home } of homes.values())
+        expect(objection(shard, peers.find(({ boot }) => boot === home)!, peers, homes)).toBe('')
+      for (const shard of renamed) {
+        const able = peers.some((peer) => objection(shard, peer, peers, homes) === '')
+        const why = whyNoHome(shard, candidatesOf(peers, homes), String)
+        if (!homes.has(shard.key)) expect([able, why === '']).toEqual([false, false])
       }
     }),
     { numRuns: 300 },
   )
 })
 
-const host = (name: string, change: Partial<HostCandidate> = {}, there: readonly HostActor[] = []) => {
+const host = (name: string, change: Partial<HostCandidate> = {}, there: readonly HostedShard[] = []) => {
   const occupancy = new Occupancy()
-  for (const actor of there) occupancy.count(actor, { load: 1, room: 1 })
+  for (const shard of there) occupancy.count(shard, { load: 1, room: 1 })
   return {
     boot: bootId(peerId(name), '1'),
     peer: peerId(name),
@@ -88,7 +90,7 @@ const host = (name: string, change: Partial<HostCandidate> = {}, there: readonly
     ...change,
   }
 }
-const one = (type: string, placement: HostActor['placement'] = {}, labels = {}): HostActor => ({
+const one = (type: string, placement: HostedShard['placement'] = {}, labels = {}): HostedShard => ({
   key: actorKey(type, 'a'),
   type,
   labels,
@@ -97,13 +99,13 @@ const one = (type: string, placement: HostActor['placement'] = {}, labels = {}):
 const gpu = one('Trainer', { resources: { gpu: 1 } })
 const full = host('atlas', { resources: { gpu: 2 } }, [gpu, gpu])
 
-test.each<[string, HostActor, HostCandidate[], string]>([
+test.each<[string, HostedShard, HostCandidate[], string]>([
   ['nobody is there', gpu, [], 'no connected peer can run Trainer'],
   ['nobody knows the type', gpu, [host('atlas', { types: [] })], 'no connected peer can run Trainer'],
   [
     'a newer state',
     { ...one('Trainer'), version: 2 },
-    [host('atlas'), host('borea', { abilities: { Trainer: { version: 1, methods: [] } } })],
+    [host('atlas'), host('borea', withClasses({ Trainer: { version: 1 } }))],
     'its state has version 2 of Trainer, but the connected peers have version 1. Start a peer with the newer class, or see docs/operating/upgrades.md for the way back',
   ],
   ['no room', gpu, [full], 'needs gpu=1: atlas has 0 of 2 left'],
@@ -151,9 +153,9 @@ test.each<[string, HostActor, HostCandidate[], string]>([
     'it may run only on the head, and the head cannot run it',
   ],
   ['somebody can', gpu, [full, host('borea', { resources: { gpu: 1 } })], ''],
-])('why it waits: %s', (_, actor, candidates, expected) => {
-  expect(whyNoHome(actor, candidates, String)).toBe(expected)
-  expect(assignHomes([actor], candidates).size).toBe(expected === '' ? 1 : 0)
+])('why it waits: %s', (_, shard, candidates, expected) => {
+  expect(whyNoHome(shard, candidates, String)).toBe(expected)
+  expect(assignHomes([shard], candidates).size).toBe(expected === '' ? 1 : 0)
 })
 
 test('three times 0.1 is 0.3, and a name of Object is a name like any other', () => {
@@ -161,14 +163,14 @@ test('three times 0.1 is 0.3, and a name of Object is a name like any other', ()
     ...one('Trainer', { resources: { slots: 0.1 } }),
     key: actorKey('Trainer', name),
   })
-  const actors = ['1', '2', '3', '4'].map(third)
-  expect(assignHomes(actors, [host('a', { resources: { slots: 0.3 } })]).size).toBe(3)
+  const shards = ['1', '2', '3', '4'].map(third)
+  expect(assignHomes(shards, [host('a', { resources: { slots: 0.3 } })]).size).toBe(3)
   const odd = one('Trainer', { resources: { constructor: 1, toString: 1 } })
   expect(whyNoHome(odd, [host('a')], String)).toContain('needs constructor=1: a offers none')
 })
 
 test('hosts P4 noSpread: what is spread lives where fewest of its kind do, however busy it is there', () => {
-  const spread = (name: string): HostActor => ({
+  const spread = (name: string): HostedShard => ({
     ...one('Trainer', { spread: 'zone' }),
     key: actorKey('Trainer', name),
   })
@@ -177,8 +179,8 @@ test('hosts P4 noSpread: what is spread lives where fewest of its kind do, howev
     host('b', { labels: { zone: 'north' } }),
     host('c', { labels: { zone: 'south' } }, [one('Index'), one('Index'), one('Index')]),
   ]
-  const actor = spread('2')
-  expect(peerOfBoot(assignHomes([actor], peers).get(actor.key)!)).toBe('c')
+  const shard = spread('2')
+  expect(peerOfBoot(assignHomes([shard], peers).get(shard.key)!)).toBe('c')
 })
 
 test('a wish comes before the holder of the journal, and the holder before the least busy', () => {
@@ -188,7 +190,7 @@ test('a wish comes before the holder of the journal, and the holder before the l
     host('c'),
   ]
   const prefer = [peerId('b')]
-  const at = (actor: HostActor) => peerOfBoot(assignHomes([{ ...actor, prefer }], peers).get(actor.key)!)
+  const at = (shard: HostedShard) => peerOfBoot(assignHomes([{ ...shard, prefer }], peers).get(shard.key)!)
   expect(at(one('Trainer'))).toBe('b')
   expect(at(one('Trainer', { preferLabels: { disk: 'ssd' } }))).toBe('a')
 })

@@ -1,9 +1,9 @@
-// The demands of an actor on its home, and whether a boot fulfils them. Pure functions about one actor and one
+// The demands of a shard on its home, and whether a boot fulfils them. Pure functions about one shard and one
 // candidate.
 //
-// P3 A home has everything that its actors need: a version of their type that can read their states, their labels,
-//    their key, and enough resources. No actor there must stay apart from them. If an actor is pinned to the head or to
-//    a peer, its home is that one. why.ts says what an actor is waiting for.
+// P3 A home has everything that its shards need: a version of their type that can read their states, their labels,
+//    their key, and enough resources. No shard there must stay apart from them. If a shard is pinned to the head or to
+//    a peer, its home is that one. why.ts says what a shard is waiting for.
 
 import { type Abilities, versionAt } from '../abilities.ts'
 import type { ActorKey, BootId, PeerId } from '../ids.ts'
@@ -31,7 +31,7 @@ export interface HostCandidate extends KeyIds {
   readonly occupancy: Occupancy
 }
 
-export interface HostActor extends Occupant {
+export interface HostedShard extends Occupant {
   readonly key: ActorKey
   /** Only peers with all these labels may host it. */
   readonly labels: Readonly<Record<string, string>>
@@ -39,32 +39,30 @@ export interface HostActor extends Occupant {
   readonly keyId?: string
   /** Version of its state; 0 if left out. */
   readonly version?: number
-  /** Boots on which it could not start with its state. */
-  readonly unfit?: readonly BootId[]
 }
 
-/** Whether the peer is present and takes actors. */
+/** Whether the peer is present and takes shards. */
 export const isOpen = ({ live, leaving, canHost }: HostCandidate): boolean => live && !leaving && canHost
 
-/** The part of P3 that does not depend on other actors. */
+/** The part of P3 that does not depend on other shards. */
 export const suits = (
   candidate: HostCandidate,
-  { type, labels, placement, keyId, version = 0, unfit = [] }: Omit<HostActor, 'key'>,
+  { type, labels, placement, keyId, version = 0 }: Omit<HostedShard, 'key'>,
 ): boolean =>
   candidate.types.includes(type) &&
   versionAt(candidate, type) >= version &&
-  !unfit.includes(candidate.boot) &&
   hasKey(candidate, keyId) &&
   hasLabels(candidate.labels, labels) &&
   (placement?.home !== 'head' || candidate.head) &&
   (placement?.peer === undefined || placement.peer === candidate.peer)
 
-/** The rest of P3: there are enough resources left, and no actor there must stay apart from this one. */
+/** The rest of P3: there are enough resources left, and no shard there must stay apart from this one. */
 export function hasRoom(
-  { type, placement }: Occupant,
+  { type, placement, isVacant }: Occupant,
   offered: Resources | undefined,
   there: Occupancy,
 ): boolean {
+  if (isVacant) return true
   if (there.shuns(type) || placement?.apartFrom?.some((other) => there.hosts(other))) return false
   if (placement?.resources === undefined) return true
   return Object.entries(placement.resources).every(
@@ -76,7 +74,7 @@ export function hasRoom(
 export function unmet({ placement }: Occupant, { labels }: HostCandidate): number {
   const { preferLabels = {}, spread } = placement ?? {}
   const missed = Object.keys(preferLabels).filter((label) => labels[label] !== preferLabels[label])
-  // A peer without the label belongs to none of the values over which the actors are spread.
+  // A peer without the label belongs to none of the values over which the shards are spread.
   const isNowhere = spread !== undefined && spread !== 'peer' && !Object.hasOwn(labels, spread)
   return missed.length + Number(isNowhere)
 }

@@ -1,30 +1,30 @@
-// Chooses the boot that runs an actor. Pure and deterministic, like keepers.ts. fit P3 says what a home must have.
+// Chooses the boot that runs a shard. Pure and deterministic, like keepers.ts. fit P3 says what a home must have.
 //
-// P4 Among the possible homes, these decide, in this order: most of the preferred labels, fewest actors of the same
-//    kind if the type is spread, the oldest class that can read the state, a steady link, a peer with the actor's
+// P4 Among the possible homes, these decide, in this order: most of the preferred labels, fewest shards of the same
+//    kind if the type is spread, the oldest class that can read the state, a steady link, a peer with the shard's
 //    journal, the least busy peer, and the hash. rebalance.ts relies on the first two. The oldest class comes first
 //    because a migrated state cannot go back. So while only few peers are upgraded, few states are migrated, and the
 //    upgrade can be undone. Before all of that, a peer with a wrong clock gets only what no other can run.
 
 import { versionAt } from '../abilities.ts'
 import type { ActorKey, BootId, PeerId } from '../ids.ts'
-import { type HostActor, type HostCandidate, hasRoom, isOpen, spreadValue, suits, unmet } from './fit.ts'
+import { type HostCandidate, type HostedShard, hasRoom, isOpen, spreadValue, suits, unmet } from './fit.ts'
 import { rendezvousScore } from './hash.ts'
 import type { Occupancy, Occupant } from './occupancy.ts'
 
 /**
- * A peer with the oldest class starts an actor without a migration. So it may be busier than the mean, by this factor and
- * a few more actors, so that the rule also works in a nearly empty mesh.
+ * A peer with the oldest class starts a shard without a migration. So it may be busier than the mean, by this factor and
+ * a few more shards, so that the rule also works in a nearly empty mesh.
  */
 const OLDEST_FACTOR = 1.5
 /**
- * The same for a peer with the actor's journal. Callers wait for such actors, and they wait much longer where the journal
+ * The same for a peer with the shard's journal. Callers wait for such shards, and they wait much longer where the journal
  * has to be fetched first. The balancer evens the load out afterwards.
  */
 const HOLDER_FACTOR = 2
-const EXTRA_ACTORS = 4
+const EXTRA_SHARDS = 4
 
-/** A candidate, and its actors after all planned moves. */
+/** A candidate, and its shards after all planned moves. */
 export interface Place {
   readonly candidate: HostCandidate
   readonly occupancy: Occupancy
@@ -37,7 +37,7 @@ function smallest<Item>(items: readonly Item[], measure: (item: Item) => number)
   return sizes.every((size) => size === least) ? items : items.filter((_, at) => sizes[at] === least)
 }
 
-/** The least busy place; rendezvous hashing decides among equals, so that equal peers share the actors. */
+/** The least busy place; rendezvous hashing decides among equals, so that equal peers share the shards. */
 function leastBusy(key: ActorKey, places: readonly Place[]): Place | undefined {
   const least = smallest(places, ({ occupancy }) => occupancy.load)
   return least.length < 2
@@ -48,7 +48,7 @@ function leastBusy(key: ActorKey, places: readonly Place[]): Place | undefined {
 /** How busy a preferred place may be. */
 export function busiestPreferred(places: readonly Place[], factor = OLDEST_FACTOR): number {
   const mean = places.reduce((sum, place) => sum + place.occupancy.load, 0) / Math.max(1, places.length)
-  return factor * mean + EXTRA_ACTORS
+  return factor * mean + EXTRA_SHARDS
 }
 
 function withOldestClass(type: string, able: readonly Place[]): readonly Place[] {
@@ -74,7 +74,7 @@ function nearest(key: ActorKey, able: readonly Place[], prefer: ReadonlySet<Peer
 const WHOLE = { load: 1, room: 1 } as const
 const GONE = { load: -1, room: -1 } as const
 
-/** The candidates with all planned moves. Each placed actor counts before the next one is placed. */
+/** The candidates with all planned moves. Each placed shard counts before the next one is placed. */
 export class Places {
   readonly #places: readonly Place[]
   readonly #byBoot: ReadonlyMap<BootId, Place>
@@ -85,7 +85,7 @@ export class Places {
     this.#byBoot = new Map(this.#places.map((place) => [place.candidate.boot, place]))
   }
 
-  /** Places that take actors. */
+  /** Places that take shards. */
   get open(): readonly Place[] {
     return this.#places.filter(({ candidate }) => isOpen(candidate))
   }
@@ -93,97 +93,68 @@ export class Places {
     return this.#byBoot.get(boot)
   }
 
-  /** The actor moves to another boot: it will burden only that one, but needs room at both. */
-  send(actor: Occupant, home: BootId, to: BootId): void {
-    this.#byBoot.get(home)?.occupancy.count(actor, { load: -1, room: 0 })
-    this.#byBoot.get(to)?.occupancy.count(actor, WHOLE)
+  /** The shard moves to another boot: it will burden only that one, but needs room at both. */
+  send(shard: Occupant, home: BootId, to: BootId): void {
+    this.#byBoot.get(home)?.occupancy.count(shard, { load: -1, room: 0 })
+    this.#byBoot.get(to)?.occupancy.count(shard, WHOLE)
   }
   /** Undoes {@link send}. */
-  callBack(actor: Occupant, home: BootId, to: BootId): void {
-    this.#byBoot.get(home)?.occupancy.count(actor, { load: 1, room: 0 })
-    this.#byBoot.get(to)?.occupancy.count(actor, GONE)
+  callBack(shard: Occupant, home: BootId, to: BootId): void {
+    this.#byBoot.get(home)?.occupancy.count(shard, { load: 1, room: 0 })
+    this.#byBoot.get(to)?.occupancy.count(shard, GONE)
   }
-  /** The actor has left that home. */
-  withdraw(actor: Occupant, home: BootId): void {
-    this.#byBoot.get(home)?.occupancy.count(actor, GONE)
+  /** The shard has left that home. */
+  withdraw(shard: Occupant, home: BootId): void {
+    this.#byBoot.get(home)?.occupancy.count(shard, GONE)
   }
-  settle(actor: Occupant, home: BootId): void {
-    this.#byBoot.get(home)?.occupancy.count(actor, WHOLE)
+  settle(shard: Occupant, home: BootId): void {
+    this.#byBoot.get(home)?.occupancy.count(shard, WHOLE)
   }
 
-  /** Whether the boot fulfils the actor's demands (fit P3), present or not. */
-  allows(actor: HostActor, boot: BootId): boolean {
+  /** Whether the boot fulfils the shard's demands (fit P3), present or not. */
+  allows(shard: HostedShard, boot: BootId): boolean {
     const place = this.#byBoot.get(boot)
-    return place !== undefined && suits(place.candidate, actor) && this.#hasRoom(place, actor)
+    return place !== undefined && suits(place.candidate, shard) && this.#hasRoom(place, shard)
   }
 
-  /** Number of actors of its kind on peers with this value of the label. */
-  alike(actor: Occupant, value: string | undefined): number {
+  /** Number of shards of its kind on peers with this value of the label. */
+  alike(shard: Occupant, value: string | undefined): number {
     let alike = 0
     for (const { candidate, occupancy } of this.#places)
-      if (candidate.live && spreadValue(actor, candidate) === value) alike += occupancy.alike(actor)
+      if (candidate.live && spreadValue(shard, candidate) === value) alike += occupancy.alike(shard)
     return alike
   }
 
-  /** The best home for an actor (P4, fit P3). The actor must not be counted at any place that `may` be chosen. */
+  /** The best home for a shard (P4, fit P3). The shard must not be counted at any place that `may` be chosen. */
   choose(
-    actor: HostActor,
+    shard: HostedShard,
     prefer: readonly PeerId[] = [],
     may: (place: Place) => boolean = () => true,
   ): Place | undefined {
-    let able = this.#suitableFor(actor).filter((place) => may(place) && this.#hasRoom(place, actor))
+    let able = this.#suitableFor(shard).filter((place) => may(place) && this.#hasRoom(place, shard))
     able = smallest(able, ({ candidate }) => (candidate.hasWrongClock ? 1 : 0)).slice()
-    const { placement } = actor
+    const { placement } = shard
     if (placement?.preferLabels || placement?.spread)
-      able = smallest(able, ({ candidate }) => unmet(actor, candidate)).slice()
+      able = smallest(able, ({ candidate }) => unmet(shard, candidate)).slice()
     if (placement?.spread)
-      able = smallest(able, ({ candidate }) => this.alike(actor, spreadValue(actor, candidate))).slice()
-    const steady = smallest(withOldestClass(actor.type, able), ({ candidate }) => (candidate.shaky ? 1 : 0))
-    return nearest(actor.key, steady, new Set(prefer))
+      able = smallest(able, ({ candidate }) => this.alike(shard, spreadValue(shard, candidate))).slice()
+    const steady = smallest(withOldestClass(shard.type, able), ({ candidate }) => (candidate.shaky ? 1 : 0))
+    return nearest(shard.key, steady, new Set(prefer))
   }
 
-  #hasRoom({ candidate, occupancy }: Place, actor: HostActor): boolean {
-    return hasRoom(actor, candidate.resources, occupancy)
+  #hasRoom({ candidate, occupancy }: Place, shard: HostedShard): boolean {
+    return hasRoom(shard, candidate.resources, occupancy)
   }
 
-  #suitableFor(actor: HostActor): readonly Place[] {
-    const { home, peer } = actor.placement ?? {}
-    const { type, labels, keyId, version, unfit } = actor
-    const needs = JSON.stringify([type, Object.entries(labels), keyId, version, unfit, home, peer])
+  #suitableFor(shard: HostedShard): readonly Place[] {
+    const { home, peer } = shard.placement ?? {}
+    const { type, labels, keyId, version } = shard
+    const needs = JSON.stringify([type, Object.entries(labels), keyId, version, home, peer])
     let suitable = this.#suitable.get(needs)
     if (suitable === undefined) {
-      suitable = this.open.filter(({ candidate }) => suits(candidate, actor))
+      suitable = this.open.filter(({ candidate }) => suits(candidate, shard))
       this.#suitable.set(needs, suitable)
     }
     return suitable
   }
-}
-
-/** A home for one actor; undefined when no live peer can run it. `prefer`: peers that hold its journal. */
-export function chooseHost(question: {
-  readonly candidates: readonly HostCandidate[]
-  readonly actor: HostActor
-  readonly prefer: readonly PeerId[]
-}): BootId | undefined {
-  const homes = assignHomes([{ ...question.actor, prefer: question.prefer }], question.candidates)
-  return homes.get(question.actor.key)
-}
-
-/**
- * Homes for many actors at once, each counted before the next is placed, in the order given. An actor that no live peer
- * can run is missing from the result. Costs one hash per actor and equally busy peer.
- */
-export function assignHomes(
-  actors: readonly (HostActor & { readonly prefer?: readonly PeerId[] })[],
-  candidates: readonly HostCandidate[],
-): Map<ActorKey, BootId> {
-  const places = new Places(candidates)
-  const homes = new Map<ActorKey, BootId>()
-  for (const actor of actors) {
-    const boot = places.choose(actor, actor.prefer)?.candidate.boot
-    if (boot === undefined) continue
-    places.settle(actor, boot)
-    homes.set(actor.key, boot)
-  }
-  return homes
 }

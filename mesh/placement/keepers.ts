@@ -1,5 +1,5 @@
 // Chooses the stores that keep a journal. Pure and deterministic: every peer gets the same answer for the same
-// candidates. registry-keepers.ts does this for the registry, hosts.ts for the homes of actors.
+// candidates. registry-keepers.ts does this for the registry, hosts.ts for the homes of shards.
 //
 // P1 A set that was just chosen needs no change (no flapping): chooseKeepers and keepersNeedChange share `eligible`.
 // P2 No two keepers are of one peer: its death would count twice.
@@ -19,8 +19,8 @@ import {
 } from './candidates.ts'
 
 export type { KeeperCandidate } from './candidates.ts'
-export type { HostActor, HostCandidate } from './fit.ts'
-export { assignHomes, chooseHost, Places } from './hosts.ts'
+export type { HostCandidate, HostedShard } from './fit.ts'
+export { Places } from './hosts.ts'
 
 export interface KeeperQuestion {
   readonly candidates: readonly KeeperCandidate[]
@@ -54,7 +54,7 @@ const OUTLIVES_TWO = 5
 
 /**
  * The number of keepers that the class asks for. The head's own journal gets more if possible, so that it survives the
- * loss of two peers instead of one. If the head dies, nobody recovers its actors for a moment, and another peer that
+ * loss of two peers instead of one. If the head dies, nobody recovers its shards for a moment, and another peer that
  * dies at the same time must not take the majority of their journal.
  */
 function wantedKeepers({ spec, host, head }: KeeperQuestion, able: number): number {

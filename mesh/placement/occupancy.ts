@@ -1,19 +1,19 @@
-// The resources and neighbours of the actors on one boot, as sums that are updated when actors come and go.
+// The resources and neighbours of the shards on one boot, as sums that are updated when shards come and go.
 //
-// There are two halves: load (the number of actors, and of each kind that is spread) and room (the resources that they
-// use, and the types that they keep away). A moving actor counts differently: it burdens only its next home, but needs
+// There are two halves: load (the number of shards, and of each kind that is spread) and room (the resources that they
+// use, and the types that they keep away). A moving shard counts differently: it burdens only its next home, but needs
 // room at both.
 
 import type { PeerId } from '../ids.ts'
 import { fromThousandths, type Resources, thousandths } from '../resources.ts'
 
-/** The demands of an actor's type on its home, except for required labels. Fixed when the actor is created. */
+/** The demands of a shard's type on its home, except for required labels. */
 export interface Placement {
-  /** Amounts that it needs. All actors of a home together never need more than it offers. */
+  /** Amounts that it needs. All shards of a home together never need more than it offers. */
   readonly resources?: Resources
   /** Prefers peers with more of these labels. */
   readonly preferLabels?: Readonly<Record<string, string>>
-  /** A label over whose values actors of this type are spread evenly; `peer`: over the peers. */
+  /** A label over whose values shards of this type are spread evenly; `peer`: over the peers. */
   readonly spread?: string
   /** Types that never share a peer with this one, in both directions. */
   readonly apartFrom?: readonly string[]
@@ -26,6 +26,8 @@ export interface Placement {
 export interface Occupant {
   readonly type: string
   readonly placement?: Placement
+  /** It has no actor, so nobody has to stay apart from it. */
+  readonly isVacant?: true
 }
 
 type Counts = Map<string, number>
@@ -36,7 +38,7 @@ function count(counts: Counts, key: string, by: number): void {
   else counts.set(key, now)
 }
 
-/** Actors of one type that are spread over the same label count together. */
+/** Shards of one type that are spread over the same label count together. */
 const groupOf = ({ type, placement }: Occupant): string | undefined =>
   placement?.spread === undefined ? undefined : `${type} ${placement.spread}`
 
@@ -48,11 +50,11 @@ export class Occupancy {
   readonly #types: Counts = new Map()
   readonly #shunned: Counts = new Map()
 
-  /** Number of actors here. */
+  /** Number of shards here. */
   get load(): number {
     return this.#load
   }
-  /** Number of actors here that are spread together with this one. */
+  /** Number of shards here that are spread together with this one. */
   alike(occupant: Occupant): number {
     const group = groupOf(occupant)
     return group === undefined ? 0 : (this.#groups.get(group) ?? 0)
@@ -64,7 +66,7 @@ export class Occupancy {
   hosts(type: string): boolean {
     return this.#types.has(type)
   }
-  /** An actor here must stay apart from the type. */
+  /** A shard here must stay apart from the type. */
   shuns(type: string): boolean {
     return this.#shunned.has(type)
   }
@@ -72,13 +74,13 @@ export class Occupancy {
     return Object.fromEntries([...this.#used].map(([name, amount]) => [name, fromThousandths(amount)]))
   }
 
-  /** For `load` and `room` separately: 1 adds the actor, -1 removes it, 0 changes nothing. */
+  /** For `load` and `room` separately: 1 adds the shard, -1 removes it, 0 changes nothing. */
   count(occupant: Occupant, { load, room }: { readonly load: number; readonly room: number }): void {
     const { type, placement } = occupant
     this.#load += load
     const group = groupOf(occupant)
     if (group !== undefined) count(this.#groups, group, load)
-    count(this.#types, type, room)
+    if (!occupant.isVacant) count(this.#types, type, room)
     if (placement?.resources !== undefined)
       for (const [name, amount] of Object.entries(placement.resources))
         count(this.#used, name, room * thousandths(amount))

@@ -1,11 +1,12 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { actorKey, bootId, peerId, peerOfBoot } from '../ids.ts'
-import { assignHomes, type HostActor, Places } from './keepers.ts'
+import { type HostedShard, Places } from './keepers.ts'
 import { chooseMoves, type Move } from './rebalance.ts'
 import {
-  anyActors,
   anyPeer,
+  anyShards,
+  assignHomes,
   candidatesOf,
   crowd,
   type Homes,
@@ -15,14 +16,14 @@ import {
   type Peer,
 } from './test-support/hosts.ts'
 
-/** Peers that come and go, with actors that get a home as soon as there is one for them. */
+/** Peers that come and go, with shards that get a home as soon as there is one for them. */
 class Town {
   peers: Peer[] = []
   readonly homes: Homes = new Map()
-  readonly #actors: readonly HostActor[]
+  readonly #shards: readonly HostedShard[]
 
-  constructor(actors: readonly HostActor[]) {
-    this.#actors = actors
+  constructor(shards: readonly HostedShard[]) {
+    this.#shards = shards
   }
 
   /** The lowest name is the head's, as in a mesh. */
@@ -38,23 +39,23 @@ class Town {
     this.settle()
   }
   settle(): void {
-    const waiting = this.#actors.filter(({ key }) => !this.homes.has(key))
+    const waiting = this.#shards.filter(({ key }) => !this.homes.has(key))
     for (const [key, home] of assignHomes(waiting, candidatesOf(this.peers, this.homes)))
-      this.homes.set(key, { actor: this.#actors.find((actor) => actor.key === key)!, home })
+      this.homes.set(key, { shard: this.#shards.find((shard) => shard.key === key)!, home })
   }
   propose(most: number, pinnedOnly = false): Move[] {
     return chooseMoves({
       places: new Places(candidatesOf(this.peers, this.homes)),
-      actors: [...this.homes.values()],
+      shards: [...this.homes.values()],
       steady: new Set(this.peers.map(({ boot }) => boot)),
       most,
       pinnedOnly,
     })
   }
-  carryOut({ actor: key, to }: Move): void {
-    const { actor } = this.homes.get(key)!
+  carryOut({ shard: key, to }: Move): void {
+    const { shard } = this.homes.get(key)!
     this.homes.delete(key)
-    this.homes.set(key, { actor, home: to })
+    this.homes.set(key, { shard, home: to })
   }
 
   /** B2, counted out. */
@@ -63,10 +64,10 @@ class Town {
     const peerOf = (home: string): Peer => this.peers.find(({ boot }) => boot === home)!
     const head = this.peers.find(({ live }) => live)
     return [
-      all.filter(({ actor, home }) => actor.placement?.home === 'head' && home !== head?.boot).length,
-      all.reduce((sum, { actor, home }) => sum + missed(actor, peerOf(home)), 0),
-      // An actor and each of its kind at its value: with a of them, a (a - 1), which shrinks as a² does.
-      all.reduce((sum, { actor, home }) => sum + crowd(actor, peerOf(home), this.peers, this.homes), 0),
+      all.filter(({ shard, home }) => shard.placement?.home === 'head' && home !== head?.boot).length,
+      all.reduce((sum, { shard, home }) => sum + missed(shard, peerOf(home)), 0),
+      // A shard and each of its kind at its value: with a of them, a (a - 1), which shrinks as a² does.
+      all.reduce((sum, { shard, home }) => sum + crowd(shard, peerOf(home), this.peers, this.homes), 0),
       this.peers.reduce((sum, peer) => sum + loadOf(peer, this.homes) ** 2, 0),
     ]
   }
@@ -90,11 +91,11 @@ const change = fc
 test('B1 B2 B3 after any joins and leaves there is an end to moves, each is for the better, and none breaks a rule', () => {
   fc.assert(
     fc.property(
-      anyActors(30),
+      anyShards(30),
       fc.array(change, { minLength: 1, maxLength: 12 }),
       fc.integer({ min: 1, max: 5 }),
-      (actors, changes, most) => {
-        const town = new Town(actors)
+      (shards, changes, most) => {
+        const town = new Town(shards)
         for (const each of changes) {
           if ('join' in each) {
             // A peer comes back as another one: what was there went with it.
@@ -111,9 +112,9 @@ test('B1 B2 B3 after any joins and leaves there is an end to moves, each is for 
               town.carryOut(move)
               expect(smaller(town.potential(), before)).toBe(true)
             }
-            for (const { actor, home } of town.homes.values()) {
+            for (const { shard, home } of town.homes.values()) {
               const problem = objection(
-                actor,
+                shard,
                 town.peers.find(({ boot }) => boot === home)!,
                 town.peers,
                 town.homes,
@@ -141,7 +142,7 @@ const plain = (name: string, peer: Partial<Peer> = {}): Peer => ({
   types: ['Counter'],
   ...peer,
 })
-const counters = (count: number, placement: HostActor['placement'] = {}): HostActor[] =>
+const counters = (count: number, placement: HostedShard['placement'] = {}): HostedShard[] =>
   Array.from({ length: count }, (_, i) => ({
     key: actorKey('Counter', `${i}`),
     type: 'Counter',
@@ -168,7 +169,7 @@ test('a newcomer gets its share, up to the margin, and only the others pay', () 
   expect(moves).toBe(loads(town)[3])
 })
 
-test('four more actors are no reason to move any, five are', () => {
+test('four more shards are no reason to move any, five are', () => {
   const town = new Town(counters(4))
   town.join(plain('a'))
   town.join(plain('b'))
@@ -223,7 +224,7 @@ test('nothing is sent to a peer that has just come', () => {
   const town = new Town(counters(20))
   town.join(plain('a'))
   town.join(plain('b'))
-  const question = { actors: [...town.homes.values()], most: 3, pinnedOnly: false }
+  const question = { shards: [...town.homes.values()], most: 3, pinnedOnly: false }
   const places = () => new Places(candidatesOf(town.peers, town.homes))
   expect(chooseMoves({ ...question, places: places(), steady: new Set([town.peers[0]!.boot]) })).toEqual([])
   expect(chooseMoves({ ...question, places: places(), steady: new Set([town.peers[1]!.boot]) }).length).toBe(

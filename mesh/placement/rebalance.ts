@@ -1,48 +1,48 @@
-// Which actors should move although nothing happened to their homes: a peer joined, the head changed, or a home fits
+// Which shards should move although nothing happened to their homes: a peer joined, the head changed, or a home fits
 // better now. Pure; the head asks (head/balancer.ts) and moves them one by one.
 //
 // B1 A move is proposed only for one of these reasons, tried in this order, and never against one before it:
-//     1. the actor is pinned to the head and lives elsewhere;
+//     1. the shard is pinned to the head and lives elsewhere;
 //     2. it would get more of the labels it prefers;
 //     3. its kind would be spread more evenly: two more of them live at its label's value than at the other one;
 //     4. its home is busier than the other place by more than the margin; than all others, where its state would be migrated.
 // B2 No flapping: with the same peers there is an end to moves, whoever is asked and however often. Take the four numbers
-//    (pinned actors off the head; labels missed; the squares of how many of a kind share a value, summed; the squares of
-//    how many actors share a peer, summed). A move for reason n makes the n-th smaller and none before it larger: for 3,
+//    (pinned shards off the head; labels missed; the squares of how many of a kind share a value, summed; the squares of
+//    how many shards share a peer, summed). A move for reason n makes the n-th smaller and none before it larger: for 3,
 //    a² + b² shrinks when one goes from a to b ≤ a - 2, and for 4 the same with a - b > margin ≥ 1. Whole numbers of at
 //    least 0 in dictionary order can't shrink for ever. A placement chooses by 2 and 3 as well, so it begins no circle.
 // B3 No move breaks a rule of placement (fit P3): resources and neighbours are counted at both homes while one is under way.
 
 import { versionAt } from '../abilities.ts'
 import type { ActorKey, BootId } from '../ids.ts'
-import { type HostActor, spreadValue, unmet } from './fit.ts'
+import { type HostedShard, spreadValue, unmet } from './fit.ts'
 import { rendezvousScore } from './hash.ts'
 import { busiestPreferred, type Place, type Places } from './hosts.ts'
 
 /**
- * A home that has this many actors more than another one is no reason to move any: a move costs its callers a pause, and
+ * A home that has this many shards more than another one is no reason to move any: a move costs its callers a pause, and
  * a few more are within what a placement that prefers the holders of journals does anyway.
  */
-const MARGIN_ACTORS = 4
+const MARGIN_SHARDS = 4
 /** The same for a full mesh, as a share of the mean. */
 const MARGIN_SHARE = 0.2
 
-/** An actor that runs, and is not about to move or to end. */
+/** A shard that runs, and is not about to move or to end. */
 export interface Settled {
-  readonly actor: HostActor
+  readonly shard: HostedShard
   readonly home: BootId
 }
 
 export interface Move {
-  readonly actor: ActorKey
+  readonly shard: ActorKey
   readonly to: BootId
 }
 
 export interface RebalanceQuestion {
   /** Planned on: each move that is proposed is counted in it. */
   readonly places: Places
-  readonly actors: readonly Settled[]
-  /** Boots that may get actors: those there for long enough. */
+  readonly shards: readonly Settled[]
+  /** Boots that may get shards: those there for long enough. */
   readonly steady: ReadonlySet<BootId>
   readonly most: number
   /** Only what is pinned moves. */
@@ -54,14 +54,14 @@ export function chooseMoves(question: RebalanceQuestion): Move[] {
   const moves: Move[] = []
   const moved = new Set<ActorKey>()
   while (moves.length < most) {
-    const actors = question.actors.filter(({ actor, home }) => !moved.has(actor.key) && places.at(home))
+    const shards = question.shards.filter(({ shard, home }) => !moved.has(shard.key) && places.at(home))
     const found =
-      misplaced({ ...question, actors }) ?? (pinnedOnly ? undefined : overload({ ...question, actors }))
+      misplaced({ ...question, shards }) ?? (pinnedOnly ? undefined : overload({ ...question, shards }))
     if (!found) break
-    const { actor, home, to } = found
-    places.send(actor, home, to)
-    moved.add(actor.key)
-    moves.push({ actor: actor.key, to })
+    const { shard, home, to } = found
+    places.send(shard, home, to)
+    moved.add(shard.key)
+    moves.push({ shard: shard.key, to })
   }
   return moves
 }
@@ -69,37 +69,37 @@ export function chooseMoves(question: RebalanceQuestion): Move[] {
 type Found = (Settled & { readonly to: BootId }) | undefined
 
 /** Reasons 1 to 3. */
-function misplaced({ places, actors, steady, pinnedOnly }: RebalanceQuestion): Found {
-  for (const { actor, home } of actors) {
-    const { placement } = actor
+function misplaced({ places, shards, steady, pinnedOnly }: RebalanceQuestion): Found {
+  for (const { shard, home } of shards) {
+    const { placement } = shard
     const pinned = placement?.home === 'head'
     if (pinnedOnly ? !pinned : !pinned && !placement?.preferLabels && !placement?.spread) continue
     const from = places.at(home)!
     if (pinned && from.candidate.head) continue
-    const to = places.choose(actor, [], (place) => place !== from && steady.has(place.candidate.boot))
-    if (to && isBetter(actor, from, to, places)) return { actor, home, to: to.candidate.boot }
+    const to = places.choose(shard, [], (place) => place !== from && steady.has(place.candidate.boot))
+    if (to && isBetter(shard, from, to, places)) return { shard, home, to: to.candidate.boot }
   }
   return undefined
 }
 
-function isBetter(actor: HostActor, from: Place, to: Place, places: Places): boolean {
-  if (actor.placement?.home === 'head') return to.candidate.head
+function isBetter(shard: HostedShard, from: Place, to: Place, places: Places): boolean {
+  if (shard.placement?.home === 'head') return to.candidate.head
   if (to.candidate.hasWrongClock) return false
-  const fewer = unmet(actor, from.candidate) - unmet(actor, to.candidate)
-  return fewer > 0 || (fewer === 0 && crowding(actor, from, to, places) >= 2)
+  const fewer = unmet(shard, from.candidate) - unmet(shard, to.candidate)
+  return fewer > 0 || (fewer === 0 && crowding(shard, from, to, places) >= 2)
 }
 
 /** How many more of its kind live at the one's value than at the other's. */
-function crowding(actor: HostActor, from: Place, to: Place, places: Places): number {
-  const [here, there] = [spreadValue(actor, from.candidate), spreadValue(actor, to.candidate)]
-  return here === there ? 0 : places.alike(actor, here) - places.alike(actor, there)
+function crowding(shard: HostedShard, from: Place, to: Place, places: Places): number {
+  const [here, there] = [spreadValue(shard, from.candidate), spreadValue(shard, to.candidate)]
+  return here === there ? 0 : places.alike(shard, here) - places.alike(shard, there)
 }
 
 /** Reason 4: from the busiest to the least busy, where anything can be moved between the two. */
-function overload({ places, actors, steady }: RebalanceQuestion): Found {
+function overload({ places, shards, steady }: RebalanceQuestion): Found {
   const open = places.open.filter(({ candidate }) => !candidate.hasWrongClock)
   const total = open.reduce((sum, { occupancy }) => sum + occupancy.load, 0)
-  const margin = Math.max(MARGIN_ACTORS, (MARGIN_SHARE * total) / Math.max(1, open.length))
+  const margin = Math.max(MARGIN_SHARDS, (MARGIN_SHARE * total) / Math.max(1, open.length))
   const busiest = busiestPreferred(open)
   const byLoad = open.toSorted((a, b) => a.occupancy.load - b.occupancy.load)
   for (const from of byLoad.toReversed())
@@ -108,11 +108,11 @@ function overload({ places, actors, steady }: RebalanceQuestion): Found {
       if (!steady.has(to.candidate.boot)) continue
       const { boot } = from.candidate
       const found = nearest(
-        actors.filter(
-          ({ actor, home }) =>
+        shards.filter(
+          ({ shard, home }) =>
             home === boot &&
-            mayGo(actor, from, to, places) &&
-            (from.occupancy.load > busiest || !isMigrated(actor, from, to)),
+            mayGo(shard, from, to, places) &&
+            (from.occupancy.load > busiest || !isMigrated(shard, from, to)),
         ),
         to,
       )
@@ -122,23 +122,23 @@ function overload({ places, actors, steady }: RebalanceQuestion): Found {
 }
 
 /** The way back would be barred (hosts P4). */
-const isMigrated = ({ type }: HostActor, from: Place, to: Place): boolean =>
+const isMigrated = ({ type }: HostedShard, from: Place, to: Place): boolean =>
   versionAt(to.candidate, type) > versionAt(from.candidate, type)
 
 /** Nothing that comes first gets worse. */
-function mayGo(actor: HostActor, from: Place, to: Place, places: Places): boolean {
-  if (actor.placement?.home === 'head' || !places.allows(actor, to.candidate.boot)) return false
-  if (unmet(actor, to.candidate) > unmet(actor, from.candidate)) return false
-  const isSame = spreadValue(actor, from.candidate) === spreadValue(actor, to.candidate)
-  return isSame || crowding(actor, from, to, places) >= 1
+function mayGo(shard: HostedShard, from: Place, to: Place, places: Places): boolean {
+  if (shard.placement?.home === 'head' || !places.allows(shard, to.candidate.boot)) return false
+  if (unmet(shard, to.candidate) > unmet(shard, from.candidate)) return false
+  const isSame = spreadValue(shard, from.candidate) === spreadValue(shard, to.candidate)
+  return isSame || crowding(shard, from, to, places) >= 1
 }
 
 /** Any would do; the hash takes others for each newcomer, and the same ones whoever is asked. */
-function nearest(actors: readonly Settled[], { candidate }: Place): Settled | undefined {
+function nearest(shards: readonly Settled[], { candidate }: Place): Settled | undefined {
   let best: Settled | undefined
   let bestScore = 0
-  for (const settled of actors) {
-    const score = rendezvousScore(settled.actor.key, candidate.boot)
+  for (const settled of shards) {
+    const score = rendezvousScore(settled.shard.key, candidate.boot)
     if (score <= bestScore) continue
     best = settled
     bestScore = score

@@ -1,11 +1,11 @@
-// Explains to people why an actor has no home: each demand (fit P3) that no peer fulfils, with the peers that come
+// Explains to people why a shard has no home: each demand (fit P3) that no peer fulfils, with the peers that come
 // closest. Every peer can do this from its own copy of the registry and its own view.
 
 import { versionAt } from '../abilities.ts'
 import type { PeerId } from '../ids.ts'
 import { amountOf, fromThousandths, thousandths } from '../resources.ts'
 import { hasKey, hasLabels } from './candidates.ts'
-import { type HostActor, type HostCandidate, hasRoom, isOpen } from './fit.ts'
+import { type HostCandidate, type HostedShard, hasRoom, isOpen } from './fit.ts'
 
 /** Peers named in one sentence: enough to see where to look, few enough to read. */
 const MAX_NAMED = 3
@@ -17,14 +17,14 @@ const list = (items: readonly string[]): string => {
 
 /** Empty if some peer can run it, so that it will get a home soon. */
 export function whyNoHome(
-  actor: HostActor,
+  shard: HostedShard,
   candidates: readonly HostCandidate[],
   nameOf: (peer: PeerId) => string,
 ): string {
-  const bound = actor.placement?.peer
+  const bound = shard.placement?.peer
   if (bound !== undefined && !candidates.some((candidate) => candidate.peer === bound && isOpen(candidate)))
     return `it lives on ${nameOf(bound)} only, which is not here`
-  const { type, version = 0 } = actor
+  const { type, version = 0 } = shard
   const running = candidates.filter((candidate) => isOpen(candidate) && candidate.types.includes(type))
   if (running.length === 0) return `no connected peer can run ${type}`
   const able = running.filter((candidate) => versionAt(candidate, type) >= version)
@@ -32,22 +32,22 @@ export function whyNoHome(
     const newest = Math.max(...running.map((candidate) => versionAt(candidate, type)))
     return `its state has version ${version} of ${type}, but the connected peers have version ${newest}. Start a peer with the newer class, or see docs/operating/upgrades.md for the way back`
   }
-  const keyed = able.filter((candidate) => hasKey(candidate, actor.keyId))
+  const keyed = able.filter((candidate) => hasKey(candidate, shard.keyId))
   if (keyed.length === 0)
-    return `no connected peer that can run ${actor.type} has its encryption key (id ${actor.keyId})`
-  const labelled = keyed.filter(({ labels }) => hasLabels(labels, actor.labels))
-  const pinned = actor.placement?.home === 'head'
+    return `no connected peer that can run ${shard.type} has its encryption key (id ${shard.keyId})`
+  const labelled = keyed.filter(({ labels }) => hasLabels(labels, shard.labels))
+  const pinned = shard.placement?.home === 'head'
   const allowed = labelled.filter(
     ({ head, peer }) => (head || !pinned) && (bound === undefined || bound === peer),
   )
-  if (allowed.some((candidate) => hasRoom(actor, candidate.resources, candidate.occupancy))) return ''
+  if (allowed.some((candidate) => hasRoom(shard, candidate.resources, candidate.occupancy))) return ''
   const reasons = [
     ...(bound !== undefined && allowed.length === 0
       ? [`it lives on ${nameOf(bound)} only, which cannot run it`]
       : []),
     // If no peer has the labels, the shortages of all peers with the key are listed.
-    ...shortages(actor, allowed.length > 0 ? allowed : keyed, nameOf),
-    ...(labelled.length === 0 ? missingLabels(actor, keyed) : []),
+    ...shortages(shard, allowed.length > 0 ? allowed : keyed, nameOf),
+    ...(labelled.length === 0 ? missingLabels(shard, keyed) : []),
     ...(labelled.length > 0 && allowed.length === 0 && pinned
       ? ['it may run only on the head, and the head cannot run it']
       : []),
@@ -55,7 +55,7 @@ export function whyNoHome(
   return reasons.join('; ')
 }
 
-function missingLabels({ labels }: HostActor, able: readonly HostCandidate[]): string[] {
+function missingLabels({ labels }: HostedShard, able: readonly HostCandidate[]): string[] {
   const asked = Object.entries(labels)
   const text = (pairs: typeof asked): string => pairs.map(([label, value]) => `${label}=${value}`).join(', ')
   const unknown = asked.filter(
@@ -67,7 +67,7 @@ function missingLabels({ labels }: HostActor, able: readonly HostCandidate[]): s
 }
 
 function shortages(
-  { type, placement }: HostActor,
+  { type, placement }: HostedShard,
   able: readonly HostCandidate[],
   nameOf: (peer: PeerId) => string,
 ): string[] {

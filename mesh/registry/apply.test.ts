@@ -1,22 +1,21 @@
 import { describe, expect, test } from 'vitest'
-import { type ActorKey, actorKey, bootId, logKey, peerId, storeId } from '../ids.ts'
+import { actorKey, bootId, logKey, peerId, storeId } from '../ids.ts'
 import type { JournalClass } from '../log-types.ts'
 import type { Placement } from '../placement/occupancy.ts'
 import type { Resources } from '../resources.ts'
 import { applyValidated } from '../test-support/apply-validated.ts'
+import { PLAIN, withClasses } from '../test-support/classes.ts'
 import { neededJournals } from './apply.ts'
-import { isHalted } from './endings.ts'
 import { decodeRegistry, emptyRegistry, encodeRegistry, type RegistryTable } from './state.ts'
-import type { Command, CommandResult, GroupOptions } from './types.ts'
+import type { Command, CommandResult } from './types.ts'
 
 const plain: JournalClass = { keepers: 3 }
-const options: GroupOptions = { maxRestarts: -1, class: plain, labels: {} }
 const key = actorKey('Counter', 'a')
-const none = new Uint8Array()
 
 /** A mesh of peers `a`, `b`, … with one admitted boot each, and a way to apply commands as any boot. */
 class Table {
   readonly table: RegistryTable = emptyRegistry(logKey('log-0'))
+  classes = withClasses({ Counter: {} })
   #n = 1
 
   apply(boot: string, command: Command): CommandResult {
@@ -38,7 +37,7 @@ class Table {
       boot: this.boot(boot),
       addresses: [],
       labels: {},
-      types: ['Counter'],
+      ...this.classes,
       features: ['time-travel'],
       ...(resources && { resources }),
       canHost: true,
@@ -62,15 +61,8 @@ class Table {
       keepers,
     })
   }
-  create(home: string | null): CommandResult {
-    return this.apply('a', {
-      kind: 'create',
-      again: true,
-      actor: key,
-      options,
-      init: none,
-      home: home === null ? null : this.boot(home),
-    })
+  create(home: string | null, actor = key): CommandResult {
+    return this.apply('a', { kind: 'shard', actor, home: home === null ? null : this.boot(home) })
   }
   recover(boot: string, journals: Record<string, number>, home?: string): CommandResult {
     return this.apply('a', {
@@ -89,14 +81,14 @@ class Table {
       kind: 'trim',
       journal: logKey(journal),
       boot: this.boot(boot),
-      actors: [{ actor: key, epoch, upTo }],
+      shards: [{ shard: key, epoch, upTo }],
     })
   }
-  get actor() {
-    return this.table.actors.get(key)!
+  get shard() {
+    return this.table.shards.get(key)!
   }
   sources(): string[] {
-    return this.actor.sources.map(({ journal, length, epoch }) => `${journal}<${length}@${epoch}`)
+    return this.shard.sources.map(({ journal, length, epoch }) => `${journal}<${length}@${epoch}`)
   }
 }
 
@@ -111,20 +103,20 @@ describe('the end of an assignment (A1, A2, guarantees R4)', () => {
     const table = mesh()
     table.open('b', 'J')
     table.create('b')
-    expect(table.actor).toMatchObject({ epoch: 1, home: table.boot('b') })
+    expect(table.shard).toMatchObject({ epoch: 1, home: table.boot('b') })
     expect(table.recover('b', { J: 7 }, 'c').ok).toBe(true)
-    expect(table.actor).toMatchObject({ epoch: 2, home: table.boot('c'), restarts: 1 })
+    expect(table.shard).toMatchObject({ epoch: 2, home: table.boot('c'), restarts: 1 })
     expect(table.sources()).toEqual(['J<7@1'])
-    expect(table.table.reports[0]?.actors).toEqual([
-      { actor: key, outcome: 'recovered', detail: expect.stringContaining('J') },
+    expect(table.table.reports[0]?.shards).toEqual([
+      { shard: key, count: 1, outcome: 'recovered', detail: expect.stringContaining('J') },
     ])
   })
 
-  test('an actor with a home is not assigned another one', () => {
+  test('a shard with a home is not assigned another one', () => {
     const table = mesh()
     table.create('b')
-    table.apply('a', { kind: 'assign', actors: [{ actor: key, epoch: 1, home: table.boot('c') }] })
-    expect(table.actor.home).toBe(table.boot('b'))
+    table.apply('a', { kind: 'assign', shards: [{ shard: key, epoch: 1, home: table.boot('c') }] })
+    expect(table.shard.home).toBe(table.boot('b'))
   })
 
   test('an assignment made for an older epoch does nothing', () => {
@@ -132,11 +124,11 @@ describe('the end of an assignment (A1, A2, guarantees R4)', () => {
     table.open('b', 'J')
     table.create('b')
     table.recover('b', { J: 1 })
-    expect(table.actor.home).toBeNull()
-    table.apply('a', { kind: 'assign', actors: [{ actor: key, epoch: 1, home: table.boot('c') }] })
-    expect(table.actor.home).toBeNull()
-    table.apply('a', { kind: 'assign', actors: [{ actor: key, epoch: 2, home: table.boot('c') }] })
-    expect(table.actor).toMatchObject({ home: table.boot('c'), epoch: 2 })
+    expect(table.shard.home).toBeNull()
+    table.apply('a', { kind: 'assign', shards: [{ shard: key, epoch: 1, home: table.boot('c') }] })
+    expect(table.shard.home).toBeNull()
+    table.apply('a', { kind: 'assign', shards: [{ shard: key, epoch: 2, home: table.boot('c') }] })
+    expect(table.shard).toMatchObject({ home: table.boot('c'), epoch: 2 })
   })
 
   test('a release counts only from the home, in its journal, under its epoch', () => {
@@ -144,97 +136,31 @@ describe('the end of an assignment (A1, A2, guarantees R4)', () => {
     table.open('b', 'J')
     table.open('c', 'K')
     table.create('b')
-    table.apply('a', { kind: 'move', actor: key, epoch: 1, to: peerId('c') })
+    table.apply('a', { kind: 'move', shard: key, epoch: 1, to: peerId('c') })
     const release = (boot: string, journal: string, epoch: number) =>
       table.apply(boot, {
         kind: 'released',
         boot: table.boot(boot),
         journal: logKey(journal),
         length: 4,
-        actors: [{ actor: key, epoch, home: table.boot('c') }],
+        shards: [{ shard: key, epoch, home: table.boot('c') }],
       })
     release('c', 'K', 1)
     release('b', 'J', 9)
     expect(release('b', 'K', 1).ok).toBe(false)
-    expect(table.actor.home).toBe(table.boot('b'))
+    expect(table.shard.home).toBe(table.boot('b'))
     release('b', 'J', 1)
-    expect(table.actor).toMatchObject({ home: table.boot('c'), epoch: 2, status: { kind: 'running' } })
+    expect(table.shard).toMatchObject({ home: table.boot('c'), epoch: 2, status: { kind: 'running' } })
     expect(table.sources()).toEqual(['J<4@1'])
   })
 
-  test('a recovered boot is no home for its own actors', () => {
+  test('a recovered boot is no home for its own shards', () => {
     const table = new Table()
     for (const boot of ['a', 'b']) table.admit(boot)
     table.create('b')
     table.recover('b', {}, 'b')
-    expect(table.table.actors.get(key)).toMatchObject({ home: null, status: { kind: 'running' } })
-    expect(table.table.reports.at(-1)?.actors).toMatchObject([{ actor: key, outcome: 'waiting' }])
-  })
-
-  test('what was stopping goes on stopping at its next home, or is stopped if there is none', () => {
-    const table = mesh()
-    table.open('b', 'J')
-    table.create('b')
-    table.apply('a', { kind: 'stop', actor: key, incarnation: 1 })
-    table.recover('b', { J: 3 }, 'c')
-    expect(table.actor).toMatchObject({ status: { kind: 'stopping' }, sources: [{ journal: 'J' }] })
-    table.recover('c', {})
-    expect(table.actor).toMatchObject({ status: { kind: 'stopped' }, home: null, sources: [] })
-  })
-
-  test('a stopped name is free for a new incarnation with nothing of the old', () => {
-    const table = mesh()
-    table.create(null)
-    expect(table.create(null)).toMatchObject({ ok: false, why: 'name-taken' })
-    table.apply('a', { kind: 'stop', actor: key, incarnation: 1 })
-    expect(table.create('b').ok).toBe(true)
-    expect(table.actor).toMatchObject({
-      incarnation: 2,
-      sources: [],
-      home: table.boot('b'),
-      status: { kind: 'running' },
-    })
-  })
-
-  test('an actor whose restarts are used up is halted, and keeps its records', () => {
-    const table = mesh()
-    table.open('b', 'J')
-    table.apply('a', {
-      kind: 'create',
-      again: true,
-      actor: key,
-      options: { ...options, maxRestarts: 0 },
-      init: none,
-      home: table.boot('b'),
-    })
-    table.recover('b', { J: 1 }, 'c')
-    expect(isHalted(table.actor)).toBe(true)
-    expect([...neededJournals(table.table)]).toEqual(['J'])
-  })
-
-  test('an actor that can not be made ends with the release of its host, and needs nothing afterwards', () => {
-    const table = mesh()
-    table.open('b', 'J')
-    table.create('b')
-    table.apply('b', { kind: 'failed', actor: key, epoch: 1, cause: 'it throws', again: false, counts: true })
-    expect(table.actor).toMatchObject({ home: table.boot('b'), status: { kind: 'stopping' } })
-    expect([...neededJournals(table.table)]).toEqual([logKey('J')])
-    const actors = [{ actor: key, epoch: 1, home: null }]
-    table.apply('b', { kind: 'released', boot: table.boot('b'), journal: logKey('J'), length: 0, actors })
-    table.apply('b', { kind: 'close', journal: logKey('J'), length: 9 })
-    expect(table.actor).toMatchObject({ home: null, status: { kind: 'dead', cause: 'it throws' } })
-    expect([...neededJournals(table.table)]).toEqual([])
-  })
-
-  test('an actor that can not be made while it is being stopped is stopped', () => {
-    const table = mesh()
-    table.open('b', 'J')
-    table.create('b')
-    table.apply('a', { kind: 'stop', actor: key, incarnation: 1 })
-    table.apply('b', { kind: 'failed', actor: key, epoch: 1, cause: 'it throws', again: false, counts: true })
-    const actors = [{ actor: key, epoch: 1, home: null }]
-    table.apply('b', { kind: 'released', boot: table.boot('b'), journal: logKey('J'), length: 0, actors })
-    expect(table.actor).toMatchObject({ home: null, status: { kind: 'stopped' } })
+    expect(table.table.shards.get(key)).toMatchObject({ home: null, status: { kind: 'running' } })
+    expect(table.table.reports.at(-1)?.shards).toMatchObject([{ shard: key, outcome: 'waiting' }])
   })
 })
 
@@ -254,7 +180,7 @@ describe('recover names exactly the open journals of the boot (A3)', () => {
     expect(table.open('b', 'J')).toMatchObject({ ok: false, why: 'boot-dead' })
     expect(table.admit('b', 'b', ['b'])).toMatchObject({ ok: false, why: 'boot-dead' })
     table.create('b')
-    expect(table.actor.home).toBeNull()
+    expect(table.shard.home).toBeNull()
   })
 })
 
@@ -283,33 +209,33 @@ describe('journals are retired only when nothing may be read from them (A4)', ()
     expect(table.apply('a', { kind: 'retire', journals: [logKey('J')] }).ok).toBe(true)
   })
 
-  test('older sources of an actor whose history is promised outlive its move, and no trim comes between', () => {
+  test('older sources of a shard outlive its move, and no trim comes between', () => {
     const table = mesh()
     table.open('b', 'J')
     table.create('b')
     table.recover('b', { J: 5 }, 'c')
     table.open('c', 'K')
-    const release = (keepsSources?: true) =>
+    const release = () =>
       table.apply('c', {
         kind: 'released',
         boot: table.boot('c'),
         journal: logKey('K'),
         length: 3,
-        actors: [{ actor: key, epoch: table.actor.epoch, home: null, ...(keepsSources && { keepsSources }) }],
+        shards: [{ shard: key, epoch: table.shard.epoch, home: null }],
       })
     const move = () =>
-      table.apply('a', { kind: 'move', actor: key, epoch: table.actor.epoch, to: peerId('a') })
+      table.apply('a', { kind: 'move', shard: key, epoch: table.shard.epoch, to: peerId('a') })
     move()
     // The copy that this tells of may lie beyond what the release names.
     table.trim('c', 'J', 2)
     expect(table.sources()).toEqual(['J<5@1'])
-    release(true)
+    release()
     expect(table.sources()).toEqual(['K<3@2', 'J<5@1'])
-    const actors = [{ actor: key, epoch: 3, home: table.boot('c') }]
-    table.apply('a', { kind: 'assign', actors })
+    const shards = [{ shard: key, epoch: 3, home: table.boot('c') }]
+    table.apply('a', { kind: 'assign', shards })
     move()
     release()
-    expect(table.sources()).toEqual(['K<3@3'])
+    expect(table.sources()).toEqual(['K<3@3', 'K<3@2', 'J<5@1'])
   })
 
   test('a closed journal stays a source of those that have not written in a newer one', () => {
@@ -383,28 +309,24 @@ describe('commands are applied once (A5)', () => {
   test('the same number gives the first result; below the floor it is refused', () => {
     const table = mesh()
     const boot = table.boot('a')
-    const create = (n: number, floor: number) =>
-      applyValidated(table.table, {
-        boot,
-        n,
-        floor,
-        command: { kind: 'create', again: true, actor: key, options, init: none, home: null },
-      })
-    expect(create(100, 100)).toEqual({ ok: true })
-    expect(create(100, 100)).toEqual({ ok: true })
-    expect(create(101, 101)).toMatchObject({ why: 'name-taken' })
-    expect(create(100, 100)).toMatchObject({ why: 'expired' })
+    table.create(null)
+    const command: Command = { kind: 'occupy', shard: key, epoch: 1, by: 'nothing' }
+    const drop = (n: number, floor: number) => applyValidated(table.table, { boot, n, floor, command })
+    expect(drop(100, 100)).toEqual({ ok: true })
+    expect(drop(100, 100)).toEqual({ ok: true })
+    expect(drop(101, 101)).toMatchObject({ why: 'stale-epoch' })
+    expect(drop(100, 100)).toMatchObject({ why: 'expired' })
   })
 
   test('what a dead boot asks for again is not done again, although its numbers are forgotten', () => {
     const table = mesh()
-    const command: Command = { kind: 'create', again: true, actor: key, options, init: none, home: null }
+    const command: Command = { kind: 'shard', actor: key, home: null }
     const create = () => applyValidated(table.table, { boot: table.boot('b'), n: 100, floor: 100, command })
     expect(create()).toEqual({ ok: true })
     table.recover('b', {})
-    table.apply('a', { kind: 'stop', actor: key, incarnation: 1 })
+    table.apply('a', { kind: 'occupy', shard: key, epoch: 1, by: 'nothing' })
     expect(create()).toMatchObject({ why: 'boot-dead' })
-    expect(table.actor).toMatchObject({ incarnation: 1, status: { kind: 'stopped' } })
+    expect(table.shard).toBeUndefined()
     expect(table.table.issued.has(table.boot('b'))).toBe(false)
   })
 
@@ -441,63 +363,47 @@ test('a snapshot holds everything', () => {
 })
 
 describe('A6 a home has room', () => {
-  const [first, second] = ['1', '2'].map((name) => actorKey('Counter', name)) as [ActorKey, ActorKey]
-  const make = (table: Table, actor: ActorKey, placement: Placement, home: string | null) =>
-    table.apply('a', {
-      kind: 'create',
-      again: true,
-      actor,
-      options: { ...options, placement },
-      init: none,
-      home: home === null ? null : table.boot(home),
-    })
-  const town = () => {
+  const [first, second] = [actorKey('First', 'x'), actorKey('Second', 'x')]
+  const town = (ofFirst: Placement, ofSecond = ofFirst) => {
     const table = new Table()
+    table.classes = withClasses({
+      First: { options: { ...PLAIN, placement: ofFirst } },
+      Second: { options: { ...PLAIN, placement: ofSecond } },
+    })
     for (const boot of ['a', 'b']) table.admit(boot, boot, [], { slots: 1 })
     return table
   }
-  const homes = ({ table }: Table) => [first, second].map((key) => table.actors.get(key)?.home ?? null)
+  const homes = ({ table }: Table) => [first, second].map((key) => table.shards.get(key)?.home ?? null)
 
   test('for resources: whatever the head decided, the second one waits, and is given what the first one frees', () => {
-    const table = town()
-    for (const actor of [first, second]) make(table, actor, { resources: { slots: 0.7 } }, 'a')
+    const table = town({ resources: { slots: 0.7 } })
+    for (const shard of [first, second]) table.create('a', shard)
     expect(homes(table)).toEqual([table.boot('a'), null])
     const assign = () =>
-      table.apply('a', { kind: 'assign', actors: [{ actor: second, epoch: 1, home: table.boot('a') }] })
+      table.apply('a', { kind: 'assign', shards: [{ shard: second, epoch: 1, home: table.boot('a') }] })
     assign()
     expect(homes(table)[1]).toBe(null)
-    table.apply('a', {
-      kind: 'failed',
-      actor: first,
-      epoch: 1,
-      cause: 'it cannot be made',
-      again: false,
-      counts: true,
-    })
-    table.open('a', 'J')
-    const actors = [{ actor: first, epoch: 1, home: null }]
-    table.apply('a', { kind: 'released', boot: table.boot('a'), journal: logKey('J'), length: 0, actors })
+    table.apply('a', { kind: 'occupy', shard: first, epoch: 1, by: 'tombstone' })
     assign()
     expect(homes(table)[1]).toBe(table.boot('a'))
   })
 
   test('beside nobody it keeps apart from, nor who keeps apart from it', () => {
-    const table = town()
-    make(table, first, { apartFrom: ['Counter'] }, 'a')
-    make(table, second, {}, 'a')
+    const table = town({ apartFrom: ['Second'] }, {})
+    table.create('a', first)
+    table.create('a', second)
     expect(homes(table)).toEqual([table.boot('a'), null])
   })
 
   test('at the end of a move, too, where its own place at home counts no more', () => {
-    const table = town()
+    const table = town({ resources: { slots: 1 } })
     table.open('a', 'J')
-    const whole = { resources: { slots: 1 } }
-    make(table, first, whole, 'a')
-    make(table, second, whole, 'b')
+    table.create('a', first)
+    table.create('b', second)
     const release = (epoch: number, home: string) => {
-      table.apply('a', { kind: 'move', actor: first, epoch, to: peerId(home) })
-      const actors = [{ actor: first, epoch, home: table.boot(home) }]
-      table.apply('a', { kind: 'released', boot: table.boot('a'), journal: logKey('J'), length: 1, actors })
+      table.apply('a', { kind: 'move', shard: first, epoch, to: peerId(home) })
+      const shards = [{ shard: first, epoch, home: table.boot(home) }]
+      table.apply('a', { kind: 'released', boot: table.boot('a'), journal: logKey('J'), length: 1, shards })
     }
     release(1, 'a')
     expect(homes(table)).toEqual([table.boot('a'), table.boot('b')])
@@ -506,12 +412,12 @@ describe('A6 a home has room', () => {
   })
 
   test('after a recovery', () => {
-    const table = town()
-    for (const [actor, home] of [
+    const table = town({ resources: { slots: 1 } })
+    for (const [shard, home] of [
       [first, 'a'],
       [second, 'b'],
     ] as const)
-      make(table, actor, { resources: { slots: 1 } }, home)
+      table.create(home, shard)
     table.apply('b', {
       kind: 'recover',
       boot: table.boot('a'),
@@ -521,7 +427,7 @@ describe('A6 a home has room', () => {
       homes: { [first]: table.boot('b') },
     })
     expect(homes(table)).toEqual([null, table.boot('b')])
-    expect(table.table.reports[0]?.actors).toMatchObject([{ actor: first, outcome: 'waiting' }])
+    expect(table.table.reports[0]?.shards).toMatchObject([{ shard: first, outcome: 'waiting' }])
   })
 })
 

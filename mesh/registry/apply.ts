@@ -3,56 +3,56 @@
 //
 // A1 an assignment ends only by `recover` (its boot's journals are sealed) or `released` (its release is acknowledged)
 //    (guarantees R4).
-// A2 an actor gets a home only if it has none; every end of an assignment raises its epoch.
+// A2 a shard gets a home only if it has none; every end of an assignment raises its epoch.
 // A3 `recover` names exactly the boot's unretired journals, each sealed or closed. After it, no record of that boot is
 //    accepted.
-// A4 a journal is retired only if no actor may need it as a source.
+// A4 a journal is retired only if no shard may need it as a source.
 // A5 a command's number is applied once per boot. Below the floor it is refused, and so is every command of a dead
 //    boot.
-// A6 a boot offers the resources that all actors at home there need together. No two of them must stay apart, none is
+// A6 a boot offers the resources that all shards at home there need together. No two of them must stay apart, none is
 //    pinned to another peer, and the boot has their key. This is checked here, whatever the head planned, because here
 //    everything before is applied.
-// A8 a mesh has one key or none: at first that of the first peer with a key that joins while there is no actor. After
-//    that, no peer with only other keys is admitted, and no actor is created without the key. keys.ts changes it.
-// A7 a name never has the same incarnation or epoch twice, not even after it was deleted.
-// A9 an actor's home has a version of its class that can read its state. The registry knows a version before any record
+// A8 a mesh has one key or none: at first that of the first peer with a key that joins while there is no shard. After
+//    that, no peer with only other keys is admitted, and no shard is created without the key. keys.ts changes it.
+// A9 a shard's home has a version of its class that can read its state. The registry knows a version before any record
 //    has it.
 // A10 a feature is used only if every member has it, and after that no peer without it is admitted. So all peers compute
 //    the same table.
 
 import { whoLacks, whyTooOld } from '../features.ts'
-import {
-  type ActorKey,
-  type BootId,
-  isShard,
-  nameOfActor,
-  peerOfBoot,
-  type StoreId,
-  typeOfActor,
-} from '../ids.ts'
+import { type ActorKey, type BootId, peerOfBoot, type StoreId } from '../ids.ts'
 import { arrive, expel, invite, nominate, redeem, roleIn, rotate, setRole, withdraw } from './access.ts'
 import { archive, rekeep, stored, woken } from './archived.ts'
 import { sameClass } from './class.ts'
 import { raiseCopies } from './copies.ts'
 import { leaving, left, remove, stopping } from './departures.ts'
-import { deleteActor, end, failed, kill, restart, restartedByKill, started, stop } from './endings.ts'
+import { ended } from './ended-senders.ts'
+import { compacted, erase, purged } from './erasure.ts'
 import { movedIn, needsHome } from './homes.ts'
-import { dropKey, rekey, useKey, whyKeysAreWrong } from './keys.ts'
-import { meantSoFar, nextEpoch, nextLife } from './life-numbers.ts'
+import { dropKey, useKey, whyKeysAreWrong } from './keys.ts'
 import { refusalOf } from './permissions.ts'
 import { giveUp, settleRecovery } from './recover.ts'
 import { withinRole } from './roles.ts'
-import { attach, buried, counted, detach, dissolve, fitsShard, makeShard, takeOut } from './shards.ts'
+import {
+  counted,
+  disowned,
+  followClasses,
+  notice,
+  occupy,
+  steady,
+  useShard,
+  whyClassesConflict,
+} from './shards.ts'
 import type { RegistryTable } from './state.ts'
 import { tried, trying } from './trials.ts'
 import type {
-  ActorEntry,
   Command,
   CommandResult,
   IssuedCommand,
   JournalEntry,
   PeerEntry,
   RejectReason,
+  ShardEntry,
   Source,
 } from './types.ts'
 
@@ -92,6 +92,7 @@ function forgetStrangers({ issued, boots }: RegistryTable): void {
 function applyCommand(table: RegistryTable, issuer: BootId, command: Command): CommandResult {
   switch (command.kind) {
     case 'noop':
+    case 'audit':
       return done
     case 'use':
       return use(table, command)
@@ -135,54 +136,42 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
       return stored(table, command)
     case 'woken':
       return woken(table, command)
-    case 'dissolve':
-      return dissolve(table, command)
-    case 'detach':
-      return detach(table, command)
-    case 'attach':
-      return attach(table, issuer, command)
-    case 'buried':
-      return buried(table, command)
     case 'counted':
       return counted(table, command)
     case 'shard':
-      return refusalOfNew(table, command) ?? makeShard(table, command)
+      return useShard(table, command)
+    case 'occupy':
+      return occupy(table, issuer, command)
+    case 'ended':
+      return ended(table, command)
     case 'recover':
       return settleRecovery(table, command)
     case 'acceptLoss':
       return acceptLoss(table, command)
-    case 'create':
-      return create(table, issuer, command)
     case 'assign':
       return assign(table, command)
     case 'move':
       return move(table, command)
-    case 'stop':
-      return stop(table, command)
-    case 'kill':
-      return kill(table, command)
-    case 'restart':
-      return restart(table, command)
-    case 'delete':
-      return deleteActor(table, command)
     case 'released':
       return released(table, command)
     case 'migrating':
       return migrating(table, command)
-    case 'failed':
-      return failed(table, issuer, command)
-    case 'started':
-      return started(table, command)
+    case 'steady':
+      return steady(table, command)
     case 'notice':
       return notice(table, command)
     case 'trying':
       return trying(table, command)
     case 'tried':
       return tried(table, command)
+    case 'erase':
+      return erase(table, command)
+    case 'compacted':
+      return compacted(table, command)
+    case 'purged':
+      return purged(table, peerOfBoot(issuer), command)
     case 'useKey':
       return useKey(table, command)
-    case 'rekey':
-      return rekey(table, command)
     case 'dropKey':
       return dropKey(table, command)
   }
@@ -212,6 +201,8 @@ function admit(
   if (tooOld !== undefined) return reject('needs-upgrade', tooOld)
   const wrongKey = whyKeysAreWrong(table, entry) // A8
   if (wrongKey !== undefined) return reject('wrong-key', wrongKey)
+  const conflict = entry.canHost ? whyClassesConflict(table, entry) : undefined
+  if (conflict !== undefined) return reject('class-conflict', conflict)
   const own = table.boots.get(entry.boot)
   if (own && own.status !== 'live') return reject('boot-dead', 'the mesh replaced this boot: start a new one')
   const newest = newestOn(table, entry.store, known)
@@ -227,6 +218,7 @@ function admit(
   const leavingStill = known?.boot === entry.boot && known.leaving
   table.peers.set(entry.peer, { ...entry, leaving: leavingStill, ...(known?.removed && { removed: true }) })
   table.boots.set(entry.boot, { ...own, boot: entry.boot, store: entry.store, status: 'live' })
+  followClasses(table)
   raiseCopies(table) // A keeper may have got its role back before any term began without it.
   return done
 }
@@ -259,7 +251,7 @@ function open(table: RegistryTable, command: Command & { kind: 'open' }): Comman
   const boot = table.boots.get(command.boot)
   if (boot?.status !== 'live') return reject('boot-dead', 'this boot may not open journals any more')
   if (command.keepers.length === 0)
-    return reject('no-keepers', 'no connected peer can keep copies of such actors')
+    return reject('no-keepers', 'no connected peer can keep copies of such shards')
   if (table.journals.has(command.journal)) return done
   const { journal: key, boot: owner, class: journalClass, keepers } = command
   table.journals.set(key, {
@@ -283,11 +275,11 @@ function close(
   if (journal.boot !== issuer) return reject('not-home', 'only its writer closes a journal')
   if (journal.status.kind !== 'open') return done
   table.journals.set(key, { ...journal, status: { kind: 'closed', length } })
-  for (const actor of table.actors.values())
-    if (actor.home === journal.boot && length > 0 && sameClass(actor.options.class, journal.class))
-      table.actors.set(actor.key, {
-        ...actor,
-        sources: [sourceIn(journal, length, actor.epoch), ...actor.sources],
+  for (const shard of table.shards.values())
+    if (shard.home === journal.boot && length > 0 && sameClass(shard.options.class, journal.class))
+      table.shards.set(shard.key, {
+        ...shard,
+        sources: [sourceIn(journal, length, shard.epoch), ...shard.sources],
       })
   return done
 }
@@ -306,116 +298,59 @@ function retire(table: RegistryTable, { journals }: Command & { kind: 'retire' }
   return done
 }
 
-/** Journals that a recovery may read: open ones, and those that an actor names as a source (A4). */
+/** Journals that a recovery may read: open ones, and those that a shard names as a source (A4). */
 export function neededJournals(table: {
   journals: ReadonlyMap<string, JournalEntry>
-  actors: ReadonlyMap<ActorKey, ActorEntry>
+  shards: ReadonlyMap<ActorKey, ShardEntry>
 }): Set<string> {
   const needed = new Set<string>()
   for (const journal of table.journals.values()) if (journal.status.kind === 'open') needed.add(journal.key)
-  for (const actor of table.actors.values()) {
+  for (const shard of table.shards.values()) {
     if (needed.size === table.journals.size) break // usually at once
-    for (const { journal } of actor.sources) if (table.journals.has(journal)) needed.add(journal)
+    for (const { journal } of shard.sources) if (table.journals.has(journal)) needed.add(journal)
   }
   return needed
 }
 
-function trim(table: RegistryTable, { journal, boot, actors }: Command & { kind: 'trim' }): CommandResult {
-  for (const { actor: key, epoch, upTo } of actors) {
-    const actor = table.actors.get(key)
-    if (!actor || actor.home !== boot || actor.epoch !== epoch) continue
+function trim(table: RegistryTable, { journal, boot, shards }: Command & { kind: 'trim' }): CommandResult {
+  for (const { shard: key, epoch, upTo } of shards) {
+    const shard = table.shards.get(key)
+    if (!shard || shard.home !== boot || shard.epoch !== epoch) continue
     // Its release is on the way, and may name an earlier part of the present journal than what was copied there.
-    if (actor.status.kind !== 'running') continue
-    const sources = actor.sources.filter((source) => source.journal !== journal || source.epoch > upTo)
-    table.actors.set(key, { ...actor, sources })
+    if (shard.status.kind !== 'running') continue
+    const sources = shard.sources.filter((source) => source.journal !== journal || source.epoch > upTo)
+    table.shards.set(key, { ...shard, sources })
   }
-  return done
-}
-
-function refusalOfNew(
-  table: RegistryTable,
-  { actor: key, options }: Command & { kind: 'create' | 'shard' },
-): CommandResult | undefined {
-  if (options.keyId !== table.keyId)
-    return reject(
-      'wrong-key',
-      'this mesh is encrypted, and this peer lacks the key. Create the actor on a peer that has it',
-    ) // A8
-  if (isShard(key) || typeOfActor(key) === '' || nameOfActor(key) === '')
-    return reject('unknown-actor', 'an actor needs a type and a name')
-  return undefined
-}
-
-function create(table: RegistryTable, issuer: BootId, command: Command & { kind: 'create' }): CommandResult {
-  const { actor: key, again, options, init, home, shardEpoch } = command
-  const known = table.actors.get(key)
-  const over = known?.status.kind === 'stopped' || known?.status.kind === 'dead'
-  if (known && !(over && again)) return reject('name-taken', `${key} ${over ? 'is over' : 'exists'}`)
-  const refusal = refusalOfNew(table, command)
-  if (refusal) return refusal
-  const shard = known ? undefined : table.actors.groupOf(key)
-  // Without a home, only its sources can have the name. With one, only that knows.
-  const mayKnow = shard?.epoch === shardEpoch && (shard?.home ?? issuer) === issuer
-  // Only the shard's log can say that the name is free (shards S2).
-  if (shard && !mayKnow) return reject('in-shard', `${shard.key} may have ${key}`)
-  const { incarnation, epoch: lowest } = nextLife(table, key) // A7
-  const epoch = Math.max(lowest, shard?.epoch ?? 0)
-  const fresh: ActorEntry = {
-    key,
-    incarnation,
-    epoch,
-    ...(!known && meantSoFar(table, incarnation)),
-    ...(shard && { detached: { epoch, shardEpoch: shard.epoch } }),
-    options,
-    init,
-    home: null,
-    sources: [],
-    restarts: 0,
-    status: { kind: 'running' },
-  }
-  if (shard) takeOut(table, shard, key, false)
-  // Beside its shard, it needs its entry only until it has a state.
-  table.actors.set(key, movedIn(table, fresh, shard?.home && fitsShard(options, shard) ? shard.home : home))
   return done
 }
 
 function migrating(
   table: RegistryTable,
-  { boot, version, actors }: Command & { kind: 'migrating' },
+  { boot, version, shards }: Command & { kind: 'migrating' },
 ): CommandResult {
-  for (const { actor: key, epoch } of actors) {
-    const actor = table.actors.servedBy(boot, key, epoch)
-    if (!actor || version <= (actor.version ?? 0)) continue
-    table.actors.set(actor.key, { ...actor, version })
+  for (const { shard: key, epoch } of shards) {
+    const shard = table.shards.servedBy(boot, key, epoch)
+    if (!shard || version <= (shard.version ?? 0)) continue
+    table.shards.set(shard.key, { ...shard, version })
   }
   return done
 }
 
-function notice(
-  table: RegistryTable,
-  { actor: key, epoch, text }: Command & { kind: 'notice' },
-): CommandResult {
-  const actor = table.actors.get(key)
-  if (actor?.epoch !== epoch) return reject('stale-epoch', `${key} has moved meanwhile`)
-  table.actors.set(key, { ...actor, notice: text || undefined })
-  return done
-}
-
-function assign(table: RegistryTable, { actors }: Command & { kind: 'assign' }): CommandResult {
-  for (const { actor: key, epoch, home } of actors) {
-    const actor = table.actors.get(key)
-    if (actor?.epoch !== epoch || !needsHome(actor)) continue
-    table.actors.set(key, movedIn(table, actor, home))
+function assign(table: RegistryTable, { shards }: Command & { kind: 'assign' }): CommandResult {
+  for (const { shard: key, epoch, home } of shards) {
+    const shard = table.shards.get(key)
+    if (shard?.epoch !== epoch || !needsHome(shard)) continue
+    table.shards.set(key, movedIn(table, shard, home))
   }
   return done
 }
 
-function move(table: RegistryTable, { actor: key, epoch, to }: Command & { kind: 'move' }): CommandResult {
-  const actor = table.actors.get(key)
-  if (!actor) return reject('unknown-actor', `${key} does not exist`)
-  if (actor.epoch !== epoch || actor.home === null) return reject('stale-epoch', `${key} has moved meanwhile`)
-  if (actor.status.kind === 'running')
-    table.actors.set(key, { ...actor, status: { kind: 'moving', ...(to ? { to } : {}) } })
+function move(table: RegistryTable, { shard: key, epoch, to }: Command & { kind: 'move' }): CommandResult {
+  const shard = table.shards.get(key)
+  if (!shard) return reject('unknown-actor', `${key} does not exist`)
+  if (shard.epoch !== epoch || shard.home === null) return reject('stale-epoch', `${key} has moved meanwhile`)
+  if (shard.status.kind === 'running')
+    table.shards.set(key, { ...shard, status: { kind: 'moving', ...(to ? { to } : {}) } })
   return done
 }
 
@@ -423,28 +358,16 @@ function released(table: RegistryTable, command: Command & { kind: 'released' })
   const journal = table.journals.get(command.journal)
   if (!journal || journal.boot !== command.boot)
     return reject('unknown-journal', 'the release is in no journal of this boot')
-  for (const { actor: key, epoch, home, keepsSources, version, options } of command.actors) {
-    const actor = table.actors.get(key)
-    if (!actor || actor.home !== command.boot || actor.epoch !== epoch) continue
-    if (actor.status.kind === 'stopping') end(table, actor)
-    else if (actor.status.kind === 'moving') {
-      const last = sourceIn(journal, command.length, epoch)
-      const older = actor.sources.filter((source) => source.journal !== journal.key || source.epoch !== epoch)
-      const { keyId } = actor.options
-      const { keyId: _, ...changed } = options ?? actor.options // A8
-      const gone: ActorEntry = {
-        ...actor,
-        ...(version !== undefined && { version }),
-        ...(options && { options: { ...changed, ...(keyId !== undefined && { keyId }) } }),
-        home: null,
-        epoch: nextEpoch(table, actor),
-        sources: [last, ...(keepsSources ? older : [])],
-        status: { kind: 'running' },
-      }
-      const next = actor.status.killed ? restartedByKill(gone) : gone
-      table.actors.set(key, next)
-      table.actors.set(key, movedIn(table, next, home))
+  for (const { shard: key, epoch, home, version } of command.shards) {
+    const shard = table.shards.get(key)
+    if (shard?.home !== command.boot || shard.epoch !== epoch || shard.status.kind !== 'moving') continue
+    const older = shard.sources.filter((source) => source.journal !== journal.key || source.epoch !== epoch)
+    const next: ShardEntry = {
+      ...disowned(table, shard, [sourceIn(journal, command.length, epoch), ...older]),
+      ...(version !== undefined && { version }),
     }
+    table.shards.set(key, next) // Its resources are free first, because it may stay on this boot.
+    table.shards.set(key, movedIn(table, next, home))
   }
   return done
 }

@@ -52,14 +52,14 @@ function settle(table: RegistryTable, journal: JournalEntry, next: Archive): voi
   table.journals.set(journal.key, { ...journal, ...changes })
 }
 
-export function woken(table: RegistryTable, { journal, dueFrom, actors }: Of<'woken'>): CommandResult {
-  for (const { actor: key, epoch } of actors) {
-    const group = table.actors.get(key)
-    if (group?.epoch !== epoch) continue
-    const sources = group.sources.map((source) =>
+export function woken(table: RegistryTable, { journal, dueFrom, shards }: Of<'woken'>): CommandResult {
+  for (const { shard: key, epoch } of shards) {
+    const shard = table.shards.get(key)
+    if (shard?.epoch !== epoch) continue
+    const sources = shard.sources.map((source) =>
       source.journal === journal ? { ...source, dueFrom } : source,
     )
-    table.actors.set(key, { ...group, sources })
+    table.shards.set(key, { ...shard, sources })
   }
   return done
 }

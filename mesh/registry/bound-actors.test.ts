@@ -1,13 +1,13 @@
-// Actors that may not be just anywhere: those bound to a peer (apply A6) and those that need the mesh's key (apply A6, A8).
+// Shards that may not be just anywhere: those bound to a peer (apply A6) and those that need the mesh's key (apply A6, A8).
 
 import { expect, test } from 'vitest'
 import { actorKey, type BootId, bootId, logKey, peerId, storeId } from '../ids.ts'
 import { applyValidated } from '../test-support/apply-validated.ts'
+import { withClasses } from '../test-support/classes.ts'
 import { decodeRegistry, emptyRegistry, encodeRegistry } from './state.ts'
-import type { Command, CommandResult, GroupOptions } from './types.ts'
+import type { Command, CommandResult } from './types.ts'
 
-const options: GroupOptions = { maxRestarts: -1, class: { keepers: 3 }, labels: {} }
-const actor = actorKey('Counter', 'a')
+const shard = actorKey('Counter', 'b')
 
 class Table {
   table = emptyRegistry(logKey('log-0'))
@@ -18,7 +18,7 @@ class Table {
     const n = this.#n++
     return applyValidated(this.table, { boot: this.boot('a'), n, floor: n, command })
   }
-  admit(name: string, keyId?: string): CommandResult {
+  admit(name: string, keyId?: string, layout: 'dedicated' | 'daemon' = 'dedicated'): CommandResult {
     const peer = peerId(name)
     const entry = {
       peer,
@@ -27,52 +27,44 @@ class Table {
       boot: this.boot(name),
       addresses: [],
       labels: {},
-      types: ['Counter'],
+      ...withClasses({ Counter: { layout } }),
       ...(keyId === undefined ? {} : { keyId }),
       canHost: true,
       canKeep: true,
     }
     return this.apply({ kind: 'admit', entry, previous: [] })
   }
-  create(change: Partial<GroupOptions>, home: string): CommandResult {
-    const init = new Uint8Array()
-    return this.apply({
-      kind: 'create',
-      again: false,
-      actor,
-      options: { ...options, ...change },
-      init,
-      home: this.boot(home),
-    })
+  create(home: string): CommandResult {
+    return this.apply({ kind: 'shard', actor: shard, home: this.boot(home) })
   }
   assign(home: string): BootId | null {
-    const { epoch } = this.table.actors.get(actor)!
-    this.apply({ kind: 'assign', actors: [{ actor, epoch, home: this.boot(home) }] })
-    return this.table.actors.get(actor)!.home
+    const { epoch } = this.table.shards.get(shard)!
+    this.apply({ kind: 'assign', shards: [{ shard, epoch, home: this.boot(home) }] })
+    return this.table.shards.get(shard)!.home
   }
 }
 const why = (result: CommandResult): string => (result.ok ? 'ok' : result.why)
 
-test('apply A6: an actor that is bound to a peer has no home but there, whatever the head wants', () => {
+test('apply A6: a shard that is bound to a peer has no home but there, whatever the head wants', () => {
   const at = new Table()
-  for (const name of ['a', 'b']) at.admit(name)
-  expect(why(at.create({ placement: { peer: peerId('b') } }, 'a'))).toBe('ok')
-  expect(at.table.actors.get(actor)!.home).toBeNull()
+  for (const name of ['a', 'b']) at.admit(name, undefined, 'daemon')
+  expect(why(at.create('a'))).toBe('ok')
+  expect(at.table.shards.get(shard)!.home).toBeNull()
   expect(at.assign('a')).toBeNull()
   expect(at.assign('b')).toBe(at.boot('b'))
 })
 
-test('apply A6: an encrypted actor has no home without its key', () => {
+test('apply A6: an encrypted shard has no home without its key', () => {
   const at = new Table()
   at.admit('a', 'k1')
   at.admit('b')
-  expect(why(at.create({ keyId: 'k1' }, 'b'))).toBe('ok')
-  expect(at.table.actors.get(actor)!.home).toBeNull()
+  expect(why(at.create('b'))).toBe('ok')
+  expect(at.table.shards.get(shard)!.home).toBeNull()
   expect(at.assign('b')).toBeNull()
   expect(at.assign('a')).toBe(at.boot('a'))
 })
 
-test('apply A8: the first peer with a key decides on it while there is no actor; others have that one, or none', () => {
+test('apply A8: the first peer with a key decides on it while there is no shard; others have that one, or none', () => {
   const at = new Table()
   expect([at.admit('a'), at.admit('b', 'k1'), at.admit('c', 'k2'), at.admit('d', 'k1')].map(why)).toEqual([
     'ok',
@@ -81,18 +73,16 @@ test('apply A8: the first peer with a key decides on it while there is no actor;
     'ok',
   ])
   expect(at.table.keyId).toBe('k1')
-  expect(why(at.create({}, 'a'))).toBe('wrong-key')
-  expect(why(at.create({ keyId: 'k2' }, 'b'))).toBe('wrong-key')
-  expect(why(at.create({ keyId: 'k1' }, 'b'))).toBe('ok')
+  expect(why(at.create('b'))).toBe('ok')
+  expect(at.table.shards.get(shard)!.options.keyId).toBe('k1')
   at.table = decodeRegistry(encodeRegistry(at.table))
   expect(why(at.admit('e', 'k2'))).toBe('wrong-key')
 })
 
-test('apply A8: a mesh with an actor that is not encrypted takes no peer with a key', () => {
+test('apply A8: a mesh with a shard that is not encrypted takes no peer with a key', () => {
   const at = new Table()
   at.admit('a')
-  expect(why(at.create({ keyId: 'k1' }, 'a'))).toBe('wrong-key')
-  at.create({}, 'a')
+  at.create('a')
   expect(why(at.admit('b', 'k1'))).toBe('wrong-key')
   expect(why(at.admit('b'))).toBe('ok')
 })

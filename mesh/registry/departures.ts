@@ -7,6 +7,7 @@ import { copiesFor, majority } from '../quorum.ts'
 import { isGone, mayReturn, notMissed } from './access.ts'
 import { keepsAnything, lowerCopies, stayingPeers } from './copies.ts'
 import { forgetOldBoots, journalsOf } from './recover.ts'
+import { followClasses } from './shards.ts'
 import type { RegistryTable } from './state.ts'
 import type { Command, CommandResult, JournalEntry, PeerEntry, RejectReason } from './types.ts'
 
@@ -27,9 +28,9 @@ export function leaving(table: RegistryTable, { peer, boot }: Of<'leaving'>): Co
   if (entry?.boot !== boot) return reject('boot-dead', 'not the admitted boot of this peer')
   table.peers.set(peer, { ...entry, leaving: true })
   stopping(table, boot)
-  for (const actor of table.actors.values())
-    if (actor.home === boot && actor.status.kind === 'running')
-      table.actors.set(actor.key, { ...actor, status: { kind: 'moving' } })
+  for (const shard of table.shards.values())
+    if (shard.home === boot && shard.status.kind === 'running')
+      table.shards.set(shard.key, { ...shard, status: { kind: 'moving' } })
   return done
 }
 
@@ -38,13 +39,14 @@ export function left(table: RegistryTable, { peer, boot }: Of<'left'>): CommandR
   const entry = table.peers.get(peer)
   if (entry?.boot !== boot) return reject('boot-dead', 'not the admitted boot of this peer')
   if (!entry.leaving) return reject('not-leaving', 'it may still be made a home') // leaving L1
-  for (const actor of table.actors.values())
-    if (actor.home === boot) return reject('not-home', `${actor.key} is still hosted here`)
+  for (const shard of table.shards.values())
+    if (shard.home === boot) return reject('not-home', `${shard.key} is still hosted here`)
   if (journalsOf(table, boot).some(({ status }) => status.kind === 'open'))
     return reject('journal-in-use', 'a journal of this boot is still open')
   if (!isGone(table, boot)) table.boots.set(boot, { boot, store: entry.store, status: 'dead', planned: true })
   table.issued.delete(boot)
   forgetOldBoots(table, boot)
+  followClasses(table)
   if (!keepsAnything(table, entry.store)) forget(table, entry)
   return done
 }

@@ -125,16 +125,15 @@ test('a peer that was cut off asks the first peer that it meets for the new term
   expect(bench.sent.at(-1)).toMatchObject({ to: 'b', message: { kind: 'follow', log: 'next' } })
 })
 
-/** A follower of a log whose blocks after the snapshot each create one actor. */
+/** A follower of a log whose blocks after the snapshot each list one ended sender. */
 function following(applied: number) {
   const { env } = new Bench('z', ['a'])
   const pointer = pointerOf('a', ['a'])
-  const options = { maxRestarts: -1, class: { keepers: 1 }, labels: {} }
-  const creates = [1, 2, 3].map((n) => {
-    const command = { kind: 'create', actor: `T/${n}`, options, init: new Uint8Array(), home: null }
+  const endings = [1, 2, 3].map((n) => {
+    const command = { kind: 'ended', senders: [`T/${n}`] }
     return env.codec.encode({ kind: 'commands', commands: [{ boot: env.boot, n, floor: 1, command }] })
   })
-  const blocks = [...snapshotBlocks(emptyRegistry(logKey('log-0')), env.codec), ...creates]
+  const blocks = [...snapshotBlocks(emptyRegistry(logKey('log-0')), env.codec), ...endings]
   const follower = new Follower(env)
   follower.moveTo(pointer)
   for (const block of blocks.slice(0, applied)) follower.apply(block)
@@ -151,13 +150,13 @@ test('a replay applies only the blocks that the follower lacks, and leaves its t
 
 test("a replay does not use the follower's table for another log, a shorter one, or before the log's snapshot", () => {
   const { env, follower, pointer, blocks } = following(3)
-  const actors = (log: string, some: readonly Uint8Array[]) => [
-    ...follower.replay(logKey(log), some)!.actors.keys(),
+  const senders = (log: string, some: readonly Uint8Array[]) => [
+    ...follower.replay(logKey(log), some)!.endedSenders.digests,
   ]
   const other = [blocks[0]!, blocks[3]!, blocks[3]!]
-  expect(actors('next', other)).toEqual(['T/3'])
-  expect(actors(pointer.key, blocks.slice(0, 2))).toEqual(['T/1'])
+  expect(senders('next', other)).toEqual(['T/3'])
+  expect(senders(pointer.key, blocks.slice(0, 2))).toEqual(['T/1'])
   follower.moveTo({ ...pointer, term: pointer.term + 1, key: logKey('next') })
   follower.apply(env.codec.encode({ kind: 'snapshot', part: 0, parts: 2, data: other[0] }))
-  expect(actors('next', other)).toEqual(['T/3'])
+  expect(senders('next', other)).toEqual(['T/3'])
 })

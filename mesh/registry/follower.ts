@@ -32,9 +32,9 @@ export interface Applied {
 }
 
 /** Nobody has to react to these commands, of which there can be many. */
-const UNNOTICED: ReadonlySet<Command['kind']> = new Set(['trying', 'tried', 'counted'])
+const UNNOTICED: ReadonlySet<Command['kind']> = new Set(['trying', 'tried', 'counted', 'ended', 'audit'])
 
-const ENDINGS: ReadonlySet<Command['kind']> = new Set(['delete', 'stop', 'kill', 'acceptLoss', 'remove'])
+const DEEDS: ReadonlySet<Command['kind']> = new Set(['acceptLoss', 'audit', 'remove'])
 
 const commitText = (digest: string): string => `commits ${digest}`
 
@@ -209,15 +209,17 @@ export class Follower {
     return applied
   }
 
-  /** Reports who has changed the members or ended an actor. What came before this boot's admission is history. */
+  /** Reports who has changed the members or accepted a loss. What came before this boot's admission is history. */
   #applyIssued(table: RegistryTable, issued: IssuedCommand): CommandResult {
     const { boot, command } = issued
     const { access } = table
     const isNews = table.boots.has(this.#env.boot) && hasSecret(table)
+    // An owner drops only an empty shard. One without an owner goes with its actors.
+    const isDiscard = command.kind === 'occupy' && table.shards.get(command.shard)?.home === null
     const result = applyIssued(table, issued)
     // All peers compute the same table, so one check is enough.
     if (this.#validates && this.writer === this.#env.boot) validateRegistry(table)
-    const isDeed = ENDINGS.has(command.kind) || table.access !== access
+    const isDeed = isDiscard || DEEDS.has(command.kind) || table.access !== access
     if (isNews && result.ok && isDeed) this.#env.event({ kind: 'deed', by: peerOfBoot(boot), command })
     return result
   }

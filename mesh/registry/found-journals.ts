@@ -1,14 +1,12 @@
 // Brings a rescued registry up to date with the journals that remain (ADR 0049). After the end of its copy, journals may
 // have been opened, and actors created or moved. The epochs in their records say which are the newest.
 
-import { isDaemon } from '../abilities.ts'
-import { type ActorKey, type BootId, type LogKey, nameOfActor, peerId, typeOfActor } from '../ids.ts'
+import { type BootId, type LogKey, typeOfActor } from '../ids.ts'
 import { DEFAULT_KEEPERS, type Keeper, type RecordedLife } from '../log-types.ts'
-import { isReplaced, nextEpoch, raiseNext } from './life-numbers.ts'
 import { UNKNOWN_END } from './recover.ts'
-import { withMore } from './shards.ts'
+import { freshShard } from './shards.ts'
 import type { RegistryTable } from './state.ts'
-import type { ActorEntry, GroupOptions, Source } from './types.ts'
+import type { ShardEntry, Source } from './types.ts'
 
 export interface FoundJournal {
   readonly key: LogKey
@@ -27,91 +25,46 @@ export function addFoundJournals(
   found: readonly FoundJournal[],
   standIn: BootId,
 ): void {
-  const { actors, journals } = table
+  const { shards, journals } = table
   const lives = found
     .flatMap((journal) => journal.lives.map((life) => ({ ...life, journal })))
-    .filter(
-      ({ actor, incarnation, epoch }) =>
-        !isReplaced(table, actor, incarnation) && epoch >= (actors.groupOf(actor)?.epoch ?? 0),
-    )
-  addGroups(table, lives)
-  const outdated = [...Map.groupBy(lives, ({ actor }) => actors.groupOf(actor)!)].filter(([group, own]) =>
-    own.some((life) => isNews(table, group, life)),
+    .filter(({ actor, epoch }) => epoch >= (shards.of(actor)?.epoch ?? table.droppedEpoch + 1))
+  addShards(table, lives)
+  const outdated = [...Map.groupBy(lives, ({ actor }) => shards.of(actor)!)].filter(([shard, own]) =>
+    own.some((life) => isNews(table, shard, life)),
   )
   if (outdated.length > 0) table.boots.set(standIn, { boot: standIn, store: null, status: 'superseded' })
-  for (const [group, own] of outdated) {
+  for (const [shard, own] of outdated) {
     for (const { journal } of own) {
       const { key, order, length } = journal
       if (journals.has(key)) continue
       const status = { kind: 'closed', length } as const
-      journals.set(key, { key, order, boot: standIn, class: group.options.class, keepers: [], status })
+      journals.set(key, { key, order, boot: standIn, class: shard.options.class, keepers: [], status })
     }
-    const next = { ...withLives(group, own), home: group.home ?? standIn }
-    actors.set(group.key, { ...next, sources: [...sourcesOf(table, own), ...group.sources] })
-    if (group.census) for (const life of own) raiseNext(table, life)
+    const epoch = own.reduce((newest, life) => Math.max(newest, life.epoch), 0)
+    const sources = [...sourcesOf(table, own), ...shard.sources]
+    shards.set(shard.key, { ...shard, epoch, home: shard.home ?? standIn, sources })
   }
   for (const journal of found) addKeepers(table, journal)
 }
 
-/** A recovery of the group's home would not find that life, or would use its epoch again. */
-function isNews(table: RegistryTable, group: ActorEntry, { journal, epoch }: FoundLife): boolean {
-  return !table.journals.has(journal.key) || group.home === null || epoch >= nextEpoch(table, group)
+/** A recovery of the shard's home would not find that life, or would use its epoch again. */
+function isNews(table: RegistryTable, shard: ShardEntry, { journal, epoch }: FoundLife): boolean {
+  return !table.journals.has(journal.key) || shard.home === null || epoch > shard.epoch
 }
 
-/** Gives each name a group. No record has options, so they are those of another group of its type, or the defaults. */
-function addGroups(table: RegistryTable, lives: readonly FoundLife[]): void {
-  const { actors, peers, keyId } = table
-  const groups = Map.groupBy(actors.values(), ({ key }) => typeOfActor(key))
+/** No record has options, so an unknown type gets the defaults until one of its hosts is admitted. */
+function addShards(table: RegistryTable, lives: readonly FoundLife[]): void {
+  const { shards } = table
   for (const [type, own] of Map.groupBy(lives, ({ actor }) => typeOfActor(actor))) {
-    const alike = groups.get(type) ?? []
-    const shard = alike.find(({ census }) => census)
-    const isSharded = shard !== undefined || own.some(({ isBornInShard }) => isBornInShard)
-    const areDaemons = !isSharded && peers.values().some((peer) => isDaemon(peer, type))
-    const options: GroupOptions = {
-      ...((shard ?? alike[0])?.options ?? {
-        maxRestarts: -1,
-        class: { keepers: DEFAULT_KEEPERS },
-        labels: {},
-      }),
-      ...(keyId !== undefined && { keyId }),
-    }
-    for (const { actor } of own) {
-      if (actors.groupOf(actor)) continue
-      const key = isSharded ? actors.shardOf(actor) : actor
-      actors.set(key, {
-        ...emptyGroup(key, areDaemons ? pinned(options, actor) : options),
-        ...(isSharded && { census: { count: 0, known: [], births: [] } }),
+    if (!shards.types.has(type))
+      shards.types.set(type, {
+        layout: own.some(({ isHashed }) => isHashed) ? 'hashed' : 'dedicated',
+        options: { class: { keepers: DEFAULT_KEEPERS }, labels: {} },
       })
-    }
+    for (const { actor } of own)
+      if (!shards.of(actor)) shards.set(shards.keyOf(actor), freshShard(table, actor)!)
   }
-}
-
-const pinned = (options: GroupOptions, daemon: ActorKey): GroupOptions => ({
-  ...options,
-  placement: { ...options.placement, peer: peerId(nameOfActor(daemon)) },
-})
-
-const emptyGroup = (key: ActorKey, options: GroupOptions): ActorEntry => ({
-  key,
-  options,
-  incarnation: 1,
-  epoch: 1,
-  init: new Uint8Array(),
-  home: null,
-  sources: [],
-  restarts: 0,
-  status: { kind: 'running' },
-})
-
-function withLives(group: ActorEntry, lives: readonly FoundLife[]): ActorEntry {
-  const { incarnation, epoch } = lives.reduce((newest, life) => (life.epoch > newest.epoch ? life : newest))
-  if (group.census) {
-    const deleted = new Set(lives.flatMap(({ actor, isTombstone }) => (isTombstone ? actor : [])))
-    const names = lives.flatMap(({ actor }) => (deleted.has(actor) ? [] : actor))
-    return { ...group, epoch, census: withMore(group.census, 0, names) }
-  }
-  if (incarnation === group.incarnation) return { ...group, epoch }
-  return { ...emptyGroup(group.key, group.options), incarnation, epoch }
 }
 
 /** One for each epoch in each journal. Then the first source that has a name has its newest life. */

@@ -28,7 +28,7 @@ interface Waiting {
 const MANY_ACTORS = 50
 
 const actorsIn = (command: Command): number =>
-  'works' in command ? command.works.length : 'actors' in command ? command.actors.length : 1
+  'works' in command ? command.works.length : 'shards' in command ? command.shards.length : 1
 
 export class Issuer {
   readonly #env: Env

@@ -3,13 +3,13 @@
 // Y1 a peer that has keys has all that are in use: the mesh's key, and during a change the old one. Any other is not
 //    admitted. So an actor's home can read all that it needs.
 // Y2 the mesh takes another key only when every peer with keys names it first, and no other change is running.
-// Y3 the old key is in use until every journal from before the change is retired, and all first arguments have the new
-//    key.
+// Y3 the old key is in use until every journal from before the change is retired. An erasure sees to that.
 
 import { hasKey } from '../placement/candidates.ts'
 import { sameClass } from './class.ts'
+import { erase } from './erasure.ts'
 import type { RegistryTable } from './state.ts'
-import type { ActorEntry, Command, CommandResult, PeerEntry, RegistryState } from './types.ts'
+import type { Command, CommandResult, PeerEntry, RegistryState, ShardEntry } from './types.ts'
 
 const done: CommandResult = { ok: true }
 type Of<Kind extends Command['kind']> = Command & { kind: Kind }
@@ -23,10 +23,10 @@ export function whyKeysAreWrong(
   state: RegistryState,
   peer: Pick<PeerEntry, 'keyId' | 'previousKeyIds'>,
 ): string | undefined {
-  const { keyId, keyChange, actors } = state
+  const { keyId, keyChange, shards } = state
   if (peer.keyId === undefined) return undefined
   if (keyId === undefined)
-    return actors.size === 0
+    return shards.size === 0
       ? undefined
       : 'this mesh has actors that are not encrypted. Start this peer without a key, or found another mesh with one'
   if (!hasKey(peer, keyId))
@@ -50,25 +50,20 @@ export function nextKey(state: RegistryState): string | undefined {
 export const isBeforeChange = ({ keyChange }: RegistryState, { order }: { order: number }): boolean =>
   order < (keyChange?.order ?? 0)
 
-export const hasOldInit = ({ keyId }: RegistryState, { init, options }: ActorEntry): boolean =>
-  init.length > 0 && options.keyId !== keyId
-
 /** A change is running, and nothing that the registry names has the old key any more (Y3). */
 export const isRewritten = (state: RegistryState): boolean =>
   state.keyChange !== undefined &&
-  ![...state.journals.values()].some((journal) => isBeforeChange(state, journal)) &&
-  ![...state.actors.values()].some((actor) => hasOldInit(state, actor))
+  ![...state.journals.values()].some((journal) => isBeforeChange(state, journal))
 
-/** The actors that a change of the key waits for. */
-export function actorsWithOldKey(state: RegistryState): readonly ActorEntry[] {
+/** The shards that a change of the key waits for. */
+export function actorsWithOldKey(state: RegistryState): readonly ShardEntry[] {
   const open = [...state.journals.values()].filter(
     (journal) => journal.status.kind === 'open' && isBeforeChange(state, journal),
   )
-  return [...state.actors.values()].filter(
-    (actor) =>
-      hasOldInit(state, actor) ||
-      actor.sources.some((source) => isBeforeChange(state, source)) ||
-      open.some((journal) => journal.boot === actor.home && sameClass(journal.class, actor.options.class)),
+  return [...state.shards.values()].filter(
+    (shard) =>
+      shard.sources.some((source) => isBeforeChange(state, source)) ||
+      open.some((journal) => journal.boot === shard.home && sameClass(journal.class, shard.options.class)),
   )
 }
 
@@ -76,24 +71,14 @@ export function useKey(table: RegistryTable, { keyId }: Of<'useKey'>): CommandRe
   if (keyId !== nextKey(table)) return done // Y2
   table.keyChange = { from: table.keyId!, order: table.nextOrder }
   table.keyId = keyId
-  return done
-}
-
-export function rekey(table: RegistryTable, { keyId, actors }: Of<'rekey'>): CommandResult {
-  if (keyId !== table.keyId) return done
-  for (const { actor: key, incarnation, init } of actors) {
-    const actor = table.actors.get(key)
-    if (actor?.incarnation === incarnation && hasOldInit(table, actor))
-      table.actors.set(key, { ...actor, init, options: { ...actor.options, keyId } })
-  }
-  return done
+  return erase(table, { at: table.erasure.at }) // Y3
 }
 
 export function dropKey(table: RegistryTable, { keyId: old }: Of<'dropKey'>): CommandResult {
   if (old !== table.keyChange?.from || !isRewritten(table)) return done // Y3
   table.keyChange = undefined
-  for (const actor of table.actors.values())
-    if (actor.options.keyId === old)
-      table.actors.set(actor.key, { ...actor, options: { ...actor.options, keyId: table.keyId! } })
+  for (const shard of table.shards.values())
+    if (shard.options.keyId === old)
+      table.shards.set(shard.key, { ...shard, options: { ...shard.options, keyId: table.keyId! } })
   return done
 }

@@ -3,14 +3,15 @@ import { actorKey, bootId, logKey, peerId } from '../ids.ts'
 import { addReport } from './reports.ts'
 import { emptyRegistry } from './state.ts'
 
-test('a report about many actors names those that were not recovered', () => {
+test('a report about many shards names those that were not recovered', () => {
   const table = emptyRegistry(logKey('log'))
-  const actors = Array.from({ length: 300 }, (_, n) => ({
-    actor: actorKey('Counter', `${n}`),
-    outcome: n === 299 ? ('dead' as const) : ('recovered' as const),
+  const shards = Array.from({ length: 300 }, (_, n) => ({
+    shard: actorKey('Counter', `${n}`),
+    count: 2,
+    outcome: n === 299 ? ('lost' as const) : ('recovered' as const),
     detail: () => '',
   }))
-  addReport(table, { kind: 'lost', at: 0, boot: bootId(peerId('a'), '1'), cause: '' }, actors)
-  expect(table.reports[0]?.actors[0]).toEqual({ ...actors[299], detail: '' })
-  expect(table.reports[0]?.more).toBe(100)
+  addReport(table, { kind: 'lost', at: 0, boot: bootId(peerId('a'), '1'), cause: '' }, shards)
+  expect(table.reports[0]?.shards[0]).toEqual({ ...shards[299], detail: '' })
+  expect(table.reports[0]?.more).toBe(200)
 })

@@ -1,34 +1,34 @@
-// Incident reports: a bounded list in the registry, so that every peer can say what became of each actor (guarantees G6).
+// Incident reports: a bounded list in the registry, so that every peer can say what became of each shard (guarantees G6).
 
 import type { RegistryTable } from './state.ts'
-import type { ActorReport, Report } from './types.ts'
+import type { Report, ShardReport } from './types.ts'
 
-/** Actors named one by one in a report; the rest are counted. Keeps the registry's snapshot small. */
-const MAX_REPORTED_ACTORS = 200
+/** Shards named one by one in a report; the rest are counted. Keeps the registry's snapshot small. */
+const MAX_REPORTED_SHARDS = 200
 /** Incident reports kept. */
 const MAX_REPORTS = 50
 
-/** The outcome for an actor. Its text is made only if the report names the actor. */
-export type Outcome = Omit<ActorReport, 'detail'> & { readonly detail: () => string }
+/** The outcome for a shard. Its text is made only if the report names the shard. */
+export type Outcome = Omit<ShardReport, 'detail'> & { readonly detail: () => string }
 
 export function addReport(
   table: RegistryTable,
   what: Pick<Report, 'kind' | 'at' | 'boot' | 'cause'>,
-  actors: readonly Outcome[],
+  shards: readonly Outcome[],
 ): void {
-  const rank = ({ outcome, count }: Outcome): number =>
-    (outcome === 'recovered' ? 4 : outcome === 'uncertain' ? 2 : 0) + Number(count === undefined)
-  // If not all fit, those that need a person are named first, and shards before single actors.
-  const listed = actors.length > MAX_REPORTED_ACTORS ? actors.toSorted((a, b) => rank(a) - rank(b)) : actors
+  const rank = ({ outcome }: Outcome): number =>
+    outcome === 'recovered' ? 4 : outcome === 'uncertain' ? 2 : 0
+  // If not all fit, those that need a person are named first.
+  const listed = shards.length > MAX_REPORTED_SHARDS ? shards.toSorted((a, b) => rank(a) - rank(b)) : shards
   table.reports.push({
     id: table.nextReport++,
     ...what,
-    actors: listed.slice(0, MAX_REPORTED_ACTORS).map((each) => ({ ...each, detail: each.detail() })),
-    more: actorsIn(listed.slice(MAX_REPORTED_ACTORS)),
+    shards: listed.slice(0, MAX_REPORTED_SHARDS).map((each) => ({ ...each, detail: each.detail() })),
+    more: actorsIn(listed.slice(MAX_REPORTED_SHARDS)),
   })
   if (table.reports.length > MAX_REPORTS) table.reports.splice(0, table.reports.length - MAX_REPORTS)
 }
 
 /** How many actors these lines stand for. */
-export const actorsIn = (lines: readonly { readonly count?: number }[]): number =>
-  lines.reduce((sum, { count = 1 }) => sum + count, 0)
+export const actorsIn = (lines: readonly { readonly count: number }[]): number =>
+  lines.reduce((sum, { count }) => sum + count, 0)

@@ -6,14 +6,10 @@ import { firstOf, generationOf } from '../generation.ts'
 import { type BootId, peerOfBoot } from '../ids.ts'
 import { enter, roleIn } from './access.ts'
 import { resetCopies } from './copies.ts'
-import { raiseNext } from './life-numbers.ts'
 import { giveUp } from './recover.ts'
 import { addReport } from './reports.ts'
 import { allows } from './roles.ts'
 import type { RegistryTable } from './state.ts'
-
-/** More than one name goes through while a copy of the registry falls behind. */
-const UNHEARD_EPOCHS = 1_000_000
 
 export interface RescueNotice {
   /** The generation that begins with this rescue. */
@@ -31,8 +27,6 @@ export function rescueRegistry(table: RegistryTable, { generation, boot, at, cau
   for (let lost = table.lostOrders.length; lost < generation; lost++)
     table.lostOrders.push(lost === known ? table.nextOrder : firstOf(lost))
   table.nextOrder = firstOf(generation)
-  // The logs of shards may have members that were born after deletions of which this copy has not heard.
-  raiseNext(table, { incarnation: firstOf(generation), epoch: table.forgotten.next.epoch + UNHEARD_EPOCHS })
   resetCopies(table)
   for (const entry of table.peers.values()) table.peers.set(entry.peer, { ...entry, outdated: true })
   const writers = new Set([...table.journals.values()].map((journal) => journal.boot))

@@ -1,47 +1,39 @@
-// Makes the first registry of a mesh from the registry in a backup. Every actor is as it was, but has no home yet.
+// Makes the registry in a backup, and from that the first one of a new mesh. Every shard is as it was, but has no home yet.
 //
 // N1 every boot of the old mesh is dead: its calls are over, and its journals have ended.
-// N2 every actor continues, under a new epoch, from the records that its home had written at the moment of the backup.
-// N3 an actor that was being stopped or deleted ends at its next home, because it may have undelivered sends.
+// N2 every shard continues, under a new epoch, from the records that its home had written at the moment of the backup.
 
 import type { LogKey } from '../ids.ts'
 import type { Keeper } from '../log-types.ts'
 import { resetCopies } from './copies.ts'
+import { erase } from './erasure.ts'
 import { journalsOf, leftBehind } from './recover.ts'
-import { NO_ACCESS, type RegistryTable } from './state.ts'
+import { NO_ACCESS, noErasure, type RegistryTable } from './state.ts'
 
 export interface Restoration {
   readonly meshId: LogKey
   /** The keeper of all copies. */
   readonly keeper: Keeper
-  /** The end of each journal in the backup. */
-  readonly ends: ReadonlyMap<LogKey, { readonly length: number; readonly hash: string }>
+  /** For each journal in the backup, the new log with its blocks. */
+  readonly logs: ReadonlyMap<LogKey, { readonly key: LogKey; readonly length: number; readonly hash: string }>
 }
 
-/** Edits the table in place. */
-export function restoreRegistry(table: RegistryTable, { meshId, keeper, ends }: Restoration): void {
-  table.meshId = meshId
+/** Makes the registry for a backup, in place. `lengths`: those of its journals at the cut. */
+export function cutRegistry(table: RegistryTable, lengths: ReadonlyMap<LogKey, number>): void {
   const wereOpen = new Set(
     [...table.journals.values()].flatMap(({ key, status }) => (status.kind === 'open' ? key : [])),
   )
   for (const journal of [...table.journals.values()]) {
-    const ended = ends.get(journal.key)
-    if (ended)
-      table.journals.set(journal.key, {
-        ...journal,
-        keepers: [keeper],
-        ...(journal.archive && { archive: { ...journal.archive, wanted: [keeper], whole: [] } }),
-        status: { kind: 'sealed', ...ended },
-      })
+    const length = lengths.get(journal.key)
+    if (length) table.journals.set(journal.key, { ...journal, status: { kind: 'sealed', length, hash: '' } })
     else table.journals.delete(journal.key)
   }
-  for (const actor of [...table.actors.values()]) {
-    if (actor.home === null) continue
-    const journals = journalsOf(table, actor.home)
+  for (const shard of [...table.shards.values()]) {
+    if (shard.home === null) continue
+    const journals = journalsOf(table, shard.home)
       .filter(({ key }) => wereOpen.has(key))
       .reverse()
-    const ending = actor.status.kind === 'stopping' && { status: actor.status } // N3
-    table.actors.set(actor.key, { ...actor, ...leftBehind(table, actor, journals), ...ending }) // N2
+    table.shards.set(shard.key, leftBehind(table, shard, journals)) // N2
   }
   const writers = new Set([...table.journals.values()].map(({ boot }) => boot))
   for (const { boot } of [...table.boots.values()]) {
@@ -51,8 +43,35 @@ export function restoreRegistry(table: RegistryTable, { meshId, keeper, ends }: 
   }
   table.access = NO_ACCESS
   table.peers.clear()
-  resetCopies(table, [keeper])
   table.issued.clear()
   table.cutJournals.clear()
   table.reports.length = 0
+}
+
+/** Edits the table of a backup in place. */
+export function restoreRegistry(table: RegistryTable, { meshId, keeper, logs }: Restoration): void {
+  table.meshId = meshId
+  const journals = [...table.journals.values()]
+  table.journals.clear()
+  for (const journal of journals) {
+    const { key, ...end } = logs.get(journal.key)!
+    table.journals.set(key, {
+      ...journal,
+      key,
+      keepers: [keeper],
+      ...(journal.archive && { archive: { ...journal.archive, wanted: [keeper], whole: [] } }),
+      status: { kind: 'sealed', ...end },
+    })
+  }
+  for (const shard of [...table.shards.values()]) {
+    // A backup has no empty journals.
+    const sources = shard.sources
+      .filter(({ length }) => length > 0)
+      .map((each) => ({ ...each, journal: logs.get(each.journal)!.key }))
+    table.shards.set(shard.key, { ...shard, sources })
+  }
+  resetCopies(table, [keeper])
+  // The terms begin anew, and only a change of the key has to be finished.
+  table.erasure = noErasure(table.erasure.at)
+  if (table.keyChange) erase(table, table.erasure)
 }

@@ -1,227 +1,315 @@
 import { describe, expect, test } from 'vitest'
-import { type ActorKey, actorKey, type BootId, bootId, logKey, peerId, peerOfBoot, storeId } from '../ids.ts'
+import type { Ability } from '../abilities.ts'
+import { actorKey, type BootId, bootId, logKey, peerId, peerOfBoot, storeId } from '../ids.ts'
 import { applyValidated } from '../test-support/apply-validated.ts'
-import { namesIn, sizeOf } from './actor-table.ts'
+import { PLAIN, withClasses } from '../test-support/classes.ts'
 import { isOnDisks, wholeKeepers } from './archived.ts'
-import {
-  calledEpoch,
-  forgetName,
-  isReplaced,
-  lastOf,
-  livingIncarnation,
-  MAX_FORGOTTEN_NAMES,
-  nextLife,
-} from './life-numbers.ts'
-import { livingMember, MAX_KNOWN, viewOf } from './shards.ts'
+import { MAX_ENDED_SENDERS } from './ended-senders.ts'
+import { sizeOf } from './shard-table.ts'
 import { decodeRegistry, emptyRegistry, encodeRegistry } from './state.ts'
-import type { Births, Command, ShardMember } from './types.ts'
+import type { Command, Notice, Tally } from './types.ts'
 
-const [a, b] = [bootId(peerId('a'), '1'), bootId(peerId('b'), '1')]
+const [a, b, c] = [bootId(peerId('a'), '1'), bootId(peerId('b'), '1'), bootId(peerId('c'), '1')]
 const [x, y] = [actorKey('T', 'x'), actorKey('T', 'y')]
-const options = { maxRestarts: -1, class: { keepers: 3 }, labels: {} } as const
 const keepersOf = (peers: string) => [...peers].map((peer) => ({ peer: peerId(peer), store: storeId(peer) }))
 const journalOf = (boot: BootId) => logKey(`of ${boot}`)
 const journal = journalOf(a)
+const HUGE = Number.MAX_SAFE_INTEGER
 
-/** Two hosts with a journal each. All names have one shard. */
-function stage(home: BootId | null = a) {
+type Class = Partial<Ability>
+const HASHED: Class = { layout: 'hashed' }
+const WITH_GPU: Class = { options: { ...PLAIN, placement: { resources: { gpu: 1 } } } }
+
+/** Two hosts of the type T, with a journal and a GPU each. A hashed type has one shard. */
+function stage(first = HASHED) {
   const table = emptyRegistry(logKey('mesh'), 1)
   let n = 0
-  const apply = (command: Command, boot = a) => applyValidated(table, { boot, n: ++n, floor: n, command })
-  for (const boot of [a, b]) {
+  const apply = (command: Command, boot = a) => {
+    const result = applyValidated(table, { boot, n: ++n, floor: n, command })
+    const restored = decodeRegistry(structuredClone(encodeRegistry(table)))
+    expect(encodeRegistry(restored)).toEqual(encodeRegistry(table))
+    return result.ok ? 'ok' : result.why
+  }
+  const admit = (boot: BootId, T: Class, canHost = true) => {
     const peer = peerOfBoot(boot)
-    const able = { addresses: [], labels: {}, types: ['T'], canHost: true, canKeep: true }
+    const able = {
+      addresses: [],
+      labels: {},
+      ...withClasses({ T }),
+      resources: { gpu: 1 },
+      canHost,
+      canKeep: true,
+    }
+    const entry = { peer, name: peer, store: storeId(peer), boot, ...able }
+    return apply({ kind: 'admit', entry, previous: [] }, boot)
+  }
+  for (const boot of [a, b]) {
+    admit(boot, first)
     apply(
-      { kind: 'admit', entry: { peer, name: peer, store: storeId(peer), boot, ...able }, previous: [] },
+      { kind: 'open', journal: journalOf(boot), boot, class: PLAIN.class, keepers: keepersOf('abc') },
       boot,
     )
-    apply(
-      { kind: 'open', journal: journalOf(boot), boot, class: options.class, keepers: keepersOf('abc') },
-      boot,
-    )
   }
-  apply({ kind: 'shard', actor: x, options, home })
-  const key = table.actors.shardOf(x)
-  const group = (actor = key) => table.actors.groupOf(actor)!
-  const release = (actor: ActorKey, to: BootId | null) => {
-    const boot = group(actor).home!
-    const actors = [{ actor, epoch: group(actor).epoch, home: to, keepsSources: true as const }]
-    apply({ kind: 'released', boot, journal: journalOf(boot), length: 1, actors }, boot)
+  const use = (home: BootId | null = a, actor = x) => apply({ kind: 'shard', actor, home })
+  const shard = (actor = x) => table.shards.of(actor)!
+  const now = () => ({ shard: shard().key, epoch: shard().epoch })
+  const move = (home: BootId) => {
+    const boot = shard().home!
+    apply({ kind: 'move', ...now() })
+    apply({ kind: 'released', boot, journal: journalOf(boot), length: 1, shards: [{ ...now(), home }] }, boot)
   }
-  const move = (actor: ActorKey, to: BootId) => {
-    apply({ kind: 'move', actor, epoch: group(actor).epoch, to: peerOfBoot(to) })
-    release(actor, to)
+  const crashB = () => {
+    const journals = { [journalOf(b)]: { length: 1, hash: '' } }
+    apply({ kind: 'recover', boot: b, journals, cause: '', at: 0, homes: { [shard().key]: a } })
   }
-  const detach = (actor: ActorKey, seen: Partial<ShardMember> = {}) => {
-    const { epoch } = group()
-    const asOf = table.forgotten.next.incarnation
-    apply({ kind: 'detach', actors: [{ actor, incarnation: 1, epoch, shardEpoch: epoch, asOf, ...seen }] })
-    return table.actors.has(actor)
-  }
-  const attach = (actor: ActorKey, boot: BootId, epoch = group(actor).epoch) => {
-    apply({ kind: 'attach', journal: journalOf(boot), actors: [{ actor, epoch }] }, boot)
-    return !table.actors.has(actor)
-  }
-  const remove = (actor: ActorKey) => {
-    detach(actor)
-    apply({ kind: 'delete', actor, incarnation: group(actor).incarnation })
-    if (table.actors.has(actor)) release(actor, null)
-  }
-  const count = (births: Births, ...names: ActorKey[]) => {
-    const known = names.map((actor) => ({ actor, incarnation: 1 }))
-    apply({ kind: 'counted', actors: [{ actor: key, births, known }] })
-    return sizeOf(group())
-  }
-  /** Deletes so many actors without a shard that all earlier names could be forgotten. */
-  const flood = () => {
-    for (let n = 0; n <= MAX_FORGOTTEN_NAMES; n++)
-      forgetName(table, { ...group(), key: actorKey('U', `${n}`) })
-  }
-  return { table, key, apply, group, move, detach, attach, remove, count, flood }
+  return { table, apply, admit, use, shard, now, move, crashB }
 }
 
-describe('members', () => {
-  test('shards S1: a detached actor keeps its home, epoch and sources, and no longer follows its shard', () => {
-    const { key, apply, group, move, detach } = stage()
-    move(key, b)
-    apply({ kind: 'shard', actor: y, options, home: a }) // it exists already
-    const { epoch, sources } = group()
-    detach(x)
-    move(key, a)
-    detach(x)
-    expect(group(x)).toMatchObject({ key: x, home: b, epoch, sources })
-    expect(group(y)).toMatchObject({ key, home: a })
+describe('shard', () => {
+  test.each([
+    ['hashed', 'T', 'x', 'ok', ['T shard 0']],
+    ['dedicated', 'T', 'x', 'ok', ['T/x']],
+    ['dedicated', 'T', 'T shard 0', 'ok', ['T/T shard 0']],
+    ['dedicated', 'T', '__proto__/', 'ok', ['T/__proto__/']],
+    ['daemon', 'T', 'a', 'ok', ['T/a']],
+    ['daemon', 'T', 'constructor', 'unknown-actor', []],
+    ['hashed', 'U', 'x', 'unknown-type', []],
+    ['hashed', '__proto__', 'x', 'unknown-type', []],
+  ] as const)('%s, for %s/%s: %s', (layout, type, name, result, keys) => {
+    const { table, use } = stage({ layout })
+    expect([use(a, actorKey(type, name)), [...table.shards.keys()]]).toEqual([result, keys])
   })
 
-  test('shards S2: only the present home can say that a name is free', () => {
-    const { key, apply, group, move } = stage()
-    move(key, b)
-    const create = {
-      kind: 'create',
-      again: true,
-      actor: y,
-      options,
-      init: new Uint8Array(),
-      home: a,
-    } as const
-    for (const refused of [
-      apply(create, b),
-      apply({ ...create, shardEpoch: 1 }, b),
-      apply({ ...create, shardEpoch: 2 }, a),
-    ])
-      expect(refused).toMatchObject({ why: 'in-shard' })
-    apply({ ...create, shardEpoch: 2 }, b)
-    expect(group(y)).toMatchObject({ key: y, home: b, epoch: 2 })
-  })
-
-  test('shards S2: a member is not detached on a word from before a move, or before its deletion', () => {
-    const { key, apply, group, move, detach, remove, flood } = stage()
-    move(key, b)
-    expect(detach(x, { shardEpoch: 1 })).toBe(false)
-    remove(x)
-    expect(detach(x, { asOf: 1 })).toBe(false)
-    apply({ kind: 'buried', actors: [{ actor: x, incarnation: 1, epoch: group().epoch }] })
-    flood()
-    expect([detach(x, { asOf: 1 }), detach(y)]).toEqual([false, true])
-  })
-
-  test('shards S3: a deleted name is remembered until the log of its shard has that very deletion', () => {
-    const { table, key, apply, group, move, remove, flood } = stage()
-    const bury = (incarnation: number, epoch: number) =>
-      apply({ kind: 'buried', actors: [{ actor: x, incarnation, epoch }] })
-    remove(x)
-    bury(2, 1)
-    apply({ kind: 'move', actor: key, epoch: 1, to: peerId('b') })
-    bury(1, 1)
-    move(key, b)
-    bury(1, 1)
-    expect(decodeRegistry(encodeRegistry(table)).forgotten).toEqual(table.forgotten)
-    flood()
-    const record = { incarnation: 1, epoch: 1 }
-    expect([x, y].map((name) => livingMember(table, group(), name, record)?.key)).toEqual([undefined, y])
-    bury(1, group().epoch)
-    flood()
-    expect(table.forgotten.names.has(x)).toBe(false)
-  })
-
-  test('shards S4: an actor returns only at the home of its shard, through a journal that is open', () => {
-    const { key, apply, group, move, detach, attach } = stage()
-    for (const name of [x, y]) detach(name)
-    move(key, b)
-    expect([attach(x, a), attach(x, b)]).toEqual([false, false])
-    for (const name of [x, y]) move(name, b)
-    expect([attach(x, b, 1), attach(x, b)]).toEqual([false, true])
-    apply({ kind: 'close', journal: journalOf(b), length: 5 }, b)
-    expect(attach(y, b)).toBe(false)
-    expect(group(x).sources[0]).toMatchObject({ journal: journalOf(b), length: 5 })
-  })
-
-  test('guarantees R6: an actor does not return to an epoch that it has left, nor while it stops', () => {
-    const { apply, move, detach, attach } = stage()
-    for (const name of [x, y]) detach(name)
-    move(x, a)
-    apply({ kind: 'stop', actor: y, incarnation: 1 })
-    expect([attach(x, a), attach(y, a)]).toEqual([false, false])
+  test.each([
+    [a, a],
+    [c, null],
+    [null, null],
+  ])('a first use for %s gives the owner %s, and a second one changes nothing', (asked, home) => {
+    const { use, shard } = stage()
+    expect([use(asked), use(b, y)]).toEqual(['ok', 'ok'])
+    expect(shard()).toMatchObject({ home, epoch: 1 })
   })
 })
 
-describe('life numbers', () => {
-  test('a call means the life of its moment, whatever other names are deleted', () => {
-    const { table, group, detach, remove } = stage()
-    const early = livingIncarnation(table, x)
-    remove(y)
-    const late = livingIncarnation(table, x)
-    const replaced = (name: ActorKey) => [early, late].map((meant) => isReplaced(table, name, meant))
-    expect([replaced(x), replaced(y)]).toEqual([
-      [false, false],
-      [true, false],
+describe('occupy', () => {
+  test.each([
+    ['from another boot', WITH_GPU, a, b, {}],
+    ['of an earlier epoch', WITH_GPU, a, a, { epoch: 0 }],
+    ['of a huge epoch', WITH_GPU, null, a, { epoch: HUGE }],
+    ['of an unused shard', WITH_GPU, a, a, { shard: y }],
+    ['of a hashed shard', HASHED, a, a, {}],
+    ['of a hashed shard without an owner', HASHED, null, a, {}],
+    ['of a name in a hashed shard', HASHED, null, a, { shard: x }],
+  ])('%s is refused', (_, type, home, issuer, change) => {
+    const { table, apply, use, shard, now } = stage(type)
+    use(home)
+    const before = shard()
+    for (const by of ['actor', 'tombstone', 'nothing'] as const)
+      expect(apply({ kind: 'occupy', ...now(), ...change, by }, issuer)).toBe('stale-epoch')
+    expect([shard(), table.droppedEpoch]).toEqual([before, 0])
+  })
+
+  test('a shard without an owner can only be dropped', () => {
+    const { table, apply, use, now } = stage(WITH_GPU)
+    use(null)
+    const results = (['actor', 'tombstone', 'nothing'] as const).map((by) =>
+      apply({ kind: 'occupy', ...now(), by }),
+    )
+    expect([results, table.shards.size]).toEqual([['stale-epoch', 'stale-epoch', 'ok'], 0])
+  })
+
+  test('[epoch-never-repeats]: not even after a younger shard was dropped, too', () => {
+    const { apply, use, shard, now, move } = stage(WITH_GPU)
+    use()
+    use(null, y)
+    move(a)
+    apply({ kind: 'occupy', ...now(), by: 'nothing' })
+    apply({ kind: 'occupy', shard: y, epoch: 1, by: 'nothing' })
+    use()
+    expect(shard()).toMatchObject({ epoch: 3, home: a, sources: [] })
+  })
+
+  test('[vacant-shard-holds-nothing]: it takes its resources back if they are free, and moves otherwise', () => {
+    const { table, apply, use, shard, now, move } = stage(WITH_GPU)
+    const holds = (by: 'actor' | 'tombstone') => {
+      apply({ kind: 'occupy', ...now(), by })
+      return table.shards.at(a).used('gpu') > 0
+    }
+    use()
+    expect((['tombstone', 'actor', 'actor', 'tombstone'] as const).map(holds)).toEqual([
+      false,
+      true,
+      true,
+      false,
     ])
-    detach(x)
-    expect(lastOf(group(x))).toBe(late)
-    remove(x)
-    expect(replaced(x)).toEqual([true, true])
-    expect(nextLife(table, x).incarnation).toBeGreaterThan(late)
-  })
-
-  test('apply A7: a second life is called by the epoch of its shard, whose next epoch is above its own', () => {
-    const { table, key, group, move, detach, remove } = stage()
-    remove(x)
-    const life = nextLife(table, x)
-    detach(x, life)
-    expect([group(x).epoch > 1, calledEpoch(group(x))]).toEqual([true, 1])
-    move(key, b)
-    expect(viewOf(table, y)!.epoch).toBeGreaterThan(life.epoch)
-  })
-
-  test('only a shard without a home is dissolved, and its successor has a higher epoch', () => {
-    const { table, key, apply, group } = stage(null)
-    apply({ kind: 'dissolve', actor: key, epoch: 1 })
-    expect(table.actors.size).toBe(0)
-    apply({ kind: 'shard', actor: x, options, home: a })
-    apply({ kind: 'dissolve', actor: key, epoch: group().epoch })
-    expect(group().epoch).toBeGreaterThan(1)
+    use(a, y)
+    move(a)
+    expect([shard().home, shard(y).home, sizeOf(shard())]).toEqual([a, a, 0])
+    holds('actor')
+    expect(shard()).toMatchObject({ vacancy: 'wanted', status: { kind: 'moving' } })
+    move(a)
+    expect([shard().home, shard().vacancy]).toEqual([null, undefined])
   })
 })
 
-describe('the census', () => {
-  test('each birth counts once, however often and late it is told', () => {
-    const { key, apply, move, count } = stage()
-    expect([count([1, 5]), count([1, 5]), count([1, 3])]).toEqual([5, 5, 5])
-    move(key, b)
-    expect([count([2, 1]), count([1, 7])]).toEqual([6, 8])
-    apply({ kind: 'trim', journal, boot: b, actors: [{ actor: key, epoch: 2, upTo: 1 }] }, b)
-    expect([count([2, 2]), count([1, 7])]).toEqual([9, 9])
+describe('counted', () => {
+  function counting() {
+    const staged = stage()
+    staged.use()
+    const count = (...tally: Tally) => {
+      staged.apply({ kind: 'counted', shards: [staged.shard().key, y].map((shard) => ({ shard, tally })) })
+      return sizeOf(staged.shard())
+    }
+    return { ...staged, count }
+  }
+
+  test('each creation and deletion counts once, however often and late it is told', () => {
+    const { apply, now, move, count } = counting()
+    expect([count(1, 5, 1), count(1, 5, 1), count(1, 3, 0)]).toEqual([4, 4, 4])
+    move(b)
+    expect([count(2, 0, 5), count(1, 7, 1)]).toEqual([0, 1])
+    apply({ kind: 'trim', journal, boot: b, shards: [{ ...now(), upTo: 1 }] }, b)
+    expect([count(2, 2, 5), count(1, 7, 1)]).toEqual([3, 3])
   })
 
-  test('it names a few members, and none that has left', () => {
-    const { key, group, detach, attach, remove, count } = stage()
-    const others = Array.from({ length: 18 }, (_, n) => actorKey('T', `${n}`))
-    detach(x)
-    remove(y)
-    expect(count([1, 20], x, y, ...others)).toBe(18)
-    expect(namesIn(group())).toEqual([...others.slice(0, MAX_KNOWN), key])
-    attach(x, a)
-    expect(sizeOf(group())).toBe(19)
+  test.each([
+    [0, 5, 0, 0],
+    [HUGE, 5, 0, 0],
+    [1, HUGE, 0, 2 ** 32],
+    [1, 0, HUGE, 0],
+  ])('epoch %d with %d created and %d deleted gives %d', (epoch, created, deleted, size) => {
+    expect(counting().count(epoch, created, deleted)).toBe(size)
+  })
+})
+
+describe('notice', () => {
+  function noticing() {
+    const staged = stage()
+    staged.use()
+    const shown = () => staged.shard().notices?.map(({ text }) => text)
+    const tell = (name: string, status: Notice['status'], { text = name, epoch = 1, boot = a } = {}) => {
+      staged.apply(
+        { kind: 'notice', boot, notices: [{ actor: actorKey('T', name), status, text, epoch }] },
+        boot,
+      )
+      return shown()
+    }
+    return { ...staged, shown, tell }
+  }
+
+  test.each([
+    [{ text: 'new' }, ['new']],
+    [{ text: '' }, undefined],
+    [{ text: '', boot: b }, ['x']],
+    [{ text: '', epoch: HUGE }, ['x']],
+  ])('%j leaves %j', (change, texts) => {
+    const { tell } = noticing()
+    tell('x', 'halted')
+    expect(tell('x', 'halted', change)).toEqual(texts)
+  })
+
+  test('a full shard drops a stopped actor first, and then the oldest', () => {
+    const { tell, shown } = noticing()
+    const names = Array.from({ length: 18 }, (_, n) => `${n}`)
+    for (const name of names) tell(name, name === '5' ? 'stopped' : 'halted')
+    expect(shown()).toEqual(names.filter((name) => name !== '0' && name !== '5'))
+  })
+
+  test('only a failing start is forgotten at the next owner', () => {
+    const { tell, shown, move } = noticing()
+    for (const status of ['running', 'failing', 'halted', 'stopped'] as const) tell(status, status)
+    move(b)
+    expect(shown()).toEqual(['running', 'halted', 'stopped'])
+  })
+})
+
+test('[ended-sender-stays-refused]: the list has the newest senders once, and counts those that have left it', () => {
+  const { table, apply } = stage()
+  const senders = Array.from({ length: MAX_ENDED_SENDERS }, (_, n) => `${n}`)
+  apply({ kind: 'ended', senders: ['', '__proto__', ''] })
+  apply({ kind: 'ended', senders: [...senders, '0'] })
+  expect([[...table.endedSenders.digests], table.endedSenders.dropped]).toEqual([senders, 2])
+})
+
+test.each([
+  [a, 2, undefined],
+  [a, 1, 1],
+  [a, HUGE, 1],
+  [b, 2, 1],
+])('steady for %s in epoch %d leaves %s crashes', (boot, epoch, crashes) => {
+  const { apply, use, shard, crashB } = stage()
+  use(b)
+  crashB()
+  apply({ kind: 'steady', boot, shards: [y, shard().key].map((key) => ({ shard: key, epoch })) })
+  expect([shard().crashes, shard().restarts]).toEqual([crashes, 1])
+})
+
+describe('[options-follow-class]', () => {
+  const options = { ...PLAIN, class: { keepers: 5 } }
+  const NEWER = { ...HASHED, options }
+
+  test.each(['is upgraded', 'crashes', 'leaves'])(
+    'when the last older host %s, a shard moves, and then has them',
+    (how) => {
+      const { apply, admit, use, shard, move, crashB } = stage()
+      use()
+      admit(c, HASHED, false)
+      admit(a, NEWER)
+      expect(shard().status.kind).toBe('running')
+      if (how === 'is upgraded') admit(b, NEWER)
+      else if (how === 'crashes') crashB()
+      else {
+        apply({ kind: 'close', journal: journalOf(b), length: 0 }, b)
+        for (const kind of ['leaving', 'left'] as const) apply({ kind, peer: peerId('b'), boot: b }, b)
+      }
+      expect(shard()).toMatchObject({ options: PLAIN, status: { kind: 'moving', to: 'a' } })
+      move(a)
+      expect(shard()).toMatchObject({ options, status: { kind: 'running' } })
+    },
+  )
+
+  test('a shard without an owner has them at once', () => {
+    const { admit, use, shard } = stage()
+    use(null)
+    for (const boot of [a, b]) admit(boot, NEWER)
+    expect(shard()).toMatchObject({ options, epoch: 1 })
+  })
+
+  test('another order of the same options moves nothing', () => {
+    const { admit, use, shard } = stage({ options: { ...PLAIN, labels: { toJSON: '1', zone: '2' } } })
+    use()
+    for (const boot of [a, b])
+      admit(boot, { options: { labels: { zone: '2', toJSON: '1' }, class: PLAIN.class } })
+    expect(shard().status.kind).toBe('running')
+  })
+})
+
+describe('[shard-never-changes]', () => {
+  test.each([
+    ['hashed', 'used', 'dedicated', 'class-conflict', 'hashed'],
+    ['hashed', 'used', 'daemon', 'class-conflict', 'hashed'],
+    ['hashed', 'unused', 'dedicated', 'ok', 'dedicated'],
+    ['dedicated', 'used', 'hashed', 'ok', 'dedicated'],
+    ['dedicated', 'unused', 'hashed', 'ok', 'hashed'],
+    ['daemon', 'used', 'hashed', 'ok', 'dedicated'],
+  ] as const)('a %s type that is %s gets %s classes: %s, %s', (before, usage, layout, result, after) => {
+    const { table, admit, use } = stage({ layout: before })
+    if (usage === 'used') use(a, actorKey('T', 'a'))
+    for (const boot of [c, a, b]) expect(admit(boot, { layout })).toBe(result)
+    expect([table.shards.types.get('T')!.layout, table.boots.has(c)]).toEqual([after, result === 'ok'])
+  })
+
+  test('while the classes of an unused type differ, it has dedicated shards, which both can use', () => {
+    const { admit, use, shard } = stage()
+    admit(c, WITH_GPU)
+    use()
+    expect([shard().key, admit(a, WITH_GPU)]).toEqual([x, 'ok'])
+  })
+
+  test('the class of a peer that cannot host is no conflict', () => {
+    const { admit, use } = stage()
+    use()
+    expect(admit(c, WITH_GPU, false)).toBe('ok')
   })
 })
 

@@ -1,260 +1,227 @@
-// The registry places groups of actors (ADR 0042). Most actors are members of a shard, by their type and the hash of their
-// name. The registry does not know them: they exist because the shard's log says so. An actor that needs a decision of its
-// own is a group of one. It is created as one, or is detached from its shard, and may be attached again.
+// The registry places shards, and knows nothing of the actors in them (ADR 0052). Only a shard's log says which exist.
 //
-// S1 a name belongs to one group at a time: its own entry if it has one, and else its shard. A detached actor keeps the
-//    home, the epoch and the sources that it had as a member, so its object goes on.
-// S2 a name of an existing shard gets an entry only on the word of somebody who has looked at the shard's log, in the
-//    shard's present epoch.
-// S3 a deleted name is remembered until its shard's log has the deletion. Otherwise its old records would count again.
-// S4 an actor returns to its shard only at the shard's home, with all that it needs in a journal that is still open. So
-//    that journal becomes a source of the shard.
+// A type has its shards from the admission of its first host. Names are hashed over them. If the actors of a type have to
+// be placed one by one, each name is the key of a dedicated shard. A shard gets its row and an owner at its first use.
+//
+// - [shard-never-changes] While a type has a shard in use, each of its names belongs to the same shard.
+// - [epoch-never-repeats] A shard never has the same epoch twice, not even after it was dropped.
+// - [options-follow-class] All shards of a type get the options on which the classes of its live hosts agree. A shard takes
+//   them between two owners, because its records are in journals of the replicas that its options name.
+// - [vacant-shard-holds-nothing] A dedicated shard without an actor holds no resources. It reserves them again before an
+//   actor starts in it.
 
-import { type ActorKey, type BootId, compareIds, isShard } from '../ids.ts'
-import { hash53 } from '../placement/hash.ts'
-import { classKey } from './class.ts'
-import { halting } from './endings.ts'
-import { movedIn } from './homes.ts'
+import { abilityAt, type TypeEntry } from '../abilities.ts'
 import {
-  isReplaced,
-  lastOf,
-  meantSoFar,
-  nextEpoch,
-  nextLife,
-  raiseNext,
-  rememberEnd,
-} from './life-numbers.ts'
+  type ActorKey,
+  type BootId,
+  compareIds,
+  isHashed,
+  nameOfActor,
+  peerId,
+  peerOfBoot,
+  typeOfActor,
+} from '../ids.ts'
+import { canMoveIn, movedIn } from './homes.ts'
 import type { RegistryTable } from './state.ts'
-import { isWithinReach } from './storable.ts'
-import type {
-  ActorEntry,
-  Census,
-  Command,
-  CommandResult,
-  GroupOptions,
-  LifeNumbers,
-  RegistryState,
-  ShardMember,
-} from './types.ts'
+import type { Command, CommandResult, PeerEntry, RegistryState, ShardEntry, ShardOptions } from './types.ts'
 
-/** Members that a shard's entry names. With the usual number of shards, that is all of the first few hundred actors. */
-export const MAX_KNOWN = 8
 /** More than a host can hold. A census stops there, so that the sum over all shards stays a whole number. */
 const MAX_COUNTED = 2 ** 32
+/** A broken release can make every actor fail. A few of each shard tell the story. */
+const MAX_NOTICES = 16
 
-const NO_ARGUMENTS = new Uint8Array()
 const done: CommandResult = { ok: true }
 
 type Of<Kind extends Command['kind']> = Command & { kind: Kind }
 
-/** False if the home of each such actor has to be chosen by itself. */
-export const canShare = ({ placement = {} }: GroupOptions): boolean =>
-  (placement.resources ?? placement.spread ?? placement.apartFrom ?? placement.peer) === undefined
-
-const digests = new WeakMap<GroupOptions, number>()
-
-/** The same for options whose actors can be in one shard. */
-export function digestOfOptions(options: GroupOptions): number {
-  const known = digests.get(options)
-  if (known !== undefined) return known
-  const { maxRestarts, labels, placement: { preferLabels = {}, home } = {} } = options
-  const sorted = [labels, preferLabels].map((each) =>
-    Object.entries(each).sort(([a], [b]) => compareIds(a, b)),
+const canonical = (value: unknown): string =>
+  JSON.stringify(value, (_key, part) =>
+    typeof part === 'object' && part !== null && !Array.isArray(part)
+      ? Object.entries(part).sort(([a], [b]) => compareIds(a, b))
+      : part,
   )
-  const digest = hash53(
-    JSON.stringify([maxRestarts, classKey(options.class), sorted, home, canShare(options)]),
-  )
-  digests.set(options, digest)
-  return digest
-}
 
-export const fitsShard = (options: GroupOptions, shard: ActorEntry): boolean =>
-  digestOfOptions(options) === digestOfOptions(shard.options)
+const shardsOfType = ({ shards }: RegistryState, type: string): readonly ShardEntry[] =>
+  [...shards.values()].filter(({ key }) => typeOfActor(key) === type)
 
-/** The group in which that life of an actor is at that home; undefined if it has moved or ended. */
-export function groupAt(
-  state: RegistryState | undefined,
-  { key, incarnation, epoch, home }: Pick<ActorEntry, 'key' | 'incarnation' | 'epoch' | 'home'>,
-): ActorEntry | undefined {
-  const group = state && home ? state.actors.servedBy(home, key, epoch) : undefined
-  return group === undefined || isReplaced(state!, key, incarnation) ? undefined : group
-}
-
-/** An entry for a member, as it would be if it were detached now. */
-export function memberEntry(
-  { key: _, census: __, failures: ___, trials = [], ...shard }: ActorEntry,
-  {
-    actor: key,
-    incarnation,
-    epoch,
-    init = NO_ARGUMENTS,
-  }: Pick<ShardMember, 'actor' | 'incarnation' | 'epoch' | 'init'>,
-): ActorEntry {
-  const own = trials.flatMap(({ actor, ...trial }) =>
-    actor === key ? { ...trial, epoch: trial.epoch === shard.epoch ? epoch : 0 } : [],
-  )
-  return { ...shard, key, incarnation, epoch, init, ...(own.length > 0 && { trials: own }) }
-}
-
-/** The member whose newest record in the shard's log is that one. Undefined if there is none, or it was deleted. */
-export function livingMember(
+/** Why a peer with these classes cannot be admitted; undefined if it can ([shard-never-changes]). */
+export function whyClassesConflict(
   state: RegistryState,
-  shard: ActorEntry,
-  actor: ActorKey,
-  record: (LifeNumbers & { readonly isTombstone?: boolean }) | undefined,
-): ActorEntry | undefined {
-  if (record === undefined || record.isTombstone || isReplaced(state, actor, record.incarnation))
-    return undefined // S3
-  return memberEntry(shard, {
-    actor,
-    incarnation: record.incarnation,
-    epoch: Math.max(record.epoch, shard.epoch),
-  })
+  { abilities = {} }: Pick<PeerEntry, 'abilities'>,
+): string | undefined {
+  for (const [type, { layout }] of Object.entries(abilities))
+    if (shardsOfType(state, type).some((shard) => !fitsLayout(state, shard, layout)))
+      return `the actors of the type ${type} have their shards in this mesh, so a class that adds resources, spread, apartFrom or daemon needs another actorName`
+  return undefined
 }
 
-/** Where the actor is, or would be. The numbers of a member are its shard's. */
-export function viewOf(state: RegistryState | undefined, actor: ActorKey): ActorEntry | undefined {
-  const group = state?.actors.groupOf(actor)
-  return group === undefined || group.key === actor ? group : memberEntry(group, { ...group, actor })
+function fitsLayout(
+  { peers }: RegistryState,
+  { key, options }: ShardEntry,
+  layout: TypeEntry['layout'],
+): boolean {
+  if (isHashed(key)) return layout === 'hashed'
+  return layout !== 'daemon' || options.placement?.peer !== undefined || peers.has(peerId(nameOfActor(key)))
 }
 
-/** Its epoch is above those of all deleted actors, whose records may be in the journal of its home. */
-export const freshShard = (state: RegistryState, { actor, options }: Of<'shard'>): ActorEntry => ({
-  key: state.actors.shardOf(actor),
-  incarnation: 1,
-  epoch: state.forgotten.next.epoch,
-  options,
-  init: NO_ARGUMENTS,
-  home: null,
-  sources: [],
-  restarts: 0,
-  census: { count: 0, known: state.actors.has(actor) ? [] : [actor], births: [] },
-  status: { kind: 'running' },
-})
-
-export function makeShard(table: RegistryTable, command: Of<'shard'>): CommandResult {
-  const shard = freshShard(table, command)
-  if (!table.actors.has(shard.key)) table.actors.set(shard.key, movedIn(table, shard, command.home))
-  return done
-}
-
-export function dissolve(table: RegistryTable, { actor: key, epoch }: Of<'dissolve'>): CommandResult {
-  const shard = table.actors.get(key)
-  if (!isShard(key) || shard?.epoch !== epoch || shard.home !== null) return done
-  table.actors.delete(key)
-  raiseNext(table, { incarnation: 0, epoch: nextEpoch(table, shard) })
-  const { unburied } = table.forgotten
-  for (const name of unburied) if (table.actors.shardOf(name) === key) unburied.delete(name)
-  return done
-}
-
-export function detach(table: RegistryTable, { actors }: Of<'detach'>): CommandResult {
-  const { next } = table.forgotten
-  for (const member of actors) {
-    const { actor: key, incarnation, epoch, shardEpoch, asOf, version, wasLost } = member
-    const shard = table.actors.groupOf(key)
-    if (shard === undefined || shard.key === key || shard.epoch !== shardEpoch) continue // S2
-    if (isReplaced(table, key, incarnation) || asOf <= table.forgotten.floor.incarnation) continue
-    if (!isWithinReach(incarnation, next.incarnation)) continue
-    if (!isWithinReach(epoch, Math.max(next.epoch, shard.epoch))) continue
-    const entry: ActorEntry = {
-      ...memberEntry(shard, member), // S1
-      ...meantSoFar(table, incarnation),
-      ...(version !== undefined && { version }),
-      ...(wasLost && { failures: { count: 1, cause: '' } }),
-      detached: { epoch, shardEpoch },
+/** Declares the types of the live hosts, and applies [options-follow-class]. Call it when those hosts have changed. */
+export function followClasses(table: RegistryTable): void {
+  const { types } = table.shards
+  const hosts = [...table.peers.values()].filter(
+    ({ canHost, boot }) => canHost && table.boots.get(boot)?.status === 'live',
+  )
+  for (const type of new Set(hosts.flatMap(({ abilities = {} }) => Object.keys(abilities)))) {
+    const classes = hosts.flatMap((host) => abilityAt(host, type) ?? [])
+    const { layout, options } = classes.find((each) => each.layout !== 'hashed') ?? classes[0]!
+    const known = types.get(type)
+    const used = shardsOfType(table, type)
+    const staysDedicated = layout === 'hashed' && used.some(({ key }) => !isHashed(key)) // [shard-never-changes]
+    const next: TypeEntry = { layout: staysDedicated ? 'dedicated' : layout, options }
+    const isAgreed = classes.every(
+      (each) => each.layout === layout && canonical(each.options) === canonical(options),
+    )
+    const isFirst = used.length === 0 && known?.layout !== layout
+    if (canonical(known) === canonical(next) || !(isAgreed || isFirst)) continue
+    types.set(type, next)
+    for (const shard of used) {
+      if (shard.home === null) table.shards.set(shard.key, asPlacedNext(table, shard))
+      else if (shard.status.kind === 'running')
+        table.shards.set(shard.key, { ...shard, status: { kind: 'moving', to: peerOfBoot(shard.home) } })
     }
-    table.actors.set(key, halting(entry))
-    takeOut(table, shard, key, member.init === undefined || version !== undefined)
   }
+}
+
+function optionsOf({ shards }: RegistryState, key: ActorKey, keyId: string | undefined): ShardOptions {
+  const { layout, options } = shards.types.get(typeOfActor(key))!
+  return {
+    ...options,
+    ...(layout === 'daemon' && { placement: { ...options.placement, peer: peerId(nameOfActor(key)) } }),
+    ...(keyId !== undefined && { keyId }),
+  }
+}
+
+/** The shard with the demands that its next owner has to meet. */
+export function asPlacedNext(state: RegistryState, { vacancy, ...shard }: ShardEntry): ShardEntry {
+  const options = optionsOf(state, shard.key, shard.options.keyId)
+  return { ...shard, options, ...(vacancy === 'vacant' && { vacancy }) }
+}
+
+/** The shard after its owner has released it or was lost. `sources` has the owner's records, too. */
+export function disowned(
+  state: RegistryState,
+  shard: ShardEntry,
+  sources: ShardEntry['sources'],
+): ShardEntry {
+  const { notices = [], ...next } = asPlacedNext(state, shard)
+  // The next owner may run a repaired class.
+  const lasting = notices.filter(({ status }) => status !== 'failing')
+  return {
+    ...next,
+    ...(lasting.length > 0 && { notices: lasting }),
+    home: null,
+    epoch: shard.epoch + 1,
+    sources,
+    status: { kind: 'running' },
+  }
+}
+
+/** The first row of the actor's shard. Undefined if its type is unknown. */
+export function freshShard(state: RegistryState, actor: ActorKey): ShardEntry | undefined {
+  if (!state.shards.types.has(typeOfActor(actor))) return undefined
+  const key = state.shards.keyOf(actor)
+  return {
+    key,
+    epoch: state.droppedEpoch + 1, // [epoch-never-repeats]
+    options: optionsOf(state, key, state.keyId),
+    home: null,
+    sources: [],
+    restarts: 0,
+    status: { kind: 'running' },
+  }
+}
+
+export function useShard(table: RegistryTable, { actor, home }: Of<'shard'>): CommandResult {
+  const shard = freshShard(table, actor)
+  if (shard === undefined) return { ok: false, why: 'unknown-type', detail: 'no host has had its class' }
+  if (table.shards.has(shard.key)) return done
+  const peer = shard.options.placement?.peer
+  if (peer !== undefined && !table.peers.has(peer))
+    return { ok: false, why: 'unknown-actor', detail: 'its name is not the ID of a peer in this mesh' }
+  table.shards.set(shard.key, movedIn(table, shard, home))
   return done
 }
 
-/** The name has got an entry of its own. Only members with a record were counted. */
-export function takeOut(table: RegistryTable, shard: ActorEntry, key: ActorKey, wasCounted: boolean): void {
-  const { count, known, births } = shard.census!
-  const census = { count: count - Number(wasCounted), known: known.filter((each) => each !== key), births }
-  const trials = shard.trials?.filter(({ actor }) => actor !== key)
-  table.actors.set(shard.key, {
-    ...shard,
-    census,
-    ...(trials && { trials: trials.length > 0 ? trials : undefined }),
-  })
-}
+/** The names of the hosts with the class, also of those that are away. */
+export const hostsOf = ({ peers }: RegistryState, type: string): readonly string[] =>
+  [...peers.values()].flatMap((peer) => (peer.canHost && abilityAt(peer, type) ? peer.name : []))
 
-/** The shard to which an actor with an entry could return, if it were at the shard's home. */
-export function shardToRejoin({ actors }: RegistryState, actor: ActorEntry): ActorEntry | undefined {
-  const { key, status, failures, trials, notice, detached, epoch, options } = actor
-  if (isShard(key) || status.kind !== 'running' || (failures ?? trials ?? notice) !== undefined)
-    return undefined
-  const shard = actors.get(actors.shardOf(key))
-  if (shard?.status.kind !== 'running' || shard.home === null || !fitsShard(options, shard)) return undefined
-  if (actor.unfit?.includes(shard.home)) return undefined
-  // Late calls for the epoch that it has left behind must not count again (guarantees R6).
-  return detached?.shardEpoch === shard.epoch && detached.epoch !== epoch ? undefined : shard
-}
-
-export function attach(
+/**
+ * [vacant-shard-holds-nothing]. Without an owner, a shard can only be dropped, and its actors with it. A hashed one stays
+ * while any host has its class.
+ */
+export function occupy(
   table: RegistryTable,
   issuer: BootId,
-  { journal, actors }: Of<'attach'>,
+  { shard: key, epoch, by }: Of<'occupy'>,
 ): CommandResult {
-  if (table.journals.get(journal)?.status.kind !== 'open') return done // S4
-  for (const { actor: key, epoch } of actors) {
-    const actor = table.actors.get(key)
-    if (actor?.home !== issuer || actor.epoch !== epoch) continue
-    const shard = shardToRejoin(table, actor)
-    if (shard?.home !== issuer || epoch < shard.epoch) continue // S4
-    table.actors.delete(key)
-    // Only its entry has said that a stopped life before it is over (callers Y1).
-    if (nextLife(table, key).incarnation < actor.incarnation)
-      rememberEnd(table, key, { incarnation: actor.incarnation - 1, epoch: epoch - 1 })
-    raiseNext(table, { incarnation: lastOf(actor), epoch })
-    const version = Math.max(actor.version ?? 0, shard.version ?? 0)
-    const census = withMore(shard.census!, 1, [key])
-    table.actors.set(shard.key, { ...shard, census, ...(version > 0 && { version }) })
+  const shard = table.shards.get(key)
+  if (
+    shard?.epoch !== epoch ||
+    (isHashed(key) && (shard.home !== null || hostsOf(table, typeOfActor(key)).length > 0)) ||
+    (shard.home === null ? by !== 'nothing' : shard.home !== issuer)
+  )
+    return { ok: false, why: 'stale-epoch', detail: `${key} has moved meanwhile` }
+  const { vacancy, ...occupied } = shard
+  if (by === 'nothing') {
+    table.shards.delete(key)
+    table.droppedEpoch = Math.max(table.droppedEpoch, epoch) // [epoch-never-repeats]
+  } else if (by === 'tombstone') table.shards.set(key, { ...shard, vacancy: 'vacant' })
+  else if (vacancy === undefined || canMoveIn(table, shard.home!, occupied)) table.shards.set(key, occupied)
+  else table.shards.set(key, { ...shard, vacancy: 'wanted', status: { kind: 'moving' } })
+  return done
+}
+
+/** Records carry running totals. So the next owner can repeat a count, or complete it. */
+export function counted(table: RegistryTable, { shards }: Of<'counted'>): CommandResult {
+  for (const { shard: key, tally } of shards) {
+    const shard = table.shards.get(key)
+    const epochs = new Set(shard && [shard, ...shard.sources].map((each) => each.epoch))
+    const [epoch] = tally
+    if (shard === undefined || !epochs.has(epoch)) continue
+    const { count = 0, tallies = [] } = shard.census ?? {}
+    const [, createdBefore = 0, deletedBefore = 0] = tallies.find(([each]) => each === epoch) ?? []
+    const created = Math.min(MAX_COUNTED, Math.max(createdBefore, tally[1]))
+    const deleted = Math.min(MAX_COUNTED, Math.max(deletedBefore, tally[2]))
+    const others = tallies.filter(([each]) => each !== epoch && epochs.has(each))
+    const census = {
+      count: count + (created - createdBefore) - (deleted - deletedBefore),
+      tallies: [...others, [epoch, created, deleted] as const],
+    }
+    table.shards.set(key, { ...shard, census })
   }
   return done
 }
 
-export function buried(table: RegistryTable, { actors }: Of<'buried'>): CommandResult {
-  const { names, unburied } = table.forgotten
-  for (const { actor: key, incarnation, epoch } of actors) {
-    const shard = table.actors.get(table.actors.shardOf(key))
-    // The release of a moving shard may name an earlier part of the journal.
-    const isInLog = shard?.epoch === epoch && shard.status.kind === 'running'
-    if (isInLog && names.get(key)?.incarnation === incarnation) unburied.delete(key)
+export function notice(table: RegistryTable, { boot, notices }: Of<'notice'>): CommandResult {
+  for (const { epoch, ...next } of notices) {
+    const shard = table.shards.servedBy(boot, next.actor, epoch)
+    if (shard === undefined) continue
+    const { notices: before = [], ...rest } = shard
+    const all = [...before.filter(({ actor }) => actor !== next.actor), ...(next.text === '' ? [] : [next])]
+    // A stopped actor needs nobody's help, so it makes room first.
+    const stopped = all.findIndex(({ status }) => status === 'stopped')
+    if (all.length > MAX_NOTICES) all.splice(Math.max(0, stopped), 1)
+    table.shards.set(shard.key, all.length > 0 ? { ...rest, notices: all } : rest)
   }
   return done
 }
 
-/** Births have running numbers in their records. So the next home can repeat a count, or complete it. */
-export function counted(table: RegistryTable, { actors }: Of<'counted'>): CommandResult {
-  for (const {
-    actor: key,
-    births: [epoch, count],
-    known,
-  } of actors) {
-    const shard = table.actors.get(key)
-    if (shard?.census === undefined) continue
-    const epochs = new Set([shard, ...shard.sources].map((each) => each.epoch))
-    if (!epochs.has(epoch)) continue
-    const births = new Map(shard.census.births.filter(([each]) => epochs.has(each)))
-    const more = Math.max(0, count - (births.get(epoch) ?? 0))
-    if (more > 0) births.set(epoch, count)
-    const members = known.flatMap(({ actor, incarnation }) =>
-      table.actors.has(actor) || isReplaced(table, actor, incarnation) ? [] : actor,
-    )
-    table.actors.set(key, {
-      ...shard,
-      census: { ...withMore(shard.census, more, members), births: [...births] },
-    })
+export function steady(table: RegistryTable, { boot, shards }: Of<'steady'>): CommandResult {
+  for (const { shard: key, epoch } of shards) {
+    const shard = table.shards.get(key)
+    if (shard?.home !== boot || shard.epoch !== epoch) continue
+    const { crashes: _, ...rest } = shard
+    table.shards.set(key, rest)
   }
   return done
 }
-
-export const withMore = (census: Census, more: number, names: readonly ActorKey[]): Census => ({
-  ...census,
-  count: Math.min(census.count + more, MAX_COUNTED),
-  known: [...new Set([...census.known, ...names])].slice(0, MAX_KNOWN),
-})

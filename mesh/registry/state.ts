@@ -1,21 +1,22 @@
 // The registry's table as apply.ts edits it, and its form inside a snapshot. Only `apply` and `decodeRegistry` make
 // one; everybody else reads it as a RegistryState.
 
-import type { ActorKey, BootId, LogKey, PeerId } from '../ids.ts'
+import type { TypeEntry } from '../abilities.ts'
+import type { BootId, LogKey, PeerId } from '../ids.ts'
 import type { Keeper } from '../log-types.ts'
 import { defaultMeshSettings } from '../settings.ts'
-import { ActorTable } from './actor-table.ts'
+import { ShardTable } from './shard-table.ts'
 import type {
   Access,
-  ActorEntry,
   BootEntry,
   CommandResult,
+  Erasure,
   JournalEntry,
   KeyChange,
-  LifeNumbers,
   PeerEntry,
   RegistryState,
   Report,
+  ShardEntry,
 } from './types.ts'
 
 export interface Issued {
@@ -27,6 +28,7 @@ export interface RegistryTable extends RegistryState {
   meshId: LogKey
   keyId: string | undefined
   keyChange: KeyChange | undefined
+  erasure: Erasure
   usedFeatures: readonly string[]
   access: Access
   copies: number
@@ -34,13 +36,9 @@ export interface RegistryTable extends RegistryState {
   peers: Map<PeerId, PeerEntry>
   boots: Map<BootId, BootEntry>
   journals: Map<LogKey, JournalEntry>
-  actors: ActorTable
-  forgotten: {
-    names: Map<ActorKey, LifeNumbers>
-    floor: LifeNumbers
-    next: LifeNumbers
-    unburied: Set<ActorKey>
-  }
+  shards: ShardTable
+  droppedEpoch: number
+  endedSenders: { digests: Set<string>; dropped: number }
   reports: Report[]
   nextOrder: number
   nextReport: number
@@ -51,11 +49,15 @@ export interface RegistryTable extends RegistryState {
 
 export const NO_ACCESS: Access = { version: 0, members: [], invites: [], expelled: [], secrets: [] }
 
+/** Of a mesh whose files are new at that time. */
+export const noErasure = (at: number): Erasure => ({ at, order: 0, round: 0, left: 0, term: 0, purged: [] })
+
 export function emptyRegistry(meshId: LogKey, shards = defaultMeshSettings.shards): RegistryTable {
   return {
     meshId,
     keyId: undefined,
     keyChange: undefined,
+    erasure: noErasure(0),
     usedFeatures: [],
     access: NO_ACCESS,
     copies: 1,
@@ -63,13 +65,9 @@ export function emptyRegistry(meshId: LogKey, shards = defaultMeshSettings.shard
     peers: new Map(),
     boots: new Map(),
     journals: new Map(),
-    actors: new ActorTable(shards),
-    forgotten: {
-      names: new Map(),
-      floor: { incarnation: 0, epoch: 0 },
-      next: { incarnation: 1, epoch: 1 },
-      unburied: new Set(),
-    },
+    shards: new ShardTable(shards),
+    droppedEpoch: 0,
+    endedSenders: { digests: new Set(), dropped: 0 },
     reports: [],
     nextOrder: 1,
     nextReport: 1,
@@ -87,18 +85,17 @@ export function encodeRegistry(table: RegistryTable): unknown {
     ...(table.keyChange && { keyChange: table.keyChange }),
     ...(table.usedFeatures.length === 0 ? {} : { usedFeatures: table.usedFeatures }),
     ...(table.access !== NO_ACCESS && { access: table.access }),
+    erasure: table.erasure,
     copies: table.copies,
     keepers: table.keepers,
     peers: [...table.peers.values()],
     boots: [...table.boots.values()],
     journals: [...table.journals.values()],
-    actors: [...table.actors.values()],
-    shards: table.actors.shards,
-    forgotten: {
-      ...table.forgotten,
-      names: [...table.forgotten.names],
-      unburied: [...table.forgotten.unburied],
-    },
+    types: [...table.shards.types],
+    shards: [...table.shards.values()],
+    shardsPerType: table.shards.perType,
+    droppedEpoch: table.droppedEpoch,
+    endedSenders: { ...table.endedSenders, digests: [...table.endedSenders.digests] },
     reports: table.reports,
     nextOrder: table.nextOrder,
     nextReport: table.nextReport,
@@ -116,6 +113,7 @@ type Encoded = {
   meshId: LogKey
   keyId?: string
   keyChange?: KeyChange
+  erasure: Erasure
   usedFeatures?: string[]
   access?: Access
   copies: number
@@ -123,9 +121,11 @@ type Encoded = {
   peers: PeerEntry[]
   boots: BootEntry[]
   journals: JournalEntry[]
-  actors: ActorEntry[]
-  shards: number
-  forgotten: { names: [ActorKey, LifeNumbers][]; floor: LifeNumbers; next: LifeNumbers; unburied: ActorKey[] }
+  types: [string, TypeEntry][]
+  shards: ShardEntry[]
+  shardsPerType: number
+  droppedEpoch: number
+  endedSenders: { digests: string[]; dropped: number }
   reports: Report[]
   nextOrder: number
   nextReport: number
@@ -141,6 +141,7 @@ export function decodeRegistry(value: unknown): RegistryTable {
     meshId: encoded.meshId,
     keyId: encoded.keyId,
     keyChange: encoded.keyChange,
+    erasure: encoded.erasure,
     usedFeatures: encoded.usedFeatures ?? [],
     access: encoded.access ?? NO_ACCESS,
     copies: encoded.copies,
@@ -148,12 +149,9 @@ export function decodeRegistry(value: unknown): RegistryTable {
     peers: new Map(encoded.peers.map((entry) => [entry.peer, entry])),
     boots: new Map(encoded.boots.map((entry) => [entry.boot, entry])),
     journals: new Map(encoded.journals.map((entry) => [entry.key, entry])),
-    actors: new ActorTable(encoded.shards, encoded.actors),
-    forgotten: {
-      ...encoded.forgotten,
-      names: new Map(encoded.forgotten.names),
-      unburied: new Set(encoded.forgotten.unburied),
-    },
+    shards: new ShardTable(encoded.shardsPerType, encoded.shards, encoded.types),
+    droppedEpoch: encoded.droppedEpoch,
+    endedSenders: { ...encoded.endedSenders, digests: new Set(encoded.endedSenders.digests) },
     reports: [...encoded.reports],
     nextOrder: encoded.nextOrder,
     nextReport: encoded.nextReport,

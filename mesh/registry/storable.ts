@@ -4,8 +4,6 @@
 // Q1 A command is appended only if a peer would accept it from the wire, with all that the head has filled in. That holds
 //    for the head's own commands, too. Its issuer checks first, because a peer drops such a message without an answer.
 // Q2 A command fits into a block, and a block into the store.
-// Q3 No command uses up a counter. An upper limit would not do, since the next number is beyond it. So a command may set
-//    a counter only a little above what the table has.
 
 import type { Codec } from '../env.ts'
 import type { ActorKey } from '../ids.ts'
@@ -13,8 +11,6 @@ import type { CommandResult, IssuedCommand } from './types.ts'
 
 /** For the commands of one block together. The store takes 14 MiB. */
 export const MAX_COMMAND_BYTES = 12 * 1024 * 1024
-/** Only a rescued registry is behind its hosts at all. At this pace, the whole numbers last for 2^33 commands. */
-const MAX_LEAP = 2 ** 20
 
 /** The size of a command in its block, or the answer that it gets instead of a place there. */
 export function sizeOrRefusal(codec: Codec, issued: IssuedCommand): number | CommandResult {
@@ -29,17 +25,14 @@ export function sizeOrRefusal(codec: Codec, issued: IssuedCommand): number | Com
   return size <= MAX_COMMAND_BYTES ? size : refusal(`it has ${size} bytes, and may have ${MAX_COMMAND_BYTES}`) // Q2
 }
 
-/** Q3 */
-export const isWithinReach = (given: number, known: number): boolean => given <= known + MAX_LEAP
-
 /** As many of these homes as surely fit into a command, which is tens of thousands. The rest wait for the next (Q2). */
 export function fittingHomes<Home extends string>(
   homes: ReadonlyMap<ActorKey, Home>,
 ): ReadonlyMap<ActorKey, Home> {
   let left = 0.9 * MAX_COMMAND_BYTES
   return new Map(
-    homes.entries().filter(([actor, home]) => {
-      left -= 3 * actor.length + home.length + 40 // UTF-8, and the other fields
+    homes.entries().filter(([shard, home]) => {
+      left -= 3 * shard.length + home.length + 40 // UTF-8, and the other fields
       return left >= 0
     }),
   )

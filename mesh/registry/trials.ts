@@ -12,36 +12,33 @@
 //     the next host, that is the first loss with it, as for a new call.
 
 import type { RegistryTable } from './state.ts'
-import type { ActorEntry, ActorWork, Command, CommandResult, Trial, Work } from './types.ts'
+import type { ActorWork, Command, CommandResult, ShardEntry, Trial, Work } from './types.ts'
 
 /** Hosts that were lost while the work was on record. With the first loss, after which it was recorded, that makes three. */
 export const MOST_LOST = 2
 /**
- * The limit per actor, for work that was set aside and for other work. The oldest entries go, because each would cost
+ * The limit per shard, for work that was set aside and for other work. The oldest entries go, because each would cost
  * hosts to find again.
  */
-const MAX_TRIALS = 100
-/** The same for a shard. */
-const MAX_SHARED_TRIALS = 1000
+const MAX_TRIALS = 1000
 
 const done: CommandResult = { ok: true }
 
 export const isSetAside = ({ lost }: Pick<Trial, 'lost'>): boolean => lost >= MOST_LOST
 export const isSame = (a: Work, b: Work): boolean => a.method === b.method && a.args === b.args
 
-const isOf = (trial: Trial, work: ActorWork): boolean =>
-  (trial.actor ?? work.actor) === work.actor && isSame(trial, work)
+const isOf = (trial: Trial, work: ActorWork): boolean => trial.actor === work.actor && isSame(trial, work)
 
-const withTrials = (actor: ActorEntry, trials: readonly Trial[]): ActorEntry =>
-  trials.length > 0 ? { ...actor, trials } : actor.trials ? { ...actor, trials: undefined } : actor
+const withTrials = (shard: ShardEntry, trials: readonly Trial[]): ShardEntry =>
+  trials.length > 0 ? { ...shard, trials } : shard.trials ? { ...shard, trials: undefined } : shard
 
 /** The work is about to run at its home. */
 export function trying(table: RegistryTable, { boot, works }: Command & { kind: 'trying' }): CommandResult {
   for (const work of works) {
     const { actor: key, epoch, method, args } = work
-    const actor = table.actors.servedBy(boot, key, epoch)
-    if (!actor) continue
-    const trials = actor.trials ?? []
+    const shard = table.shards.servedBy(boot, key, epoch)
+    if (!shard) continue
+    const trials = shard.trials ?? []
     const known = trials.find((trial) => isOf(trial, work))
     const others = known ? trials.filter((trial) => trial !== known) : trials
     const trial: Trial = {
@@ -49,22 +46,21 @@ export function trying(table: RegistryTable, { boot, works }: Command & { kind: 
       args,
       lost: known?.lost ?? 0,
       lostAt: known?.lostAt ?? 0,
-      epoch: actor.epoch,
-      ...(actor.key !== key && { actor: key }),
+      epoch: shard.epoch,
+      actor: key,
     }
-    const most = actor.key === key ? MAX_TRIALS : MAX_SHARED_TRIALS
     // A spread would leave room for 16 more in each of thousands of lists.
-    table.actors.set(actor.key, withTrials(actor, newest(others.concat(trial), most)))
+    table.shards.set(shard.key, withTrials(shard, newest(others.concat(trial))))
   }
   return done
 }
 
-const newest = (trials: readonly Trial[], most: number): readonly Trial[] =>
-  trials.length <= most
+const newest = (trials: readonly Trial[]): readonly Trial[] =>
+  trials.length <= MAX_TRIALS
     ? trials
     : [
-        ...trials.filter(isSetAside).slice(-most),
-        ...trials.filter((trial) => !isSetAside(trial)).slice(-most),
+        ...trials.filter(isSetAside).slice(-MAX_TRIALS),
+        ...trials.filter((trial) => !isSetAside(trial)).slice(-MAX_TRIALS),
       ]
 
 /** The work has ended, and its host is still there. `lost`: the thread in which it ran is not. */
@@ -74,15 +70,15 @@ export function tried(
 ): CommandResult {
   for (const work of works) {
     const { actor: key, epoch } = work
-    const actor = table.actors.servedBy(boot, key, epoch)
-    if (!actor?.trials) continue
+    const shard = table.shards.servedBy(boot, key, epoch)
+    if (!shard?.trials) continue
     const trials =
       lostAt === undefined
-        ? actor.trials.filter((trial) => !isOf(trial, work))
-        : actor.trials.map((trial) =>
+        ? shard.trials.filter((trial) => !isOf(trial, work))
+        : shard.trials.map((trial) =>
             isOf(trial, work) ? { ...blamedOnce(trial, lostAt), epoch: 0 } : trial,
           )
-    table.actors.set(actor.key, withTrials(actor, trials))
+    table.shards.set(shard.key, withTrials(shard, trials))
   }
   return done
 }
@@ -90,11 +86,8 @@ export function tried(
 const blamedOnce = (trial: Trial, lostAt: number): Trial => ({ ...trial, lost: trial.lost + 1, lostAt })
 
 /** Blames what was on record because the actor's host was lost at this time of the wall clock (B1). */
-export const blamed = (actor: ActorEntry, at: number): ActorEntry =>
+export const blamed = (shard: ShardEntry, at: number): ShardEntry =>
   withTrials(
-    actor,
-    (actor.trials ?? []).map((trial) => (trial.epoch === actor.epoch ? blamedOnce(trial, at) : trial)),
+    shard,
+    (shard.trials ?? []).map((trial) => (trial.epoch === shard.epoch ? blamedOnce(trial, at) : trial)),
   )
-
-/** Somebody wants the work to be tried again, as if nothing had happened. */
-export const cleared = (actor: ActorEntry): ActorEntry => withTrials(actor, [])

@@ -1,10 +1,10 @@
-// The registry: the mesh's own replicated table of peers, boots, journals and actors, and the commands that change
+// The registry: the mesh's own replicated table of peers, boots, journals and shards, and the commands that change
 // it. `apply` (apply.ts) is the only code that changes a RegistryState, and it is a pure function of state and command.
 
-import type { Abilities } from '../abilities.ts'
+import type { Abilities, ClassOptions, TypeEntry } from '../abilities.ts'
 import type { ActorKey, BootId, LogKey, PeerId, StoreId } from '../ids.ts'
 import type { JournalClass, Keeper } from '../log-types.ts'
-import type { Occupancy, Placement } from '../placement/occupancy.ts'
+import type { Occupancy } from '../placement/occupancy.ts'
 import type { Resources } from '../resources.ts'
 import type { Role } from './roles.ts'
 
@@ -88,7 +88,7 @@ export interface JournalEnd {
   readonly loss?: { readonly answered: number; readonly keepers: number }
 }
 
-/** A place with records of a group: blocks below `length` of a journal, written under `epoch` or a later one. */
+/** A place with records of a shard: blocks below `length` of a journal, written under `epoch`. */
 export interface Source {
   readonly journal: LogKey
   readonly length: number
@@ -98,101 +98,67 @@ export interface Source {
   readonly dueFrom?: number | undefined
 }
 
-/** The options of an actor, fixed when it is created. Only its key can change. */
-export interface GroupOptions {
-  /** Failed starts in a row after which the actor is still started again; -1: no limit. */
-  readonly maxRestarts: number
-  readonly class: JournalClass
-  /** Only peers with all these labels may host. */
-  readonly labels: Readonly<Record<string, string>>
-  /** Other demands of its type on a home, if it has any. */
-  readonly placement?: Placement
-  /** ID of the key that encrypts `init`, and its records unless the key is changing. Only peers with it can run the actor. */
+export interface ShardOptions extends ClassOptions {
+  /** ID of the key that encrypts its records, unless the key is changing. Only peers with it can own the shard. */
   readonly keyId?: string
 }
 
-/** A group of actors with one home: a shard, or a single actor (shards.ts). */
-export interface ActorEntry {
+/** Actors of one type that have one owner, and move together (shards.ts). */
+export interface ShardEntry {
   readonly key: ActorKey
-  /** Higher each time the name is created again after a delete or stop. */
-  readonly incarnation: number
-  readonly options: GroupOptions
-  /** Arguments of the first activation, encoded by the caller. */
-  readonly init: Uint8Array
-  /** Higher after every change of home. */
+  readonly options: ShardOptions
+  /** Higher after every change of owner. */
   readonly epoch: number
   readonly home: BootId | null
   readonly sources: readonly Source[]
-  /** The highest incarnation by which a call can mean this life (life-numbers.ts). Left out if that is its own. */
-  readonly last?: number
-  /** Only of a shard. */
+  /** Of a hashed shard. It is only for people, and lags behind the log. */
   readonly census?: Census
-  /** Only of an actor that has come out of its shard. */
-  readonly detached?: Detached | undefined
+  /** Of a dedicated shard that has only a tombstone. `wanted`: it moves to find resources for its next actor. */
+  readonly vacancy?: 'vacant' | 'wanted'
+  /** How many of its owners have crashed. */
   readonly restarts: number
+  /** The same since it last ran steadily; 0 if left out. */
+  readonly crashes?: number
   /** How many recoveries may have lost some of its records; 0 if left out. Its watches then begin anew. */
   readonly losses?: number
   /** The newest version of its class that its records may have (apply A9); 0 if left out. */
   readonly version?: number
-  /** Boots whose class could not start it with its state. It lives elsewhere if possible. */
-  readonly unfit?: readonly BootId[]
-  /** Failed starts in a row, because of an error or the loss of the host. Removed after a steady run. */
-  readonly failures?: Failures | undefined
   /** Work that is retried because a host was lost with it, or that is set aside: trials.ts. */
   readonly trials?: readonly Trial[] | undefined
-  /** What it wants people to know, also while it sleeps. Every peer shows it as a warning. */
-  readonly notice?: string | undefined
-  readonly status:
-    | { readonly kind: 'running' }
-    /** Its host drains it (or drops it, if it was killed), appends its release record, and reports it. Then it gets a new home. */
-    | { readonly kind: 'moving'; readonly to?: PeerId; readonly killed?: true }
-    /** The same, but afterwards it is stopped; or dead, if it was killed or there is a `cause`; or forgotten, if it was deleted. */
-    | {
-        readonly kind: 'stopping'
-        readonly killed?: true
-        readonly deleted?: true
-        readonly cause?: string
-      }
-    | { readonly kind: 'stopped' }
-    /** It will not return: it was killed for good, or its very first object could not be made. */
-    | { readonly kind: 'dead'; readonly cause: string }
+  /** The newest few. They are only for people: the log decides. */
+  readonly notices?: readonly Notice[]
+  /** `moving`: its owner ends its actors and reports that. Then it gets a new one. */
+  readonly status: { readonly kind: 'running' } | { readonly kind: 'moving'; readonly to?: PeerId }
 }
 
-/** What a shard's homes have said about its members. Only for people: it follows the logs by a moment. */
 export interface Census {
   readonly count: number
-  /** A few of them, so that reports can name the actors of a small mesh. */
-  readonly known: readonly ActorKey[]
-  /** How many were born in each epoch that still has sources. */
-  readonly births: readonly Births[]
+  /** The newest one of each epoch that still has segments. */
+  readonly tallies: readonly Tally[]
 }
 
-export type Births = readonly [epoch: number, count: number]
+/** Running totals of a shard's actors in one epoch. */
+export type Tally = readonly [epoch: number, created: number, deleted: number]
 
-/** The epochs at the moment when an actor got an entry of its own. Calls with the shard's may still be on their way. */
-export interface Detached {
-  readonly epoch: number
-  readonly shardEpoch: number
-}
-
-/** A member of a shard, as its home or its sources know it. */
-export interface ShardMember extends LifeNumbers {
+/** What every peer shows about an actor, also while it sleeps. */
+export interface Notice {
   readonly actor: ActorKey
-  readonly shardEpoch: number
-  /** {@link Forgotten.next} when it was seen alive. */
-  readonly asOf: number
-  /** Its first arguments, while it has no acknowledged record. */
-  readonly init?: Uint8Array | undefined
-  /** The version of its state, if that is known. */
-  readonly version?: number | undefined
-  /** It was awake when its shard lost a host, which therefore counts as a failed start. */
-  readonly wasLost?: true | undefined
+  readonly status: 'running' | 'failing' | 'halted' | 'stopped'
+  readonly text: string
 }
 
-export interface Failures {
-  readonly count: number
-  /** The error of the last start, unless one has worked since; else empty. */
-  readonly cause: string
+/** `stop`: a deletion that keeps the name. `kill`: a restart by force. */
+export interface AuditedOrder {
+  readonly action: 'delete' | 'stop' | 'kill'
+  readonly actor: ActorKey
+  /** The peer at which the chain of calls began, or the owner if an alarm or a send began it. */
+  readonly by: PeerId
+}
+
+/** A shard during the time of one owner. */
+export interface ShardEpoch {
+  readonly shard: ActorKey
+  readonly epoch: number
 }
 
 /** A task of an actor's host: a call, or the start of the actor's object. */
@@ -204,13 +170,12 @@ export interface Work {
 }
 
 export interface Trial extends Work {
-  /** In a shard: the member whose work it is. */
-  readonly actor?: ActorKey
+  readonly actor: ActorKey
   /** Hosts that were lost while it was on record. */
   readonly lost: number
   /** Wall-clock milliseconds of the last such loss; 0 before the first one. */
   readonly lostAt: number
-  /** The actor's epoch when the work last began. */
+  /** The shard's epoch when the work last began. */
   readonly epoch: number
 }
 
@@ -220,17 +185,17 @@ export interface ActorWork extends Work {
   readonly epoch: number
 }
 
-/** The outcome for one actor of a lost boot (guarantees G6). */
-export interface ActorReport {
-  /** An actor, or a shard for those of its members that are not named. */
-  readonly actor: ActorKey
-  /** For a shard: about how many members that is. */
-  readonly count?: number
+/** The outcome for one shard of a lost boot (guarantees G6). */
+export interface ShardReport {
+  /** `<type> shard <n>`, or `<type>/<name>` for an actor with a dedicated shard. */
+  readonly shard: ActorKey
+  /** About how many actors it has. */
+  readonly count: number
   /**
    * `recovered`: with all answered calls. After an accepted loss, `uncertain`: some or all of them may be missing, and
    * `lost`: no record is left, so it begins anew.
    */
-  readonly outcome: 'recovered' | 'uncertain' | 'lost' | 'waiting' | 'stopped' | 'dead'
+  readonly outcome: 'recovered' | 'uncertain' | 'lost' | 'waiting'
   readonly detail: string
 }
 export interface Report {
@@ -241,54 +206,37 @@ export interface Report {
   readonly at: number
   readonly boot: BootId
   readonly cause: string
-  readonly actors: readonly ActorReport[]
-  /** Actors beyond the limit of a report, counted by outcome. */
+  readonly shards: readonly ShardReport[]
+  /** The number of actors in shards beyond the limit of a report. */
   readonly more: number
 }
 
 /** Actors of one type that ask the same of their home and their keepers. */
 export interface AlikeActors {
   readonly type: string
-  readonly options: GroupOptions
+  readonly options: ShardOptions
   readonly version: number
   readonly count: number
 }
 
-/** All groups, and the resources that those of one boot use there. */
-export interface Actors extends ReadonlyMap<ActorKey, ActorEntry> {
-  /** The number of shards of each type. */
-  readonly shards: number
-  shardOf(actor: ActorKey): ActorKey
-  /** The actor's own entry, or else that of its shard. The latter does not say that the actor exists. */
-  groupOf(actor: ActorKey): ActorEntry | undefined
-  /** The same, if that boot has the actor in that epoch. A member's epoch can be above its shard's. */
-  servedBy(boot: BootId, actor: ActorKey, epoch: number): ActorEntry | undefined
+/** The shards in use, and the resources that those of one boot hold there. */
+export interface Shards extends ReadonlyMap<ActorKey, ShardEntry> {
+  /** The number of shards of each hashed type. */
+  readonly perType: number
+  readonly types: ReadonlyMap<string, TypeEntry>
+  keyOf(actor: ActorKey): ActorKey
+  /** The shard of a name, unless it is unused. It does not say that the actor exists. */
+  of(actor: ActorKey): ShardEntry | undefined
+  /** The same, if that boot owns it in that epoch. */
+  servedBy(boot: BootId, actor: ActorKey, epoch: number): ShardEntry | undefined
   at(boot: BootId): Occupancy
-  /** The actors whose home is that boot, in a few groups. */
+  /** The actors of that boot, in a few groups. */
   alikeAt(boot: BootId): readonly AlikeActors[]
   /**
-   * The actors that are moving or need a home, and running ones that may need the head or a person: those with a
-   * version, with a start that throws, with work that was blamed, or with failures and a limit for them. Their order can differ between peers.
+   * The shards that are moving or need an owner, and those with a version, a notice, or work that was blamed. Their order
+   * can differ between peers.
    */
-  unusual(): readonly ActorEntry[]
-}
-
-/** The incarnation and epoch of an actor. */
-export interface LifeNumbers {
-  readonly incarnation: number
-  readonly epoch: number
-}
-
-/** The last numbers of deleted actors. The next actor with such a name gets higher ones (apply A7). */
-export interface Forgotten {
-  /** The newest deleted actors, each with its last numbers. */
-  readonly names: ReadonlyMap<ActorKey, LifeNumbers>
-  /** The highest numbers of all older ones. A name without an entry begins above them. */
-  readonly floor: LifeNumbers
-  /** No member of a shard has higher numbers, unless its shard's epoch is. Every deleted actor had lower ones. */
-  readonly next: LifeNumbers
-  /** Those of the names whose shard's log does not have the deletion yet (shards S3). */
-  readonly unburied: ReadonlySet<ActorKey>
+  unusual(): readonly ShardEntry[]
 }
 
 /** A running change of the encryption key: keys.ts. */
@@ -297,6 +245,24 @@ export interface KeyChange {
   readonly from: string
   /** Journals with this opening order or a later one have nothing under the old key. */
   readonly order: number
+}
+
+/** The newest erasure: erasure.ts. */
+export interface Erasure {
+  /** When it began, in wall-clock milliseconds. */
+  readonly at: number
+  /** Journals with a lower opening order have to go. */
+  readonly order: number
+  /** A person has ordered it, so its compaction also erases the answers of deleted actors. */
+  readonly answers?: true
+  /** The number of those journals that stay for shards without an owner. Left out while compaction runs. */
+  readonly left?: number
+  /** The term at which the registry's logs from before are retired. */
+  readonly term: number
+  /** Rises whenever all peers have to purge their files again. */
+  readonly round: number
+  /** `retains`: it has older logs that a rescue has left out. */
+  readonly purged: readonly { readonly peer: PeerId; readonly retains: boolean }[]
 }
 
 export interface InviteEntry {
@@ -341,6 +307,7 @@ export interface RegistryState {
   /** ID of the key that encrypts every actor's data; undefined if nothing is encrypted (apply A8). */
   readonly keyId: string | undefined
   readonly keyChange: KeyChange | undefined
+  readonly erasure: Erasure
   /** Features that are in use. A peer that lacks one is not admitted (apply A10). */
   readonly usedFeatures: readonly string[]
   readonly access: Access
@@ -351,8 +318,11 @@ export interface RegistryState {
   readonly peers: ReadonlyMap<PeerId, PeerEntry>
   readonly boots: ReadonlyMap<BootId, BootEntry>
   readonly journals: ReadonlyMap<LogKey, JournalEntry>
-  readonly actors: Actors
-  readonly forgotten: Forgotten
+  readonly shards: Shards
+  /** The highest epoch of all shards that were dropped. */
+  readonly droppedEpoch: number
+  /** See ended-senders.ts. `dropped`: how many have left the list. */
+  readonly endedSenders: { readonly digests: ReadonlySet<string>; readonly dropped: number }
   readonly reports: readonly Report[]
   readonly nextOrder: number
   readonly nextReport: number
@@ -426,12 +396,12 @@ export type Command =
     }
   | { readonly kind: 'close'; readonly journal: LogKey; readonly length: number }
   | { readonly kind: 'retire'; readonly journals: readonly LogKey[] }
-  /** These groups do not need their sources in `journal` any more, up to those of the epoch `upTo`. */
+  /** These shards do not need their sources in `journal` any more, up to those of the epoch `upTo`. */
   | {
       readonly kind: 'trim'
       readonly journal: LogKey
       readonly boot: BootId
-      readonly actors: readonly { readonly actor: ActorKey; readonly epoch: number; readonly upTo: number }[]
+      readonly shards: readonly (ShardEpoch & { readonly upTo: number })[]
     }
   | { readonly kind: 'archive'; readonly journal: LogKey; readonly bytes: number }
   /** The head has chosen these keepers for an archive. `stored`: one of them has all of it on its disk. */
@@ -442,39 +412,20 @@ export type Command =
       readonly kind: 'woken'
       readonly journal: LogKey
       readonly dueFrom: number
-      readonly actors: readonly { readonly actor: ActorKey; readonly epoch: number }[]
+      readonly shards: readonly ShardEpoch[]
     }
-  /** Makes the shard of an actor that somebody is about to call. */
-  | {
-      readonly kind: 'shard'
-      readonly actor: ActorKey
-      readonly options: GroupOptions
-      readonly home: BootId | null
-    }
-  /** Removes a shard that has neither a home nor members. */
-  | { readonly kind: 'dissolve'; readonly actor: ActorKey; readonly epoch: number }
-  /** Gives members of shards entries of their own. */
-  | { readonly kind: 'detach'; readonly actors: readonly ShardMember[] }
-  /** These actors return to their shards. All that they need is in `journal`, on the disks of a majority. */
-  | {
-      readonly kind: 'attach'
-      readonly journal: LogKey
-      readonly actors: readonly { readonly actor: ActorKey; readonly epoch: number }[]
-    }
-  /** The logs of their shards have the deletions of these names. `epoch` is the shard's. */
-  | {
-      readonly kind: 'buried'
-      readonly actors: readonly ({ readonly actor: ActorKey } & LifeNumbers)[]
-    }
-  /** So many members of these shards were born in that epoch. `known`: some of them. */
+  /** The shard of that name is needed for the first time. The head chooses its owner. */
+  | { readonly kind: 'shard'; readonly actor: ActorKey; readonly home: BootId | null }
+  /** What a dedicated shard has from now on. With `nothing`, it is dropped. */
+  | ({ readonly kind: 'occupy'; readonly by: 'actor' | 'tombstone' | 'nothing' } & ShardEpoch)
   | {
       readonly kind: 'counted'
-      readonly actors: readonly {
-        readonly actor: ActorKey
-        readonly births: Births
-        readonly known: readonly { readonly actor: ActorKey; readonly incarnation: number }[]
-      }[]
+      readonly shards: readonly { readonly shard: ActorKey; readonly tally: Tally }[]
     }
+  /** Changes nothing. An owner is about to carry out these orders, and every peer logs that. */
+  | { readonly kind: 'audit'; readonly orders: readonly AuditedOrder[] }
+  /** Digests of deleted actors that have delivered all their sends. */
+  | { readonly kind: 'ended'; readonly senders: readonly string[] }
   | {
       readonly kind: 'recover'
       readonly boot: BootId
@@ -485,94 +436,40 @@ export type Command =
       readonly hostLives?: true
       /** The head has no reason to believe that the host crashed. */
       readonly noCrash?: true
-      /** New homes for the boot's actors, chosen by the head. Actors that are not named wait without a home. */
+      /** New homes for the boot's shards, chosen by the head. Those that are not named wait without a home. */
       readonly homes: Readonly<Record<ActorKey, BootId>>
     }
   /** Accepts the loss of a boot's missing data. The head adds a refusal if the boot can be recovered without loss. */
   | { readonly kind: 'acceptLoss'; readonly boot: BootId; readonly refusal: string | null }
-  | {
-      readonly kind: 'create'
-      /** Create it even if the name was stopped. A first call creates only an actor that never existed. */
-      readonly again: boolean
-      readonly actor: ActorKey
-      readonly options: GroupOptions
-      readonly init: Uint8Array
-      readonly home: BootId | null
-      /** The home of the name's shard says so, in that epoch: no member has the name (shards S2). */
-      readonly shardEpoch?: number
-    }
-  | {
-      readonly kind: 'assign'
-      readonly actors: readonly { readonly actor: ActorKey; readonly epoch: number; readonly home: BootId }[]
-    }
-  | { readonly kind: 'move'; readonly actor: ActorKey; readonly epoch: number; readonly to?: PeerId }
-  /** Names the incarnation, so that a late repetition cannot stop the next one. */
-  | { readonly kind: 'stop'; readonly actor: ActorKey; readonly incarnation: number }
-  /** Ends the life with that epoch, without waiting for its calls. Without `restart`, the actor is dead. */
-  | {
-      readonly kind: 'kill'
-      readonly actor: ActorKey
-      readonly incarnation: number
-      readonly epoch: number
-      readonly restart: boolean
-    }
-  /** Forgets the actor's failures, and starts it again once its running calls have ended. */
-  | { readonly kind: 'restart'; readonly actor: ActorKey; readonly incarnation: number }
-  /** Stops the actor and then forgets it, so its name is free. With `force`, its calls are interrupted. */
-  | {
-      readonly kind: 'delete'
-      readonly actor: ActorKey
-      readonly incarnation: number
-      readonly force?: boolean
-    }
-  /** The host has drained these actors. Their release records are acknowledged below `length` of `journal`. */
+  | { readonly kind: 'assign'; readonly shards: readonly (ShardEpoch & { readonly home: BootId })[] }
+  | ({ readonly kind: 'move'; readonly to?: PeerId } & ShardEpoch)
+  /** The owner has ended the actors of these shards. Their last records are acknowledged below `length` of `journal`. */
   | {
       readonly kind: 'released'
       readonly boot: BootId
       readonly journal: LogKey
       readonly length: number
-      readonly actors: readonly {
-        readonly actor: ActorKey
-        readonly epoch: number
+      readonly shards: readonly (ShardEpoch & {
         readonly home: BootId | null
-        /** Its older sources are needed too: it is a shard, or its type promises a history. */
-        readonly keepsSources?: true
-        /** For a shard whose class has changed. */
-        readonly options?: GroupOptions
-        /** Version of the state in the release record, if the host has read it. */
+        /** The owner has converted its states to this older version. */
         readonly version?: number
-      }[]
+      })[]
     }
-  /** From now on, records of these actors may have states of that version. */
+  /** From now on, records of these shards may have states of that version. */
   | {
       readonly kind: 'migrating'
       readonly boot: BootId
       readonly version: number
-      readonly actors: readonly { readonly actor: ActorKey; readonly epoch: number }[]
+      readonly shards: readonly ShardEpoch[]
     }
-  /**
-   * A start of the actor failed, for the given reason. With `again` it is retried, unless its restarts are used up;
-   * this one is counted among them if `counts` is set. Otherwise the actor ends, and `ActorDiedError` has the cause.
-   * `unfit`: the class there cannot use the actor's state, but another one may.
-   */
+  /** These shards have run for a while, so earlier crashes no longer count. */
+  | { readonly kind: 'steady'; readonly boot: BootId; readonly shards: readonly ShardEpoch[] }
+  /** Replaces the notices of these actors. An empty text removes one. */
   | {
-      readonly kind: 'failed'
-      readonly actor: ActorKey
-      readonly epoch: number
-      readonly cause: string
-      readonly again: boolean
-      readonly counts: boolean
-      readonly unfit?: true
-    }
-  /** Starts that worked. With `steady` they have run for a while, so earlier failures are forgiven. */
-  | {
-      readonly kind: 'started'
+      readonly kind: 'notice'
       readonly boot: BootId
-      readonly steady: boolean
-      readonly actors: readonly { readonly actor: ActorKey; readonly epoch: number }[]
+      readonly notices: readonly (Notice & { readonly epoch: number })[]
     }
-  /** Replaces the notice of an actor in that epoch. Empty: it has none. */
-  | { readonly kind: 'notice'; readonly actor: ActorKey; readonly epoch: number; readonly text: string }
   /** Retried work begins once this is committed. `tried` ends it; with `lostAt`, its thread was lost then. */
   | { readonly kind: 'trying'; readonly boot: BootId; readonly works: readonly ActorWork[] }
   | {
@@ -582,19 +479,13 @@ export type Command =
       readonly lostAt?: number
       readonly works: readonly ActorWork[]
     }
+  /** The steps of an erasure. The head sets `at` and `term`. */
+  | { readonly kind: 'erase'; readonly at: number; readonly answers?: true }
+  | { readonly kind: 'compacted'; readonly term: number }
+  | { readonly kind: 'purged'; readonly round: number; readonly retains: boolean }
   /** Begins a change to this key, and ends a change from this key. */
   | { readonly kind: 'useKey'; readonly keyId: string }
   | { readonly kind: 'dropKey'; readonly keyId: string }
-  /** The first arguments of these actors, under the new key. */
-  | {
-      readonly kind: 'rekey'
-      readonly keyId: string
-      readonly actors: readonly {
-        readonly actor: ActorKey
-        readonly incarnation: number
-        readonly init: Uint8Array
-      }[]
-    }
 
 /** A command with its issuer's number. `floor` is the issuer's lowest number without an answer. */
 export interface IssuedCommand {
@@ -614,8 +505,8 @@ export type RejectReason =
   | 'boot-dead'
   | 'store-foreign'
   | 'wrong-key'
-  | 'name-taken'
-  | 'in-shard'
+  | 'class-conflict'
+  | 'unknown-type'
   | 'stale-epoch'
   | 'unknown-actor'
   | 'unknown-journal'

@@ -1,14 +1,13 @@
 // What holds for the whole registry after each command. Only tests check it: all peers have the same table, so in
 // production a failure would stop them all.
 
-import { isShard, peerOfBoot } from '../ids.ts'
+import { isHashed, peerOfBoot, typeOfActor } from '../ids.ts'
 import { invariant } from '../invariant.ts'
-import { isOver } from './actor-table.ts'
-import type { ActorEntry, JournalEntry, RegistryState } from './types.ts'
+import type { JournalEntry, RegistryState, ShardEntry } from './types.ts'
 
 /** Throws an InvariantError with the first rule that is broken. */
 export function validateRegistry(state: RegistryState): void {
-  const { peers, boots, journals, actors, forgotten, issued } = state
+  const { peers, boots, journals, shards, issued } = state
   for (const { peer, boot } of peers.values())
     invariant(peerOfBoot(boot) === peer, "a peer's boot is its own")
   for (const { boot, status } of boots.values()) {
@@ -19,9 +18,7 @@ export function validateRegistry(state: RegistryState): void {
   for (const journal of journals.values()) validateJournal(state, journal)
   const orders = new Set(journals.values().map(({ order }) => order))
   invariant(orders.size === journals.size, 'no two journals have the same order')
-  for (const group of actors.values()) validateGroup(state, group)
-  for (const name of forgotten.unburied)
-    invariant(forgotten.names.has(name), 'a deletion is remembered until it has a tombstone')
+  for (const shard of shards.values()) validateShard(state, shard)
 }
 
 function validateJournal(
@@ -36,12 +33,12 @@ function validateJournal(
   invariant(archive === undefined, 'an archive has ended')
 }
 
-function validateGroup({ boots, journals }: RegistryState, group: ActorEntry): void {
-  const { key, home, epoch, sources, census, status } = group
-  invariant(isShard(key) === (census !== undefined), 'shards have a census, and others have none')
+function validateShard({ boots, journals, shards }: RegistryState, shard: ShardEntry): void {
+  const { key, home, epoch, sources, status } = shard
+  const layout = shards.types.get(typeOfActor(key))?.layout
+  invariant(layout !== undefined && isHashed(key) === (layout === 'hashed'), '[shard-never-changes]')
   invariant(home === null || (boots.get(home)?.status ?? 'dead') !== 'dead', 'a dead boot is no home')
-  invariant(home !== null || status.kind !== 'moving', 'an actor that moves has a home to release it')
-  invariant(!isOver(group) || (home === null && sources.length === 0), 'an ended actor has no home or source')
+  invariant(home !== null || status.kind !== 'moving', 'a shard that moves has a home to release it')
   for (const source of sources) {
     const journal = journals.get(source.journal)
     invariant(journal !== undefined, 'no source is retired')

@@ -71,18 +71,19 @@ async function stage() {
   const mesh = runtimeMesh()
   for (const name of ['a', 'b']) await mesh.add(name, [Shelf])
   await mesh.add('bare', [])
-  const stored = () => [...mesh.registry.actors.keys()]
+  const blocks = async () =>
+    (await Array.fromAsync(mesh.nodes.keys(), (name) => mesh.blocksOf(name))).filter(Boolean)
   const on = (name: string) => mesh.node(name).runtime
   const listed = async () => {
     const { actors } = await mesh.await(on('a').directory.list({ prefix: '', after: '', limit: 10 }))
     return actors.map(({ key }) => key)
   }
-  return { mesh, stored, listed, on }
+  return { mesh, blocks, listed, on }
 }
 
 describe.each(['a', 'bare'])('from the peer %s', (from) => {
-  test('absence A1, stand-ins N1, N2: reads see the state from the constructor, run no hook, and leave nothing', async () => {
-    const { mesh, stored, on } = await stage()
+  test('[only-creators-create], stand-ins N1, N2: reads see the state from the constructor, run no hook, and leave nothing', async () => {
+    const { mesh, blocks, on } = await stage()
     const shelf = (...books: string[]) => on(from).ref('Shelf', 'new', ...books)
     const reads = [shelf().list!(), shelf('x').list!(), shelf('y', 'z').later!()]
     expect(await mesh.await(Promise.all(reads))).toEqual([[], ['x'], ['y', 'z']])
@@ -91,23 +92,22 @@ describe.each(['a', 'bare'])('from the peer %s', (from) => {
     await expect(mesh.await(shelf().connection!())).rejects.toThrow('so onActivate has not run')
     await expect(mesh.await(shelf('poison').list!())).rejects.toThrow('no such book')
     await mesh.clock.run(300)
-    expect([stored(), Shelf.hooks, on('a').live, on('b').live]).toEqual([[], [], 0, 0])
-    expect([...mesh.journalsOf('a'), ...mesh.journalsOf('b')]).toEqual([])
+    expect([await blocks(), Shelf.hooks, on('a').live, on('b').live]).toEqual([[], [], 0, 0])
 
     expect(await mesh.await(shelf('mine').add!('next'))).toBe(2)
     expect(await mesh.await(shelf('other').list!())).toEqual(['mine', 'next'])
   })
 
-  test('absence A1: a method that cannot be called like that creates nothing', async () => {
-    const { mesh, stored, on } = await stage()
+  test('[only-creators-create]: a method that cannot be called like that creates nothing', async () => {
+    const { mesh, blocks, on } = await stage()
     for (const method of ['nothing', '_tidy', 'onActivate', 'constructor'])
       await expect(mesh.await(on(from).call('Shelf', 'new', method, []))).rejects.toMatchObject({
         code: 'UNKNOWN_METHOD',
       })
-    expect(stored()).toEqual([])
+    expect(await blocks()).toEqual([])
   })
 
-  test('absence A3: reads and the first write of one caller keep their order', async () => {
+  test('reads and the first write of one caller keep their order', async () => {
     const { mesh, on } = await stage()
     for (let n = 0; n < 10; n++) {
       const shelf = on(from).ref('Shelf', `new-${n}`)
@@ -130,14 +130,14 @@ describe.each(['a', 'bare'])('from the peer %s', (from) => {
     const { mesh, listed, on } = await stage()
     const shelf = on(from).ref('Shelf', 'old')
     await mesh.await(shelf.add!('x'))
-    await mesh.await(on('b').stop('Shelf', 'old'))
+    await mesh.await(on('b').delete('Shelf', 'old', { keepName: true }))
     await expect(mesh.await(shelf.list!())).rejects.toMatchObject({ code: 'ACTOR_DIED' })
     await mesh.await(on('b').delete('Shelf', 'old'))
     expect([await mesh.await(shelf.list!()), await listed()]).toEqual([[], []])
   })
 })
 
-test('absence A4: a read goes on after the loss of one stand-in, but does not visit every peer', async () => {
+test('a read goes on after the loss of one stand-in, but does not visit every peer', async () => {
   const { mesh, on } = await stage()
   for (const name of ['c', 'd', 'e']) await mesh.add(name, [Shelf])
   const read = on('bare').call('Shelf', 'new', 'first', [])
@@ -152,19 +152,18 @@ test('absence A4: a read goes on after the loss of one stand-in, but does not vi
 })
 
 test('sends of reads create nothing, and hold up no later send', async () => {
-  const { mesh, stored, listed, on } = await stage()
+  const { mesh, listed, on } = await stage()
   await mesh.await(on('a').ref(Shelf, 'sender').tell('new'))
   await mesh.untilTrue(() => on('a').agenda.sends + on('b').agenda.sends === 0)
   expect(await mesh.await(on('a').ref(Shelf, 'new').list())).toEqual(['sent'])
   expect(await listed()).toEqual(['Shelf/new', 'Shelf/sender'])
-  expect(stored()).toHaveLength(2)
 })
 
-test('reads of the key-value store create no shard', async () => {
-  const { mesh, stored, on } = await stage()
+test('reads of the key-value store write nothing', async () => {
+  const { mesh, blocks, on } = await stage()
   const { kv } = on('bare')
   expect(await mesh.await(Promise.all([kv.get('key'), kv.keys()]))).toEqual([undefined, []])
-  expect(stored()).toEqual([])
+  expect(await blocks()).toEqual([])
 })
 
 test('a class with its own fields or with local reads has stand-ins, too', async () => {
@@ -195,7 +194,7 @@ test('a class with its own fields or with local reads has stand-ins, too', async
   expect((await mesh.node.actors()).actors).toEqual([])
 })
 
-test('a stand-in runs where its actor could, and takes no resources from actors', async () => {
+test('a read of an absent actor with resources finds none, and its shard gives them back', async () => {
   class Model extends Shelf {
     static override readonly options: ActorOptions = {
       readOnly: ['where'],
@@ -207,11 +206,7 @@ test('a stand-in runs where its actor could, and takes no resources from actors'
   const peers = [{ labels }, { resources }, { labels, resources, host: false }, { labels, resources }]
   await using mesh = await createTestMesh({ actors: { Model }, peers, log: () => {} })
   const able = mesh.peer(3).peerId
+  await expect(mesh.node.actor(Model, 'absent').where()).rejects.toMatchObject({ code: 'NOT_FOUND' })
   expect(await mesh.node.actor(Model, 'made').add('x')).toBe(1)
-  for (const node of [mesh.node, ...mesh.peers.map((peer) => mesh.peer(peer))])
-    for (const name of ['a', 'b', 'c']) expect(await node.call('Model', name, 'where', [])).toEqual([able, 0])
-  await mesh.crash(3)
-  await expect(mesh.node.actor(Model, 'a').where()).rejects.toThrow(
-    'Start one with its class, labels and resources',
-  )
+  expect((await mesh.node.actor(Model, 'made').where())[0]).toBe(able)
 })

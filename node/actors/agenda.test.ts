@@ -194,7 +194,7 @@ describe('sends', () => {
     await mesh.await(sender.send('x', 'old'))
     await sent()
     const { runtime } = first(mesh)
-    await mesh.await(runtime.stop('Inbox', 'x'))
+    await mesh.await(runtime.delete('Inbox', 'x', { keepName: true }))
     await mesh.await(sender.send('x', 'to nobody'))
     await mesh.untilTrue(() => sends.length > 0)
     expect(sends).toEqual([expect.objectContaining({ name: 'x' })])

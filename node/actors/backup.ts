@@ -1,7 +1,7 @@
 // Writes a backup of the whole mesh. It finds a moment (moment.ts), and then copies all journals up to that moment
-// while calls continue.
+// while calls continue, without the deleted actors (backup-filter.ts).
 
-import type { BackupPiece } from '../../checkpoint/records/backup-file.ts'
+import type { BackupHead, BackupPiece } from '../../checkpoint/records/backup-file.ts'
 import { BackupUnreadable, readBackup, writeBackup } from '../../checkpoint/records/backup-file.ts'
 import type { Cipher } from '../../checkpoint/records/cipher.ts'
 import type { Keyring } from '../../checkpoint/records/keyring.ts'
@@ -10,20 +10,20 @@ import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import { type Replayed, replaying } from '../../checkpoint/records/replay.ts'
 import { inSlices } from '../../checkpoint/records/slices.ts'
 import { reasonOf } from '../../checkpoint/store/errors.ts'
-import type { LogStore, VerifiedBlock } from '../../checkpoint/store/port.ts'
+import type { VerifiedBlock } from '../../checkpoint/store/port.ts'
 import type { ActorKey, LogKey } from '../../mesh/ids.ts'
-import { livingIn } from '../../mesh/registry/actor-table.ts'
 import { neededJournals } from '../../mesh/registry/apply.ts'
 import { keysInUse } from '../../mesh/registry/keys.ts'
-import { restoreRegistry } from '../../mesh/registry/restored.ts'
-import { livingMember } from '../../mesh/registry/shards.ts'
-import { decodeRegistry } from '../../mesh/registry/state.ts'
-import type { ActorEntry, RegistryState } from '../../mesh/registry/types.ts'
+import { cutRegistry } from '../../mesh/registry/restored.ts'
+import { livingIn } from '../../mesh/registry/shard-table.ts'
+import { decodeRegistry, encodeRegistry, type RegistryTable } from '../../mesh/registry/state.ts'
+import type { RegistryState } from '../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { BackupOutcome } from '../api/node.ts'
 import { checkHost } from '../driver/rights.ts'
-import { decodeInit, encodeCopy, type SentState, toSend, wrapped } from './activation/system-calls.ts'
+import { toSend, wrapped } from './activation/system-calls.ts'
 import { setTo } from './agenda/alarms.ts'
+import { BackupFilter } from './backup-filter.ts'
 import type { Client } from './call/client.ts'
 import type { Target } from './call/target.ts'
 import type { Directory } from './directory.ts'
@@ -32,12 +32,12 @@ import { newestFirst } from './journal/restore.ts'
 import { cipherFor } from './messages/encryption.ts'
 import { textOf } from './messages/remote-error.ts'
 import { KEEP_MS, Moments, type MomentsInit } from './moment.ts'
-import { BECOME, RESTORE } from './type/reserved.ts'
-import { shardOptionsOf } from './type/type-info.ts'
+import type { ActorEntry } from './type/actor-entry.ts'
+import { entryIn } from './type/actor-entry.ts'
+import { RESTORE } from './type/reserved.ts'
 
 export interface BackupsInit extends MomentsInit {
   readonly reader: JournalReader
-  readonly store: LogStore
   readonly directory: Directory
   readonly client: () => Client
   /** Throws for an actor of the mesh's own. */
@@ -80,22 +80,37 @@ export class Backups {
       )
     const needed = neededJournals(table)
     const logs = [...lengths].filter(([log, length]) => length > 0 && needed.has(log))
-    const bytes = await writeBackup(file, { at, registry, logs }, this.#pieces(logs), this.key).catch(
-      (cause: unknown) => {
-        const failed = `writing the backup to ${file} failed: ${reasonOf(cause)}`
-        if (cause instanceof MeshUnavailableError)
-          throw new MeshUnavailableError(`${failed}. Try again`, { cause })
-        throw new BadInputError(failed, { cause })
-      },
-    )
     const names = new Map([...table.peers.values()].map(({ peer, name }) => [peer, name]))
+    const bytes = await this.#copy(file, table, { at, logs }).catch((cause: unknown) => {
+      const failed = `writing the backup to ${file} failed: ${reasonOf(cause)}`
+      if (cause instanceof MeshUnavailableError)
+        throw new MeshUnavailableError(`${failed}. Try again`, { cause })
+      throw new BadInputError(failed, { cause })
+    })
     return {
       file,
       at,
-      actors: livingIn(table.actors.values()),
+      actors: livingIn(table.shards.values()),
       bytes,
       busy: busy.map((peer) => ({ peerId: peer, name: names.get(peer) ?? '' })),
     }
+  }
+
+  async #copy(
+    file: string,
+    table: RegistryTable,
+    { at, logs }: Omit<BackupHead, 'registry'>,
+  ): Promise<number> {
+    cutRegistry(table, new Map(logs))
+    const filter = new BackupFilter(table, this.#init.cipher, at)
+    for await (const { log, from, blocks } of this.#scan(logs))
+      for (const [n, block] of blocks.entries()) filter.survey({ log, index: from + n, block })
+    return writeBackup(
+      file,
+      { at, registry: encodeRegistry(table), logs },
+      this.#filtered(logs, filter),
+      this.key,
+    )
   }
 
   /** Gives the actor its state from the moment of the backup. If it was deleted since, it also gets its alarms. */
@@ -106,7 +121,7 @@ export class Backups {
     const { entry, agenda, ...stored } = await this.#stateIn(file, target.key)
     await mesh.catchUp()
     const now = (await directory.has(target.key)) ? await directory.entryOf(target.key) : undefined
-    const isOver = now === undefined || now.status.kind === 'stopped' || now.status.kind === 'dead'
+    const isOver = now === undefined || now.isStopped
     // Its sends stay out: they were delivered since, and their targets would take them for new ones.
     const alarms = [...agenda.alarms()].map((alarm) => setTo(alarm, alarm.plannedAt ?? alarm.at))
     // The numbers of steps belong to the former life. A failed workflow fails again, and so gets a new dead letter.
@@ -115,67 +130,50 @@ export class Backups {
       for (const step of steps.values()) alarms.push(['step', head.id, { ...step, n: 0 }])
     }
     const first = { ...toSend(stored), alarms: isOver || now.incarnation !== entry.incarnation ? alarms : [] }
-    if (isOver) await this.recreate(target, entry, first)
-    else await client().call(target, RESTORE, [wrapped(target.key, first, cipher)], {}, 'system')
-  }
-
-  /** Creates an actor with the options of `entry` and that state. Nobody sees it with another one (first-state N1). */
-  async recreate(target: Target, entry: ActorEntry, first: SentState): Promise<void> {
-    const { mesh, client, directory, makeRef, cipher } = this.#init
-    const copyOf = `${target.key} in a backup`
-    const init = encodeCopy({ copyOf, init: decodeInit(first.init ?? new Uint8Array(), makeRef).init })
-    const { keyId: _, ...own } = entry.options
-    const shardOptions = target.info && shardOptionsOf(target.info, own)
-    const why = await directory.create(target.key, { options: own, init, shardOptions, isCopy: true })
-    if (why !== '')
-      throw new BadInputError(`${target.key} was created while it was restored (${why}). Restore it again`)
-    await mesh.catchUp()
-    await client().call(target, BECOME, [wrapped(target.key, first, cipher), copyOf], {}, 'system')
+    await client().call(target, RESTORE, [wrapped(target.key, first, cipher)], {}, 'system')
   }
 
   async #stateIn(file: string, actor: ActorKey): Promise<Replayed & { readonly entry: ActorEntry }> {
-    const { mesh, store, makeRef, cipher } = this.#init
+    const { mesh, makeRef, cipher } = this.#init
     if (mesh.registry?.keyId !== undefined && cipher === undefined)
       throw new BadInputError(
         'this mesh is encrypted, and only its key shows that a backup is genuine. Restore the actor on a peer that has the key',
       )
     let backedUp: RegistryState | undefined
     const blocks = new Map<LogKey, VerifiedBlock[]>()
+    const lengths = new Map<LogKey, number>()
     await readBackup(
       file,
       {
         peer: () => {
           throw new BackupUnreadable(file, 'it is the backup of one peer and has no actors')
         },
-        head: ({ registry, logs }) => {
-          const table = decodeRegistry(registry)
-          restoreRegistry(table, {
-            meshId: table.meshId,
-            keeper: { peer: mesh.self, store: store.facts.storeId },
-            ends: new Map(logs.map(([log, length]) => [log, { length, hash: '' }])),
-          })
-          backedUp = table
-          for (const { journal } of table.actors.groupOf(actor)?.sources ?? []) blocks.set(journal, [])
+        head: ({ registry }) => {
+          backedUp = decodeRegistry(registry)
+          for (const { journal } of backedUp.shards.of(actor)?.sources ?? []) blocks.set(journal, [])
         },
-        piece: async ({ log, proofs }) => {
-          for (const found of await store.verify(log, blocks.has(log) ? proofs : []))
-            if (readEntries(found.block).some((each) => each.actor === actor)) blocks.get(log)?.push(found)
+        piece: ({ log, blocks: next }) => {
+          const from = lengths.get(log) ?? 0
+          lengths.set(log, from + next.length)
+          for (const [n, block] of blocks.has(log) ? next.entries() : [])
+            if (readEntries(block).some((each) => each.actor === actor))
+              blocks.get(log)!.push({ index: from + n, block })
         },
       },
       cipher?.ciphers,
     ).catch((cause: unknown) => {
       throw new BadInputError(cause instanceof BackupUnreadable ? cause.message : textOf(cause), { cause })
     })
-    const group = backedUp?.actors.groupOf(actor)
+    const shard = backedUp?.shards.of(actor)
     const absent = new BadInputError(`${file} has no actor ${actor}`)
-    if (group === undefined) throw absent
+    if (shard === undefined) throw absent
     const missing = keysInUse(backedUp!).find((id) => cipher?.has(id) !== true)
     if (missing !== undefined)
       throw new BadInputError(
         `${file} is encrypted with a key that this peer lacks (id ${missing}). Start the peer with that key as a previous one`,
       )
     try {
-      for (const { journal, epoch, length } of newestFirst(group.sources)) {
+      for (const { journal, epoch, length } of newestFirst(shard.sources)) {
         const own = blocks.get(journal)!.flatMap(({ index, block }) => (index < length ? [block] : []))
         const last = own
           .flatMap(readEntries)
@@ -187,10 +185,8 @@ export class Backups {
               each.part === each.parts - 1,
           )
         if (last === undefined) continue
-        const entry = group.census
-          ? livingMember(backedUp!, group, actor, { ...last, isTombstone: last.kind === 'tombstone' })
-          : group
-        if (entry?.incarnation !== last.incarnation) break
+        if (last.tags?.absence !== undefined) break
+        const entry = entryIn(shard, actor, last.incarnation)
         const work = replaying(last, own, makeRef, cipherFor(entry, cipher))
         const restored = await inSlices(work, this.#init.pause)
         if (restored !== undefined) return { ...restored, entry }
@@ -200,10 +196,15 @@ export class Backups {
         cause,
       })
     }
-    throw group.census ? absent : new BadInputError(`${actor} had no state yet when ${file} was made`)
+    throw absent
   }
 
-  async *#pieces(logs: readonly (readonly [LogKey, number])[]): AsyncGenerator<BackupPiece> {
+  async *#filtered(logs: BackupHead['logs'], filter: BackupFilter): AsyncGenerator<BackupPiece> {
+    for await (const { log, blocks } of this.#scan(logs))
+      yield { log, blocks: blocks.map((block) => filter.filter(block)) }
+  }
+
+  async *#scan(logs: BackupHead['logs']): AsyncGenerator<BackupPiece & { readonly from: number }> {
     const { clock, reader } = this.#init
     let keptAt = clock.now()
     for (const [log, length] of logs)
@@ -212,11 +213,11 @@ export class Backups {
           this.moments.keepJournals()
           keptAt = clock.now()
         }
-        const proofs = await reader.proofs(log, from, length)
-        if (proofs.length === 0)
+        const blocks = await reader.scan(log, from, length)
+        if (blocks.length === 0)
           throw new MeshUnavailableError(`journal ${log.slice(0, 8)} was deleted meanwhile`)
-        yield { log, proofs }
-        from += proofs.length
+        yield { log, from, blocks }
+        from += blocks.length
       }
   }
 }

@@ -38,7 +38,7 @@ describe('calls', () => {
       await mesh.await(counter.increment(1))
     }
     expect(await mesh.await(mesh.node('b').runtime.call('Counter', 'x', 'get', []))).toBe(15)
-    expect(mesh.registry.actors.size).toBe(1)
+    expect(mesh.registry.shards.size).toBe(1)
   })
 
   test('two peers that create the same actor at once get the same one', async () => {

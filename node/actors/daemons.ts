@@ -1,12 +1,13 @@
 // Daemons: actors of which every able peer has its own. A daemon's name is the peer's ID, and it lives only there.
 //
 //  D1 A daemon's options in the registry pin it to the peer in its name. While that peer is away, the daemon waits.
-//  D2 Once a boot is admitted, it creates the missing daemons of its peer. A stopped daemon is still in the registry,
-//     and stays stopped. A deleted one is not, and is created again.
+//  D2 Once a boot is admitted, it creates the missing daemons of its peer. A stopped daemon stays stopped. A deleted one is
+//     created again.
 
-import { type ActorKey, actorKey, type BootId, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
+import { type BootId, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
 import { hasKey, hasLabels } from '../../mesh/placement/candidates.ts'
 import type { RegistryState } from '../../mesh/registry/types.ts'
+import { ActorDiedError, BadInputError } from '../api/errors.ts'
 import type { MeshHandle } from '../driver/mesh-handle.ts'
 import type { Clock } from '../ports.ts'
 import { Backoff } from '../timing.ts'
@@ -17,19 +18,19 @@ const PAUSE_MOST_MS = 5000
 
 /** Peers with a daemon of that type in the registry, including those that are away. */
 export const daemonsIn = (registry: RegistryState | undefined, type: string): string[] =>
-  [...(registry?.actors.values() ?? [])]
-    .filter(({ key, options, status }) => {
-      const isOver = status.kind === 'stopped' || status.kind === 'dead'
-      return typeOfActor(key) === type && options.placement?.peer !== undefined && !isOver
-    })
+  [...(registry?.shards.values() ?? [])]
+    .filter(
+      ({ key, options, vacancy }) =>
+        typeOfActor(key) === type && options.placement?.peer !== undefined && !vacancy,
+    )
     .map(({ key }) => nameOfActor(key))
 
 export interface DaemonsInit {
   readonly mesh: MeshHandle
   readonly clock: Clock
   readonly types: readonly TypeInfo[]
-  /** Makes one attempt. Resolves with the reason why it failed, or an empty text. */
-  readonly create: (type: TypeInfo, name: string) => Promise<string>
+  /** Makes one attempt. */
+  readonly create: (type: TypeInfo, name: string) => Promise<void>
   readonly closed: () => boolean
 }
 
@@ -56,20 +57,20 @@ export class Daemons {
     const pause = new Backoff(PAUSE_FIRST_MS, PAUSE_MOST_MS)
     while (!closed() && mesh.boot === boot && this.#isWanted(type)) {
       try {
-        if ((await create(type, mesh.self)) === '') return
-      } catch {
-        // This boot is not admitted any more, so the next one will try.
+        return await create(type, mesh.self)
+      } catch (error) {
+        // It exists, was stopped, or its constructor throws.
+        if (error instanceof BadInputError || error instanceof ActorDiedError) return
       }
       await new Promise<void>((resolve) => clock.setTimer(pause.next(), resolve))
     }
   }
 
   /** D2 */
-  #isWanted({ name, options }: TypeInfo): boolean {
+  #isWanted({ options }: TypeInfo): boolean {
     const { mesh } = this.#init
-    const key: ActorKey = actorKey(name, mesh.self)
     const self = mesh.registry?.peers.get(mesh.self)
-    if (self === undefined || mesh.registry?.actors.has(key) === true) return false
+    if (self === undefined) return false
     const isAble = self.canHost && hasKey(self, mesh.registry?.keyId)
     return isAble && !self.leaving && hasLabels(self.labels, options.labels)
   }

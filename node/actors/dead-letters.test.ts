@@ -22,6 +22,6 @@ test('of the objects that were passivated before they published, the last one ha
   await mesh.clock.run(1000)
   for (let n = 0; n < 50; n++) {
     await mesh.clock.run(10)
-    expect(peer.registry?.actors.get(DEAD_LETTERS)?.notice).toMatch(/^5 dead letters/)
+    expect(peer.registry?.shards.get(DEAD_LETTERS)?.notices?.[0]?.text).toMatch(/^5 dead letters/)
   }
 })

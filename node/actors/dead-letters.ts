@@ -8,7 +8,6 @@ import { decodeUser, encode } from '../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import { hasMethod } from '../../mesh/abilities.ts'
 import { type ActorKey, type BootId, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
-import { livingIncarnation } from '../../mesh/registry/life-numbers.ts'
 import { Actor, type ActorClass } from '../api/actor.ts'
 import type { ActorOptions } from '../api/actor-options.ts'
 import type { DeadLetter, DeadLetterQuery } from '../api/dead-letters.ts'
@@ -21,7 +20,7 @@ import type { MeshHandle } from '../driver/mesh-handle.ts'
 import { checkHost, isHost } from '../driver/rights.ts'
 import type { Clock } from '../ports.ts'
 import { type RuntimeEvents, type RuntimeLogger, reportSend } from '../runtime-events.ts'
-import { Debounce, NO_LIMIT_MS } from '../timing.ts'
+import { Debounce, NO_LIMIT_MS, within } from '../timing.ts'
 import type { AgendaDraft } from './agenda/agenda-draft.ts'
 import { causeOf, DEAD_LETTERS, type FailedWork, retryInMs } from './agenda/failed-work.ts'
 import { MAX_SEND_BYTES, MAX_SENDS } from './agenda/limits.ts'
@@ -32,6 +31,8 @@ import { DEFAULT_RETRY } from './type/retry-policy.ts'
 
 /** Changes within this time share one command to the registry. */
 const NOTICE_MS = 100
+/** A deletion waits this long for the removal of its letters: longer than a failover of their actor takes. */
+const ERASE_MS = 5000
 
 interface Letter extends FailedWork {
   readonly id: number
@@ -127,6 +128,18 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     this.#note()
   }
 
+  /** Removes the letters for a deleted actor or type. Those from after `until` may be for the next actor of the name. */
+  async erase(deleted: string, until: number): Promise<void> {
+    const own = this.#all().filter(
+      ({ target, at }) => (target === deleted || typeOfActor(target) === deleted) && at <= until,
+    )
+    if (own.length === 0) return
+    for (const letter of own) this.#remove(letter)
+    this.#note()
+    // The notice quotes a letter, and a backup may follow at once.
+    await outside(() => within(this.#around.clock, this.#publish(), ERASE_MS, undefined))
+  }
+
   /** Retries the letters whose method was missing, if that boot has it: a release that renamed it was taken back. */
   retryWith(boot: BootId): void {
     const peer =
@@ -171,7 +184,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   #send({ origin, target, incarnation, method, args, init }: FailedWork, later = {}, how = 'retry'): void {
     // This class never runs in a worker, so it has the draft itself.
     const agenda = currentScope()!.changing('send') as AgendaDraft
-    const life = incarnation ?? livingIncarnation(this.#around.mesh.registry, target)
+    const life = incarnation ?? 0
     const call = origin.workflow
       ? { method: RESOLVE_WORKFLOW, args: encode([how, ...origin.workflow]) }
       : { method, args }
@@ -202,10 +215,16 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     const { mesh, newest = this } = this.#around
     if (newest !== this) return newest.#publishing.ask() // The last command from here may have replaced its notice.
     const { epoch } = this.context
-    const entry = mesh.registry?.actors.get(DEAD_LETTERS)
+    const entry = mesh.registry?.shards.get(DEAD_LETTERS)
     const text = this.#notice
-    if (this.#isEnding || entry?.epoch !== epoch || (entry.notice ?? '') === text) return
-    await mesh.command({ kind: 'notice', actor: DEAD_LETTERS, epoch, text }).catch(() => {}) // no head at present
+    if (this.#isEnding || entry?.epoch !== epoch || (entry.notices?.[0]?.text ?? '') === text) return
+    await mesh
+      .command({
+        kind: 'notice',
+        boot: mesh.boot,
+        notices: [{ actor: DEAD_LETTERS, epoch, status: 'running', text }],
+      })
+      .catch(() => {}) // no head at present
     this.#publishing.ask()
   }
 }
@@ -238,6 +257,7 @@ export const deadLetterStoreOn = (around: Surroundings): ActorClass =>
 
 export interface DeadLettersInit {
   readonly mesh: MeshHandle
+  readonly clock: Clock
   readonly makeRef: MakeRef
   readonly logger: RuntimeLogger
   readonly events: RuntimeEvents
@@ -263,8 +283,8 @@ export class DeadLetters {
     if (query.limit !== undefined && !(query.limit >= 1))
       throw new BadInputError(`limit is ${query.limit}: give a number of at least 1`)
     // A question must not create the actor.
-    if (mesh.registry?.actors.has(DEAD_LETTERS) !== true) await mesh.catchUp(timeoutMs)
-    if (mesh.registry?.actors.has(DEAD_LETTERS) !== true) return []
+    if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) await mesh.catchUp(timeoutMs)
+    if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) return []
     const letters = (await call('list', [query], timeoutMs)) as readonly Letter[]
     return letters.map(
       ({
@@ -300,6 +320,16 @@ export class DeadLetters {
     if (!Array.isArray(ids))
       throw new BadInputError('give a list of the IDs of dead letters, such as [letter.id]')
     if (ids.length > 0) await this.#init.call(how, [ids])
+  }
+
+  /** Removes the letters for an actor or a type that is being deleted. If that takes long, it goes on in the background. */
+  async erase(deleted: string): Promise<void> {
+    const { mesh, clock, call, logger } = this.#init
+    if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) return
+    const erased = call('erase', [deleted, clock.wall() + ERASE_MS], NO_LIMIT_MS).catch((err: unknown) =>
+      logger.warn({ deleted, err }, 'a deleted actor may still have dead letters: see "mesh dead-letters"'),
+    )
+    await within(clock, erased, ERASE_MS, undefined)
   }
 
   /** A send of the app has failed. The mesh keeps it, or the log says that it is lost. */
@@ -344,7 +374,7 @@ export class DeadLetters {
   registryChanged(): void {
     const { mesh, call } = this.#init
     if (this.#offered === mesh.boot || !mesh.admitted || !isHost(mesh)) return
-    if (mesh.registry?.actors.get(DEAD_LETTERS)?.notice === undefined) return
+    if (mesh.registry?.shards.get(DEAD_LETTERS)?.notices === undefined) return
     this.#offered = mesh.boot
     outside(() => call('retryWith', [mesh.boot])).catch(() => {
       this.#offered = undefined

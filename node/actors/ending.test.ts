@@ -14,14 +14,14 @@ class Order extends Actor<{ items: number }> {
     return ++this.state.items
   }
   async finish(how: How) {
-    await runtime[how]('Order', this.context.name)
+    await runtime.delete('Order', this.context.name, { keepName: how === 'stop' })
     return ++this.state.items
   }
   async letOtherFinish(how: How): Promise<string> {
     return this.context.actor(Order, 'clerk').end(how, this.context.name)
   }
   async end(how: How, name: string) {
-    await runtime[how]('Order', name)
+    await runtime.delete('Order', name, { keepName: how === 'stop' })
     return `${name} ended`
   }
 }

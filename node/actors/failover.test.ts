@@ -53,8 +53,8 @@ describe('failover', () => {
     }
     mesh.crash('b')
     await mesh.clock.run(5000)
-    const { actors, journals, boots } = mesh.registry
-    for (const entry of actors.values())
+    const { shards, journals, boots } = mesh.registry
+    for (const entry of shards.values())
       expect({ key: entry.key, sources: entry.sources }).toEqual({ key: entry.key, sources: [] })
     for (const journal of journals.values()) expect(boots.get(journal.boot)?.status).toBe('live')
     for (let index = 0; index < 30; index++) {
@@ -248,12 +248,12 @@ describe('failover', () => {
     await mesh.await(runtime.ref(Store, 's').put('big', big))
     await mesh.await(runtime.ref(Store, 's').put('small', 'after'))
     for (let round = 0; round < 4; round++) {
-      const { key: actor, epoch } = mesh.registry.actors.groupOf('Store/s' as ActorKey)!
+      const { key: actor, epoch } = mesh.registry.shards.of('Store/s' as ActorKey)!
       const keepers = new Set(
         [...mesh.registry.journals.values()].flatMap((log) => log.keepers.map((keeper) => keeper.peer)),
       )
       const to = [...mesh.nodes.keys()].find((name) => !keepers.has(name)) ?? mesh.node('b').peer.self
-      await mesh.await(mesh.node('a').peer.command({ kind: 'move', actor, epoch, to }))
+      await mesh.await(mesh.node('a').peer.command({ kind: 'move', shard: actor, epoch, to }))
       await mesh.untilTrue(() => mesh.hostOf('Store/s') === to || round > 2)
       const back = await mesh.await(runtime.ref(Store, 's').get('big'))
       expect(Buffer.compare(back as Uint8Array, big)).toBe(0)
@@ -261,3 +261,18 @@ describe('failover', () => {
     }
   })
 })
+
+test.each([0, 50])(
+  'a shard that returns to its owner keeps its actors, with an idle time of %d ms',
+  async (idleMs) => {
+    const mesh = runtimeMesh()
+    const { runtime, peer } = await mesh.add('a', [Counter], { limits: { idleMs } })
+    await mesh.await(runtime.ref(Counter, 'x').increment(7))
+    await mesh.clock.run(1000)
+    const { key, epoch } = [...mesh.registry.shards.values()][0]!
+    await mesh.await(peer.command({ kind: 'move', shard: key, epoch, to: peer.self }))
+    await mesh.clock.run(5000)
+    expect(mesh.registry.shards.get(key)).toMatchObject({ epoch: epoch + 1, sources: [] })
+    expect(await mesh.await(runtime.ref(Counter, 'x').get())).toBe(7)
+  },
+)

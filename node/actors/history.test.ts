@@ -149,8 +149,8 @@ describe('history', () => {
     expect(numbers.size).toBe(soon.records[0]!.record)
     // Its state is copied, so nobody needs the journal of the lost host any more.
     await mesh.untilTrue(() => {
-      const { actors, journals } = mesh.node(at!).peer.registry!
-      const isCopied = actors.groupOf(actorKey('Diary', 'x'))!.sources.length === 0
+      const { shards, journals } = mesh.node(at!).peer.registry!
+      const isCopied = shards.of(actorKey('Diary', 'x'))!.sources.length === 0
       return isCopied && [...journals.values()].every(({ status }) => status.kind === 'open')
     })
     const later = await mesh.await(diary(mesh, at!).history())
@@ -259,13 +259,13 @@ test('a state of an older version is migrated when it is restored', async () => 
   for (const keeper of 'klmn') await mesh.add(keeper, []) // enough, so that no later peer makes it roll
   for (const line of ['one', 'two']) await mesh.await(diary(mesh, 'a').write(line))
   for (const name of 'bc') await mesh.add(name, [Dated])
-  const { key: actor, epoch } = mesh.registry.actors.groupOf(actorKey('Diary', 'x'))!
+  const { key: actor, epoch } = mesh.registry.shards.of(actorKey('Diary', 'x'))!
   // The actor moves to a peer with the newer class. Its old home and journal remain.
   mesh
     .node('a')
-    .peer.command({ kind: 'move', actor, epoch, to: peerId('b') })
+    .peer.command({ kind: 'move', shard: actor, epoch, to: peerId('b') })
     .catch(() => {})
-  await mesh.untilTrue(() => mesh.registry.actors.groupOf(actor)!.home?.startsWith('b/') === true)
+  await mesh.untilTrue(() => mesh.registry.shards.of(actor)!.home?.startsWith('b/') === true)
   const ref = mesh.node('b').runtime.ref(Dated, 'x')
   expect(await mesh.await(ref.all())).toEqual(['day of one', 'day of two'])
   await mesh.await(ref.rewind({ record: 2 }))

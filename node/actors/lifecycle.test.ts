@@ -28,9 +28,9 @@ describe('lifecycle', () => {
     await mesh.await(counter.increment(1))
     for (let round = 0; round < 6; round++) {
       const calls = Array.from({ length: 10 }, () => counter.slowly(1, 5))
-      const { key: actor, epoch } = mesh.registry.actors.groupOf('Counter/x' as ActorKey)!
+      const { key: actor, epoch } = mesh.registry.shards.of('Counter/x' as ActorKey)!
       const to = [...mesh.nodes.keys()].find((name) => name !== mesh.hostOf('Counter/x'))!
-      void peer.command({ kind: 'move', actor, epoch, to })
+      void peer.command({ kind: 'move', shard: actor, epoch, to })
       await mesh.await(Promise.all(calls))
       await mesh.untilTrue(() => mesh.hostOf('Counter/x') === to)
     }
@@ -44,8 +44,8 @@ describe('lifecycle', () => {
     await mesh.await(runtime.ref(Counter, 'x').increment(7))
     const home = mesh.hostOf('Counter/x')
     for (const to of ['a', 'b', 'c'].filter((name) => name !== home).concat(home)) {
-      const { key: actor, epoch } = mesh.registry.actors.groupOf('Counter/x' as ActorKey)!
-      void peer.command({ kind: 'move', actor, epoch, to: mesh.node(to).peer.self })
+      const { key: actor, epoch } = mesh.registry.shards.of('Counter/x' as ActorKey)!
+      void peer.command({ kind: 'move', shard: actor, epoch, to: mesh.node(to).peer.self })
       await mesh.untilTrue(() => mesh.hostOf('Counter/x') === to)
     }
     expect(await mesh.await(runtime.ref(Counter, 'x').get())).toBe(7)
@@ -68,7 +68,7 @@ describe('lifecycle', () => {
     const mesh = await peers('abc')
     const { runtime } = mesh.node('a')
     await mesh.await(runtime.ref(Counter, 'x').increment(1))
-    await mesh.await(runtime.stop('Counter', 'x'))
+    await mesh.await(runtime.delete('Counter', 'x', { keepName: true }))
     expect(await mesh.await(failure(mesh.node('b').runtime.ref(Counter, 'x').get()))).toBeInstanceOf(
       ActorDiedError,
     )

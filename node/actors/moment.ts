@@ -22,6 +22,7 @@ import { type MeshHandle, question, SilentPeer } from '../driver/mesh-handle.ts'
 import type { Clock } from '../ports.ts'
 import { sleep, within } from '../timing.ts'
 import type { Unfinished } from './activation/activity.ts'
+import { DEAD_LETTERS } from './agenda/failed-work.ts'
 import type { Home } from './host/home.ts'
 
 /** Calls have this time to end. The moment does not wait for longer ones (M1). */
@@ -212,6 +213,9 @@ export class Moments {
       ({ forMs, isHalfDone }, waitedMs) =>
         Math.max(forMs, waitedMs) < (drains && isHalfDone ? QUIET_MS : BRIEF_MS), // M7
     )
+    // A backup has the dead letters from their last snapshot on, which may still have those of a deleted actor.
+    const letters = host.awake(DEAD_LETTERS)
+    if (letters?.isLeaving === false) letters.live?.log.writeSnapshot().catch(() => {})
     const written = host.written().then(() => host.unfinished().length === 0)
     return within(this.#init.clock, written, WRITE_MS, false)
   }

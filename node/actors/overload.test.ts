@@ -239,7 +239,7 @@ describe('what a refusal says', () => {
     const { peer: caller } = mesh.node('b')
     const held = vi.spyOn(caller, 'sendService').mockReturnValue(true)
     await mesh.await(mesh.move('Slow/s', 'd'))
-    await mesh.untilTrue(() => caller.registry!.actors.groupOf(actorKey('Slow', 's'))!.epoch > 1)
+    await mesh.untilTrue(() => caller.registry!.shards.of(actorKey('Slow', 's'))!.epoch > 1)
     lost.mockRestore()
     const waiting = slow('c', 'count')
     await mesh.clock.run(100)

@@ -49,22 +49,22 @@ const host = (mesh: RuntimeMesh, name: string) => mesh.node(mesh.hostOf(`Sleeper
 const asleep = (mesh: RuntimeMesh, name: string): Promise<void> =>
   mesh.untilTrue(() => host(mesh, name).passive === 1 && host(mesh, name).live === 0)
 
-test('passive P1: an idle actor leaves memory, and the next call reads it back from this disk', async () => {
+test('[sleep-only-saved]: an idle actor leaves memory, and the next call reads it back from this disk', async () => {
   const mesh = await peers('abc')
   const ref = mesh.node('a').runtime.ref(Sleeper, 'x')
   await mesh.await(ref.increment(5))
   await mesh.await(ref.increment(2))
   await asleep(mesh, 'x')
   expect(made).toBe(1)
-  const { epoch } = mesh.registry.actors.groupOf('Sleeper/x' as ActorKey)!
+  const { epoch } = mesh.registry.shards.of('Sleeper/x' as ActorKey)!
   expect(await mesh.await(ref.peek())).toBe(7)
   await asleep(mesh, 'x')
   expect(await mesh.await(ref.increment(1))).toBe(8)
   expect(made).toBe(3)
-  expect(mesh.registry.actors.groupOf('Sleeper/x' as ActorKey)).toMatchObject({ epoch, restarts: 0 })
+  expect(mesh.registry.shards.of('Sleeper/x' as ActorKey)).toMatchObject({ epoch, restarts: 0 })
 })
 
-test('passive P1: no actor is passivated while a call runs', async () => {
+test('[sleep-only-saved]: no actor is passivated while a call runs', async () => {
   const mesh = await peers('abc')
   const ref = mesh.node('a').runtime.ref(Sleeper, 'x')
   await mesh.await(ref.increment(1))
@@ -76,7 +76,7 @@ test('passive P1: no actor is passivated while a call runs', async () => {
   expect(made).toBe(1)
 })
 
-test('passive P2: errors and results from before a passivation are still the answers to retries after it', async () => {
+test('[sleeper-keeps-answers]: errors and results from before a passivation are still the answers to retries after it', async () => {
   const mesh = await peers('abc')
   await mesh.await(mesh.node('a').runtime.ref(Sleeper, 'x').increment(1))
   const { peer, runtime } = mesh.node(['b', 'c'].find((each) => each !== mesh.hostOf('Sleeper/x'))!)
@@ -113,7 +113,7 @@ test('a passivated actor moves and stops like any other', async () => {
   expect(await mesh.await(runtime.ref(Sleeper, 'x').increment(1))).toBe(4)
   await asleep(mesh, 'x')
   expect(mesh.node(from).runtime.passive).toBe(0)
-  await mesh.await(runtime.stop('Sleeper', 'x'))
+  await mesh.await(runtime.delete('Sleeper', 'x', { keepName: true }))
   await mesh.clock.run(100)
   expect(mesh.node(to).runtime.passive).toBe(0)
 })
@@ -130,7 +130,7 @@ test('a roll copies a passivated actor without making an object, so old journals
   await mesh.clock.run(3 * IDLE_MS)
   expect(made).toBe(before)
   const open = [...mesh.registry.journals.values()].filter(({ status }) => status.kind === 'open')
-  expect([...mesh.registry.actors.values()].flatMap(({ sources }) => sources)).toEqual([])
+  expect([...mesh.registry.shards.values()].flatMap(({ sources }) => sources)).toEqual([])
   expect(mesh.registry.journals.size).toBe(open.length)
   for (const name of 'abc') expect(mesh.node(name).runtime.live).toBe(0)
   for (let index = 0; index < 20; index++)

@@ -67,7 +67,7 @@ export class Refs {
         checkOpen()
         checkHost(mesh, 'rewinding an actor')
         // Sent at once for a known actor, so that the calls of one caller keep their order.
-        if (!mesh.registry?.actors.groupOf(target.key)) await directory.entryOf(target.key)
+        if (!mesh.registry?.shards.of(target.key)) await directory.entryOf(target.key)
         return (await client().call(target, RESTORE, [record], options, 'system')) as number
       },
     }

@@ -9,12 +9,12 @@ import type { LogStore } from '../../checkpoint/store/port.ts'
 import { MemoryTable, type SortedTable } from '../../checkpoint/store/sorted-table.ts'
 import type { Abilities } from '../../mesh/abilities.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
-import { knownNames } from '../../mesh/peer-names.ts'
 import type { ActorClass, ActorClasses, ActorRef, AnyActor, AnyRef, DeactivateReason } from '../api/actor.ts'
-import type { CreateOptions } from '../api/actor-options.ts'
+import type { CreateOptions, DeleteOptions, RestartOptions } from '../api/actor-options.ts'
 import type { CallOptions } from '../api/call-options.ts'
-import { BadInputError, MeshUnavailableError, UnknownTypeError } from '../api/errors.ts'
+import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { KeyValueStore } from '../api/kv.ts'
+import { checkNames } from '../api/option-names.ts'
 import { outside } from '../api/running-call.ts'
 import type { ActorStatus } from '../api/status.ts'
 import type { Watch } from '../api/watch.ts'
@@ -29,16 +29,15 @@ import type { Activation } from './activation/activation.ts'
 import type { Saved } from './activation/activation-log.ts'
 import type { Activity } from './activation/activity.ts'
 import { isOver } from './activation/callers.ts'
-import { decodeInit } from './activation/system-calls.ts'
 import { DEAD_LETTERS } from './agenda/failed-work.ts'
 import type { HoldAlarm } from './agenda/services.ts'
 import { Backups } from './backup.ts'
 import { CallNumbers } from './call/call-numbers.ts'
 import type { CallServices } from './call/call-services.ts'
 import { Client } from './call/client.ts'
-import { CREATE, type Created, Creation, optionsFor } from './call/creation.ts'
 import { Cycles } from './call/cycles.ts'
 import { Exchange } from './call/exchange.ts'
+import { UnusedShards } from './call/locate.ts'
 import { checkedOptions, type Invoke, makeRef } from './call/ref.ts'
 import { Repeats } from './call/repeats.ts'
 import type { Target } from './call/target.ts'
@@ -46,7 +45,7 @@ import { checkType, makeTarget } from './call/target.ts'
 import { Daemons, daemonsIn } from './daemons.ts'
 import { DeadLetters, deadLetterStoreOn } from './dead-letters.ts'
 import { Directory } from './directory.ts'
-import { Ending } from './ending.ts'
+import { Eraser } from './eraser.ts'
 import type { Executor, OpenExecutor } from './execute/executor.ts'
 import type { LocalExecutorInit } from './execute/local-executor.ts'
 import { headStart } from './host/head-start.ts'
@@ -58,12 +57,12 @@ import { JournalReader } from './journal/journal-reader.ts'
 import { KeyValue } from './kv/kv.ts'
 import { shardOf } from './kv/limits.ts'
 import { KV_TYPE, KvShard } from './kv/shard.ts'
+import { order } from './lifecycle.ts'
 import type { LimitGrant } from './messages/limit-reports.ts'
-import { CLAIM, MEMBER } from './messages/member-questions.ts'
+import { MEMBER } from './messages/member-questions.ts'
 import { Refs } from './refs.ts'
 import { ActorTypes } from './type/known-types.ts'
-import { LIMITS_TYPE, refuseReserved, TERMINATE } from './type/reserved.ts'
-import { optionsOf, shardOptionsOf } from './type/type-info.ts'
+import { CREATE, DELETE, LIMITS_TYPE, RESTART, refuseReserved, TERMINATE } from './type/reserved.ts'
 import { beginPresence } from './watch/presence.ts'
 import { Reader } from './watch/reader.ts'
 import { Subscriptions } from './watch/subscriptions.ts'
@@ -107,6 +106,8 @@ export interface RuntimeInit {
   readonly statusOf?: (actor: ActorKey) => ActorStatus | undefined
 }
 
+type Patience = Pick<CallOptions, 'timeoutMs'>
+
 export class Runtime {
   readonly #mesh: MeshHandle
   readonly #clock: Clock
@@ -121,7 +122,6 @@ export class Runtime {
   readonly directory: Directory
   readonly #reader: JournalReader
   readonly #refs: Refs
-  readonly #creation: Creation
   readonly #cycles: Cycles
   readonly #client: Client
   readonly #subscriptions: Subscriptions
@@ -131,9 +131,9 @@ export class Runtime {
   readonly deadLetters: DeadLetters
   /** Backups of the whole mesh. */
   readonly backups: Backups
+  readonly eraser: Eraser
   /** What people can see of single actors. */
   readonly inspection: Inspection
-  readonly #ending: Ending
   readonly #daemons: Daemons
   readonly #statusOf: NonNullable<RuntimeInit['statusOf']>
   readonly #pause: () => Promise<void>
@@ -184,8 +184,6 @@ export class Runtime {
       mesh,
       clock,
       reader: this.#reader,
-      cipher: this.#cipher,
-      token: () => exchange.token(),
       checkOpen: () => this.#checkOpen(),
     })
     this.directory = directory
@@ -214,15 +212,12 @@ export class Runtime {
       refuse: (frame) => this.#home.host.refuse(frame),
       send: (to, frame) => exchange.notify(to, frame),
     })
-    this.#creation = new Creation({ mesh, clock, cipher: this.#cipher })
-    mesh.answer(CREATE, (referent) => this.#createFor(referent))
-    mesh.answer(MEMBER, (name) => this.#home.host.shards.member(name))
-    mesh.answer(CLAIM, (claim) => this.#home.host.shards.claim(claim))
+    mesh.answer(MEMBER, (name) => this.#home.host.member(name))
     const services: CallServices = {
       mesh,
       clock,
       exchange,
-      creation: this.#creation,
+      unused: new UnusedShards(mesh, clock),
       numbers: new CallNumbers(mesh),
       repeats: new Repeats(clock),
       makeRef: this.#makeRef,
@@ -241,6 +236,7 @@ export class Runtime {
       closed: () => this.#closed,
     })
     this.deadLetters = new DeadLetters({
+      clock,
       mesh,
       makeRef: this.#makeRef,
       logger: this.#logger,
@@ -258,7 +254,6 @@ export class Runtime {
       directory,
       mesh,
       clock,
-      store,
       reader: this.#reader,
       makeRef: this.#makeRef,
       pause: this.#pause,
@@ -268,18 +263,19 @@ export class Runtime {
       client: () => this.#client,
       target: (type, name) => this.#appTarget(type, name, []),
     })
+    this.eraser = new Eraser({ mesh, clock, store, indexes: this.#indexes, logger: this.#logger })
     this.inspection = new Inspection({
       directory,
       history: this.#refs.history,
       makeRef: this.#makeRef,
       home: () => this.#home,
     })
-    this.#ending = new Ending({ mesh, directory, until: (condition, ms) => this.#until(condition, ms) })
     this.#daemons = new Daemons({
       mesh,
       clock,
       types: this.#types.all,
-      create: (info, name) => this.#creation.create(makeTarget(info.name, name, info, [])),
+      create: (info, name) =>
+        this.#order(this.#target(info.name, name, []), CREATE, { timeoutMs: DAEMON_MS }),
       closed: () => this.#closed,
     })
     this.#openExecutor = executorOpener({
@@ -389,45 +385,33 @@ export class Runtime {
     return daemonsIn(this.#mesh.registry, name)
   }
 
-  /**
-   * Creates an actor, even if its name was stopped. (A first call creates only an actor that never existed.) Rejects if
-   * it exists.
-   */
-  async create(
-    type: string | ActorClass,
-    name: string,
-    { init = [], options: own = {} }: CreateOptions = {},
-  ): Promise<void> {
-    checkHost(this.#mesh, 'creating an actor without a call')
-    const { key, info, init: bytes } = this.#appTarget(type, name, init)
-    if (info === undefined)
-      throw new UnknownTypeError(
-        `${String(type)} is not a type of this node. Create its actors on a node that has the class`,
+  /** Creates an actor, even if its name was stopped. Rejects if it exists. */
+  async create(type: string | ActorClass, name: string, options: CreateOptions = {}): Promise<void> {
+    if ('options' in options)
+      throw new BadInputError(
+        'all actors of a type have the options of its class. For other ones, make a subclass with its own static options',
       )
-    const options = optionsFor({ ...info, options: optionsOf(info, own) }, name, this.#mesh.registry)
-    const shardOptions = shardOptionsOf(info, options)
-    const why = await this.directory.create(key, { options, init: bytes, shardOptions, isCopy: false })
-    if (why !== '') throw new BadInputError(`${key} can't be created: ${why}`)
+    checkNames(options, { init: true }, 'options')
+    await this.#order(this.#appTarget(type, name, options.init ?? []), CREATE, { force: true })
   }
 
-  /** Ends an actor; resolves when the registry says so. */
-  async stop(type: string, name: string, timeoutMs?: number): Promise<void> {
-    refuseReserved(type)
-    return this.#ending.stop(type, name, timeoutMs)
+  /** Gives an actor a new object with its state, also a halted one. */
+  async restart(type: string | ActorClass, name: string, how: RestartOptions & Patience = {}): Promise<void> {
+    await this.#order(this.#target(type, name, []), RESTART, how)
   }
-  /** Interrupts an actor. Without `restart`, it is dead. */
-  async kill(type: string, name: string, restart: boolean, timeoutMs?: number): Promise<void> {
-    if (!restart) refuseReserved(type)
-    return this.#ending.kill(type, name, restart, timeoutMs)
+
+  /** Resolves when the actor's tombstone is durable. */
+  async delete(type: string | ActorClass, name: string, how: DeleteOptions & Patience = {}): Promise<void> {
+    await this.#order(this.#appTarget(type, name, []), DELETE, how)
   }
-  /** Starts an actor again with its state, also a halted one. */
-  restart(type: string, name: string): Promise<void> {
-    return this.#ending.restart(type, name)
-  }
-  /** Stops and forgets an actor; resolves when the name is free. */
-  async delete(type: string, name: string, how?: { force?: boolean; timeoutMs?: number }): Promise<void> {
-    refuseReserved(type)
-    return this.#ending.delete(type, name, how)
+
+  #order(target: Target, method: Parameters<typeof order>[2], how: DeleteOptions & Patience): Promise<void> {
+    return order(
+      { mesh: this.#mesh, client: this.#client, deadLetters: this.deadLetters, logger: this.#logger },
+      target,
+      method,
+      how,
+    )
   }
 
   /** Resolves when this boot has no actors in the registry any more. Issue the command `leaving` first. */
@@ -435,9 +419,9 @@ export class Runtime {
     return this.#until(() => this.load() === 0, timeoutMs)
   }
 
-  /** Number of groups that the registry gives to this boot, for placement. */
+  /** Number of shards that the registry gives to this boot, for placement. */
   load(): number {
-    return this.#mesh.registry?.actors.at(this.#mesh.boot).load ?? 0
+    return this.#mesh.registry?.shards.at(this.#mesh.boot).load ?? 0
   }
 
   /** The actors here that have calls, and what these are doing. */
@@ -468,6 +452,7 @@ export class Runtime {
   async finishCalls(withinMs: number): Promise<void> {
     this.#isLeaving = true
     const deadline = this.#clock.now() + withinMs
+    this.#home.host.leaveBy(deadline)
     const until = (condition: () => boolean, mostMs = withinMs): Promise<boolean> =>
       this.#until(condition, Math.min(mostMs, deadline - this.#clock.now()))
     const ofApp = (): readonly object[] => this.#client.ofApp()
@@ -498,6 +483,7 @@ export class Runtime {
     this.#client.look()
     this.#subscriptions.close()
     this.#indexes.stop()
+    this.eraser.stop()
   }
 
   #target(type: string | ActorClass, name: string, init: readonly unknown[]): Target {
@@ -569,23 +555,15 @@ export class Runtime {
       throw new MeshUnavailableError('this node is closed: create another', { executed: 'no' })
   }
 
-  async #createFor({ type, name, init }: Referent): Promise<Created> {
-    const info = this.#types.find(type)
-    if (info === undefined)
-      throw new UnknownTypeError(`${knownNames(this.#mesh)(this.#mesh.self)} does not have the class ${type}`)
-    decodeInit(init, this.#makeRef)
-    return this.#creation.createFor({ ...makeTarget(type, name, info, []), init })
-  }
-
   #follow(store: LogStore): void {
     this.#mesh.onRegistry(() => {
       if (this.#closed) return
       this.#indexes.registryChanged()
-      this.directory.registryChanged()
       this.#home.host.registryChanged()
       this.#client.registryChanged()
       this.#daemons.registryChanged()
       this.deadLetters.registryChanged()
+      this.eraser.registryChanged()
     })
     this.#mesh.onSealed((journal) => {
       if (this.#closed) return
@@ -621,6 +599,7 @@ export class Runtime {
       events: this.#events,
       target: (key, bytes) => ({ ...this.#target(typeOfActor(key), nameOfActor(key), []), init: bytes }),
       deliver: (call, over) => this.#client.deliver(call, over),
+      eraseLetters: (actor) => this.deadLetters.erase(actor),
       reportUse: (...report) =>
         this.#client.call(
           this.#target(LIMITS_TYPE, shardOf(report[0].name), []),
@@ -643,6 +622,9 @@ export class Runtime {
     return outside(() => pollUntil(this.#clock, condition, timeoutMs, () => this.#closed))
   }
 }
+
+/** One attempt to create a daemon. A leave waits for it like for a call of the app. */
+const DAEMON_MS = 2000
 
 /** How long a peer that leaves goes on making calls for an app that always has some open. */
 const LAST_CALLS_MS = 1000

@@ -2,15 +2,14 @@
 // they belong.
 
 import fc from 'fast-check'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { encode } from '../../checkpoint/records/codec.ts'
 import { actorKey } from '../../mesh/ids.ts'
 import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
-import { CREATE } from './call/creation.ts'
+import { Activation } from './activation/activation.ts'
 import { CALL_SERVICE, readFrame } from './messages/frames.ts'
 import { fromFrame } from './messages/remote-error.ts'
 import { Counter } from './test-support/types.ts'
-import { describeType } from './type/type-info.ts'
 
 async function start(): Promise<RuntimeMesh> {
   const mesh = runtimeMesh(7)
@@ -18,45 +17,26 @@ async function start(): Promise<RuntimeMesh> {
   return mesh
 }
 
-const { options } = describeType(Counter)
-const odd = [
-  Uint8Array.of(0xff, 1, 2),
-  encode(7),
-  encode({ copyOf: 'Counter/other' }),
-  encode({ copyOf: 7, init: encode([]) }),
-]
+const odd = [Uint8Array.of(0xff, 1, 2), encode(7), encode({ length: 1 })]
 
-test('an actor with unreadable first arguments ends with the reason on every peer, and the others continue', async () => {
-  const mesh = await start()
-  const { peer } = mesh.node('a')
-  for (const [n, init] of odd.entries())
-    await mesh.await(
-      peer.command({
-        kind: 'create',
-        again: false,
-        actor: actorKey('Counter', `odd ${n}`),
-        options,
-        init,
-        home: null,
-      }),
-    )
-  const others = ['x', 'y', 'z']
-  const count = (name: string): Promise<number> => mesh.node('a').runtime.ref(Counter, name).increment()
-  for (const name of others) await mesh.await(count(name))
-  for (const n of odd.keys())
-    await expect(mesh.await(count(`odd ${n}`))).rejects.toThrow(/dead: .*created with/)
-  const lost = mesh.hostOf('Counter/x')
-  if (lost !== 'a') mesh.crash(lost)
-  for (const name of others) expect(await mesh.await(count(name))).toBe(2)
-})
-
-test('a peer refuses to create an actor with arguments that it cannot read', async () => {
-  const mesh = await start()
-  const body = { type: 'Counter', name: 'odd', init: odd[0]! }
-  const asked = mesh.node('a').peer.ask(mesh.node('b').peer.self, CREATE, body, 5000)
-  await expect(mesh.await(asked)).rejects.toThrow("can't be read")
-  expect(mesh.registry.actors.has(actorKey('Counter', 'odd'))).toBe(false)
-})
+test.each(odd.map((init) => ({ init })))(
+  'a call with unreadable first arguments is refused, and creates nothing (%#)',
+  async ({ init }) => {
+    const mesh = await start()
+    const { runtime } = mesh.node('a')
+    const original = Activation.prototype.receive
+    const spy = vi.spyOn(Activation.prototype, 'receive').mockImplementation(function (
+      this: Activation,
+      frame,
+      reply,
+    ) {
+      original.call(this, { ...frame, init }, reply)
+    })
+    const call = mesh.await(runtime.ref(Counter, 'odd').increment()).finally(() => spy.mockRestore())
+    await expect(call).rejects.toThrow(/created with/)
+    expect(await mesh.await(runtime.ref(Counter, 'odd', 5).increment())).toBe(6)
+  },
+)
 
 test('the names of inherited members are not valid kinds of frame', () => {
   for (const name of Object.getOwnPropertyNames(Object.prototype)) {
@@ -81,7 +61,7 @@ test('a host answers its callers, whatever other frames arrive', async () => {
   const mesh = await start()
   const { peer, runtime } = mesh.node('a')
   expect(await mesh.await(runtime.ref(Counter, 'one').increment())).toBe(1)
-  const { incarnation, epoch } = mesh.registry.actors.groupOf(actorKey('Counter', 'one'))!
+  const { epoch } = mesh.registry.shards.of(actorKey('Counter', 'one'))!
   const text = fc.constantFrom(
     '',
     'x',
@@ -93,7 +73,7 @@ test('a host answers its callers, whatever other frames arrive', async () => {
     'increment',
     peer.boot,
   )
-  const count = fc.constantFrom(0, 1, incarnation, epoch, 2 ** 40)
+  const count = fc.constantFrom(0, 1, epoch, 2 ** 40)
   const bytes = fc.oneof(fc.uint8Array({ maxLength: 9 }), fc.constantFrom(...odd, encode([]), encode(['x'])))
   const id = fc.record({ caller: text, n: count, path: text })
   const version = { incarnation: count, epoch: count }
@@ -106,7 +86,14 @@ test('a host answers its callers, whatever other frames arrive', async () => {
         floors: fc.record({ own: count, all: count }),
         ...version,
       },
-      ...{ chain: fc.array(text), actor: text, method: text, args: bytes, leftMs: fc.constantFrom(0, 50) },
+      ...{
+        chain: fc.array(text),
+        actor: text,
+        method: text,
+        args: bytes,
+        init: bytes,
+        leftMs: fc.constantFrom(0, 50),
+      },
     }),
     fc.record({ kind: fc.constant('cancel'), token: text, id, actor: text }),
     fc.record({ kind: fc.constant('answer'), token: text, answer: fc.record({ kind: text, result: bytes }) }),

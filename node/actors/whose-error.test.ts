@@ -53,7 +53,7 @@ test('the caller of a dead actor gets its end as the error; callers further up g
   const mesh = await peers()
   const { runtime } = mesh.node('a')
   await mesh.await(runtime.ref(Shop, 's').sell('x'))
-  await mesh.await(runtime.stop('Shelf', 'x'))
+  await mesh.await(runtime.delete('Shelf', 'x', { keepName: true }))
   const died = await mesh.await(failure(runtime.ref(Shelf, 'x').take()))
   expect(died).toMatchObject({ code: 'ACTOR_DIED', actor: 'Shelf/x' })
   for (const call of [runtime.ref(Shop, 's').sell('x'), runtime.ref(Street, 'm').sell('s', 'x')]) {

@@ -105,6 +105,11 @@ export interface ActorOptions {
    * from its constructor and create nothing; `onActivate` does not run for them.
    */
   readonly readOnly?: readonly string[]
+  /**
+   * The methods that create the actor. Until one of them has returned, and after a deletion, all other calls, sends and
+   * watches fail with `NOT_FOUND`. With `[]`, only `createActor` does. Default: all methods that are not in `readOnly`.
+   */
+  readonly creates?: readonly string[]
   /** `linearizable` (default), or `local`: read-only methods answer at once from the last durable state, which can be old. */
   readonly reads?: 'linearizable' | 'local'
   /** Default `'every-call'`. */
@@ -120,27 +125,10 @@ export interface ActorOptions {
   readonly history?: { readonly records?: number; readonly days?: number }
 }
 
-/** The options that a single actor can change. */
-export type InstanceOptions = Omit<
-  ActorOptions,
-  | 'checkpoint'
-  | 'checkpointPerMethod'
-  | 'daemon'
-  | 'history'
-  | 'idleMs'
-  | 'isolation'
-  | 'maxRetries'
-  | 'readOnly'
-  | 'reads'
-  | 'retry'
->
-
 /** Options of `createActor`. */
 export interface CreateOptions {
   /** Arguments of the actor's constructor. */
   readonly init?: readonly unknown[]
-  /** Replace the class's options of the same names, for this actor only. */
-  readonly options?: InstanceOptions
 }
 
 /** Options of `restartActor`. */
@@ -154,11 +142,14 @@ export interface RestartOptions {
 
 /** Options of `deleteActor`. */
 export interface DeleteOptions {
-  /** Kills the actor instead of waiting for its running calls. `onDeactivate` does not run. Default false. */
+  /**
+   * Kills the actor instead of waiting for its running calls. `onDeactivate` does not run. An actor with a dedicated shard
+   * is deleted even if no peer can host it, and its undelivered sends are lost then. Default false.
+   */
   readonly force?: boolean
   /**
    * The name stays taken: calls fail with ActorDiedError until `createActor`, or a deletion without this option. The
-   * actor is listed as `stopped`, or as `dead` if it was killed, and takes about 1 KB on every peer. Default false.
+   * actor is listed as `stopped`. Default false.
    */
   readonly keepName?: boolean
 }

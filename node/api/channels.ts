@@ -52,9 +52,7 @@ export interface PeerRecovered {
   /** Since this peer first missed the other one; undefined if it did not. */
   readonly durationMs: number | undefined
   /** Actors by outcome. Those in `waiting` are recovered later, when their keepers return. */
-  readonly actors: Readonly<
-    Record<'recovered' | 'uncertain' | 'lost' | 'waiting' | 'stopped' | 'dead', number>
-  >
+  readonly actors: Readonly<Record<'recovered' | 'uncertain' | 'lost' | 'waiting', number>>
 }
 
 /** A gateway on this peer has answered a client. The answer to a watch is its first value. */

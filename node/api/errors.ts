@@ -31,6 +31,14 @@ export class ActorDiedError extends MeshError {
   }
 }
 
+/** The actor does not exist, and this method does not create it: see the option `creates`. */
+export class NotFoundError extends MeshError {
+  override name = 'NotFoundError'
+  constructor(message: string) {
+    super('NOT_FOUND', message, { executed: 'no' })
+  }
+}
+
 /** The actor has no working host at present, but may return. */
 export class ActorUnavailableError extends MeshError {
   override name = 'ActorUnavailableError'

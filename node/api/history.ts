@@ -10,7 +10,7 @@ export interface HistoryOptions {
 
 /**
  * The cause of a record: a call, the error of a call with a key or a session, an alarm, a workflow, a hook,
- * the actor's agenda, a rewind, or a restore from a backup. A snapshot or release contains the whole state, and is written for the log or
+ * the actor's agenda, `createActor`, `restartActor`, `deleteActor`, a rewind, or a restore from a backup. A snapshot or release contains the whole state, and is written for the log or
  * for the next host. For encrypted actors, the log does not say what was called.
  */
 export type HistoryKind =
@@ -20,6 +20,9 @@ export type HistoryKind =
   | 'workflow'
   | 'hook'
   | 'agenda'
+  | 'create'
+  | 'restart'
+  | 'delete'
   | 'rewind'
   | 'restore'
   | 'snapshot'

@@ -263,6 +263,28 @@ export interface MemberStatus {
   readonly sinceMs: number
 }
 
+/** For {@link MeshNode.erase}. */
+export interface EraseOptions {
+  /** The longest wait in milliseconds; default: ten minutes. The erasure goes on afterwards. */
+  readonly waitMs?: number
+  /** Begins no erasure, and reports on the last one. */
+  readonly check?: boolean | undefined
+}
+
+/** How far an erasure has come (docs/operating/erasing.md). */
+export interface EraseOutcome {
+  /** It covers what was deleted before this time, in wall-clock milliseconds. */
+  readonly at: number
+  /** All peers have finished, so the three lists are empty. */
+  readonly done: boolean
+  /** The peers that have not erased yet. One that is away does it when it returns. */
+  readonly pending: readonly PeerRef[]
+  /** The peers with logs from before a rescue, which the mesh never deletes. */
+  readonly retaining: readonly PeerRef[]
+  /** The shards whose old records are not compacted yet. Each needs a host for that. */
+  readonly shards: readonly string[]
+}
+
 /** The result of a backup (docs/operating/backup.md). */
 export interface BackupOutcome {
   readonly file: string
@@ -309,7 +331,7 @@ export interface ActorsRescue {
   readonly done: boolean
   readonly boot: string
   readonly peer: PeerRef
-  /** The actors that may lose changes, as `<type>/<name>`. `<type> shard <n>` stands for the others of that shard. */
+  /** The actors that may lose changes, by shard: `<type> shard <n>`, or `<type>/<name>` for a dedicated one. */
   readonly actors: readonly string[]
   /** The reason why the recovery waits, if this peer is the head; else empty. */
   readonly waitingFor: string
@@ -325,15 +347,20 @@ export interface LeaveOutcome {
   readonly handedOver: boolean
 }
 
-/** The outcome for one actor of a lost peer. */
+/** The outcome for the actors in one shard of a lost peer. */
 export interface ActorRecovered {
   readonly type: string
-  readonly name: string
+  /** Only for an actor with a dedicated shard. */
+  readonly name: string | undefined
+  /** `<type> shard <n>`, or `<type>/<name>` for a dedicated one. */
+  readonly shard: string
+  /** About how many actors it has. */
+  readonly count: number
   /**
    * `recovered`: with all answered calls. After an accepted loss, `uncertain`: some or all of them may be missing, and
    * `lost`: no record is left, so it begins anew.
    */
-  readonly outcome: 'recovered' | 'uncertain' | 'lost' | 'waiting' | 'stopped' | 'dead'
+  readonly outcome: 'recovered' | 'uncertain' | 'lost' | 'waiting'
   /** The record from which it continues, or why it was not recovered. */
   readonly detail: string
 }
@@ -349,14 +376,17 @@ export interface ActorHere {
 export interface NodeEvents {
   readonly 'peer:joined': PeerRef
   readonly 'peer:lost': PeerRef & { readonly liveness: 'dead' | 'left' }
-  /** For each actor that the report of a lost peer names. Of many actors, it names only some, and counts the rest. */
+  /** Once for each shard that the report of a lost peer names: up to 200, the worst outcomes first. */
   readonly 'actor:recovered': ActorRecovered
   /** An actor was loaded on this peer; `restored`: with a state from a log. */
   readonly 'actor:activated': ActorHere & { readonly restored: boolean }
   /** The actor left this peer's memory: nobody called it for its `idleMs`, or the peer needed the room. */
   readonly 'actor:passivated': ActorHere
-  /** The actor is not on this peer any more. One that has slept for long leaves without this event. */
-  readonly 'actor:left': ActorHere & { readonly reason: 'moved' | 'stopped' | 'dead' }
+  /**
+   * The actor is not on this peer any more. `stopped` comes at each deletion, also at one that frees a kept name. An
+   * actor that has slept for long moves without this event.
+   */
+  readonly 'actor:left': ActorHere & { readonly reason: 'moved' | 'stopped' }
   /**
    * Nobody caught an error of an actor on this peer: in a timer, a callback, or a promise without a handler. The actor
    * and its running calls continue. `error` is the thrown value, or a copy if the actor runs in a worker.
@@ -441,7 +471,7 @@ export interface MeshNode {
   status(): NodeStatus
   members(): readonly MemberStatus[]
   /**
-   * One page of the mesh's actors, also stopped and dead ones. An actor that exists from the first page to the last is
+   * One page of the mesh's actors, also stopped ones. An actor that exists from the first page to the last is
    * on exactly one of them. If any may be missing, `unreadable` says why. Without `type`, the mesh's own actors are
    * listed, too; their types begin with `mesh:`. It reads the logs, also at other peers. Rejects with BAD_INPUT.
    */
@@ -449,12 +479,12 @@ export interface MeshNode {
   /** Where all actors live and who keeps them, from this peer's registry. Asks nobody, so it works in a broken mesh, too. */
   groups(): readonly GroupStatus[]
   /**
-   * Whether the actor was created and not deleted; a stopped or dead one still has its name. Creates nothing. Never false
-   * for an actor that any peer created before, but may be true for one that another peer has just deleted. Rejects with
+   * Whether the actor was created and not deleted; a stopped one still has its name. Creates nothing. It asks the
+   * owner of the name's shard each time, so the answer was true at some moment during the call. Rejects with
    * BAD_INPUT for a name that no actor can have, and with MESH_UNAVAILABLE if nobody can tell within 30 s.
    */
   hasActor(type: ActorClass | string, name: string): Promise<boolean>
-  /** Reports on the actors of lost peers, oldest first. Only the newest reports are kept. */
+  /** Reports on the shards of lost peers, oldest first. Only the newest reports are kept. */
   reports(): readonly Report[]
   /**
    * The measurements of every peer: its methods, its busy actors, its load and its disk. Takes up to two seconds if
@@ -523,21 +553,30 @@ export interface MeshNode {
   expel(peer: string, options?: ExpelOptions): Promise<ExpelOutcome>
   /**
    * Creates an actor before its first call, or again after a deletion with `keepName`.
-   * It may start at once. This peer needs the class.
-   * Rejects with BAD_INPUT if the actor exists or an option is impossible. Rejects with MESH_UNAVAILABLE and
-   * `executed: 'unknown'` if this peer or the actor's host was cut off meanwhile.
+   * Resolves when it has started and is durable. Rejects like a call, and with BAD_INPUT if the actor exists.
    */
   createActor(type: string | ActorClass, name: string, options?: CreateOptions): Promise<void>
   /**
    * Starts an actor again with its state, once its running calls have ended, and forgets its failures. This is how an
-   * actor that is halted by `maxRestarts` continues. Rejects with BAD_INPUT if it does not exist, or has ended for good.
+   * actor that is halted by `maxRestarts` continues. Rejects with BAD_INPUT if it does not exist, or is stopped.
    */
   restartActor(type: ActorClass | string, name: string, options?: RestartOptions): Promise<void>
   /**
-   * Deletes an actor with its state, once its running calls have ended. The next call makes a new actor. Calls that were
-   * waiting fail with ActorDiedError, and do not reach the new one. Rejects with BAD_INPUT if it does not exist.
+   * Deletes an actor with its state, once its running calls have ended. The next call makes a new actor. So does one that
+   * was waiting. Rejects like a call, and with BAD_INPUT if it does not exist.
    */
   deleteActor(type: ActorClass | string, name: string, options?: DeleteOptions): Promise<void>
+  /**
+   * Deletes all actors of a type whose class is gone, with their states, alarms and undelivered sends. Rejects with
+   * BAD_INPUT if it has none, or while a host has the class, even one that is away. After MESH_UNAVAILABLE, call it again.
+   */
+  deleteType(type: string): Promise<void>
+  /**
+   * Removes the data of deleted actors from the files of all peers now, instead of within a week. It rewrites all data while
+   * calls go on, and resolves when the running peers have finished. A repeat of a call to such an actor may then get
+   * CALL_EXPIRED. Rejects with MESH_UNAVAILABLE if there is no head.
+   */
+  erase(options?: EraseOptions): Promise<EraseOutcome>
   /**
    * Writes a backup of the whole mesh, as of one moment, into a file on this machine. {@link restoreBackup} makes a new
    * mesh from it. Running calls get three seconds to end. New calls wait only briefly, and continue while the

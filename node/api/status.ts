@@ -16,13 +16,15 @@ export interface ActorName {
 export interface ActorStatus {
   readonly type: string
   readonly name: string
-  readonly status: 'running' | 'moving' | 'stopping' | 'stopped' | 'dead' | 'waiting'
+  /** `waiting`: it has no host, does not start, or is halted. `stopped`: it was deleted with `keepName`. */
+  readonly status: 'running' | 'moving' | 'stopped' | 'waiting'
   /** Its host; null if it has none. */
   readonly peer: PeerRef | null
   /** Grows with every change of host. */
   readonly epoch: number
+  /** How many owners of its shard have crashed. */
   readonly restarts: number
-  /** Why it is dead or waiting. */
+  /** Why it is waiting. */
   readonly cause?: string
   /**
    * Peers with a complete copy; fewer for a moment after a change of host or keepers. If its shard has archives, which
@@ -39,14 +41,14 @@ export interface ActorStatus {
   readonly unsaved?: number
 }
 
-/** Actors that share their host and their keepers: the members of a shard, or one actor by itself. */
+/** Actors that share their host and their keepers: those of a hashed shard, or one actor by itself. */
 export interface GroupStatus extends Omit<ActorStatus, 'name' | 'durable' | 'unsaved'> {
   /** For a shard: its number, and how many shards a type can have. */
   readonly shard?: { readonly index: number; readonly of: number }
   /** How many actors it has. This follows new ones by a second. */
   readonly count: number
-  /** The names of up to eight of them. */
-  readonly names: readonly string[]
+  /** For one actor: it has a dedicated shard, or is halted, failing, stopped or quarantined. */
+  readonly name?: string
 }
 
 /** Something that one more lost peer would stop or lose. */

@@ -87,7 +87,7 @@ export class DiskWatch {
           // `close` still reaches the store, which gives up its lock if the disk ever answers.
           if (this.#failure && name !== 'close') return Promise.reject(this.#failure)
           const result: unknown = member.apply(target, args)
-          return result instanceof Promise ? this.wait(result) : result
+          return result instanceof Promise ? this.wait(result, name === 'purge') : result
         }
       },
     })
@@ -118,7 +118,8 @@ export class DiskWatch {
     const [oldest] = this.#waiting
     if (oldest === undefined || this.#looks - oldest.looks < PROBE_AFTER_LOOKS) return
     const stuckMs = STUCK_FACTOR * timeoutMs
-    if (!oldest.mayBeLong && (this.#answers - oldest.answers) * LOOK_MS >= stuckMs)
+    const brief = this.#waiting.values().find(({ mayBeLong }) => !mayBeLong)
+    if (brief !== undefined && (this.#answers - brief.answers) * LOOK_MS >= stuckMs)
       return this.#fail('an operation', stuckMs) // W2
     this.#probedAt = this.#looks
     const answered = (): void => {

@@ -13,7 +13,7 @@ import type { RescueResult } from '../../mesh/head/rescue-result.ts'
 import { type ActorKey, type BootId, bootId, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import type { Input } from '../../mesh/input.ts'
 import { InvariantError } from '../../mesh/invariant.ts'
-import type { DamagedCopy, JournalClass, Pointer } from '../../mesh/log-types.ts'
+import type { DamagedCopy, JournalClass, LogFacts, Pointer } from '../../mesh/log-types.ts'
 import { Reach } from '../../mesh/membership/reach.ts'
 import type { Fact, Member, PeerDescription } from '../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
@@ -52,29 +52,8 @@ export interface DriverOptions
   readonly onFatal: (error: Error) => void
 }
 
-const REPEATABLE = new Set<Command['kind']>([
-  'shard',
-  'detach',
-  'noop',
-  'stop',
-  'kill',
-  'restart',
-  'delete',
-  'move',
-  'invite',
-  'redeem',
-  'withdraw',
-])
-
-/**
- * Whether a command may be issued again under a new boot, because a repetition changes nothing more. An exception is
- * the creation of an actor whose name was stopped: it may have been stopped again since. Another one is an accepted
- * loss, which may be over, so that a second one would lose more.
- */
-const isRepeatable = (command: Command): boolean =>
-  command.kind === 'create'
-    ? !command.again && command.shardEpoch === undefined
-    : REPEATABLE.has(command.kind)
+/** These may be issued again under a new boot, because a repetition changes nothing more. A second accepted loss could. */
+const REPEATABLE = new Set<Command['kind']>(['shard', 'noop', 'move', 'invite', 'redeem', 'withdraw'])
 
 const DEFAULT_COMMAND_TIMEOUT_MS = 30_000
 /** A commit takes milliseconds. This time passes only if the majority has just gone. */
@@ -199,6 +178,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   describe(description: Partial<PeerDescription>): void {
     this.#input({ type: 'describe', description })
   }
+  get logsOnDisk(): readonly LogFacts[] {
+    return this.#core?.logsOnDisk ?? []
+  }
   keepJournals(by: string, ms: number): void {
     this.#input({ type: 'keepJournals', by, ms })
   }
@@ -307,7 +289,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
           'no head committed the command in time. Too few peers that keep the registry can be reached',
         )
       } catch (error) {
-        if (!(error instanceof Fenced) || !isRepeatable(command)) throw error
+        if (!(error instanceof Fenced) || !REPEATABLE.has(command.kind)) throw error
       }
     }
   }
@@ -512,7 +494,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       case 'fenced':
         return this.#fenced(effect.old, effect.boot)
       case 'suggested':
-        if (this.#mayMove(effect.move.actor)) this.command(effect.move).catch(() => {}) // the head will suggest it again
+        if (this.#mayMove(effect.move.shard)) this.command(effect.move).catch(() => {}) // the head will suggest it again
         return
       case 'event':
         return this.#options.onEvent(effect.event)

@@ -4,7 +4,7 @@
 import type { Reader } from '../../checkpoint/shapes.ts'
 import type { ActorKey, BootId, LogKey, PeerId } from '../../mesh/ids.ts'
 import type { Stoppable } from '../../mesh/invariant.ts'
-import type { JournalClass, Pointer } from '../../mesh/log-types.ts'
+import type { JournalClass, LogFacts, Pointer } from '../../mesh/log-types.ts'
 import type { Member } from '../../mesh/membership/types.ts'
 import type { Role } from '../../mesh/registry/roles.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
@@ -69,6 +69,8 @@ export interface MeshHandle extends Stoppable {
   readonly registry: RegistryState | undefined
   /** The newest log of the registry that this peer knows, with its keepers. */
   readonly pointer: Pointer | undefined
+  /** The logs whose blocks this store has not deleted. */
+  readonly logsOnDisk: readonly LogFacts[]
   /** True once this boot is admitted in the registry. */
   readonly admitted: boolean
   readonly settings: MeshSettings

@@ -2,6 +2,8 @@
 
 import { peerId } from '../../mesh/ids.ts'
 import type { Report } from '../../mesh/registry/types.ts'
+import { deleteType } from '../actors/lifecycle.ts'
+import { refuseReserved } from '../actors/type/reserved.ts'
 import type { ActorClass, ActorRef, AnyActor, AnyRef, DeactivateReason } from '../api/actor.ts'
 import type { ActorPage, ActorQuery } from '../api/actor-list.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../api/actor-options.ts'
@@ -9,7 +11,15 @@ import type { CallOptions } from '../api/call-options.ts'
 import type { DeadLetter, DeadLetterQuery } from '../api/dead-letters.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../api/inspection.ts'
 import type { KeyValueStore } from '../api/kv.ts'
-import type { Daemon, LeaveOutcome, MemberStatus, NodeEvents, NodeStatus } from '../api/node.ts'
+import type {
+  Daemon,
+  EraseOptions,
+  EraseOutcome,
+  LeaveOutcome,
+  MemberStatus,
+  NodeEvents,
+  NodeStatus,
+} from '../api/node.ts'
 import { checkNames } from '../api/option-names.ts'
 import type { GroupStatus } from '../api/status.ts'
 import { actorPage } from '../ops/observe/actor-pages.ts'
@@ -125,16 +135,20 @@ export abstract class BaseNode {
   }
   async restartActor(type: string | ActorClass, name: string, options: RestartOptions = {}): Promise<void> {
     checkNames(options, { force: true }, 'options')
-    const { runtime } = this.#parts
-    const typeName = runtime.nameOf(type)
-    return options.force ? runtime.kill(typeName, name, true) : runtime.restart(typeName, name)
+    return this.#parts.runtime.restart(type, name, options)
   }
   async deleteActor(type: string | ActorClass, name: string, options: DeleteOptions = {}): Promise<void> {
     checkNames(options, { force: true, keepName: true }, 'options')
-    const { runtime } = this.#parts
-    const typeName = runtime.nameOf(type)
-    if (!options.keepName) return runtime.delete(typeName, name, { force: Boolean(options.force) })
-    return options.force ? runtime.kill(typeName, name, false) : runtime.stop(typeName, name)
+    return this.#parts.runtime.delete(type, name, options)
+  }
+  async deleteType(type: string): Promise<void> {
+    const name = this.#parts.runtime.typeName(type)
+    refuseReserved(name)
+    await deleteType(this.#parts.driver, name)
+    await this.#parts.runtime.deadLetters.erase(name)
+  }
+  erase(options?: EraseOptions): Promise<EraseOutcome> {
+    return this.#parts.runtime.eraser.erase(options)
   }
 
   on<E extends keyof NodeEvents>(event: E, listener: (detail: NodeEvents[E]) => void): () => void {

@@ -18,7 +18,7 @@ import { isHost } from '../driver/rights.ts'
 import { checkKeyOf, ciphersOf, describeKeys, rememberKeys } from '../encryption-key.ts'
 import { registryCodec } from '../net/transport/codec.ts'
 import { peerIdOf, startNetwork } from '../net/transport/index.ts'
-import { auditOf } from '../net/trust/audit.ts'
+import { auditsOf } from '../net/trust/audit.ts'
 import { Credentials } from '../net/trust/credentials.ts'
 import { Doorkeeper } from '../net/trust/doorkeeper.ts'
 import { offerMetrics } from '../ops/metrics/offer.ts'
@@ -93,8 +93,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       if (!started) early.push([code, text])
       else if (!events.emit('warning', { code, text })) logger.warn({ code }, text)
     }
-    const report = (audit: Audit | undefined): void => {
-      if (audit === undefined) return
+    const report = (audit: Audit): void => {
       logger.info({ action: audit.action, by: audit.by.peerId }, audit.text)
       events.emit('audit', audit)
     }
@@ -124,7 +123,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
         if (fatal) return
         if (event.kind === 'fenced') network?.reboot()
         if (event.kind === 'warning') return warn(event.code, withNames(event.text, knownNames(driver)))
-        if (event.kind === 'deed') return report(auditOf(driver, event))
+        if (event.kind === 'deed') return auditsOf(driver, event).forEach(report)
         logger.debug(event, event.kind)
         events.mesh(event)
       },
@@ -232,12 +231,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       warn: (code, text) => driver.warning(code, text),
     })
     const disk = inTime(realClock, () => diskUse(directory.path, store, keptLogs(driver)))
-    const actorView = new ActorView({
-      clock: realClock,
-      driver,
-      runtime,
-      statusOf: (actor) => actorStatusOf(driver, runtime, actor),
-    })
+    const actorView = new ActorView({ clock: realClock, driver, runtime })
     const figures = new Figures({
       mesh: driver,
       runtime,

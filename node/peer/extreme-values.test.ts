@@ -34,11 +34,11 @@ test('a founder that no other peer could read does not start', async () => {
   })
 })
 
-test('the longest name works on every peer, and too large first arguments stop none', async () => {
+test('the longest name works on every peer, and large first arguments stop none', async () => {
   const first = await start()
   const name = 'n'.repeat(512)
   for (const node of [first, await start({ invite: await first.invite() })]) {
-    await expect(node.createActor(Spread, 'large', { init: [new Uint8Array(15e6)] })).rejects.toThrow('8 MiB')
+    await node.createActor(Spread, node.peerId, { init: [new Uint8Array(15e6)] })
     expect(await node.actor(Counter, name).add()).toBe(1)
     await node.deleteActor('Counter', name)
   }

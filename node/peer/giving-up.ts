@@ -1,11 +1,10 @@
 // Continues without a lost majority, because a person decided so: of the registry (rescue), or of the journals of one
-// lost boot (recover). Without `acceptLoss`, both only say what they would do. They report every actor.
+// lost boot (recover). Without `acceptLoss`, both only say what they would do. They report every shard.
 
 import { generationOf, withinGeneration } from '../../mesh/generation.ts'
 import { mayLead } from '../../mesh/head/election.ts'
 import { type BootId, parseBootId, peerOfBoot } from '../../mesh/ids.ts'
 import { isCalled, knownNames, withNames } from '../../mesh/peer-names.ts'
-import { namesIn } from '../../mesh/registry/actor-table.ts'
 import { journalsOf, needsRecovery } from '../../mesh/registry/recover.ts'
 import type { RegistryState } from '../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError, NotNeededError } from '../api/errors.ts'
@@ -68,7 +67,7 @@ export async function recoverBoot(
   const outcome = {
     boot,
     peer: peerRef(driver, peerOfBoot(boot)),
-    actors: actorsOf(state, boot),
+    actors: shardsOf(state, boot),
     waitingFor: withNames(driver.recoveries().get(boot)?.waitingFor ?? '', nameOf),
   }
   const refused = (why: string): NotNeededError =>
@@ -123,14 +122,15 @@ function findBoot(state: RegistryState, target: string, nameOf: (peer: string) =
   )
 }
 
-/** Actors of the boot, and actors that wait for something in its journals. */
-function actorsOf({ actors, journals }: RegistryState, boot: BootId): readonly string[] {
-  return [...actors.values()]
+/** Shards of the boot, and shards that wait for something in its journals. */
+function shardsOf({ shards, journals }: RegistryState, boot: BootId): readonly string[] {
+  return [...shards.values()]
     .filter(
       ({ home, sources }) =>
         home === boot || sources.some(({ journal }) => journals.get(journal)?.boot === boot),
     )
-    .flatMap(namesIn)
+    .filter((shard) => shard.vacancy === undefined)
+    .map(({ key }) => key)
 }
 
 /** Waits until the registry fulfils the condition, or the time is up. Later results are in the reports. */

@@ -1,7 +1,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { expect, onTestFinished, test } from 'vitest'
 import { type BootId, parseActorKey, peerId } from '../../mesh/ids.ts'
-import type { ActorReport } from '../../mesh/registry/types.ts'
+import type { ShardReport } from '../../mesh/registry/types.ts'
 import { type RunningCall, running, runningCall } from '../api/running-call.ts'
 import { NodeEventSource } from './node-events.ts'
 
@@ -94,14 +94,15 @@ test('calls of a listener do not belong to the call that caused the event', () =
 })
 
 const boot = 'p/1' as BootId
-const outcome = (name: string, outcome: ActorReport['outcome']): ActorReport => ({
-  actor: parseActorKey(`Order/${name}`),
+const outcome = (name: string, outcome: ShardReport['outcome']): ShardReport => ({
+  count: 1,
+  shard: parseActorKey(`Order/${name}`),
   outcome,
   detail: `because of ${name}`,
 })
-const reporting = (...actors: readonly ActorReport[]) => ({
+const reporting = (...shards: readonly ShardReport[]) => ({
   nextReport: 2,
-  reports: [{ id: 1, kind: 'lost' as const, at: 0, boot, cause: 'it was silent', actors, more: 0 }],
+  reports: [{ id: 1, kind: 'lost' as const, at: 0, boot, cause: 'it was silent', shards, more: 0 }],
 })
 
 test('without a listener, a fenced peer writes to the log', () => {
@@ -119,15 +120,13 @@ test('without a listener, a fenced peer writes to the log', () => {
 test('without a listener, actors that were not recovered are named in one line of the log', () => {
   const { events, unheard } = source()
   events.registry({ nextReport: 1, reports: [] })
-  const dead = Array.from({ length: 6 }, (_, n) => outcome(`d${n}`, 'dead'))
-  events.registry(
-    reporting(outcome('r', 'recovered'), outcome('s', 'stopped'), outcome('w', 'waiting'), ...dead),
-  )
+  const lost = Array.from({ length: 6 }, (_, n) => outcome(`d${n}`, 'lost'))
+  events.registry(reporting(outcome('r', 'recovered'), outcome('w', 'waiting'), ...lost))
   expect(unheard).toHaveLength(1)
   const [detail, text] = unheard[0]!
   expect(detail).toEqual({ report: 1 })
-  expect(text).toMatch(/Order\/w is waiting: because of w; Order\/d0 is dead.*; and 2 more$/)
-  expect(text).not.toMatch(/Order\/[rs] /)
+  expect(text).toMatch(/Order\/w is waiting: because of w; Order\/d0 is lost.*; and 2 more$/)
+  expect(text).not.toMatch(/Order\/r /)
 })
 
 test('with a listener, the app gets each recovery, and the log none', () => {
@@ -135,10 +134,10 @@ test('with a listener, the app gets each recovery, and the log none', () => {
   const told: unknown[] = []
   events.on('actor:recovered', ({ name, outcome }) => told.push([name, outcome]))
   events.registry({ nextReport: 1, reports: [] })
-  events.registry(reporting(outcome('r', 'recovered'), outcome('d', 'dead')))
+  events.registry(reporting(outcome('r', 'recovered'), outcome('d', 'lost')))
   expect(told).toEqual([
     ['r', 'recovered'],
-    ['d', 'dead'],
+    ['d', 'lost'],
   ])
   expect(unheard).toEqual([])
 })
@@ -153,19 +152,19 @@ test('a recovery is published with the time since the peer was first missed', ()
   const lost = peerId('q')
   const event = { kind: 'peer', peer: lost, boot } as const
   const report = { id: 1, kind: 'lost', at: 0, boot, cause: '', more: 0 } as const
-  const actors = ['recovered', 'recovered', 'waiting'].map(
-    (outcome, n) => ({ actor: parseActorKey(`A/${n}`), outcome, detail: '' }) as ActorReport,
+  const shards = ['recovered', 'recovered', 'waiting'].map(
+    (outcome, n) => ({ count: 1, shard: parseActorKey(`A/${n}`), outcome, detail: '' }) as ShardReport,
   )
   events.registry({ reports: [], nextReport: 1 })
   events.mesh({ ...event, before: 'alive', after: 'suspect' })
   events.mesh({ ...event, before: 'suspect', after: 'dead' })
-  events.registry({ reports: [{ ...report, actors }], nextReport: 2 })
+  events.registry({ reports: [{ ...report, shards }], nextReport: 2 })
   expect(told).toEqual([
     {
       peer: 'p',
       lost: 'q',
       durationMs: expect.any(Number),
-      actors: { recovered: 2, uncertain: 0, lost: 0, waiting: 1, stopped: 0, dead: 0 },
+      actors: { recovered: 2, uncertain: 0, lost: 0, waiting: 1 },
     },
   ])
 })

@@ -6,7 +6,7 @@ import type { MeshEvent } from '../../mesh/effect.ts'
 import { withinGeneration } from '../../mesh/generation.ts'
 import {
   type ActorKey,
-  isShard,
+  isHashed,
   nameOfActor,
   type PeerId,
   peerId,
@@ -135,11 +135,11 @@ export class NodeEventSource {
     }
   }
 
-  #publish({ boot, actors }: Report): void {
+  #publish({ boot, shards }: Report): void {
     const lost = peerOfBoot(boot)
     const since = this.#missedAt.get(lost)
-    const counts = { recovered: 0, uncertain: 0, lost: 0, waiting: 0, stopped: 0, dead: 0 }
-    for (const { outcome, count = 1 } of actors) counts[outcome] += count
+    const counts = { recovered: 0, uncertain: 0, lost: 0, waiting: 0 }
+    for (const { outcome, count } of shards) counts[outcome] += count
     const durationMs = since === undefined ? undefined : performance.now() - since
     peerRecovered.publish({ peer: this.#self, lost, durationMs, actors: counts })
   }
@@ -148,16 +148,15 @@ export class NodeEventSource {
     if (!this.emit('fenced', detail)) this.#unheard(detail, FENCED_TEXT)
   }
 
-  #recovered({ id, actors }: Report): void {
+  #recovered({ id, shards }: Report): void {
     const bad: string[] = []
     const hasListener = this.#emitter.listenerCount('actor:recovered') > 0
-    for (const { actor, outcome, detail: raw } of actors) {
+    for (const { shard, count, outcome, detail: raw } of shards) {
       if (outcome === 'recovered' && !hasListener) continue // Its callers would wait for a text that nobody reads.
       const detail = withNames(raw, (peer) => this.#describe(peerId(peer)).name)
-      const event = { type: typeOfActor(actor), name: nameOfActor(actor), outcome, detail }
-      const isHeard = !isShard(actor) && this.emit('actor:recovered', event)
-      if (!isHeard && outcome !== 'recovered' && outcome !== 'stopped')
-        bad.push(`${actor} is ${outcome}: ${detail}`)
+      const name = isHashed(shard) ? undefined : nameOfActor(shard)
+      const event = { type: typeOfActor(shard), name, shard, count, outcome, detail }
+      if (!this.emit('actor:recovered', event)) bad.push(`${shard} is ${outcome}: ${detail}`)
     }
     if (bad.length === 0) return
     const more = bad.length - MAX_LISTED

@@ -12,17 +12,16 @@ import {
 } from '../../checkpoint/records/backup-file.ts'
 import type { Cipher } from '../../checkpoint/records/cipher.ts'
 import { decode, encode } from '../../checkpoint/records/codec.ts'
-import { InvalidProofError } from '../../checkpoint/store/errors.ts'
 import { openHypercoreStore } from '../../checkpoint/store/hypercore-store.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import { firstOf } from '../../mesh/generation.ts'
 import { bootId, type LogKey, type PeerId } from '../../mesh/ids.ts'
 import { NO_ANCESTORS } from '../../mesh/lineage.ts'
 import type { LogFacts, Pointer } from '../../mesh/log-types.ts'
-import { livingIn } from '../../mesh/registry/actor-table.ts'
 import { snapshotBlocks } from '../../mesh/registry/blocks.ts'
 import { keysInUse } from '../../mesh/registry/keys.ts'
 import { restoreRegistry } from '../../mesh/registry/restored.ts'
+import { livingIn } from '../../mesh/registry/shard-table.ts'
 import { decodeRegistry } from '../../mesh/registry/state.ts'
 import { BadInputError, DataDirectoryError } from '../api/errors.ts'
 import type { NodeOptions, RestoreOutcome } from '../api/node.ts'
@@ -46,15 +45,15 @@ export async function restoreBackup(
   const [begun, identity, secret, keyId] = made as [string, string, string, string]
   try {
     const store = await openHypercoreStore({ directory: begun, random: realRandom.id })
-    const { head, peer } = await read(store, backup, keys).catch(async (error: unknown) => {
+    const { head, peer, logs } = await read(store, backup, keys).catch(async (error: unknown) => {
       await store.close()
       throw error
     })
     if (peer) await writePrivateFile(identity, peer.identity)
     if (peer?.keyId !== undefined) await writeCheckedFile(keyId, { ids: [peer.keyId] })
     const self = peerIdOf(await loadIdentity(identity))
-    const restored = await (peer ? comeBack(store, self, peer) : found(store, self, head!)).finally(() =>
-      store.close(),
+    const restored = await (peer ? comeBack(store, self, peer) : found(store, self, head!, logs)).finally(
+      () => store.close(),
     )
     const own = peer ? peer.secret : createSecret()
     if (own) await writeSecretFile(secret, own)
@@ -77,12 +76,16 @@ async function checkEmpty(path: string): Promise<void> {
     )
 }
 
+/** For each journal of a backup, the log with its blocks here. The old key has not signed the filtered blocks. */
+type NewLogs = ReadonlyMap<LogKey, LogKey>
+
 /** Reads the whole file, which must be complete, and puts the blocks into the store. */
 async function read(
   store: LogStore,
   backup: string,
   keys: readonly Cipher[],
-): Promise<{ readonly head?: BackupHead; readonly peer?: PeerHead }> {
+): Promise<{ readonly head?: BackupHead; readonly peer?: PeerHead; readonly logs: NewLogs }> {
+  const logs = new Map<LogKey, LogKey>()
   const found: { head?: BackupHead; peer?: PeerHead } = {}
   await readBackup(
     backup,
@@ -93,11 +96,10 @@ async function read(
       peer: (value) => {
         found.peer = value
       },
-      piece: ({ log, proofs }) =>
-        store.ingest(log, proofs).catch((error: unknown) => {
-          if (error instanceof InvalidProofError) throw new BackupUnreadable(backup, 'it is damaged', error)
-          throw error
-        }),
+      piece: async ({ log, blocks }) => {
+        if (!logs.has(log)) logs.set(log, await store.createLog())
+        for (const block of blocks) await store.append(logs.get(log)!, block)
+      },
     },
     keys,
   )
@@ -109,8 +111,9 @@ async function read(
   if (isEncrypted && keys.length === 0)
     throw new BackupUnreadable(backup, 'it names an encryption key, but was not made with that key')
   for (const [log, length] of found.head?.logs ?? [])
-    if ((await store.length(log)) !== length) throw new BackupUnreadable(backup, 'a part of it is missing')
-  return found
+    if (!logs.has(log) || (await store.length(logs.get(log)!)) !== length)
+      throw new BackupUnreadable(backup, 'a part of it is missing')
+  return { ...found, logs }
 }
 
 async function comeBack(
@@ -122,13 +125,21 @@ async function comeBack(
   return { kind: 'peer', peerId: self, meshId: pointer.meshId, at, actors: 0 }
 }
 
-async function found(store: LogStore, self: PeerId, head: BackupHead): Promise<RestoreOutcome> {
-  const ends = new Map<LogKey, { readonly length: number; readonly hash: string }>()
-  for (const [log, length] of head.logs) ends.set(log, { length, hash: await store.hash(log, length) })
+async function found(
+  store: LogStore,
+  self: PeerId,
+  head: BackupHead,
+  made: NewLogs,
+): Promise<RestoreOutcome> {
+  const ends = new Map<LogKey, { readonly key: LogKey; readonly length: number; readonly hash: string }>()
+  for (const [log, length] of head.logs) {
+    const key = made.get(log)!
+    ends.set(log, { key, length, hash: await store.hash(key, length) })
+  }
   const table = decodeRegistry(head.registry)
   const key = await store.createLog()
   const keeper = { peer: self, store: store.facts.storeId }
-  restoreRegistry(table, { meshId: key, keeper, ends })
+  restoreRegistry(table, { meshId: key, keeper, logs: ends })
   const term = firstOf(table.lostOrders.length)
   const facts = (log: LogKey, logClass: LogFacts['class'], order: number): LogFacts => ({
     key: log,
@@ -150,5 +161,5 @@ async function found(store: LogStore, self: PeerId, head: BackupHead): Promise<R
   }
   const all = [facts(key, 'registry', term), ...logs]
   await store.persist({ pointer, logs: Object.fromEntries(all.map((each) => [each.key, each])) })
-  return { kind: 'mesh', peerId: self, meshId: key, at: head.at, actors: livingIn(table.actors.values()) }
+  return { kind: 'mesh', peerId: self, meshId: key, at: head.at, actors: livingIn(table.shards.values()) }
 }

@@ -1,19 +1,19 @@
 // Finds actors whose class no peer of the mesh has. Usually somebody renamed the class, and its actors seem to be gone.
 
 import { type PeerId, typeOfActor } from '../../mesh/ids.ts'
-import { livingIn } from '../../mesh/registry/actor-table.ts'
+import { livingIn } from '../../mesh/registry/shard-table.ts'
 import type { RegistryState } from '../../mesh/registry/types.ts'
 import { isReserved } from '../actors/type/reserved.ts'
 
 /** A text about them, or undefined if there are none. `own`: the types of this peer. Peers that are away count as well. */
 export function typesWithoutClass(
-  { actors, peers }: Pick<RegistryState, 'actors' | 'peers'>,
+  { shards, peers }: Pick<RegistryState, 'shards' | 'peers'>,
   self: PeerId,
   own: readonly string[],
 ): string | undefined {
   const counts = new Map<string, number>()
-  for (const [type, groups] of Map.groupBy(actors.values(), ({ key }) => typeOfActor(key)))
-    if (livingIn(groups) > 0) counts.set(type, livingIn(groups))
+  for (const [type, ofType] of Map.groupBy(shards.values(), ({ key }) => typeOfActor(key)))
+    if (livingIn(ofType) > 0) counts.set(type, livingIn(ofType))
   const others = [...peers.values()].filter(({ peer }) => peer !== self).flatMap(({ types }) => types)
   const known = new Set([...own, ...others])
   const lost = [...counts].filter(([type]) => !known.has(type))
@@ -25,5 +25,5 @@ export function typesWithoutClass(
     fresh.length === 0
       ? 'start a peer that has the class'
       : `if ${fresh.join(' or ')} is that class under a new name, give it the old one: createNode({ actors: { ${first[0]}: ${fresh[0]} } })`
-  return `no peer has the class of some actors any more: ${said}. Their states are kept until a peer has it; ${renamed}`
+  return `no peer has the class of some actors any more: ${said}. Their states are kept until a peer has it; ${renamed}. "mesh delete --all ${first[0]}" or node.deleteType discards them`
 }

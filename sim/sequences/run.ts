@@ -18,6 +18,7 @@ import { Ledger, type Listed, type Seen } from '../ledger.ts'
 import { Machines } from '../machines.ts'
 import { judge, type SeedResult, type Shown } from '../swarm/judge.ts'
 import { lastCall } from '../swarm/last-calls.ts'
+import { ledgerOf } from '../swarm/placing.ts'
 import { type Event, type Kind, MACHINES, mirrored, partsOf, sequences } from './events.ts'
 
 /** Idle virtual time is most of the cost of a run, so the longest time-outs are shorter than usual. */
@@ -82,10 +83,7 @@ class SequenceRun {
   #wasSetAside = false
 
   constructor(size: 3 | 5, seed: number, trace: Shown['trace']) {
-    class KeptLedger extends Ledger {
-      static readonly actorName = 'Ledger'
-      static override readonly options = { ...Ledger.options, keepers: size }
-    }
+    const KeptLedger = ledgerOf('Ledger', Ledger, { keepers: size }, this.history.lives)
     this.#trace = trace
     this.#ids = Array.from({ length: size }, (_, index) => nameOf(index))
     this.mesh = new SimMesh({
@@ -93,11 +91,12 @@ class SequenceRun {
       settings: SETTINGS,
       types: ['Ledger'],
       wire: false,
+      abilities: (id) => this.#runtimes.get(this.mesh.peers.get(id)!)!.abilities,
       onStart: (peer) => {
         const { driver: mesh, store, clock } = peer
         this.#invariants.watch(peer)
-        mesh.onRegistry(({ actors }) => {
-          this.#wasSetAside ||= [...actors.values()].some(({ trials }) => trials?.some(isSetAside))
+        mesh.onRegistry(({ shards }) => {
+          this.#wasSetAside ||= [...shards.values()].some(({ trials }) => trials?.some(isSetAside))
         })
         this.#runtimes.set(
           peer,
@@ -154,9 +153,9 @@ class SequenceRun {
     for (const peer of mesh.peers.values()) {
       const { id, driver } = peer
       await mesh.await(this.#write(peer, id))
-      const { key: actor, epoch, home } = driver.registry!.actors.groupOf(actorKey('Ledger', id))!
+      const { key: shard, epoch, home } = driver.registry!.shards.of(actorKey('Ledger', id))!
       if (peerOfBoot(home!) === id) continue
-      await mesh.await(driver.command({ kind: 'move', actor, epoch, to: id }))
+      await mesh.await(driver.command({ kind: 'move', shard, epoch, to: id }))
       await mesh.await(this.#write(peer, id))
     }
   }

@@ -2,6 +2,7 @@
 // are counted. Those that last end by themselves, or when the world is healed.
 
 import type { PeerId } from '../../mesh/ids.ts'
+import type { DeleteOptions } from '../../node/api/actor-options.ts'
 import { around, behindBridge, cutPairs, type Pairs, ring } from '../cuts.ts'
 import { slowLoop } from '../slow-loop.ts'
 import type { FaultKind } from './profile.ts'
@@ -215,50 +216,25 @@ const FAULTS: Readonly<Record<FaultKind, Inject>> = {
     return true
   },
   'old-disk': putOldDiskBack,
-  'stop-actor': (world) => {
-    const actor = world.pick(world.work.actors)!
-    const at = oneOf(world)
-    const runtime = at && world.work.runtimes.get(at)
-    if (!runtime) return false
-    const again = (): Promise<void> => runtime.create(actor.type, actor.name).catch(() => {})
-    world.work.history.lives.asked(actor.key)
-    runtime.stop(actor.type, actor.name, 5000).then(again, again)
-    return true
-  },
+  'stop-actor': onOne((world, id) => {
+    const { mesh, work } = world
+    const actor = world.pick(work.actors)!
+    const runtime = work.runtimes.get(id)!
+    world.history.lives.freed(actor.key)
+    void work
+      .delete(mesh, mesh.peers.get(id)!, actor, { keepName: true })
+      .then(() => runtime.create(actor.type, actor.name).catch(() => {}))
+  }),
   'kill-actor': (world) => {
     const actor = world.pick(world.movable)!
     const at = oneOf(world)
     const runtime = at && world.work.runtimes.get(at)
     if (!runtime) return false
-    runtime.kill(actor.type, actor.name, true, 5000).catch(() => {})
+    runtime.restart(actor.type, actor.name, { force: world.random() < 0.7, timeoutMs: 5000 }).catch(() => {})
     return true
   },
-  'end-actor': (world) => {
-    const actor = world.pick(world.work.actors)!
-    const at = oneOf(world)
-    const runtime = at && world.work.runtimes.get(at)
-    if (!runtime) return false
-    world.work.history.lives.asked(actor.key)
-    runtime.kill(actor.type, actor.name, false, 5000).catch(() => {})
-    return true
-  },
-  'delete-actor': (world) => {
-    const actor = world.pick(world.work.actors)!
-    const at = oneOf(world)
-    const runtime = at && world.work.runtimes.get(at)
-    if (!runtime) return false
-    const { lives } = world.work.history
-    const start = world.now
-    lives.asked(actor.key)
-    runtime.delete(actor.type, actor.name, { timeoutMs: 5000 }).then(
-      // A read that is answered later could fall between the last reads, which the checker considers simultaneous.
-      () => {
-        if (world.work.running) lives.deleted(actor.key, start, world.now)
-      },
-      () => {},
-    )
-    return true
-  },
+  'end-actor': onOne((world, id) => deleteOne(world, id, { force: true, keepName: true })),
+  'delete-actor': onOne((world, id) => deleteOne(world, id, { force: world.random() < 0.3 })),
   'lose-thread': (world) => {
     const threads = world.live.flatMap(({ id }) => world.work.threads.get(id) ?? [])
     return world.pick(threads.filter(({ size }) => size > 0))?.lose() === true
@@ -267,10 +243,10 @@ const FAULTS: Readonly<Record<FaultKind, Inject>> = {
     const actor = world.pick(world.movable)!
     const from = world.pick(world.live)
     const to = world.pick(world.live)
-    const entry = from?.driver.registry?.actors.groupOf(actor.key)
+    const entry = from?.driver.registry?.shards.of(actor.key)
     if (!from || !to || !entry) return false
     from.driver
-      .command({ kind: 'move', actor: entry.key, epoch: entry.epoch, to: to.id }, 5000)
+      .command({ kind: 'move', shard: entry.key, epoch: entry.epoch, to: to.id }, 5000)
       .catch(() => {})
     return true
   },
@@ -306,6 +282,11 @@ async function putOldDiskBack(world: World): Promise<boolean> {
   world.goBack(peer.id, old.image)
   await mesh.clock.run(REFUSED_MS, () => world.outdated.size === 0)
   return true
+}
+
+function deleteOne(world: World, from: PeerId, how: DeleteOptions): void {
+  const { mesh, work } = world
+  void work.delete(mesh, mesh.peers.get(from)!, world.pick(work.actors)!, how)
 }
 
 function pause(world: World, id: PeerId, ms: number): void {

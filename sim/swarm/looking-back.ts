@@ -2,8 +2,6 @@
 // records that it lacks.
 
 import type { ActorKey } from '../../mesh/ids.ts'
-import { nextLife } from '../../mesh/registry/life-numbers.ts'
-import type { RegistryState } from '../../mesh/registry/types.ts'
 import type { Runtime } from '../../node/actors/runtime.ts'
 import { MeshError } from '../../node/api/errors.ts'
 import type { ActorHistory } from '../../node/api/history.ts'
@@ -12,7 +10,6 @@ import type { LedgerHistory } from '../history.ts'
 export interface Looker {
   readonly runtime: Runtime
   readonly alive: () => boolean
-  readonly registry: () => RegistryState | undefined
 }
 
 export class LookingBack {
@@ -24,16 +21,13 @@ export class LookingBack {
     this.#history = history
   }
 
-  async list({ runtime, alive, registry }: Looker, { type, name, key }: Named): Promise<void> {
-    const life = (): number | undefined => {
-      const state = registry()
-      return state?.actors.groupOf(key) && (state.actors.get(key) ?? nextLife(state, key)).incarnation
-    }
-    const before = life()
+  async list({ runtime, alive }: Looker, { type, name, key }: Named): Promise<void> {
+    const before = (await quietly(runtime.directory.entryOf(key)))?.incarnation
     const limit = 1 + (this.#listed.size % 20)
     const page = await quietly(runtime.ref(type, name).history({ limit }))
-    if (page === undefined || !alive() || before === undefined || life() !== before) return
+    if (page === undefined || !alive()) return
     for (const problem of gaps(page)) this.#history.wrong.push(`${key}: ${problem}`)
+    if (before === undefined || before !== this.#history.lives.highestIncarnation(key)) return
     for (const { record, kind, method, caller, at } of page.records) {
       const told = `${kind} ${method} by ${caller} at ${at}`
       const known = this.#listed.get(`${key} ${before} ${record}`)

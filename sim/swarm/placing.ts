@@ -2,7 +2,9 @@
 // actor, because three stay to the end.
 
 import type { Placement } from '../../mesh/placement/occupancy.ts'
+import type { ActorOptions } from '../../node/api/actor-options.ts'
 import { DaemonLedger, Ledger, LOOSELY, OwnLedger, OwnWideLedger, WideLedger } from '../ledger.ts'
+import type { Lives } from '../lives.ts'
 import { SIM_ISOLATION } from '../sim-thread.ts'
 
 /** Drawn once per seed. */
@@ -67,24 +69,36 @@ interface Ways {
 }
 
 /** The classes for a seed, under their usual names. */
-export function ledgersOf(work: Work, { loose, own, isolated }: Ways): readonly (typeof Ledger)[] {
-  const asked = asks(work)
-  const daemons = work.daemons ? [DaemonLedger] : []
-  if (!asked && !loose && !own && !isolated) return [...daemons, Ledger, WideLedger]
-  const options = { ...asked, ...(isolated && { isolation: SIM_ISOLATION }) }
-  const Replicated = own ? OwnLedger : Ledger
-  const Wide = own ? OwnWideLedger : WideLedger
-  class DrawnLedger extends Replicated {
-    static readonly actorName = 'Ledger'
-    static override readonly options = {
-      ...Replicated.options,
-      ...options,
-      ...(loose && { checkpoint: LOOSELY }),
+export function ledgersOf(
+  work: Work,
+  { loose, own, isolated }: Ways,
+  lives: Lives,
+): readonly (typeof Ledger)[] {
+  const options = { ...asks(work), ...(isolated && { isolation: SIM_ISOLATION }) }
+  return [
+    ...(work.daemons ? [ledgerOf('DaemonLedger', DaemonLedger, {}, lives)] : []),
+    ledgerOf(
+      'Ledger',
+      own ? OwnLedger : Ledger,
+      { ...options, ...(loose && { checkpoint: LOOSELY }) },
+      lives,
+    ),
+    ledgerOf('WideLedger', own ? OwnWideLedger : WideLedger, options, lives),
+  ]
+}
+
+/** A subclass with further options, whose lives can be checked. */
+export const ledgerOf = (
+  type: string,
+  Base: typeof Ledger,
+  options: ActorOptions,
+  lives: Lives,
+): typeof Ledger =>
+  class DrawnLedger extends Base {
+    static readonly actorName = type
+    static override readonly options = { ...Base.options, ...options }
+    constructor() {
+      super()
+      this.state.life = lives.name(this.context)
     }
   }
-  class DrawnWideLedger extends Wide {
-    static readonly actorName = 'WideLedger'
-    static override readonly options = { ...Wide.options, ...options }
-  }
-  return [...daemons, DrawnLedger, DrawnWideLedger]
-}

@@ -125,7 +125,7 @@ export interface Profile {
   readonly isolated: boolean
   /** Clients read histories. */
   readonly looksBack: boolean
-  /** Clients delete actors, and create others with the same names. */
+  /** Clients delete actors, or let them delete themselves, and create others with the same names. */
   readonly renews: boolean
   /** Clients also make calls that change a ledger only in some states. */
   readonly conditional: boolean

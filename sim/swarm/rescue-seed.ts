@@ -3,15 +3,14 @@
 // still hold:
 //
 //  1. a term is one log by one writer in either generation, and no disk forgets a promise or goes back
-//  2. in the new generation, an epoch of an actor has one home, which is not dead
-//  3. a report names every actor that had a home in the rescued registry
+//  2. in the new generation, an epoch of a shard has one home, which is not dead
+//  3. a report names every shard that had a home in the rescued registry
 //  4. every peer is admitted in one new generation, and every actor gives all callers consistent answers
 
 import { generationOf } from '../../mesh/generation.ts'
 import type { RescueResult } from '../../mesh/head/rescue-result.ts'
 import type { PeerId } from '../../mesh/ids.ts'
 import { majority } from '../../mesh/quorum.ts'
-import { namesIn } from '../../mesh/registry/actor-table.ts'
 import type { SimPeer } from '../../testnet/in-process/mesh.ts'
 import { Assignments } from '../assignments.ts'
 import type { Listed, Seen } from '../ledger.ts'
@@ -50,11 +49,10 @@ export async function runRescueSeed(seed: number): Promise<RescueSeedResult> {
     const see = assignments.watcher(id)
     driver.onRegistry((state) => {
       if (generationOf(state.nextOrder) === 0) return
-      // Later actors live on live boots, which no boot of the old generation is.
+      // Later shards live on live boots, which no boot of the old generation is.
       if (rescued.size === 0)
-        for (const group of state.actors.values())
-          if (group.home !== null && state.boots.get(group.home)?.status !== 'live')
-            for (const key of namesIn(group)) rescued.add(key)
+        for (const { key, home } of state.shards.values())
+          if (home !== null && state.boots.get(home)?.status !== 'live') rescued.add(key)
       see(state)
     })
   }
@@ -142,7 +140,7 @@ async function rescue(world: World, at: PeerId): Promise<number> {
 
 function unreported(world: World, rescued: ReadonlySet<string>): string[] {
   const { reports } = world.live[0]!.driver.registry!
-  const named = new Set<string>(reports.flatMap(({ actors }) => actors.map(({ actor }) => actor)))
+  const named = new Set<string>(reports.flatMap(({ shards }) => shards.map(({ shard }) => shard)))
   const wrong = [...rescued].filter((key) => !named.has(key)).map((key) => `there is no report of ${key}`)
   if (!reports.some(({ kind }) => kind === 'rescue')) wrong.push('there is no report of the rescue')
   const generations = new Set(world.live.map(({ driver }) => driver.pointer!.rescues.join()))
@@ -156,15 +154,8 @@ function unreported(world: World, rescued: ReadonlySet<string>): string[] {
  */
 async function divided(world: World): Promise<string[]> {
   const wrong: string[] = []
-  // A stop that has waited for the last recovery ends a moment after it.
-  await world.mesh.until('no actor is being stopped', () =>
-    world.live.every(({ driver }) =>
-      driver.registry?.actors.values().every(({ status }) => status.kind !== 'stopping'),
-    ),
-  )
   for (const actor of world.work.actors) {
-    // Actors that were being stopped when the registry was lost are stopped by now, and are created again. All others
-    // exist.
+    // Stopped actors are created again.
     const { id: at } = world.pick(world.live)!
     await world.mesh.await(
       world.work.runtimes

@@ -2,10 +2,11 @@
 // and come to rest. Safety and availability are checked all the time, and safety over the whole history at the end.
 
 import type { PeerId } from '../../mesh/ids.ts'
-import type { ActorEntry } from '../../mesh/registry/types.ts'
+import type { ShardEntry } from '../../mesh/registry/types.ts'
 import { MeshError } from '../../node/api/errors.ts'
 import { NotInTime, type SimPeer } from '../../testnet/in-process/mesh.ts'
-import { ABSENT, type Listed, type Seen } from '../ledger.ts'
+import { type Listed, NOBODY, type Seen } from '../ledger.ts'
+import { ONLY_THROWN } from '../lives.ts'
 import { inject } from './faults.ts'
 import { judge, type SeedResult, type Shown } from './judge.ts'
 import { lastCall } from './last-calls.ts'
@@ -69,9 +70,10 @@ async function play(world: World): Promise<void> {
     : []
   const final = await answers(world)
   world.work.history.check(final, world.now)
-  const ended = work.history.lives.ended > 0
-  if (!ended) work.history.checkOwed(final, 'send', letters)
-  if (!ended && !world.counts['clock-jump']) work.history.checkOwed(final, 'alarm', letters)
+  work.history.checkOwed(final, 'send', letters)
+  if (!world.counts['clock-jump']) work.history.checkOwed(final, 'alarm', letters)
+  if (await mesh.await(work.runtimes.get(reader.id)!.has(work.actors[0]!.type, ONLY_THROWN), ANSWERED_MS))
+    work.history.wrong.push('[first-success-creates] calls that threw have created an actor')
   await tidy(world)
   await quiet(world)
 }
@@ -140,10 +142,10 @@ async function agendas(world: World): Promise<void> {
 
 /** The term and every actor's home, according to every peer. */
 function homesOf(world: World): string {
-  const homes = (actors: Iterable<ActorEntry>): string =>
-    Array.from(actors, ({ epoch, status }) => `${epoch}${status.kind}`).join()
+  const homes = (shards: Iterable<ShardEntry>): string =>
+    Array.from(shards, ({ epoch, status }) => `${epoch}${status.kind}`).join()
   return world.live
-    .map(({ driver }) => `${driver.pointer?.key} ${homes(driver.registry?.actors.values() ?? [])}`)
+    .map(({ driver }) => `${driver.pointer?.key} ${homes(driver.registry?.shards.values() ?? [])}`)
     .join()
 }
 
@@ -173,14 +175,18 @@ async function ask(world: World, { type, name, key }: Named, from: PeerId): Prom
   const call = (method: string, ...args: string[]): Promise<unknown> =>
     lastCall(world.mesh, peer, () => runtime.call(type, name, method, args, { timeoutMs: ANSWERED_MS }))
   try {
-    const listed = (await call('all')) as Listed
+    const listed = (await call('all').catch((error: unknown) => {
+      if (error instanceof MeshError && error.code === 'NOT_FOUND') return NOBODY
+      throw error
+    })) as Listed
     const token = `${from}#last`
     const seen = (await call('add', token)) as Seen
     // Calls of dead processes may still be running, and so may a stop that was requested from a frozen peer.
+    // An empty ledger may have been absent or provisional.
     const isOn =
       seen.life === listed.life
         ? seen.size > listed.size
-        : listed.life === ABSENT || world.work.history.lives.mayHaveEnded(key)
+        : seen.life > listed.life && (listed.size === 0 || world.work.history.lives.mayHaveEnded(key))
     if (!isOn)
       world.work.history.wrong.push(`${key}: a write after ${listed.size} tokens was number ${seen.size}`)
     return listed
@@ -188,7 +194,7 @@ async function ask(world: World, { type, name, key }: Named, from: PeerId): Prom
     if (!(error instanceof MeshError)) throw error
     if (error.code === 'ACTOR_DIED') return undefined
     const entries = world.live.map(
-      ({ id, driver }) => `${id}: ${JSON.stringify(driver.registry?.actors.groupOf(key))}`,
+      ({ id, driver }) => `${id}: ${JSON.stringify(driver.registry?.shards.of(key))}`,
     )
     throw new NotInTime(
       `${key} does not answer ${from}: ${error.message}`,

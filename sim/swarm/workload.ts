@@ -5,11 +5,12 @@ import type { Cipher } from '../../checkpoint/records/cipher.ts'
 import { type ActorKey, actorKey, type BootId, type PeerId } from '../../mesh/ids.ts'
 import { Runtime } from '../../node/actors/runtime.ts'
 import type { ActorClass } from '../../node/api/actor.ts'
+import type { DeleteOptions } from '../../node/api/actor-options.ts'
 import { ActorError, MeshError } from '../../node/api/errors.ts'
 import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
 import { LedgerHistory } from '../history.ts'
-import { type Listed, partsOf, type Relayed, type Seen, type Tried } from '../ledger.ts'
-import { ONLY_READ } from '../lives.ts'
+import { type Listed, NOBODY, partsOf, type Relayed, type Seen, type Tried } from '../ledger.ts'
+import { ONLY_READ, ONLY_THROWN } from '../lives.ts'
 import { SimThreads } from '../sim-thread.ts'
 import type { Named } from './looking-back.ts'
 import { LookingBack } from './looking-back.ts'
@@ -23,6 +24,9 @@ const SYNCED = { durability: 'synced' } as const
 /** Short enough that most alarms are due while faults happen. */
 const LONGEST_ALARM_MS = 4000
 
+/** Undefined if the call has failed. */
+type Call = (method: string, ...args: unknown[]) => Promise<Seen | undefined>
+
 export class Workload {
   readonly history = new LedgerHistory()
   readonly #looking = new LookingBack(this.history)
@@ -30,6 +34,8 @@ export class Workload {
   /** The simulated threads of each peer's latest process. */
   readonly threads = new Map<PeerId, SimThreads>()
   readonly actors: readonly Named[]
+  /** Only a forced deletion may drop a shard that has no owner. */
+  readonly #forced = new Set<string>()
   readonly #profile: Profile
   /** Number of actors that can live anywhere. */
   readonly #placed: number
@@ -62,7 +68,7 @@ export class Workload {
   start(mesh: SimMesh, peer: SimPeer, others: readonly ActorClass[], cipher?: Cipher): Runtime {
     const { driver, store, clock } = peer
     const { idleMs, isSliced } = this.#profile
-    const types = [...ledgersOf(this.demand, this.#profile), ...others]
+    const types = [...ledgersOf(this.demand, this.#profile, this.history.lives), ...others]
     const threads = new SimThreads(types, clock, this.#random)
     this.threads.set(peer.id, threads)
     const runtime = new Runtime({
@@ -71,11 +77,25 @@ export class Workload {
       clock,
       types,
       startThread: threads.start,
-      events: { started: (event) => this.history.lives.started(event) },
+      events: {
+        started: (event) => {
+          this.history.lives.started(event)
+          if (driver.registry!.shards.of(event.actor)?.vacancy)
+            this.history.wrong.push(`[vacant-shard-holds-nothing] ${event.actor} runs in a vacant shard`)
+        },
+      },
       limits: { idleMs, ...this.#profile.limits, ...(isSliced && { largeBytes: 0, sliceBytes: 24 }) },
       ...(cipher && { ciphers: [cipher] }),
     })
     this.runtimes.set(peer.id, runtime)
+    let ownerless: readonly Named[] = []
+    driver.onRegistry(({ shards }) => {
+      for (const { key } of ownerless)
+        if (!shards.has(key) && this.#forced.has(key)) this.history.dropped(key)
+      ownerless = this.actors.filter(
+        ({ key }) => shards.get(key)?.home === null && shards.get(key)!.sources.length > 0,
+      )
+    })
     const alive = (): boolean => mesh.peers.get(peer.id) === peer
     const loop = async (): Promise<void> => {
       if (!alive() || !this.running) return
@@ -108,6 +128,29 @@ export class Workload {
     return pending
   }
 
+  /** Resolves with whether the deletion was answered. */
+  async delete(
+    { clock }: SimMesh,
+    { id }: SimPeer,
+    { type, name, key }: Named,
+    how: DeleteOptions = {},
+  ): Promise<boolean> {
+    const { lives } = this.history
+    const start = clock.now
+    lives.asked(key)
+    if (how.force) this.#forced.add(key)
+    if (!how.keepName) lives.freed(key)
+    try {
+      await this.runtimes.get(id)!.delete(type, name, { ...how, timeoutMs: this.#profile.callTimeoutMs })
+    } catch (error) {
+      if (error instanceof MeshError) return false
+      throw error
+    }
+    // A later answer could fall between the last reads, which the checker considers simultaneous.
+    if (this.running) lives.deleted(key, { start, end: clock.now, keepName: how.keepName === true })
+    return true
+  }
+
   async #once(mesh: SimMesh, peer: SimPeer, runtime: Runtime, alive: () => boolean): Promise<void> {
     const { history } = this
     const actor = this.#pick()
@@ -132,21 +175,20 @@ export class Workload {
         over()
       }
     }
-    // Draws only in these seeds, so that all others still draw the same.
     if (this.#profile.looksBack && this.#random() < 0.16) {
       const isWorking = (): boolean => alive() && this.running
-      const client = { runtime, alive: isWorking, registry: () => peer.driver.registry }
-      await this.#looking.list(client, actor)
+      await this.#looking.list({ runtime, alive: isWorking }, actor)
       return
     }
     if (this.#profile.renews && this.#random() < 0.06) {
-      const loose = this.#isLoose(actor)
-      await this.#renew(runtime, actor, alive, now, async () => {
-        const again = now()
-        history.begin(actor.key, token, again)
-        const seen = await call<Seen>('add', token)
-        if (seen && !loose) history.wrote(actor.key, token, seen, again, now())
-      })
+      const isAlive = (): boolean => alive()
+      this.#renewing.add(isAlive)
+      if ((await this.delete(mesh, peer, actor)) && alive()) await this.#callFirst(actor, token, now, call)
+      this.#renewing.delete(isAlive)
+      return
+    }
+    if (this.#profile.renews && this.#random() < 0.04) {
+      await this.#endItself(actor, this.#profile.agenda ? other : undefined, token, now, call)
       return
     }
     if (this.#profile.agenda && actor !== other && this.#random() < 0.3) {
@@ -170,7 +212,8 @@ export class Workload {
       const saves = loose && draw < 0.22
       const seen = await call<Seen>(saves ? 'addAndSave' : 'add', token)
       if (seen && (saves || !loose)) history.wrote(actor.key, token, seen, start, now())
-    } else if (draw < 0.47) await this.#readNobody(runtime, now, alive)
+    } else if (draw < 0.47) await this.#callNobody(runtime, ONLY_READ, now, alive)
+    else if (draw < 0.48) await this.#callNobody(runtime, ONLY_THROWN, now, alive)
     else if (draw < 0.6) {
       const seen = await call<Listed>('all')
       if (seen && !loose) history.read(actor.key, 'all', seen, start, now())
@@ -196,40 +239,49 @@ export class Workload {
     }
   }
 
-  async #readNobody(runtime: Runtime, now: () => number, alive: () => boolean): Promise<void> {
+  async #callNobody(runtime: Runtime, name: string, now: () => number, alive: () => boolean): Promise<void> {
     const { type } = this.actors[0]!
+    const method = name === ONLY_READ ? 'all' : 'addThenThrow'
     const start = now()
-    try {
-      const seen = await runtime.call(type, ONLY_READ, 'all', [], { timeoutMs: this.#profile.callTimeoutMs })
-      if (alive()) this.history.read(actorKey(type, ONLY_READ), 'all', seen as Listed, start, now())
-    } catch (error) {
-      if (!(error instanceof MeshError)) throw error
-    }
+    const seen = await runtime
+      .call(type, name, method, [name], { timeoutMs: this.#profile.callTimeoutMs })
+      .catch((error: unknown) => {
+        if (!(error instanceof MeshError)) throw error
+        if (error instanceof ActorError) return error.data
+        return error.code === 'NOT_FOUND' ? NOBODY : undefined
+      })
+    if (seen && alive()) this.history.read(actorKey(type, name), method, seen as Seen, start, now())
   }
 
-  /** Deletes an actor. If that worked, `then` creates the next one with its name. */
-  async #renew(
-    runtime: Runtime,
-    { type, name, key }: Named,
-    alive: () => boolean,
-    now: () => number,
-    then: () => Promise<void>,
-  ): Promise<void> {
-    const { lives } = this.history
+  /** The first call after a deletion. */
+  async #callFirst(actor: Named, token: string, now: () => number, call: Call): Promise<void> {
+    const { history } = this
     const start = now()
-    const isAlive = (): boolean => alive()
-    lives.asked(key)
-    this.#renewing.add(isAlive)
-    try {
-      await runtime.delete(type, name, { timeoutMs: this.#profile.callTimeoutMs })
-      if (!alive()) return
-      lives.deleted(key, start, now())
-      await then()
-    } catch (error) {
-      if (!(error instanceof MeshError)) throw error
-    } finally {
-      this.#renewing.delete(isAlive)
-    }
+    const throws = this.#random() < 0.3
+    if (throws) history.never(actor.key, token)
+    else history.begin(actor.key, token, start)
+    const seen = await call(throws ? 'addThenThrow' : 'add', token)
+    if (seen && !this.#isLoose(actor)) history.wrote(actor.key, token, seen, start, now())
+  }
+
+  /** If the answer is lost, a second run would end the next actor too, and `heir` would get the token twice. */
+  async #endItself(
+    { key }: Named,
+    heir: Named | undefined,
+    token: string,
+    now: () => number,
+    call: Call,
+  ): Promise<void> {
+    const { history } = this
+    const [start, what] = [now(), `${token}.sent`]
+    history.lives.asked(key)
+    history.begin(key, token, start)
+    if (heir) history.begin(heir.key, what, start)
+    const seen = await call('addAndEnd', token, heir && [heir.type, heir.name])
+    if (seen === undefined) return
+    history.wrote(key, token, seen, start, now())
+    history.lives.deleted(key, { start, end: now(), life: seen.life })
+    if (heir) history.owes({ kind: 'send', needs: [heir.key], by: key, to: heir.key, what })
   }
 
   /** Makes an actor do something later. If it answers, the action must happen, and only once. */
@@ -239,7 +291,7 @@ export class Workload {
     token: string,
     start: number,
     now: () => number,
-    call: (method: string, ...args: unknown[]) => Promise<Seen | undefined>,
+    call: Call,
   ): Promise<void> {
     const { history } = this
     const draw = this.#random()
@@ -260,8 +312,9 @@ export class Workload {
       // If an alarm of another ledger caused a change in a loose one, only that other ledger knows of it. The change is
       // no more durable than its answer.
       const certain = owed.filter(([to, what]) => !this.#isLoose(to) || !what.endsWith('.other'))
-      for (const [to, what] of certain)
-        history.owes({ kind, by: actor.key, life: seen.life, to: to.key, what })
+      // An actor that ends takes its tokens and alarms along, but not its sends.
+      const needs = owed.map(([to]) => to.key)
+      for (const [to, what] of certain) history.owes({ kind, by: actor.key, needs, to: to.key, what })
     }
     // Alarms that call each other in a circle would wait for each other until their time is up.
     const mayCall = this.actors.indexOf(actor) < this.actors.indexOf(other)
@@ -300,10 +353,10 @@ export class Workload {
     end: number,
   ): void {
     const { history } = this
+    const isLoose = this.actors.some((each) => each.key === actor && this.#isLoose(each))
     // The method itself threw this error, not a call that it made.
     if (error instanceof ActorError && !(error.cause instanceof MeshError)) {
       const seen = error.data as unknown as Seen
-      const isLoose = this.actors.some((each) => each.key === actor && this.#isLoose(each))
       if (error.message !== 'boom') history.wrong.push(`${token}: ${error.stack}`)
       else if (!isLoose) history.read(actor, 'throw', seen, start, end)
       return
@@ -312,6 +365,7 @@ export class Workload {
       history.wrong.push(`${token}: ${error instanceof Error ? error.stack : error}`)
       return
     }
+    if (error.code === 'NOT_FOUND') history.read(actor, 'a read', NOBODY, start, end)
     if (error.executed === 'no') for (const part of ['', '.a', '.b']) history.never(actor, `${token}${part}`)
     const lived = peer.driver.boot === boot && peer.driver.registry?.boots.get(boot)?.status === 'live'
     // A host may know of the end of the caller's boot before the caller does, and refuses its calls. But a result must

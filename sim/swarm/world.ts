@@ -8,7 +8,7 @@ import type { Keeper } from '../../mesh/log-types.ts'
 import { defaultMembershipSettings } from '../../mesh/membership/settings.ts'
 import { majority } from '../../mesh/quorum.ts'
 import { keepsAnything } from '../../mesh/registry/copies.ts'
-import type { ActorEntry } from '../../mesh/registry/types.ts'
+import type { ShardEntry } from '../../mesh/registry/types.ts'
 import { KV_TYPE } from '../../node/actors/kv/shard.ts'
 import { DEAD_LETTERS_TYPE, LIMITS_TYPE } from '../../node/actors/type/reserved.ts'
 import { nameOf, SimMesh, type SimPeer } from '../../testnet/in-process/mesh.ts'
@@ -140,6 +140,7 @@ export class World {
           ...(cipher && { keyId: cipher.keyId }),
         }
       },
+      abilities: (id) => this.work.runtimes.get(id)!.abilities,
       onStart: (peer) => this.#started(peer),
       onEvent: (id, event) => {
         this.say(`${id}: ${JSON.stringify(event)}`)
@@ -433,9 +434,7 @@ export class World {
     const ended = [...(registry?.journals.values() ?? [])].filter(
       ({ boot, archive }) => archive === undefined && registry?.boots.get(boot)?.status === 'dead',
     )
-    const unsettled = [...(registry?.actors.values() ?? [])].filter(
-      ({ status }) => status.kind === 'moving' || status.kind === 'stopping',
-    )
+    const unsettled = [...(registry?.shards.values() ?? [])].filter(({ status }) => status.kind === 'moving')
     return [
       ...this.invariants.leaks(),
       ...this.#damaged(),
@@ -444,7 +443,6 @@ export class World {
           ? `archive ${key} lacks a copy`
           : [],
       ),
-      ...[...(registry?.forgotten.unburied ?? [])].map((key) => `${key} has no tombstone`),
       ...ended.map(({ key, boot }) => `journal ${key} of ${boot}, which is over`),
       ...unsettled.map(({ key, status }) => `${key} is ${status.kind}`),
       ...this.#misplaced().map(({ key, home }) => `${key} is pinned to the head and on ${home}`),
@@ -478,10 +476,10 @@ export class World {
     return this.#keepers.get(log) ?? chosen.find(({ key }) => key === log)?.keepers
   }
 
-  #misplaced(): readonly ActorEntry[] {
+  #misplaced(): readonly ShardEntry[] {
     const head = this.live.find(({ driver }) => driver.isHead)?.driver
-    const actors = [...(head?.registry?.actors.values() ?? [])]
-    return actors.filter(
+    const shards = [...(head?.registry?.shards.values() ?? [])]
+    return shards.filter(
       ({ options, status, home }) =>
         options.placement?.home === 'head' && status.kind === 'running' && home !== head?.boot,
     )

@@ -43,10 +43,6 @@ function answer(given: Answer): string {
       return `result ${JSON.stringify(decode(given.result))}`
     case 'error':
       return given.error.message
-    case 'moved':
-      return `not here, epoch ${given.epoch}`
-    case 'missed':
-      return 'it had ended before'
     case 'retry':
     case 'lost':
     case 'waiting':

@@ -1,7 +1,14 @@
 // Short, stable names for long IDs: `b.2` is the second boot of b, `registry#3` the registry log of term 3, and
 // `journal of b #1` the first journal that b has opened under any boot.
 
-import { type BootId, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
+import {
+  type ActorKey,
+  type BootId,
+  type LogKey,
+  nameOfActor,
+  type PeerId,
+  peerOfBoot,
+} from '../../mesh/ids.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
 import type { RegistryState } from '../../mesh/registry/types.ts'
 
@@ -10,6 +17,15 @@ export class Names {
   readonly #logs = new Map<LogKey, string>()
   /** Number of uses of each name, which becomes part of the next one. */
   readonly #given = new Map<string, number>()
+
+  /** The actors that the script has called. */
+  readonly actors = new Set<ActorKey>()
+
+  /** A shard goes by its actors. */
+  shard(key: ActorKey, { shards }: RegistryState): string {
+    const names = [...this.actors].filter((actor) => shards.keyOf(actor) === key).map(nameOfActor)
+    return names.length === 0 ? key : `the shard of ${names.join(' and ')}`
+  }
 
   boot(boot: BootId): string {
     let name = this.#boots.get(boot)

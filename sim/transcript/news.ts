@@ -1,18 +1,18 @@
 // Describes a committed change of the registry in words, as the difference between two states.
 
 import { type ActorKey, nameOfActor, peerOfBoot } from '../../mesh/ids.ts'
-import type { ActorEntry, RegistryState } from '../../mesh/registry/types.ts'
+import type { RegistryState, ShardEntry } from '../../mesh/registry/types.ts'
 import type { Names } from './names.ts'
 import { peersOf } from './wording.ts'
 
 /** An earlier state. The registry's tables change later, but their entries do not. */
 export interface Remembered extends Pick<RegistryState, 'boots' | 'journals'> {
-  readonly actors: ReadonlyMap<ActorKey, ActorEntry>
+  readonly shards: ReadonlyMap<ActorKey, ShardEntry>
 }
-export const remember = ({ boots, journals, actors }: RegistryState): Remembered => ({
+export const remember = ({ boots, journals, shards }: RegistryState): Remembered => ({
   boots: new Map(boots),
   journals: new Map(journals),
-  actors: new Map(actors),
+  shards: new Map(shards),
 })
 
 export function registryNews(before: Remembered | undefined, after: RegistryState, names: Names): string[] {
@@ -20,7 +20,7 @@ export function registryNews(before: Remembered | undefined, after: RegistryStat
   return [
     ...bootNews(before, after, names),
     ...journalNews(before, after, names),
-    ...actorNews(before, after, names),
+    ...shardNews(before, after, names),
   ]
 }
 
@@ -48,32 +48,28 @@ function journalNews(before: Remembered | undefined, after: RegistryState, names
   return news
 }
 
-function actorNews(before: Remembered | undefined, after: RegistryState, names: Names): string[] {
+function shardNews(before: Remembered | undefined, after: RegistryState, names: Names): string[] {
   const news: string[] = []
-  for (const actor of after.actors.values()) {
-    const own = before?.actors.get(actor.key)
-    const shard = actor.detached && !own ? before?.actors.get(after.actors.shardOf(actor.key)) : undefined
-    const old = own ?? shard
-    const name = nameOf(actor)
-    if (shard) news.push(`${name} is detached from its shard`)
-    if (old?.incarnation !== actor.incarnation || old.epoch !== actor.epoch)
-      news.push(`${name} has epoch ${actor.epoch} and ${homeOf(actor)}${sourcesOf(actor, names)}`)
-    else if (old.home !== actor.home) news.push(`${name} has ${homeOf(actor)}`)
-    if (actor.status.kind !== (old?.status.kind ?? 'running')) news.push(`${name} is ${statusOf(actor)}`)
+  for (const shard of after.shards.values()) {
+    const old = before?.shards.get(shard.key)
+    const name = names.shard(shard.key, after)
+    if (old?.epoch !== shard.epoch)
+      news.push(`${name} has epoch ${shard.epoch} and ${homeOf(shard)}${sourcesOf(shard, names)}`)
+    else if (old.home !== shard.home) news.push(`${name} has ${homeOf(shard)}`)
+    if (shard.status.kind !== (old?.status.kind ?? 'running')) news.push(`${name} is ${statusOf(shard)}`)
+    for (const { actor, status } of shard.notices ?? [])
+      if (old?.notices?.find((each) => each.actor === actor)?.status !== status)
+        news.push(`${nameOfActor(actor)} is ${status}`)
   }
   return news
 }
 
-/** A shard goes by its members, which the script names. */
-const nameOf = ({ key, census }: ActorEntry): string =>
-  census?.known.length ? `the shard of ${census.known.map(nameOfActor).join(' and ')}` : nameOfActor(key)
+const homeOf = ({ home }: ShardEntry): string => (home === null ? 'no home' : `home ${peerOfBoot(home)}`)
 
-const homeOf = ({ home }: ActorEntry): string => (home === null ? 'no home' : `home ${peerOfBoot(home)}`)
-
-const sourcesOf = ({ sources }: ActorEntry, names: Names): string =>
+const sourcesOf = ({ sources }: ShardEntry, names: Names): string =>
   sources.length === 0
     ? ''
     : `, its state in ${sources.map(({ journal, length }) => `${names.log(journal)} below ${length}`).join(', ')}`
 
-const statusOf = ({ status }: ActorEntry): string =>
+const statusOf = ({ status }: ShardEntry): string =>
   status.kind === 'moving' && status.to ? `moving to ${status.to}` : status.kind

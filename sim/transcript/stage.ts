@@ -3,7 +3,7 @@
 
 import { actorKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
-import type { ActorEntry, RegistryState } from '../../mesh/registry/types.ts'
+import type { RegistryState, ShardEntry } from '../../mesh/registry/types.ts'
 import type { MeshSettings } from '../../mesh/settings.ts'
 import { Runtime } from '../../node/actors/runtime.ts'
 import { Actor } from '../../node/api/actor.ts'
@@ -111,7 +111,7 @@ export class TranscriptStage {
       case 'move':
         return this.#move(step.actor, step.to)
       case 'stop':
-        await this.mesh.await(this.#runtime(this.#head.id).stop('Counter', step.actor))
+        await this.mesh.await(this.#runtime(this.#head.id).delete('Counter', step.actor, { keepName: true }))
         return
       case 'when':
         this.#triggers.push(step)
@@ -148,6 +148,7 @@ export class TranscriptStage {
       seed: SEED,
       steady: true,
       settings: this.#settings as Partial<MeshSettings>,
+      abilities: (peer) => this.#runtimes.get(peer)!.abilities,
       onStart: (peer) => this.#watch(peer),
       onEvent: (peer, event) => this.recorder.happened(peer, event),
     })
@@ -203,6 +204,7 @@ export class TranscriptStage {
   async #call({ peer, actor, method, args }: CallStep): Promise<void> {
     const { recorder } = this
     const values = args.map((value) => JSON.stringify(value)).join(', ')
+    recorder.names.actors.add(keyOf(actor))
     recorder.say(`${peer} calls ${actor}.${method}(${values})`)
     try {
       const result = await this.#runtime(peer).call('Counter', actor, method, args, {
@@ -216,8 +218,8 @@ export class TranscriptStage {
   }
 
   async #move(name: string, to: PeerId): Promise<void> {
-    const { key: actor, epoch } = this.#entry(name)
-    await this.mesh.await(this.#head.driver.command({ kind: 'move', actor, epoch, to }))
+    const { key: shard, epoch } = this.#entry(name)
+    await this.mesh.await(this.#head.driver.command({ kind: 'move', shard, epoch, to }))
     await this.#until({ kind: 'at', actor: name, peer: to })
   }
 
@@ -256,15 +258,19 @@ export class TranscriptStage {
         )
       }
       case 'at': {
-        const entry = this.mesh.peers
-          .get(condition.peer)
-          ?.driver.registry?.actors.groupOf(keyOf(condition.actor))
+        const entry = this.mesh.peers.get(condition.peer)?.driver.registry?.shards.of(keyOf(condition.actor))
         return (
           entry?.home != null && peerOfBoot(entry.home) === condition.peer && entry.status.kind === 'running'
         )
       }
       case 'stopped':
-        return this.#registry?.actors.groupOf(keyOf(condition.actor))?.status.kind === 'stopped'
+        return (
+          this.#registry?.shards
+            .of(keyOf(condition.actor))
+            ?.notices?.some(
+              ({ actor, status }) => actor === keyOf(condition.actor) && status === 'stopped',
+            ) === true
+        )
     }
   }
 
@@ -282,8 +288,8 @@ export class TranscriptStage {
   get #registry(): RegistryState | undefined {
     return this.#heads.at(-1)?.driver.registry
   }
-  #entry(name: string): ActorEntry {
-    const entry = this.#registry?.actors.groupOf(keyOf(name))
+  #entry(name: string): ShardEntry {
+    const entry = this.#registry?.shards.of(keyOf(name))
     if (!entry) throw new Error(`there is no actor ${name}; the first call makes it`)
     return entry
   }

@@ -81,7 +81,7 @@ export function wording(message: MeshMessage, names: Names): string {
     case 'roll':
       return `roll ${names.log(message.journal)}`
     case 'suggest':
-      return `${message.actor} would be better at ${message.to}`
+      return `${message.shard} would be better at ${message.to}`
     case 'vote':
       return `${message.for?.peer ?? 'nobody'} should found the mesh`
     case 'survey':

@@ -1,5 +1,6 @@
 // Carries out a plan of faults on a testnet, and undoes all of them.
 
+import type { ActorKey } from '../../mesh/ids.ts'
 import { HEALTHY } from '../links/condition.ts'
 import type { LinkChange } from '../links/links.ts'
 import type { Testnet } from '../testnet.ts'
@@ -20,13 +21,15 @@ export class Attacker {
   /** Faults that could not begin or end, in words, such as a peer that did not come back. */
   readonly failures: string[] = []
   readonly #net: Testnet
+  readonly #called: ReadonlySet<ActorKey>
   readonly #started: (peer: number) => void
   readonly #active = new Set<Active>()
   #harmed: number | undefined
 
   /** `started` is called when a peer runs again. */
-  constructor(net: Testnet, started: (peer: number) => void) {
+  constructor(net: Testnet, called: ReadonlySet<ActorKey>, started: (peer: number) => void) {
     this.#net = net
+    this.#called = called
     this.#started = started
   }
 
@@ -54,7 +57,7 @@ export class Attacker {
     }
     const { peers, links = [] } = attack
     if (attack.disk) this.#harmed = attack.disk === 'harmed' ? peers[0] : undefined
-    const actors = hostedBy(target, peers)
+    const actors = hostedBy(target, peers, this.#called)
     const record: FaultRecord = { kind, began: machineNow(), peers, actors, links }
     this.records.push(record)
     const { promise: cut, resolve: cutShort } = Promise.withResolvers<void>()

@@ -163,7 +163,11 @@ class Chaos {
 
   async #play(net: Testnet): Promise<void> {
     // If the peer ends again before its clients begin, it has none.
-    const attacker = new Attacker(net, (peer) => void this.#drive(net, peer).catch(() => {}))
+    const attacker = new Attacker(
+      net,
+      this.#history.actors,
+      (peer) => void this.#drive(net, peer).catch(() => {}),
+    )
     this.#attacker = attacker
     await Promise.all(net.peers.map(({ index }) => this.#drive(net, index)))
     this.#enter('calm')

@@ -1,5 +1,6 @@
 // Every operation of a run, as its clients reported it.
 
+import { type ActorKey, actorKey } from '../../mesh/ids.ts'
 import { WorkloadError } from './judge.ts'
 import type { OperationEvent, Recorded } from './workload.ts'
 
@@ -8,6 +9,8 @@ export class History {
   readonly #counts = { ok: 0, refused: 0, unknown: 0 }
   /** Operations that ended with an error, by its code, such as `CALL_TIMEOUT` or `ACTOR_ERROR from CALL_TIMEOUT`. */
   readonly codes = new Map<string, number>()
+  /** Those that clients have called so far. */
+  readonly actors = new Set<ActorKey>()
   /** Rejects as soon as a workload turns out not to work. */
   readonly broken: Promise<never>
   readonly #break: (error: unknown) => void
@@ -40,6 +43,7 @@ export class History {
     }
     if (event.kind === 'begun') {
       const { id, start, operation } = event
+      this.actors.add(actorKey(operation.type, operation.name))
       this.#operations.set(id, { ...operation, id, peer, start, outcome: 'unknown' })
       return
     }

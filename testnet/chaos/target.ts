@@ -1,9 +1,10 @@
 // The peers that a fault can hit at the moment, and the parts of an attack.
 
+import { type ActorKey, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
 import type { Condition } from '../links/condition.ts'
 import type { LinkChange } from '../links/links.ts'
 import type { Testnet } from '../testnet.ts'
-import { answering, type PeerView } from '../view.ts'
+import { answering, groupOf, type PeerView } from '../view.ts'
 
 export interface Target {
   readonly net: Testnet
@@ -80,11 +81,16 @@ export const among = (
 export const others = (net: Testnet, peers: readonly number[]): readonly number[] =>
   net.peers.map(({ index }) => index).filter((index) => !peers.includes(index))
 
-/** Actors on these peers, as the registry of another peer says. */
-export function hostedBy({ net, views }: Target, peers: readonly number[]): readonly string[] {
+/** Those of the actors that are on these peers, as the registry of another peer says. */
+export function hostedBy(
+  { net, views }: Target,
+  peers: readonly number[],
+  actors: Iterable<ActorKey>,
+): readonly string[] {
   const ids = new Set(peers.map((peer) => net.peer(peer).peerId))
   const witness = answering(views).find(({ index }) => !peers.includes(index)) ?? answering(views)[0]
-  return (witness?.seen.groups ?? [])
-    .filter(({ peer }) => peer !== null && ids.has(peer.peerId))
-    .flatMap(({ type, names }) => names.map((name) => `${type}/${name}`))
+  return [...actors].filter((actor) => {
+    const host = witness && groupOf(witness.seen, typeOfActor(actor), nameOfActor(actor))?.peer
+    return host && ids.has(host.peerId)
+  })
 }

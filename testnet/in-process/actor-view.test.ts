@@ -76,6 +76,7 @@ test('a state comes with the next alarms, and the sends that are not delivered y
 
 test('explains what a busy actor waits for, and names the call to end', async () => {
   const mesh = await start()
+  await mesh.node.createActor(Cart, 'bob')
   await behindShipping(mesh, () => mesh.actor(Cart, 'bob').ask('ada'))
   const { answers, sentences, advice, calls } = await mesh.node.explainActor('Cart', 'bob')
   expect(answers).toBe(false)
@@ -98,4 +99,11 @@ test('an actor that waits for another one in onActivate names it', async () => {
   const { sentences } = await mesh.node.explainActor('Curious', 'x')
   expect(sentences[0]).toContain('onActivate has been running')
   expect(sentences[1]).toContain('Cart/ada is busy: ship')
+  expect(sentences).toContain('It does not exist until a first call has succeeded.')
+})
+
+test('the advice for a first call that hangs works', async () => {
+  const mesh = await start()
+  await behindShipping(mesh, () => mesh.actor(Cart, 'bob').ask('ada'))
+  await expect(mesh.node.restartActor(Cart, 'bob', { force: true })).resolves.toBeUndefined()
 })

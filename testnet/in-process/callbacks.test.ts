@@ -138,7 +138,8 @@ test('a callback can call its own actor, and that call waits its turn', async ()
 test.each(['promise', 'timer'] as const)(
   'open-calls C1: a %s of a method that has thrown changes nothing in a later call',
   async (what) => {
-    const { ada } = await stage()
+    const { mesh, ada } = await stage()
+    await mesh.node.createActor(User, 'ada') // A first call that throws would end the object.
     await expect(ada.leaveAndFail(what)).rejects.toThrow('given up')
     expect(String(await ada.late())).toMatch(
       /the state of User\/ada was used outside of its calls.*this\.schedule\.every/,

@@ -186,7 +186,7 @@ test('labels place actors, and a type with isolation runs without its module', a
   expect(mesh.hostOf(model)).toBe(2)
   await mesh.crash(2)
   expect(() => mesh.hostOf(model)).toThrow(/has no host: it is waiting: .*gpu/)
-  expect(effects).toEqual([expect.stringContaining('Model/a is waiting')])
+  expect(effects).toEqual([expect.stringMatching(/Model shard \d+ is waiting/)])
   await mesh.restart(0, { labels: { gpu: 'yes' } })
   expect(await model.add()).toBe(2)
   expect(mesh.hostOf(model)).toBe(0)
@@ -291,27 +291,19 @@ test('mistakes in a test say what to do, and change nothing', async () => {
   expect(mesh.peer(0).status().members).toBe(4)
 })
 
-test.each([0, 2])(
-  'arguments that the registry cannot store fail their own call only, at peer %i',
-  async (peer) => {
-    class Model extends Counter {
-      static readonly options: ActorOptions = { resources: { gpu: 1 } }
-    }
-    await using mesh = await createTestMesh({
-      actors: { Model },
-      peers: [{ resources: { gpu: 1 } }, {}, { actors: {} }],
-    })
-    const calls = [9e6, 1, 2, 1].map((size) =>
-      mesh.peer(peer).actor('Model', 'a', new Uint8Array(size))['add']!(),
-    )
-    expect(await Promise.allSettled(calls)).toMatchObject([
-      { reason: { code: 'BAD_INPUT', message: expect.stringContaining('8 MiB') } },
-      { value: 1 },
-      { value: 2 },
-      { value: 3 },
-    ])
-  },
-)
+test.each([0, 2])('large first arguments keep their place among the calls, at peer %i', async (peer) => {
+  class Model extends Counter {
+    static readonly options: ActorOptions = { resources: { gpu: 1 } }
+  }
+  await using mesh = await createTestMesh({
+    actors: { Model },
+    peers: [{ resources: { gpu: 1 } }, {}, { actors: {} }],
+  })
+  const calls = [9e6, 1, 2, 1].map((size) =>
+    mesh.peer(peer).actor('Model', 'a', new Uint8Array(size))['add']!(),
+  )
+  expect(await Promise.all(calls)).toEqual([1, 2, 3, 4])
+})
 
 test('arguments of an actor that exists are not refused by a peer that has not heard of it', async () => {
   class Model extends Counter {

@@ -167,7 +167,7 @@ class InProcessMesh implements TestMesh {
     const status = actor.status()
     if (status === undefined)
       throw new BadInputError(`${actor} does not exist yet. Its first call creates it`)
-    if (status.peer === null || status.status === 'stopped' || status.status === 'dead')
+    if (status.peer === null)
       throw new BadInputError(
         `${actor} has no host: it is ${[status.status, status.cause ?? []].flat().join(': ')}`,
       )

@@ -225,7 +225,7 @@ test('a letter for which there is no room waits with its sender', async () => {
   expect((await node.deadLetters()).map(({ id, args: [to] }) => [id, (to as string)[0]])).toEqual([[2, 'b']])
 }, 60_000)
 
-test('alarms M5: an alarm that fails for good is a dead letter, whose retry reaches only the actor that set it', async () => {
+test('alarms M5: an alarm that fails for good is a dead letter, which can be retried until its actor is deleted', async () => {
   const { mesh, node, order, sent } = await stage()
   outside.failures = 10
   await order.remind(10, 'ada')
@@ -237,10 +237,10 @@ test('alarms M5: an alarm that fails for good is a dead letter, whose retry reac
     { name: 'two' },
   ])
   await node.deleteActor('Order', 'two')
-  await node.retryDeadLetters([1, 2])
+  await node.retryDeadLetters([1])
   await mesh.advance('5 seconds')
   expect(await sent()).toEqual(['ada'])
-  expect(await node.deadLetters()).toMatchObject([{ kind: 'alarm', name: 'two', code: 'ACTOR_DIED' }])
+  expect(await node.deadLetters()).toEqual([])
 })
 
 test('an interval is retried until its next time, keeps its rhythm, and has one letter for all failed runs', async () => {

@@ -203,7 +203,7 @@ class CrashRun implements Saboteur {
 }
 
 const hasPlacement = (host: Victim): boolean =>
-  [...(host.node()?.peer.driver.registry?.actors.values() ?? [])].some(
+  [...(host.node()?.peer.driver.registry?.shards.values() ?? [])].some(
     ({ key, options }) => !isReserved(typeOfActor(key)) && Object.keys(options.placement ?? {}).length > 0,
   )
 

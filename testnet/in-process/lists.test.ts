@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
+import { actorsIn } from '../../mesh/registry/reports.ts'
 import { Actor, type ActorPage, type ActorQuery } from '../../node/index.ts'
 import { createTestMesh } from './index.ts'
 
@@ -52,24 +53,14 @@ test('a list and a count that may lack actors say so, also right after a start',
   expect(node.status()).toMatchObject({ actorsTotal: 3, countsComplete: true })
 })
 
-test('groups name the actors of a small mesh', async () => {
-  const { node } = await stage('a', 'b', 'c')
-  expect(
-    node
-      .groups()
-      .flatMap(({ names }) => names)
-      .sort(),
-  ).toEqual(['a', 'b', 'c'])
-})
-
-test('a peer that has seen an actor does not ask its host again, until it is deleted', async () => {
-  const { mesh, node } = await stage('a', 'b')
-  const both = () => Promise.all(['a', 'b'].map((name) => node.hasActor(Room, name)))
-  expect(await both()).toEqual([true, true])
-  await node.deleteActor('Room', 'b')
-  expect(await both()).toEqual([true, false])
-  await mesh.crash(0, 1, 2)
-  expect(await node.hasActor(Room, 'a')).toBe(true)
+test('groups count the actors of hashed shards, and name one that is stopped', async () => {
+  const { mesh, node } = await stage('a', 'b', 'c')
+  await node.deleteActor(Room, 'c', { keepName: true })
+  await mesh.advance('2 seconds')
+  expect(actorsIn(node.groups().filter(({ shard }) => shard))).toBe(2)
+  expect(node.groups().filter(({ name }) => name)).toMatchObject([
+    { name: 'c', status: 'stopped', peer: null },
+  ])
 })
 
 test.each<[unknown, string]>([
@@ -91,7 +82,7 @@ test.each<[unknown, string]>([
   })
 })
 
-test('an actor exists from its creation to its deletion, and an absence needs a head', async () => {
+test('an actor exists from its creation to its deletion, and nobody guesses without a majority', async () => {
   const { mesh, node } = await stage('a', 'b')
   expect([await node.hasActor(Room, 'a'), await node.hasActor('Room', 'c')]).toEqual([true, false])
   await node.deleteActor('Room', 'a', { keepName: true })
@@ -100,6 +91,6 @@ test('an actor exists from its creation to its deletion, and an absence needs a 
   expect(await node.hasActor(Room, 'a')).toBe(false)
   await expect(node.hasActor(Room, '')).rejects.toMatchObject({ code: 'BAD_INPUT' })
   await mesh.crash(0, 1)
-  expect(await node.hasActor(Room, 'b')).toBe(true)
-  await expect(node.hasActor(Room, 'c')).rejects.toMatchObject({ code: 'MESH_UNAVAILABLE' })
+  for (const name of 'bc')
+    await expect(node.hasActor(Room, name)).rejects.toMatchObject({ code: 'MESH_UNAVAILABLE' })
 })

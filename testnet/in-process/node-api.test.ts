@@ -1,5 +1,6 @@
 // The rules of a node's API that need neither a real disk nor sockets. node/peer/create-node.test.ts has the others.
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { Actor, type CreateOptions, type MeshNode } from '../../node/index.ts'
 import { createTestMesh, type TestMeshPeerOptions } from './index.ts'
@@ -84,24 +85,52 @@ test('a stopped actor stays stopped until it is created again', async () => {
   await expect(node.createActor(Counter, 'x')).rejects.toMatchObject({ code: 'BAD_INPUT' })
 })
 
-test('an actor created with options of its own has them in place of its class’s', async () => {
-  const node = await start({ resources: { gpu: 2 } })
-  await node.createActor(Counter, 'big', { options: { resources: { gpu: 2 }, durability: 'synced' } })
-  expect(await node.actor(Counter, 'big').increment()).toBe(1)
-  await node.createActor(Counter, 'bigger', { options: { resources: { gpu: 1 }, keepers: 5 } })
-  expect(node.actor(Counter, 'big').status()).toMatchObject({
-    status: 'running',
-    keepersWanted: 3,
-  })
-  expect(node.actor(Counter, 'bigger').status()).toMatchObject({ status: 'waiting', keepersWanted: 5 })
-  const refusals: [CreateOptions, string][] = [
-    [{ options: { idleMs: 5 } as object }, 'Counter.options.idleMs can be set only for the class'],
-    [{ options: { gpu: 1 } as object }, 'Counter.options.gpu does not exist. The options are '],
-    [{ options: { keepers: 99 } }, 'Counter.options.keepers is 99'],
-  ]
-  for (const [options, message] of refusals)
-    await expect(node.createActor(Counter, 'wrong', options)).rejects.toMatchObject({
-      code: 'BAD_INPUT',
-      message: expect.stringContaining(message),
-    })
+test('options for a single actor are refused, with the way to get them', async () => {
+  const node = await start()
+  await expect(
+    node.createActor(Counter, 'big', { options: { keepers: 5 } } as CreateOptions),
+  ).rejects.toThrow('make a subclass')
+})
+
+test('[options-follow-class] new options reach an actor that is in a call during every restart', async () => {
+  class Slow extends Counter {
+    async slowly(): Promise<number> {
+      await sleep(60)
+      return this.increment()
+    }
+  }
+  class Safer extends Slow {
+    static readonly options = { keepers: 5 }
+  }
+  await using mesh = await createTestMesh({ peers: 5, actors: { Slow } })
+  const [idle, ...busy] = [...'abcdef'].map((name) => mesh.actor(Slow, name))
+  for (const ref of [idle!, ...busy]) await ref.increment()
+  for (const peer of mesh.peers) {
+    const calls = busy.map((ref) => ref.slowly())
+    await sleep(10)
+    await mesh.restart(peer, { actors: { Slow: Safer } })
+    await Promise.all(calls)
+  }
+  await mesh.advance('1 minute')
+  for (const ref of [idle!, ...busy]) {
+    expect(await ref.value()).toBe(ref === idle ? 1 : 6)
+    expect(ref.status()).toMatchObject({ keepersWanted: 5, keepers: { length: 5 } })
+  }
+})
+
+test('the actors of a type can be deleted together once its class is gone, and do not return with it', async () => {
+  await using mesh = await createTestMesh({ peers: 3, actors: { Counter } })
+  const { node } = mesh
+  node.on('actor:recovered', () => {})
+  for (const name of 'abcd') await mesh.actor(Counter, name).increment(5)
+  await expect(node.deleteType('Counter')).rejects.toThrow('is still on peer-')
+  for (const peer of mesh.peers) await mesh.restart(peer, { actors: {} })
+  await mesh.advance('1 minute')
+  expect(node.status().warnings).toEqual([expect.stringMatching(/^4 Counter actors wait for/)])
+  await expect(node.deleteActor('Counter', 'a')).rejects.toThrow('mesh delete --all Counter')
+  await node.deleteType('Counter')
+  expect(node.status()).toMatchObject({ actorsTotal: 0, warnings: [] })
+  await mesh.restart(0, { actors: { Counter } })
+  expect(await mesh.actor(Counter, 'a').increment()).toBe(1)
+  expect((await node.actors()).actors).toMatchObject([{ name: 'a' }])
 })

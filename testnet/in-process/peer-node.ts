@@ -107,12 +107,7 @@ export class PeerNode extends BaseNode implements MeshNode {
           return meshTroubles(driver, clock.now() - startedAt).map(inFull)
         },
       },
-      actorView: new ActorView({
-        driver,
-        runtime,
-        statusOf,
-        clock: time.clock,
-      }),
+      actorView: new ActorView({ driver, runtime, clock: time.clock }),
     })
     this.peer = peer
     this.runtime = runtime

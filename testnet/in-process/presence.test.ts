@@ -138,12 +138,12 @@ test('what cannot be present is refused, and leaves the last value', async () =>
   expect(await room.view()).toBe('none: Ada')
 })
 
-test('a watch creates no actor of a type without shards either', async () => {
+test('a watch creates no actor with a dedicated shard either', async () => {
   class Hall extends Room {
     static override readonly options = { ...Room.options, spread: 'peer' }
   }
   const mesh = await createTestMesh({ actors: { Hall }, peers: 3 })
   onTestFinished(() => mesh.close())
-  await mesh.actor(Hall, 'x').watch.view().fresh()
+  await expect(mesh.actor(Hall, 'x').watch.view().fresh()).rejects.toMatchObject({ code: 'NOT_FOUND' })
   expect((await mesh.node.actors()).actors).toEqual([])
 })

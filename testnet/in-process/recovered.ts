@@ -2,6 +2,7 @@
 
 import { live } from '../../node/driver/presence.ts'
 import { actorStatus } from '../../node/ops/observe/node-status.ts'
+import { placedIn } from '../../node/ops/observe/placed-actor.ts'
 import { copiesOf } from '../view.ts'
 import type { PeerNode } from './peer-node.ts'
 
@@ -27,9 +28,9 @@ function hasPlacedAll(node: PeerNode): boolean {
   const members = node.members()
   const able = members.filter(({ keep, liveness }) => keep && liveness === 'alive').length
   const { driver } = node.peer
-  return [...(driver.registry?.actors.values() ?? [])].every((entry) => {
-    const actor = actorStatus(entry, driver, node.runtime)
+  return [...(driver.registry?.shards.values() ?? [])].every((shard) => {
+    const actor = actorStatus(placedIn(shard, shard.key), driver, node.runtime)
     if (actor.status === 'running') return copiesOf(actor, members) >= Math.min(actor.keepersWanted, able)
-    return actor.status !== 'moving' && actor.status !== 'stopping'
+    return actor.status !== 'moving'
   })
 }

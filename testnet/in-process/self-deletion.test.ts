@@ -73,7 +73,7 @@ test('a daemon that has deleted itself begins anew, because each peer has one', 
   expect(await ref.add('tea')).toBe(1)
 })
 
-test('self-deletion X3: the caller gets its answer, and its next call reaches a new actor', async () => {
+test('the caller gets its answer, and its next call reaches a new actor', async () => {
   await using mesh = await createTestMesh(options)
   for (const through of [mesh.node, ...mesh.peers.map((peer) => mesh.peer(peer))]) {
     const cart = through.actor(Cart, 'ada')
@@ -83,12 +83,13 @@ test('self-deletion X3: the caller gets its answer, and its next call reaches a 
   }
 })
 
-test('self-deletion X2: a call that waits behind the deletion is not acknowledged', async () => {
+test('a call that waits behind the deletion reaches the next actor', async () => {
   await using mesh = await createTestMesh(options)
   const cart = mesh.actor(Cart, 'ada')
   await cart.add('tea')
   const [, added] = await Promise.allSettled([cart.checkOut(), cart.add('milk')])
-  expect(added).toMatchObject({ reason: { code: 'ACTOR_DIED' } })
+  expect(added).toMatchObject({ value: 1 })
+  expect(await cart.add('jam')).toBe(2)
 })
 
 test('a send after the answer reaches a new actor', async () => {
@@ -132,7 +133,7 @@ test('a method that throws or only reads deletes nothing', async () => {
 })
 
 test.each(['checkOut', 'byAlarm', 'byWorkflow'] as const)(
-  'self-deletion X1: wherever its host crashes, %s deletes the actor and delivers its send once',
+  'wherever its host crashes, %s deletes the actor and delivers its send once',
   async (how) => {
     await everyCrash(options, async (mesh) => {
       const cart = mesh.actor(Cart, 'ada')
@@ -146,15 +147,21 @@ test.each(['checkOut', 'byAlarm', 'byWorkflow'] as const)(
   },
 )
 
-test('self-deletion X1: an actor is not deleted while its keepers are away', async () => {
+test('an actor is not deleted while its keepers are away', async () => {
   const [hosting, keeping] = [{ labels: { job: 'host' } }, { labels: { job: 'keep' } }]
-  await using mesh = await createTestMesh({ ...options, peers: [hosting, {}, {}, {}, keeping] })
-  await mesh.peer(0).createActor(Cart, 'ada', { options: { ...hosting, keepers: { count: 1, ...keeping } } })
-  const cart = mesh.actor(Cart, 'ada')
+  class FarCart extends Cart {
+    static override readonly options = { ...Cart.options, ...hosting, keepers: { count: 1, ...keeping } }
+  }
+  await using mesh = await createTestMesh({
+    actors: { FarCart, Shop },
+    peers: [hosting, {}, {}, {}, keeping],
+  })
+  const cart = mesh.actor(FarCart, 'ada')
   await cart.add('tea')
   await mesh.crash(4)
   await expect(cart.with({ timeoutMs: 3000 }).checkOut()).rejects.toThrow()
-  expect(cart.status()?.status).not.toBe('stopping')
+  await expect(mesh.node.hasActor(FarCart, 'ada')).rejects.toMatchObject({ code: 'MESH_UNAVAILABLE' })
+  expect(await mesh.actor(Shop, 'main').orders()).toEqual([])
 })
 
 test.each([false, true])('force deletes an actor that hangs; another deletion waits: %s', async (waits) => {

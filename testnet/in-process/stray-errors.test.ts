@@ -107,8 +107,9 @@ test('so is an error of a listener of its signal', async () => {
 
 test('a promise that rejects before its await fails the call with that error, and the method runs once', async () => {
   const { actor } = await stage('x')
+  await actor.add()
   await expect(actor.awaitLate()).rejects.toThrow('too early')
-  expect(await actor.add()).toEqual([1, 2])
+  expect(await actor.add()).toEqual([2, 3])
 })
 
 test('an interval that throws is not cancelled', async () => {

@@ -479,7 +479,7 @@ describe('a workflow that fails', () => {
       code = async () => {}
       const [letter] = await mesh.node.deadLetters()
       if (how === 'delete') await mesh.node.deleteActor('Job', 'a')
-      await (how === 'drop' || how === 'delete' ? mesh.node.dropDeadLetters([letter!.id]) : job[how]())
+      else await (how === 'drop' ? mesh.node.dropDeadLetters([letter!.id]) : job[how]())
       await mesh.advance('1h')
       expect([await job.open(), await mesh.node.deadLetters()]).toEqual([[], []])
     },

@@ -40,6 +40,7 @@ const METHODS: readonly Method[] = [
   'prove',
   'verify',
   'sync',
+  'purge',
   'persist',
   'drop',
   'close',

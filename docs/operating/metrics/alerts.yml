@@ -34,13 +34,6 @@ groups:
           summary: A peer of {{ $labels.job }} has a wrong clock.
           description: It hands its actors over. "mesh status" names it.
 
-      - alert: ActorMeshActorDied
-        expr: max by (job) (delta(actor_mesh_registry_actors{actor_mesh_actor_status="dead"}[15m])) > 0
-        labels: { severity: warning }
-        annotations:
-          summary: Actors of {{ $labels.job }} are dead.
-          description: They failed too often, or their state is lost. "mesh actors" shows the cause.
-
       - alert: ActorMeshPeerNotReady
         expr: actor_mesh_ready == 0
         for: 5m

@@ -1,12 +1,14 @@
-// Random peers and actors for tests of where actors live, and the rules of placement once more: written from the words of
+// Random peers and shards for tests of where shards live, and the rules of placement once more: written from the words of
 // docs/reference/options-and-errors.md, slow, and without anything that is kept up to date.
 
 import fc from 'fast-check'
-import { type ActorKey, actorKey, type BootId, bootId, peerId } from '../../ids.ts'
-import type { HostActor, HostCandidate } from '../keepers.ts'
+import { type ActorKey, actorKey, type BootId, bootId, type PeerId, peerId } from '../../ids.ts'
+import { withClasses } from '../../test-support/classes.ts'
+import { Places } from '../hosts.ts'
+import type { HostCandidate, HostedShard } from '../keepers.ts'
 import { Occupancy } from '../occupancy.ts'
 
-export type Homes = Map<ActorKey, { readonly actor: HostActor; readonly home: BootId }>
+export type Homes = Map<ActorKey, { readonly shard: HostedShard; readonly home: BootId }>
 
 export interface Peer extends Omit<HostCandidate, 'occupancy' | 'head'> {}
 
@@ -15,38 +17,38 @@ export function candidatesOf(peers: readonly Peer[], homes: Homes): HostCandidat
   const head = headOf(peers)
   return peers.map((peer) => {
     const occupancy = new Occupancy()
-    for (const { actor, home } of homes.values())
-      if (home === peer.boot) occupancy.count(actor, { load: 1, room: 1 })
+    for (const { shard, home } of homes.values())
+      if (home === peer.boot) occupancy.count(shard, { load: 1, room: 1 })
     return { ...peer, head: peer === head, occupancy }
   })
 }
 
 const headOf = (peers: readonly Peer[]): Peer | undefined => peers.find(({ live }) => live)
 
-/** Why the actor must not live there beside the others; empty where it may. */
-export function objection(actor: HostActor, peer: Peer, peers: readonly Peer[], homes: Homes): string {
-  const { resources = {}, apartFrom = [], home, peer: bound } = actor.placement ?? {}
+/** Why the shard must not live there beside the others; empty where it may. */
+export function objection(shard: HostedShard, peer: Peer, peers: readonly Peer[], homes: Homes): string {
+  const { resources = {}, apartFrom = [], home, peer: bound } = shard.placement ?? {}
   if (!peer.live || peer.leaving || !peer.canHost) return 'not there'
-  if (!peer.types.includes(actor.type)) return 'type'
-  if ((peer.abilities?.[actor.type]?.version ?? 0) < (actor.version ?? 0)) return 'version'
-  for (const [label, value] of Object.entries(actor.labels)) if (peer.labels[label] !== value) return 'labels'
-  if (actor.keyId !== undefined && actor.keyId !== peer.keyId) return 'key'
+  if (!peer.types.includes(shard.type)) return 'type'
+  if ((peer.abilities?.[shard.type]?.version ?? 0) < (shard.version ?? 0)) return 'version'
+  for (const [label, value] of Object.entries(shard.labels)) if (peer.labels[label] !== value) return 'labels'
+  if (shard.keyId !== undefined && shard.keyId !== peer.keyId) return 'key'
   if (bound !== undefined && bound !== peer.peer) return 'bound to another peer'
   if (home === 'head' && peer !== headOf(peers)) return 'not the head'
   const there = [...homes.values()].filter(
-    (other) => other.home === peer.boot && other.actor.key !== actor.key,
+    (other) => other.home === peer.boot && other.shard.key !== shard.key,
   )
   for (const [name, amount] of Object.entries(resources)) {
-    const used = there.reduce((sum, { actor: other }) => sum + (other.placement?.resources?.[name] ?? 0), 0)
+    const used = there.reduce((sum, { shard: other }) => sum + (other.placement?.resources?.[name] ?? 0), 0)
     if (used + amount > (peer.resources?.[name] ?? 0) + 1e-9) return 'resources'
   }
-  for (const { actor: other } of there)
-    if (apartFrom.includes(other.type) || other.placement?.apartFrom?.includes(actor.type)) return 'apart'
+  for (const { shard: other } of there)
+    if (apartFrom.includes(other.type) || other.placement?.apartFrom?.includes(shard.type)) return 'apart'
   return ''
 }
 
 /** Preferred labels that it does not get there, and the label that it is spread over. */
-export function missed({ placement }: HostActor, { labels }: Peer): number {
+export function missed({ placement }: HostedShard, { labels }: Peer): number {
   const { preferLabels = {}, spread } = placement ?? {}
   let count = spread !== undefined && spread !== 'peer' && labels[spread] === undefined ? 1 : 0
   for (const [label, value] of Object.entries(preferLabels)) if (labels[label] !== value) count += 1
@@ -54,16 +56,16 @@ export function missed({ placement }: HostActor, { labels }: Peer): number {
 }
 
 /** How many of its kind, itself left out, live at the same value as that peer. */
-export function crowd(actor: HostActor, peer: Peer, peers: readonly Peer[], homes: Homes): number {
-  const spread = actor.placement?.spread
+export function crowd(shard: HostedShard, peer: Peer, peers: readonly Peer[], homes: Homes): number {
+  const spread = shard.placement?.spread
   if (spread === undefined) return 0
   const value = (of: Peer): string | undefined => (spread === 'peer' ? of.peer : of.labels[spread])
-  return [...homes.values()].filter(({ actor: other, home }) => {
+  return [...homes.values()].filter(({ shard: other, home }) => {
     const host = peers.find(({ boot }) => boot === home)
     return (
       host?.live === true &&
-      other.key !== actor.key &&
-      other.type === actor.type &&
+      other.key !== shard.key &&
+      other.type === shard.type &&
       other.placement?.spread === spread &&
       value(host) === value(peer)
     )
@@ -102,11 +104,11 @@ export const anyPeer = (name: string): fc.Arbitrary<Peer> =>
       canHost: true,
       labels: present(labels) as Readonly<Record<string, string>>,
       types: runs,
-      abilities: { Counter: { version, methods: [] } },
+      abilities: withClasses({ Counter: { version } }).abilities,
       resources: { slots },
     }))
 
-const anyActor = (name: string): fc.Arbitrary<HostActor> =>
+const anyShard = (name: string): fc.Arbitrary<HostedShard> =>
   fc
     .record({
       type: fc.constantFrom(...types),
@@ -126,14 +128,30 @@ const anyActor = (name: string): fc.Arbitrary<HostActor> =>
       type,
       version: type === 'Counter' ? version : 0,
       labels: present(labels) as Readonly<Record<string, string>>,
-      placement: present(placement) as NonNullable<HostActor['placement']>,
+      placement: present(placement) as NonNullable<HostedShard['placement']>,
     }))
 
 export const anyPeers = (most = 6): fc.Arbitrary<Peer[]> =>
   fc
     .integer({ min: 1, max: most })
     .chain((count) => fc.tuple(...Array.from({ length: count }, (_, i) => anyPeer(`p${i}`))))
-export const anyActors = (most = 25): fc.Arbitrary<HostActor[]> =>
+export const anyShards = (most = 25): fc.Arbitrary<HostedShard[]> =>
   fc
     .integer({ min: 0, max: most })
-    .chain((count) => fc.tuple(...Array.from({ length: count }, (_, i) => anyActor(`${i}`))))
+    .chain((count) => fc.tuple(...Array.from({ length: count }, (_, i) => anyShard(`${i}`))))
+
+/** Each shard counts before the next is placed. One that no live peer can run is missing from the result. */
+export function assignHomes(
+  shards: readonly (HostedShard & { readonly prefer?: readonly PeerId[] })[],
+  candidates: readonly HostCandidate[],
+): Map<ActorKey, BootId> {
+  const places = new Places(candidates)
+  const homes = new Map<ActorKey, BootId>()
+  for (const shard of shards) {
+    const boot = places.choose(shard, shard.prefer)?.candidate.boot
+    if (boot === undefined) continue
+    places.settle(shard, boot)
+    homes.set(shard.key, boot)
+  }
+  return homes
+}

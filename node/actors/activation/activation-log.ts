@@ -1,39 +1,36 @@
-// The log of one actor at its home. When it is first needed, it is restored from its sources or from the place where it
-// was passivated, or begun with the state from the constructor.
+// The log of one name at its owner, from one incarnation to the next: an actor, its tombstone, the next actor. Each passes
+// its answers on ([repeat-outlives-actor]).
 //
-//  H1 The state comes from the actor's sources, or from its constructor if nothing was ever written. If a source cannot
-//     be read, the actor waits for it, and never skips it.
+// - [no-segment-skipped] A name has no actor only if all segments of its shard say so. If one cannot be read, it waits.
 
 import { isError } from '../../../checkpoint/realms.ts'
-import { ActorLog, type Position } from '../../../checkpoint/records/actor-log.ts'
-import { Agenda } from '../../../checkpoint/records/agenda.ts'
+import { ActorLog, type ActorLogOptions } from '../../../checkpoint/records/actor-log.ts'
 import { CallTable } from '../../../checkpoint/records/call-table.ts'
+import { isTombstone, NEVER } from '../../../checkpoint/records/records.ts'
 import type { Replayed, StoredState } from '../../../checkpoint/records/replay.ts'
 import { invariant } from '../../../mesh/invariant.ts'
-import type { ActorEntry, ShardMember } from '../../../mesh/registry/types.ts'
 import { Backoff, sleep } from '../../timing.ts'
 import { SourceUnreachable } from '../journal/journal-reader.ts'
 import type { JournalSide } from '../journal/journal-writer.ts'
-import type { Passive } from '../journal/passive.ts'
+import { isExpired, type Passive } from '../journal/passive.ts'
 import { type Newest, type RestoredFrom, readBack, restore } from '../journal/restore.ts'
-import { cipherFor, initOf } from '../messages/encryption.ts'
+import { cipherFor } from '../messages/encryption.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
+import { DELETE } from '../type/reserved.ts'
 import type { Jobs } from './jobs.ts'
 import type { HomeServices } from './services.ts'
 
-/** Pauses between attempts to read a source: a missing peer returns in seconds, or not for a long time. */
+/** Pauses between attempts to read a segment: a missing peer returns in seconds, or not for a long time. */
 const RETRY_FIRST_MS = 50
 const RETRY_MOST_MS = 5000
+/** A deletion waits this long for the log. It is also the remedy for one that cannot be read. */
+const LAST_READ_MS = 10_000
 
 export interface ActivationLogInit {
-  readonly entry: ActorEntry
   readonly services: HomeServices
-  /** What was kept of it when it was passivated here. */
-  readonly passive: Passive | undefined
-  /** Looks for its newest records in the sources that its group has by then. Undefined for a member that is being born. */
-  readonly find: (() => Promise<Newest | undefined>) | undefined
-  readonly jobs: Pick<Jobs, 'report'>
-  /** Throws if the actor has ended here. */
-  readonly check: () => void
+  /** Looks for the name's newest records. Rejects if a segment cannot be read. */
+  readonly find: () => Promise<Passive | Newest | undefined>
+  readonly jobs: Pick<Jobs, 'report' | 'waiting'>
 }
 
 /** How far an actor's records are acknowledged. */
@@ -43,100 +40,137 @@ export interface Saved {
   readonly unsaved: number
 }
 
-export class ActivationLog {
-  readonly #init: ActivationLogInit
-  #restoring: Promise<(Replayed & Partial<RestoredFrom>) | undefined> | undefined
-  #recovered: Pick<RestoredFrom, 'sequence' | 'source' | 'endsWithCall' | 'kind'> | undefined
-  #log: ActorLog | undefined
-  /** It is a copy whose state came too late, and must not begin any more (first-state N2). */
-  isGivenUp = false
+type Contents = Omit<ActorLogOptions, 'life' | 'isGone' | 'mark'>
 
-  constructor(init: ActivationLogInit) {
+export class ActivationLog {
+  /** Its incarnation is that of the log. */
+  entry: ActorEntry
+  isLoaded = false
+  /** When an actor of the name last ended here, on the monotonic clock. */
+  endedAt = Number.NEGATIVE_INFINITY
+  readonly #init: ActivationLogInit
+  #loading: Promise<void> | undefined
+  #log: ActorLog | undefined
+  /** The number of the record from which that log was read. */
+  #loadedAt: number | undefined
+  #recovered: Pick<RestoredFrom, 'sequence' | 'source' | 'endsWithCall' | 'kind'> | undefined
+  #failure: { readonly error: unknown } | undefined
+
+  constructor(entry: ActorEntry, init: ActivationLogInit) {
+    this.entry = entry
     this.#init = init
   }
 
-  /** Undefined if it is not in memory, or nothing was ever written. */
+  /** Undefined until it is loaded, and if the name has no record. */
   get now(): ActorLog | undefined {
     return this.#log
   }
-  get position(): Position | undefined {
-    return this.#log?.position ?? this.#init.passive
+  /** The same, unless it is a tombstone. */
+  get living(): ActorLog | undefined {
+    return isTombstone(this.#log) ? undefined : this.#log
   }
-  /** Undefined if it is not in memory. */
   get saved(): Saved | undefined {
-    const log = this.#log
+    const log = this.living
     return log && { durable: log.durable, unsaved: log.sequence - log.durable }
   }
-  /** It was restored from another home, where its last record was a call. False once it has served here. */
+  /** Whether it has made a record since it was loaded. */
+  get hasWritten(): boolean {
+    return this.#log?.sequence !== this.#loadedAt
+  }
+  /** One acknowledged record has everything, and says until when the actor sleeps. */
+  get isSaved(): boolean {
+    const log = this.#log
+    return log === undefined || log.whole !== undefined || (!this.hasWritten && log.wakeAt !== undefined)
+  }
+  /** Its last record at its former owner was a call. False once it has served here. */
   get endedWithCall(): boolean {
     return this.#recovered?.endsWithCall === true
   }
-  /** It was awake at a former home, which did not release it. False once it has served here. */
+  /** It was awake at a former owner, which did not release it. False once it has served here. */
   get wasLost(): boolean {
     return this.#recovered !== undefined && this.#recovered.kind !== 'release'
   }
-
-  /** The encoded arguments of its constructor. */
-  get init(): Uint8Array {
-    return this.#log?.init ?? initOf(this.#init.entry, this.#init.services.cipher)
-  }
-
-  /** What an entry of its own would need to say. */
-  get details(): Pick<ShardMember, 'init' | 'version'> {
-    const { entry, find } = this.#init
-    const log = this.#log
-    // A first record that is not acknowledged may be lost, and the arguments with it.
-    const isNew = find === undefined && log?.position === undefined
-    return { ...(log && { version: log.version }), ...(isNew && { init: entry.init }) }
-  }
-
   get side(): JournalSide {
-    return this.#init.services.journals.side(this.#init.entry.options.class)
+    return this.#init.services.journals.side(this.entry.options.class)
   }
 
-  /** Restores the log if it is not in memory. Resolves with undefined if nothing was ever written. */
-  async load(): Promise<ActorLog | undefined> {
-    if (this.#log !== undefined) return this.#log
-    this.#restoring ??= this.#restore()
-    const restored = await this.#restoring
-    this.#init.check()
-    if (restored === undefined || this.#log !== undefined) return this.#log
-    this.#restoring = undefined
-    const { sequence, source, endsWithCall, kind, wakeAt } = restored
-    if (source !== undefined && wakeAt === undefined)
-      this.#recovered = { sequence, source, endsWithCall, kind }
-    this.#log = this.#make(restored)
-    return this.#log
+  /** Rejects only after {@link fail}. */
+  load(): Promise<void> {
+    this.#loading ??= this.#load()
+    return this.#loading
   }
 
-  /** The same, but an actor that is known to sleep is not read. */
-  async loadIfAwake(): Promise<ActorLog | undefined> {
-    const { passive, find } = this.#init
-    if (this.#log !== undefined || passive !== undefined) return this.#log
-    const newest = await find?.().catch(() => undefined)
-    return newest?.wakeAt === undefined ? this.load() : this.#log
-  }
-
-  /** Resolves when all records so far are acknowledged, also those that were put off, or when the actor ends here. */
+  /** Resolves when no record is on its way, not even one that was put off. Rejects after {@link fail}. */
   async written(): Promise<void> {
-    await this.#log?.whenDurable(this.#log.sequence).catch(() => {})
+    const log = this.#log
+    while (log !== undefined && log.durable < log.sequence) await log.whenDurable(log.sequence)
   }
 
-  /** Makes a log for a first state of about that size. It counts only after `begin`. */
-  fresh(first: StoredState, bytes: number): ActorLog {
-    const tables = { calls: new CallTable(), agenda: new Agenda() }
-    const { init } = this
-    return this.#make({ ...first, ...tables, sequence: 0, bytes, init: init.length > 0 ? init : undefined })
+  /** The same, and replicas have confirmed that this peer is still the owner. */
+  async confirmed(): Promise<void> {
+    // A round fails only if this boot is over. The eviction follows, and answers whoever waits.
+    const round = this.side.confirm().catch(() => new Promise<never>(() => {}))
+    await Promise.all([this.#log?.whenDurable(this.#log.sequence), round])
   }
 
-  /** Writes the first record. From then on, every start continues from it. */
-  begin(log: ActorLog): void {
-    const isNew = this.#log === undefined && this.position === undefined
-    invariant(isNew, 'an actor with a record never begins anew', this.#init.services.mesh)
-    this.#log = log
-    this.#restoring = undefined
-    void log.writeSnapshot().catch(() => {})
-    this.#init.services.members.born(this.#init.entry, log)
+  fail(error: unknown): void {
+    this.#failure = { error }
+    this.#log?.fail(error)
+  }
+
+  /** For the next actor of the name. */
+  nextEntry(): ActorEntry {
+    return { ...this.entry, incarnation: this.#init.services.reports.nextIncarnation(this.entry) }
+  }
+
+  /** Makes the log of a provisional actor with a state of about that size. It counts only after {@link begin}. */
+  fresh({ incarnation }: ActorEntry, first: StoredState & Pick<Replayed, 'init'>, bytes: number): ActorLog {
+    const { calls, keys, unrecorded } = this.#log ?? {}
+    return this.#make(incarnation, {
+      ...first,
+      init: first.init?.length ? first.init : undefined,
+      calls: calls?.inherited() ?? new CallTable(),
+      keys: keys?.inherited(),
+      ...(unrecorded && { unrecorded: unrecorded.inherited() }),
+      sequence: 0,
+      bytes,
+      absence: 'provisional',
+    })
+  }
+
+  /** Writes the first record, unless the log has begun. */
+  begin(log: ActorLog): ActorLog {
+    if (log === this.#log) return log
+    const { mesh } = this.#init.services
+    invariant(this.isLoaded && this.living === undefined, '[no-segment-skipped]', mesh)
+    invariant(this.#log?.durable === this.#log?.sequence, '[tombstone-before-next-life]', mesh)
+    this.#replace(log)
+    log.writeSnapshot().catch(() => {})
+    return log
+  }
+
+  /** Replaces a deleted actor by its tombstone. Resolves when that is acknowledged. */
+  async writeTombstone(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#init.services
+    const log = this.#log!
+    while (log.durable < log.sequence) await this.written() // A copy may begin at any time.
+    signal.throwIfAborted()
+    const { calls, keys, unrecorded, sequence, absence, incarnation } = log
+    this.#replace(
+      this.#make(incarnation, {
+        state: {},
+        calls,
+        keys,
+        ...(unrecorded && { unrecorded }),
+        sequence,
+        absence: absence === 'stopping' ? 'stopped' : 'deleted',
+        endedAt: Math.max(0, Math.ceil(clock.wall())),
+        wakeAt: NEVER,
+      }),
+    )
+    this.endedAt = clock.now()
+    await this.#log!.writeSnapshot()
+    await this.written()
   }
 
   /** Where the state was restored from. Returned once; undefined if it was here all the time. */
@@ -146,69 +180,104 @@ export class ActivationLog {
     return recovered
   }
 
-  #make({
-    state,
-    version,
-    fields,
-    calls,
-    agenda,
-    sequence,
-    unrecorded,
-    keys,
-    bytes,
-    init,
-    wakeAt,
-  }: Omit<Replayed, 'kind' | 'endsWithCall'>): ActorLog {
-    const { entry, passive, services } = this.#init
+  #replace(log: ActorLog): void {
+    this.#log?.fail(new Error(`${this.entry.key} has another log by now`))
+    this.#log = log
+    this.#loadedAt = undefined
+    this.#recovered = undefined
+    this.entry = { ...this.entry, incarnation: log.incarnation }
+  }
+
+  #make(incarnation: number, contents: Contents): ActorLog {
+    const { services } = this.#init
+    const { entry } = this
     const { isGone, makeRef } = services
-    calls.forget(isGone)
-    unrecorded?.forget(isGone)
+    contents.calls.forget(isGone)
+    contents.unrecorded?.forget(isGone)
     return new ActorLog({
-      life: { actor: entry.key, incarnation: entry.incarnation, epoch: entry.epoch },
-      state,
-      version,
-      fields,
-      calls,
-      agenda,
-      keys,
-      init,
-      wakeAt,
-      ...(unrecorded === undefined ? {} : { unrecorded }),
-      sequence,
-      bytes,
+      ...contents,
+      life: { actor: entry.key, incarnation, epoch: entry.epoch },
       peer: services.mesh,
       slicing: services.slicing,
-      ...(passive === undefined ? {} : { snapshot: passive }),
       isGone,
       makeRef,
       cipher: cipherFor(entry, services.cipher),
       mark: this.side.mark,
+      count: (change, log) => services.reports.count(entry, change, log),
       onChange: services.onChange,
     })
   }
 
-  async #restore(): Promise<(Replayed & Partial<RestoredFrom>) | undefined> {
+  async #load(): Promise<void> {
+    const { services, jobs } = this.#init
     const backoff = new Backoff(RETRY_FIRST_MS, RETRY_MOST_MS)
-    const { entry, passive, services, jobs, check } = this.#init
-    if (entry.sources.length > 0) services.journals.prepare(entry.options.class)
-    let last = ''
-    for (;;) {
-      check()
+    services.journals.prepare(this.entry.options.class)
+    for (let last = ''; !this.isLoaded; )
       try {
-        const cipher = cipherFor(entry, services.cipher)
-        if (passive !== undefined) return await readBack(services, entry, passive, cipher)
-        return await restore(services, entry, await this.#init.find?.(), cipher)
+        await this.#read()
+        jobs.report('')
       } catch (error) {
+        if (this.#failure !== undefined) throw this.#failure.error
         const problem = isError(error) ? error.message : String(error)
-        jobs.report(problem) // H1
+        jobs.report(problem) // [no-segment-skipped]
         // Logged even if nobody waits: an absent peer can return, but an unreadable record does not repair itself.
-        if (!(error instanceof SourceUnreachable) && problem !== last) {
-          check() // A peer that ends closes its store, which is no reason for a warning.
-          services.warn(entry, 'reading back an actor failed; it waits', error)
-        }
+        if (!(error instanceof SourceUnreachable) && problem !== last)
+          services.warn(this.entry, 'reading back an actor failed; it waits', error)
         last = problem
+        if (this.#isAbandoned) return this.#giveUp(error)
+        await sleep(services.clock, backoff.next())
       }
-      await sleep(services.clock, backoff.next())
+  }
+
+  async #read(): Promise<void> {
+    const { services, find } = this.#init
+    const { key } = this.entry
+    const cipher = cipherFor(this.entry, services.cipher)
+    const found = await find()
+    const read: (Replayed & Partial<RestoredFrom>) | undefined =
+      found &&
+      (await ('source' in found
+        ? restore(services, key, found, cipher)
+        : readBack(services, key, found, cipher)))
+    if (this.#failure !== undefined) throw this.#failure.error
+    this.isLoaded = true
+    if (found === undefined || read === undefined) return
+    const { source, endsWithCall, kind, ...contents } = read
+    const { sequence, wakeAt } = read
+    const forgotten = isExpired(read, services.clock.wall()) && {
+      calls: new CallTable(),
+      unrecorded: new CallTable(),
+      keys: undefined,
     }
+    this.#replace(
+      this.#make(found.incarnation, {
+        ...contents,
+        ...forgotten,
+        ...('journal' in found && { snapshot: found }),
+      }),
+    )
+    this.#loadedAt = sequence
+    if (source !== undefined && wakeAt === undefined)
+      this.#recovered = { sequence, source, endsWithCall, kind }
+  }
+
+  get #isAbandoned(): boolean {
+    const { services, jobs } = this.#init
+    const now = services.clock.now()
+    return [...jobs.waiting].some(
+      ({ frame, arrivedAt, deadline }) =>
+        frame.system && frame.method === DELETE && now - arrivedAt >= LAST_READ_MS && now < deadline,
+    )
+  }
+
+  #giveUp(error: unknown): void {
+    this.#init.services.warn(
+      this.entry,
+      'an actor ends unread. If it had undelivered sends, they are lost',
+      error,
+    )
+    const contents = { state: {}, calls: new CallTable(), sequence: 0, absence: 'deleting' } as const
+    this.#replace(this.#make(this.nextEntry().incarnation, contents))
+    this.isLoaded = true
   }
 }

@@ -1,476 +1,507 @@
-// An actor at its home, from the moment it is needed there until it leaves memory: it is served by an object that
-// activator.ts makes on demand, copied into the present journal, passivated and released. There is one activation for each
-// incarnation and epoch. A passivated actor leaves only its `Passive`, and gets another activation when it is needed.
-//
-//            a call or an alarm              the object is ready
-//     idle ───────────────────────▶ starting ───────────────────▶ serving
-//      ▲ │                              ▲                          │  │
-//      │ │ one record has everything    └── the object is lost, ───┘  │
-//      │ └──▶ ended                         or blocks a restore       │
-//      └──────────────────────── nobody calls it ─────────────────────┘
-//
-//     idle, starting, serving ── released, killed or closed ──▶ parting
-//     any phase ── the registry has taken it away, or this boot is over ──▶ ended
-//
-// Its calls are in one `Jobs` through all phases.
-//
-//  H1 Its state comes from its sources, and none of them is passed over: activation-log.ts.
-//  H2 A fresh state, and one that was migrated, is a change: its snapshot is acknowledged before anything is answered.
-//  H3 After a release nothing is accepted or written under this epoch again, whatever this peer's registry still says.
+// A name in memory at the owner of its shard. life.ts decides what happens to it. This file turns requests into events,
+// and has the task of each phase. A task gets a signal, and writes nothing once that is aborted.
 
-import type { ActorLog, Position } from '../../../checkpoint/records/actor-log.ts'
-import { NEVER } from '../../../checkpoint/records/records.ts'
+import { eraseAnswers } from '../../../checkpoint/records/erased.ts'
+import { isEnding, isTombstone, NEVER } from '../../../checkpoint/records/records.ts'
 import { invariant } from '../../../mesh/invariant.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
-import { sleep, within } from '../../timing.ts'
+import { outside } from '../../api/running-call.ts'
 import { deliverLastSends } from '../agenda/last-sends.ts'
+import { killedForGood } from '../call/call-errors.ts'
 import { besideCalls } from '../call/scope.ts'
-import { type Executor, ExecutorLost } from '../execute/executor.ts'
 import { downgradeState } from '../execute/migration.ts'
-import { type Passive, passiveOf } from '../journal/passive.ts'
-import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
-import { RESTORE, SYSTEM_CALLS } from '../type/reserved.ts'
+import { type Answer, type CallFrame, errorAnswer, type Reply } from '../messages/frames.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
+import { DELETE, RESTORE } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { WatchWork } from '../watch/watched-actor.ts'
+import { answerWithoutObject } from './absent.ts'
 import { ActivationLog, type ActivationLogInit } from './activation-log.ts'
-import { Activator, type ActivatorOwner } from './activator.ts'
+import { Activator } from './activator.ts'
 import type { RunDetails } from './activity.ts'
-import { type Job, Jobs, MOVING } from './jobs.ts'
+import { rememberedAnswer } from './answered-calls.ts'
+import { type Job, Jobs, MOVING, tell } from './jobs.ts'
+import { ASLEEP, type Effect, type LifeEvent, next, type Phase, type Situation } from './life.ts'
 import type { LiveActor } from './live-actor.ts'
-import { ActorRepairs, SLOW_START_MS } from './repairs.ts'
+import { carryOut } from './orders.ts'
 import type { HomeServices } from './services.ts'
 import { expecting } from './suspects.ts'
+import { endOf, isOrder, optionsOfOrder } from './system-calls.ts'
+
+/** An order keeps its place among the calls for this long. Then it overtakes them, if the actor's code may hang. */
+const OVERTAKE_MS = 1000
+/** A provisional actor waits this long for the repeat of its first call, if its class would keep it awake for ever. */
+const PROVISIONAL_MS = 30_000
 
 export interface ActivationInit extends Pick<ActivationLogInit, 'find'> {
-  readonly info: TypeInfo | undefined
+  readonly info: TypeInfo
   readonly services: HomeServices
-  /** Set if it was passivated here. */
-  readonly passive: Passive | undefined
-  /** Called when the actor became passive. Then this activation is over. */
-  readonly rested: (activation: Activation, passive: Passive) => void
+  /** Answers a read of an actor that does not exist. */
+  readonly standIn: (frame: CallFrame, reply: Reply) => void
+  /** The actor has left memory, and this activation is over. */
+  readonly asleep: (activation: Activation) => void
 }
 
-type Phase =
-  /** It has no object, and needs none. */
-  | { readonly kind: 'idle' }
-  | { readonly kind: 'starting'; readonly started: Promise<LiveActor> }
-  | { readonly kind: 'serving'; readonly live: LiveActor }
-  | {
-      readonly kind: 'parting'
-      readonly live: LiveActor | undefined
-      /** Resolves when the object accepts nothing more, its calls have returned, and onDeactivate has run. */
-      readonly parted: Promise<void>
-      /** What its object still does has no effect. */
-      readonly isKilled: boolean
-    }
-  | { readonly kind: 'ended'; readonly error: unknown }
+export interface Departure {
+  readonly reason: DeactivateReason
+  /** False if the peer closes, and the shard stays its own. */
+  readonly isRelease: boolean
+  /** The older version for which the state has to be converted. */
+  readonly version?: number | undefined
+}
 
-type IsOld = (position: Pick<Position, 'journal'>) => boolean
-
-const CLOSED = 'its host was closed'
-/** An actor that ends waits this long for its log. */
-const LAST_READ_MS = 10_000
-
-export class Activation implements ActivatorOwner {
-  readonly entry: ActorEntry
+export class Activation {
   readonly log: ActivationLog
   readonly jobs: Jobs
-  /** False if it was only loaded, to be copied. */
-  hasServed = false
+  readonly info: TypeInfo
   readonly #init: ActivationInit
   readonly #activator: Activator
-  /** Made on demand. */
-  #repairs: ActorRepairs | undefined
-  #phase: Phase = { kind: 'idle' }
-  /** Resolves when onDeactivate has run, or nobody waits for it. That of a passivated object can last into any phase. */
-  #lastWords: { readonly over: Promise<void>; readonly cutShort: () => void } | undefined
-  /** Number of copies, repairs, passivations and releases that use the log now (passive P1). */
-  #users = 0
-  #isPassivating = false
-  /** The last record before its present object began to serve. */
-  #servedFrom = 0
-  #released: Promise<Position | undefined> | undefined
-  /** A passivated object, while watches read what its onDeactivate has changed. A new one would change that again. */
-  #lastRead: LiveActor | undefined
+  #life = ASLEEP
+  /** An effect can cause events. They wait until all effects of the current one have begun. */
+  readonly #events: LifeEvent[] = []
+  #task: AbortController | undefined
+  /** Defined while it serves or stops. */
+  #live: LiveActor | undefined
+  /** The last record before its newest object began to serve. Undefined if it has had none. */
+  #servedFrom: number | undefined
+  /** The order that comes before everything else in the mailbox, as long as it is there. */
+  #urgent: Job | undefined
+  /** What running calls hear if the object is killed. */
+  #killed: Answer = MOVING
+  #departure: (Departure & PromiseWithResolvers<void>) | undefined
+  #serving: PromiseWithResolvers<void> | undefined
+  #copying: (PromiseWithResolvers<void> & { journal: string }) | undefined
 
   constructor(entry: ActorEntry, init: ActivationInit) {
-    const { info, services, passive } = init
-    const jobs = new Jobs(services, () => this.live !== undefined)
-    this.entry = entry
+    const { info, services, find } = init
+    const jobs = new Jobs(services, () => this.#receiver !== undefined)
     this.jobs = jobs
+    this.info = info
     this.#init = init
-    this.log = new ActivationLog({
-      entry,
-      services,
-      passive,
-      find: init.find,
-      jobs,
-      check: () => this.#check(),
-    })
-    this.#activator = new Activator({ entry, info, services, log: this.log, jobs, owner: this })
+    this.log = new ActivationLog(entry, { services, find, jobs })
+    this.#activator = new Activator({ info, services, log: this.log, jobs, delegate: this })
   }
 
-  /** False if it has ended here, or is about to (H3). */
-  get isStaying(): boolean {
-    return this.#phase.kind !== 'parting' && this.#phase.kind !== 'ended'
+  get entry(): ActorEntry {
+    return this.log.entry
   }
-  /** It answers all calls, or only reads while its object ends (live-actor L8). */
-  get isOpen(): boolean {
-    return this.isStaying || this.live?.isOpen === true
-  }
-  get repairing(): Promise<void> | undefined {
-    return this.#repairs?.running
-  }
-  /** Undefined while it has no object that serves. */
   get live(): LiveActor | undefined {
-    return 'live' in this.#phase ? this.#phase.live : undefined
+    return this.#live
   }
-  /** Undefined if this peer lacks the class. */
-  get info(): TypeInfo | undefined {
-    return this.#init.info
+  get isLeaving(): boolean {
+    return this.#life.isLeaving
+  }
+  /** False if it was only loaded. */
+  get hasServed(): boolean {
+    return this.#servedFrom !== undefined
   }
 
   /** Of an actor that is not ready: the hook that waits for other actors. */
   runs(): readonly RunDetails[] {
     const waitsFor = this.jobs.hook?.actors ?? []
-    if (this.live !== undefined || waitsFor.length === 0) return this.jobs.runs()
-    const method = this.#phase.kind === 'starting' ? 'onActivate' : 'onDeactivate'
+    if (this.#receiver !== undefined || waitsFor.length === 0) return this.jobs.runs()
+    const method = this.#life.phase === 'starting' ? 'onActivate' : 'onDeactivate'
     return [{ method, forMs: this.jobs.activity()?.waitingMs ?? 0, by: this.entry.key, waitsFor }]
   }
 
-  /** An alarm is due. */
-  wake(): Promise<void> {
-    return this.activate().then(
-      ({ agenda }) => agenda.ring(),
-      () => {}, // it has left, and its next home has the alarm
-    )
-  }
+  // Requests
 
   receive(frame: CallFrame, reply: Reply): void {
-    if (!this.isOpen) return reply(MOVING) // H3
-    const { entry, jobs, live, info } = this
+    const { jobs } = this
     jobs.touch()
-    if (frame.system && frame.method === RESTORE && live?.mayHang) void this.#unblock(live, frame, reply)
     if (jobs.attach(frame, reply)) return // live-actor L3: a retry must not start the method again
+    const live = this.#receiver
+    if (isOrder(frame)) return this.#receiveOrder(frame, reply)
     if (live !== undefined) return live.receive(frame, reply)
     const job = jobs.add(
       frame,
-      jobs.queued === 0 ? expecting(entry, this.#init.services, frame, reply) : reply,
+      jobs.queued === 0 ? expecting(this.entry, this.#init.services, frame, reply) : reply,
     )
-    if (job === undefined) return
-    jobs.queue(job)
-    if (frame.system && info !== undefined && SYSTEM_CALLS.has(frame.method)) void this.#repair(job, info)
-    else void this.activate()
+    if (job !== undefined) jobs.queue(job)
+    this.#send('call')
   }
 
-  /** Rejects if the actor ends here first. */
-  async forWatches(work: WatchWork): Promise<void> {
-    const live = (this.#phase.kind === 'idle' ? this.#lastRead : undefined) ?? (await this.activate())
-    await live.forWatches(work)
+  /** The object that takes calls. One that leaves still takes reads (live-actor L8). */
+  get #receiver(): LiveActor | undefined {
+    return this.#life.phase === 'serving' || this.#life.isLeaving ? this.#live : undefined
   }
 
-  async #repair(job: Job, info: TypeInfo): Promise<void> {
-    const { services, passive } = this.#init
-    this.#repairs ??= new ActorRepairs({
-      entry: this.entry,
-      info,
-      services,
-      log: this.log,
-      jobs: this.jobs,
-      owner: this,
-      lastWords: () => this.#lastWords?.over,
-      replaced: () => {
-        this.jobs.report('')
-        this.#activator.interrupt()
-        void this.activate()
-      },
+  #receiveOrder(frame: CallFrame, reply: Reply): void {
+    const { jobs } = this
+    const live = this.#receiver
+    const isForced = optionsOfOrder(frame).force && rememberedAnswer(this.log.now, frame) === undefined
+    if (live !== undefined && !isForced) live.receive(frame, reply)
+    else {
+      const job = jobs.add(frame, reply)!
+      jobs.queue(job)
+      if (isForced) return this.#overtake(job, 'kill')
+      if (jobs.queued === 1 || jobs.problem !== '') return this.order(job)
+    }
+    this.#watchOrder(frame)
+  }
+
+  #watchOrder(frame: CallFrame): void {
+    this.#init.services.clock.setTimer(OVERTAKE_MS, () => {
+      const job = this.jobs.find(frame.id)
+      if (job?.isQueued !== true || this.#init.services.clock.now() > job.deadline) return
+      if (this.#live === undefined) this.order(job)
+      else if (frame.method === RESTORE ? this.#live.mayHang : this.#live.isSpoiled)
+        this.#overtake(job, 'kill')
+      else this.#watchOrder(frame)
     })
-    this.#users++
-    await this.#repairs.run(job)
-    this.#users--
-    // Only a start tells the host of the alarms and sends in a log that came from elsewhere.
-    if (passive === undefined || this.log.now?.wakeAt === undefined || this.jobs.queued > 0)
-      void this.activate()
-    this.#rest()
   }
 
-  /** Ends an object that keeps a restore waiting, as a kill would. The restore is then a repair, before the next start. */
-  async #unblock(live: LiveActor, frame: CallFrame, reply: Reply): Promise<void> {
-    await sleep(this.#init.services.clock, SLOW_START_MS)
-    if (this.live !== live || !this.isStaying || !live.mayHang || !this.jobs.holder(frame.id)?.isQueued)
-      return
-    // The new object takes all earlier records as acknowledged (outbox S3).
-    this.#start(() => this.log.written().then(() => this.#activator.start()))
-    live.abandon({ kind: 'retry', why: 'it is being restored' })
-    this.#activator.interrupt()
-    this.receive({ ...frame, leftMs: frame.leftMs - SLOW_START_MS }, reply)
+  /** An order in the mailbox has its turn. */
+  order(job: Job): void {
+    this.#overtake(job, 'order')
   }
 
-  /** Resolves when the actor has an object that serves. Rejects if the actor ends here first. */
-  activate(): Promise<LiveActor> {
-    if (this.#phase.kind === 'idle') this.#start(() => this.#activator.start())
-    const phase = this.#phase
-    if (phase.kind === 'starting') return phase.started
-    if (phase.kind === 'serving') return Promise.resolve(phase.live)
-    return handled(Promise.reject(this.#moving()))
+  #overtake(job: Job, event: 'order' | 'kill'): void {
+    const { method, actor } = job.frame
+    this.#urgent = job
+    // A retry would create the actor anew, and hang it again.
+    this.#killed =
+      method === DELETE ? errorAnswer(killedForGood(actor)) : { kind: 'lost', why: 'the actor was killed' }
+    this.#send(event)
   }
 
-  #start(make: () => Promise<LiveActor>): void {
-    invariant(this.isStaying, 'no start after an actor has begun to leave', this.#init.services.mesh)
-    const started = Promise.resolve(this.#lastWords?.over).then(() => this.#init.services.turns.take(make))
-    this.#phase = { kind: 'starting', started: handled(started) }
+  /** Something is due. Resolves when the actor serves, or will not. */
+  async wake(): Promise<void> {
+    if (this.#life.phase === 'serving') return this.#live!.agenda.ring()
+    this.#serving ??= Promise.withResolvers()
+    const { promise } = this.#serving
+    this.#send('due')
+    await promise
   }
 
-  serve(live: LiveActor): void {
-    const { services } = this.#init
-    const { key: actor, incarnation, epoch } = this.entry
-    // Listeners come first: one that called the actor between the last two steps would run unchecked calls (jobs J1).
-    services.events.started?.({ actor, incarnation, epoch, restored: live.restored })
-    const recovered = this.log.takeRecovered()
-    if (recovered !== undefined) services.reportRecovered(this.entry, recovered)
-    this.checkStaying()
-    invariant(this.#phase.kind === 'starting', 'an activation has one object at a time', services.mesh)
-    invariant(!live.log.isReleased, 'no object in a released epoch', services.mesh)
-    this.#phase = { kind: 'serving', live }
-    live.log.wakeAt = undefined
-    this.hasServed = true
-    this.#servedFrom = live.log.sequence
-    live.serve()
-    services.watches.of(actor)?.changed() // by a migration or a repair
+  /** Rejects if the actor gets no object. One that stops still shows its last change. */
+  async forWatches(work: WatchWork): Promise<void> {
+    if (this.#live === undefined) await this.wake()
+    if (this.#live === undefined) throw new MeshUnavailableError(`${this.entry.key} does not serve`)
+    await this.#live.forWatches(work)
   }
 
-  /** Discards what ran there, as on a lost host. The log is still here, and a new object continues from it. */
-  lost(executor: Executor, cause: string): void {
-    const { live } = this
-    if (live?.executor !== executor) return // a start or an onDeactivate notices it by itself
-    this.#init.services.warn(this.entry, 'an actor is restarted', new ExecutorLost(cause))
-    if (this.isStaying) this.#start(() => this.#activator.startAgain(cause))
-    live.abandon({ kind: 'retry', why: cause }, { kind: 'lost', why: cause })
+  /** Resolves when that journal, or a later one, has the whole state or the tombstone. Rejects if the actor leaves. */
+  copyTo(journal: string): Promise<void> {
+    this.#copying = { ...(this.#copying ?? Promise.withResolvers()), journal }
+    const { promise } = this.#copying
+    this.#send('copy')
+    return promise
   }
 
-  /**
-   * Writes the whole state into the present journal, unless it is there already. An actor that sleeps goes on sleeping,
-   * and one that was awake at a former home is started. Resolves with undefined if it has no record.
-   */
-  async copy(isOld: IsOld): Promise<Position | undefined> {
-    this.#users++
-    try {
-      return await this.#copy(isOld)
-    } finally {
-      this.#users--
-      this.#rest()
-    }
-  }
-
-  async #copy(isOld: IsOld): Promise<Position | undefined> {
-    const log = await this.log.load() // copier T3: without an object, whose start may fail for long
-    this.checkStaying() // H3
-    if (log === undefined) return undefined
-    if (this.#phase.kind === 'idle' && !this.#isPassivating) {
-      if (log.wakeAt === undefined) void this.activate()
-      else if (log.wakeAt !== NEVER) this.#init.services.agenda.wakeAt(this.entry.key, log.wakeAt)
-    }
-    await log.whenDurable(log.sequence)
-    if (log.position === undefined || isOld(log.position)) await log.writeSnapshot()
-    return log.position!
-  }
-
-  /**
-   * Ends an object that nobody has called for the idle time of its class. When one record has everything, only its
-   * position stays in memory. A call that arrives meanwhile gets a new object. `isUrgent`: its host needs the memory, so
-   * it is enough that nothing is going on. Returns undefined if it stays.
-   */
-  passivate(isUrgent = false): Promise<void> | undefined {
-    if (!this.mayRest(isUrgent)) return undefined
-    const log = this.log.now!
-    if (log.durable === log.sequence) return this.#passivate(log) // passive P1: one record must have everything
-    return log.whenDurable(log.sequence).catch(() => {}) // what was put off is written first
-  }
-
+  /** Whether nobody has called it for the idle time of its class. `isUrgent`: it is enough that nothing is going on. */
   mayRest(isUrgent: boolean): boolean {
     const { info, services } = this.#init
-    const idleMs = info?.idleMs ?? services.limits.idleMs
-    if (idleMs === 0 && (!isUrgent || info?.daemon)) return false
-    if (this.log.now === undefined || this.#users > 0 || !this.isStaying) return false
-    const isIdle =
-      this.live?.isIdleSince(services.clock.now() - (isUrgent ? 0 : idleMs)) ?? this.#phase.kind === 'idle'
+    const { phase } = this.#life
+    const isProvisional = this.log.now?.absence === 'provisional'
+    const idleMs = (info.idleMs ?? services.limits.idleMs) || (isProvisional ? PROVISIONAL_MS : 0)
+    if (idleMs === 0 && (!isUrgent || info.daemon)) return false
+    if (phase !== 'serving') return phase === 'idle'
+    const isIdle = this.#live!.isIdleSince(services.clock.now() - (isUrgent ? 0 : idleMs))
     return isIdle && services.watches.of(this.entry.key)?.catchingUp === undefined
   }
 
-  async #passivate(log: ActorLog): Promise<void> {
-    const { live } = this
-    this.#phase = { kind: 'idle' }
-    live?.agenda.stop() // the host wakes it for its alarms
-    this.#isPassivating = true
-    this.#users++
-    try {
-      const { sequence, changed } = log
-      await this.#deactivate(live, 'passivated')
-      if (log.sequence > sequence && this.#phase.kind === 'idle') {
-        this.#lastRead = live
-        await this.#init.services.watches.of(this.entry.key)?.catchingUp
-        this.#lastRead = undefined
-      }
-      if (this.#phase.kind !== 'idle') return // H3
-      // An `until` has to see what onDeactivate has changed. But hooks alone must not wake their actor again and again.
-      const hasNews = log.changed > changed && changed > this.#servedFrom
-      const hasToLook = hasNews && log.agenda.workflows.openNames().some(({ kind }) => kind === 'until')
-      // Without an object, an actor that was awake may have work that has not begun.
-      const dueAt = live === undefined ? (log.wakeAt ?? 0) : log.agenda.dueAt // agenda Q4
-      log.wakeAt = hasToLook ? 0 : Math.min(NEVER, Math.max(0, Math.ceil(dueAt)))
-      if (log.whole === undefined) await log.writeSnapshot()
-    } catch {
-      // The log failed, so the actor ends here.
-    } finally {
-      live?.executor.end()
-      this.#isPassivating = false
-      this.#users--
-      this.#rest()
-    }
+  /** It is on its way out of memory. */
+  get isFallingAsleep(): boolean {
+    return this.#life.phase === 'stopping' || this.#life.phase === 'saving'
   }
 
-  /** Ends this activation if nobody needs more of the actor than the position of its record (passive P1). */
-  #rest(): void {
-    const log = this.log.now
-    if (this.#users > 0 || this.#phase.kind !== 'idle' || log?.whole === undefined) return
-    // A passive actor is activated again by its next call.
-    invariant(
-      this.#released === undefined,
-      'no second activation in a released epoch',
-      this.#init.services.mesh,
-    )
-    this.#phase = { kind: 'ended', error: new MeshUnavailableError(`${this.entry.key} is passive`) }
-    this.#init.rested(this, passiveOf(this.entry, log.sequence, log.whole))
+  passivate(isUrgent = false): void {
+    if (this.mayRest(isUrgent)) this.#send('passivate')
   }
 
-  /** Runs onDeactivate. No new object is made until it has returned, or the actor is killed. */
-  async #deactivate(live: LiveActor | undefined, reason: DeactivateReason): Promise<void> {
-    const goesOn = (): boolean => (this.#phase.kind === 'parting' ? !this.#phase.isKilled : this.isStaying)
-    if (live === undefined || live.isSpoiled || !goesOn()) return
-    const { promise: killed, resolve: cutShort } = Promise.withResolvers<void>()
-    const hook = live.runHook({ name: 'onDeactivate', argument: reason }, { goesOn })
-    const over = Promise.race([killed, hook]).catch((error: unknown) =>
-      this.#init.services.warn(this.entry, 'onDeactivate failed, and its changes are discarded', error),
-    )
-    this.#lastWords = { over, cutShort }
-    await over
+  /** Resolves when its last record here is acknowledged, or it was evicted. */
+  leave(departure: Departure): Promise<void> {
+    if (this.#life.phase === 'released') return Promise.resolve()
+    this.#departure ??= { ...departure, ...Promise.withResolvers<void>() }
+    this.#send('leave')
+    return this.#departure.promise
   }
 
-  /**
-   * Ends the actor here, with an acknowledged release record. Resolves with undefined if there is nothing to write, or if
-   * `keepState` is false and the actor is not in memory.
-   */
-  release(keepState: boolean, reason: DeactivateReason | undefined): Promise<Position | undefined> {
-    // A member that is detached meanwhile is released twice: with its shard, and alone.
-    this.#released ??= this.#release(keepState, reason)
-    return this.#released
+  hurry(): void {
+    this.#send('hurry')
   }
 
-  async #release(keepState: boolean, reason: DeactivateReason | undefined): Promise<Position | undefined> {
-    this.#users++ // H3: if it were passivated while it waits, its next activation would know nothing of the release
-    if (keepState && this.live?.workflows !== undefined) await this.live.workflows.finishSteps()
-    await this.#part(reason)
-    const log = await (keepState ? this.log.load() : this.#logWithSends())
-    if (log === undefined) return undefined
-    if (!keepState) await deliverLastSends(this.entry, log, this.#init.services.agenda, () => this.#check())
-    if (keepState) this.#downgrade(log)
-    return await log.release()
-  }
-
-  /** The log of an actor that ends, unless it is passivated: then it has no sends. Its end is also the remedy for an unreadable log. */
-  async #logWithSends(): Promise<ActorLog | undefined> {
-    const { services } = this.#init
-    const log = await within(services.clock, this.log.loadIfAwake(), LAST_READ_MS, 'unreadable' as const)
-    if (log !== 'unreadable') return log
-    services.warn(
-      this.entry,
-      'an actor ends unread. If it had undelivered sends, they are lost',
-      new Error(this.jobs.problem),
-    )
-    return undefined
-  }
-
-  /** Converts the state for an older class, if only peers with that can be the next home. */
-  #downgrade(log: ActorLog): void {
-    const { info, services } = this.#init
-    if (info?.type.downgrade === undefined || log.version !== info.version) return
-    const to = services.mesh.olderHome(this.entry.key)
-    if (to === undefined) return
-    try {
-      besideCalls(() => downgradeState(info, log, to, services.makeRef))
-    } catch (error) {
-      const problem = `downgrade to version ${to} failed: the actor waits for the newer class`
-      services.warn(this.entry, problem, error)
-    }
-  }
-
-  /**
-   * Ends the object because this peer closes, and writes everything. The registry still has the actor here. Nobody waits
-   * for running calls any more once `isLate` has resolved.
-   */
-  async close(reason: DeactivateReason, isLate: Promise<void>): Promise<void> {
-    void isLate.then(() => this.live?.giveUp({ kind: 'retry', why: CLOSED }, { kind: 'lost', why: CLOSED }))
-    await this.#part(reason)
-    await this.log.written()
-  }
-
-  #part(reason: DeactivateReason | undefined): Promise<void> {
-    if (this.isStaying) {
-      const { live } = this
-      const { promise: parted, resolve } = Promise.withResolvers<void>()
-      this.#phase = { kind: 'parting', live, parted, isKilled: false } // H3
-      resolve(this.#endObject(live, reason))
-    }
-    return this.#phase.kind === 'parting' ? this.#phase.parted : Promise.resolve()
-  }
-
-  async #endObject(live: LiveActor | undefined, reason: DeactivateReason | undefined): Promise<void> {
-    for (const job of this.jobs.takeAll()) this.jobs.answer(job, MOVING)
-    await live?.drain()
-    await this.#lastWords?.over
-    if (reason !== undefined) await this.#deactivate(live, reason)
-    live?.executor.end()
-    this.#activator.interrupt()
-  }
-
-  /** Ends the object at once, also during a call, because the actor was killed. */
-  abandon(): void {
-    this.live?.abandon({ kind: 'retry', why: 'the actor was killed' })
-    void this.#part(undefined)
-    if (this.#phase.kind === 'parting') this.#phase = { ...this.#phase, isKilled: true }
-    this.#lastWords?.cutShort()
-    this.#activator.interrupt()
-  }
-
-  /** The actor has another home or none, or this boot is over. */
-  end(answer: Answer, error: unknown): void {
-    if (this.#phase.kind === 'ended') return
-    const { live } = this
-    this.#phase = { kind: 'ended', error }
-    this.log.now?.fail(error)
-    live?.abandon(answer)
+  evict(answer: Answer, error: unknown): void {
+    this.log.fail(error)
+    this.#killed = answer
     this.jobs.answerAll(answer)
-    this.#activator.interrupt()
+    this.#send('evict')
   }
 
-  #check(): void {
-    if (this.#phase.kind === 'ended') throw this.#phase.error
+  /** From the object: it has recorded the actor's end. */
+  deleted(): void {
+    this.#send('deleted')
   }
 
-  checkStaying(): void {
-    this.#check()
-    if (!this.isStaying) throw this.#moving()
+  /** From the object: it cannot be used any more. */
+  lost(cause: string): void {
+    this.#killed = { kind: 'lost', why: cause }
+    this.#send('failed')
   }
 
-  #moving(): Error {
-    return new MeshUnavailableError(`${this.entry.key} is moving`)
-  }
-}
+  // The state machine
 
-/** Whoever waits for the promise handles its error. If nobody does, the error does not matter. */
-function handled<T>(promise: Promise<T>): Promise<T> {
-  promise.catch(() => {})
-  return promise
+  #send(event: LifeEvent): void {
+    const events = this.#events
+    if (events.push(event) > 1) return
+    // The event may come from inside a method, whose scope the tasks must not inherit.
+    outside(() => {
+      for (; events.length > 0; events.shift()) {
+        const { life, effects } = next(this.#life, events[0]!, this.#situation())
+        this.#life = life
+        for (const effect of effects) this.#perform(effect)
+      }
+    })
+  }
+
+  #situation(): Situation {
+    const { living, isSaved } = this.log
+    const first = this.#first
+    let log: Situation['log'] = 'actor'
+    if (living === undefined) log = 'absent'
+    else if (isEnding(living)) log = 'deleted'
+    else if (living.agenda.health.haltedBy !== '') log = 'halted'
+    // A call that has called others has to be finished, whoever waits (keyed-calls U4).
+    else if (living.absence === 'provisional' && living.agenda.callCount === 0) log = 'provisional'
+    if (first === undefined) return { log, isSaved, mailbox: 'empty' }
+    if (isOrder(first.frame)) return { log, isSaved, mailbox: 'order' }
+    return { log, isSaved, mailbox: this.log.isLoaded && this.#answerOf(first) ? 'answer' : 'call' }
+  }
+
+  get #first(): Job | undefined {
+    if (this.#urgent?.isQueued === false) this.#urgent = undefined
+    return this.#urgent ?? this.jobs.first
+  }
+
+  #answerOf(job: Job): Answer | 'stand in' | undefined {
+    return isOrder(job.frame) ? undefined : answerWithoutObject(job, this.log.now, this.#init)
+  }
+
+  #perform(effect: Effect): void {
+    switch (effect) {
+      case 'enter':
+        return this.#enter()
+      case 'kill':
+        this.#live?.abandon(
+          { kind: 'retry', why: 'its object is being replaced' },
+          this.#killed,
+          this.#activator.hasLost,
+        )
+        this.#live = undefined
+        return
+      case 'interrupt':
+        return this.#live!.giveUp(MOVING, { kind: 'lost', why: 'its host could not wait for it any longer' })
+      case 'copy':
+        return void this.#copy()
+      case 'redirect':
+        for (const job of this.jobs.takeAll()) this.jobs.answer(job, MOVING)
+        this.#copying?.reject(new MeshUnavailableError(`${this.entry.key} is moving`))
+        this.#copying = undefined
+        return this.#tellWakers()
+    }
+  }
+
+  #enter(): void {
+    this.#task?.abort()
+    const task = new AbortController()
+    const ended = (event: LifeEvent | undefined): void => {
+      if (task.signal.aborted) return
+      this.#task = undefined
+      this.#send(event ?? 'done')
+    }
+    const running = this.#begin(this.#life.phase, task.signal)
+    this.#task = running && task
+    running?.then(ended, (error: unknown) => {
+      // Only a failed log ends a task early, and then the actor is evicted.
+      invariant(
+        task.signal.aborted,
+        `a task of an actor's life has failed: ${error}`,
+        this.#init.services.mesh,
+      )
+    })
+  }
+
+  /** Undefined if the phase has no task. */
+  #begin(phase: Phase, signal: AbortSignal): Promise<LifeEvent | undefined> | undefined {
+    switch (phase) {
+      case 'loading':
+        return this.#load()
+      case 'answering':
+        return this.#answer()
+      case 'ordering':
+        return carryOut(this.#first, { ...this.#init, log: this.log, jobs: this.jobs }, signal)
+      case 'starting':
+        invariant(this.#live === undefined, '[one-object]', this.#init.services.mesh)
+        return this.#activator.start(signal)
+      case 'pausing':
+        return this.#activator.pause(signal)
+      case 'serving':
+        return void this.#serve()
+      case 'stopping':
+        return this.#stop(signal)
+      case 'ending':
+        return this.#end(signal)
+      case 'saving':
+        return this.#save()
+      case 'releasing':
+        return this.#release()
+      case 'released':
+        return void this.#departure?.resolve()
+      case 'idle':
+        return void this.#tellWakers()
+      case 'asleep':
+        this.#init.asleep(this)
+        return void this.#tellWakers()
+    }
+  }
+
+  #tellWakers(): void {
+    this.#serving?.resolve()
+    this.#serving = undefined
+  }
+
+  // The tasks
+
+  async #load(): Promise<undefined> {
+    await this.log.load()
+    if (this.isLeaving) return
+    this.#activator.loaded()
+    // It was awake at its last owner, and may have work to do.
+    if (this.log.living !== undefined && this.log.living.wakeAt === undefined) this.#send('due')
+  }
+
+  async #answer(): Promise<undefined> {
+    const { jobs, log } = this
+    const answers = new Map<Job, Answer>()
+    for (let job = jobs.first; job !== undefined; job = jobs.first) {
+      const answer = this.#answerOf(job)
+      if (answer === undefined) break
+      const taken = jobs.next()!
+      if (answer !== 'stand in') answers.set(taken, answer)
+      else if (jobs.drop(taken)) this.#init.standIn(taken.frame, (its) => tell(taken, its))
+    }
+    // Another owner may have created or restarted the actor by now (live-actor L2).
+    if (answers.size > 0) await log.confirmed()
+    for (const [job, answer] of answers) jobs.answer(job, answer)
+  }
+
+  #serve(): void {
+    const live = this.#activator.take()
+    this.#live = live
+    this.#servedFrom = live.log.sequence
+    live.log.wakeAt = undefined
+    live.serve()
+    this.#init.services.watches.of(this.entry.key)?.changed() // by a migration or an order
+    this.#tellWakers()
+  }
+
+  async #stop(signal: AbortSignal): Promise<undefined> {
+    const { services } = this.#init
+    const live = this.#live ?? this.#activator.take() // `onActivate` may have deleted the actor
+    const { log } = live
+    const shown = (): Promise<void> | undefined =>
+      live.isReadable && !this.isLeaving ? services.watches.of(this.entry.key)?.catchingUp : undefined
+    const reason = this.#reasonToStop()
+    this.#live = live
+    live.pause()
+    if (isEnding(log))
+      await shown() // The last change may say who has won.
+    else if (reason === 'moving' && !this.isLeaving) await live.workflows?.finishSteps()
+    if (reason === 'passivated') live.agenda.stop()
+    else await live.drain()
+    const { changed } = log
+    if (!live.isSpoiled && !signal.aborted)
+      await live
+        .runHook({ name: 'onDeactivate', argument: reason }, { signal, goesOn: () => !signal.aborted })
+        .catch((error: unknown) => {
+          if (!signal.aborted)
+            services.warn(this.entry, 'onDeactivate failed, and its changes are discarded', error)
+        })
+    // Watches read the hook's change from this object, because a new one would run the hooks again.
+    if (log.changed > changed) await shown()
+    signal.throwIfAborted()
+    live.end()
+    this.#live = undefined
+    // An `until` has to see that change, too. But hooks alone must not wake their actor again and again.
+    const hasNews = log.changed > changed && changed > this.#servedFrom!
+    if (hasNews && log.agenda.workflows.openNames().some(({ kind }) => kind === 'until')) this.#send('due')
+  }
+
+  #reasonToStop(): DeactivateReason {
+    if (isEnding(this.log.now)) return 'stopping'
+    if (this.#departure !== undefined) return this.#departure.reason
+    if (this.#urgent === undefined) return 'passivated'
+    return this.#urgent.frame.method === DELETE ? 'stopping' : 'moving'
+  }
+
+  async #end(signal: AbortSignal): Promise<undefined> {
+    const { services } = this.#init
+    const { entry, log } = this
+    const { agenda } = log.now!
+    this.#tellWakers()
+    await deliverLastSends(entry, log.now!, services.agenda, signal)
+    // The letters of sends that have failed to create it are no data of a deleted actor.
+    if (log.now!.absence !== 'discarding') await services.agenda.eraseLetters(entry.key)
+    await log.writeTombstone(signal)
+    this.jobs.report('')
+    services.watches.of(entry.key)?.check()
+    services.events.stopped?.({ actor: entry.key, epoch: entry.epoch, reason: 'stopped' })
+    await services.reports.ended(entry, log.now!, agenda.last > 0)
+  }
+
+  async #save(): Promise<undefined> {
+    const log = this.log.now
+    if (log === undefined || this.log.isSaved) return
+    const { log: stored } = this.#situation()
+    // The call for which it was made has not come back.
+    if (stored === 'provisional') return void log.commit(undefined, undefined, endOf(log))
+    const dueAt = stored === 'actor' && log.absence === undefined ? log.agenda.dueAt : NEVER // agenda Q4
+    const wakeAt = Math.min(NEVER, Math.max(0, Math.ceil(dueAt)))
+    const isUnderWay = log.wakeAt === wakeAt && log.durable < log.sequence
+    log.wakeAt = wakeAt
+    if (log.whole === undefined) await (isUnderWay ? log.whenDurable(log.sequence) : log.writeSnapshot())
+  }
+
+  async #copy(): Promise<void> {
+    const { journal, resolve, reject } = this.#copying!
+    const log = this.log.now
+    this.#copying = undefined
+    try {
+      await log?.whenDurable(log.sequence)
+      if (this.isLeaving) throw new MeshUnavailableError(`${this.entry.key} is moving`) // [nothing-after-release]
+      if (log !== undefined && this.#init.services.mesh.registry!.erasure.answers)
+        eraseAnswers(log, isTombstone(log) ? log.sequence : 0)
+      if (log?.position?.journal !== journal) await log?.writeSnapshot()
+      resolve()
+    } catch (error) {
+      reject(error)
+    }
+    if (this.#copying === undefined) this.#send('copied')
+    else void this.#copy()
+  }
+
+  async #release(): Promise<undefined> {
+    const { isRelease, version } = this.#departure!
+    if (version !== undefined) await this.#downgrade(version)
+    if (isRelease && this.log.living !== undefined && !this.log.isSaved) await this.log.living.release()
+    else await this.log.written()
+  }
+
+  async #downgrade(version: number): Promise<void> {
+    const { info, services } = this.#init
+    await this.log.load()
+    const log = this.log.living
+    try {
+      if (log?.version === info.version)
+        besideCalls(() => downgradeState(info, log, version, services.makeRef))
+    } catch (error) {
+      services.warn(
+        this.entry,
+        `downgrade to version ${version} failed: the actor waits for the newer class`,
+        error,
+      )
+    }
+  }
 }

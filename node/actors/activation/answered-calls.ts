@@ -4,11 +4,13 @@
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { type CallId, CallTable } from '../../../checkpoint/records/call-table.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
+import { isErased } from '../../../checkpoint/records/erased.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { CallerId } from '../../../mesh/ids.ts'
 import { CallExpiredError } from '../../api/errors.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { attemptOf, errorAnswer } from '../messages/frames.ts'
+import { isSend } from './callers.ts'
 import type { ActorParts } from './live-actor-init.ts'
 import { OPEN, type OutputGate } from './output-gate.ts'
 
@@ -45,24 +47,12 @@ export class AnsweredCalls {
 
   /** False if the call is new. */
   answer(frame: CallFrame, reply: Reply): boolean {
-    const unrecorded = this.#log.unrecorded?.lookup(attemptOf(frame))
-    if (unrecorded?.kind === 'settled') {
-      // A copy must not run after its caller had an answer (live-actor L4).
-      const answer = answerIn(unrecorded.result, frame)
-      this.#gate.answer(answer, OPEN, reply)
-      return true
-    }
-    const known = this.#log.calls.lookup(frame.id)
-    if (known.kind === 'new') return false
-    if (known.kind === 'expired') {
-      const message = `call ${frame.id.n} to ${frame.actor} was already answered or abandoned, and its result is gone. ${frame.id.path === '' ? 'Make a new call' : 'Await it in the method that makes it, or use ref.send. If a dead letter was retried, check whether the call had its effect: another retry repeats it'}`
-      reply(errorAnswer(new CallExpiredError(message, { executed: 'unknown' })))
-      return true
-    }
-    const { result, sequence } = known
-    // An answer that was given before its record was durable is given so again.
-    const gate = this.#gate.relaxed(frame) === undefined ? this.#gate.written(sequence) : OPEN
-    this.#gate.answer({ kind: 'result', result }, gate, reply)
+    const known = rememberedAnswer(this.#log, frame)
+    if (known === undefined) return false
+    const { answer, sequence } = known
+    // A result that was given before its record was durable is given so again.
+    const isEarly = answer.kind === 'result' && this.#gate.relaxed(frame) !== undefined
+    this.#gate.answer(answer, sequence === undefined || isEarly ? OPEN : this.#gate.written(sequence), reply)
     return true
   }
 
@@ -77,6 +67,36 @@ export class AnsweredCalls {
     unrecorded.forget(this.#isGone)
     this.#sweepAt = Math.max(MIN_CALLERS_TO_SWEEP, 2 * unrecorded.callers)
   }
+}
+
+export interface Remembered {
+  readonly answer: Answer
+  /** The record that has it, if one does. */
+  readonly sequence?: number
+}
+
+/** Undefined if the call is new. */
+export function rememberedAnswer(log: ActorLog | undefined, frame: CallFrame): Remembered | undefined {
+  if (log === undefined) return undefined
+  const unrecorded = log.unrecorded?.lookup(attemptOf(frame))
+  // A copy must not run after its caller had an answer (live-actor L4).
+  if (unrecorded?.kind === 'settled') return { answer: answerIn(unrecorded.result, frame) }
+  const known = log.calls.lookup(frame.id)
+  if (known.kind === 'new') return undefined
+  if (known.kind === 'settled')
+    return {
+      answer: ifErased(known.result, frame) ?? { kind: 'result', result: known.result },
+      sequence: known.sequence,
+    }
+  const message = `call ${frame.id.n} to ${frame.actor} was already answered or abandoned, and its result is gone. ${frame.id.path === '' ? 'Make a new call' : 'Await it in the method that makes it, or use ref.send. If a dead letter was retried, check whether the call had its effect: another retry repeats it'}`
+  return { answer: errorAnswer(new CallExpiredError(message, { executed: 'unknown' })) }
+}
+
+/** What a repeat gets in place of an erased result. A send has no result to lose. */
+export function ifErased(result: Uint8Array, { actor, id }: CallFrame): Answer | undefined {
+  if (!isErased(result) || isSend(id)) return undefined
+  const message = `${actor} has answered this call, and was deleted. The answer is erased, and the call does not run again`
+  return errorAnswer(new CallExpiredError(message, { executed: 'unknown' }))
 }
 
 /** Decodes an answer, which may come from another peer's disk. */

@@ -241,7 +241,7 @@ describe('checkpoint: { everyMs, everyCalls }', () => {
     expect(await mesh.await(ref.all())).toContain('rung')
   })
 
-  test('activation H2: the very first call is answered when the actor is durable, and not before', async () => {
+  test('[start-is-a-change]: the very first call is answered when the actor is durable, and not before', async () => {
     const { mesh, host, hold, letGo } = await stage(Notes)
     hold()
     const answered = new Set<string>()
@@ -311,7 +311,7 @@ describe("checkpoint: 'manual'", () => {
     void mesh.move(key, to)
     await mesh.untilTrue(() => host() === to)
     expect(await mesh.await(ref.add('before a kill'))).toBe(4)
-    await mesh.await(mesh.node('a').runtime.kill('ManualNotes', 'x', true))
+    await mesh.await(mesh.node('a').runtime.restart('ManualNotes', 'x', { force: true }))
     expect(await mesh.await(ref.all())).toEqual(['first', 'before a rest', 'before a move', 'before a kill'])
   })
 

@@ -3,11 +3,10 @@
 
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
-import { groupAt } from '../../../mesh/registry/shards.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
 import { sleep } from '../../timing.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
 import { SYSTEM_CALLS } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 
@@ -29,18 +28,22 @@ export class Elsewhere {
   }
 
   /**
-   * Why the method has to wait for another home of the group; undefined if it runs here, or no other peer has it
+   * Why the method has to wait for another home of the shard; undefined if it runs here, or no other peer has it
    * either.
    */
-  moveFor(entry: ActorEntry, info: TypeInfo, method: string): string | undefined {
+  moveFor(
+    { key, epoch }: Pick<ActorEntry, 'key' | 'epoch'>,
+    info: TypeInfo,
+    method: string,
+  ): string | undefined {
     if (info.allMethods.has(method) || SYSTEM_CALLS.has(method)) return undefined
-    const { key: actor, epoch } = groupAt(this.#mesh.registry, entry) ?? entry
-    const to = this.#mesh.homeWith(actor, method)
+    const shard = this.#mesh.registry!.shards.keyOf(key)
+    const to = this.#mesh.homeWith(shard, method)
     if (to === undefined) return undefined
-    if (!this.#asked.has(actor)) {
-      this.#asked.add(actor)
-      this.#mesh.command({ kind: 'move', actor, epoch, to }).catch(() => {}) // a later call asks again
-      void sleep(this.#clock, AGAIN_MS).then(() => this.#asked.delete(actor))
+    if (!this.#asked.has(shard)) {
+      this.#asked.add(shard)
+      this.#mesh.command({ kind: 'move', shard, epoch, to }).catch(() => {}) // a later call asks again
+      void sleep(this.#clock, AGAIN_MS).then(() => this.#asked.delete(shard))
     }
     return `${info.name} has no method ${method} on this peer: the actor moves to ${knownNames(this.#mesh)(to)}, whose class has it`
   }

@@ -1,11 +1,14 @@
 // Runs the calls of one live actor: gives each method its state, and its change to the log. live-actor.ts decides when a
 // call runs, output-gate.ts when its answer leaves.
+//
+// - [first-success-creates] An actor exists from the record of its first call that returns. If that call throws, the
+//   provisional actor is deleted with all that `onActivate` did, and only the answer stays.
 
 import type { AgendaChange } from '../../../checkpoint/records/agenda.ts'
 import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import { nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { type MethodRan, methodRan } from '../../api/channels.ts'
-import { CallTimeoutError } from '../../api/errors.ts'
+import { BadInputError, CallTimeoutError } from '../../api/errors.ts'
 import { mark } from '../../blocked-loop.ts'
 import { type RunSpan, tracing } from '../../tracing.ts'
 import { type AgendaDraft, listsOf } from '../agenda/agenda-draft.ts'
@@ -24,7 +27,7 @@ import { explain } from '../execute/method-errors.ts'
 import { withNewFields } from '../execute/new-fields.ts'
 import { type Answer, attemptOf } from '../messages/frames.ts'
 import { type ErrorFrame, textOf, toFrame } from '../messages/remote-error.ts'
-import { BECOME, RESOLVE_WORKFLOW, TERMINATE } from '../type/reserved.ts'
+import { CREATE, RESOLVE_WORKFLOW, TERMINATE } from '../type/reserved.ts'
 import type { AnsweredCalls } from './answered-calls.ts'
 import { isFromAgenda, isSend } from './callers.ts'
 import { type Hook, type HookLife, type HookParts, runHook } from './hooks.ts'
@@ -32,7 +35,7 @@ import { GRACE_MS, type Job } from './jobs.ts'
 import type { Ending, KeyedCalls } from './keyed-calls.ts'
 import { errorType, type Failure, publishRun } from './measured.ts'
 import { type Gate, once, type ReadState } from './output-gate.ts'
-import { encodeWithin, replacementIn, replacing, withAlarms } from './system-calls.ts'
+import { encodeWithin, endOf, replacementIn, replacing, withAlarms } from './system-calls.ts'
 
 /** Replaces the result of a send, which nobody gets. A target may have many senders, and remembers a call of each. */
 const NOTHING = new Uint8Array()
@@ -155,6 +158,7 @@ export class Execution {
     const { info, log, jobs } = this.#init
     const { frame, alarm } = job
     if (frame.method === TERMINATE) return void this.#terminateWorkflow(job)
+    if (frame.method === CREATE) return void this.#create(job)
     if (frame.system) return this.#runSystemCall(job)
     if (frame.method === RESOLVE_WORKFLOW) return void this.#resolveWorkflow(job)
     if (alarm === undefined) return info.readOnly.has(frame.method) ? this.#read(job) : this.#write(job)
@@ -163,14 +167,33 @@ export class Execution {
     return undefined
   }
 
+  #create(job: Job): void {
+    if (this.#init.log.absence !== 'provisional')
+      throw new BadInputError(`${job.frame.actor} exists, so it can't be created`)
+    this.#commit(job, { result: encode(undefined), patches: undefined, left: true }, [], '#create ')
+  }
+
+  /** [first-success-creates]. The record has to follow at once. */
+  #comeIntoBeing(): void {
+    const { log, agenda, gate, services, entry } = this.#init
+    log.create()
+    agenda.created()
+    gate.begin(log.sequence + 1)
+    services.watches.of(entry.key)?.check() // those of its stand-in
+  }
+
   #read(job: Job): Later {
+    if (this.#init.info.daemon && this.#init.log.absence === 'provisional' && this.#writing === 0) {
+      this.#comeIntoBeing()
+      this.recordOwn(undefined, [], '#create ')
+    }
     const view = this.#init.gate.view(job.frame)
     const outcome = this.#execute('read', job, view.base, view.leave, undefined)
     return after(outcome, (done) => this.#hasRead(job, view, done))
   }
 
   #hasRead(job: Job, { base, gate, leave }: ReadState, outcome: Outcome): void {
-    if (this.#init.isOver()) return
+    if (this.#init.isOver() || !this.#init.jobs.has(job)) return
     if ('error' in outcome) return this.#threw(job, outcome.error, base.sequence, gate)
     const { result, left } = outcome
     this.#answer(job, { kind: 'result', result }, left ? once(leave()) : gate)
@@ -194,7 +217,14 @@ export class Execution {
     // a key (keyed-calls U1).
     const { id, key } = job.frame
     const isEntered = job.keyed !== undefined && this.#init.keyed().isEntered(job)
-    if (patches !== undefined || agenda.changes.length > 0 || isSend(id) || key || isEntered)
+    if (
+      patches !== undefined ||
+      agenda.changes.length > 0 ||
+      isSend(id) ||
+      key ||
+      isEntered ||
+      this.#init.log.absence === 'provisional'
+    )
       return this.#commit(job, outcome, agenda.changes)
     const passed = left ? gate.confirmed(base) : gate.unchanged(job.frame, base)
     this.#answerUnrecorded(job, { kind: 'result', result }, base, once(passed))
@@ -222,13 +252,9 @@ export class Execution {
     const { frame } = job
     const replacement = await this.#busy(() => replacementIn(frame, this.#init), job, true)
     if (isOver()) return
-    let patches: Uint8Array | undefined
-    // A copy that has an object has got its state from an earlier attempt of this call.
-    if (frame.method !== BECOME) {
-      const initial = decodeUser(executor.initial, services.makeRef) as object
-      patches = encodeWithin(services, replacing(withNewFields(replacement.stored, initial).state))
-      this.spoil() // the object's fields still have the former state
-    }
+    const initial = decodeUser(executor.initial, services.makeRef) as object
+    const patches = encodeWithin(services, replacing(withNewFields(replacement.stored, initial).state))
+    this.spoil() // the object's fields still have the former state
     const done = { result: encode(log.sequence + 1), patches, left: true }
     this.#commit(job, done, withAlarms(log.agenda, replacement), replacement.did)
   }
@@ -387,6 +413,7 @@ export class Execution {
     const changes = [...agenda.settled(), ...added]
     if (ending !== undefined) changes.push(...ending.changes)
     log.keys?.forget(this.#init.services.agenda.clock.wall())
+    if (log.absence === 'provisional') this.#comeIntoBeing()
     const isKnown = left || added.length > 0 || !hasCaller(job)
     // Only a call of which no other actor knows may be lost (live-actor L6).
     const relaxed = isKnown ? undefined : gate.relaxed(job.frame)
@@ -441,6 +468,10 @@ export class Execution {
     const repeats = job.cancellation.isCancelled ? [] : jobs.takeRepeats(job)
     for (const each of [job, ...repeats])
       this.#answerUnrecorded(each, answer, record, ending === undefined ? gate : output.written(record))
+    const { log, info } = this.#init
+    // [first-success-creates]. An interrupted call that has called others needs the same state for its repeat.
+    if (log.absence === 'provisional' && !info.readOnly.has(method) && log.agenda.callCount === 0)
+      this.recordOwn(undefined, endOf(log), `#threw ${method}`)
   }
 
   /** Returns the record. */

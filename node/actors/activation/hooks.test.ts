@@ -72,9 +72,9 @@ test('onActivate runs at every activation, and onDeactivate at every end except 
   await mesh.await(runtime.ref(Hooked, 'x').add())
   const host = mesh.node(mesh.hostOf(KEY))
   void host.peer.command({ kind: 'leaving', peer: host.peer.self, boot: host.peer.boot })
-  await mesh.untilTrue(() => mesh.registry.actors.groupOf(KEY)?.home !== host.peer.boot)
+  await mesh.untilTrue(() => mesh.registry.shards.of(KEY)?.home !== host.peer.boot)
   await mesh.await(runtime.ref(Hooked, 'x').add())
-  await mesh.await(runtime.stop('Hooked', 'x'))
+  await mesh.await(runtime.delete('Hooked', 'x', { keepName: true }))
   expect(seen).toEqual([
     ...[
       'start false',

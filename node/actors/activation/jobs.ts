@@ -94,7 +94,6 @@ export class Jobs {
   #fullAnswer: Answer | undefined
   #usedAt = 0
   #problem = ''
-  #arrived: () => void = () => {}
   /** The calls that the latest hook waits for, while the queued calls wait for the hook. */
   hook: Waits | undefined
 
@@ -116,6 +115,10 @@ export class Jobs {
   get waiting(): Iterable<Job> {
     return this.#mailbox
   }
+  get first(): Job | undefined {
+    for (const job of this.#mailbox) return job
+    return undefined
+  }
   /** When a call last arrived or ended. */
   get usedAt(): number {
     return this.#usedAt
@@ -136,7 +139,7 @@ export class Jobs {
 
   /** True if the same call is here already; then this attempt gets its answer, too (live-actor L3). */
   attach(frame: CallFrame, reply: Reply): boolean {
-    const job = this.#find(frame.id)
+    const job = this.find(frame.id)
     if (job === undefined) return false
     if (!job.replies.has(frame.token)) job.replies.set(frame.token, reply)
     job.deadline = Math.max(job.deadline, this.#clock.now() + frame.leftMs)
@@ -146,9 +149,8 @@ export class Jobs {
 
   /** Makes the job for a new call. Undefined if there was no room; then the call has been answered. */
   add(frame: CallFrame, reply: Reply, alarm?: AlarmEntry): Job | undefined {
-    // A repair gets in although the calls of a broken actor have filled the mailbox. It leaves again within moments.
-    const isExempt =
-      alarm !== undefined || isFromAgenda(frame.id) || (frame.system === true && !this.#hasObject())
+    // An order gets in although the calls of a broken actor have filled the mailbox.
+    const isExempt = alarm !== undefined || isFromAgenda(frame.id) || frame.system === true
     const refused = isExempt ? undefined : this.#admit(frame)
     if (refused !== undefined) {
       reply(this.#truthful(refused))
@@ -252,7 +254,6 @@ export class Jobs {
     job.isQueued = true
     this.#mailbox.push(job.frame.id.caller, job)
     this.#tellProblem(job)
-    this.#arrived()
   }
 
   /** Takes the call out of the mailbox whose turn it is. */
@@ -266,13 +267,7 @@ export class Jobs {
   takeAll(): readonly Job[] {
     const all = this.#mailbox.takeAll()
     for (const job of all) job.isQueued = false
-    this.#arrived()
     return all
-  }
-
-  /** Whether no object has seen the call yet (J1). */
-  awaitsObject(job: Job): boolean {
-    return job.isQueued && !this.#hasObject()
   }
 
   /** Whether a call that has waited for the state may still run. If not, it has been answered. */
@@ -280,7 +275,7 @@ export class Jobs {
     // The results of callers that are over were removed. So the call may have run before, and must not run again.
     if (this.#services.isGone(job.frame.id.caller)) this.answer(job, callerGone(job.frame, 'unknown'))
     else if (job.deadline <= this.#clock.now()) this.answer(job, TOO_LATE)
-    return this.#has(job)
+    return this.has(job)
   }
 
   /** Tells those who wait for an object why, also those that come later. Empty: nothing is wrong any more. */
@@ -291,18 +286,12 @@ export class Jobs {
   }
 
   #tellProblem(job: Job): void {
-    if (this.#problem !== '' && this.awaitsObject(job)) tell(job, { kind: 'waiting', why: this.#problem })
-  }
-
-  /** Resolves when the next call is queued, or the mailbox is emptied. */
-  arrival(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#arrived = resolve
-    })
+    if (this.#problem !== '' && job.isQueued && !this.#hasObject())
+      tell(job, { kind: 'waiting', why: this.#problem })
   }
 
   cancel({ id, token }: CancelFrame): void {
-    const job = this.#find(id)
+    const job = this.find(id)
     if (job?.replies.delete(token) !== true || job.replies.size > 0) return // live-actor L5: another attempt may still wait for it
     if (job.isQueued) this.drop(job)
     for (const each of [job, ...this.#twinsOf(job)]) if (!this.#isWanted(each)) each.cancellation.cancel()
@@ -315,7 +304,7 @@ export class Jobs {
 
   /** Does nothing if the call has begun, or is not here. */
   refuse(id: CallId, answer: Answer): void {
-    const job = this.#find(id)
+    const job = this.find(id)
     if (job?.isQueued) this.answer(job, this.#truthful(answer))
   }
 
@@ -351,7 +340,7 @@ export class Jobs {
 
   /** Forgets the call without an answer. False if it was not here. */
   drop(job: Job): boolean {
-    if (!this.#has(job)) return false
+    if (!this.has(job)) return false
     this.#jobs.delete(keyOf(job.frame.id))
     this.#services.backlog.remove(job.frame)
     const { key } = job.frame
@@ -366,27 +355,28 @@ export class Jobs {
     return true
   }
 
-  /** Ends all calls: those that run with `begun`, the others with `answer`. `isLost`: their thread is gone, too. */
-  answerAll(answer: Answer, begun = answer, isLost = false): void {
-    this.takeAll()
+  /** Ends all calls: those that run with `begun`, the others with `answer`. `isLost`: their thread is gone, too. `stays` spares waiting ones. */
+  answerAll(answer: Answer, begun = answer, isLost = false, stays?: (job: Job) => boolean): void {
+    for (const job of this.takeAll()) if (stays?.(job)) this.queue(job)
     for (const job of this.#calls()) {
+      if (job.isQueued) continue
       const isRunning = job.runsSince !== undefined
       job.endTrial?.(isRunning && isLost)
       this.answer(job, isRunning ? begun : answer)
     }
   }
 
-  #find(id: CallId): Job | undefined {
+  find(id: CallId): Job | undefined {
     return this.#jobs.get(keyOf(id))
   }
 
-  #has(job: Job): boolean {
-    return this.#find(job.frame.id) === job // J2
+  has(job: Job): boolean {
+    return this.find(job.frame.id) === job // J2
   }
 
   /** Finds what a call waits for. Undefined if it is not here, or has returned. */
   holder(id: CallId): Holder | undefined {
-    const job = this.#find(id)
+    const job = this.find(id)
     if (job?.isQueued) return { waits: this.turn?.waits ?? this.hook, isQueued: true, isStart: !this.turn }
     const waits = job?.runsSince === undefined ? undefined : job.waits
     return waits && { waits, isQueued: false, isStart: false }

@@ -50,7 +50,7 @@ import {
   refusal,
 } from '../messages/frames.ts'
 import { type ErrorFrame, fromFrame } from '../messages/remote-error.ts'
-import { answerIn } from './answered-calls.ts'
+import { answerIn, ifErased, type Remembered } from './answered-calls.ts'
 import { errorIdOf, isFromAgenda } from './callers.ts'
 import type { Job } from './jobs.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
@@ -127,12 +127,9 @@ export class KeyedCalls {
 
   /** False if the call is new. */
   answer(frame: CallFrame, key: CallKey, reply: Reply): boolean {
-    const known = this.#lookup(frame, key)
-    if (known === 'expired') reply(expired(frame, key))
-    else if (known !== 'new') {
-      const answer = known.digest === key.digest ? answerOf(known) : reused(frame, key)
-      this.#gate.answer(answer, this.#gate.written(known.sequence), reply)
-    } else {
+    const known = answerOfKey(this.#init.log.keys, frame, key, this.#wall)
+    if (known !== undefined) this.#gate.answer(known.answer, this.#gate.written(known.sequence ?? 0), reply)
+    else {
       const isTaken = (other: Job): boolean =>
         other.runsSince !== undefined && other.frame.key?.digest !== key.digest
       if (!this.#init.jobs.withKey(key).some(isTaken)) return false
@@ -315,14 +312,6 @@ export class KeyedCalls {
     return clock.now() < arrivedAt + frame.leftMs
   }
 
-  #lookup(frame: CallFrame, key: CallKey): ReturnType<KeyTable['lookup']> {
-    const { keys } = this.#init.log
-    if (keys === undefined) return 'new'
-    keys.forget(this.#wall)
-    const known = keys.lookup(key)
-    return known !== 'new' || key.isSession ? known : keys.lookup({ name: errorNameOf(frame), n: 0 })
-  }
-
   #change(kind: 'ended' | 'interrupted', frame: CallFrame): readonly AgendaChange[] {
     const entry = this.#entryOf(frame)
     return entry === undefined ? [] : [[kind, entry.id], ...(kind === 'ended' ? this.#takeover(entry) : [])]
@@ -349,6 +338,26 @@ export class KeyedCalls {
 
 const isOutage = ({ code, cause }: ErrorFrame): boolean =>
   OUTAGES.has(code) || (cause !== undefined && isOutage(cause))
+
+/** Undefined if the call is new. `wall`: milliseconds. */
+export function answerOfKey(
+  keys: KeyTable | undefined,
+  frame: CallFrame,
+  key: CallKey,
+  wall: number,
+): Remembered | undefined {
+  if (keys === undefined) return undefined
+  keys.forget(wall)
+  const own = keys.lookup(key)
+  const known = own !== 'new' || key.isSession ? own : keys.lookup({ name: errorNameOf(frame), n: 0 })
+  if (known === 'new') return undefined
+  if (known === 'expired') return { answer: expired(frame, key) }
+  return {
+    answer:
+      known.digest === key.digest ? (ifErased(known.result, frame) ?? answerOf(known)) : reused(frame, key),
+    sequence: known.sequence,
+  }
+}
 
 const answerOf = ({ result, isError }: KeptAnswer): Answer =>
   isError ? { kind: 'error', error: decode(result) as ErrorFrame } : { kind: 'result', result }

@@ -1,11 +1,11 @@
 // The parts that a live actor needs.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import type { Executor } from '../execute/executor.ts'
 import type { JournalSide } from '../journal/journal-writer.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import type { Jobs } from './jobs.ts'
+import type { Job, Jobs } from './jobs.ts'
 import type { HomeServices } from './services.ts'
 
 /** The parts that answering needs, which works without an object. */
@@ -20,7 +20,13 @@ export interface LiveActorInit {
   readonly journal: JournalSide
   /** Those of the activation, which outlive this object. */
   readonly jobs: Jobs
-  /** Replaces the object, in the same executor, by a new one from the log. Rejects if the actor ends here first. */
+  readonly delegate: {
+    /** An order has its turn, and is back in the mailbox. */
+    order(job: Job): void
+    /** The newest record ends the actor. */
+    deleted(): void
+  }
+  /** Replaces the object, in the same executor, by a new one from the log. If that fails, it is lost. */
   readonly renew: () => Promise<void>
   /** Reports that the object cannot be used any more. A new live actor replaces this one. */
   readonly lost: (cause: string) => void

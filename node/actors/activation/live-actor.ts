@@ -25,18 +25,22 @@
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import type { AlarmEntry } from '../../../checkpoint/records/agenda.ts'
+import { isEnding } from '../../../checkpoint/records/records.ts'
 import type { WorkflowHead } from '../../../checkpoint/records/workflows.ts'
 import { outside } from '../../api/running-call.ts'
 import { sleep, within } from '../../timing.ts'
 import { AgendaRunner } from '../agenda/agenda-runner.ts'
 import { MOVE_PAUSE_MS } from '../agenda/limits.ts'
+import { notFound, recreated } from '../call/call-errors.ts'
 import type { Executor } from '../execute/executor.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { errorAnswer, refusal } from '../messages/frames.ts'
 import { textOf } from '../messages/remote-error.ts'
+import { DELETE, RESTORE } from '../type/reserved.ts'
 import { checkMethod } from '../type/type-info.ts'
 import type { WatchWork } from '../watch/watched-actor.ts'
 import { WorkflowRuns } from '../workflow/runs.ts'
+import { mayCreate } from './absent.ts'
 import { AnsweredCalls } from './answered-calls.ts'
 import { isFromAgenda, isSend } from './callers.ts'
 import { Execution, type Later } from './execution.ts'
@@ -44,17 +48,17 @@ import type { Hook, HookLife } from './hooks.ts'
 import { type Job, type Jobs, MOVING, TOO_LATE } from './jobs.ts'
 import { KeyedCalls } from './keyed-calls.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
-import { OutputGate } from './output-gate.ts'
+import { OutputGate, once } from './output-gate.ts'
 import { isSuspect, putOnRecord, workflowTrials } from './suspects.ts'
+import { endOf, isOrder } from './system-calls.ts'
 import { runWatched, type WatchedParts } from './watched-run.ts'
 
 /** When an actor has to leave, its reads may run for this long after the last write. Most end by then. */
 export const LAST_READS_MS = 1000
 /** An actor with a longer call stays where it is, unless it has to leave. */
-const LONG_CALL_MS = 200
+export const LONG_CALL_MS = 200
 /** Sends and alarms have no time limit. A restore waits this long for a method, and then interrupts it. */
 const HANGING_MS = 10_000
-const DELETED: Answer = { kind: 'retry', why: 'it has deleted itself' }
 
 export class LiveActor {
   readonly log: ActorLog
@@ -71,6 +75,8 @@ export class LiveActor {
   #pumping = false
   /** Nothing until it serves, and less again when it has to leave (L8). */
   #accepts: 'everything' | 'reads' | 'nothing' = 'nothing'
+  /** The mailbox is for its successor. */
+  #isPaused = false
   /** It was given up (jobs J2). */
   #isOver = false
   /** Called whenever a method has returned. */
@@ -90,7 +96,7 @@ export class LiveActor {
       init,
       (frame, alarm) => this.#runAlarm(frame, alarm),
       () => this.#makeWorkflows(resumed),
-      () => this.#gate.deleteActor(),
+      () => init.delegate.deleted(),
     )
     this.#execution = new Execution({
       ...init,
@@ -161,9 +167,14 @@ export class LiveActor {
     return [...reads, ...(this.workflows?.attempts ?? [])]
   }
 
-  /** False if it answers nothing any more. */
-  get isOpen(): boolean {
-    return this.#accepts !== 'nothing'
+  /** Whether watches can read its state. */
+  get isReadable(): boolean {
+    return this.#accepts === 'everything' && !this.isSpoiled
+  }
+
+  /** Whether a method has not returned. */
+  get isRunning(): boolean {
+    return this.#execution.running > 0
   }
 
   /** A move now would interrupt a long call or a step. */
@@ -190,7 +201,6 @@ export class LiveActor {
   serve(): void {
     const jobs = this.#jobs
     this.#gate.begin()
-    if (this.log.agenda.isDeleted) this.#gate.deleteActor() // before a retry gets its answer
     this.#accepts = 'everything'
     jobs.touch()
     const waiting = jobs.takeAll()
@@ -199,8 +209,9 @@ export class LiveActor {
       this.#keyed.finisher.resume()
     for (const job of waiting) {
       const reply: Reply = (answer) => jobs.answer(job, answer)
-      // It was queued before the answered calls were loaded (jobs J1).
-      if (jobs.mayRun(job) && !this.#answersAtOnce(job.frame, reply)) this.#accept(job)
+      // It was queued before the answered calls were loaded (jobs J1). An earlier call may have ended this object.
+      if (this.#isPaused || isEnding(this.log)) jobs.queue(job)
+      else if (jobs.mayRun(job) && !this.#answersAtOnce(job.frame, reply)) this.#accept(job)
     }
     this.agenda.start()
   }
@@ -215,7 +226,7 @@ export class LiveActor {
     const parts: WatchedParts = {
       ...this.#init,
       gate: this.#gate,
-      mayRead: () => this.#accepts === 'everything' && !this.isSpoiled,
+      mayRead: () => this.isReadable,
       spoil: () => this.#execution.spoil(),
     }
     const go = (): Promise<void> =>
@@ -233,7 +244,22 @@ export class LiveActor {
     this.#pump()
   }
 
-  /** Begins no more writes; the mailbox must be empty. Resolves when nothing runs any more (L8). */
+  /** Takes nothing more from the mailbox. Runs from its agenda leave it, because the next object makes its own. */
+  pause(): void {
+    this.#isPaused = true
+    for (const job of [...this.#jobs.waiting])
+      if (job.alarm !== undefined || isFromAgenda(job.frame.id)) this.#jobs.answer(job, MOVING)
+  }
+
+  /** For an object in which nothing runs any more. */
+  end(): void {
+    this.#accepts = 'nothing'
+    this.agenda.stop()
+    this.#knownKeyed?.finisher.stop()
+    this.executor.end()
+  }
+
+  /** Begins no more writes. Resolves when nothing runs any more (L8). */
   async drain(): Promise<void> {
     this.agenda.stop()
     if (this.#isOver) return
@@ -263,9 +289,8 @@ export class LiveActor {
    * Discards what runs here: it can make no calls, and nobody waits for it. Earlier records stay in the log. `begun`
    * answers the callers of running methods.
    */
-  abandon(answer: Answer, begun = answer): void {
-    if (this.#isOver) return
-    this.giveUp(answer, begun, begun.kind === 'lost')
+  abandon(answer: Answer, begun = answer, isLost = false): void {
+    this.giveUp(answer, begun, isLost)
     this.executor.end()
   }
 
@@ -279,7 +304,7 @@ export class LiveActor {
     this.agenda.stop()
     this.#knownKeyed?.finisher.stop()
     this.#gate.stop()
-    this.#jobs.answerAll(answer, begun, isLost)
+    this.#jobs.answerAll(answer, begun, isLost, ({ frame }) => isOrder(frame))
     this.executor.notify(true)
     this.#returned()
     for (const work of this.#between?.splice(0) ?? []) void work() // It finds that it may do nothing.
@@ -303,12 +328,14 @@ export class LiveActor {
     } catch (error) {
       return errorAnswer(error)
     }
+    const { key, incarnation } = this.#init.entry
+    if ((frame.incarnation ?? incarnation) !== incarnation) return refusal(recreated(key))
     return this.#mayBegin(frame) ? undefined : MOVING
   }
 
   /** L8 */
   #mayBegin(frame: CallFrame, alarm?: AlarmEntry): boolean {
-    if (this.#accepts === 'everything') return true
+    if (this.#accepts === 'everything') return !this.#isPaused
     return this.#accepts === 'reads' && this.#runsBeside(frame, alarm)
   }
 
@@ -327,7 +354,7 @@ export class LiveActor {
       return { kind: 'retry', why: elsewhere }
     }
     return new Promise((reply) => {
-      if (this.#accepts !== 'everything') reply(MOVING)
+      if (!this.#mayBegin(frame, alarm)) reply(MOVING)
       else this.#accept(this.#jobs.add(frame, reply, alarm))
     })
   }
@@ -388,7 +415,11 @@ export class LiveActor {
 
   get #hasWork(): boolean {
     // The calls of an object that was given up belong to its successor (jobs J2).
-    return !this.#isOver && (this.#jobs.queued > 0 || (this.#between?.length ?? 0) > 0)
+    return this.#hasCalls || (!this.#isOver && (this.#between?.length ?? 0) > 0)
+  }
+
+  get #hasCalls(): boolean {
+    return this.#jobs.queued > 0 && !this.#isOver && !this.#isPaused && !isEnding(this.log)
   }
 
   #next(): Later {
@@ -401,10 +432,11 @@ export class LiveActor {
   }
 
   #nextTurn(): Later {
-    const between = this.#isCallNext && this.#jobs.queued > 0 ? undefined : this.#between?.shift()
+    const between = this.#isCallNext && this.#hasCalls ? undefined : this.#between?.shift()
     this.#isCallNext = between !== undefined
     if (between !== undefined) return between()
-    const job = this.#hasWork ? this.#jobs.next() : undefined
+    if (this.#isMadeForAnother) this.#execution.recordOwn(undefined, endOf(this.log), `${DELETE} `)
+    const job = this.#hasCalls ? this.#jobs.next() : undefined
     if (job === undefined) return undefined
     // Its caller has given up. So after a jam, the actor catches up at once.
     // Alarms are not in the table of calls, although the actor may be its own caller there.
@@ -428,11 +460,37 @@ export class LiveActor {
       const why = this.#keyed.obstacleOf(frame)
       if (why !== undefined) return void reply({ kind: 'retry', why })
     }
-    if (this.log.agenda.isDeleted) return void this.#jobs.answer(job, DELETED) // self-deletion X2
+    if (isOrder(frame) && frame.method !== RESTORE) return void this.#makeWayFor(job)
+    if (this.log.absence === 'provisional' && !this.#mayRunUncreated(frame)) {
+      const answer = refusal(notFound(frame.actor, this.#init.info.creates))
+      return void this.#gate.answer(answer, once(this.#gate.confirmed(this.log.sequence)), reply)
+    }
     if (this.#answeredCalls.isInTurn(job.frame))
       return isSuspect(this.#init, job) ? this.#runSuspect(job) : this.#execution.run(job)
     this.#jobs.answer(job, { kind: 'retry', why: 'the send before it has not taken effect' })
     return undefined
+  }
+
+  #makeWayFor(order: Job): void {
+    this.pause()
+    this.#jobs.queue(order)
+    this.#init.delegate.order(order)
+  }
+
+  /** The first call may be waiting for a read of its own actor ([only-creators-create]). */
+  #mayRunUncreated(frame: CallFrame): boolean {
+    const { info } = this.#init
+    if (mayCreate(info, frame) || isOrder(frame)) return true
+    return info.readOnly.has(frame.method) && (info.hasStandIns || frame.chain.includes(frame.actor))
+  }
+
+  /** The call for which it was made is lost or cancelled, and the next creator has other arguments for the constructor. */
+  get #isMadeForAnother(): boolean {
+    const { absence, agenda, init } = this.log
+    if (absence !== 'provisional' || agenda.callCount > 0 || !this.#hasCalls) return false
+    const { frame } = this.#jobs.first!
+    const isAlike = init && frame.init ? Buffer.compare(init, frame.init) === 0 : init === frame.init
+    return !isAlike && mayCreate(this.#init.info, frame)
   }
 
   async #runSuspect(job: Job): Promise<void> {

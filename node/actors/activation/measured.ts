@@ -1,11 +1,11 @@
 // Tells those who listen (api/channels.ts) how long the methods of actors here run, and how they end.
 
-import { nameOfActor, peerOfBoot, typeOfActor } from '../../../mesh/ids.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import { nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { type MethodRan, methodRan } from '../../api/channels.ts'
 import type { ActorName } from '../../api/status.ts'
 import { typeOfFrame } from '../messages/error-type.ts'
 import type { ErrorFrame } from '../messages/remote-error.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
 
 type ActorHere = ActorName & { readonly peer: string }
 
@@ -13,8 +13,8 @@ type ActorHere = ActorName & { readonly peer: string }
 export type Failure = ErrorFrame | 'INTERRUPTED'
 
 /** An actor that is at home here. */
-export const actorHere = ({ key, home }: ActorEntry): ActorHere => ({
-  peer: home === null ? '' : peerOfBoot(home),
+export const actorHere = ({ key }: ActorEntry, peer: string): ActorHere => ({
+  peer,
   type: typeOfActor(key),
   name: nameOfActor(key),
 })

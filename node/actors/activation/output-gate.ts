@@ -1,7 +1,6 @@
 // Answers of a live actor, and its calls to other actors, leave when everything that they depend on is acknowledged
 // (live-actor L2). If the class has a relaxed policy, some answers leave earlier (live-actor L6).
 
-import { orderDeletion } from '../agenda/self-deletion.ts'
 import { type Version, versionOf } from '../execute/executor.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import type { Relaxed } from '../type/checkpoint-policy.ts'
@@ -33,8 +32,6 @@ export class OutputGate {
   #begun: number
   /** Made on demand, for a relaxed policy. */
   #checkpoints: Checkpoints | undefined
-  /** Set once the actor has deleted itself. */
-  #deleted: Gate | undefined
 
   constructor(init: ActorParts) {
     this.#init = init
@@ -42,15 +39,9 @@ export class OutputGate {
     if (init.info.localReads) init.log.keepDurable()
   }
 
-  /** The first call comes next. */
-  begin(): void {
-    this.#begun = this.#init.log.sequence
-  }
-
-  /** The newest record says that the actor has deleted itself. */
-  deleteActor(): void {
-    const { entry, log, services } = this.#init
-    this.#deleted ??= once(orderDeletion(entry, log, services))
+  /** Nothing is answered before that record is durable. */
+  begin(record = this.#init.log.sequence): void {
+    this.#begun = record
   }
 
   stop(): void {
@@ -86,7 +77,7 @@ export class OutputGate {
   /** Undefined if the call's record must be acknowledged before the answer. */
   relaxed({ id, method, durability }: CallFrame): Relaxed | undefined {
     const { log, info } = this.#init
-    // The state from before the first call is durable before any answer (activation H2).
+    // The state from before the first call is durable before any answer ([start-is-a-change]).
     if (durability !== undefined || isSend(id) || log.durable < this.#begun) return undefined
     return info.relaxed(method)
   }
@@ -105,8 +96,6 @@ export class OutputGate {
 
   /** Replies when the gate opens. */
   answer(answer: Answer, gate: Gate, reply: Reply): void {
-    const deleted = this.#deleted
-    const passed: Gate = deleted ? (open) => deleted(() => gate(open)) : gate // self-deletion X3
-    passed(() => reply(answer))
+    gate(() => reply(answer))
   }
 }

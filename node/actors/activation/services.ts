@@ -4,7 +4,6 @@ import type { OnChange, Slicing } from '../../../checkpoint/records/actor-log.ts
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
 import type { RuntimeEvents } from '../../runtime-events.ts'
@@ -17,11 +16,11 @@ import type { HistoryReader } from '../journal/history-reader.ts'
 import type { JournalReader } from '../journal/journal-reader.ts'
 import type { JournalWriter } from '../journal/journal-writer.ts'
 import type { RestoredFrom } from '../journal/restore.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
 import type { HostedWatches } from '../watch/hosted-watches.ts'
 import type { Backlog } from './backlog.ts'
 import type { Elsewhere } from './elsewhere.ts'
-import type { Restarts } from './restarts.ts'
-import type { ShardMembers } from './shard-members.ts'
+import type { ShardReports } from './shard-reports.ts'
 import type { Trials } from './trials.ts'
 import type { ActorTurns } from './turns.ts'
 import type { Versions } from './versions.ts'
@@ -39,7 +38,7 @@ export interface HomeServices {
   readonly cipher: Keyring | undefined
   readonly clock: Clock
   /** Reports an error that no caller gets. */
-  readonly warn: (entry: ActorEntry, text: string, error: unknown) => void
+  readonly warn: (about: Pick<ActorEntry, 'key'>, text: string, error: unknown) => void
   /** Reports an error of the actor's code that nobody has caught. */
   readonly strayed: (entry: ActorEntry, error: unknown) => void
   readonly context: (entry: ActorEntry, restored: boolean) => Context
@@ -51,8 +50,7 @@ export interface HomeServices {
   readonly agenda: AgendaServices
   readonly turns: ActorTurns
   readonly backlog: Backlog
-  readonly restarts: Restarts
-  readonly members: ShardMembers
+  readonly reports: ShardReports
   readonly trials: Trials
   readonly versions: Versions
   readonly elsewhere: Elsewhere

@@ -1,10 +1,10 @@
 // Calls whose last host was lost while it had them, and which may have caused that. Each is put on record before it
 // begins (trials.ts), so that a call that ends its hosts is set aside.
 
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { sleep } from '../../timing.ts'
-import { isStandIn } from '../call/absence.ts'
 import type { CallFrame, Reply } from '../messages/frames.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
+import { isStandIn } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
 import type { WorkflowParts } from '../workflow/parts.ts'
 import type { Job } from './jobs.ts'

@@ -1,8 +1,9 @@
 // System calls belong to the runtime: no class has a method for them, and no method can have such a name. They settle
-// like any other call, so each takes effect once. They need only the actor's log: execution.ts runs them in their turn
-// if the actor has an object, and repairs.ts if it has none.
+// like any other call, so each takes effect once. execution.ts runs those that an object can do in its turn, and
+// orders.ts the others.
 
 import { isBytes } from '../../../checkpoint/realms.ts'
+import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { type Agenda, type AgendaChange, agendaChange } from '../../../checkpoint/records/agenda.ts'
 import { decode, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
@@ -11,17 +12,51 @@ import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StoredState } from '../../../checkpoint/records/replay.ts'
 import { bytes, count, list, object, optional, text, tryRead } from '../../../checkpoint/shapes.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { BadInputError } from '../../api/errors.ts'
+import { DEAD_LETTERS } from '../agenda/failed-work.ts'
 import { besideCalls } from '../call/scope.ts'
 import { tooLarge } from '../execute/method-errors.ts'
 import { inPresentVersion, UnfitState } from '../execute/migration.ts'
-import { initOf } from '../messages/encryption.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { textOf } from '../messages/remote-error.ts'
-import { BECOME } from '../type/reserved.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
+import { DELETE, RESTART, RESTORE } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { HomeServices } from './services.ts'
+
+/** Whether the call works without an object. */
+export const isOrder = ({ system, method }: CallFrame): boolean =>
+  system === true && (method === RESTORE || method === RESTART || method === DELETE)
+
+export interface OrderOptions {
+  readonly force: boolean
+  readonly keepName: boolean
+}
+
+/** Options and the number of a record are small. Anything larger is a state, which is decoded only once. */
+const SMALL_BYTES = 64
+
+function smallArgumentOf({ args }: CallFrame): unknown {
+  try {
+    return args.length > SMALL_BYTES ? undefined : (decode(args) as unknown[])[0]
+  } catch {
+    return undefined
+  }
+}
+
+export function optionsOfOrder(frame: CallFrame): OrderOptions {
+  const { force, keepName } = (smallArgumentOf(frame) ?? {}) as Partial<OrderOptions>
+  return { force: force === true, keepName: keepName === true }
+}
+
+export const isRewind = (frame: CallFrame): boolean => typeof smallArgumentOf(frame) === 'number'
+
+/** The changes that end an actor. A provisional one takes the sends of its `onActivate` with it. */
+export function endOf({ absence, agenda }: ActorLog, keepName = false): readonly AgendaChange[] {
+  const held =
+    absence === 'provisional' ? [...agenda.sends()].filter(({ target }) => target !== DEAD_LETTERS) : []
+  return [...held.map(({ n }): AgendaChange => ['answered', n]), ['deleted', keepName]]
+}
 
 /** A state as calls carry it. */
 export interface SentState extends Omit<StoredState, 'state'> {
@@ -71,8 +106,8 @@ interface Actor {
   readonly services: HomeServices
 }
 
-/** What `#restore` or `#become` gives an actor. */
-export interface Replacement {
+/** What `#restore` gives an actor. */
+export interface Replacement extends Pick<SentState, 'init'> {
   /** For the history. */
   readonly did: string
   readonly stored: StoredState
@@ -85,7 +120,7 @@ export async function replacementIn(
   { entry, info, services }: Actor,
 ): Promise<Replacement> {
   const { history, makeRef, cipher } = services
-  const [source, of] = decodeUser(frame.args, makeRef) as readonly unknown[]
+  const [source] = decodeUser(frame.args, makeRef) as readonly unknown[]
   if (typeof source === 'number') {
     const earlier = await history.stateAt(entry, source, makeRef)
     return { did: `#rewind ${source}`, stored: presentOf(info, earlier, makeRef), alarms: [] }
@@ -94,11 +129,7 @@ export async function replacementIn(
   if (sent === undefined) throw new BadInputError(`restoring ${entry.key} needs the number of a record`)
   const { version, fields, alarms = [] } = sent
   const stored = { state: decodeUser(sent.state, makeRef) as object, version, fields }
-  if (frame.method !== BECOME)
-    return { did: '#restore backup', stored: presentOf(info, stored, makeRef), alarms }
-  if (decodeInit(initOf(entry, cipher), makeRef).copyOf !== of)
-    throw new BadInputError(`${entry.key} was replaced while it was restored. Restore it again`)
-  return { did: '#restore backup', stored, alarms }
+  return { did: '#restore backup', stored: presentOf(info, stored, makeRef), alarms, init: sent.init }
 }
 
 function presentOf(info: TypeInfo, earlier: StoredState, makeRef: MakeRef): StoredState {
@@ -126,39 +157,15 @@ export function withAlarms(agenda: Agenda, { alarms }: Replacement): readonly Ag
   return [...doubles.map(({ id }): AgendaChange => ['gone', id]), ...alarms]
 }
 
-/**
- * Replaces the arguments of an actor that was created as a copy. Its first state comes with {@link BECOME}, never from
- * its constructor.
- */
-interface Copy {
-  readonly copyOf: string
-  /** The arguments of the original actor. */
-  readonly init: Uint8Array
-}
-
-export const encodeCopy = (copy: Copy): Uint8Array => encode(copy)
-
-/** The constructor's arguments, decoded and encoded. */
-export interface DecodedInit {
-  readonly args: readonly unknown[]
-  readonly init: Uint8Array
-  readonly copyOf: string | undefined
-}
-
 /** The actor's creation arguments are no list, or this release cannot read them. */
 export class UnreadableArguments extends Error {
   override name = 'UnreadableArguments'
 }
 
 /** Throws UnreadableArguments. */
-export function decodeInit(init: Uint8Array, makeRef: MakeRef): DecodedInit {
-  if (init.length === 0) return { args: [], init, copyOf: undefined }
-  const value = readInit(init, makeRef)
-  if (Array.isArray(value)) return { args: value, init, copyOf: undefined }
-  const { copyOf, init: own } = (value ?? {}) as Partial<Copy>
-  const args = isBytes(own) ? (own.length === 0 ? [] : readInit(own, makeRef)) : undefined
-  if (typeof copyOf === 'string' && Array.isArray(args)) return { args, init: own!, copyOf }
-  throw new UnreadableArguments('it was created with arguments that are not a list')
+export function checkInit(init: Uint8Array, makeRef: MakeRef): void {
+  if (init.length > 0 && !Array.isArray(readInit(init, makeRef)))
+    throw new UnreadableArguments('it was created with arguments that are not a list')
 }
 
 function readInit(init: Uint8Array, makeRef: MakeRef): unknown {

@@ -2,15 +2,15 @@ import { expect, test } from 'vitest'
 import { actorKey, bootId, logKey, peerId } from '../../../mesh/ids.ts'
 import { emptyRegistry } from '../../../mesh/registry/state.ts'
 import { tried, trying } from '../../../mesh/registry/trials.ts'
-import type { ActorEntry, Command, Work } from '../../../mesh/registry/types.ts'
+import type { Command, ShardEntry, Work } from '../../../mesh/registry/types.ts'
 import { TestClock } from '../../../testnet/in-process/test-support/clocks.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
 import { Trials, type TrialsInit } from './trials.ts'
 
 const boot = bootId(peerId('a'), '1')
-const entry: ActorEntry = {
+const entry: ActorEntry & ShardEntry = {
   key: actorKey('Parser', 'a'),
-  options: { maxRestarts: -1, class: { keepers: 1 }, labels: {} },
-  init: new Uint8Array(),
+  options: { class: { keepers: 1 }, labels: {} },
   incarnation: 1,
   epoch: 5,
   home: boot,
@@ -24,8 +24,14 @@ const work = (args: string): Work => ({ method: 'parse', args })
 function trialsWith(blamed: readonly string[], lost = 1, lostAgoMs = 0) {
   const clock = new TestClock()
   const registry = emptyRegistry(logKey('log-0'))
-  const trials = blamed.map((args) => ({ ...work(args), lost, lostAt: clock.wall() - lostAgoMs, epoch: 4 }))
-  registry.actors.set(entry.key, { ...entry, trials })
+  const trials = blamed.map((args) => ({
+    ...work(args),
+    actor: entry.key,
+    lost,
+    lostAt: clock.wall() - lostAgoMs,
+    epoch: 4,
+  }))
+  registry.shards.set(entry.key, { ...entry, trials })
   const on = { head: true, commands: 0 }
   const command = async (issued: Command): Promise<void> => {
     on.commands++
@@ -42,9 +48,7 @@ function trialsWith(blamed: readonly string[], lost = 1, lostAgoMs = 0) {
     return end
   }
   const onRecord = () =>
-    (registry.actors.groupOf(entry.key)!.trials ?? [])
-      .filter(({ epoch }) => epoch === 5)
-      .map(({ args }) => args)
+    (registry.shards.of(entry.key)!.trials ?? []).filter(({ epoch }) => epoch === 5).map(({ args }) => args)
   return { clock, on, begin, begun, onRecord, made }
 }
 

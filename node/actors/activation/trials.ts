@@ -4,7 +4,7 @@
 
 import { type BootId, typeOfActor } from '../../../mesh/ids.ts'
 import { isSame, MOST_LOST } from '../../../mesh/registry/trials.ts'
-import type { ActorEntry, ActorWork, Trial, Work } from '../../../mesh/registry/types.ts'
+import type { ActorWork, Trial, Work } from '../../../mesh/registry/types.ts'
 import { SetAsideError } from '../../api/errors.ts'
 import { Batches } from '../../command-batches.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
@@ -12,6 +12,7 @@ import type { Clock } from '../../ports.ts'
 import { Backoff, Debounce, sleep, within } from '../../timing.ts'
 import { digestOf } from '../call/unanswered.ts'
 import type { CallFrame } from '../messages/frames.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
 
 /** Work that ends its host usually does so within this time. Longer work can meet two lost hosts by chance. */
@@ -115,9 +116,7 @@ export class Trials {
   }
 
   #blameOf({ key }: ActorEntry, work: () => Work): Pick<Trial, 'lost' | 'lostAt'> {
-    const trials = this.#init.mesh.registry?.actors
-      .groupOf(key)
-      ?.trials?.filter(({ actor = key }) => actor === key)
+    const trials = this.#init.mesh.registry?.shards.of(key)?.trials?.filter(({ actor }) => actor === key)
     if (!trials?.length) return BLAMELESS
     const wanted = work()
     return trials.find((trial) => isSame(trial, wanted)) ?? BLAMELESS
@@ -129,8 +128,8 @@ export class Trials {
    */
   isSuspectStart(entry: ActorEntry, wasServing: boolean): boolean {
     if (isReserved(typeOfActor(entry.key))) return false
-    const failures = this.#init.mesh.registry?.actors.groupOf(entry.key)?.failures
-    const isCleared = failures === undefined || (wasServing && failures.count === 1)
+    const crashes = this.#init.mesh.registry?.shards.of(entry.key)?.crashes
+    const isCleared = crashes === undefined || (wasServing && crashes === 1)
     return !isCleared || this.lostWith(entry, () => START) > 0
   }
 

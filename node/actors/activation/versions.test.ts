@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import type { ActorTable } from '../../../mesh/registry/actor-table.ts'
+import type { ShardTable } from '../../../mesh/registry/shard-table.ts'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
@@ -59,7 +59,7 @@ async function peers(names: string, type: ActorClass): Promise<RuntimeMesh> {
   return mesh
 }
 const key = 'Person/x' as ActorKey
-const entry = (mesh: RuntimeMesh) => mesh.registry.actors.groupOf(key)!
+const entry = (mesh: RuntimeMesh) => mesh.registry.shards.of(key)!
 const call = (mesh: RuntimeMesh, from: string, method: string, ...args: unknown[]): Promise<unknown> =>
   mesh.await(mesh.node(from).runtime.call('Person', 'x', method, args))
 async function moved(mesh: RuntimeMesh, to: string): Promise<void> {
@@ -122,7 +122,7 @@ describe('versions of a state', () => {
     await call(mesh, 'a', 'add', 'Byron')
     const { version, ...before } = entry(mesh)
     expect(version).toBe(3)
-    for (const { peer } of mesh.nodes.values()) (peer.registry!.actors as ActorTable).set(before.key, before)
+    for (const { peer } of mesh.nodes.values()) (peer.registry!.shards as ShardTable).set(before.key, before)
     mesh.crash('e')
     await mesh.untilTrue(() => entry(mesh).epoch > before.epoch)
     const why = /version 3 of Person, but this peer has version 0. Start this peer with the newer class/
@@ -130,8 +130,8 @@ describe('versions of a state', () => {
       code: 'ACTOR_UNAVAILABLE',
       why: expect.stringMatching(why),
     })
-    expect(entry(mesh).failures).toMatchObject({ count: 1, cause: expect.stringMatching(why) })
-    expect(entry(mesh)).toMatchObject({ status: { kind: 'running' }, version: 3, unfit: [entry(mesh).home] })
+    expect(entry(mesh).notices).toMatchObject([{ status: 'failing', text: expect.stringMatching(why) }])
+    expect(entry(mesh)).toMatchObject({ status: { kind: 'running' }, version: 3 })
     mesh.crash('a') // the next head writes its table into a new log. The old log still has the version
     await mesh.restart('a')
     await mesh.add('e', [Third])
@@ -157,7 +157,7 @@ describe('versions of a state', () => {
     expect(await call(mesh, 'a', 'look')).toEqual({ name: 'Ada Lovelace Unlucky' })
   })
 
-  test('activation H2: a migrated state is durable before anybody sees it', async () => {
+  test('[start-is-a-change]: a migrated state is durable before anybody sees it', async () => {
     const mesh = await peers('abc', First)
     await call(mesh, 'a', 'add', 'King')
     await mesh.add('d', [Third])

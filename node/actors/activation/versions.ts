@@ -2,11 +2,11 @@
 // A9). So the head knows which peers can read an actor when it chooses the next home.
 
 import type { BootId } from '../../../mesh/ids.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { Batches } from '../../command-batches.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
 import { Backoff, sleep } from '../../timing.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
 
 const RETRY_FIRST_MS = 50
 const RETRY_MOST_MS = 2000
@@ -30,7 +30,7 @@ export class Versions {
   async announce(entry: ActorEntry, version: number, check: () => void): Promise<void> {
     const { mesh, clock } = this.#init
     const backoff = new Backoff(RETRY_FIRST_MS, RETRY_MOST_MS)
-    while (version > (mesh.registry?.actors.groupOf(entry.key)?.version ?? 0)) {
+    while (version > (mesh.registry?.shards.of(entry.key)?.version ?? 0)) {
       try {
         return await this.#batches.add(version, entry)
       } catch {
@@ -50,7 +50,7 @@ export class Versions {
       kind: 'migrating',
       boot,
       version,
-      actors: actors.map(({ key: actor, epoch }) => ({ actor, epoch })),
+      shards: actors.map(({ key, epoch }) => ({ shard: mesh.registry!.shards.keyOf(key), epoch })),
     })
     if (!result.ok) throw new Error(result.detail)
   }

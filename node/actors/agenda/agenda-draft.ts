@@ -40,8 +40,6 @@ type Wanted = Call & { readonly isDelay: boolean }
 export interface AgendaDraftInit extends WorkflowsDraftInit {
   /** Makes references in arguments usable. */
   readonly makeRef: MakeRef
-  /** The incarnation of an actor that a send means at this moment; see {@link SendEntry}. */
-  readonly lifeOf: (target: Target) => number
 }
 
 export class AgendaDraft {
@@ -77,7 +75,7 @@ export class AgendaDraft {
   /** Throws AgendaFullError. */
   send(target: Target, method: string, args: Uint8Array): void {
     const { key, init } = target
-    this.add({ target: key, incarnation: this.#init.lifeOf(target), method, args, init, ...traceForLater() })
+    this.add({ target: key, incarnation: 0, method, args, init, ...traceForLater() })
   }
 
   /** Adds a send in any form that an agenda can hold. Throws AgendaFullError. */

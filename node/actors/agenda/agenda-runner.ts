@@ -1,14 +1,15 @@
 // Carries out the agenda of one live actor, and records the results.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import type { AgendaChange, AlarmEntry } from '../../../checkpoint/records/agenda.ts'
+import { type AgendaChange, type AlarmEntry, sendLine } from '../../../checkpoint/records/agenda.ts'
+import { isEnding } from '../../../checkpoint/records/records.ts'
 import { numbersIn } from '../../../checkpoint/records/workflows.ts'
 import { actorCaller } from '../../../mesh/ids.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { NO_LIMIT_MS } from '../../timing.ts'
 import { hashOf, nameOfCall } from '../call/keys.ts'
 import type { JournalSide } from '../journal/journal-writer.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { AgendaDraft, type AgendaDraftInit } from './agenda-draft.ts'
 import { Alarms, afterRun } from './alarms.ts'
@@ -91,19 +92,42 @@ export class AgendaRunner {
    * once their record is acknowledged, too (outbox S1).
    */
   start(): void {
+    if (this.#hasStarted || this.#init.log.absence !== undefined) return
     this.#hasStarted = true
     const { agenda } = this.#init.log
-    if (agenda.isDeleted) return this.#end()
     for (const entry of agenda.sends()) if (entry.n <= this.#before) this.#neededOutbox.add(entry)
+    this.#resume()
+  }
+
+  /** The next record creates the actor. What its `onActivate` has planned has waited for that ([first-success-creates]). */
+  created(): void {
+    const { log } = this.#init
+    const held = Array.from(log.agenda.sends(), (send): AgendaChange => ['send', ...sendLine(send)])
+    this.#hasStarted = true
+    log.whenDurable(log.sequence + 1).then(
+      () => {
+        this.#acknowledged(held, [])
+        this.#resume()
+      },
+      () => {}, // the actor has ended here
+    )
+  }
+
+  #resume(): void {
+    const { agenda } = this.#init.log
     if (agenda.alarmCount > 0) this.ring()
     if (agenda.workflows.heads.length > 0) this.#followWorkflows()
   }
 
   /** Nothing has to be delivered or written. Only alarms and waiting workflows may be left, which wake the actor. */
   get isQuiet(): boolean {
-    if (this.#init.log.agenda.isDeleted) return false
+    if (this.#isHeld) return true
     const isSent = this.#init.log.agenda.sendCount === 0 && (this.#outbox?.isQuiet ?? true)
     return isSent && this.#alarms?.isRinging !== true && this.#workflows?.isQuiet !== false
+  }
+
+  get #isHeld(): boolean {
+    return this.#init.log.absence === 'provisional'
   }
 
   /** For one call. The draft of an alarm's run begins with the change of the alarm itself. */
@@ -117,7 +141,7 @@ export class AgendaRunner {
   }
 
   get #neededDrafts(): AgendaDraftInit {
-    const { clock, makeRef, lifeOf, withdrawLetter, meshId } = this.#services
+    const { clock, makeRef, withdrawLetter, meshId } = this.#services
     const { key, incarnation } = this.#init.entry
     this.#drafts ??= {
       agenda: this.#init.log.agenda,
@@ -125,7 +149,6 @@ export class AgendaRunner {
       makeRef,
       take: () => this.#neededNumbers.take(),
       wall: () => clock.wall(),
-      lifeOf,
       withdrawLetter,
       keyOf: (n) => hashOf(`${meshId()} ${incarnation} ${n} ${key}`),
     }
@@ -165,11 +188,12 @@ export class AgendaRunner {
       else if (change[0] === 'begun' || change[0] === 'entered') this.#neededNumbers.openRun(change[2])
       else if (change[0] === 'step' && change[2].n > 0) this.#neededNumbers.openRun(change[2].n)
     }
+    const released = this.#isHeld ? [] : changes
     void log.whenDurable(log.sequence).then(
-      () => this.#acknowledged(changes, closing),
+      () => this.#acknowledged(released, closing),
       () => {}, // the actor has ended here
     )
-    if (log.agenda.isDeleted) this.#end()
+    if (isEnding(log)) this.#end()
     if (changesAlarms(changes)) this.ring()
     if (changesWorkflows(changes)) this.#followWorkflows()
     return result
@@ -183,7 +207,7 @@ export class AgendaRunner {
 
   /** Something may be due. */
   ring(): void {
-    if (this.#stopped) return
+    if (this.#stopped || this.#isHeld) return
     this.#workflows?.ring()
     this.#neededAlarms.ring()
   }
@@ -267,7 +291,7 @@ export class AgendaRunner {
       caller: actorCaller(entry.key, entry.incarnation),
       open: this.#neededNumbers,
       commit: (changes) => this.#commit(changes),
-      deliveredUpTo: entry.failures === undefined ? 0 : this.#before,
+      deliveredUpTo: entry.crashes === undefined ? 0 : this.#before,
     })
     return this.#outbox
   }

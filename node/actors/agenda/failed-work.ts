@@ -42,6 +42,7 @@ export const isSetAside = (error: unknown): boolean => causeOf(error).code === '
 const FOR_GOOD: ReadonlySet<string | undefined> = new Set([
   'UNKNOWN_METHOD',
   'ACTOR_DIED',
+  'NOT_FOUND',
   'CALL_EXPIRED',
   'SET_ASIDE',
 ])

@@ -5,29 +5,30 @@
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import type { AgendaChange } from '../../../checkpoint/records/agenda.ts'
 import { actorCaller } from '../../../mesh/ids.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { ActorDiedError } from '../../api/errors.ts'
 import { Signal } from '../../timing.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
 import { DEAD_LETTERS } from './failed-work.ts'
 import { LAST_SENDS_MS } from './limits.ts'
 import { OpenNumbers } from './open-numbers.ts'
 import { deadLetterOf, Outbox } from './outbox.ts'
 import type { AgendaServices } from './services.ts'
 
-/** Resolves when the agenda has no sends. Its runner must have stopped. `check` throws if the actor has ended here. */
+/** Resolves when the agenda has no sends. Its runner must have stopped. Rejects if the signal is aborted. */
 export async function deliverLastSends(
   entry: ActorEntry,
   log: ActorLog,
   services: AgendaServices,
-  check: () => void,
+  signal: AbortSignal,
 ): Promise<void> {
   const { agenda } = log
   const actor = entry.key
   const caller = actorCaller(actor, entry.incarnation)
   while (agenda.sendCount > 0) {
     await log.whenDurable(log.sequence) // outbox S1, S3: a later home must know the same sends
-    await deliverForAWhile(entry, log, services)
-    check()
+    signal.throwIfAborted()
+    await deliverForAWhile(entry, log, services, signal)
+    signal.throwIfAborted()
     const error = new ActorDiedError(
       `${actor} was stopped or deleted before this send was answered. Its method may have run, so look at the target before you retry it`,
     )
@@ -44,6 +45,7 @@ async function deliverForAWhile(
   { key, incarnation, epoch }: ActorEntry,
   log: ActorLog,
   services: AgendaServices,
+  signal: AbortSignal,
 ): Promise<void> {
   const { agenda } = log
   const open = new OpenNumbers(agenda, services.generation, epoch)
@@ -61,10 +63,19 @@ async function deliverForAWhile(
   }
   const caller = actorCaller(key, incarnation)
   const outbox = new Outbox({ services, actor: key, caller, open, commit, deliveredUpTo: 0 })
+  const stop = (): void => {
+    outbox.stop()
+    emptied.raise()
+  }
+  signal.addEventListener('abort', stop)
   for (const send of agenda.sends()) outbox.add(send)
-  for (let before = Number.POSITIVE_INFINITY; agenda.sendCount > 0 && agenda.sendCount < before; ) {
+  for (
+    let before = Number.POSITIVE_INFINITY;
+    !signal.aborted && agenda.sendCount > 0 && agenda.sendCount < before;
+  ) {
     before = agenda.sendCount
     await emptied.wait(LAST_SENDS_MS)
   }
+  signal.removeEventListener('abort', stop)
   outbox.stop()
 }

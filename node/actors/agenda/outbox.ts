@@ -9,7 +9,6 @@
 //  S4 Entries take effect at their target in the order in which they were added, and no target waits for another. No
 //     record of the target mentions an error. So after an error, the next entry waits until the failed one has succeeded,
 //     or is a dead letter for good. Otherwise a repetition could take effect later.
-//  S5 An entry is meant for one incarnation of its target. Another incarnation is another actor.
 //  S6 An entry that fails for good becomes a dead letter in the record that removes it. The letter keeps its number, so
 //     that number stays open. It may be lower than those of earlier letters, so their floor is the lowest of all.
 //  S7 A retry is another attempt under the same number: the target's state changes once, whichever attempt succeeds. But

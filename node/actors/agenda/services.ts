@@ -20,11 +20,6 @@ export interface AgendaServices {
   readonly makeRef: MakeRef
   /** Rescues of the registry so far (agenda Q2). */
   readonly generation: () => number
-  /**
-   * The incarnation of an actor that a send means at this moment: the present one, or the next if that is over. 0 and
-   * below: not created yet, see {@link SendEntry}.
-   */
-  readonly lifeOf: (target: Target) => number
   readonly target: (key: ActorKey, init: Uint8Array) => Target
   /** Makes one attempt to get an answer to a call. Rejects if there was none. `over` ends it early. */
   readonly deliver: (call: OutgoingCallInit, over: () => boolean) => Promise<Delivered>
@@ -35,6 +30,8 @@ export interface AgendaServices {
   readonly deadLetter: (n: number, work: FailedWork) => AgendaChange
   /** The change that removes the dead letter of the workflow with that key, or of the call with that name. */
   readonly withdrawLetter: (n: number, key: string) => AgendaChange
+  /** Removes the dead letters for an actor that is being deleted. Never rejects. */
+  readonly eraseLetters: (actor: ActorKey) => Promise<void>
   readonly places: StepPlaces
   readonly meshId: () => string
   /** This peer is leaving, so a step that began now would be interrupted. */

@@ -1,7 +1,6 @@
 // Errors of calls. Each says what happened, since when, whether the method may have been executed, and what to do.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import {
   ActorDiedError,
   ActorError,
@@ -12,6 +11,7 @@ import {
   type Executed,
   MeshError,
   MeshUnavailableError,
+  NotFoundError,
   OverloadedError,
   ReentrantCallError,
 } from '../../api/errors.ts'
@@ -90,15 +90,30 @@ export function standInsLost(
   return new ActorUnavailableError(message, why, 0, { executed: 'unknown' })
 }
 
-export function recreated({ key }: Pick<Target, 'key'>): ActorDiedError {
-  const message = `${key} was stopped or deleted before it answered this call. A new call reaches the present actor of this name, or creates one`
-  return new ActorDiedError(message, { executed: 'unknown' })
-}
+export const recreated = (key: ActorKey): ActorDiedError =>
+  new ActorDiedError(`${key} was deleted, and this call was meant for no other actor of that name`, {
+    executed: 'unknown',
+  })
 
-export function deleted({ key }: Target): ActorDiedError {
-  const message = `${key} was deleted before it returned all items. A new call creates another actor of this name`
-  return new ActorDiedError(message, { executed: 'unknown' })
-}
+export const killedForGood = (key: ActorKey): ActorDiedError =>
+  new ActorDiedError(
+    `${key} was killed and deleted while it ran this call. A new call finds no actor, or a new one`,
+    { executed: 'unknown' },
+  )
+
+export const wasStopped = (key: ActorKey): ActorDiedError =>
+  new ActorDiedError(
+    `${key} was stopped. It will not come back by itself. Create it again to start afresh: "mesh create ${key}" or node.createActor`,
+    { executed: 'unknown' },
+  )
+
+export const notCreated = (key: ActorKey, cause: string): ActorDiedError =>
+  new ActorDiedError(`${key} was not created: ${cause}. Repair that, and call it again`, { executed: 'no' })
+
+export const notFound = (key: ActorKey, creates: ReadonlySet<string>): NotFoundError =>
+  new NotFoundError(
+    `${key} does not exist, or was deleted. Create it first, with ${[...creates, 'node.createActor'].join(' or ')}`,
+  )
 
 /**
  * The error that a caller gets for an error that the method threw. If a call between this actor and another one failed,
@@ -151,22 +166,5 @@ export class ActorHookTimeout extends Error {
   }
 }
 
-/**
- * This peer got a new boot while it created the actor. A repetition could create an actor that was stopped meanwhile.
- */
-export const maybeCreated = (key: ActorKey): MeshUnavailableError =>
-  new MeshUnavailableError(
-    `a peer was cut off while it created ${key}, so the actor may exist or not. Look with \`mesh actors\`, and create it again if it is missing`,
-    { executed: 'unknown' },
-  )
-
-export function diedError(entry: ActorEntry): ActorDiedError {
-  const why = entry.status.kind === 'dead' ? `is dead: ${entry.status.cause}` : 'was stopped'
-  return new ActorDiedError(
-    `${entry.key} ${why}. It will not come back by itself. Create it again to start afresh`,
-    { executed: 'unknown' },
-  )
-}
-
 export const noSuchActor = (actor: ActorKey): BadInputError =>
-  new BadInputError(`there is no actor ${actor}, or it was deleted. A call creates a new one`)
+  new BadInputError(`there is no actor ${actor}, or it was deleted. "mesh actors" lists those that exist`)

@@ -4,8 +4,8 @@ import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
 import type { CallNumbers } from './call-numbers.ts'
-import type { Creation } from './creation.ts'
 import type { Exchange } from './exchange.ts'
+import type { UnusedShards } from './locate.ts'
 import type { Repeats } from './repeats.ts'
 import type { Target } from './target.ts'
 
@@ -13,7 +13,7 @@ export interface CallServices {
   readonly mesh: MeshHandle
   readonly clock: Clock
   readonly exchange: Exchange
-  readonly creation: Creation
+  readonly unused: UnusedShards
   readonly numbers: CallNumbers
   readonly repeats: Repeats
   /** Makes references in results and errors usable. */

@@ -1,30 +1,40 @@
-// Finds an actor in this peer's copy of the registry, and does what a call or a watch needs first if it is not there.
+// Finds the owner of a name's shard in this peer's copy of the registry, and has the head place a shard that is unused.
+// Whether the actor exists is for that owner to say.
 
+import { abilityAt } from '../../../mesh/abilities.ts'
 import { type ActorKey, type BootId, peerOfBoot } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
-import { calledEpoch, isReplaced, lastOf } from '../../../mesh/registry/life-numbers.ts'
-import type { ActorEntry, LifeNumbers } from '../../../mesh/registry/types.ts'
-import { ActorDiedError, type Executed } from '../../api/errors.ts'
+import type { ShardEntry } from '../../../mesh/registry/types.ts'
+import { BadInputError, UnknownTypeError } from '../../api/errors.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
-import { missingRegistryKeepers } from '../../driver/presence.ts'
-import { diedError } from './call-errors.ts'
-import type { CallServices } from './call-services.ts'
+import { live, missingRegistryKeepers } from '../../driver/presence.ts'
+import type { Clock } from '../../ports.ts'
+import { CREATE, isReserved, RESTORE } from '../type/reserved.ts'
+import { notFound } from './call-errors.ts'
 import type { Target } from './target.ts'
 
-/** `entry` is that of the actor's group. */
+/** Time for one attempt. The caller keeps trying until its own time is up. */
+const ATTEMPT_MS = 5000
+/** Within this time, a peer that has just joined knows the types of the others. */
+const TYPE_GRACE_MS = 2000
+
 export type Located =
-  | { readonly kind: 'home'; readonly entry: ActorEntry; readonly home: BootId }
-  | { readonly kind: 'nowhere'; readonly entry: ActorEntry | undefined; readonly why: string }
-  /** Neither the actor nor its shard exists yet. */
-  | { readonly kind: 'missing' }
-  /** Stopped or dead. This counts only after catching up with the head (outgoing-call C4). */
-  | { readonly kind: 'over'; readonly entry: ActorEntry }
+  | { readonly kind: 'home'; readonly shard: ShardEntry; readonly home: BootId }
+  | { readonly kind: 'nowhere'; readonly shard: ShardEntry | undefined; readonly why: string }
+  | { readonly kind: 'unused'; readonly shard: undefined }
 
-export type Absent = Extract<Located, { readonly kind: 'missing' | 'over' }>
-
-const NOT_HEARD = 'it was just created, and this peer does not know it yet'
-
-export const HAS_ENDED = 'it was stopped or deleted, and this peer waits for news of that'
+export function locate(mesh: MeshHandle, key: ActorKey): Located {
+  const { registry } = mesh
+  if (registry === undefined || !mesh.admitted)
+    return { kind: 'nowhere', shard: undefined, why: 'this peer is not admitted to the mesh yet' }
+  const shard = registry.shards.of(key)
+  if (shard === undefined) return { kind: 'unused', shard }
+  if (shard.home !== null) return { kind: 'home', shard, home: shard.home }
+  const cause = mesh.whyNoHome(key)
+  const why =
+    cause === '' ? 'it has no home at the moment; the head is choosing one' : `it has no home: ${cause}`
+  return { kind: 'nowhere', shard, why }
+}
 
 export function notConnected(mesh: MeshHandle, home: BootId): string {
   const why = `its host ${knownNames(mesh)(peerOfBoot(home))} is not connected`
@@ -32,65 +42,94 @@ export function notConnected(mesh: MeshHandle, home: BootId): string {
   return `${why}, and the registry has no majority to recover it; "mesh status" says which peers to start`
 }
 
-export function locate(mesh: MeshHandle, key: ActorKey): Located {
-  const { registry } = mesh
-  if (registry === undefined || !mesh.admitted)
-    return { kind: 'nowhere', entry: undefined, why: 'this peer is not admitted to the mesh yet' }
-  const entry = registry.actors.groupOf(key)
-  if (entry === undefined) return { kind: 'missing' }
-  if (entry.status.kind === 'stopped' || entry.status.kind === 'dead') return { kind: 'over', entry }
-  if (entry.home === null) return { kind: 'nowhere', entry, why: whyNoHome(mesh, key) }
-  return { kind: 'home', entry, home: entry.home }
-}
+export class UnusedShards {
+  readonly #mesh: MeshHandle
+  readonly #clock: Clock
+  readonly #startedAt: number
+  /** By shard. */
+  readonly #placing = new Map<ActorKey, Promise<string>>()
+  readonly #waiting = new Map<ActorKey, Set<() => void>>()
 
-/** What a frame says about the life that it is meant for. */
-export interface Address extends LifeNumbers, Pick<ActorEntry, 'restarts'> {
-  /** Then the frame brings the arguments of the constructor. */
-  readonly mayBeAbsent: boolean
-}
-
-/** `meant`: the incarnation to which the call belongs already. */
-export function addressOf({ registry }: MeshHandle, group: ActorEntry, meant?: number): Address {
-  const mayBeAbsent = group.census !== undefined
-  const incarnation = mayBeAbsent ? (meant ?? registry!.forgotten.next.incarnation) : group.incarnation
-  return { incarnation, epoch: calledEpoch(group), restarts: group.restarts, mayBeAbsent }
-}
-
-/** That life was deleted, or another one has its name. */
-export const hasEnded = ({ registry }: MeshHandle, key: ActorKey, incarnation: number): boolean =>
-  registry !== undefined && isReplaced(registry, key, incarnation)
-
-/** A send is for the life after this one, whose host may not know yet that it ends (outbox S5). */
-export const isForNextLife = (entry: ActorEntry, meant = 0): boolean =>
-  entry.status.kind === 'stopping' && meant > lastOf(entry)
-
-function whyNoHome(mesh: MeshHandle, key: ActorKey): string {
-  const why = mesh.whyNoHome(key)
-  return why === '' ? 'it has no home at the moment; the head is choosing one' : `it has no home: ${why}`
-}
-
-/**
- * Creates an actor that is missing, and catches up with the head if it seems to be over. Resolves with the error if it
- * really is, with a reason to wait, or with undefined if the caller should look again. Throws if it cannot be created.
- */
-export async function createOrConfirm(
-  { mesh, creation }: CallServices,
-  target: Target,
-  located: Absent,
-  timeoutMs: number,
-  executed: Executed,
-): Promise<ActorDiedError | string | undefined> {
-  if (located.kind === 'missing') {
-    const why = await creation.create(target)
-    return why || (mesh.registry?.actors.groupOf(target.key) ? undefined : NOT_HEARD)
+  constructor(mesh: MeshHandle, clock: Clock) {
+    this.#mesh = mesh
+    this.#clock = clock
+    this.#startedAt = clock.now()
   }
-  const { entry } = located
-  try {
-    await mesh.catchUp(timeoutMs)
-  } catch {
-    return 'it seems to have ended, but there is no head to confirm that'
+
+  /**
+   * Makes one attempt to place the shard for a call of that method. Resolves with a reason to wait, or an empty text if the
+   * caller should look again. Rejects with errors that no further attempt can avoid.
+   */
+  place(target: Target, method: string): Promise<string> {
+    const shard = this.#mesh.registry!.shards.keyOf(target.key)
+    const running = this.#placing.get(shard)
+    if (running !== undefined) return running
+    if (this.#refusalOf(target, method) !== undefined) return this.#confirmRefusal(target, method)
+    const placing = this.#mesh
+      .command({ kind: 'shard', actor: target.key, home: null }, ATTEMPT_MS)
+      .then(
+        (result) => (result.ok ? '' : `the head refused to place it: ${result.detail}`),
+        (error: Error) => `placing it failed: ${error.message}`,
+      )
+      .finally(() => this.#placing.delete(shard))
+    this.#placing.set(shard, placing)
+    return placing
   }
-  const now = mesh.registry?.actors.get(entry.key)
-  const isOver = now?.incarnation === entry.incarnation && now.status.kind === entry.status.kind
-  return isOver ? new ActorDiedError(diedError(now).message, { executed }) : undefined
+
+  /** Queues a call until its shard has an owner ([first-calls-keep-order]). Returns the function that takes it out. */
+  wait(actor: ActorKey, send: () => void): () => void {
+    const queue = this.#waiting.get(actor) ?? new Set()
+    this.#waiting.set(actor, queue.add(send))
+    return () => {
+      queue.delete(send)
+      if (this.#waiting.get(actor)?.size === 0) this.#waiting.delete(actor)
+    }
+  }
+
+  /** Sends the queued calls, if the shard has an owner by now. */
+  sendWaiting(actor: ActorKey): void {
+    const queue = this.#waiting.get(actor)
+    if (queue === undefined || !this.#mesh.registry?.shards.of(actor)?.home) return
+    this.#waiting.delete(actor)
+    for (const send of queue) send()
+  }
+
+  /** A refusal is final, so it must not rest on an old registry. */
+  async #confirmRefusal(target: Target, method: string): Promise<string> {
+    try {
+      await this.#mesh.catchUp(ATTEMPT_MS)
+    } catch {
+      return 'it seems not to exist, but there is no head to confirm that'
+    }
+    const refusal = this.#mesh.registry!.shards.of(target.key) ? '' : (this.#refusalOf(target, method) ?? '')
+    if (typeof refusal === 'string') return refusal
+    throw refusal
+  }
+
+  /** A text: the cause may pass in a moment. */
+  #refusalOf({ key, type, name, info }: Target, method: string): Error | string | undefined {
+    const { shards, peers } = this.#mesh.registry!
+    const layout = shards.types.get(type)?.layout
+    const classes = [...peers.values()].flatMap((peer) => abilityAt(peer, type) ?? [])
+    if (layout === undefined || classes.length === 0) {
+      const types = new Set(live(this.#mesh).flatMap(({ description }) => description.types))
+      if (info !== undefined || types.has(type) || this.#clock.now() - this.#startedAt <= TYPE_GRACE_MS)
+        return `no peer that hosts actors has the class ${type}`
+      const known = [...types].filter((each) => !isReserved(each)).sort()
+      return new UnknownTypeError(
+        `no peer of the mesh has the class ${type}. Start one with that class (${known.length === 0 ? 'no classes are known' : `known are ${known.join(', ')}`})`,
+      )
+    }
+    if (layout === 'daemon' && !peers.keys().some((peer) => peer === name)) {
+      if (live(this.#mesh).some(({ peer }) => peer === name)) return 'its peer is just joining the mesh'
+      return new BadInputError(
+        `${type} is a daemon, so each peer has one, which is named by the peer's ID. ${JSON.stringify(name)} is not the ID of a peer in this mesh: node.daemons(${type}) lists all`,
+      )
+    }
+    // A dedicated shard takes room on every peer, and resources on one ([only-creators-create]).
+    if (layout !== 'dedicated' || isReserved(type) || method === CREATE || method === RESTORE)
+      return undefined
+    const creates = new Set(classes.flatMap((each) => each.creates))
+    return creates.has(method) ? undefined : notFound(key, creates)
+  }
 }

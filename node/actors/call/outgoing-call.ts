@@ -5,8 +5,6 @@
 //  C1 The ID of a call never changes once it was sent. So the call takes effect once, whoever executes it.
 //  C2 Only the answer to the latest attempt counts. An earlier host may have thrown or changed nothing, and then its
 //     successor runs the call again, on another state. If it did change something, the successor has the same answer.
-//  C3 Once sent, a call belongs to one incarnation of the actor. Another incarnation is another actor.
-//  C4 If this peer's registry says that an actor is stopped or dead, the call first catches up with the head.
 //  C5 If the mesh replaced this peer's boot, it refuses the boot's calls. A call that nobody has executed then gets
 //     another ID from the next boot. To be sure of that, it must have been sent to no other host, and this host must
 //     not have received it before.
@@ -17,19 +15,15 @@
 //     actor whose earlier calls wait there.
 //  C8 An attempt does not count if its only frame never left this peer. The call then uses up no retry, and is no
 //     suspect for the loss of that host.
-//  C9 Nor does an attempt count that reached its host after the actor had ended: this peer's registry was behind. So a
-//     call that begins after a deletion reaches a new actor. Only the host knows that, so the call waits for its word.
 //  C10 A planned stop or a move uses up no retry, unless it may have interrupted the call.
 //  C11 A refusal is about one frame. If that was the only one, the call was not executed, whatever the host knows
 //     (jobs J3). If there were more, an overloaded host may have forgotten its refusal when the next one arrives.
-//  C12 A call that was sent to a stand-in (absence.ts) stays there until that answers or is lost, even if the actor is
-//     created meanwhile. After that it belongs to no incarnation.
-//  C13 An actor is in the registry a moment before its creation ends. A call that begins then first sends the calls that
-//     wait for the creation, or it would overtake them.
 //  C14 A call of a run that was given up begins no further attempt. The next run makes the same call, and may have heard
 //     that it threw or changed nothing. The target's next home does not know that answer, and would run it again.
 //  C15 A keyed call gets another ID from the next boot even if it may have been executed, because its key makes it a
-//     repeat. It still belongs to its incarnation. This ends long before its actor can forget the key.
+//     repeat. This ends long before its actor can forget the key.
+// - [first-calls-keep-order] A shard has its owner a moment before the calls that wait for that go on. A call that begins
+//   then sends them first, or it would overtake them.
 
 import type { CallKey } from '../../../checkpoint/records/key-table.ts'
 import {
@@ -40,33 +34,21 @@ import {
   type PeerId,
   peerOfBoot,
 } from '../../../mesh/ids.ts'
-import { calledEpoch } from '../../../mesh/registry/life-numbers.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { callEnded } from '../../api/channels.ts'
-import { CallExpiredError, type Executed, MeshUnavailableError } from '../../api/errors.ts'
+import { CallExpiredError, type Executed, MeshUnavailableError, NotFoundError } from '../../api/errors.ts'
 import type { Way } from '../../driver/mesh-handle.ts'
-import { NO_LIMIT_MS, Signal, sleep } from '../../timing.ts'
+import { NO_LIMIT_MS, Signal, sleep, within } from '../../timing.ts'
 import type { TraceHeaders } from '../../tracing.ts'
 import type { Awaited } from '../messages/cycle-frames.ts'
 import { typeOfError } from '../messages/error-type.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
 import { type ErrorFrame, fromFrame } from '../messages/remote-error.ts'
-import { Absence, isStandIn, STAND_IN } from './absence.ts'
-import { cancelled, halted, recreated, repeatedTooLate, retriesUsedUp } from './call-errors.ts'
+import { cancelled, halted, repeatedTooLate, retriesUsedUp } from './call-errors.ts'
 import type { CallIdentity } from './call-numbers.ts'
 import type { CallServices } from './call-services.ts'
 import type { Listener } from './exchange.ts'
-import {
-  type Absent,
-  type Address,
-  addressOf,
-  createOrConfirm,
-  HAS_ENDED,
-  hasEnded,
-  isForNextLife,
-  locate,
-  notConnected,
-} from './locate.ts'
+import { locate, notConnected } from './locate.ts'
 import { Outage, type Outgoing, PAUSE_MOST_MS, REFUSAL_PAUSE_MS } from './outage.ts'
 import { initFor, noteExists } from './target.ts'
 import type { Waiting } from './waits.ts'
@@ -76,15 +58,13 @@ import type { Waiting } from './waits.ts'
  * answer may have been lost with a stream, or on a stream that only looks open.
  */
 const RESEND_MS = 3000
-/** While a call waits for the word of a former host (C9), it asks this often. */
-const ASK_MS = 500
 /** Large arguments get as much time as the slowest link needs for them, because each copy makes its queue longer. */
 const SLOWEST_BYTES_PER_MS = 1024
 /** For so long after its start, a keyed call outlives its boot (C15). Actors remember a session three times as long. */
 const REPEAT_MS = 5 * 60_000
 
 export interface OutgoingCallInit extends Outgoing {
-  /** Names the only life of the target that may get the call, which need not exist yet. Undefined: any. */
+  /** The only incarnation of the target that may get the call. 0 or undefined: any. */
   readonly incarnation?: number
   readonly args: Uint8Array
   readonly chain: readonly ActorKey[]
@@ -125,7 +105,8 @@ export type Result = Extract<Answer, { readonly kind: 'result' }>
 /** Called once, with the result or with the error. */
 export type OnCallEnd = (result: Result | undefined, error?: unknown) => void
 
-/** A lost host and a kill raise `restarts`. */
+type Address = Pick<ShardEntry, 'epoch' | 'restarts'>
+
 interface Sent extends Address {
   readonly boot: BootId
   /** Its host has answered that it does not run the call. */
@@ -136,8 +117,8 @@ interface Sent extends Address {
   delivered: boolean
   /** Its frames that may have left this peer. */
   frames: number
-  /** Until when the call waits for the word of the host, after the end of the actor (C9). */
-  askUntil?: number
+  /** Frames that have left, without those that found the actor halted. */
+  mayHaveRun: number
 }
 
 /** A place in the queue of calls that are sent again. */
@@ -161,9 +142,7 @@ export class OutgoingCall implements Waiting, Listener {
   #signal: Signal | undefined
   /** Undefined until it is needed, so that an ordinary call does not pay for it. */
   #knownOutage: Outage | undefined
-  /** Undefined unless the actor was missing. */
-  #absence: Absence | undefined
-  /** Defined while it waits for the creation of its actor (C13). */
+  /** Defined while it waits for the first owner of its shard. */
   #leaveLine: (() => void) | undefined
   #identity: CallIdentity | undefined
   /** The first host that got frames with this ID, and whether there were others. */
@@ -175,8 +154,8 @@ export class OutgoingCall implements Waiting, Listener {
   #reliesOnKey = false
   #asking: Promise<void> | undefined
   #sent: Sent | undefined
-  /** What the registry said about a living actor at the last look. */
-  #seen: ActorEntry | undefined
+  /** What the registry said about the shard at the last look. */
+  #seen: ShardEntry | undefined
   /** Its place among the calls of this peer, which it keeps when it is sent again (C7). */
   readonly #order: number
   #turn: Turn | undefined
@@ -245,20 +224,18 @@ export class OutgoingCall implements Waiting, Listener {
     const { signal } = this.#init
     if (signal?.aborted) return this.handleEvent()
     signal?.addEventListener('abort', this)
-    this.#services.creation.sendWaiting(this.to) // C13
+    this.#services.unused.sendWaiting(this.to) // [first-calls-keep-order]
     if (this.#sendAtOnce()) watch(this.dueAt)
     else this.look()
   }
 
   #sendAtOnce(): boolean {
     const { clock, closed, mesh, repeats } = this.#services
-    const { target, incarnation, isTooLate } = this.#init
+    const { target, isTooLate } = this.#init
     if (closed() || isTooLate || this.#init.isOrphan?.() || clock.now() >= this.#deadline) return false
     const located = locate(mesh, target.key)
     if (located.kind !== 'home' || repeats.holds(located.home, target.key)) return false // C7
-    if (incarnation !== undefined && hasEnded(mesh, target.key, incarnation)) return false // C3
-    if (isForNextLife(located.entry, incarnation)) return false
-    return this.#send(addressOf(mesh, located.entry, incarnation), located.home, true)
+    return this.#send(located.shard, located.home, true)
   }
 
   /** Something unusual may have happened. */
@@ -271,11 +248,9 @@ export class OutgoingCall implements Waiting, Listener {
   /** The registry has changed. Does nothing if its change is about others, or while the actor is where the call was sent. */
   registryChanged(): void {
     const sent = this.#sent
-    const entry = this.#services.mesh.registry?.actors.groupOf(this.to)
-    if (sent !== undefined && !isStandIn(sent) && hasEnded(this.#services.mesh, this.to, sent.incarnation))
-      return this.look()
+    const entry = this.#services.mesh.registry?.shards.of(this.to)
     if (entry !== undefined && entry === this.#seen) return // C6
-    const isThere = sent?.delivered && entry?.home === sent.boot && calledEpoch(entry) === sent.epoch
+    const isThere = sent?.delivered && entry?.home === sent.boot && entry.epoch === sent.epoch
     if (!isThere || entry.status.kind !== 'running' || this.#knownOutage?.why !== undefined) this.look()
   }
 
@@ -345,58 +320,11 @@ export class OutgoingCall implements Waiting, Listener {
     if (this.#reliesOnKey && this.#ageMs >= REPEAT_MS) throw repeatedTooLate(this.#init.target)
     if (this.#init.isTooLate) return this.#unavailable('this peer is leaving its mesh', PAUSE_MOST_MS)
     if (this.#expired === this.#services.mesh.boot) return this.#awaitBoot()
-    if (isStandIn(this.#sent)) return this.#stayWithStandIn(this.#sent!, this.#absence!) // C12
-    const located = locate(this.#services.mesh, this.#init.target.key)
-    const meant = this.#sent?.incarnation ?? this.#init.incarnation
-    const isReplaced = meant !== undefined && hasEnded(this.#services.mesh, this.to, meant)
-    if (this.#sent !== undefined && isReplaced) {
-      if (this.#attempts === 0) return this.#withdraw() // C8
-      if (await this.#askFormerHost(this.#sent)) return
-    }
-    if (isReplaced && located.kind !== 'over') throw this.#recreated() // C3
-    if (located.kind === 'missing' || located.kind === 'over') return this.#createOrConfirm(located)
-    this.#seen = located.entry
+    const located = locate(this.#services.mesh, this.to)
+    this.#seen = located.shard
+    if (located.kind === 'unused') return this.#awaitOwner()
     if (located.kind === 'nowhere') return this.#unavailable(located.why, PAUSE_MOST_MS)
-    if (this.#sent === undefined && isForNextLife(located.entry, this.#init.incarnation))
-      return this.#unavailable(HAS_ENDED, PAUSE_MOST_MS)
-    await this.#deliver(addressOf(this.#services.mesh, located.entry, meant), located.home)
-  }
-
-  async #askStandIn(absence: Absence, leftMs: number): Promise<void> {
-    if (!absence.isConfirmed) {
-      const why = await absence.confirm(leftMs, this.#signal!)
-      return why === undefined ? undefined : this.#unavailable(why)
-    }
-    const boot = absence.choose()
-    if (boot === undefined) return this.#unavailable(absence.whyNobody(), PAUSE_MOST_MS)
-    this.#send(STAND_IN, boot, true)
-  }
-
-  /** C12 */
-  async #stayWithStandIn(sent: Sent, absence: Absence): Promise<void> {
-    const { mesh, clock } = this.#services
-    const isThere = absence.isThere(sent.boot)
-    if (isThere && sent.delivered && !sent.isSentBack) {
-      if (clock.now() >= sent.at + this.#resendMs && !this.#send(STAND_IN, sent.boot, false))
-        return this.#unavailable(notConnected(mesh, sent.boot), PAUSE_MOST_MS)
-      return this.#answer === undefined ? this.#rest() : undefined
-    }
-    absence.pass(sent.boot)
-    if (sent.delivered && !sent.isSentBack) this.#tryAgain('its host was lost')
-    this.#stopListening()
-    this.#sent = undefined
-    if (!sent.isSentBack) await this.#unavailable(notConnected(mesh, sent.boot))
-  }
-
-  /** C9. False if the host cannot clear the call, or has not done so in time. */
-  async #askFormerHost(sent: Sent): Promise<boolean> {
-    const now = this.#services.clock.now()
-    sent.askUntil ??= Math.min(this.#deadline, now + RESEND_MS)
-    if (this.#attempts > 1 || now >= sent.askUntil) return false
-    this.#send(sent, sent.boot, false)
-    if (this.#answer === undefined) await this.#wait(Math.min(ASK_MS, sent.askUntil - now))
-    if (this.#answer !== undefined) sent.askUntil = now
-    return true
+    await this.#deliver(located.shard, located.home)
   }
 
   /** No actor has had the call, so it continues as if it had never been sent. */
@@ -432,7 +360,8 @@ export class OutgoingCall implements Waiting, Listener {
   }
 
   /** C10. A boot that has handed everything over is not in the registry any more. */
-  #wasLost({ boot, restarts, isSentBack }: Sent, now: Address): boolean {
+  #wasLost({ boot, restarts, isSentBack, mayHaveRun }: Sent, now: Address): boolean {
+    if (mayHaveRun === 0) return false
     if (now.restarts !== restarts) return true
     return !isSentBack && this.#services.mesh.registry?.boots.get(boot)?.status === 'dead'
   }
@@ -483,7 +412,9 @@ export class OutgoingCall implements Waiting, Listener {
     const { target, method, args, chain, system, durability, trace, failures, after, alarm, key } = this.#init
     const hasNewId = this.#identity === undefined
     this.#identity ??= this.#init.identity ?? numbers.take(target.key)
-    const { epoch, incarnation } = entry
+    const { epoch } = entry
+    const { incarnation } = this.#init
+    const ended = this.#services.mesh.registry!.endedSenders
     const now = clock.now()
     const isLate = !isNew && Number.isFinite(this.#sent?.at)
     if (isNew || hasNewId || this.#sent === undefined) {
@@ -492,14 +423,13 @@ export class OutgoingCall implements Waiting, Listener {
       this.#sent = {
         boot: home,
         epoch,
-        incarnation,
         restarts: entry.restarts,
-        mayBeAbsent: entry.mayBeAbsent,
         isSentBack: false,
         token,
         at: now,
         delivered: false,
         frames: 0,
+        mayHaveRun: 0,
       }
       exchange.listen(token, this)
     }
@@ -513,7 +443,7 @@ export class OutgoingCall implements Waiting, Listener {
       floors: this.#identity.floors(),
       chain,
       actor: target.key,
-      incarnation,
+      ...(incarnation ? { incarnation } : {}),
       epoch,
       method,
       args,
@@ -528,11 +458,8 @@ export class OutgoingCall implements Waiting, Listener {
       ...(after !== undefined && { after }),
       ...(alarm && { alarm }),
       ...(this.#init.first !== undefined && { first: this.#init.first }),
-      ...(entry.mayBeAbsent &&
-        target.init.length > 0 && { init: isStandIn(entry) ? target.init : initFor(target) }),
-      ...(!isBoot(this.#identity.id.caller) && {
-        asOf: this.#services.mesh.registry?.forgotten.next.incarnation,
-      }),
+      ...(target.init.length > 0 && { init: initFor(target) }),
+      ...(!isBoot(this.#identity.id.caller) && { asOf: ended.dropped + ended.digests.size }),
       ...(this.#lost > 0 && { lost: this.#lost }),
     }
     if (this.#knownOutage) this.#knownOutage.why = undefined // this peer itself may answer at once that it cannot
@@ -544,6 +471,7 @@ export class OutgoingCall implements Waiting, Listener {
     this.#hadOthers ||= this.#firstHost !== home
     if (!sent.delivered) this.#attempts++
     sent.delivered = true
+    sent.mayHaveRun++
     return true
   }
 
@@ -575,6 +503,7 @@ export class OutgoingCall implements Waiting, Listener {
     const sent = this.#sent
     if (sent?.token !== token || sent.frames !== 1 || !sent.delivered) return
     sent.frames = 0
+    sent.mayHaveRun = 0
     sent.at = Number.NEGATIVE_INFINITY // so the next frame is not late, and has no copy that takes a detour
     sent.delivered = false
     this.#attempts--
@@ -599,15 +528,12 @@ export class OutgoingCall implements Waiting, Listener {
         answer.why,
         this.#attempts > 1 || this.#sent?.frames !== 1 || this.#mayBeRepeat ? 'unknown' : 'no',
       )
+    if (answer.kind === 'retry' && answer.isHalted) this.#sent!.mayHaveRun--
     if (answer.kind === 'lost') this.#tryAgain(answer.why)
     else if (this.#sent !== undefined) this.#sent.isSentBack = true
-    // A later boot of the host's peer does not know what the host has run.
-    if (answer.kind === 'missed' && answer.boot === this.#sent?.boot && this.#attempts <= 1) this.#withdraw() // C9
     // This attempt was not executed. The next look at the registry sends the call to the present home.
     if (this.#sent !== undefined) this.#sent.at = Number.NEGATIVE_INFINITY
-    if (answer.kind === 'moved') this.#outage.note('it is moving to another host')
-    else if (answer.kind === 'missed') this.#outage.note(HAS_ENDED)
-    else if (answer.kind === 'retry' || answer.kind === 'lost') this.#outage.note(answer.why)
+    if (answer.kind === 'retry' || answer.kind === 'lost') this.#outage.note(answer.why)
     await this.#wait(this.#outage.pause.next())
   }
 
@@ -655,26 +581,19 @@ export class OutgoingCall implements Waiting, Listener {
     return this.#unavailable('this peer was cut off and replaced, and is joining the mesh again')
   }
 
-  async #createOrConfirm(located: Absent): Promise<void> {
-    const { target, method, system, alarm } = this.#init
+  async #awaitOwner(): Promise<void> {
+    const { unused, clock } = this.#services
     const before = this.#sent
-    const leftMs = Math.max(1, this.#deadline - this.#services.clock.now())
-    if (located.kind === 'missing' && !system && !alarm) {
-      this.#absence ??= new Absence(this.#services, target, method, false)
-      if (!this.#absence.creates) return this.#askStandIn(this.#absence, leftMs)
-    }
-    if (located.kind === 'missing')
-      this.#leaveLine = this.#services.creation.wait(target.key, () => this.#sendAtOnce())
-    const found = await createOrConfirm(this.#services, target, located, leftMs, this.#executed).catch(
+    this.#leaveLine = unused.wait(this.to, () => this.#sendAtOnce())
+    const placed = unused.place(this.#init.target, this.method)
+    // The call ends here only if it is not under way by now ([first-calls-keep-order]).
+    const why = await within(clock, placed, this.#deadline - clock.now(), 'the head has not placed it').catch(
       (error) => {
-        if (this.#sent === before) throw error // Otherwise somebody else has made the actor, and the call is under way.
+        this.#isFinal = this.#sent === before && error instanceof NotFoundError
+        if (this.#sent === before) throw error
       },
     )
-    if (this.#sent !== before) return // C13
-    if (typeof found === 'string') return this.#unavailable(found)
-    if (found === undefined) return
-    this.#isFinal = true
-    throw found // C4
+    if (why && this.#sent === before) await this.#unavailable(why)
   }
 
   /** Records the reason, and waits for a change. The pause can be long if a new home or a new link ends the wait (C6). */
@@ -685,7 +604,6 @@ export class OutgoingCall implements Waiting, Listener {
 
   /** Ends the attempt as if its host had been lost. The next one may go to the same host. */
   #tryAgain(why: string): void {
-    if (isStandIn(this.#sent)) this.#absence?.noteLoss(why)
     this.#noteLoss()
     this.#countRetry(why)
     if (this.#sent !== undefined) this.#sent.delivered = false
@@ -711,10 +629,5 @@ export class OutgoingCall implements Waiting, Listener {
 
   get #executed(): Executed {
     return this.#attempts > 0 || this.#mayBeRepeat ? 'unknown' : 'no'
-  }
-
-  #recreated(): Error {
-    this.#isFinal = true
-    return recreated(this.#init.target)
   }
 }

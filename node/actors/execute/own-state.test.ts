@@ -194,9 +194,9 @@ test('it is passivated and moves like any other actor', async () => {
   const host = () => mesh.node(mesh.hostOf('Worker/x')).runtime
   await mesh.untilTrue(() => host().passive === 1)
   expect(await mesh.await(worker.perform('one', 1))).toBe(6)
-  const { key: actor, epoch } = mesh.registry.actors.groupOf('Worker/x' as ActorKey)!
+  const { key: actor, epoch } = mesh.registry.shards.of('Worker/x' as ActorKey)!
   const to = [...mesh.nodes.keys()].find((name) => name !== mesh.hostOf('Worker/x'))!
-  void mesh.node('a').peer.command({ kind: 'move', actor, epoch, to: mesh.node(to).peer.self })
+  void mesh.node('a').peer.command({ kind: 'move', shard: actor, epoch, to: mesh.node(to).peer.self })
   await mesh.untilTrue(() => mesh.hostOf('Worker/x') === to)
   expect(await mesh.await(worker.look())).toMatchObject({ total: 6 })
 })

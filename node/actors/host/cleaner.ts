@@ -1,19 +1,20 @@
-// Decides what becomes of the older journals that the groups here have as sources (ADR 0042). One in which few actors
-// sleep is cleaned: what is needed of it is copied, and the groups drop it with `trim`, so that it can be retired. Any
+// Decides what becomes of the older journals that the shards here have as sources (ADR 0042). One in which few actors
+// sleep is cleaned: what is needed of it is copied, and the shards drop it with `trim`, so that it can be retired. Any
 // other stays as an archive, until most of it is history. All this follows from the registry, so it continues after any
 // interruption.
 //
-//  L1 A group drops a source only after each of its names there was copied. A name that fails keeps only its own group
+//  L1 A shard drops a source only after each of its names there was copied. A name that fails keeps only its own shard
 //     from that.
-//  L2 The births in a source are counted before it is dropped.
+//  L2 The creations and deletions in a source are counted before it is dropped.
 
 import type { Extent } from '../../../checkpoint/records/archive-index.ts'
-import { type ActorKey, isShard, type LogKey } from '../../../mesh/ids.ts'
+import { type ActorKey, isHashed, type LogKey } from '../../../mesh/ids.ts'
 import { classKey, sameClass } from '../../../mesh/registry/class.ts'
-import { isBeforeChange } from '../../../mesh/registry/keys.ts'
-import type { ActorEntry, JournalEntry, Source } from '../../../mesh/registry/types.ts'
+import { isBeforeErasure } from '../../../mesh/registry/erasure.ts'
+import type { JournalEntry, ShardEntry, Source, Tally } from '../../../mesh/registry/types.ts'
 import { Backoff, Debounce, sleep } from '../../timing.ts'
 import type { JournalReader } from '../journal/journal-reader.ts'
+import { EXPIRY_LOOK_MS } from '../journal/passive.ts'
 import type { Copier } from './copier.ts'
 import type { HostParts } from './residents.ts'
 import { sleepingBytes } from './sleeping-bytes.ts'
@@ -23,7 +24,7 @@ const NAMES_AT_A_TIME = 128
 /** The same for the states in memory. Those that have to be loaded are no larger than their journal. */
 const BYTES_AT_A_TIME = 2 * 1024 * 1024
 /** Keeps a command much smaller than a registry block. */
-const GROUPS_PER_COMMAND = 500
+const SHARDS_PER_COMMAND = 500
 /** Copying this share of a full journal costs so little that no archive is worth it. */
 const FEW = 1 / 64
 /**
@@ -33,37 +34,39 @@ const FEW = 1 / 64
 const SPARSE = 1 / 5
 /** One archive is weighed again in this time, as long as something may have changed. */
 const WEIGH_MS = 1000
+/** Tombstones expire without an event, so all archives are weighed again in each such period of the wall clock. */
+const PERIOD_MS = 6 * 3600_000
 const RETRY_FIRST_MS = 100
 const RETRY_MOST_MS = 5000
 
-/** A journal, and the groups here that have it as a source. */
+/** A journal, and the shards here that have it as a source. */
 export interface Use {
   readonly journal: JournalEntry
   readonly extent: Extent
-  readonly groups: ReadonlyMap<ActorKey, ActorEntry>
+  readonly shards: ReadonlyMap<ActorKey, ShardEntry>
 }
 
 export function usesOf({ mesh, residents }: HostParts): ReadonlyMap<LogKey, Use> {
-  const uses = new Map<LogKey, Use & { extent: Source; groups: Map<ActorKey, ActorEntry> }>()
-  for (const group of residents.running())
-    for (const source of group.sources) {
+  const uses = new Map<LogKey, Use & { extent: Source; shards: Map<ActorKey, ShardEntry> }>()
+  for (const shard of residents.running())
+    for (const source of shard.sources) {
       const use = uses.get(source.journal) ?? {
         journal: mesh.registry!.journals.get(source.journal)!,
         extent: source,
-        groups: new Map(),
+        shards: new Map(),
       }
       if (source.length > use.extent.length) use.extent = source
       uses.set(source.journal, use)
-      use.groups.set(group.key, group)
+      use.shards.set(shard.key, shard)
     }
   return uses
 }
 
-export const sourcesIn = ({ sources }: ActorEntry, journal: LogKey): readonly Source[] =>
+export const sourcesIn = ({ sources }: ShardEntry, journal: LogKey): readonly Source[] =>
   sources.filter((source) => source.journal === journal)
 
 interface KnownArchive {
-  /** The groups that it was checked for, with their epochs. */
+  /** The shards that it was checked for, with their epochs. */
   readonly surveyed: Map<ActorKey, number>
   verdict: Verdict | undefined
   /** {@link Cleaner.#changes} when it was weighed. */
@@ -84,13 +87,16 @@ export class Cleaner {
   /** Counts the events after which less of an archive may be needed. */
   #changes = 0
   #mayWeighAt = Number.NEGATIVE_INFINITY
+  #period = 0
   readonly #later: Debounce
+  readonly #expiry: Debounce
   #stopped = false
 
   constructor(init: HostParts, copier: Copier) {
     this.#init = init
     this.#copier = copier
     this.#later = new Debounce(init.clock, WEIGH_MS, () => this.look())
+    this.#expiry = new Debounce(init.clock, EXPIRY_LOOK_MS, () => this.look())
   }
 
   /** Actors have written a journal full, or were deleted. */
@@ -112,6 +118,7 @@ export class Cleaner {
   stop(): void {
     this.#stopped = true
     this.#later.stop()
+    this.#expiry.stop()
   }
 
   async #work({ journal: { key, archive } }: Use, work: Promise<void>): Promise<void> {
@@ -144,6 +151,11 @@ export class Cleaner {
   }
 
   #tend(archives: readonly Use[]): void {
+    const period = Math.floor(this.#init.clock.wall() / PERIOD_MS)
+    if (period !== this.#period) this.#changes++
+    this.#period = period
+    if (archives.length > 0) this.#expiry.ask()
+
     // One sparse archive is left alone. Its actors would only make the next journal a sparse one, again and again.
     const sparse = archives.filter((use) => this.#known(use).verdict === 'sparse')
     for (const alike of Map.groupBy(sparse, ({ journal }) => classKey(journal.class)).values())
@@ -168,19 +180,16 @@ export class Cleaner {
     return known
   }
 
-  /** Detached actors come and go all the time, and soon drop all their sources anyway. */
-  #unsurveyed(use: Use): readonly ActorEntry[] {
+  #unsurveyed(use: Use): readonly ShardEntry[] {
     const { surveyed } = this.#known(use)
-    return [...use.groups.values()].filter(
-      ({ key, epoch, detached }) => !detached && surveyed.get(key) !== epoch,
-    )
+    return [...use.shards.values()].filter(({ key, epoch }) => surveyed.get(key) !== epoch)
   }
 
-  /** It has the old key (keys Y3), or keepers that a class does not ask for any more. */
-  #hasToGo({ journal, groups }: Use): boolean {
+  /** It is being erased, or has replicas that a class does not ask for any more. */
+  #hasToGo({ journal, shards }: Use): boolean {
     return (
-      isBeforeChange(this.#init.mesh.registry!, journal) ||
-      groups.values().some(({ options }) => !sameClass(options.class, journal.class))
+      isBeforeErasure(this.#init.mesh.registry!, journal) ||
+      shards.values().some(({ options }) => !sameClass(options.class, journal.class))
     )
   }
 
@@ -200,74 +209,65 @@ export class Cleaner {
     return needed >= SPARSE * full ? 'keep' : needed >= FEW * full ? 'sparse' : 'clean'
   }
 
-  /** Every group of a host gets each of its journals as a source. Those that have nothing in an archive drop it. */
+  /** Every shard of a host gets each of its journals as a source. Those that have nothing in an archive drop it. */
   async #survey(use: Use): Promise<void> {
-    const groups = this.#unsurveyed(use)
-    const shards = await this.#count(use, groups)
-    const isIn = await Promise.all(
-      groups.map(async (group) =>
-        group.census
-          ? shards.has(group.key)
-          : (await this.#init.reader.placesOf(use.extent, { actor: group.key })).length > 0,
-      ),
-    )
+    const shards = this.#unsurveyed(use)
+    const present = await this.#count(use, shards)
     await this.#trim(
       use,
-      groups.filter((_, n) => !isIn[n]),
+      shards.filter(({ key }) => !present.has(key)),
     )
     const { surveyed } = this.#known(use)
     surveyed.clear()
-    for (const { key, epoch } of use.groups.values()) surveyed.set(key, epoch)
+    for (const { key, epoch } of use.shards.values()) surveyed.set(key, epoch)
   }
 
   /** L2. Resolves with the shards that have records in the journal. */
-  async #count({ extent }: Use, groups: readonly ActorEntry[]): Promise<ReadonlySet<ActorKey>> {
+  async #count({ extent }: Use, shards: readonly ShardEntry[]): Promise<ReadonlySet<ActorKey>> {
     const { mesh, reader } = this.#init
-    const shards = groups.filter(({ census }) => census !== undefined)
     const summary = new Map(shards.length === 0 ? [] : await reader.summary(extent))
-    const actors = shards.flatMap((shard) => {
-      const told = new Map(shard.census!.births)
+    const untold = shards.flatMap((shard) => {
       const epochs = sourcesIn(shard, extent.journal).map(({ epoch }) => epoch)
-      const untold = summary
-        .get(shard.key)
-        ?.filter(([epoch, n]) => epochs.includes(epoch) && n > (told.get(epoch) ?? 0))
-      return untold?.map((births) => ({ actor: shard.key, births, known: [] })) ?? []
+      const isTold = ([epoch, created, deleted]: Tally): boolean =>
+        shard.census?.tallies.some(
+          (told) => told[0] === epoch && told[1] >= created && told[2] >= deleted,
+        ) === true
+      const tallies = summary.get(shard.key)?.filter((tally) => epochs.includes(tally[0]) && !isTold(tally))
+      return tallies?.map((tally) => ({ shard: shard.key, tally })) ?? []
     })
-    if (actors.length > 0) await mesh.command({ kind: 'counted', actors })
+    if (untold.length > 0) await mesh.command({ kind: 'counted', shards: untold })
     return new Set(summary.keys())
   }
 
   async #clean(use: Use): Promise<void> {
     const { residents } = this.#init
     const { key: journal } = use.journal
-    const left = new Map(use.groups)
-    const groupOf = (name: ActorKey): ActorEntry | undefined => left.get(residents.groupOf(name)?.key ?? name)
+    const left = new Map(use.shards)
+    const shardOf = (name: ActorKey): ShardEntry | undefined => left.get(residents.shardOf(name)?.key ?? name)
     const unread = [...left.values()].filter(
-      (group) =>
-        group.census &&
-        sourcesIn(group, journal).some((source) => source.length > 0 && !residents.isInMemory(source, group)),
+      (shard) =>
+        isHashed(shard.key) &&
+        sourcesIn(shard, journal).some((source) => source.length > 0 && !residents.isInMemory(source, shard)),
     )
     for (const { options } of unread) this.#init.journals.prepare(options.class) // it opens while the names are read
     // Those that are known without reading come first, because the journal may be out of reach.
-    const inMemory = [...residents.awake.keys(), ...residents.passive.keys()].filter((name) => {
-      const group = groupOf(name)
-      return group?.census !== undefined && !unread.includes(group)
-    })
-    const known = [...left.keys().filter((key) => !isShard(key)), ...inMemory]
-    const failed = new Set<ActorEntry | undefined>()
+    const known = [...left.values()].flatMap((shard) =>
+      isHashed(shard.key) ? (unread.includes(shard) ? [] : residents.namesIn(shard)) : shard.key,
+    )
+    const failed = new Set<ShardEntry | undefined>()
     const copy = async (names: readonly ActorKey[]): Promise<void> => {
-      const own = names.filter((name) => groupOf(name) !== undefined)
-      for (const alike of Map.groupBy(own, (name) => classKey(groupOf(name)!.options.class)).values()) {
-        const wanted = alike.map(groupOf).find(Boolean)?.options.class
-        for (const name of wanted ? (await this.#copier.copy(wanted, alike, journal)).failed : [])
-          failed.add(groupOf(name)) // L1
+      const own = names.filter((name) => shardOf(name) !== undefined)
+      for (const alike of Map.groupBy(own, (name) => classKey(shardOf(name)!.options.class)).values()) {
+        const wanted = alike.map(shardOf).find(Boolean)?.options.class
+        for (const name of wanted ? await this.#copier.copy(wanted, alike, journal) : [])
+          failed.add(shardOf(name)) // L1
       }
     }
     for (const names of this.#portionsOf(known)) await copy(names)
-    const done = [...left.values()].filter((group) => !unread.includes(group))
+    const done = [...left.values()].filter((shard) => !unread.includes(shard))
     await this.#trim(
       use,
-      done.filter((group) => !failed.has(group)),
+      done.filter((shard) => !failed.has(shard)),
     )
     for (const { key } of done) left.delete(key)
 
@@ -276,7 +276,7 @@ export class Cleaner {
     await this.#count(use, unread)
     await this.#trim(
       use,
-      unread.filter((group) => !failed.has(group)),
+      unread.filter((shard) => !failed.has(shard)),
     )
     if (failed.size > 0) throw new Error(`some actors could not be copied out of ${journal}`)
   }
@@ -292,15 +292,15 @@ export class Cleaner {
     }
   }
 
-  async #trim({ journal: { key: journal } }: Use, groups: readonly ActorEntry[]): Promise<void> {
+  async #trim({ journal: { key: journal } }: Use, shards: readonly ShardEntry[]): Promise<void> {
     const { mesh, boot } = this.#init
-    for (let from = 0; from < groups.length && !this.#stopped; from += GROUPS_PER_COMMAND) {
-      const actors = groups.slice(from, from + GROUPS_PER_COMMAND).map((group) => ({
-        actor: group.key,
-        epoch: group.epoch,
-        upTo: Math.max(...sourcesIn(group, journal).map(({ epoch }) => epoch)),
+    for (let from = 0; from < shards.length && !this.#stopped; from += SHARDS_PER_COMMAND) {
+      const some = shards.slice(from, from + SHARDS_PER_COMMAND).map((shard) => ({
+        shard: shard.key,
+        epoch: shard.epoch,
+        upTo: Math.max(...sourcesIn(shard, journal).map(({ epoch }) => epoch)),
       }))
-      await mesh.command({ kind: 'trim', journal, boot, actors })
+      await mesh.command({ kind: 'trim', journal, boot, shards: some })
     }
   }
 }

@@ -25,7 +25,7 @@ export async function headStart(parts: HeadStartParts, sealed: LogKey): Promise<
   const journal = registry?.journals.get(sealed)
   const self = registry?.peers.get(mesh.self)
   if (!registry || !journal || journal.boot === mesh.boot || !self?.canHost || self.leaving) return
-  const mayCome = registry.actors
+  const mayCome = registry.shards
     .values()
     .some(
       ({ key, home, options }) =>

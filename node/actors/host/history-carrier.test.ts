@@ -11,9 +11,9 @@ import {
 } from '../../../checkpoint/records/records.ts'
 import { replay } from '../../../checkpoint/records/replay.ts'
 import type { ActorKey, LogKey } from '../../../mesh/ids.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import type { JournalReader } from '../journal/journal-reader.ts'
 import type { JournalSide } from '../journal/journal-writer.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
 import { carryHistories } from './history-carrier.ts'
 
 const life = { actor: 'Book/a' as ActorKey, incarnation: 1, epoch: 1 }
@@ -44,13 +44,14 @@ async function carried(...journals: readonly (readonly Uint8Array[])[]): Promise
   const written: Uint8Array[] = []
   const carry: JournalSide['carry'] = async (_, records) =>
     written.push(...records.map((record) => encodeBlock(cut(record), 0)))
-  await carryHistories(reader as JournalReader, [{ entry, kept: { records: 100, days: 0 } }], {
-    side: { carry } as JournalSide,
-    to: 'present' as LogKey,
-    newKey: undefined,
-    from: undefined,
-    room: { bytes: 0 },
-  })
+  for (const { journal } of sources)
+    await carryHistories(reader as JournalReader, [{ entry, kept: { records: 100, days: 0 } }], {
+      side: { carry } as JournalSide,
+      to: 'present' as LogKey,
+      newKey: undefined,
+      from: journal as LogKey,
+      room: { bytes: 0 },
+    })
   return written
 }
 

@@ -16,9 +16,10 @@ import { Reencryption } from '../../../checkpoint/records/reencryption.ts'
 import { inSlices } from '../../../checkpoint/records/slices.ts'
 import type { LogKey } from '../../../mesh/ids.ts'
 import { isBeforeChange } from '../../../mesh/registry/keys.ts'
-import type { ActorEntry, RegistryState } from '../../../mesh/registry/types.ts'
+import type { RegistryState } from '../../../mesh/registry/types.ts'
 import type { JournalReader } from '../journal/journal-reader.ts'
 import type { JournalSide } from '../journal/journal-writer.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
 import { HistoryReach, type KeptHistory, type Written } from '../type/kept-history.ts'
 
 /** Blocks read at a time. */
@@ -107,8 +108,8 @@ class Choice {
 
 export interface Carriage {
   readonly side: JournalSide
-  /** Only what is in this journal is carried. Undefined: what is in any source. */
-  readonly from: LogKey | undefined
+  /** Only what is in this journal is carried. */
+  readonly from: LogKey
   readonly to: LogKey
   readonly newKey: NewKey | undefined
   /** What was carried so far, also in vain. The journal makes room for that, so a repeat gets further. */
@@ -148,11 +149,11 @@ export async function carryHistories(
 async function* chosen(
   reader: JournalReader,
   choices: ReadonlyMap<string, Choice>,
-  from: LogKey | undefined,
+  from: LogKey,
 ): AsyncGenerator<EncodedRecord> {
   const places = [...choices.values()]
     .flatMap((choice) => choice.places)
-    .filter(({ journal }) => journal === (from ?? journal))
+    .filter(({ journal }) => journal === from)
   for await (const [choice, piece, block] of look(reader, choices, places)) {
     if (!choice.has(piece)) continue
     const { key: actor, incarnation, epoch } = choice.entry

@@ -7,8 +7,6 @@ import { encode } from '../../../checkpoint/records/codec.ts'
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import { livingIncarnation } from '../../../mesh/registry/life-numbers.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import type { ActorClass, ActorContext, AnyRef } from '../../api/actor.ts'
 import type { KeyValueStore } from '../../api/kv.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
@@ -18,8 +16,7 @@ import type { RuntimeLimits } from '../../runtime-limits.ts'
 import { Backlog } from '../activation/backlog.ts'
 import { isOver } from '../activation/callers.ts'
 import { Elsewhere } from '../activation/elsewhere.ts'
-import { Restarts } from '../activation/restarts.ts'
-import { ShardMembers } from '../activation/shard-members.ts'
+import { ShardReports } from '../activation/shard-reports.ts'
 import { Trials } from '../activation/trials.ts'
 import { ActorTurns } from '../activation/turns.ts'
 import { Versions } from '../activation/versions.ts'
@@ -36,6 +33,7 @@ import type { JournalReader } from '../journal/journal-reader.ts'
 import { JournalWriter } from '../journal/journal-writer.ts'
 import type { ReportUse } from '../messages/limit-reports.ts'
 import { plainError, toFrame } from '../messages/remote-error.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
 import type { ActorTypes } from '../type/known-types.ts'
 import { HostedWatches } from '../watch/hosted-watches.ts'
 import { Host } from './host.ts'
@@ -54,6 +52,7 @@ export interface HomeInit extends Pick<HostInit, 'isOnDisk' | 'heapUsed'> {
   /** A target by its key, with encoded arguments for its first start. */
   readonly target: (key: ActorKey, init: Uint8Array) => Target
   readonly deliver: AgendaServices['deliver']
+  readonly eraseLetters: AgendaServices['eraseLetters']
   readonly reportUse: ReportUse
   readonly holdAlarm: AgendaServices['holdAlarm']
   readonly isLeaving: AgendaServices['isLeaving']
@@ -100,15 +99,15 @@ export function makeHome(init: HomeInit): Home {
       reachable,
     )
   const wakeUps = new WakeUps(clock, (actor) => host.wake(actor))
-  const warn = ({ key }: ActorEntry, text: string, error: unknown): void =>
+  const warn = ({ key }: Pick<ActorEntry, 'key'>, text: string, error: unknown): void =>
     logger.warn({ actor: key, err: plainError(toFrame(error)) }, text)
   const turns = new ActorTurns(clock, init.pause)
   const watches: HostedWatches = new HostedWatches({
     ...init.limits,
     clock,
     makeRef: init.makeRef,
-    admit: (frame, later) => host.admitWatch(frame, later),
-    watchable: (entry) => host.watchable(entry),
+    admit: (frame) => host.admitWatch(frame),
+    watchable: (entry, frame) => host.watchable(entry, frame),
     statusOf: (watcher) => mesh.registry?.boots.get(watcher)?.status,
   })
   const host: Host = new Host({
@@ -139,8 +138,7 @@ export function makeHome(init: HomeInit): Home {
     backlog: new Backlog(clock, turns, init.limits),
     isOnDisk: init.isOnDisk,
     heapUsed: init.heapUsed,
-    members: new ShardMembers({ mesh, clock }),
-    restarts: new Restarts({ mesh, clock, boot }),
+    reports: new ShardReports({ mesh, clock, boot }),
     trials: new Trials({ mesh, clock, boot }),
     versions: new Versions({ mesh, clock, boot }),
     elsewhere: new Elsewhere({ mesh, clock }),
@@ -155,7 +153,19 @@ export function makeHome(init: HomeInit): Home {
 }
 
 function agendaServices(
-  { mesh, clock, logger, events, makeRef, target, deliver, holdAlarm, isLeaving, reportUse }: HomeInit,
+  {
+    mesh,
+    clock,
+    logger,
+    events,
+    makeRef,
+    target,
+    deliver,
+    holdAlarm,
+    isLeaving,
+    reportUse,
+    eraseLetters,
+  }: HomeInit,
   wakeUps: WakeUps,
 ): AgendaServices {
   const toDeadLetters =
@@ -164,7 +174,7 @@ function agendaServices(
       'send',
       n,
       DEAD_LETTERS,
-      livingIncarnation(mesh.registry, DEAD_LETTERS),
+      0,
       method,
       encode([argument]),
       new Uint8Array(),
@@ -173,7 +183,6 @@ function agendaServices(
     clock,
     makeRef,
     generation: () => mesh.registry?.lostOrders.length ?? 0,
-    lifeOf: ({ key }) => livingIncarnation(mesh.registry, key),
     target,
     deliver,
     holdAlarm,
@@ -182,6 +191,7 @@ function agendaServices(
     places: new StepPlaces(clock, mesh.boot, reportUse),
     meshId: () => mesh.registry?.meshId ?? '',
     deadLetter: toDeadLetters('keep'),
+    eraseLetters,
     withdrawLetter: toDeadLetters('withdraw'),
     sendFailed: (event) => reportSend(logger, events, event),
     alarmFailed: (event) => {

@@ -1,49 +1,45 @@
-// The actors of one boot of this peer. It follows the committed registry (guarantees R9): it serves the groups that the
+// The actors of one boot of this peer. It follows the committed registry (guarantees R9): it serves the shards that the
 // registry gives to this boot, looks after their sources or releases them, and drops those that the registry
 // takes away. When the boot is over, a new host replaces this one, and nothing of the old boot can reach it (guarantees
 // R6).
 
-import { kept } from '../../../checkpoint/records/kept.ts'
+import { isEnding, isTaken, isTombstone } from '../../../checkpoint/records/records.ts'
 import { tryRead } from '../../../checkpoint/shapes.ts'
-import { type Abilities, needsActor } from '../../../mesh/abilities.ts'
-import { type ActorKey, isBoot, isShard, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
-import { isOver, livingIn, sizeOf } from '../../../mesh/registry/actor-table.ts'
-import { isHalted, whyHalted } from '../../../mesh/registry/endings.ts'
-import { calledEpoch, isReplaced, lastOf, nextLife } from '../../../mesh/registry/life-numbers.ts'
-import { fitsShard, groupAt } from '../../../mesh/registry/shards.ts'
-import type { ActorEntry, RegistryState } from '../../../mesh/registry/types.ts'
+import { reasonOf } from '../../../checkpoint/store/errors.ts'
+import { type ActorKey, isBoot, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
+import { livingIn } from '../../../mesh/registry/shard-table.ts'
+import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
-import { MeshUnavailableError, UnknownTypeError } from '../../api/errors.ts'
+import { MeshUnavailableError } from '../../api/errors.ts'
 import { singleActor } from '../../registry-shapes.ts'
 import { Debounce, within } from '../../timing.ts'
 import { Activation } from '../activation/activation.ts'
 import type { Saved } from '../activation/activation-log.ts'
 import { type Activity, type ActivityDetails, IDLE, type Unfinished } from '../activation/activity.ts'
-import { isSend, standingOf } from '../activation/callers.ts'
+import { standingOf } from '../activation/callers.ts'
 import type { Jobs } from '../activation/jobs.ts'
-import { asMember } from '../activation/shard-members.ts'
 import { ALARM_LATE_MS } from '../agenda/limits.ts'
-import { isStandIn, MOST_LOST } from '../call/absence.ts'
-import { callerGone, diedError, inCycle, noSuchActor, recreated, standInsLost } from '../call/call-errors.ts'
+import { callerGone, inCycle, noSuchActor, notFound, wasStopped } from '../call/call-errors.ts'
 import type { Holder } from '../call/cycles.ts'
 import type { RefuseFrame } from '../messages/cycle-frames.ts'
-import { encrypted } from '../messages/encryption.ts'
 import type { Answer, CallFrame, CancelFrame, Reply } from '../messages/frames.ts'
-import { errorAnswer, refusal } from '../messages/frames.ts'
+import { MOVED, refusal } from '../messages/frames.ts'
+import type { Member, Name } from '../messages/member-questions.ts'
 import { isPresence, type WatchFrame } from '../messages/watch-frames.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
+import { entryIn, isStandIn, NO_INCARNATION } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
-import { checkMethod, type TypeInfo } from '../type/type-info.ts'
+import { checkMethod } from '../type/type-info.ts'
 import { NOT_HERE, type Watchable } from '../watch/watched-actor.ts'
 import { Cleaner, usesOf } from './cleaner.ts'
 import { Copier } from './copier.ts'
 import { EarlyCalls } from './early-calls.ts'
 import { Passivator } from './passivator.ts'
-import { Rekeyer } from './rekeyer.ts'
 import { Releaser } from './releaser.ts'
-import { type HostInit, type HostParts, moved, type Resident, Residents, type Waiter } from './residents.ts'
+import { type HostInit, type HostParts, Residents } from './residents.ts'
 import { Revisits } from './revisits.ts'
 import { SeenCalls } from './seen-calls.ts'
-import { ShardHome } from './shard-home.ts'
+import { ShardChecks } from './shard-checks.ts'
 import { StandIns } from './stand-ins.ts'
 import { Waker } from './waker.ts'
 
@@ -62,14 +58,8 @@ const CLOSE_HOOKS_MS = 3000
 /** The part of it for running calls. */
 const CLOSE_CALLS_MS = 1500
 
-const NO_ARGUMENTS = new Uint8Array()
-
-type Decision = Activation | Answer | 'hold' | 'stand in' | undefined
-
 export class Host {
-  readonly shards: ShardHome
   readonly #init: HostParts
-  readonly #abilities: Abilities
   readonly #residents: Residents
   readonly #activations: ReadonlyMap<ActorKey, Activation>
   readonly #standIns: StandIns
@@ -79,7 +69,7 @@ export class Host {
   readonly #waker: Waker
   readonly #passivator: Passivator
   readonly #releaser: Releaser
-  readonly #rekeyer: Rekeyer
+  readonly #checks: ShardChecks
   readonly #scan: Debounce
   /** True while calls from outside have to wait (moment M1). */
   #isQuiet = false
@@ -89,13 +79,13 @@ export class Host {
   constructor(services: HostInit) {
     const residents = new Residents(services, {
       woken: () => this.#passivator.used(),
-      asleep: (actor) => services.mesh.registry?.actors.has(actor) && this.shards.look(),
+      standIn: (frame, reply) => this.#standIns.receive(frame, reply),
+      deleted: () => this.#cleaner.outdated(),
     })
     const init = { ...services, residents }
     const revisits = new Revisits(init)
     const copier = new Copier(init, revisits)
     this.#init = init
-    this.#abilities = init.types.abilities
     this.#residents = residents
     this.#activations = residents.awake
     this.#standIns = new StandIns(init)
@@ -104,13 +94,7 @@ export class Host {
     this.#waker = new Waker(init, revisits)
     this.#passivator = new Passivator(init)
     this.#releaser = new Releaser(init)
-    this.#rekeyer = new Rekeyer(init)
-    this.shards = new ShardHome({
-      ...init,
-      copier,
-      isOpen: (group) => !this.#isClosing && this.#isOpen(group),
-      buried: () => this.#cleaner.outdated(),
-    })
+    this.#checks = new ShardChecks(init)
     this.#scan = new Debounce(init.clock, SCAN_DELAY_MS, () => this.#lookThrough())
     this.#scan.ask()
   }
@@ -142,7 +126,11 @@ export class Host {
 
   /** Resolves when all changes so far are written, also those that were put off. */
   async written(): Promise<void> {
-    await Promise.all([...this.#activations.values()].map(({ log }) => log.written()))
+    await Promise.all(
+      [...this.#activations.values()].map(({ log }) =>
+        log.now?.whenDurable(log.now.sequence).catch(() => {}),
+      ),
+    )
   }
 
   goOn(): void {
@@ -200,14 +188,15 @@ export class Host {
   }
 
   problemOf(actor: ActorKey): string {
-    return this.#residents.problemOf(actor)
+    return this.#activations.get(actor)?.jobs.problem ?? ''
   }
 
   savedOf(actor: ActorKey): Saved | undefined {
-    const passive = this.#residents.passive.get(actor)
-    return passive && !passive.isTombstone
-      ? { durable: passive.sequence, unsaved: 0 }
-      : this.#activations.get(actor)?.log.saved
+    const { activation, last } = this.#residents.inMemory(actor) ?? {}
+    return (
+      activation?.log.saved ??
+      (last && !isTombstone(last) ? { durable: last.sequence, unsaved: 0 } : undefined)
+    )
   }
 
   receive(frame: CallFrame, reply: Reply): void {
@@ -218,11 +207,10 @@ export class Host {
     const ended = this.#seen.endOf(frame.token)
     if (ended === 'cancelled') return // a late copy, for whose answer nobody waits
     if (ended !== undefined) return reply(ended)
-    const decision = this.#decide(frame, reply)
+    const decision = this.#route(frame)
     if (decision === 'hold') this.#early.hold(frame, reply)
-    else if (decision === 'stand in') this.#standIns.receive(frame, reply)
     else if (decision instanceof Activation) this.#deliver(decision, frame, reply)
-    else if (decision !== undefined) reply(decision)
+    else reply(decision)
   }
 
   /** Numbers of waiting sends, of alarms, and of overdue ones. An actor that is not loaded yet counts with one alarm. */
@@ -238,8 +226,8 @@ export class Host {
     }
     // For a passivated actor, only the next alarm is known. The same holds for all archives together.
     if (this.#waker.next < Number.POSITIVE_INFINITY) alarms++
-    for (const key of this.#residents.passive.keys())
-      if (this.#init.wakeUps.dueAt(key) !== undefined) alarms++
+    for (const key of this.#residents.running().flatMap((shard) => this.#residents.namesIn(shard)))
+      if (!this.#activations.has(key) && this.#init.wakeUps.dueAt(key) !== undefined) alarms++
     return { sends, alarms, late }
   }
 
@@ -248,14 +236,28 @@ export class Host {
   }
 
   /** An alarm of the actor is due. */
-  wake(actor: ActorKey): void {
-    const wake = ({ group, entry, newest }: Resident): unknown =>
-      entry &&
-      group.status.kind === 'running' &&
-      !this.#isClosing &&
-      this.#residents.activationOf(entry, newest).wake()
-    this.#passivator.used()
-    this.#residents.with(actor, wake).catch(() => {}) // it has left, and its next home has the alarm
+  wake(key: ActorKey): void {
+    const shard = this.#residents.shardOf(key)
+    // Otherwise its next owner has the alarm.
+    if (shard !== undefined && !this.#isClosing) void this.#residents.wake({ key, shard })
+  }
+
+  /** This peer is leaving, and interrupts calls that still run at that time of the monotonic clock. */
+  leaveBy(deadline: number): void {
+    this.#releaser.deadline = deadline
+  }
+
+  member({ actor, epoch }: Name): Promise<Member | null> {
+    return this.#residents.with(actor, async ({ shard, last, activation }) => {
+      if (this.#openShard(actor, epoch) === undefined) throw new Error('does not have its shard at present')
+      const member = last && { incarnation: last.incarnation, absence: last.absence }
+      const log = activation?.log.now
+      await Promise.all([
+        log?.whenDurable(log.existenceChanged),
+        this.#init.journals.confirm(shard.options.class),
+      ])
+      return member ?? null
+    })
   }
 
   /** The attempt must not begin here any more, whatever has happened to it so far. */
@@ -280,83 +282,66 @@ export class Host {
   }
 
   /** See {@link HostedWatchesInit.admit}. */
-  admitWatch(frame: WatchFrame, later: Waiter): ActorEntry | string | undefined {
-    if (this.#over || this.#isClosing || this.#isQuiet) return NOT_HERE
-    if (this.#init.mesh.registry?.actors.groupOf(frame.actor) === undefined)
-      return isStandIn(frame) ? this.#standIns.admitWatch(frame) : NOT_HERE
-    const group = this.#residents.groupOf(frame.actor)
-    if (
-      group === undefined ||
-      isShard(frame.actor) ||
-      calledEpoch(group) !== frame.epoch ||
-      !this.#isOpen(group)
-    )
-      return NOT_HERE
-    const resident = this.#residents.find(frame.actor, group, () => later)
-    if (resident === undefined) return undefined
-    const { entry } = resident
-    if (entry !== undefined && !this.#serves(entry)) return NOT_HERE
+  async admitWatch(frame: WatchFrame): Promise<ActorEntry | string> {
+    const { actor, epoch, method } = frame
+    const shard = this.#isQuiet || !isName(actor) ? undefined : this.#openShard(actor, epoch)
+    if (shard === undefined) return NOT_HERE
+    const info = this.#init.types.find(typeOfActor(actor))!
+    const resident = await this.#residents.with(actor, (found) => found).catch(reasonOf)
+    if (typeof resident === 'string') return resident
+    const { last, activation } = resident
     if (!isPresence(frame)) {
-      if (isHalted(group)) return whyHalted(group)
-      const info = this.#init.types.find(typeOfActor(frame.actor))
-      if (info === undefined) throw new UnknownTypeError(lacksClass(frame.actor))
-      const elsewhere = this.#init.elsewhere.moveFor(group, info, frame.method)
-      if (elsewhere !== undefined) return elsewhere
-      checkMethod(info, frame.method, 'watch')
+      const why =
+        activation?.log.now?.agenda.health.haltedBy || this.#init.elsewhere.moveFor(shard, info, method)
+      if (why) return why
+      checkMethod(info, method, 'watch')
     }
-    return entry ?? this.#standIns.admitWatch(frame)
+    if (last !== undefined && last.absence === undefined) return entryIn(shard, actor, last.incarnation)
+    if (isEnding(last)) return 'it is being deleted'
+    if (last?.absence !== 'stopped') {
+      if (info.hasStandIns) return entryIn(shard, actor, NO_INCARNATION)
+      if (info.daemon || (activation?.jobs.size ?? 0) > 0) return 'it is being created'
+    }
+    const error = last?.absence === 'stopped' ? wasStopped(actor) : notFound(actor, info.creates)
+    // Another owner may have created it by now.
+    return this.#init.journals.confirm(shard.options.class).then(
+      () => Promise.reject(error),
+      () => NOT_HERE,
+    )
   }
 
-  watchable(entry: ActorEntry): Watchable {
+  watchable(entry: ActorEntry, { init }: WatchFrame): Watchable {
     const { mesh, journals } = this.#init
-    const groupNow = (): ActorEntry | undefined => mesh.registry?.actors.groupOf(entry.key)
-    if (!isStandIn(entry))
-      return {
-        isServed: () => this.#serves(entry),
-        read: async (work) => {
-          if (!this.#serves(entry)) throw new MeshUnavailableError(NOT_HERE)
-          await this.#residents.activationOf(entry).forWatches(work)
-        },
-        confirm: () => journals.confirm(entry.options.class),
-        losses: () => (mesh.registry?.lostOrders.length ?? 0) + (groupNow()?.losses ?? 0),
-      }
-    const shard = groupNow()
+    const { key, epoch, incarnation, options } = entry
     const isServed = (): boolean => {
-      const now = groupNow()
-      if (this.#over || this.#isClosing || now?.key !== shard?.key || now?.epoch !== shard?.epoch)
-        return false
-      return now === undefined || (this.#isOpen(now) && !this.#residents.has(entry.key))
+      const { last, activation } = this.#residents.inMemory(key) ?? {}
+      if (this.#openShard(key, epoch) === undefined || activation?.isLeaving) return false
+      if (isStandIn(entry)) return !isTaken(last)
+      return last === undefined || (last.incarnation === incarnation && !isTombstone(last))
     }
     return {
       isServed,
-      read: (work) => this.#standIns.forWatches(entry, work),
-      confirm: async () => {
-        // Another home may have made the actor meanwhile (absence A2).
-        await (shard ? journals.confirm(shard.options.class) : mesh.catchUp())
+      read: async (work) => {
         if (!isServed()) throw new MeshUnavailableError(NOT_HERE)
+        if (isStandIn(entry)) await this.#standIns.forWatches({ actor: key, init }, work)
+        else
+          await this.#residents.activationOf({ key, shard: this.#residents.shardOf(key)! }).forWatches(work)
       },
-      losses: () => 0,
+      confirm: () => journals.confirm(options.class),
+      losses: () => (mesh.registry?.lostOrders.length ?? 0) + (this.#residents.shardOf(key)?.losses ?? 0),
     }
   }
 
-  /** Whether that life of the actor is here, and has not begun its release. */
-  #serves(entry: ActorEntry): boolean {
-    const group = groupAt(this.#init.mesh.registry, entry)
-    if (this.#over || this.#isClosing || group === undefined) return false
-    const activation = this.#activations.get(entry.key)
-    return this.#isOpen(group) && (activation?.entry.epoch !== entry.epoch || activation.isStaying)
+  /** The name's shard, if it is here in that epoch, and its release has not begun. */
+  #openShard(actor: ActorKey, epoch: number): ShardEntry | undefined {
+    const shard = this.#residents.shardOf(actor)
+    return shard?.epoch === epoch && !this.#isClosing && this.#residents.isOpen(shard) ? shard : undefined
   }
 
-  /** A few busy members of a shard stay here, with entries of their own (balancer B5). */
+  /** A shard with a long call or a step stays here (balancer B5). */
   mayMove(key: ActorKey): boolean {
-    const { mesh } = this.#init
-    const group = this.#residents.groupOf(key)
-    const busy = group ? this.#residents.awakeIn(group).filter(({ live }) => live?.isBusy) : []
-    if (busy.length === 0) return true
-    if (2 * busy.length > sizeOf(group!)) return false
-    const actors = busy.map(({ entry, log }) => asMember(mesh.registry!, entry, log.details))
-    mesh.command({ kind: 'detach', actors }).catch(() => {}) // then they move, too
-    return true
+    const shard = this.#residents.shardOf(key)
+    return shard === undefined || !this.#residents.awakeIn(shard).some(({ live }) => live?.isBusy)
   }
 
   registryChanged(): void {
@@ -386,9 +371,14 @@ export class Host {
     const late = Promise.withResolvers<void>()
     const timer = clock.setTimer(CLOSE_CALLS_MS, late.resolve)
     const close = (all: readonly Activation[]): Promise<unknown> =>
-      Promise.allSettled(all.map((activation) => activation.close(reason, late.promise)))
+      Promise.allSettled(
+        all.map((activation) => {
+          void late.promise.then(() => activation.hurry())
+          return activation.leave({ reason, isRelease: false })
+        }),
+      )
     const closeAll = async (): Promise<void> => {
-      const withHook = [...this.#activations.values()].filter(({ info }) => info?.hooks.has('onDeactivate'))
+      const withHook = [...this.#activations.values()].filter(({ info }) => info.hooks.has('onDeactivate'))
       await within(clock, close(withHook), CLOSE_HOOKS_MS, undefined)
       this.#isClosing = true
       this.#cleaner.stop()
@@ -422,11 +412,9 @@ export class Host {
     this.#scan.stop()
     this.#passivator.stop()
     this.#cleaner.stop()
-    this.shards.stop()
-    this.#init.members.stop()
+    this.#init.reports.stop()
     this.#releaser.stop()
-    this.#rekeyer.stop()
-    this.#init.restarts.stop()
+    this.#checks.stop()
     this.#init.trials.stop()
     this.#init.versions.stop()
     this.#init.agenda.places.stop()
@@ -446,84 +434,26 @@ export class Host {
     return [...(own ? [own] : []), ...this.#standIns.jobs(actor)]
   }
 
-  /** Undefined: the frame is received again when more is known of its name. */
-  #decide(frame: CallFrame, reply: Reply): Decision {
-    const registry = this.#init.mesh.registry
-    if (isShard(frame.actor)) return refusal(noSuchActor(frame.actor))
-    if (isStandIn(frame)) return this.#isQuiet && frame.id.path === '' ? 'hold' : 'stand in'
-    const group = registry?.actors.groupOf(frame.actor)
-    if (registry !== undefined && hasEnded(registry, frame)) {
-      // No actor has had the call, so its caller may send it to the next life (outgoing-call C9).
-      if (this.#seen.cameAfterEnd(frame)) return { kind: 'missed', boot: this.#init.boot }
-      if (group?.key !== frame.actor) return { kind: 'retry', why: 'it was deleted' }
-    }
-    if (registry === undefined || group === undefined || isBehind(group, frame)) return 'hold'
-    if (group.incarnation > frame.incarnation) return moved(group)
-    if (isOver(group)) return errorAnswer(diedError(group))
-    // A call with an older epoch is late, and this life may not know its outcome. Its caller sends it again.
-    if (group.home !== this.#init.boot || calledEpoch(group) > frame.epoch) return moved(group)
-    if (isHalted(group) && group.status.kind !== 'stopping' && !frame.system)
-      return { kind: 'retry', why: whyHalted(group), isHalted: true }
-    if (!this.#isOpen(group, frame.actor)) return { kind: 'retry', why: `the actor is ${group.status.kind}` }
-    if (this.#isQuiet && frame.id.path === '') return 'hold'
-    const standing = standingOf(registry, frame.id.caller)
+  /** Checks the shard and the caller. All that depends on the actor itself is for its life to decide (life.ts). */
+  #route(frame: CallFrame): Activation | Answer | 'hold' {
+    const { actor: key, epoch, id, asOf = 0 } = frame
+    const { mesh, boot, types, elsewhere } = this.#init
+    const { registry } = mesh
+    const awake = this.#activations.get(key)
+    if (awake === undefined && !isName(key)) return refusal(noSuchActor(key))
+    const shard = registry?.shards.of(key)
+    if (registry === undefined || shard === undefined || shard.epoch < epoch) return 'hold'
+    // A call with an older epoch is late, and may have been answered elsewhere. Its caller sends it again.
+    if (shard.home !== boot || shard.epoch > epoch) return MOVED
+    if (awake === undefined && !this.#residents.isOpen(shard)) return MOVED
+    if (this.#isQuiet && id.path === '') return 'hold'
+    const standing = standingOf(registry, id.caller)
     if (standing === 'unknown') return 'hold' // this copy of the registry is behind, or the caller has left for good
-    if (standing === 'over') return callerGone(frame, this.#seen.has(frame.id) ? 'unknown' : 'no')
-    if (frame.asOf !== undefined && frame.asOf <= registry.forgotten.floor.incarnation)
-      // The registry remembers only the newest deletions (callers Y2).
-      return { kind: 'retry', why: 'its caller may have been deleted meanwhile' }
-    const info = this.#init.types.find(typeOfActor(frame.actor))
-    if (info === undefined) {
-      const why = lacksClass(frame.actor)
-      return isSend(frame.id) ? { kind: 'retry', why } : errorAnswer(new UnknownTypeError(why))
-    }
-    const elsewhere = this.#init.elsewhere.moveFor(group, info, frame.method)
-    if (elsewhere !== undefined) return { kind: 'retry', why: elsewhere }
-    const resident = this.#residents.find(frame.actor, group, () => this.#later(frame, reply))
-    if (resident === undefined) return undefined
-    // Its life may be one that was deleted so long ago that the registry has forgotten it.
-    if ((resident.entry ?? nextLife(registry, frame.actor)).incarnation > frame.incarnation)
-      return this.#seen.cameAfterEnd(frame) && isBoot(frame.id.caller)
-        ? { kind: 'missed', boot: this.#init.boot }
-        : errorAnswer(recreated(resident))
-    if (resident.entry === undefined) return this.#decideAbsent(frame, reply, resident, info)
-    return resident.activation ?? this.#residents.activationOf(resident.entry, resident.newest)
-  }
-
-  /** For a name of a shard that no actor has. absence.ts has the rules. */
-  #decideAbsent(frame: CallFrame, reply: Reply, resident: Resident, info: TypeInfo): Decision {
-    const { actor, method, init = NO_ARGUMENTS } = frame
-    if (frame.system) return refusal(noSuchActor(actor))
-    // Commands name members in batches, and one name that the registry refuses would fail them all.
-    if (tryRead(singleActor, actor) === undefined) return refusal(noSuchActor(actor))
-    if (frame.init?.length === 0) return { kind: 'retry', why: 'it does not exist any more', needsInit: true }
-    if (!frame.alarm && !needsActor({ abilities: this.#abilities }, info.name, method))
-      return (frame.lost ?? 0) < MOST_LOST
-        ? 'stand in'
-        : errorAnswer(standInsLost(resident, method, 'its host or thread has ended'))
-    const made = encrypted(actor, { options: info.options, init: kept(init) }, this.#init.cipher)
-    if (fitsShard(info.options, resident.group)) return this.#residents.bear(resident, made.init)
-    this.shards.createAlone(resident, made).catch(() => {}) // this boot is over
-    return this.#decide(frame, reply)
-  }
-
-  #later(frame: CallFrame, reply: Reply): Waiter {
-    const { clock } = this.#init
-    const until = clock.now() + frame.leftMs
-    return (why) => {
-      if (why !== undefined) reply({ kind: 'retry', why })
-      else if (clock.now() < until) this.receive({ ...frame, leftMs: until - clock.now() }, reply)
-    }
-  }
-
-  /**
-   * A group that has to move answers as before until it is released (releaser E1). After that, the object of each actor
-   * decides what it still answers.
-   */
-  #isOpen(group: ActorEntry, actor = group.key): boolean {
-    const { status } = group
-    if (status.kind !== 'moving' || status.killed) return status.kind === 'running'
-    return this.#activations.get(actor)?.isOpen ?? !this.#releaser.isShut(group)
+    if (standing === 'over') return callerGone(frame, this.#seen.has(id) ? 'unknown' : 'no')
+    if (asOf < registry.endedSenders.dropped && !isBoot(id.caller))
+      return { kind: 'retry', why: 'its caller may have been deleted meanwhile' } // [ended-sender-stays-refused]
+    const why = elsewhere.moveFor(shard, types.find(typeOfActor(key))!, frame.method)
+    return why === undefined ? this.#residents.activationOf({ key, shard }) : { kind: 'retry', why }
   }
 
   #deliver(activation: Activation, frame: CallFrame, reply: Reply): void {
@@ -541,45 +471,20 @@ export class Host {
     this.#seen.forget(registry)
     this.#init.watches.check()
     this.#residents.follow()
-    for (const group of registry.actors.values()) if (group.home === this.#init.boot) this.#serve(group)
+    for (const shard of registry.shards.values()) if (shard.home === this.#init.boot) this.#serve(shard)
     const uses = usesOf(this.#init)
     this.#waker.look(uses)
     this.#cleaner.look(uses)
-    this.shards.look()
-    this.#rekeyer.look()
+    this.#checks.look()
   }
 
-  #serve(group: ActorEntry): void {
-    const { key, status } = group
-    if (status.kind === 'stopping') this.#seen.noteEnd(key, lastOf(group))
-    if (status.kind === 'moving' || status.kind === 'stopping') {
-      if (status.killed) this.#residents.activationOf(group).abandon()
-      return this.#releaser.add(group)
-    }
-    // Its members may all sleep, and then none of them would say that it runs steadily.
-    if (isShard(key)) return this.#init.restarts.succeeded(group)
-    const info = this.#init.types.find(typeOfActor(key))
-    // One that has failed has to show that it works again, or that it does not.
-    const isOnProbation = !!group.failures?.cause && !isHalted(group)
-    if ((info?.daemon && info.idleMs === 0) || (info && isOnProbation))
-      void this.#residents.activationOf(group).activate()
-    else if (this.#residents.passive.has(key)) this.#init.restarts.succeeded(group)
+  #serve(shard: ShardEntry): void {
+    const { key, status, vacancy } = shard
+    const { daemon, idleMs } = this.#init.types.find(typeOfActor(key))!
+    if (status.kind === 'moving') void this.#releaser.add(shard)
+    else if (daemon && idleMs === 0 && !vacancy && !this.#activations.get(key)?.live) this.wake(key)
   }
 }
 
-const lacksClass = (actor: ActorKey): string =>
-  `the host of ${actor} does not have the class ${typeOfActor(actor)}. Start it with that class`
-
-/** The life that the call is for takes no more calls, anywhere and ever. */
-function hasEnded(registry: RegistryState, { actor, incarnation }: CallFrame): boolean {
-  if (isReplaced(registry, actor, incarnation)) return true
-  const entry = registry.actors.get(actor)
-  return (
-    entry !== undefined && incarnation <= lastOf(entry) && (entry.status.kind === 'stopping' || isOver(entry))
-  )
-}
-
-/** No life of a shard's member ends without its home, so the home cannot be behind about that. */
-const isBehind = (group: ActorEntry, frame: CallFrame): boolean =>
-  (group.census === undefined && lastOf(group) < frame.incarnation) ||
-  (group.incarnation <= frame.incarnation && calledEpoch(group) < frame.epoch)
+/** Commands name actors in batches, and one name that the registry refuses would fail them all. */
+const isName = (actor: ActorKey): boolean => tryRead(singleActor, actor) !== undefined

@@ -2,7 +2,6 @@
 // too many are awake or the heap fills.
 
 import { Debounce } from '../../timing.ts'
-import type { Activation } from '../activation/activation.ts'
 import type { HostParts } from './residents.ts'
 
 /** A check of 10,000 actors takes a millisecond, which does not matter at this interval. */
@@ -18,25 +17,22 @@ const FOR_COUNT = 0.05
 
 export class Passivator {
   readonly #init: HostParts
-  readonly #idleEveryMs: number
   readonly #idle: Debounce
   readonly #room: Debounce
-  /** Those that are leaving to make room. */
-  readonly #leaving = new Set<Activation>()
   #stopped = false
 
   constructor(init: HostParts) {
     this.#init = init
     const times = init.types.all.map(({ idleMs }) => idleMs ?? init.limits.idleMs).filter((ms) => ms > 0)
-    this.#idleEveryMs = times.length === 0 ? 0 : Math.min(IDLE_LOOK_MOST_MS, Math.min(...times) / 4)
-    this.#idle = new Debounce(init.clock, this.#idleEveryMs, () => this.#endIdle())
+    const everyMs = Math.min(IDLE_LOOK_MOST_MS, Math.min(...times) / 4)
+    this.#idle = new Debounce(init.clock, everyMs, () => this.#endIdle())
     this.#room = new Debounce(init.clock, ROOM_LOOK_MS, () => this.#makeRoom())
   }
 
   /** An actor has come into memory, or has got a call. */
   used(): void {
     if (this.#stopped) return
-    if (this.#idleEveryMs > 0) this.#idle.ask()
+    this.#idle.ask()
     this.#room.ask()
   }
 
@@ -68,20 +64,17 @@ export class Passivator {
 
   #makeRoom(): void {
     const { residents, limits, turns } = this.#init
-    const staying = residents.awake.size - this.#leaving.size
+    const isHeapFull = this.#isHeapFull()
+    if (!isHeapFull && residents.awake.size <= limits.maxAwake) return
+    const all = [...residents.awake.values()]
+    const leaving = all.filter(({ isFallingAsleep }) => isFallingAsleep).length
+    const staying = all.length - leaving
     const forCount = staying > limits.maxAwake ? staying - limits.maxAwake * (1 - FOR_COUNT) : 0
-    const forHeap = this.#isHeapFull() ? residents.awake.size * FOR_HEAP - this.#leaving.size : 0
+    const forHeap = isHeapFull ? all.length * FOR_HEAP - leaving : 0
     const wanted = Math.max(Math.floor(forCount), Math.ceil(forHeap))
     if (wanted <= 0) return
-    const able = [...residents.awake.values()].filter(
-      (each) => !this.#leaving.has(each) && each.mayRest(true),
-    )
-    for (const activation of able.sort((a, b) => a.jobs.usedAt - b.jobs.usedAt).slice(0, wanted)) {
-      this.#leaving.add(activation)
-      void Promise.resolve(turns.take(() => activation.passivate(true))).then(() =>
-        this.#leaving.delete(activation),
-      )
-    }
+    const able = all.filter((each) => each.mayRest(true)).sort((a, b) => a.jobs.usedAt - b.jobs.usedAt)
+    for (const activation of able.slice(0, wanted)) void turns.take(() => activation.passivate(true))
     if (forCount > 0) this.#room.ask() // those that are busy now
   }
 }

@@ -1,153 +1,147 @@
-// Ends groups here that the registry wants elsewhere or nowhere: drain, release record, `released`, repeated to whoever
-// is head until the registry shows it (guarantees R4).
+// Hands over the shards that the registry wants elsewhere: their actors leave, and `released` is repeated to whoever is head
+// until the registry shows it (guarantees R4). Actors that sleep stay where they are, in the shard's segments.
 //
-// E1 an actor that has to move goes on here until the head answers. The order may have come over a path that carries
-//    nothing back, and if the head does not hear of the release, it gives the actor no other home.
-// E2 a shard is released when each of its members that is awake is released, or has an entry of its own. One that is slow
-//    gets that, so the others do not wait for it. Those that sleep stay where they are, in the shard's sources.
+// - [serve-until-head-answers] A shard that has to move serves until the head answers. The order may have come over a path
+//   that carries nothing back, and if the head does not hear of the release, it gives the shard no other owner.
+// - [slow-actors-leave-first] Actors with long calls leave while the others still serve. Calls that outlast the patience are
+//   interrupted, and run again at the next owner.
 
-import { type ActorKey, actorKey, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
-import type { ActorEntry, GroupOptions } from '../../../mesh/registry/types.ts'
-import type { DeactivateReason } from '../../api/actor.ts'
+import { type ActorKey, actorKey, isHashed, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
+import type { ShardEntry, ShardEpoch } from '../../../mesh/registry/types.ts'
 import { Batches } from '../../command-batches.ts'
 import { Backoff, sleep, within } from '../../timing.ts'
-import type { Activation } from '../activation/activation.ts'
+import type { Activation, Departure } from '../activation/activation.ts'
+import { LONG_CALL_MS } from '../activation/live-actor.ts'
 import { pagesOfNames } from './cleaner.ts'
 import type { HostParts } from './residents.ts'
-import { newOptionsFor } from './shard-home.ts'
 
-/** The members of a shard wait this long for each other (E2). */
-const TOGETHER_MS = 250
-/** A release fails if it has to convert sleepers whose source is out of reach. Its shard waits until it works. */
+/** For long calls, unless the peer is leaving, which has its own deadline. Slow actors of a shard wait for each other. */
+const PATIENCE_MS = 10_000
+/** For calls that still run when the whole shard stops. All its callers wait meanwhile. */
+const LAST_CALLS_MS = 1000
+/** A release fails if it has to convert sleeping actors whose segment is out of reach. Its shard waits until it works. */
 const AGAIN_MS = 1000
-/** Calls wait while a release waits for a journal to close, so it looks often. */
-const CLOSED_LOOK_MS = 20
+const LOOK_MS = 20
 
-/** A group released at `index` of a journal; -1: no record was needed. */
-interface Released {
-  readonly actor: ActorKey
-  readonly epoch: number
-  readonly index: number
-  readonly keepsSources?: true
-  readonly options?: GroupOptions
+interface Released extends ShardEpoch {
+  readonly length: number
   readonly version?: number
 }
 
 export class Releaser {
+  /** When this peer, which is leaving, waits for no call any more. On the monotonic clock. */
+  deadline: number | undefined
   readonly #init: HostParts
   readonly #releasing = new Set<string>()
-  /** The last epoch in which each shard here has stopped to take calls. */
-  readonly #shut = new Map<ActorKey, number>()
   readonly #batches: Batches<LogKey, Released>
-  /** The answer of the head that is waited for at present, by all that have to move. */
+  /** The answer of the head that all moving shards wait for at present. */
   #answered: Promise<void> | undefined
-  #stopped = false
 
   constructor(init: HostParts) {
     this.#init = init
     this.#batches = new Batches(init.clock, (journal, items) => this.#report(journal, items))
   }
 
-  /** Idempotent per epoch of the actor. */
-  add(entry: ActorEntry): void {
-    const key = `${entry.epoch} ${entry.incarnation} ${entry.key}`
-    if (this.#releasing.has(key) || this.#stopped) return
+  /** Idempotent for each epoch of the shard. */
+  async add(shard: ShardEntry): Promise<void> {
+    const key = `${shard.epoch} ${shard.key}`
+    if (this.#releasing.has(key)) return
     this.#releasing.add(key)
-    void this.#release(entry)
-      .catch(() => (this.#stopped ? undefined : sleep(this.#init.clock, AGAIN_MS)))
-      .then(() => {
-        this.#releasing.delete(key)
-        if (this.#isPending(entry)) this.add(this.#init.mesh.registry!.actors.get(entry.key)!)
-      })
-  }
-
-  isShut({ key, epoch }: ActorEntry): boolean {
-    return this.#shut.get(key) === epoch
+    while (this.#isPending(shard))
+      await this.#release(shard).catch(() =>
+        this.#isPending(shard) ? sleep(this.#init.clock, AGAIN_MS) : undefined,
+      )
+    this.#releasing.delete(key)
   }
 
   stop(): void {
-    this.#stopped = true
     this.#batches.stop()
   }
 
-  async #release(entry: ActorEntry): Promise<void> {
-    const { residents, journals, types } = this.#init
-    const { status } = entry
-    if (status.kind === 'moving' && !status.killed) await this.#headAnswers() // E1
-    if (this.#stopped || !this.#isPending(entry)) return
-    const actor = entry.census === undefined ? residents.activationOf(entry) : undefined
-    const position = await actor?.release(status.kind !== 'stopping', this.#reason(entry))
-    const version = actor ? actor.log.now?.version : await this.#releaseMembers(entry)
-    const keepsSources = actor === undefined || types.find(typeOfActor(entry.key))?.history !== undefined
-    const options = newOptionsFor(this.#init, entry)
-    const backoff = new Backoff(100, 2000)
-    while (!this.#stopped && this.#isPending(entry)) {
-      try {
-        const journal = position?.journal ?? (await journals.current(entry.options.class)).key
-        const index = position?.index ?? (actor ? 0 : journals.acknowledged(journal)!) - 1
-        // They become sources only then (history-carrier C1).
-        if (keepsSources && !journals.olderAreClosed(journal)) {
-          await sleep(this.#init.clock, CLOSED_LOOK_MS)
-          continue
-        }
-        await this.#batches.add(journal, {
-          actor: entry.key,
-          epoch: entry.epoch,
-          index,
-          ...(keepsSources && { keepsSources }),
-          ...(options && { options }),
-          ...(version !== undefined && { version }),
-        })
-      } catch {
-        // No head at present.
-      }
-      await sleep(this.#init.clock, backoff.next())
+  async #release(shard: ShardEntry): Promise<void> {
+    const { residents, watches, types, mesh, clock } = this.#init
+    await this.#headAnswers() // [serve-until-head-answers]
+    const departure: Departure = {
+      reason: mesh.registry!.peers.get(mesh.self)?.leaving ? 'leaving' : 'moving',
+      isRelease: true,
+      version: types.find(typeOfActor(shard.key))?.type.downgrade && mesh.olderHome(shard.key),
+    }
+    await this.#awaitSlowActors(shard, departure)
+    if (!this.#isPending(shard)) return
+    residents.shut(shard)
+    watches.check()
+    const awake = residents.awakeIn(shard)
+    const left = Promise.all(awake.map((each) => each.leave(departure)))
+    await within(clock, left, LAST_CALLS_MS, undefined)
+    for (const each of awake) each.hurry()
+    await left
+    await this.#handOver(shard, await this.#convert(shard, departure))
+  }
+
+  /** [slow-actors-leave-first] */
+  async #awaitSlowActors(shard: ShardEntry, departure: Departure): Promise<void> {
+    const { residents, clock } = this.#init
+    await Promise.all(residents.awakeIn(shard).map(({ live }) => live?.workflows?.finishSteps()))
+    // An actor with a dedicated shard holds up nobody else.
+    const patientUntil = isHashed(shard.key) ? clock.now() + PATIENCE_MS : Number.POSITIVE_INFINITY
+    const isRunning = ({ live, isLeaving }: Activation): boolean =>
+      live !== undefined && (isLeaving || live.isRunning)
+    // A young call may turn out to be long. But under load, some call is always young.
+    for (let slowAt = clock.now(); clock.now() - slowAt < 2 * LONG_CALL_MS; await sleep(clock, LOOK_MS)) {
+      const running = residents.awakeIn(shard).filter(isRunning)
+      const slow = running.filter(({ live, isLeaving }) => isLeaving || live!.isBusy || !isHashed(shard.key))
+      for (const each of slow) void each.leave(departure)
+      if (running.length === 0) return
+      if (slow.length > 0) slowAt = clock.now()
+      if (clock.now() < (this.deadline ?? patientUntil)) continue
+      for (const each of slow) each.hurry()
+      return
     }
   }
 
-  /** E2. Resolves with the version that the shard's states have from now on, if that is an older one. */
-  async #releaseMembers(shard: ActorEntry): Promise<number | undefined> {
-    const { residents, watches, types, mesh, reader } = this.#init
-    this.#shut.set(shard.key, shard.epoch)
-    watches.check()
-    const type = typeOfActor(shard.key)
-    const older = types.find(type)?.type.downgrade && mesh.olderHome(shard.key)
-    await Promise.all(residents.awakeIn(shard).map((member) => this.#releaseMember(shard, member, older)))
-    if (older === undefined) return undefined
-
-    // Only this class can convert the states of those that sleep.
-    const convert = (names: Iterable<ActorKey>): Promise<unknown> =>
+  /**
+   * Converts the sleeping actors if only an older class can own the shard next, because only this one knows how. Resolves
+   * with the version that the shard needs from now on.
+   */
+  async #convert(shard: ShardEntry, departure: Departure): Promise<number | undefined> {
+    const { residents, reader } = this.#init
+    const { version } = departure
+    if (version === undefined) return undefined
+    const convert = (names: readonly ActorKey[]): Promise<unknown> =>
       Promise.all(
-        [...names]
-          .filter((name) => residents.groupOf(name)?.key === shard.key)
-          .map((name) =>
-            residents.with(
-              name,
-              ({ entry, newest }) =>
-                entry && this.#releaseMember(shard, residents.activationOf(entry, newest), older),
-            ),
-          ),
+        names
+          .filter((key) => this.#isPending(shard) && residents.shardOf(key)?.key === shard.key)
+          .map((key) => residents.activationOf({ key, shard }).leave(departure)),
       )
-    await convert(residents.passive.keys())
-    for (const source of residents.groupOf(shard.key)?.sources ?? [])
-      for await (const names of pagesOfNames(reader, source, actorKey(type, ''))) await convert(names)
-    return older
+    await convert(residents.namesIn(shard))
+    const prefix = isHashed(shard.key) ? actorKey(typeOfActor(shard.key), '') : shard.key
+    for (const source of residents.shardOf(shard.key)?.sources ?? [])
+      for await (const names of pagesOfNames(reader, source, prefix)) await convert(names)
+    // An actor that could not be converted waits for the newer class, but the others do not wait with it.
+    const logs = residents.awakeIn(shard).flatMap(({ log }) => log.living ?? [])
+    return logs.length === 0 || logs.some((log) => log.version <= version) ? version : undefined
   }
 
-  async #releaseMember(shard: ActorEntry, member: Activation, older: number | undefined): Promise<void> {
-    const { members, clock } = this.#init
-    const { entry, log } = member
-    const patienceMs = member.live?.isBusy ? 0 : TOGETHER_MS
-    const released = member.release(true, this.#reason(shard)).then(
-      () => true,
-      () => false,
-    )
-    const isInTime = await within(clock, released, patienceMs, false)
-    // If only a small record is missing, it is not this member that is slow, but the journal.
-    const isNearlyDone = log.now?.isReleased === true && log.now.bytes < this.#init.limits.largeBytes
-    const isDone = isInTime || (isNearlyDone && (await released))
-    if (isDone && (log.now?.version ?? 0) <= (older ?? Number.POSITIVE_INFINITY)) return
-    while (!this.#stopped && members.shardOf(entry)) await members.detach(entry, log.details).catch(() => {})
+  async #handOver(shard: ShardEntry, version: number | undefined): Promise<void> {
+    const { journals, clock } = this.#init
+    const backoff = new Backoff(100, 2000)
+    while (this.#isPending(shard)) {
+      const { key: journal } = await journals.current(shard.options.class)
+      // Older journals become its segments only when they are closed.
+      if (!journals.olderAreClosed(journal)) {
+        await sleep(clock, LOOK_MS)
+        continue
+      }
+      const length = journals.acknowledged(journal)!
+      const released = {
+        shard: shard.key,
+        epoch: shard.epoch,
+        length,
+        ...(version !== undefined && { version }),
+      }
+      await this.#batches.add(journal, released).catch(() => {}) // There is no head at present.
+      await sleep(clock, backoff.next())
+    }
   }
 
   #headAnswers(): Promise<void> {
@@ -157,22 +151,13 @@ export class Releaser {
     return this.#answered
   }
 
-  /** Undefined: it was killed, and is told nothing. */
-  #reason({ status }: ActorEntry): DeactivateReason | undefined {
-    if ((status.kind === 'stopping' || status.kind === 'moving') && status.killed) return undefined
-    if (status.kind === 'stopping') return 'stopping'
-    const { registry, self } = this.#init.mesh
-    return registry?.peers.get(self)?.leaving === true ? 'leaving' : 'moving'
-  }
-
   async #report(journal: LogKey, items: readonly Released[]): Promise<void> {
-    const length = Math.max(...items.map((item) => item.index)) + 1
-    const actors = items.map(({ index: _index, ...item }) => ({ ...item, home: null }))
-    await this.#init.mesh.command({ kind: 'released', boot: this.#init.boot, journal, length, actors })
+    const length = Math.max(...items.map((item) => item.length))
+    const shards = items.map(({ length: _, ...item }) => ({ ...item, home: null }))
+    await this.#init.mesh.command({ kind: 'released', boot: this.#init.boot, journal, length, shards })
   }
 
-  #isPending(entry: ActorEntry): boolean {
-    const now = this.#init.mesh.registry?.actors.get(entry.key)
-    return now?.epoch === entry.epoch && now.incarnation === entry.incarnation && now.home === this.#init.boot
+  #isPending({ key, epoch }: ShardEntry): boolean {
+    return this.#init.residents.shardOf(key)?.epoch === epoch
   }
 }

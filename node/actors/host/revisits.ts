@@ -5,7 +5,7 @@
 import type { Due } from '../../../checkpoint/records/archive-index.ts'
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, parseActorKey } from '../../../mesh/ids.ts'
-import type { ActorEntry, Source } from '../../../mesh/registry/types.ts'
+import type { ShardEntry, Source } from '../../../mesh/registry/types.ts'
 import { sleep, within } from '../../timing.ts'
 import type { HostParts, Resident } from './residents.ts'
 
@@ -19,10 +19,10 @@ const PAGE = 64
 /** A piece of the work. If it rejects, it is tried again after the others. */
 type Visit = () => Promise<void>
 
-export const isOfFormerHome = ({ epoch }: Source, group: ActorEntry): boolean => epoch < group.epoch
+export const isOfFormerHome = ({ epoch }: Source, shard: ShardEntry): boolean => epoch < shard.epoch
 
-export const needsRevisit = ({ newest, group }: Resident): boolean =>
-  newest?.hasWorkflows === true && isOfFormerHome(newest.source, group)
+export const needsRevisit = ({ newest, shard }: Resident): boolean =>
+  newest?.hasWorkflows === true && isOfFormerHome(newest.source, shard)
 
 export class Revisits {
   readonly #init: HostParts
@@ -73,12 +73,10 @@ export class Revisits {
 
   async #start(key: ActorKey, isWanted: (resident: Resident) => boolean): Promise<void> {
     const { residents, clock } = this.#init
-    if (residents.groupOf(key) === undefined) return
+    if (residents.shardOf(key) === undefined) return
     await residents.with(key, async (resident) => {
-      const { group, entry, newest } = resident
-      if (entry === undefined || group.status.kind !== 'running' || this.#stopped || !isWanted(resident))
-        return
-      await within(clock, residents.activationOf(entry, newest).wake(), PATIENCE_MS, undefined)
+      if (resident.shard.status.kind !== 'running' || this.#stopped || !isWanted(resident)) return
+      await within(clock, residents.wake(resident), PATIENCE_MS, undefined)
       await sleep(clock, PAUSE_MS)
     })
   }

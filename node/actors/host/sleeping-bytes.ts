@@ -2,7 +2,7 @@
 // records, so the cost does not depend on the journal. Actors that are awake do not count: they write anew anyway.
 
 import type { Extent } from '../../../checkpoint/records/archive-index.ts'
-import { type AnyEntry, readEntries } from '../../../checkpoint/records/records.ts'
+import { type AnyEntry, isTombstone, readEntries } from '../../../checkpoint/records/records.ts'
 import { typeOfActor } from '../../../mesh/ids.ts'
 import { seemsPromised } from '../type/kept-history.ts'
 import type { Copier } from './copier.ts'
@@ -11,7 +11,7 @@ import type { HostParts, Resident } from './residents.ts'
 const BLOCKS = 32
 const RECORDS_PER_BLOCK = 8
 
-/** Rejects if the journal cannot be read. The groups of other hosts are taken to be like those here. */
+/** Rejects if the journal cannot be read. The shards of other hosts are taken to be like those here. */
 export async function sleepingBytes(
   parts: HostParts,
   copier: Copier,
@@ -19,19 +19,15 @@ export async function sleepingBytes(
 ): Promise<number> {
   const { mesh, reader, residents, types, clock, boot } = parts
 
-  const isNeeded = (
-    { key, group, entry, activation, passive, newest }: Resident,
-    record: AnyEntry,
-  ): boolean | Promise<boolean> => {
-    const last = passive ?? newest
-    if (record.incarnation !== (entry ?? last)?.incarnation) return false
+  const isNeeded = (resident: Resident, record: AnyEntry): boolean | Promise<boolean> => {
+    const { key, last, activation } = resident
+    if (last?.incarnation !== record.incarnation) return false
     const isThere =
-      (passive?.journal ?? newest?.source.journal) === journal && record.sequence === last?.sequence
-    if (entry === undefined)
-      return isThere && record.kind === 'tombstone' && copier.needsTombstone(key, group, journal)
+      activation === undefined && resident.journal === journal && record.sequence === last.sequence
+    if (isTombstone(last)) return isThere && copier.needsTombstone(resident, journal)
     if (isThere && record.tags?.wakeAt !== undefined) return true
     const kept = types.find(typeOfActor(key))?.history
-    const newer = (activation?.log.now ?? last ?? record).sequence - record.sequence
+    const newer = last.sequence - record.sequence
     return kept !== undefined && seemsPromised(kept, newer, clock.wall() - record.at)
   }
 
@@ -41,10 +37,10 @@ export async function sleepingBytes(
     const [block] = await reader.blocksAt(journal, [Math.floor(((n + 0.5) * length) / blocks)])
     const share = (block!.length * length) / blocks / RECORDS_PER_BLOCK
     const looks = sampleOf(block!).map(async (record) => {
-      const group = mesh.registry?.actors.groupOf(record.actor)
-      if (!group?.sources.some((source) => source.journal === journal)) return
+      const shard = mesh.registry?.shards.of(record.actor)
+      if (!shard?.sources.some((source) => source.journal === journal)) return
       bytes.named += share
-      if (group.home !== boot) return
+      if (shard.home !== boot) return
       bytes.here += share
       if (await residents.with(record.actor, (resident) => isNeeded(resident, record))) bytes.needed += share
     })

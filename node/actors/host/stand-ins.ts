@@ -1,4 +1,4 @@
-// A stand-in answers the reads of an actor that does not exist (call/absence.ts). It is an object of the class with the
+// A stand-in answers the reads of an actor that does not exist (activation/absent.ts). It is an object of the class with the
 // state from its constructor, served like any other, but in no registry and on no journal.
 //
 //  N1 A stand-in runs only reads and watches, and no hook. So it has nothing to store.
@@ -9,22 +9,22 @@
 import { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { CallTable } from '../../../checkpoint/records/call-table.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import { isTaken } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
-import { namesIn } from '../../../mesh/registry/actor-table.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { Debounce } from '../../timing.ts'
 import { Jobs } from '../activation/jobs.ts'
 import { LAST_READS_MS, LiveActor } from '../activation/live-actor.ts'
-import { fits, STAND_IN, UNFIT } from '../call/absence.ts'
 import { standInsLost } from '../call/call-errors.ts'
 import { ExecutorLost, versionOf } from '../execute/executor.ts'
 import { explain } from '../execute/method-errors.ts'
 import type { JournalSide } from '../journal/journal-writer.ts'
-import { type Answer, type CallFrame, errorAnswer, type Reply } from '../messages/frames.ts'
+import { type Answer, type CallFrame, errorAnswer, MOVED, type Reply } from '../messages/frames.ts'
 import { toFrame } from '../messages/remote-error.ts'
-import { isPresence, type WatchFrame } from '../messages/watch-frames.ts'
+import type { WatchFrame } from '../messages/watch-frames.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
+import { entryIn, NO_INCARNATION } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
-import { checkMethod, type TypeInfo } from '../type/type-info.ts'
+import type { TypeInfo } from '../type/type-info.ts'
 import type { Feed } from '../watch/feed.ts'
 import type { WatchWork } from '../watch/watched-actor.ts'
 import type { HostParts } from './residents.ts'
@@ -33,6 +33,9 @@ import type { HostParts } from './residents.ts'
 const LOOK_MS = 100
 /** Each takes some 10 MB. Further callers wait and ask again. */
 const MAX_THREADS = 16
+
+/** A read that has lost so many stand-ins fails. It may crash their hosts, and has no actor to be quarantined in. */
+const MOST_LOST = 2
 
 const NO_ARGUMENTS = new Uint8Array()
 const CREATED = 'it was created while a stand-in answered for it'
@@ -75,36 +78,22 @@ export class StandIns {
   }
 
   receive(frame: CallFrame, reply: Reply): void {
-    const { actor, method } = frame
-    const info = this.#classOf(actor)
-    if (info === undefined) return reply({ kind: 'retry', why: UNFIT })
-    try {
-      checkMethod(info, method, 'call')
-    } catch (error) {
-      return reply(errorAnswer(error))
-    }
-    if (frame.system || !info.readOnly.has(method))
-      return reply({ kind: 'retry', why: `it does not exist, and ${method} is no read here` }) // N1
-    const standIn = this.#find(frame) ?? this.#make(frame, info)
+    const { actor: key, method, lost = 0 } = frame
+    if (lost >= MOST_LOST)
+      return reply(errorAnswer(standInsLost({ key }, method, 'its host or thread has ended')))
+    if (this.#init.residents.shardOf(key) === undefined) return reply(MOVED)
+    const standIn = this.#find(frame) ?? this.#make(frame)
     if (standIn === undefined)
       return reply({
         kind: 'retry',
         why: `it does not exist, and ${MAX_THREADS} threads answer for such actors already`,
       })
-    standIn.receive(frame, (answer) => reply(withAdvice(answer, info)))
-  }
-
-  /** Returns the entry of a stand-in, or why the watcher has to ask another peer. Throws if the method cannot be watched. */
-  admitWatch(frame: WatchFrame): ActorEntry | string {
-    const info = this.#classOf(frame.actor)
-    if (info === undefined) return UNFIT
-    if (!isPresence(frame)) checkMethod(info, frame.method, 'watch')
-    return this.#entryOf(frame, info)
+    standIn.receive(frame, (answer) => reply(withAdvice(answer, standIn.info)))
   }
 
   /** Leaves the work undone if no thread is free. It is then tried again. */
-  async forWatches({ key: actor, init }: ActorEntry, work: WatchWork): Promise<void> {
-    const standIn = this.#find({ actor, init }) ?? this.#make({ actor, init }, this.#classOf(actor)!)
+  async forWatches(wanted: Wanted, work: WatchWork): Promise<void> {
+    const standIn = this.#find(wanted) ?? this.#make(wanted)
     await standIn?.forWatches(work)
   }
 
@@ -114,42 +103,21 @@ export class StandIns {
     this.#all.clear()
   }
 
-  /** Undefined if this peer cannot run the actor. */
-  #classOf(actor: ActorKey): TypeInfo | undefined {
-    const { types, mesh } = this.#init
-    const info = types.find(typeOfActor(actor))
-    const self = mesh.registry?.peers.get(mesh.self)
-    return info && self && (fits(self, info) || this.#init.residents.groupOf(actor)) ? info : undefined
-  }
-
   #find({ actor, init = NO_ARGUMENTS }: Wanted): StandIn | undefined {
-    return this.#all
-      .get(actor)
-      ?.find(({ entry, isOver }) => !isOver && Buffer.compare(entry.init, init) === 0)
+    return this.#all.get(actor)?.find((each) => !each.isOver && Buffer.compare(each.init, init) === 0)
   }
 
-  #make(wanted: Wanted, info: TypeInfo): StandIn | undefined {
+  #make({ actor, init = NO_ARGUMENTS }: Wanted): StandIn | undefined {
+    const info = this.#init.types.find(typeOfActor(actor))!
+    const entry = entryIn(this.#init.residents.shardOf(actor)!, actor, NO_INCARNATION)
     if (info.isolation !== undefined) {
       if (this.#threads >= MAX_THREADS) return undefined
       this.#threads++
     }
-    const standIn = new StandIn(this.#entryOf(wanted, info), info, this.#init)
-    this.#all.set(wanted.actor, [...(this.#all.get(wanted.actor) ?? []), standIn])
+    const standIn = new StandIn(entry, init, info, this.#init)
+    this.#all.set(actor, [...(this.#all.get(actor) ?? []), standIn])
     this.#look.ask()
     return standIn
-  }
-
-  #entryOf({ actor: key, init = NO_ARGUMENTS }: Wanted, info: TypeInfo): ActorEntry {
-    const keyId = this.#init.mesh.registry?.keyId
-    return {
-      ...STAND_IN,
-      key,
-      init,
-      options: { ...info.options, ...(keyId !== undefined && { keyId }) },
-      home: this.#init.boot,
-      sources: [],
-      status: { kind: 'running' },
-    }
   }
 
   #lookAtAll(): void {
@@ -166,6 +134,8 @@ export class StandIns {
 
 class StandIn {
   readonly entry: ActorEntry
+  /** The encoded arguments of its constructor. */
+  readonly init: Uint8Array
   readonly info: TypeInfo
   readonly jobs: Jobs
   readonly #services: HostParts
@@ -177,7 +147,8 @@ class StandIn {
   /** Since when the actor is known to exist. */
   #createdAt: number | undefined
 
-  constructor(entry: ActorEntry, info: TypeInfo, services: HostParts) {
+  constructor(entry: ActorEntry, init: Uint8Array, info: TypeInfo, services: HostParts) {
+    this.init = init
     this.entry = entry
     this.info = info
     this.#services = services
@@ -249,20 +220,9 @@ class StandIn {
   }
 
   get #mayExist(): boolean {
-    const { mesh, residents } = this.#services
-    const { key } = this.entry
-    const group = mesh.registry?.actors.groupOf(key)
-    if (group?.census && residents.groupOf(key)) return residents.has(key)
-    return group !== undefined && namesIn(group).some((name) => name === key || name === group.key)
-  }
-
-  /**
-   * The home of a shard proves that it was not replaced. Without a shard, the caller has confirmed the absence
-   * (absence A2).
-   */
-  async #confirm(): Promise<void> {
-    const shard = this.#services.residents.groupOf(this.entry.key)
-    if (shard !== undefined) await this.#services.journals.confirm(shard.options.class)
+    const { residents } = this.#services
+    const { key, epoch } = this.entry
+    return residents.shardOf(key)?.epoch !== epoch || isTaken(residents.inMemory(key)?.last)
   }
 
   async #start(): Promise<void> {
@@ -271,8 +231,8 @@ class StandIn {
     const { isGone, makeRef } = services
     const executor = await services.openExecutor({
       info,
-      context: services.context(entry, false),
-      init: entry.init,
+      context: services.context({ ...entry, epoch: 0, restarts: 0 }, false),
+      init: this.init,
       signal: this.#over.signal,
       lost: (_executor, cause) => this.end(lost(cause)),
       strayed: (error) => services.strayed(entry, error),
@@ -295,10 +255,11 @@ class StandIn {
       info,
       executor,
       log,
-      journal: { ...NO_JOURNAL, confirm: () => this.#confirm() },
+      journal: { ...NO_JOURNAL, confirm: () => services.journals.confirm(entry.options.class) },
       jobs,
       services,
       restored: false,
+      delegate: { order: () => {}, deleted: () => {} }, // N1
       renew: () =>
         executor.renew(versionOf(log)).catch((error: unknown) => {
           failed('its object could not be made again')

@@ -9,7 +9,6 @@
 import { type Due, dueOf } from '../../../checkpoint/records/archive-index.ts'
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, type LogKey, parseActorKey } from '../../../mesh/ids.ts'
-import { calledEpoch } from '../../../mesh/registry/life-numbers.ts'
 import { Backoff, sleep, within } from '../../timing.ts'
 import { WakeUps } from '../agenda/alarm-clock.ts'
 import { sourcesIn, type Use } from './cleaner.ts'
@@ -23,7 +22,7 @@ const PATIENCE_MS = 1000
 const RETRY_FIRST_MS = 100
 const RETRY_MOST_MS = 5000
 
-/** One pass through the list of an archive, for the groups that were here when it began. */
+/** One pass through the list of an archive, for the shards that were here when it began. */
 interface Cursor {
   readonly use: Use
   /** The last line that was looked at. */
@@ -66,7 +65,7 @@ export class Waker {
     for (const [journal, use] of uses) {
       if (use.journal.archive === undefined || this.#stopped || this.#covers(this.#cursors.get(journal), use))
         continue
-      const sources = [...use.groups.values()].flatMap((group) => sourcesIn(group, journal))
+      const sources = [...use.shards.values()].flatMap((shard) => sourcesIn(shard, journal))
       const first: Due = [
         sources.reduce((least, { dueFrom = 0 }) => Math.min(least, dueFrom), NEVER),
         parseActorKey(''),
@@ -75,9 +74,9 @@ export class Waker {
       this.#cursors.set(journal, cursor)
       void this.#wake(cursor, false)
       if (
-        use.groups
+        use.shards
           .values()
-          .some((group) => sourcesIn(group, journal).some((each) => isOfFormerHome(each, group)))
+          .some((shard) => sourcesIn(shard, journal).some((each) => isOfFormerHome(each, shard)))
       )
         this.#revisits.addArchive(async (...page) =>
           this.#isPresent(cursor) ? this.#init.reader.due(use.extent, ...page) : [],
@@ -100,16 +99,10 @@ export class Waker {
     this.#revisits.stop()
   }
 
-  /** A member that was detached here is woken by name, like before. */
-  #covers(cursor: Cursor | undefined, { groups }: Use): boolean {
-    const { actors } = this.#init.mesh.registry!
-    return groups.values().every((group) => {
-      const before =
-        cursor?.use.groups.get(group.key) ??
-        (group.detached && cursor?.use.groups.get(actors.shardOf(group.key)))
-      return (
-        before !== undefined && calledEpoch(before) === calledEpoch(group) && before.losses === group.losses
-      )
+  #covers(cursor: Cursor | undefined, { shards }: Use): boolean {
+    return shards.values().every(({ key, epoch, losses }) => {
+      const before = cursor?.use.shards.get(key)
+      return before?.epoch === epoch && before.losses === losses
     })
   }
 
@@ -128,14 +121,14 @@ export class Waker {
     cursor.isWaking = false
   }
 
-  /** False if a name could not be looked up. The cursor stays before it, but those of other groups do not wait for it. */
+  /** False if a name could not be looked up. The cursor stays before it, but those of other shards do not wait for it. */
   async #pass(cursor: Cursor, wakesAll: boolean): Promise<boolean> {
     const { clock, residents } = this.#init
     const { extent } = cursor.use
     const failed = new Set<ActorKey | undefined>()
     const wake = (line: Due): unknown => {
-      const group = residents.groupOf(line[1])?.key
-      return failed.has(group) || this.#wakeOne(extent.journal, line).catch(() => failed.add(group))
+      const shard = residents.shardOf(line[1])?.key
+      return failed.has(shard) || this.#wakeOne(extent.journal, line).catch(() => failed.add(shard))
     }
     for (let { after } = cursor; this.#isPresent(cursor); ) {
       const lines = await this.#linesAfter(cursor, after)
@@ -164,24 +157,23 @@ export class Waker {
 
   async #wakeOne(journal: LogKey, [at, key]: Due): Promise<void> {
     const { residents, clock } = this.#init
-    if (residents.groupOf(key) === undefined) return
-    await residents.with(key, ({ group, entry, passive, newest }) => {
-      const isNewest = newest
-        ? newest.source.journal === journal && dueOf(newest) === at
-        : passive?.journal === journal // U1
-      if (entry === undefined || !isNewest || group.status.kind !== 'running' || this.#stopped)
-        return undefined
-      return within(clock, residents.activationOf(entry, newest).wake(), PATIENCE_MS, undefined)
+    if (residents.shardOf(key) === undefined) return
+    await residents.with(key, (resident) => {
+      const isNewest =
+        !hasLeft(resident, journal) && (resident.newest === undefined || dueOf(resident.newest) === at) // U1
+      return isNewest && !this.#stopped
+        ? within(clock, residents.wake(resident), PATIENCE_MS, undefined)
+        : undefined
     })
   }
 
   async #settle(cursor: Cursor): Promise<void> {
     const { mesh, residents } = this.#init
-    const { extent, groups } = cursor.use
+    const { extent, shards } = cursor.use
     const before = cursor.settled[0]
     const isOutdated = (key: ActorKey): boolean | Promise<boolean> =>
-      residents.groupOf(key) === undefined ||
-      residents.with(key, (resident) => this.#hasLeft(resident, extent.journal))
+      residents.shardOf(key) === undefined ||
+      residents.with(key, (resident) => hasLeft(resident, extent.journal))
     while (cursor.settled[0] < cursor.after[0] && this.#isPresent(cursor)) {
       const lines = await this.#linesAfter(cursor, cursor.settled)
       const stop = (await Promise.all(lines.map(([, key]) => isOutdated(key)))).indexOf(false)
@@ -189,12 +181,10 @@ export class Waker {
       if (stop >= 0 || lines.length === 0) break
     }
     if (cursor.settled[0] === before || !this.#isPresent(cursor)) return
-    const actors = [...groups.values()].map(({ key: actor, epoch }) => ({ actor, epoch }))
-    await mesh.command({ kind: 'woken', journal: extent.journal, dueFrom: cursor.settled[0], actors })
-  }
-
-  #hasLeft({ entry, activation, passive, newest }: Resident, journal: LogKey): boolean {
-    const at = (activation ? activation.log.position : passive)?.journal ?? newest?.source.journal
-    return entry === undefined || (at !== undefined && at !== journal)
+    const epochs = [...shards.values()].map(({ key: shard, epoch }) => ({ shard, epoch }))
+    await mesh.command({ kind: 'woken', journal: extent.journal, dueFrom: cursor.settled[0], shards: epochs })
   }
 }
+
+const hasLeft = ({ last, journal: at }: Resident, journal: LogKey): boolean =>
+  last === undefined || (at !== undefined && at !== journal)

@@ -12,6 +12,7 @@
 import { isError } from '../../../checkpoint/realms.ts'
 import type { Agenda } from '../../../checkpoint/records/agenda.ts'
 import type { HistoryLine } from '../../../checkpoint/records/history.ts'
+import { headerOf } from '../../../checkpoint/records/journal-index.ts'
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import { carriedIn } from '../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
@@ -22,15 +23,17 @@ import type { LogStore } from '../../../checkpoint/store/port.ts'
 import { actorOfCaller, type BootId, type CallerId, type LogKey, peerOfBoot } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import { classKey } from '../../../mesh/registry/class.ts'
-import type { ActorEntry, JournalEntry, Source } from '../../../mesh/registry/types.ts'
+import type { JournalEntry, Source } from '../../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
 import type { ActorHistory, HistoryKind, HistoryOptions, HistoryRecord } from '../../api/history.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { cipherFor } from '../messages/encryption.ts'
 import { LENGTH } from '../messages/journal-questions.ts'
 import { textOf } from '../messages/remote-error.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
 import { type KeptHistory, promisedOf } from '../type/kept-history.ts'
 import type { JournalReader } from './journal-reader.ts'
+import { newestOf, openSources } from './restore.ts'
 
 /** A page that fits a screen or two. */
 const DEFAULT_LIMIT = 50
@@ -128,6 +131,9 @@ export class HistoryReader {
   ): Promise<RecordedState & { readonly doubts: readonly string[] }> {
     this.#cipherOf(entry) // before anything is read in vain
     const behind = await this.#catchUp()
+    // If a segment cannot be read, a search of the others may still find an older state. It also reports why.
+    const indexed = await this.#lookUp(entry, makeRef).catch(() => undefined)
+    if (indexed !== undefined) return { ...indexed, doubts: [...behind, ...indexed.doubts] }
     const { found, unreadable } = await this.#read(entry, NO_BOUND, 1, true)
     const doubts = [...behind, ...unreadable]
     const state = found[0] && (await this.#stateOf(entry, found[0], makeRef))
@@ -139,6 +145,36 @@ export class HistoryReader {
     throw new MeshUnavailableError(`no state of ${entry.key} can be read now: ${doubts.join('; ')}`, {
       executed: 'no',
     })
+  }
+
+  /** Finds the newest state by the indexes, as a new owner would. Undefined if the name has another incarnation, or none. */
+  async #lookUp(
+    entry: ActorEntry,
+    makeRef: MakeRef,
+  ): Promise<(RecordedState & { readonly doubts: readonly string[] }) | undefined> {
+    const { mesh, reader, pause } = this.#init
+    const { key: actor, incarnation } = entry
+    const shard = mesh.registry!.shards.of(actor)
+    if (shard === undefined) return undefined
+    const doubts: string[] = []
+    const open = openSources(mesh.registry!, shard).map(async (source) => ({
+      ...source,
+      length: await this.#looseLengthOf(mesh.registry!.journals.get(source.journal)!, doubts),
+    }))
+    const newest = await newestOf(reader, actor, [...(await Promise.all(open)), ...shard.sources])
+    // A journal that has ended meanwhile may be indexed at another length.
+    const isCurrent = mesh.registry!.shards.of(actor)?.sources === shard.sources
+    if (newest?.incarnation !== incarnation || !isCurrent) return undefined
+    const blocks = await reader.blocksAt(newest.source.journal, newest.blocks)
+    const work = replaying(
+      { actor, incarnation, epoch: newest.epoch },
+      blocks,
+      makeRef,
+      this.#cipherOf(entry),
+    )
+    const { state, version, fields, agenda, init, sequence: record } = (await inSlices(work, pause))!
+    const { at } = headerOf(blocks.at(-1)!).get(actor)![0]!
+    return { state, version, fields, agenda, init, record, at, doubts }
   }
 
   async #stateIn(
@@ -205,9 +241,7 @@ export class HistoryReader {
   #journalsOf({ key, options }: ActorEntry): readonly JournalEntry[] {
     const wanted = classKey(options.class)
     const all = [...(this.#init.mesh.registry?.journals.values() ?? [])]
-    const sources = new Set(
-      this.#init.mesh.registry?.actors.groupOf(key)?.sources.map(({ journal }) => journal),
-    )
+    const sources = new Set(this.#init.mesh.registry?.shards.of(key)?.sources.map(({ journal }) => journal))
     return all.filter(
       (journal) => sources.has(journal.key) || (!journal.archive && classKey(journal.class) === wanted),
     )
@@ -224,12 +258,7 @@ export class HistoryReader {
     const found = await Promise.all(
       journals.map(async (journal): Promise<readonly Found[]> => {
         try {
-          const length = await this.#lengthOf(journal).catch(async (error: unknown) => {
-            const own = isLoose ? await this.#init.store.length(journal.key) : 0
-            if (own === 0) throw error
-            unreadable.push(textOf(error))
-            return own
-          })
+          const length = await (isLoose ? this.#looseLengthOf(journal, unreadable) : this.#lengthOf(journal))
           const source = { ...journal, journal: journal.key, length, epoch: 0 }
           const lines = await this.#linesOf(source, entry, before, limit)
           return lines.map((line) => ({ ...line, source }))
@@ -242,6 +271,14 @@ export class HistoryReader {
     // Carried records may still be in the older journal, too.
     const byNumber = new Map(found.flat().map((line) => [line.sequence, line]))
     return { found: [...byNumber.values()].sort((a, b) => b.sequence - a.sequence), unreadable }
+  }
+
+  /** If the writer does not answer, it is the length of this peer's replica, and `doubts` gets the reason. */
+  #looseLengthOf(journal: JournalEntry, doubts: string[]): Promise<number> {
+    return this.#lengthOf(journal).catch((error: unknown) => {
+      doubts.push(textOf(error))
+      return this.#init.store.length(journal.key)
+    })
   }
 
   /** R10 */

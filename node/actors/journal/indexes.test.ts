@@ -7,7 +7,7 @@ import { MemoryDisk } from '../../../checkpoint/store/memory-disk.ts'
 import { openMemoryStore } from '../../../checkpoint/store/memory-store.ts'
 import { MemoryTable } from '../../../checkpoint/store/sorted-table.ts'
 import { actorKey, type LogKey } from '../../../mesh/ids.ts'
-import { ActorTable } from '../../../mesh/registry/actor-table.ts'
+import { ShardTable } from '../../../mesh/registry/shard-table.ts'
 import { TestClock } from '../../../testnet/in-process/test-support/clocks.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { Indexes, IndexFailed } from './indexes.ts'
@@ -22,7 +22,7 @@ const blockOf = (sleepers: Record<string, number | undefined>): Uint8Array =>
   encodeBlock(
     Object.entries(sleepers).flatMap(([name, wakeAt], n) => {
       const head = { actor: key(name), incarnation: 1, epoch: 1, sequence: 1, kind: 'snapshot' } as const
-      return cut({ head, body: Uint8Array.of(1), tags: { wakeAt, birth: [1, n + 1] } })
+      return cut({ head, body: Uint8Array.of(1), tags: { wakeAt, tally: [1, n + 1, 0] } })
     }),
   )
 
@@ -31,7 +31,12 @@ async function stage() {
   const store = await openMemoryStore({ disk: new MemoryDisk(), random: () => `${++n}`.padStart(32, '0') })
   const [table, clock, failed] = [new MemoryTable(), new TestClock(), vi.fn()]
   const journals = new Map<LogKey, object>()
-  const registry = { journals, actors: new ActorTable(1), peers: new Map([['a', { store: 's' }]]) }
+  const shards = new ShardTable(
+    1,
+    [],
+    [['T', { layout: 'hashed', options: { class: { keepers: 1 }, labels: {} } }]],
+  )
+  const registry = { journals, shards, peers: new Map([['a', { store: 's' }]]) }
   const mesh = { registry, self: 'a', boot: 'a/1', admitted: true } as unknown as MeshHandle
   const archive = (extent: Extent): Extent => {
     const { journal, order, length } = extent
@@ -82,7 +87,7 @@ test('the disk answers as memory did, and after a restart without reading the jo
       indexes.range(extent, range),
     ])
   const before = await answers(await follow())
-  expect(before.slice(0, 3)).toEqual([['T/b1', 'T/b2'], [0, 1], [['T shard 0', [[1, 4]]]]])
+  expect(before.slice(0, 3)).toEqual([['T/b1', 'T/b2'], [0, 1], [['T shard 0', [[1, 4, 0]]]]])
   archive(extent)
   await follow()
   const read = vi.spyOn(store, 'read')

@@ -23,6 +23,7 @@ import { UnreadableBlock } from '../../../checkpoint/records/records.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import { placeOf, type SortedTable } from '../../../checkpoint/store/sorted-table.ts'
 import type { ActorKey, LogKey } from '../../../mesh/ids.ts'
+import type { Tally } from '../../../mesh/registry/types.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
 import { Debounce } from '../../timing.ts'
@@ -81,6 +82,12 @@ export class Indexes {
         (archive && (boot === this.#init.mesh.boot || this.#recent.has(key)))
       if (isHeld && !this.#onDisk.has(key)) this.#add(key).catch(() => this.#stopped || this.#again.ask())
     }
+  }
+
+  /** Resolves when the files of the index have nothing of retired journals. */
+  async purge(): Promise<void> {
+    await this.#inTurn(() => this.#load())
+    await this.#inTurn(() => this.#guarded(this.#init.table.purge()))
   }
 
   stop(): void {
@@ -297,15 +304,17 @@ export class Indexes {
   }
 
   #summaryOf(index: JournalIndex, length: number): Summary {
-    const { actors } = this.#init.mesh.registry!
-    const shards = new Map<ActorKey, Map<number, number>>()
+    const { shards } = this.#init.mesh.registry!
+    const found = new Map<ActorKey, Map<number, Tally>>()
     for (const actor of index.names) {
-      const shard = actors.shardOf(actor)
-      const births = shards.get(shard) ?? shards.set(shard, new Map()).get(shard)!
-      for (const [epoch, n] of index.births(actor, length))
-        births.set(epoch, Math.max(n, births.get(epoch) ?? 0))
+      const shard = shards.keyOf(actor)
+      const newest = found.get(shard) ?? found.set(shard, new Map()).get(shard)!
+      for (const [epoch, created, deleted] of index.tallies(actor, length)) {
+        const before = newest.get(epoch) ?? [epoch, 0, 0]
+        newest.set(epoch, [epoch, Math.max(created, before[1]), Math.max(deleted, before[2])])
+      }
     }
-    return [...shards].map(([shard, births]) => [shard, [...births]])
+    return [...found].map(([shard, newest]) => [shard, [...newest.values()]])
   }
 }
 

@@ -52,7 +52,8 @@ const ASK_ACTORS = 500
 /** Actors that get their blocks in one turn of the event loop. Each then takes some tenths of a millisecond to start. */
 const READS_PER_TURN = 100
 const READS_PAUSE_MS = 10
-const COPY_BYTES = 4 * 1024 * 1024
+/** Decoding the headers in this many bytes takes a few milliseconds. */
+const SCAN_BYTES = 512 * 1024
 
 /** No reachable peer could read the journal. `message` names the peers that were asked, with their answers. */
 export class SourceUnreachable extends MeshUnavailableError {}
@@ -179,17 +180,18 @@ export class JournalReader {
     return (await fetchOf(this.#traces, `${peer} ${extent.journal} ${extent.length}`, make).get([actor]))[0]
   }
 
-  /**
-   * Resolves with proofs of the blocks from `from` up to `to`, in order, for another store. There are as many as fit
-   * into one answer.
-   */
-  async proofs(journal: LogKey, from: number, to: number): Promise<readonly Uint8Array[]> {
+  /** The first few of the blocks from `from` up to `to`, in order. They bypass the cache, which a scan would only flush. */
+  async scan(journal: LogKey, from: number, to: number): Promise<readonly Uint8Array[]> {
     const own = async (): Promise<readonly Uint8Array[] | undefined> => {
-      const proofs = await this.#store.prove(journal, from, to, COPY_BYTES)
-      return proofs.length > 0 ? proofs : undefined
+      const blocks = await this.#store.read(journal, from, to, SCAN_BYTES)
+      return blocks.length > 0 ? blocks : undefined
     }
     const indexes = Array.from({ length: Math.min(to - from, MOST_SCATTERED) }, (_, n) => from + n)
-    return this.fromCopy(journal, own, (peer) => this.ask(peer, BLOCKS, { journal, indexes }))
+    return this.fromCopy(journal, own, async (peer) => {
+      const found = await this.#store.verify(journal, await this.ask(peer, BLOCKS, { journal, indexes }))
+      if (found.some(({ index }, n) => index !== indexes[n])) throw new Error('sent other blocks')
+      return found.map(({ block }) => block)
+    })
   }
 
   /**

@@ -120,7 +120,7 @@ export class JournalWriter {
     return this.#written.get(journal)?.acknowledged ?? (isOwn ? 0 : undefined)
   }
 
-  /** Whether all earlier journals of its class have their final length. Then they are sources of the groups here. */
+  /** Whether all earlier journals of its class have their final length. Then they are sources of the shards here. */
   olderAreClosed(present: LogKey): boolean {
     const { journals } = this.#init.mesh.registry!
     const own = journals.get(present)

@@ -1,28 +1,33 @@
-// A passivated actor. Only a few numbers stay in memory: the place of a record with its whole state, which this boot
-// has written. The next call loads the actor from the journal's copy in this store. Once that journal is in the index
-// on disk, these numbers go too.
+// A passivated actor, or a tombstone. Only a few numbers stay in memory: the place of a record with everything, which this
+// boot has written. Once that journal is in the index on disk, these numbers go too.
 //
-//  P1 An actor is passivated only if nothing is going on: no call, no unacknowledged record, and nobody who copies,
-//     moves or stops it. Its log must also be whole (actor-log A4), so that one record has everything.
-//  P2 The record also has the table of calls, and the answers that no other record has, until their callers have
-//     received them (live-actor L4).
-//  P3 A passivated actor belongs to one life at one boot, as its object did. It ends with its epoch.
+// - [sleeper-keeps-answers] That record also has the table of calls, and the answers that no other record has, until their
+//   callers have received them (live-actor L4).
 
-import type { WrittenSnapshot } from '../../../checkpoint/records/actor-log.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import type { ActorLog, WrittenSnapshot } from '../../../checkpoint/records/actor-log.ts'
+import type { Tags } from '../../../checkpoint/records/records.ts'
 
-export interface Passive extends WrittenSnapshot {
+export interface Passive extends WrittenSnapshot, Pick<Tags, 'absence' | 'endedAt'> {
   readonly incarnation: number
   readonly epoch: number
   /** Sequence of its record. */
   readonly sequence: number
-  /** The record is the tombstone of a deleted actor. */
-  readonly isTombstone?: true
 }
 
 /** With few fields, because a host may have very many of these. */
-export const passiveOf = (
-  { incarnation, epoch }: ActorEntry,
-  sequence: number,
-  { journal, index, bytes }: WrittenSnapshot,
-): Passive => ({ incarnation, epoch, sequence, journal, index, bytes })
+export function passiveOf(
+  { incarnation, sequence, absence, endedAt, whole }: ActorLog,
+  epoch: number,
+): Passive {
+  const { journal, index, bytes } = whole!
+  return { incarnation, epoch, sequence, journal, index, bytes, ...(absence && { absence, endedAt }) }
+}
+
+/** A tombstone answers repeats for as long as an idempotency key lasts, with a margin for clocks. */
+const TOMBSTONE_MS = 25 * 3600_000
+/** How often to look at the wall clock for that. */
+export const EXPIRY_LOOK_MS = 60_000
+
+/** Whether it is a tombstone that needs its answers no more. `wall`: milliseconds. */
+export const isExpired = ({ endedAt }: Pick<Tags, 'endedAt'>, wall: number): boolean =>
+  endedAt !== undefined && wall - endedAt >= TOMBSTONE_MS

@@ -10,7 +10,8 @@ import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { type Replayed, replaying } from '../../../checkpoint/records/replay.ts'
 import { inSlices } from '../../../checkpoint/records/slices.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import type { ActorEntry, Source } from '../../../mesh/registry/types.ts'
+import { sameClass } from '../../../mesh/registry/class.ts'
+import type { RegistryState, ShardEntry, Source } from '../../../mesh/registry/types.ts'
 import type { JournalReader, Traced } from './journal-reader.ts'
 import type { Passive } from './passive.ts'
 
@@ -31,6 +32,18 @@ export interface Newest extends Trace {
 
 export const newestFirst = (sources: readonly Source[]): readonly Source[] =>
   sources.toSorted((a, b) => b.epoch - a.epoch || b.order - a.order)
+
+/** The journals that the home of a shard is writing, as if they had ended. */
+export const openSources = (
+  { journals }: RegistryState,
+  { home, epoch, options }: ShardEntry,
+): readonly Source[] =>
+  [...journals.values()]
+    .filter(
+      (journal) =>
+        journal.boot === home && journal.status.kind === 'open' && sameClass(journal.class, options.class),
+    )
+    .map(({ key: journal, order }) => ({ journal, order, epoch, length: Number.POSITIVE_INFINITY }))
 
 /** A journal can also have records from an earlier stay at its host, which are outdated, and from a later one. */
 export const traceIn = (
@@ -59,15 +72,14 @@ export async function newestOf(
   return undefined
 }
 
-/** Resolves with undefined if that incarnation never wrote anything. Throws SourceUnreachable. */
+/** Throws SourceUnreachable. */
 export async function restore(
   { reader, makeRef, slicing }: RestoringServices,
-  { key: actor, incarnation }: ActorEntry,
-  newest: Newest | undefined,
+  actor: ActorKey,
+  newest: Newest,
   cipher: Keyring | undefined,
-): Promise<RestoredFrom | undefined> {
-  if (newest?.incarnation !== incarnation || newest.isTombstone) return undefined
-  const { source, epoch, sequence } = newest
+): Promise<RestoredFrom> {
+  const { source, incarnation, epoch, sequence } = newest
   const blocks = await reader.read(source.journal, newest.blocks)
   const restored = await inSlices(
     replaying({ actor, incarnation, epoch }, blocks, makeRef, cipher),
@@ -80,8 +92,8 @@ export async function restore(
 /** Reads the state of an actor that was passivated here from this store's own copy. */
 export async function readBack(
   { reader, makeRef, slicing }: RestoringServices,
-  { key, incarnation, epoch }: ActorEntry,
-  { journal, index, sequence }: Passive,
+  key: ActorKey,
+  { incarnation, epoch, journal, index, sequence }: Passive,
   cipher: Keyring | undefined,
 ): Promise<Replayed> {
   const life = { actor: key, incarnation, epoch }

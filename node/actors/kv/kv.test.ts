@@ -74,9 +74,10 @@ test('keys of all shards are listed by prefix, sorted', async () => {
   await mesh.await(Promise.all([...names, 'b/1'].map((key) => kv.put(key, key))))
   expect(await mesh.await(kvAt(mesh, 'c').keys('a/'))).toEqual(names)
   expect(await mesh.await(kv.keys())).toHaveLength(41)
-  expect(new Set([...mesh.registry.actors.keys()])).toEqual(
-    new Set([...names, 'b/1'].map((key) => `mesh:kv/${shardOf(key)}`)),
-  )
+  // A list reads all parts of the store, and creates none.
+  await mesh.clock.run(300)
+  const live = [...mesh.nodes.values()].reduce((sum, { runtime }) => sum + runtime.live, 0)
+  expect(live).toBe(new Set([...names, 'b/1'].map(shardOf)).size)
 })
 
 test.each<[string, (kv: KeyValueStore) => Promise<unknown>, string]>([
@@ -91,7 +92,7 @@ test.each<[string, (kv: KeyValueStore) => Promise<unknown>, string]>([
 ])('refused before anything is sent: %s', async (_, act, code) => {
   const mesh = await peers('a')
   expect(await codeOf(act(kvAt(mesh, 'a')))).toBe(code)
-  expect(mesh.registry.actors.size).toBe(0)
+  expect(mesh.registry.shards.size).toBe(0)
 })
 
 test('limits are the largest that fit: a key of 512 bytes, a value of a megabyte', async () => {
@@ -130,9 +131,9 @@ test('apps can neither use the reserved name, nor call the shards', async () => 
   for (const act of [
     runtime.call('mesh:kv', shard, 'delete', ['x']),
     runtime.create('mesh:kv', '99'),
-    runtime.stop('mesh:kv', shard),
+    runtime.delete('mesh:kv', shard, { keepName: true }),
     runtime.delete('mesh:kv', shard),
-    runtime.kill('mesh:kv', shard, false),
+    runtime.delete('mesh:kv', shard, { force: true, keepName: true }),
   ])
     expect(await codeOf(act)).toBe('BAD_INPUT')
 })
@@ -243,10 +244,10 @@ test('a watched shard can move at once, although watchers are waiting', async ()
   await mesh.await(kvAt(mesh, 'a').put('k', 0))
   const seen = collect(kvAt(mesh, 'a').watch('k'))
   await mesh.untilTrue(() => seen.seen.length === 1)
-  const actor = [...mesh.registry.actors.values()].find(({ key }) => key === `mesh:kv/${shardOf('k')}`)!
+  const actor = [...mesh.registry.shards.values()].find(({ key }) => key === `mesh:kv/${shardOf('k')}`)!
   const began = mesh.clock.now
   await mesh.await(mesh.move(actor.key))
-  await mesh.untilTrue(() => mesh.registry.actors.groupOf(actor.key)!.epoch > actor.epoch)
+  await mesh.untilTrue(() => mesh.registry.shards.of(actor.key)!.epoch > actor.epoch)
   expect(mesh.clock.now - began).toBeLessThan(900) // sooner than other reads time out
   await mesh.await(kvAt(mesh, 'b').put('k', 1))
   await mesh.untilTrue(() => seen.seen.length === 2)

@@ -24,13 +24,7 @@ import type { TraceHeaders } from '../../tracing.ts'
 import { type AwaitedRun, type Edge, MAX_LINKS, type ProbeFrame, type RefuseFrame } from './cycle-frames.ts'
 import { type ErrorFrame, MAX_CAUSES, toFrame } from './remote-error.ts'
 
-/** The actor's life that the caller means, according to its registry (life-numbers.ts). Both are 0 for a stand-in. */
-export interface ActorVersion {
-  readonly incarnation: number
-  readonly epoch: number
-}
-
-export interface CallFrame extends ActorVersion {
+export interface CallFrame {
   readonly kind: 'call'
   /** Identifies this attempt. The answer repeats it. */
   readonly token: string
@@ -38,6 +32,10 @@ export interface CallFrame extends ActorVersion {
   readonly floors: CallFloors
   readonly chain: readonly ActorKey[]
   readonly actor: ActorKey
+  /** That of the actor's shard, according to the caller's registry. */
+  readonly epoch: number
+  /** The only incarnation that may get it. Missing: whichever actor has the name. */
+  readonly incarnation?: number | undefined
   readonly method: string
   readonly args: Uint8Array
   /** The method is a system call (system-calls.ts), which no app can name. */
@@ -61,11 +59,11 @@ export interface CallFrame extends ActorVersion {
   /** It comes from the dead letter of an alarm or a workflow, so the method may be one that only the actor itself can call. */
   readonly alarm?: true | undefined
   /**
-   * If the actor may not exist: the encoded arguments of the constructor. Missing if there are none. Empty if they are
+   * The encoded arguments of the constructor, in case the actor does not exist. Missing if there are none. Empty if they are
    * large, and the caller sends them only on request.
    */
   readonly init?: Uint8Array | undefined
-  /** If its caller is an actor: the moment, in incarnations, up to which its sender knows the deletions (callers Y2). */
+  /** If its caller is an actor: how many ended senders its peer has heard of ([ended-sender-stays-refused]). */
   readonly asOf?: number | undefined
   /** The trace to which the call belongs, if its caller's app makes traces. */
   readonly trace?: TraceHeaders | undefined
@@ -85,10 +83,6 @@ export type Answer =
       readonly isRefusal?: true
       readonly isPostponed?: true
     }
-  /** The actor has another home since this version or an earlier one. The call was not executed here, and will not be. */
-  | ({ readonly kind: 'moved' } & ActorVersion)
-  /** This attempt came after the end of the incarnation, and that boot has never had it (outgoing-call C9). */
-  | { readonly kind: 'missed'; readonly boot: BootId }
   /**
    * Not executed here. Ask again when the registry has changed, or after a moment. `isHalted`: the actor waits for a
    * person, so only sends ask again. `needsInit`: ask again with the arguments of the constructor.
@@ -151,8 +145,6 @@ export const errorFrame = errorAt(0)
 const answer = variants<Answer, 'kind'>('kind', {
   result: { result: bytes },
   error: { error: errorFrame, isRefusal: yes, isPostponed: yes },
-  moved: { incarnation: count, epoch: count },
-  missed: { boot: text<BootId>() },
   retry: { why: name, isHalted: yes, needsInit: yes },
   lost: { why: name },
   expired: { why: name, executed },
@@ -168,7 +160,7 @@ const frame = variants<Frame, 'kind'>('kind', {
     floors: object<CallFloors>({ own: count, all: count }),
     chain: list(actor),
     actor,
-    incarnation: count,
+    incarnation: optional(count),
     epoch: count,
     method: name,
     args: bytes,
@@ -194,6 +186,8 @@ const frame = variants<Frame, 'kind'>('kind', {
 })
 
 export const readFrame = (body: unknown): Frame | undefined => tryRead(frame, body)
+
+export const MOVED: Answer = { kind: 'retry', why: 'it is moving to another host' }
 
 /** The answer for an error. */
 export const errorAnswer = (error: unknown): Answer => ({ kind: 'error', error: toFrame(error) })

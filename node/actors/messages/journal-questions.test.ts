@@ -8,7 +8,7 @@ const actor = 'A/x'
 const extent = { journal: 'j', order: 1, length: 3 }
 const upTo = { incarnation: 1, epoch: 1, sequence: 2 }
 const range = { ...extent, prefix: 'A/', after: '', limit: 5 }
-const trace = { ...upTo, order: 1, blocks: [0, 2], isTombstone: false }
+const trace = { ...upTo, order: 1, blocks: [0, 2], absence: 'deleted' }
 const rowsOf = (...traces: unknown[]) => ({ orders: [1], rows: [[actor, traces]] })
 const find = { ...extent, wanted: [{ actor }, { actor, upTo }] }
 const history = { ...extent, before: 9, limit: 5, actor: 'A/x', incarnation: 1 }
@@ -30,7 +30,7 @@ const readers: readonly (readonly [(value: unknown) => unknown, unknown, ...unkn
   [TRACES.answer, rowsOf(trace, { ...trace, wakeAt: 7 }), rowsOf({ ...trace, blocks: [-1] }), rowsOf(null)],
   [RANGE.body, range, { ...range, limit: -1 }],
   [NAMES.answer, [actor], [null]],
-  [SUMMARY.answer, [['A shard 1', [[1, 2]]]], [['A shard 1', [[1]]]]],
+  [SUMMARY.answer, [['A shard 1', [[1, 2, 0]]]], [['A shard 1', [[1]]]]],
   [DUE.body, { ...extent, after: [0, ''], limit: 5 }, { ...extent, after: [0.5, ''], limit: 5 }],
   [DUE.answer, [[7, actor]], [[actor, 7]]],
   [BLOCKS.body, { journal: 'j', indexes: [0, 2] }, { journal: 'j', indexes: [-1] }],

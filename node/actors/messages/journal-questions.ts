@@ -10,7 +10,7 @@ import type {
 } from '../../../checkpoint/records/archive-index.ts'
 import type { HistoryLine, HistoryQuestion } from '../../../checkpoint/records/history.ts'
 import type { ActorLife } from '../../../checkpoint/records/journal-index.ts'
-import type { FoldedChange } from '../../../checkpoint/records/records.ts'
+import { absence, type FoldedChange } from '../../../checkpoint/records/records.ts'
 import {
   anything,
   bytes,
@@ -61,7 +61,8 @@ const trace = object<PlacedTrace>({
   blocks: indexes,
   wakeAt: optional(count),
   hasWorkflows: optional(flag),
-  isTombstone: flag,
+  absence: optional(absence),
+  endedAt: optional(count),
 })
 const rows = object<Rows>({ orders: list(count), rows: list(tuple<NameRow>(actor, list(trace))) })
 const inRange = object<Extent & NameRange>({ ...extent, prefix: name, after: name, limit: count })
@@ -103,7 +104,7 @@ export const NAMES = question('names', inRange, list(actor))
 export const SUMMARY = question(
   'summary',
   object<Extent>(extent),
-  list(tuple<Summary[number]>(actor, list(tuple(count, count)))),
+  list(tuple<Summary[number]>(actor, list(tuple(count, count, count)))),
 )
 export const DUE = question(
   'due',

@@ -14,7 +14,6 @@ const call: fc.Arbitrary<CallFrame> = fc.record({
   floors: fc.record({ own: count, all: count }),
   chain: fc.constant([]),
   actor: text.map((each) => each as ActorKey),
-  incarnation: count,
   epoch: count,
   method: text,
   args: bytes,
@@ -43,6 +42,9 @@ describe('packed frames', () => {
     const [usual] = fc.sample(call, 1)
     for (const more of [
       { system: true },
+      { incarnation: 1 },
+      { resumes: usual!.id },
+      { init: new Uint8Array() },
       { lost: 1, after: 1 },
       { lost: 1, key: fc.sample(key, 1)[0] },
       { durability: 'synced' },

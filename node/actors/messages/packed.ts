@@ -23,8 +23,8 @@ export function pack(body: unknown): Uint8Array | undefined {
   const frame = body as Frame
   if (frame.kind === 'call') {
     if (!isUsual(frame) || (frame.lost !== undefined && frame.after !== undefined)) return undefined
-    const { token, id, floors, actor, incarnation, epoch, method, args, leftMs, lost, after, key } = frame
-    const counts = [id.n, floors.own, floors.all, incarnation, epoch, Math.ceil(leftMs), frame.asOf ?? 0]
+    const { token, id, floors, actor, epoch, method, args, leftMs, lost, after, key } = frame
+    const counts = [id.n, floors.own, floors.all, epoch, Math.ceil(leftMs), frame.asOf ?? 0]
     if (key !== undefined) {
       if ((lost ?? after) !== undefined) return undefined
       counts.push(key.n, key.floor, Number(key.isSession))
@@ -48,10 +48,13 @@ const isUsual = ({
   first,
   alarm,
   init,
+  incarnation,
+  resumes,
 }: CallFrame): boolean =>
   id.path === '' &&
   chain.length === 0 &&
-  (system ?? durability ?? trace ?? failures ?? first ?? alarm ?? init) === undefined
+  (system ?? durability ?? trace ?? failures ?? first ?? alarm ?? init ?? incarnation ?? resumes) ===
+    undefined
 
 function unpack(bytes: Uint8Array): Frame | undefined {
   const reader = new FieldReader(bytes)
@@ -66,7 +69,6 @@ function unpack(bytes: Uint8Array): Frame | undefined {
   const hashes = bytes[0] === CALL_KEYED ? { name: reader.text(), digest: reader.text() } : undefined
   const id = { caller, n: reader.count(), path: '' }
   const floors = { own: reader.count(), all: reader.count() }
-  const incarnation = reader.count()
   const epoch = reader.count()
   const leftMs = reader.count()
   const asOf = reader.count()
@@ -88,7 +90,6 @@ function unpack(bytes: Uint8Array): Frame | undefined {
     floors,
     chain: [],
     actor,
-    incarnation,
     epoch,
     method,
     args,

@@ -14,7 +14,7 @@ import {
 } from '../../../checkpoint/shapes.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { TraceHeaders } from '../../tracing.ts'
-import { type ActorVersion, errorFrame, MAX_HEADER } from './frames.ts'
+import { errorFrame, MAX_HEADER } from './frames.ts'
 import type { ErrorFrame } from './remote-error.ts'
 
 export const WATCH_SERVICE = 'watch'
@@ -51,7 +51,9 @@ interface Asking {
 }
 
 /** Begins a stream. It is repeated until the first news arrive. */
-export interface WatchFrame extends Asking, Query, ActorVersion {
+export interface WatchFrame extends Asking, Query {
+  /** That of the actor's shard. */
+  readonly epoch: number
   readonly kind: 'watch'
   readonly actor: ActorKey
   /** If the actor may not exist: the encoded arguments of the constructor. */
@@ -117,7 +119,6 @@ const frame = variants<ToHost | ToWatcher, 'kind'>('kind', {
   watch: {
     ...asking,
     actor: text<ActorKey>(),
-    incarnation: count,
     epoch: count,
     method: text(),
     args: bytes,

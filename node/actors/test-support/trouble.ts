@@ -42,7 +42,7 @@ export class Trouble {
       mesh.network.heal()
     } else if (kind < 0.85) {
       const actor = pick(actors)
-      if (mesh.registry.actors.groupOf(actor)) void mesh.move(actor)
+      if (mesh.registry.shards.of(actor)) void mesh.move(actor)
     } else {
       const name = pick(peers.filter((each) => !this.#down.has(each) && each !== this.#cut))
       if (kind < 0.95) void mesh.roll(name)

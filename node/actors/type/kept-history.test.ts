@@ -28,7 +28,7 @@ async function peers(names: string, seed = 1): Promise<RuntimeMesh> {
   return mesh
 }
 const logbook = (mesh: RuntimeMesh, at: string): ActorRef<Logbook> => mesh.node(at).runtime.ref(Logbook, 'x')
-const entry = (mesh: RuntimeMesh) => mesh.registry.actors.groupOf(actorKey('Logbook', 'x'))!
+const entry = (mesh: RuntimeMesh) => mesh.registry.shards.of(actorKey('Logbook', 'x'))!
 
 const others = (mesh: RuntimeMesh): string[] =>
   [...mesh.nodes.keys()].filter((id) => id !== mesh.hostOf('Logbook/x'))

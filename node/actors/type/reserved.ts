@@ -35,10 +35,16 @@ export function refuseReserved(type: string): void {
 /** `[record]`, or `[state]` from a backup: gives the actor that state. Returns the number of the new record. */
 export const RESTORE = '#restore'
 
-/** `[state, of]`: brings the first state of a deleted actor from a backup. `of`: names the source. */
-export const BECOME = '#become'
+/** `[{ force }]`: a first call without a method. `force`: also if the name was stopped. */
+export const CREATE = '#create'
 
-export const SYSTEM_CALLS: ReadonlySet<string> = new Set([RESTORE, BECOME])
+/** `[{ force }]`: gives the actor a new object. */
+export const RESTART = '#restart'
+
+/** `[{ force, keepName }]`: ends the actor. */
+export const DELETE = '#delete'
+
+export const SYSTEM_CALLS: ReadonlySet<string> = new Set([RESTORE, CREATE, RESTART, DELETE])
 
 /** `['retry' | 'drop', id, key]`: what somebody has decided about the dead letter of a workflow. */
 export const RESOLVE_WORKFLOW = '#workflow'

@@ -1,13 +1,11 @@
 // Describes a class of actors for the runtime: its name, its checked options, and the methods that can be called.
 
 import { types } from 'node:util'
-import type { Ability } from '../../../mesh/abilities.ts'
+import type { Ability, ClassOptions, TypeEntry } from '../../../mesh/abilities.ts'
 import { DEFAULT_KEEPERS } from '../../../mesh/log-types.ts'
-import { canShare, digestOfOptions } from '../../../mesh/registry/shards.ts'
-import type { GroupOptions } from '../../../mesh/registry/types.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { Actor, COPY } from '../../api/actor.ts'
-import type { ActorOptions, InstanceOptions } from '../../api/actor-options.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
 import { BadInputError, UnknownMethodError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { RECORD } from '../../api/watch.ts'
@@ -20,11 +18,11 @@ import { BUILT_IN, isReserved, RESOLVE_WORKFLOW, SYSTEM_CALLS, TERMINATE } from 
 import { type RetryPolicy, retryPolicyOf } from './retry-policy.ts'
 import { nameOf } from './type-names.ts'
 
-export interface TypeInfo {
+export interface TypeInfo extends TypeEntry {
   readonly name: string
   readonly type: ActorClass
-  /** The options in the form for the registry. */
-  readonly options: GroupOptions
+  /** Failures in a row after which an actor is still started again; -1: no limit. */
+  readonly maxRestarts: number
   /** Version of the class's states; 0 if it has none. */
   readonly version: number
   readonly methods: ReadonlySet<string>
@@ -33,6 +31,10 @@ export interface TypeInfo {
   /** The {@link HOOKS} that the class has. */
   readonly hooks: ReadonlySet<string>
   readonly readOnly: ReadonlySet<string>
+  /** The methods that create an actor. */
+  readonly creates: ReadonlySet<string>
+  /** Reads of an actor that does not exist see its first state. Otherwise they fail. */
+  readonly hasStandIns: boolean
   /** The class has {@link OWN_STATE}, so its state is in its own fields. */
   readonly ownState: boolean
   readonly localReads: boolean
@@ -87,10 +89,16 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     if (!methods.has(method))
       throw new BadInputError(`${name}.options.readOnly names ${method}, which is not a method of ${name}`)
   }
+  const options = registryOptions(name, input)
+  const layout = input.daemon === true ? 'daemon' : layoutOf(name, options)
   return {
     name,
     type,
-    options: registryOptions(name, input),
+    options,
+    layout,
+    maxRestarts: limit(name, 'maxRestarts', input.maxRestarts ?? -1, -1),
+    creates: createsOf(name, input, methods, readOnly),
+    hasStandIns: input.creates === undefined && (layout === 'hashed' || isReserved(name)),
     version: versionOf(name, type),
     methods,
     allMethods,
@@ -109,23 +117,36 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
 }
 
 /** What other peers learn of the class. */
-export function abilityOf({ version, allMethods, readOnly, daemon, options }: TypeInfo): Ability {
-  return {
-    version,
-    methods: [...allMethods],
-    ...(readOnly.size > 0 && { readOnly: [...readOnly] }),
-    ...(daemon && { daemon }),
-    options: digestOfOptions(options),
-  }
+export const abilityOf = ({ version, allMethods, creates, layout, options }: TypeInfo): Ability => ({
+  version,
+  methods: [...allMethods],
+  creates: [...creates],
+  layout,
+  options,
+})
+
+/** Some options choose an owner for each actor by itself. The mesh's own actors are few, and should spread evenly. */
+const layoutOf = (name: string, { placement = {} }: ClassOptions): TypeEntry['layout'] =>
+  (placement.resources ?? placement.spread ?? placement.apartFrom) !== undefined || isReserved(name)
+    ? 'dedicated'
+    : 'hashed'
+
+function createsOf(
+  name: string,
+  { creates, daemon }: ActorOptions,
+  methods: ReadonlySet<string>,
+  readOnly: ReadonlySet<string>,
+): ReadonlySet<string> {
+  const writes = new Set([...methods].filter((method) => !readOnly.has(method)))
+  if (creates === undefined) return daemon ? methods : writes
+  if (daemon)
+    throw new BadInputError(`${name} is a daemon, which its peer creates. Leave ${name}.options.creates out`)
+  const wrong = Array.isArray(creates) ? creates.find((method) => !writes.has(method)) : creates
+  if (wrong === undefined) return new Set(creates)
+  throw new BadInputError(
+    `${name}.options.creates has ${JSON.stringify(wrong)}, but must be a list of methods that are not in readOnly: ${[...writes].join(', ')}`,
+  )
 }
-
-/** Whether its actors live in shards, unless they have options of their own. The mesh's own actors are few. */
-export const isSharded = ({ name, daemon, options }: TypeInfo): boolean =>
-  !daemon && !isReserved(name) && canShare(options)
-
-/** The options of the shard to which an actor with these options belongs; undefined if it needs an entry of its own. */
-export const shardOptionsOf = (info: TypeInfo, options: GroupOptions): GroupOptions | undefined =>
-  isSharded(info) && digestOfOptions(options) === digestOfOptions(info.options) ? info.options : undefined
 
 function checkIsActor(type: ActorClass, given: string | undefined): void {
   if (typeof type === 'function' && type.prototype instanceof Actor) return
@@ -179,39 +200,30 @@ function versionOf(name: string, { version = 0, migrate, downgrade }: ActorClass
   return version
 }
 
-/** Every option, and whether a single actor can have its own value. */
-const OPTIONS: Readonly<Record<keyof ActorOptions, 'of an actor' | 'of the class'>> = {
-  maxRestarts: 'of an actor',
-  maxRetries: 'of the class',
-  keepers: 'of an actor',
-  durability: 'of an actor',
-  labels: 'of an actor',
-  preferLabels: 'of an actor',
-  resources: 'of an actor',
-  spread: 'of an actor',
-  apartFrom: 'of an actor',
-  home: 'of an actor',
-  daemon: 'of the class',
-  idleMs: 'of the class',
-  readOnly: 'of the class',
-  isolation: 'of the class',
-  reads: 'of the class',
-  checkpoint: 'of the class',
-  checkpointPerMethod: 'of the class',
-  history: 'of the class',
-  retry: 'of the class',
+const OPTIONS: Readonly<Record<keyof ActorOptions, true>> = {
+  maxRestarts: true,
+  maxRetries: true,
+  keepers: true,
+  durability: true,
+  labels: true,
+  preferLabels: true,
+  resources: true,
+  spread: true,
+  apartFrom: true,
+  home: true,
+  daemon: true,
+  idleMs: true,
+  readOnly: true,
+  creates: true,
+  isolation: true,
+  reads: true,
+  checkpoint: true,
+  checkpointPerMethod: true,
+  history: true,
+  retry: true,
 }
 
-/** The options of one actor that was created with its own ones. Throws BadInputError. */
-export function optionsOf({ name, type }: TypeInfo, own: InstanceOptions): GroupOptions {
-  checkNames(own, OPTIONS, `${name}.options`)
-  for (const option of Object.keys(own))
-    if (OPTIONS[option as keyof ActorOptions] === 'of the class')
-      throw new BadInputError(`${name}.options.${option} can be set only for the class, not for one actor`)
-  return registryOptions(name, { ...type.options, ...own })
-}
-
-function registryOptions(name: string, input: ActorOptions): GroupOptions {
+function registryOptions(name: string, input: ActorOptions): ClassOptions {
   const wanted = typeof input.keepers === 'number' ? { count: input.keepers } : (input.keepers ?? {})
   const keepers = limit(name, 'keepers', wanted.count ?? DEFAULT_KEEPERS, 1)
   if (keepers > MAX_KEEPERS)
@@ -221,7 +233,6 @@ function registryOptions(name: string, input: ActorOptions): GroupOptions {
   checkLabels(input.labels ?? {}, `${name}.options.labels`)
   checkLabels(wanted.labels ?? {}, `${name}.options.keepers.labels`)
   return {
-    maxRestarts: limit(name, 'maxRestarts', input.maxRestarts ?? -1, -1),
     class: {
       keepers,
       ...(wanted.labels === undefined ? {} : { labels: wanted.labels }),

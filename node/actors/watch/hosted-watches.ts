@@ -2,7 +2,7 @@
 // watched-actor.ts has the rules for what is sent.
 
 import type { ActorKey, BootId } from '../../../mesh/ids.ts'
-import type { ActorEntry, BootEntry } from '../../../mesh/registry/types.ts'
+import type { BootEntry } from '../../../mesh/registry/types.ts'
 import { OverloadedError } from '../../api/errors.ts'
 import type { Clock } from '../../ports.ts'
 import { Debounce } from '../../timing.ts'
@@ -14,6 +14,7 @@ import {
   type ToWatcher,
   type WatchFrame,
 } from '../messages/watch-frames.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
 import type { FeedLimits } from './feed.ts'
 import { NOBODY } from './presence.ts'
 import { type Stream, type Watchable, WatchedActor } from './watched-actor.ts'
@@ -37,12 +38,9 @@ export interface HostedWatchesInit extends FeedLimits {
   readonly clock: Clock
   /** Of one actor, and as many presences. */
   readonly watchLimit: number
-  /**
-   * Returns the actor's entry, or why the watcher has to try again. Throws if the method cannot be watched. Undefined: it
-   * has to look for the actor first, and then calls `later`, with the reason if that has failed.
-   */
-  readonly admit: (frame: WatchFrame, later: (why?: string) => void) => ActorEntry | string | undefined
-  readonly watchable: (entry: ActorEntry) => Watchable
+  /** Resolves with the actor's entry, or why the watcher has to try again. Rejects if the method cannot be watched. */
+  readonly admit: (frame: WatchFrame) => Promise<ActorEntry | string>
+  readonly watchable: (entry: ActorEntry, first: WatchFrame) => Watchable
   /** Undefined if the registry here does not have the boot yet, or not any more. */
   readonly statusOf: (watcher: BootId) => BootEntry['status'] | undefined
 }
@@ -53,8 +51,8 @@ export class HostedWatches {
   readonly #streams = new Map<string, Stream>()
   /** Those whose watcher was in the registry. It can forget a boot before `check` has seen it dead. */
   readonly #known = new WeakSet<Stream>()
-  /** The tokens of the streams whose actors are being looked for. */
-  readonly #waiting = new Set<string>()
+  /** By token: the newest frames of the streams whose actors are being looked for. */
+  readonly #waiting = new Map<string, WatchFrame>()
   readonly #beats: Debounce
   #numbers = 0
 
@@ -82,7 +80,7 @@ export class HostedWatches {
     this.#waiting.delete(frame.token)
     if (frame.kind === 'unwatch') return stream?.actor.remove(stream)
     if (stream !== undefined) return this.#heard(stream, frame, back)
-    if (frame.kind === 'watch') return this.#begin(frame, back)
+    if (frame.kind === 'watch') return void this.#begin(frame, back)
     back.send({ kind: 'over', token: frame.token, why: 'its host has forgotten this watch' })
   }
 
@@ -96,19 +94,16 @@ export class HostedWatches {
     for (const actor of [...this.#actors.values()]) actor.check()
   }
 
-  #begin(frame: WatchFrame, back: Back): void {
+  async #begin(frame: WatchFrame, back: Back): Promise<void> {
     const { send, watcher } = back
     const { token } = frame
-    const later = (why?: string): void => {
-      if (!this.#waiting.delete(token)) return
-      if (why === undefined) this.receive(frame, back)
-      else send({ kind: 'over', token, why })
-    }
+    this.#waiting.set(token, frame)
     try {
-      const entry = this.#init.admit(frame, later)
-      if (entry === undefined) return void this.#waiting.add(token)
+      const entry = await this.#init.admit(frame)
+      if (this.#waiting.get(token) !== frame) return
+      this.#waiting.delete(token)
       if (typeof entry === 'string') return send({ kind: 'over', token, why: entry })
-      const actor = this.#watched(entry)
+      const actor = this.#watched(entry, frame)
       if (actor.size >= this.#init.watchLimit && !actor.has(frame)) throw tooMany(entry.key, actor.size)
       if (isPresence(frame) && actor.attendance.size >= this.#init.watchLimit)
         throw crowded(entry.key, actor.attendance.size)
@@ -119,17 +114,18 @@ export class HostedWatches {
       this.#beats.ask()
       actor.ask(stream, frame)
     } catch (error) {
+      this.#waiting.delete(token)
       send({ kind: 'over', token, why: '', error: toFrame(error) })
     }
   }
 
-  #watched(entry: ActorEntry): WatchedActor {
+  #watched(entry: ActorEntry, frame: WatchFrame): WatchedActor {
     const known = this.#actors.get(entry.key)
     if (known?.check() === true) return known
     return new WatchedActor({
       ...this.#init,
       entry,
-      actor: this.#init.watchable(entry),
+      actor: this.#init.watchable(entry, frame),
       nextNumber: () => ++this.#numbers,
       ended: (stream) => this.#ended(stream),
     })

@@ -9,27 +9,19 @@
 //  S4 With its first value, it belongs to one incarnation of the actor. Until the actor exists, a stand-in has the stream.
 
 import { type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { ActorDiedError } from '../../api/errors.ts'
 import type { WatchState } from '../../api/watch.ts'
 import { Backoff, Debounce } from '../../timing.ts'
 import type { TraceHeaders } from '../../tracing.ts'
-import { Absence, isStandIn, STAND_IN, UNFIT } from '../call/absence.ts'
 import { about } from '../call/call-errors.ts'
 import type { CallServices } from '../call/call-services.ts'
-import {
-  type Absent,
-  type Address,
-  addressOf,
-  createOrConfirm,
-  hasEnded,
-  locate,
-  notConnected,
-} from '../call/locate.ts'
+import { locate, notConnected } from '../call/locate.ts'
 import { PAUSE_MOST_MS } from '../call/outage.ts'
 import type { Target } from '../call/target.ts'
 import { fromFrame } from '../messages/remote-error.ts'
 import type { Announcement, NewsFrame, Query, ToHost, ToWatcher } from '../messages/watch-frames.ts'
+import { isStandIn } from '../type/actor-entry.ts'
 import { digestOfValue, nextValue } from './values.ts'
 
 /** Silence is counted in ticks, because a pause of this process is not the host's fault. */
@@ -38,7 +30,6 @@ export const TICK_MS = 500
 const AGAIN_TICKS = 6
 const LIVE_TICKS = 10
 const PAUSE_FIRST_MS = 10
-const CATCH_UP_MS = 5000
 
 export const NOT_BEGUN: WatchState<never> = {
   value: undefined,
@@ -73,7 +64,7 @@ export interface SubscriptionInit {
 interface Stream {
   readonly token: string
   readonly home: BootId
-  readonly entry: Address
+  readonly shard: ShardEntry
   /** The number of the last news; 0 before the first. */
   got: number
 }
@@ -86,7 +77,6 @@ export class Subscription {
   readonly #asks = new Map<number, PromiseWithResolvers<void>>()
   readonly #pause = new Backoff(PAUSE_FIRST_MS, PAUSE_MOST_MS)
   readonly #retry: Debounce
-  readonly #absence: Absence
   #state: WatchState<unknown> = NOT_BEGUN
   #stream: Stream | undefined
   /** Where the value comes from. */
@@ -94,7 +84,7 @@ export class Subscription {
   /** Of the value, while no stream brings another. Empty: a patch did not fit, so a whole value is needed. */
   #digest: string | undefined
   /** What the registry said at the last look. */
-  #seen: ActorEntry | undefined
+  #seen: ShardEntry | undefined
   #asked = 0
   #answered = 0
   #ticksSinceNews = 0
@@ -106,7 +96,6 @@ export class Subscription {
 
   constructor(init: SubscriptionInit) {
     this.#init = init
-    this.#absence = new Absence(init.services, init.target, init.query.method, true)
     this.#retry = new Debounce(init.services.clock, 0, () => this.#look())
   }
 
@@ -131,8 +120,8 @@ export class Subscription {
   }
 
   registryChanged(): void {
-    const entry = this.#init.services.mesh.registry?.actors.groupOf(this.#init.target.key)
-    if (entry === undefined || entry !== this.#seen) this.#look()
+    const shard = this.#init.services.mesh.registry?.shards.of(this.#init.target.key)
+    if (shard === undefined || shard !== this.#seen) this.#look()
   }
 
   /** Frames to and from that peer may be lost. */
@@ -141,7 +130,6 @@ export class Subscription {
   }
 
   tick(): void {
-    if (isStandIn(this.#stream?.entry)) this.#look() // Its peer can be lost without a change of the registry.
     if (++this.#ticksSinceNews % AGAIN_TICKS === 0) this.#send(true)
     if (++this.#ticksSinceProof >= LIVE_TICKS && this.#state.live) this.#publish({ live: false }) // S3
   }
@@ -149,8 +137,9 @@ export class Subscription {
   hear(frame: ToWatcher): void {
     const stream = this.#stream!
     if (frame.kind === 'over') {
+      if (frame.error?.code === 'NOT_FOUND' && frame.error.kind === 'mesh' && this.#origin)
+        return this.end(wasDeleted(this.#init.target)) // S4
       if (frame.error !== undefined) return this.end(fromFrame(frame.error, this.#init.services.makeRef))
-      if (frame.why === UNFIT) this.#absence.pass(stream.home)
       this.#leave()
       this.#wait(frame.why)
     } else if (frame.after === stream.got) this.#take(frame, stream) // S1
@@ -181,54 +170,34 @@ export class Subscription {
     if (this.#state.isOver) return
     const { services, target } = this.#init
     const located = locate(services.mesh, target.key)
-    const entry = located.kind === 'missing' ? undefined : located.entry
-    this.#seen = entry
-    const meant = this.#origin?.incarnation
-    if (meant !== undefined && (located.kind === 'missing' || hasEnded(services.mesh, target.key, meant)))
-      return this.end(wasDeleted(target)) // S4
-    if (located.kind === 'missing' && !this.#absence.creates) return this.#askStandIn()
-    if (located.kind === 'missing' || located.kind === 'over') return void this.#lookUp(located)
-    if (located.kind === 'nowhere') return this.#wait(located.why)
-    this.#open(located.home, addressOf(services.mesh, located.entry))
+    this.#seen = located.shard
+    if (located.kind === 'home') this.#open(located.home, located.shard)
+    else if (located.kind === 'nowhere') this.#wait(located.why)
+    else if (this.#origin !== undefined)
+      this.end(wasDeleted(target)) // S4
+    else void this.#awaitOwner()
   }
 
-  #askStandIn(): void {
+  #open(home: BootId, shard: ShardEntry): void {
     const last = this.#stream
-    try {
-      if (last !== undefined && !this.#absence.isThere(last.home)) {
-        this.#leave()
-        if (!this.#state.hasValue) this.#absence.noteLoss('its peer was lost')
-      }
-      const home = this.#absence.choose()
-      if (home === undefined) this.#wait(this.#absence.whyNobody())
-      else this.#open(home, STAND_IN)
-    } catch (error) {
-      this.end(error)
-    }
-  }
-
-  #open(home: BootId, entry: Stream['entry']): void {
-    const last = this.#stream
-    if (last?.home === home && last.entry.epoch === entry.epoch) return
-    this.#isSuspect ||= last?.got === 0 && last.entry.restarts !== entry.restarts
+    if (last?.home === home && last.shard.epoch === shard.epoch) return
+    this.#isSuspect ||= last?.got === 0 && last.shard.restarts !== shard.restarts
     this.#leave()
-    this.#stream = { token: this.#init.services.exchange.token(), home, entry, got: 0 }
+    this.#stream = { token: this.#init.services.exchange.token(), home, shard, got: 0 }
     this.#init.streams.set(this.#stream.token, this)
     this.#ticksSinceNews = 0
     this.#send(false)
   }
 
-  /** Waits for an actor that is being created anyway, or makes sure that it has ended. */
-  async #lookUp(located: Absent): Promise<void> {
+  async #awaitOwner(): Promise<void> {
     if (this.#isLookingUp) return
     this.#isLookingUp = true
     const { services, target } = this.#init
     try {
-      const found = await createOrConfirm(services, target, located, CATCH_UP_MS, 'no')
+      const why = await services.unused.place(target, this.#init.query.method)
       this.#isLookingUp = false
-      if (found === undefined) this.#look()
-      else if (typeof found === 'string') this.#wait(found)
-      else this.end(found)
+      if (why === '') this.#look()
+      else this.#wait(why)
     } catch (error) {
       this.end(error)
     }
@@ -251,7 +220,7 @@ export class Subscription {
   #send(isAgain: boolean): void {
     if (this.#stream === undefined) return
     const { services, target, query, trace, send, present } = this.#init
-    const { token, home, entry, got } = this.#stream
+    const { token, home, shard, got } = this.#stream
     if (this.#answered === this.#asked && this.#asks.has(this.#asked + 1)) this.#asked++
     const asking = {
       token,
@@ -268,11 +237,10 @@ export class Subscription {
             ...asking,
             ...query,
             actor: target.key,
-            incarnation: entry.incarnation,
-            epoch: entry.epoch,
-            ...(entry.mayBeAbsent && { init: target.init }),
+            epoch: shard.epoch,
+            init: target.init,
             ...(this.#digest && { digest: this.#digest }),
-            ...(this.#isSuspect && !isStandIn(entry) && { isSuspect: true as const }),
+            ...(this.#isSuspect && { isSuspect: true as const }),
             ...(trace && !this.#state.hasValue && { trace }),
           }
     const isSent = send(peerOfBoot(home), frame, isAgain)
@@ -280,7 +248,9 @@ export class Subscription {
   }
 
   #take(news: NewsFrame, stream: Stream): void {
-    if ((this.#origin ?? news).incarnation !== news.incarnation)
+    const origin = this.#origin ?? news
+    // An actor that has lost all its records begins as a new incarnation, although nobody has deleted it.
+    if (origin.incarnation !== news.incarnation && origin.losses === news.losses)
       return this.end(wasDeleted(this.#init.target)) // S4
     const before = this.#state
     let { value } = before
@@ -292,10 +262,11 @@ export class Subscription {
       return this.#wait('a change did not fit the value that this peer has')
     }
     const { incarnation, record, losses, fresh } = news
-    const { epoch } = stream.entry
+    const { epoch } = stream.shard
     const isRestart = stream.got === 0 && this.#hasLost(news)
     const isNew = !before.hasValue || isRestart || !Object.is(value, before.value)
-    if ((isNew || stream.got === 0) && !isStandIn(news)) this.#origin = { incarnation, record, losses }
+    if (isNew || stream.got === 0)
+      this.#origin = isStandIn(news) ? undefined : { incarnation, record, losses }
     stream.got = news.n
     this.#digest = undefined
     this.#isSuspect = false

@@ -384,10 +384,10 @@ describe('the end', () => {
       const { mesh, room, near, far, host, run } = await stage()
       const seen = see(room.watch.count())
       await run(100)
-      await mesh.await(mesh.node(far).runtime[how]('Room', 'x'))
+      await mesh.await(mesh.node(far).runtime.delete('Room', 'x', { keepName: how === 'stop' }))
       await run(1000)
       expect(seen.last).toMatchObject({ value: 1, live: false, isOver: true, error: { code: 'ACTOR_DIED' } })
-      expect(mesh.registry.actors.has(KEY)).toBe(how === 'stop')
+      expect(mesh.registry.shards.of(KEY)!.notices?.[0]?.status === 'stopped').toBe(how === 'stop')
       for (const name of [near, host])
         expect(mesh.node(name).runtime.watches).toEqual({ begun: 0, served: 0 })
     },

@@ -12,7 +12,6 @@
 //     lacks the value, wakes it.
 
 import type { BootId } from '../../../mesh/ids.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Clock } from '../../ports.ts'
 import { sleep } from '../../timing.ts'
@@ -26,6 +25,7 @@ import {
   type ToWatcher,
   type WatchFrame,
 } from '../messages/watch-frames.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
 import { Edition, Feed, type FeedLimits } from './feed.ts'
 import { Attendance } from './presence.ts'
 
@@ -45,8 +45,7 @@ export interface Watchable {
   /** Starts the actor if necessary, and does the work when reads may run. Rejects if the actor ends here first. */
   read(work: WatchWork): Promise<void>
   /**
-   * Resolves when keepers have said, after this call, that this boot's journal is not sealed. For a stand-in: when the
-   * head has said that the actor does not exist.
+   * Resolves when keepers have said, after this call, that this boot's journal is not sealed.
    */
   confirm(): Promise<void>
   /** See {@link NewsFrame.losses}. */

@@ -22,6 +22,7 @@ export {
   MailboxFullError,
   MeshError,
   MeshUnavailableError,
+  NotFoundError,
   NotNeededError,
   OverloadedError,
   PortInUseError,

@@ -2,7 +2,6 @@
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import type { AgendaChange } from '../../../checkpoint/records/agenda.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { mark } from '../../blocked-loop.ts'
 import type { RuntimeEvents } from '../../runtime-events.ts'
 import type { AgendaRunner } from '../agenda/agenda-runner.ts'
@@ -17,6 +16,7 @@ import {
   type WorkScope,
 } from '../execute/executor.ts'
 import type { Query } from '../messages/watch-frames.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 
 export interface WorkflowParts {

@@ -31,20 +31,21 @@ import type { ClockReading, Fact, PeerDescription, RelayedPeer } from '../../../
 import type { JournalCopy, MeshMessage, RegistryCopy, RelayedMessage } from '../../../mesh/messages.ts'
 import type {
   ActorWork,
-  Births,
+  AuditedOrder,
   Command,
   CommandResult,
   IssuedCommand,
   JournalEnd,
   PeerEntry,
+  ShardEpoch,
+  Tally,
 } from '../../../mesh/registry/types.ts'
 import type { ServiceFrame } from '../../ports.ts'
 import {
   actor,
-  actorOptions,
   anyKeyId,
   boot,
-  firstArguments,
+  classOptions,
   journalClass,
   keyId,
   labels,
@@ -55,7 +56,6 @@ import {
   publicKey,
   resources,
   role,
-  shardMember,
   singleActor,
   time,
   types,
@@ -134,12 +134,13 @@ const fact: Reader<Fact> = (value) => {
 }
 export const facts = list(fact, 100_000)
 
-const works = list(object<ActorWork>({ actor, epoch: count, method: name, args: name }), MANY)
-type Actors<Kind extends Command['kind']> = Extract<
+const works = list(object<ActorWork>({ actor: singleActor, epoch: count, method: name, args: name }), MANY)
+type Item<Kind extends Command['kind']> = Extract<
   Command,
-  { readonly kind: Kind; readonly actors: unknown }
->['actors'][number]
-const actors = list(object<Actors<'started'>>({ actor, epoch: count }), MANY)
+  { readonly kind: Kind; readonly shards: unknown }
+>['shards'][number]
+const shardEpoch = { shard: actor, epoch: count }
+const shards = list(object<ShardEpoch>(shardEpoch), MANY)
 
 /** In the order in which their issuers write the fields: the head puts the commands into its log as they were read. */
 export const commands: Variants<Command, 'kind'> = {
@@ -160,9 +161,9 @@ export const commands: Variants<Command, 'kind'> = {
           object<Ability>({
             version: count,
             methods: types,
-            readOnly: optional(types),
-            daemon: optional(oneOf(true)),
-            options: optional(count),
+            creates: types,
+            layout: oneOf('hashed', 'dedicated', 'daemon'),
+            options: classOptions,
           }),
         ),
       ),
@@ -193,30 +194,24 @@ export const commands: Variants<Command, 'kind'> = {
   trim: {
     journal: log,
     boot,
-    actors: list(object<Actors<'trim'>>({ actor, epoch: count, upTo: count }), MANY),
+    shards: list(object<Item<'trim'>>({ ...shardEpoch, upTo: count }), MANY),
   },
   archive: { journal: log, bytes: count },
   rekeep: { journal: log, keepers },
   stored: { journal: log, store },
-  woken: { journal: log, dueFrom: count, actors },
-  shard: { actor: singleActor, options: actorOptions, home: nullable(boot) },
-  dissolve: { actor, epoch: count },
-  detach: { actors: list(shardMember, MANY) },
-  attach: { journal: log, actors },
-  buried: { actors: list(object<Actors<'buried'>>({ actor, incarnation: count, epoch: count }), MANY) },
+  woken: { journal: log, dueFrom: count, shards },
+  shard: { actor: singleActor, home: nullable(boot) },
+  occupy: { ...shardEpoch, by: oneOf('actor', 'tombstone', 'nothing') },
   counted: {
-    actors: list(
-      object<Actors<'counted'>>({
-        actor,
-        births: tuple<Births>(count, count),
-        known: list(
-          object<Actors<'counted'>['known'][number]>({ actor: singleActor, incarnation: count }),
-          MANY,
-        ),
-      }),
+    shards: list(object<Item<'counted'>>({ shard: actor, tally: tuple<Tally>(count, count, count) }), MANY),
+  },
+  audit: {
+    orders: list(
+      object<AuditedOrder>({ action: oneOf('delete', 'stop', 'kill'), actor: singleActor, by: peer }),
       MANY,
     ),
   },
+  ended: { senders: list(text(32), MANY) },
   recover: {
     boot,
     journals: record(
@@ -234,48 +229,38 @@ export const commands: Variants<Command, 'kind'> = {
     homes: record(actor, boot),
   },
   acceptLoss: { boot, refusal: nullable(longText) },
-  create: {
-    again: flag,
-    actor: singleActor,
-    options: actorOptions,
-    init: firstArguments,
-    home: nullable(boot),
-    shardEpoch: optional(count),
-  },
-  assign: { actors: list(object<Actors<'assign'>>({ actor, epoch: count, home: boot }), MANY) },
-  move: { actor, epoch: count, to: optional(peer) },
-  stop: { actor: singleActor, incarnation: count },
-  kill: { actor: singleActor, incarnation: count, epoch: count, restart: flag },
-  restart: { actor: singleActor, incarnation: count },
-  delete: { actor: singleActor, incarnation: count, force: optional(flag) },
+  assign: { shards: list(object<Item<'assign'>>({ ...shardEpoch, home: boot }), MANY) },
+  move: { ...shardEpoch, to: optional(peer) },
   released: {
     boot,
     journal: log,
     length: count,
-    actors: list(
-      object<Actors<'released'>>({
-        actor,
+    shards: list(
+      object<Item<'released'>>({ ...shardEpoch, version: optional(count), home: nullable(boot) }),
+      MANY,
+    ),
+  },
+  migrating: { boot, version: count, shards },
+  steady: { boot, shards },
+  notice: {
+    boot,
+    notices: list(
+      object<Extract<Command, { kind: 'notice' }>['notices'][number]>({
+        actor: singleActor,
         epoch: count,
-        keepsSources: yes,
-        options: optional(actorOptions),
-        version: optional(count),
-        home: nullable(boot),
+        status: oneOf('running', 'failing', 'halted', 'stopped'),
+        text: text(4096),
       }),
       MANY,
     ),
   },
-  migrating: { boot, version: count, actors },
-  failed: { actor: singleActor, epoch: count, cause: longText, again: flag, counts: flag, unfit: yes },
-  started: { boot, steady: flag, actors },
-  notice: { actor: singleActor, epoch: count, text: longText },
   trying: { boot, works },
   tried: { boot, lostAt: optional(time), works },
   useKey: { keyId: anyKeyId },
+  erase: { at: time, answers: optional(oneOf(true)) },
+  compacted: { term: count },
+  purged: { round: count, retains: flag },
   dropKey: { keyId: anyKeyId },
-  rekey: {
-    keyId: anyKeyId,
-    actors: list(object<Actors<'rekey'>>({ actor, incarnation: count, init: firstArguments }), MANY),
-  },
 }
 export const issued = object<IssuedCommand>({
   boot,
@@ -292,8 +277,8 @@ const notDone = object<CommandResult & { ok: false }>({
     'boot-dead',
     'store-foreign',
     'wrong-key',
-    'name-taken',
-    'in-shard',
+    'class-conflict',
+    'unknown-type',
     'stale-epoch',
     'unknown-actor',
     'unknown-journal',
@@ -376,7 +361,7 @@ export const messages: Variants<MeshMessage, 'kind'> = {
   follow: { log, from: count },
   campaigning: { log, ballot },
   offer: { log },
-  suggest: { actor, epoch: count, to: peer },
+  suggest: { ...shardEpoch, to: peer },
   vote: { store, n: count, for: optional(object<Candidacy>({ peer, store, n: count })) },
   survey: { id: count },
   surveyed: {

@@ -1,23 +1,25 @@
 // Says in words who has changed the members of the mesh, or ended an actor.
 
 import type { MeshEvent } from '../../../mesh/effect.ts'
-import { peerOfBoot } from '../../../mesh/ids.ts'
+import { isHashed, peerOfBoot } from '../../../mesh/ids.ts'
 import { memberOf } from '../../../mesh/registry/access.ts'
 import type { Audit } from '../../api/membership.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { refsOf } from './commands.ts'
 
-/** Undefined for a command that is nobody's decision, such as an admission. */
-export function auditOf(
+/** Empty for a command that is nobody's decision, such as an admission. */
+export function auditsOf(
   driver: MeshDriver,
   { by, command }: MeshEvent & { kind: 'deed' },
-): Audit | undefined {
+): readonly Audit[] {
   const refOf = refsOf(driver)
-  const said = (action: Audit['action'], what: string, who = refOf(by)): Audit => ({
-    action,
-    by: who,
-    text: `${who.name} ${what}`,
-  })
+  const said = (action: Audit['action'], what: string, who = refOf(by)): readonly Audit[] => [
+    {
+      action,
+      by: who,
+      text: `${who.name} ${what}`,
+    },
+  ]
   const whom = 'peer' in command ? refOf(command.peer).name : ''
   const secret = 'key' in command ? ', and rotated the secret' : ''
   switch (command.kind) {
@@ -42,18 +44,20 @@ export function auditOf(
       const hasWon = memberOf(driver.registry!, command.peer)?.role === 'admin'
       return said('role', `voted for ${whom} as an admin${hasWon ? ', which it is now' : ''}`)
     }
-    case 'delete':
-      return said('delete', `deleted ${command.actor}`)
-    case 'stop':
-      return said('delete', `deleted ${command.actor}, and kept its name`)
-    case 'kill':
-      return said(command.restart ? 'restart' : 'delete', `killed ${command.actor}`)
+    case 'audit':
+      return command.orders.flatMap(({ action, actor, by }) =>
+        action === 'kill'
+          ? said('restart', `killed ${actor}`, refOf(by))
+          : said('delete', `deleted ${actor}${action === 'stop' ? ', and kept its name' : ''}`, refOf(by)),
+      )
+    case 'occupy':
+      return said('delete', `deleted ${isHashed(command.shard) ? 'all actors of ' : ''}${command.shard}`)
     case 'acceptLoss':
       return said(
         'accept-loss',
         `accepted the loss of what is missing of ${refOf(peerOfBoot(command.boot)).name}`,
       )
     default:
-      return undefined
+      return []
   }
 }

@@ -14,6 +14,7 @@ import type { Command } from '../../../mesh/registry/types.ts'
 import { DEAD_LETTERS } from '../../actors/agenda/failed-work.ts'
 import { Exchange } from '../../actors/call/exchange.ts'
 import type { CallFrame } from '../../actors/messages/frames.ts'
+import { CREATE, DELETE, RESTART } from '../../actors/type/reserved.ts'
 import { question } from '../../driver/mesh-handle.ts'
 import { type MeshNode, restoreBackup } from '../../index.ts'
 import { decodeInvite } from '../transport/invite.ts'
@@ -129,13 +130,13 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
       'leaving',
       'left',
       'noop',
+      ...(role === 'keep' ? ['purged'] : []),
       'remove',
+      'shard',
       'stopping',
       ...(role === 'keep' ? ['stored'] : []),
     ])
-    for (const kind of 'find names summary due blocks length history claim moment actor save recovery'.split(
-      ' ',
-    ))
+    for (const kind of 'find names summary due blocks length history moment actor save recovery'.split(' '))
       await expect(
         driver.ask(host.self, question(kind, anything, anything), {}, 10_000),
         kind,
@@ -152,6 +153,11 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
     const changes: ((frame: CallFrame) => Partial<CallFrame>)[] = [
       () => ({ method: '#restore', system: true }),
       () => ({ method: '#restore', system: true, args: encode([1]) }),
+      ...[CREATE, RESTART, DELETE].map((method) => () => ({
+        method,
+        system: true as const,
+        args: encode([{ force: true, keepName: false }]),
+      })),
       () => ({ method: '_reset', alarm: true }),
       ({ id }) => ({ id: { ...id, caller: host.boot } }),
       ({ id }) => ({ first: 'any', resumes: { ...id, caller: host.boot } }),
@@ -280,7 +286,10 @@ test('a host manages actors, and cannot decide who belongs', async () => {
   const c = await start({ name: 'c', secret: secretOf(a), join: addressesOf(a), host: false, keep: false })
   await counterAt(b).increment()
   await b.backup(join(tempDir(), 'all'))
+  await c.restartActor('Counter', 'c', { force: true })
+  await b.deleteActor('Counter', 'c', { keepName: true })
   await b.deleteActor('Counter', 'c')
+  await expect(b.deleteActor('Counter', 'c')).rejects.toThrow('no actor')
   for (const deed of [
     () => b.invite(),
     () => b.rotateSecret(),
@@ -307,6 +316,8 @@ test('a host manages actors, and cannot decide who belongs', async () => {
   expect(audit.slice(1)).toEqual([
     'b got the role host with an invite of a',
     'c got the role admin with the secret',
+    'c killed Counter/c',
+    'b deleted Counter/c, and kept its name',
     'b deleted Counter/c',
     'a rotated the secret',
     'a expelled c, and rotated the secret',
@@ -342,7 +353,7 @@ test('a running peer follows its role up and down, and no call is lost', async (
   await a.setRole('c', 'host')
   await soon(() => expect(insideOf(a).driver.pointer!.keepers).toHaveLength(3))
   await increment()
-  expect(c.status().actorsHere).toBeGreaterThan(0)
+  await soon(() => expect(c.status().actorsHere).toBeGreaterThan(0))
   await a.setRole('c', 'call')
   expect(await increment()).toEqual(names.map(() => 2))
   await isWhole([a, b, c])

@@ -13,7 +13,6 @@ import {
   object,
   optional,
   type Reader,
-  record,
   text,
   where,
 } from '../../../checkpoint/shapes.ts'
@@ -51,6 +50,8 @@ export type ControlledNode = Pick<
   | 'createActor'
   | 'restartActor'
   | 'deleteActor'
+  | 'deleteType'
+  | 'erase'
   | 'backup'
   | 'backupPeer'
   | 'restoreActor'
@@ -151,7 +152,7 @@ export const ROUTES = {
     }),
   ),
   'POST /v1/create': operation(
-    { ...actor, init: list(anything), options: optional(record(text(), anything)) },
+    { ...actor, init: list(anything) },
     ORDER_MS,
     (node, { type, name, ...options }) => node.createActor(type, name, options),
   ),
@@ -159,6 +160,9 @@ export const ROUTES = {
     { ...actor, force: optional(flag) },
     ORDER_MS,
     (node, { type, name, ...options }) => node.restartActor(type, name, options),
+  ),
+  'POST /v1/delete-type': operation({ type: actor.type }, ORDER_MS, (node, { type }) =>
+    node.deleteType(type),
   ),
   'POST /v1/delete': operation(
     { ...actor, force: optional(flag), keepName: optional(flag) },
@@ -199,6 +203,7 @@ export const ROUTES = {
     node.terminateWorkflow(type, name, id),
   ),
 
+  'POST /v1/erase': operation({ check: optional(flag) }, COPY_MS, (node, { check }) => node.erase({ check })),
   'POST /v1/backup': operation({ file }, COPY_MS, (node, { file }) => node.backup(file)),
   'POST /v1/backup-peer': operation({ file }, ANSWER_MS, (node, { file }) => node.backupPeer(file)),
   'POST /v1/restore-actor': operation({ ...actor, file }, COPY_MS, (node, { file, type, name }) =>

@@ -243,22 +243,22 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
   })
 
   test('a loss accounts for every actor', PATIENCE, async () => {
-    const actors = [
-      { actor: 'Note/gone', outcome: 'dead', detail: 'no <b>copy</b> was left' },
-      { actor: 'Note/a', outcome: 'recovered', detail: `on ${node.peerId}` },
-      { actor: 'Note shard 7', count: 40, outcome: 'recovered', detail: 'elsewhere' },
+    const shards = [
+      { shard: 'Note/gone', count: 1, outcome: 'lost', detail: 'no <b>copy</b> was left' },
+      { shard: 'Note shard 3', count: 1, outcome: 'recovered', detail: `on ${node.peerId}` },
+      { shard: 'Note shard 7', count: 40, outcome: 'recovered', detail: 'elsewhere' },
     ]
     const json = [
-      { id: 1, kind: 'lost', at: 0, boot: `${node.peerId}/1`, cause: 'silent', actors, more: 300 },
+      { id: 1, kind: 'lost', at: 0, boot: `${node.peerId}/1`, cause: 'silent', shards, more: 300 },
     ]
     await page.route('**/v1/reports', (route) => route.fulfill({ json }))
     await open('Reports')
     await see('berlin was lost, and is back')
-    await page.getByText('1 actor dead').click()
+    await page.getByText('1 actor lost').click()
     await see('no <b>copy</b> was left; now deleted')
     await page.getByText('41 actors recovered').click()
     await see('40 actors of Note shard 7')
-    await see('on berlin; now running on berlin')
+    await see('1 actor of Note shard 3 on berlin')
     await see('300 more actors recovered')
     expect(wrong).toEqual([])
   })

@@ -2,13 +2,14 @@
 
 import { type PeerId, typeOfActor } from '../../../mesh/ids.ts'
 import type { Member } from '../../../mesh/membership/types.ts'
-import { livingIn, sizeOf } from '../../../mesh/registry/actor-table.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import { livingIn } from '../../../mesh/registry/shard-table.ts'
+import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import type { Runtime } from '../../actors/runtime.ts'
 import type { DiskFigures } from '../../api/figures.ts'
 import type { MeshNode } from '../../api/node.ts'
 import type { Risk } from '../../api/status.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
+import { type PlacedActor, partsOf, stateOf } from '../observe/placed-actor.ts'
 import type { Readiness } from '../observe/readiness.ts'
 
 /** The calls of all actors of one type here. */
@@ -74,7 +75,7 @@ export function countHeadChanges(node: Pick<MeshNode, 'on'>): () => number {
 export async function peerState(parts: PeerStateParts): Promise<PeerState> {
   const { driver, runtime, disk, warnings, headChanges } = parts
   const living = driver.members().filter(({ liveness }) => liveness === 'alive' || liveness === 'suspect')
-  const groups = [...(driver.registry?.actors.values() ?? [])]
+  const shards = [...(driver.registry?.shards.values() ?? [])]
   return {
     disk: await disk(),
     isHead: driver.isHead,
@@ -83,8 +84,8 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
     risks: parts.risks(),
     members: living.length,
     wrongClocks: living.filter(({ description }) => description.clockAheadMs !== undefined).length,
-    actorsHere: livingIn(groups.filter(({ home }) => home === driver.boot)),
-    registered: byStanding(groups),
+    actorsHere: livingIn(shards.filter(({ home }) => home === driver.boot)),
+    registered: byStanding(shards),
     calls: callsByType(runtime),
     keepersMissing: keepersMissing(driver, living),
     agenda: runtime.agenda,
@@ -93,18 +94,16 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
 }
 
 /** A daemon without a home only waits for its own peer. */
-const standingOf = ({ status, home, options }: ActorEntry): string =>
-  status.kind === 'running' && home === null && options.placement?.peer === undefined
-    ? 'waiting'
-    : status.kind
+const standingOf = (actor: PlacedActor): string =>
+  actor.home === null && actor.options.placement?.peer !== undefined ? actor.status.kind : stateOf(actor)
 
-function byStanding(groups: readonly ActorEntry[]): ReadonlyMap<string, number> {
-  const counts = new Map([
-    ['waiting', 0],
-    ['dead', 0],
-  ])
-  for (const group of groups)
-    counts.set(standingOf(group), (counts.get(standingOf(group)) ?? 0) + sizeOf(group))
+function byStanding(shards: readonly ShardEntry[]): ReadonlyMap<string, number> {
+  const counts = new Map([['waiting', 0]])
+  for (const { actor, count } of shards.flatMap(partsOf)) {
+    const standing = standingOf(actor)
+    // The registry knows only some of the stopped names.
+    if (standing !== 'stopped') counts.set(standing, (counts.get(standing) ?? 0) + count)
+  }
   return counts
 }
 

@@ -8,6 +8,7 @@ import { BadInputError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { actorStatus } from './node-status.ts'
+import { placedAsFound } from './placed-actor.ts'
 
 const OPTIONS: Readonly<Record<keyof ActorQuery, true>> = {
   type: true,
@@ -41,7 +42,7 @@ export async function actorPage(driver: MeshDriver, runtime: Runtime, query: Act
     limit: limit + 1,
   })
   return {
-    actors: found.slice(0, limit).map((entry) => actorStatus(entry, driver, runtime)),
+    actors: found.slice(0, limit).map((entry) => actorStatus(placedAsFound(entry), driver, runtime)),
     next: found.length > limit ? found[limit - 1]?.key : undefined,
     ...(unreadable.length > 0 && { unreadable }),
   }

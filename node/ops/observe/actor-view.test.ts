@@ -60,7 +60,7 @@ async function two(): Promise<{ host: MeshNode; other: MeshNode }> {
   return { host, other: await start({ name: 'other', actors: {}, invite: await host.invite() }) }
 }
 
-test('a peer without the class reads states: of a busy actor, as of a record, and of a stopped one', async () => {
+test('a peer without the class reads states: of a busy actor, and as of a record', async () => {
   const { host, other } = await two()
   const cart = host.actor(Cart, 'ada')
   await cart.add('tea')
@@ -78,8 +78,6 @@ test('a peer without the class reads states: of a busy actor, as of a record, an
   expect((await other.actorState('Cart', 'ada')).state).toEqual({ lines: ['tea', 'cups'] })
   expect((await other.actorState('Cart', 'ada', { record })).state).toEqual({ lines: ['tea'] })
   await expect(other.actorState('Cart', 'nobody')).rejects.toMatchObject({ code: 'BAD_INPUT' })
-  await host.deleteActor('Cart', 'ada', { keepName: true })
-  expect((await other.actorState('Cart', 'ada')).state).toEqual({ lines: ['tea', 'cups'] })
 })
 
 test('the state of an encrypted actor needs the key', async () => {
@@ -96,7 +94,7 @@ test('the state of an encrypted actor needs the key', async () => {
   expect(figures).not.toContain('too many')
 })
 
-test('explains actors that cannot start, have no home, or have ended', async () => {
+test('explains actors that were not created, have no home, or have ended', async () => {
   const { host, other } = await two()
   await expect(host.actor(Broken, 'x').ping()).rejects.toThrow('no database')
   const picky = host.actor(Picky, 'x').with({ timeoutMs: 500 }).ping()
@@ -111,9 +109,7 @@ test('explains actors that cannot start, have no home, or have ended', async () 
   await host.deleteActor('Cart', 'ada', { keepName: true })
   await vi.waitFor(async () => {
     const first = async (type: string, name: string) => (await other.explainActor(type, name)).sentences[0]
-    expect(await first('Broken', 'x')).toContain(
-      'Broken/x has ended for good: its constructor failed: Error: no database',
-    )
+    await expect(first('Broken', 'x')).rejects.toThrow('there is no actor')
     expect(await first('Picky', 'x')).toContain('because it has no home: needs a peer with gpu=yes')
     expect(await first('Cart', 'ada')).toBe('Cart/ada was stopped, and answers no calls.')
   })

@@ -13,8 +13,6 @@ import {
 } from '../../../mesh/ids.ts'
 import { knownNames, withNames } from '../../../mesh/peer-names.ts'
 import { hasKey, hasLabels } from '../../../mesh/placement/candidates.ts'
-import { viewOf } from '../../../mesh/registry/shards.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import type { Saved } from '../../actors/activation/activation-log.ts'
 import { type ActivityDetails, IDLE } from '../../actors/activation/activity.ts'
 import { DEAD_LETTERS } from '../../actors/agenda/failed-work.ts'
@@ -23,7 +21,6 @@ import type { DeadLetter } from '../../api/dead-letters.ts'
 import { BadInputError } from '../../api/errors.ts'
 import type { MethodFigures } from '../../api/figures.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../../api/inspection.ts'
-import type { ActorStatus } from '../../api/status.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { question } from '../../driver/mesh-handle.ts'
 import { live } from '../../driver/presence.ts'
@@ -34,6 +31,8 @@ import { agendaText, timelines } from './agenda-text.ts'
 import { explain, type SeenActor } from './explain.ts'
 import { ANSWER_MS, FIGURES } from './figures-schema.ts'
 import { roughly } from './lasting-troubles.ts'
+import { actorStatus } from './node-status.ts'
+import { type PlacedActor, placedActor, placedAsFound } from './placed-actor.ts'
 
 /** Actors that wait for each other in a row: more would not help anybody. */
 const MOST_STEPS = 6
@@ -42,9 +41,8 @@ const WORKFLOWS_MS = 5000
 
 export interface ActorViewInit {
   readonly driver: MeshDriver
-  readonly runtime: Pick<Runtime, 'inspection' | 'deadLetters' | 'directory'>
+  readonly runtime: Runtime
   readonly clock: Clock
-  readonly statusOf: (actor: ActorKey) => ActorStatus | undefined
 }
 
 const key = text<ActorKey>(10_000)
@@ -128,13 +126,9 @@ export class ActorView {
     const { driver } = this.#init
     checkHost(driver, 'looking into an actor')
     const actor = actorKey(type, name)
-    const entry = await this.#init.runtime.directory.entryOf(actor).catch((error: unknown) => {
-      // What keeps everybody from knowing whether it exists is what has to be explained.
-      const view = error instanceof BadInputError ? undefined : viewOf(driver.registry, actor)
-      return view ?? Promise.reject(error)
-    })
     const reading = this.#workflowsOf(actor)
-    const chain: SeenActor[] = [await this.#see(entry)]
+    const chain: SeenActor[] = [await this.#find(actor)]
+    const { entry } = chain[0]!
     for (let next = this.#nextOf(chain); next !== undefined; next = this.#nextOf(chain))
       chain.push(await this.#see(next))
     const peers = live(driver)
@@ -152,7 +146,6 @@ export class ActorView {
       isLive: (peer) => here.has(peer),
       nameOf,
       reports: driver.registry?.reports ?? [],
-      shard: driver.registry?.actors.has(actor) ? undefined : driver.registry?.actors.shardOf(actor),
       methods: await this.#methodsOf(chain[0]!),
       deadLetters: await this.#deadLettersOf(actor),
       now: this.#init.clock.wall(),
@@ -162,6 +155,22 @@ export class ActorView {
       ...explained,
       ...(workflows && { workflows }),
       sentences: explained.sentences.map((sentence) => withNames(sentence, nameOf)),
+    }
+  }
+
+  async #find(actor: ActorKey): Promise<SeenActor> {
+    const { driver, runtime } = this.#init
+    try {
+      return await this.#see(placedAsFound(await runtime.directory.entryOf(actor)))
+    } catch (error) {
+      const placed = placedActor(driver.registry, actor)
+      if (placed === undefined) throw error
+      const seen = await this.#see(placed)
+      // What keeps everybody from knowing whether it exists is what has to be explained.
+      if (!(error instanceof BadInputError)) return seen
+      const { calls, status } = seen
+      if (!status.cause && !calls?.waiting && !calls?.running.length && !calls?.saving) throw error
+      return { ...seen, isUncreated: true }
     }
   }
 
@@ -178,7 +187,7 @@ export class ActorView {
   /** None if the actor that keeps them does not answer: the trouble to explain may be just that. */
   async #deadLettersOf(actor: ActorKey): Promise<readonly DeadLetter[]> {
     const { driver, runtime } = this.#init
-    if (driver.registry?.actors.get(DEAD_LETTERS)?.notice === undefined) return []
+    if (driver.registry?.shards.get(DEAD_LETTERS)?.notices === undefined) return []
     return runtime.deadLetters.list({ actor }, DEAD_LETTERS_MS).catch(() => [])
   }
 
@@ -192,17 +201,17 @@ export class ActorView {
   }
 
   /** The actor for which the last one waits, unless that one is known already. */
-  #nextOf(chain: readonly SeenActor[]): ActorEntry | undefined {
+  #nextOf(chain: readonly SeenActor[]): PlacedActor | undefined {
     const last = chain.at(-1)!
     const isKnown = chain.findIndex(({ entry }) => entry.key === last.entry.key) < chain.length - 1
     const next = last.calls?.running[0]?.waitsFor[0]
     if (isKnown || next === undefined || chain.length >= MOST_STEPS) return undefined
-    return viewOf(this.#init.driver.registry, next as ActorKey)
+    return placedActor(this.#init.driver.registry, next as ActorKey)
   }
 
-  async #see(entry: ActorEntry): Promise<SeenActor> {
-    const { driver, statusOf } = this.#init
-    const status = statusOf(entry.key)!
+  async #see(entry: PlacedActor): Promise<SeenActor> {
+    const { driver, runtime } = this.#init
+    const status = actorStatus(entry, driver, runtime)
     const isLost = entry.home !== null && !live(driver).some(({ boot }) => boot === entry.home)
     const recovery = isLost ? await this.#recoveryOf(entry.home!) : ''
     const seen = { entry, status, calls: undefined, problem: '', silence: '', isLost, recovery }
@@ -213,7 +222,7 @@ export class ActorView {
       const named = running.map(({ by, ...run }) => ({ ...run, by: by.includes('/') ? by : nameOf(by) }))
       return { ...seen, problem, calls: { ...calls, running: named } }
     } catch (error) {
-      const now = viewOf(driver.registry, entry.key)
+      const now = placedActor(driver.registry, entry.key)
       if (now !== undefined && now.epoch > entry.epoch) return this.#see(now) // it has moved meanwhile
       return { ...seen, silence: messageOf(error) }
     }
@@ -227,14 +236,14 @@ export class ActorView {
     return answer?.waitingFor ?? ''
   }
 
-  #look({ key, home }: ActorEntry): Promise<ActivityDetails> {
+  #look({ key, home }: PlacedActor): Promise<ActivityDetails> {
     return this.#init.driver.ask(peerOfBoot(home!), LOOK, key, ANSWER_MS)
   }
 
   /** Has the host write what it put off, and asks what the log still lacks. Undefined if the actor has no host. */
   async #newestAt(actor: ActorKey): Promise<Newest | undefined> {
     const { driver } = this.#init
-    const entry = viewOf(driver.registry, actor)
+    const entry = placedActor(driver.registry, actor)
     if (entry === undefined || entry.home === null) return undefined
     const host: PeerId = peerOfBoot(entry.home)
     try {

@@ -1,18 +1,19 @@
 import { expect, test } from 'vitest'
-import { actorKey, bootId, peerId } from '../../../mesh/ids.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import { actorKey, bootId, peerId, shardKey } from '../../../mesh/ids.ts'
 import type { CallsNow } from '../../api/inspection.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import { explain, type Known, type SeenActor } from './explain.ts'
+import type { PlacedActor } from './placed-actor.ts'
 
 const ref = (name: string) => ({ peerId: name, name })
 const IDLE: CallsNow = { waiting: 0, waitingMs: 0, saving: 0, savingMs: 0, running: [] }
 
-const entry = (name: string, more: Partial<ActorEntry> = {}): ActorEntry => ({
+const entry = (name: string, more: Partial<PlacedActor> = {}): PlacedActor => ({
   key: actorKey('Cart', name),
-  incarnation: 1,
-  options: { maxRestarts: -1, class: { keepers: 3 }, labels: {} },
-  init: new Uint8Array(),
+  shard: shardKey('Cart', 7),
+  options: { class: { keepers: 3 }, labels: {} },
+  trials: [],
+  notice: undefined,
   epoch: 1,
   home: bootId(peerId('one'), '00'),
   sources: [],
@@ -116,31 +117,32 @@ test('a lost host: what its recovery waits for, and nothing about more copies', 
   expect(advice[0]).toMatch(/^Start one again/)
 })
 
-test('a start that fails says how often it was tried, and when the actor is halted', () => {
+test('a start that fails says why, and when it is tried again', () => {
   const failing = entry('a', {
-    failures: { count: 2, cause: 'onActivate failed: no database' },
-    options: { ...entry('a').options, maxRestarts: 3 },
+    notice: { status: 'failing', text: 'onActivate failed: no database' },
   })
   const status = { status: 'waiting', cause: 'onActivate failed: no database' } as const
   expect(explain(known([seen('a', { entry: failing }, status)])).sentences[0]).toBe(
-    'Cart/a answers no calls, because it does not start: onActivate failed: no database. This was tried 2 times, and is tried again within 15 s. After 2 more failures it is halted.',
+    'Cart/a answers no calls, because it does not start: onActivate failed: no database. It is tried again within 15 s.',
   )
 })
 
 test('what happened to it: the last loss of a host, with its outcome', () => {
   const boot = bootId(peerId('two'), '00')
-  const actors = [{ actor: actorKey('Cart', 'a'), outcome: 'recovered', detail: 'up to record 2' }] as const
+  const shards = [
+    { shard: shardKey('Cart', 7), count: 1, outcome: 'recovered', detail: 'up to record 2' },
+  ] as const
   const report = {
     id: 1,
     kind: 'lost',
     at: 40_000,
     boot,
     cause: 'its peer is dead',
-    actors,
+    shards,
     more: 0,
   } as const
   const { sentences } = explain(known([seen('a', {}, { restarts: 1 })], { reports: [report] }))
   expect(sentences.at(-1)).toBe(
-    'It was restarted 1 time. 60 s ago, two was lost (its peer is dead): recovered, up to record 2.',
+    'Its shard has been through 1 crash. 60 s ago, two was lost (its peer is dead): recovered, up to record 2.',
   )
 })

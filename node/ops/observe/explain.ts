@@ -2,19 +2,19 @@
 
 import type { PeerId } from '../../../mesh/ids.ts'
 import { majority } from '../../../mesh/quorum.ts'
-import { isHalted } from '../../../mesh/registry/endings.ts'
-import type { ActorEntry, Report } from '../../../mesh/registry/types.ts'
-import { START_MOST_MS } from '../../actors/activation/restarts.ts'
+import type { Report } from '../../../mesh/registry/types.ts'
+import { START_MOST_MS } from '../../actors/activation/activator.ts'
 import type { DeadLetter } from '../../api/dead-letters.ts'
 import type { MethodFigures } from '../../api/figures.ts'
 import type { ActorExplained, CallsNow } from '../../api/inspection.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import { roughly } from './lasting-troubles.ts'
+import type { PlacedActor } from './placed-actor.ts'
 import { errorsOf } from './summary.ts'
 
 /** One actor, as its host and this peer's registry show it. */
 export interface SeenActor {
-  readonly entry: ActorEntry
+  readonly entry: PlacedActor
   readonly status: ActorStatus
   /** Undefined if it has no host, or the host does not answer. */
   readonly calls: CallsNow | undefined
@@ -22,6 +22,8 @@ export interface SeenActor {
   readonly problem: string
   /** Why its host said nothing; empty if it did, or if there is none. */
   readonly silence: string
+  /** Its first call is running, waits, or cannot run. */
+  readonly isUncreated?: true
   /** Its host is lost. */
   readonly isLost: boolean
   /** What the recovery of its host waits for; empty if that is not known. */
@@ -37,8 +39,6 @@ export interface Known {
   readonly isLive: (peer: string) => boolean
   readonly nameOf: (peer: string) => string
   readonly reports: readonly Report[]
-  /** The key of its shard, if it is a member. Reports name only some members. */
-  readonly shard?: string | undefined
   /** What its host has counted for the methods of its type. */
   readonly methods: readonly MethodFigures[]
   /** Those to it and from it. */
@@ -102,7 +102,7 @@ const no = (sentence: string, advice?: string): Answering => ({
 /** Whether it answers now, and if not, why. */
 function answering(seen: SeenActor, { isLive }: Known): Answering {
   const { entry, status, calls, problem, silence } = seen
-  const { key, failures } = entry
+  const { key, notice } = entry
   const { cause = '' } = status
   switch (status.status) {
     case 'stopped':
@@ -110,17 +110,10 @@ function answering(seen: SeenActor, { isLive }: Known): Answering {
         `${key} was stopped, and answers no calls.`,
         `"mesh create ${key}" makes a new actor of this name.`,
       )
-    case 'dead':
-      return no(
-        `${key} has ended for good: ${ended(cause)}`,
-        `Correct the cause first. Then "mesh delete ${key}" frees the name, and the next call makes a new actor.`,
-      )
-    case 'stopping':
-      return no(`${key} is being stopped, and answers no new calls.`)
     case 'moving':
       return no(`${key} is moving to another peer, and answers again when it is there.`)
     case 'waiting': {
-      if (isHalted(entry))
+      if (notice?.status === 'halted')
         return no(
           `${key} answers no calls: ${ended(cause)}`,
           `Correct the cause first. Then run "mesh restart ${key}".`,
@@ -130,9 +123,9 @@ function answering(seen: SeenActor, { isLive }: Known): Answering {
           `${key} answers no calls, because it has no home: ${ended(cause || 'it gets one in a moment')}`,
           cause ? 'Start a peer that has what is missing. The actor gets its home by itself.' : undefined,
         )
-      if (!failures?.cause) return no(`${key} answers no calls: ${ended(cause)}`)
+      if (notice === undefined) return no(`${key} answers no calls: ${ended(cause)}`)
       return no(
-        `${key} answers no calls, because it does not start: ${ended(cause)} ${tries(entry)}`,
+        `${key} answers no calls, because it does not start: ${ended(cause)} It is tried again within ${roughly(START_MOST_MS)}.`,
         'Correct the class or what it needs, and start its peers with that. The state is kept.',
       )
     }
@@ -145,7 +138,7 @@ function answering(seen: SeenActor, { isLive }: Known): Answering {
       `${key} answers no calls, because a majority of its ${status.keepers.length} keepers must be here: ${some(away)} ${are(away)} lost.`,
       `Start ${some(away)} again. The calls that wait are answered then.`,
     )
-  if (entry.trials?.some(({ lost }) => lost > 1))
+  if (entry.trials.some(({ lost }) => lost > 1))
     return { answers: true, sentence: `${key} answers calls, except for one: ${ended(cause)}` }
   if (cause || problem) return no(`${key} answers no calls: ${ended(cause || problem)}`)
   if (silence)
@@ -191,14 +184,6 @@ function busy(key: string, calls: CallsNow | undefined): Answering {
   return saving > 0 && longest === undefined
     ? { answers: true, sentence: `${key} answers calls as soon as enough keepers have its last changes.` }
     : { answers: true, sentence: `${key} answers calls.` }
-}
-
-function tries({ failures, options }: ActorEntry): string {
-  const { count: failed = 0 } = failures ?? {}
-  const left = options.maxRestarts - failed
-  const end =
-    options.maxRestarts < 0 ? '' : ` After ${count(Math.max(1, left + 1), 'more failure')} it is halted.`
-  return `This was tried ${count(failed, 'time')}, and is tried again within ${roughly(START_MOST_MS)}.${end}`
 }
 
 function deadLetters({ deadLetters: all, now }: Known): readonly string[] {
@@ -249,10 +234,11 @@ function place({ entry, status }: SeenActor, { able }: Known): readonly string[]
 }
 
 /** Who keeps it, and whether copies are missing. */
-function copies({ entry, status }: SeenActor, { isLive, canKeep }: Known): readonly string[] {
+function copies({ entry, status, isUncreated }: SeenActor, { isLive, canKeep }: Known): readonly string[] {
+  if (isUncreated) return ['It does not exist until a first call has succeeded.']
   const { keepers, keepersWanted, status: now } = status
   const hasState = entry.home !== null || entry.sources.length > 0
-  if (now === 'stopped' || now === 'dead' || !hasState) return []
+  if (now === 'stopped' || !hasState) return []
   const here = keepers.filter(({ peerId }) => isLive(peerId)).map(({ name }) => name)
   const away = keepers.filter(({ peerId }) => !isLive(peerId)).map(({ name }) => name)
   const lost =
@@ -273,19 +259,18 @@ function copies({ entry, status }: SeenActor, { isLive, canKeep }: Known): reado
 const moreKeepers = ({ status }: SeenActor, { canKeep, isLive }: Known): readonly string[] =>
   canKeep < status.keepersWanted &&
   status.keepers.every(({ peerId }) => isLive(peerId)) &&
-  !['stopped', 'dead'].includes(status.status)
+  status.status !== 'stopped'
     ? [`Start ${count(status.keepersWanted - canKeep, 'more peer')}, so that the loss of one does no harm.`]
     : []
 
 /** What happened to it. */
-function history({ entry, status }: SeenActor, { reports, shard, nameOf, now }: Known): readonly string[] {
-  const blamed = (entry.trials ?? []).filter(({ lost }) => lost === 1)
+function history({ entry, status }: SeenActor, { reports, nameOf, now }: Known): readonly string[] {
+  const blamed = entry.trials.filter(({ lost }) => lost === 1)
   const tried = blamed.map(
     ({ method }) =>
       `Its host was lost while ${method || 'it started'}${method ? ' ran' : ''}, so this is tried alone next.`,
   )
-  const lineIn = ({ actors }: Report) =>
-    actors.find(({ actor }) => actor === entry.key) ?? actors.find(({ actor }) => actor === shard)
+  const lineIn = ({ shards }: Report) => shards.find(({ shard }) => shard === entry.shard)
   const last = reports.findLast(lineIn)
   const outcome = last && lineIn(last)
   const when = last && `${roughly(Math.max(0, now - last.at))} ago`
@@ -293,8 +278,9 @@ function history({ entry, status }: SeenActor, { reports, shard, nameOf, now }: 
     last && outcome
       ? ` ${when}, ${nameOf(last.boot.split('/')[0] as PeerId)} was lost (${last.cause}): ${outcome.outcome}, ${ended(outcome.detail)}`
       : ''
-  if (status.restarts === 0 && loss === '') return tried
-  return [`It was restarted ${count(status.restarts, 'time')}.${loss}`, ...tried]
+  const crashes =
+    status.restarts === 0 ? '' : `Its shard has been through ${count(status.restarts, 'crash', 'crashes')}.`
+  return [`${crashes}${loss}`.trim(), ...tried].filter(Boolean)
 }
 
 export const count = (n: number, one: string, many = `${one}s`): string => `${n} ${n === 1 ? one : many}`

@@ -1,23 +1,19 @@
 // What is wrong with the mesh, as this peer sees it: lost majorities, and actors that wait.
 
 import { whoLacks } from '../../../mesh/features.ts'
-import { isShard, peerOfBoot } from '../../../mesh/ids.ts'
+import { isHashed, peerOfBoot, typeOfActor } from '../../../mesh/ids.ts'
 import { describeDamage } from '../../../mesh/logs/damage.ts'
 import { knownNames, withNames } from '../../../mesh/peer-names.ts'
-import { namesIn, sizeOf } from '../../../mesh/registry/actor-table.ts'
-import { isHalted, whyHalted } from '../../../mesh/registry/endings.ts'
-import { viewOf } from '../../../mesh/registry/shards.ts'
+import { actorsIn } from '../../../mesh/registry/reports.ts'
 import { isSetAside } from '../../../mesh/registry/trials.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { setAside } from '../../actors/activation/trials.ts'
 import { DEAD_LETTERS } from '../../actors/agenda/failed-work.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { live, missingRegistryKeepers } from '../../driver/presence.ts'
+import { count } from './explain.ts'
 import { roughly, type Trouble } from './lasting-troubles.ts'
+import { type PlacedActor, partsOf } from './placed-actor.ts'
 import { risksOf } from './risks.ts'
-
-export const isHomeless = ({ status, home }: ActorEntry): boolean =>
-  status.kind === 'running' && home === null
 
 /** The first peer that returns has to reach the others. After this long it shows which ones are missing. */
 const REACHING_MS = 5000
@@ -72,7 +68,7 @@ export function meshTroubles(driver: MeshDriver, uptimeMs: number): readonly Tro
         over: `${actors} do not wait any more`,
       })
   }
-  const letters = registry?.actors.get(DEAD_LETTERS)?.notice
+  const letters = registry?.shards.get(DEAD_LETTERS)?.notices?.[0]?.text
   if (letters !== undefined)
     troubles.push({
       key: 'dead letters',
@@ -144,38 +140,43 @@ const unintendedRisks = (driver: MeshDriver): readonly Trouble[] =>
     }))
 
 /** A daemon only ever waits for its own peer, and the list of members shows whether that is away. */
-const isBound = ({ options }: ActorEntry): boolean => options.placement?.peer !== undefined
+const isBound = ({ options }: PlacedActor): boolean => options.placement?.peer !== undefined
 
 /** `mesh status` names this many waiting actors; `mesh actors` lists all. */
 const WAITING_LISTED = 3
 
 function waitingActors(driver: MeshDriver): readonly Trouble[] {
-  let more = 0
-  const listed: string[] = []
-  for (const actor of driver.registry?.actors.unusual() ?? []) {
-    if (actor.status.kind !== 'running' || (isHomeless(actor) && isBound(actor))) continue
-    const blamed = actor.trials?.flatMap((trial) => trial.actor ?? []) ?? []
-    for (const name of new Set([...namesIn(actor), ...blamed])) {
-      const why =
-        isShard(name) && !isHomeless(actor) ? '' : whyItWaits(viewOf(driver.registry, name)!, driver)
-      if (why !== '' && listed.length < WAITING_LISTED) listed.push(why)
-      else if (why !== '') more += isShard(name) ? sizeOf(actor) - actor.census!.known.length : 1
-    }
-  }
+  const waiting = (driver.registry?.shards.unusual() ?? [])
+    .flatMap(partsOf)
+    .map((part) => ({ ...part, why: whyItWaits(part.actor, driver) }))
+    .filter(({ why, count }) => why !== '' && count > 0)
+  // The shards of a type usually wait for the same reason, and share one sentence.
+  const alike = Map.groupBy(waiting, ({ actor: { key }, why }) =>
+    isHashed(key) ? `${typeOfActor(key)} ${why}` : key,
+  )
+  const lines = Array.from(alike.values(), (parts) => {
+    const { actor, why } = parts[0]!
+    const size = actorsIn(parts)
+    const type = typeOfActor(actor.key)
+    const who = isHashed(actor.key)
+      ? count(size, `${type} actor waits`, `${type} actors wait`)
+      : `${actor.key} waits`
+    return { count: size, text: actor.home === null ? `${who} for a home: ${why}` : why }
+  })
+  const listed = lines.slice(0, WAITING_LISTED).map(({ text }) => text)
+  const more = actorsIn(lines.slice(WAITING_LISTED))
   if (more > 0) listed.push(`${more} more actors wait. "mesh actors" lists them`)
   const trouble = { key: 'waiting', code: 'ACTORS_WAIT', over: 'no actor waits any more' }
   return listed.map((text) => ({ ...trouble, text }))
 }
 
 /** Empty if it does not, or is about to get a home. */
-function whyItWaits(actor: ActorEntry, driver: MeshDriver): string {
-  const { key, trials = [], failures } = actor
-  if (isHalted(actor)) return `${key} waits: ${whyHalted(actor)}`
-  if (isHomeless(actor)) {
-    const why = driver.whyNoHome(key)
-    return why && `${key} waits for a home: ${why}`
-  }
+function whyItWaits(actor: PlacedActor, driver: MeshDriver): string {
+  const { key, shard, home, trials, notice } = actor
+  if (notice?.status === 'stopped') return ''
+  if (home === null) return isBound(actor) ? '' : driver.whyNoHome(shard)
+  if (notice?.status === 'halted') return `${key} waits: ${notice.text}`
   const aside = trials.find(isSetAside)
   if (aside !== undefined) return setAside(actor, aside)
-  return failures?.cause ? `${key} does not start: ${failures.cause}` : ''
+  return notice ? `${key} does not start: ${notice.text}` : ''
 }

@@ -5,6 +5,7 @@ import {
   type ActorKey,
   type BootId,
   indexOfShard,
+  isHashed,
   nameOfActor,
   type PeerId,
   peerOfBoot,
@@ -14,15 +15,13 @@ import type { Keeper } from '../../../mesh/log-types.ts'
 import type { PeerDescription } from '../../../mesh/membership/types.ts'
 import { knownNames, withNames } from '../../../mesh/peer-names.ts'
 import { isExpelled, memberOf } from '../../../mesh/registry/access.ts'
-import { livingIn, sizeOf } from '../../../mesh/registry/actor-table.ts'
 import { wholeKeepers } from '../../../mesh/registry/archived.ts'
 import { sameClass } from '../../../mesh/registry/class.ts'
-import { isHalted, whyHalted } from '../../../mesh/registry/endings.ts'
-import { memberEntry, viewOf } from '../../../mesh/registry/shards.ts'
+import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import { isSetAside } from '../../../mesh/registry/trials.ts'
-import type { ActorEntry, Source } from '../../../mesh/registry/types.ts'
+import type { Source } from '../../../mesh/registry/types.ts'
 import { amountOf, type Resources } from '../../../mesh/resources.ts'
-import { START, setAside } from '../../actors/activation/trials.ts'
+import { setAside } from '../../actors/activation/trials.ts'
 import type { Runtime } from '../../actors/runtime.ts'
 import { isReserved } from '../../actors/type/reserved.ts'
 import type { MemberStatus, MissingLink, NodeStatus, ResourceStatus } from '../../api/node.ts'
@@ -31,8 +30,8 @@ import type { MeshDriver } from '../../driver/driver.ts'
 import { live, missingRegistryKeepers } from '../../driver/presence.ts'
 import { encryptionStatus } from '../../encryption-key.ts'
 import type { LibP2pNetwork } from '../../net/transport/index.ts'
-import { isHomeless } from './mesh-troubles.ts'
 import { missingLinks } from './missing-links.ts'
+import { type PlacedActor, partsOf, placedActor, stateOf } from './placed-actor.ts'
 import { relayedLinks } from './relayed-links.ts'
 import { risksOf, unsoundCopiesOf } from './risks.ts'
 import type { Warnings } from './warnings.ts'
@@ -59,7 +58,7 @@ export function nodeStatus(parts: StatusParts): NodeStatus {
   const { registry, pointer } = driver
   const head = driver.head()
   const { rss, heapUsed } = process.memoryUsage()
-  const groups = [...(registry?.actors.values() ?? [])]
+  const shards = [...(registry?.shards.values() ?? [])]
   const encryption = registry && encryptionStatus(registry)
   return {
     peerId: driver.self,
@@ -71,8 +70,8 @@ export function nodeStatus(parts: StatusParts): NodeStatus {
     generation: generationOf(pointer?.term ?? 0),
     term: pointer ? withinGeneration(pointer.term) : -1,
     members: live(driver).length,
-    actorsHere: livingIn(groups.filter(({ home }) => home === driver.boot)),
-    actorsTotal: livingIn(groups),
+    actorsHere: livingIn(shards.filter(({ home }) => home === driver.boot)),
+    actorsTotal: livingIn(shards),
     countsComplete: areCountsComplete(driver),
     resources: resourcesOf(driver, driver.boot, registry?.peers.get(driver.self)?.resources),
     registryKeepers: pointer?.keepers.length ?? 0,
@@ -90,18 +89,18 @@ export function nodeStatus(parts: StatusParts): NodeStatus {
   }
 }
 
-/** The last births at a lost host are counted when the next home reads its journal (cleaner L2). */
+/** The last creations at a lost host are counted when the next owner reads its journal. */
 function areCountsComplete({ admitted, hearsHead, registry }: MeshDriver): boolean {
   if (!admitted || !hearsHead || registry === undefined) return false
   const isUnread = ({ journal }: Source): boolean => {
     const { status, archive } = registry.journals.get(journal)!
     return status.kind === 'sealed' && archive === undefined
   }
-  return registry.actors
+  return registry.shards
     .values()
     .every(
-      ({ census, home, sources }) =>
-        !census ||
+      ({ key, home, sources }) =>
+        !isHashed(key) ||
         ((home === null || registry.boots.get(home)?.status === 'live') && !sources.some(isUnread)),
     )
 }
@@ -124,7 +123,7 @@ export function memberStatuses(driver: MeshDriver): MemberStatus[] {
     const relay = driver.reach().relayBetween(driver.self, peer)
     return relay ? { relay: peerRef(driver, relay) } : {}
   }
-  const hosted = Map.groupBy(driver.registry?.actors.values() ?? [], ({ home }) => home)
+  const hosted = Map.groupBy(driver.registry?.shards.values() ?? [], ({ home }) => home)
   const { registry } = driver
   const nameOf = knownNames(driver)
   const rightsOf = (peer: PeerId): Pick<MemberStatus, 'role' | 'invitedBy'> => {
@@ -192,51 +191,42 @@ function resourcesOf(
   boot: BootId,
   offered: Resources = {},
 ): Readonly<Record<string, ResourceStatus>> {
-  const used = driver.registry?.actors.at(boot).resources ?? {}
+  const used = driver.registry?.shards.at(boot).resources ?? {}
   return Object.fromEntries(
     Object.entries(offered).map(([name, amount]) => [name, { offered: amount, used: amountOf(used, name) }]),
   )
 }
 
-/** Undefined if this peer knows neither the actor nor its shard. */
+/** Undefined if the name's shard is unused, or is dedicated and has no actor. */
 export function actorStatusOf(
   driver: MeshDriver,
   runtime: Runtime,
   actor: ActorKey,
 ): ActorStatus | undefined {
-  const entry = viewOf(driver.registry, actor)
+  const entry = placedActor(driver.registry, actor)
+  if (driver.registry?.shards.of(actor)?.vacancy === 'vacant' && !entry?.notice) return undefined
   return entry && actorStatus(entry, driver, runtime)
 }
 
 export function groupStatuses(driver: MeshDriver, runtime: Runtime): readonly GroupStatus[] {
   const { registry } = driver
   if (registry === undefined) return []
-  const single = (entry: ActorEntry): GroupStatus => {
-    const { name, durable: _, unsaved: __, ...status } = actorStatus(entry, driver, runtime)
-    return { ...status, count: 1, names: [name] }
-  }
-  return [...registry.actors.values()].flatMap((group) => {
-    const { key, census, trials = [] } = group
-    if (census === undefined) return single(group)
-    const member = (actor: ActorKey): GroupStatus => single(memberEntry(group, { ...group, actor }))
-    // What is set aside concerns one member, and not its shard.
-    const aside = new Set(trials.filter(isSetAside).flatMap(({ actor }) => actor ?? []))
-    const names = census.known.filter((actor) => !aside.has(actor)).map(nameOfActor)
-    const count = Math.max(names.length, sizeOf(group) - aside.size)
-    const shard = { index: indexOfShard(key), of: registry.actors.shards }
-    return [{ ...member(key), shard, count, names }, ...[...aside].map(member)]
+  return [...registry.shards.values()].flatMap(partsOf).map(({ actor, count }) => {
+    const { name, durable: _, unsaved: __, ...status } = actorStatus(actor, driver, runtime)
+    return isHashed(actor.key)
+      ? { ...status, count, shard: { index: indexOfShard(actor.key), of: registry.shards.perType } }
+      : { ...status, count, name }
   })
 }
 
-export function actorStatus(actor: ActorEntry, driver: MeshDriver, runtime: Runtime): ActorStatus {
-  const waiting =
-    isHomeless(actor) || (actor.status.kind === 'running' && (isHalted(actor) || doesNotStart(actor)))
-  const cause = causeOf(actor, waiting, driver, runtime)
+export function actorStatus(actor: PlacedActor, driver: MeshDriver, runtime: Runtime): ActorStatus {
+  const status = stateOf(actor)
+  const cause = status === 'stopped' ? '' : causeOf(actor, driver, runtime)
   return {
     type: typeOfActor(actor.key),
     name: nameOfActor(actor.key),
-    status: waiting ? 'waiting' : actor.status.kind,
-    peer: actor.home ? peerRef(driver, peerOfBoot(actor.home)) : null,
+    status,
+    peer: actor.home && status !== 'stopped' ? peerRef(driver, peerOfBoot(actor.home)) : null,
     epoch: actor.epoch,
     restarts: actor.restarts,
     ...(cause ? { cause } : {}),
@@ -247,15 +237,13 @@ export function actorStatus(actor: ActorEntry, driver: MeshDriver, runtime: Runt
   }
 }
 
-function causeOf(actor: ActorEntry, waiting: boolean, driver: MeshDriver, runtime: Runtime): string {
-  if (actor.status.kind === 'dead') return actor.status.cause
-  if (waiting && isHalted(actor)) return whyHalted(actor)
-  const [aside] = actor.trials?.filter(isSetAside) ?? []
-  if (aside !== undefined && !isHomeless(actor)) return setAside(actor, aside)
-  if (waiting && doesNotStart(actor)) return actor.failures?.cause ?? ''
-  if (waiting) return driver.whyNoHome(actor.key)
-  if (actor.home === driver.boot) return runtime.problemOf(actor.key)
-  return actor.home ? causeOfLost(actor.home, driver) : ''
+function causeOf(actor: PlacedActor, driver: MeshDriver, runtime: Runtime): string {
+  const { key, shard, home, notice, trials } = actor
+  if (notice?.status === 'halted') return notice.text
+  if (home === null) return driver.whyNoHome(shard)
+  const aside = trials.find(isSetAside)
+  if (aside !== undefined) return setAside(actor, aside)
+  return notice?.text ?? (home === driver.boot ? runtime.problemOf(key) : causeOfLost(home, driver))
 }
 
 /** Why actors on that boot do not answer; empty if no reason is known. */
@@ -276,16 +264,12 @@ function causeOfLost(home: BootId, driver: MeshDriver): string {
     : `its host ${name} is lost and being recovered. "mesh status" on ${nameOf(head)} says what is missing`
 }
 
-const doesNotStart = ({ failures, trials }: ActorEntry): boolean =>
-  (failures !== undefined && failures.cause !== '') ||
-  trials?.some((trial) => isSetAside(trial) && trial.method === START.method) === true
-
 /**
  * The keepers that have everything that a recovery of the actor would need. Between a change of home or of keepers and
  * the next copy, this can be more than one journal. Then only peers that keep all of them count.
  * Archives are spread over the mesh for good, so no peer needs to have them all. The part that is worst off counts.
  */
-function keepersOf(driver: MeshDriver, actor: ActorEntry): readonly Keeper[] {
+function keepersOf(driver: MeshDriver, actor: PlacedActor): readonly Keeper[] {
   const { registry } = driver
   if (registry === undefined) return []
   const own = [...registry.journals.values()].filter(

@@ -18,10 +18,10 @@ import { knownNames } from '../../../mesh/peer-names.ts'
 import { type HostCandidate, hasRoom, isOpen, suits } from '../../../mesh/placement/fit.ts'
 import { goesOnAlone, mayKeep } from '../../../mesh/placement/keepers.ts'
 import { majority, meetsEveryMajority } from '../../../mesh/quorum.ts'
-import { livingIn } from '../../../mesh/registry/actor-table.ts'
 import { isOnDisks, wholeKeepers } from '../../../mesh/registry/archived.ts'
 import { sameClass } from '../../../mesh/registry/class.ts'
-import type { ActorEntry, JournalEntry, RegistryState } from '../../../mesh/registry/types.ts'
+import { livingIn } from '../../../mesh/registry/shard-table.ts'
+import type { JournalEntry, RegistryState, ShardEntry } from '../../../mesh/registry/types.ts'
 import { KV_TYPE } from '../../actors/kv/shard.ts'
 import { isReserved } from '../../actors/type/reserved.ts'
 import type { Risk } from '../../api/status.ts'
@@ -188,11 +188,11 @@ export function outageOf(mesh: MeshHandle): string | undefined {
       unrecoverable.add(journal.boot)
   }
   const hasHost = [...here.keys()].some((peer) => registry.peers.get(peer)?.canHost)
-  const waits = ({ home, sources }: ActorEntry): boolean =>
+  const waits = ({ home, sources }: ShardEntry): boolean =>
     !hasHost ||
     (home !== null && unrecoverable.has(home)) ||
     sources.some(({ journal }) => unreadable.has(journal))
-  const groups = [...registry.actors.values()]
+  const groups = [...registry.shards.values()]
   const [waiting, all] = [livingIn(groups.filter(waits)), livingIn(groups)]
   if (waiting === 0 || 2 * waiting < all) return undefined
   return `${waiting} of ${all} actors wait for peers that are away. "mesh status" says what to do`
@@ -217,24 +217,24 @@ const leftKeepers = ({ access }: RegistryState): readonly PeerId[] =>
   access.members.flatMap(({ peer, left }) => (left?.kept ? peer : []))
 
 /** Whose state may be in the journal. Empty if nobody's is. */
-function contentOf(journal: JournalEntry, { actors }: RegistryState): readonly string[] {
+function contentOf(journal: JournalEntry, { shards }: RegistryState): readonly string[] {
   if (journal.status.kind === 'open')
-    return actors
+    return shards
       .alikeAt(journal.boot)
       .flatMap(({ type, options }) => (sameClass(options.class, journal.class) ? titleOf(type) : []))
   // Their homes are copying the others into open journals. Nobody does that for an actor without a home.
-  const waiting = actors
+  const waiting = shards
     .unusual()
     .filter(({ home, sources }) => home === null && sources.some((source) => source.journal === journal.key))
   return waiting.length > 0 ? waiting.map(({ key }) => titleOf(typeOfActor(key))) : [BEING_COPIED]
 }
 
-/** The same for all archives, in one pass over the groups. */
-function contentOfArchives({ actors, journals }: RegistryState): ReadonlyMap<LogKey, ReadonlySet<string>> {
+/** The same for all archives, in one pass over the shards. */
+function contentOfArchives({ shards, journals }: RegistryState): ReadonlyMap<LogKey, ReadonlySet<string>> {
   const titles = new Map<LogKey, Set<string>>()
   for (const { key, archive } of journals.values()) if (archive) titles.set(key, new Set())
   if (titles.size === 0) return titles
-  for (const { key, sources } of actors.values()) {
+  for (const { key, sources } of shards.values()) {
     const title = titleOf(typeOfActor(key))
     for (const { journal } of sources) titles.get(journal)?.add(title)
   }
@@ -368,7 +368,7 @@ function ofHomes({ registry, here }: Seen): readonly Finding[] {
         ...peer,
         live: here.has(peer.peer),
         head: true, // any of them may be the next one
-        occupancy: registry.actors.at(peer.boot),
+        occupancy: registry.shards.at(peer.boot),
       }),
     )
     .filter(isOpen)
@@ -376,7 +376,7 @@ function ofHomes({ registry, here }: Seen): readonly Finding[] {
     const others = hosts.flatMap((host) =>
       host === lost ? [] : { ...host, occupancy: host.occupancy.copy() },
     )
-    return registry.actors.alikeAt(lost.boot).flatMap(({ type, options, version, count }): Finding[] => {
+    return registry.shards.alikeAt(lost.boot).flatMap(({ type, options, version, count }): Finding[] => {
       if (options.placement?.peer !== undefined) return [] // a daemon is meant to end with its peer
       const actor = { ...options, type, version }
       const suitable = others.filter((host) => suits(host, actor))
@@ -389,7 +389,7 @@ function ofHomes({ registry, here }: Seen): readonly Finding[] {
         )
       // One actor stands for all, unless they use something up.
       const takesRoom = options.placement?.resources ?? options.placement?.apartFrom
-      // A shard takes room once, however many members it has.
+      // A shard takes room once, however many actors it has.
       for (let left = takesRoom ? Math.min(count, lost.occupancy.load) : 1; left > 0; left--) {
         const home = suitable.find(({ resources, occupancy }) => hasRoom(actor, resources, occupancy))
         if (home === undefined) return found('the other peers have no room for them. Add a peer that has')

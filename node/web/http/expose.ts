@@ -19,7 +19,10 @@ export interface Access {
   readonly name: string
   /** Undefined for presence. */
   readonly method: string | undefined
-  /** False if a call would make a new actor. */
+  /**
+   * Whether the actor existed a moment ago. An `allow` that reads it is interrupted once and called again, and from then on
+   * costs a round trip to the actor's host. The class option `creates` costs none, and no deletion can come between.
+   */
   readonly exists: boolean
 }
 

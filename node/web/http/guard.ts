@@ -35,6 +35,8 @@ export class Guard {
   readonly settings: Settings
   readonly seats: Seats
   readonly #types = new Map<string, { readonly exposed: Exposed; readonly info: TypeInfo }>()
+  /** Those whose `allow` has read `exists`. The others are spared a round trip to the actor's host. */
+  readonly #readsExists = new Set<Exposed>()
 
   /** Throws BadInputError. */
   constructor(node: MeshNode, settings: Settings) {
@@ -87,10 +89,30 @@ export class Guard {
     return { kind, type: info.name, name, method, isRead, exposed, schemas }
   }
 
-  async allow(user: GatewayUser, { kind, type, name, method, exposed }: Wish): Promise<void> {
-    const exists = await this.node.hasActor(type, name)
-    if ((await exposed.allow(user as never, { kind, name, method, exists })) !== true)
+  async allow(user: GatewayUser, wish: Wish): Promise<void> {
+    if ((await this.#verdict(user, wish)) !== true)
       throw new RequestRefused('FORBIDDEN', 'You may not do this.')
+  }
+
+  /** `exists` is never guessed or cached: a stale `true` would let a client create a deleted actor again. */
+  async #verdict(user: GatewayUser, { kind, type, name, method, exposed }: Wish): Promise<boolean> {
+    const readers = this.#readsExists
+    if (!readers.has(exposed))
+      try {
+        const verdict = await exposed.allow(user as never, {
+          kind,
+          name,
+          method,
+          get exists(): never {
+            readers.add(exposed)
+            throw new Error('the gateway looks up `exists` now, and then calls `allow` again')
+          },
+        })
+        if (!readers.has(exposed)) return verdict // Otherwise it may have caught that error.
+      } catch (error) {
+        if (!readers.has(exposed)) throw error
+      }
+    return exposed.allow(user as never, { kind, name, method, exists: await this.node.hasActor(type, name) })
   }
 
   /** What the schemas make of a client's arguments, with the user in its places. The value of a presence is one argument. */

@@ -35,6 +35,7 @@ const BUSY: Shown = [429, 'OVERLOADED', 'There are too many calls. Try again aft
 
 /** The errors of the mesh about which a client can do something. */
 const SHOWN: ReadonlyMap<string, Shown> = new Map([
+  ['NOT_FOUND', [404, 'NOT_FOUND', 'The actor does not exist.']],
   ['CALL_EXPIRED', [409, 'CALL_EXPIRED', 'The result of this call is no longer known.']],
   ['ACTOR_DIED', [410, 'ACTOR_DIED', 'The actor was stopped or deleted.']],
   ['KEY_REUSED', [422, 'KEY_REUSED', 'This key was used for another call. Choose a new one.']],

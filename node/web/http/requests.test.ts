@@ -40,6 +40,26 @@ describe.each(['attach', 'fetch'])('HTTP through %s', (way) => {
     expect(decodeBody(await echo.text())).toEqual(rich)
   })
 
+  it('needs no host for an `allow` that does not read `exists`', async () => {
+    const { ask, mesh } = await start()
+    await mesh.crash(0)
+    expect((await ask('Room/bob/view')).status).toBe(403)
+  })
+
+  it('does not let a client create a deleted actor again, even if `allow` catches errors', async () => {
+    const { ask, mesh } = await start({
+      allow: (_, access) =>
+        Promise.resolve()
+          .then(() => access.exists)
+          .catch(() => true),
+    })
+    expect((await ask(SAY, '["hi"]')).status).toBe(403)
+    await mesh.node.createActor('Room', 'lobby')
+    expect((await ask(SAY, '["hi"]')).status).toBe(200)
+    await mesh.peer(0).deleteActor('Room', 'lobby')
+    expect((await ask(SAY, '["hi"]')).status).toBe(403)
+  })
+
   it('refuses each kind of wrong request, and changes nothing', async () => {
     const { ask, mesh, errors } = await start()
     const hidden = ['clear', '_clear', 'nothing', 'constructor', '__proto__', 'rewind', 'say/more']

@@ -26,7 +26,7 @@ import {
   SUMMARY,
   TRACES,
 } from '../../../node/actors/messages/journal-questions.ts'
-import { CLAIM, MEMBER } from '../../../node/actors/messages/member-questions.ts'
+import { MEMBER } from '../../../node/actors/messages/member-questions.ts'
 import { pack, readBody } from '../../../node/actors/messages/packed.ts'
 import { fromFrame, toFrame } from '../../../node/actors/messages/remote-error.ts'
 import { readWatchFrame } from '../../../node/actors/messages/watch-frames.ts'
@@ -56,16 +56,7 @@ import {
 } from '../../../node/net/transport/handshake.ts'
 import { FrameQueue } from '../../../node/net/transport/links/frame-queue.ts'
 import { connect, encrypter, secure } from '../../../node/net/transport/test-support/noise-pair.ts'
-import {
-  boot,
-  commands,
-  fact,
-  log,
-  member,
-  peer,
-  samples,
-  shardOptions,
-} from '../../../node/net/transport/test-support/samples.ts'
+import { boot, commands, fact, log, peer, samples } from '../../../node/net/transport/test-support/samples.ts'
 import { FIGURES } from '../../../node/ops/observe/figures-schema.ts'
 import { COPIES } from '../../../node/ops/observe/readiness.ts'
 import { json } from '../envelopes.ts'
@@ -101,7 +92,7 @@ const digestOfWatched = digestOfValue(watched)
 const watchPatches = [[VALUE, viewWith(2)], difference(watched, viewWith(2))].map((patch) =>
   Buffer.from(encode(patch)),
 )
-const query = { actor: 'Room/a', incarnation: 1, epoch: 2, method: 'view', args: encode([50]) }
+const query = { actor: 'Room/a', init: encode([]), epoch: 2, method: 'view', args: encode([50]) }
 const watchFrames = [
   { kind: 'watch', token: 't.1', ask: 1, ...query },
   {
@@ -116,7 +107,17 @@ const watchFrames = [
   },
   { kind: 'got', token: 't.1', ask: 2, n: 7 },
   { kind: 'unwatch', token: 't.1' },
-  { kind: 'news', token: 't.1', n: 8, after: 7, patch: watchPatches[1], record: 5, losses: 0, fresh: 2 },
+  {
+    kind: 'news',
+    token: 't.1',
+    n: 8,
+    after: 7,
+    patch: watchPatches[1],
+    record: 5,
+    incarnation: 1,
+    losses: 0,
+    fresh: 2,
+  },
   { kind: 'over', token: 't.1', why: '', error: toFrame(new RangeError('no such room')) },
 ]
 
@@ -173,7 +174,8 @@ const call = {
   id,
   floors: { own: 1, all: 1 },
   chain: [],
-  ...life,
+  actor,
+  epoch: 2,
   method: 'm',
   args,
   leftMs: 9,
@@ -192,6 +194,7 @@ const errors = [
 const callFrames = [
   call,
   { ...call, lost: 1 },
+  { ...call, incarnation: 1, init: args, asOf: 3 },
   { ...call, key: { name: 'k', digest: 'd', n: 2, floor: 1, isSession: true } },
   {
     ...call,
@@ -213,8 +216,7 @@ const callFrames = [
   ...[
     { kind: 'result', result: args },
     ...errors.map((error) => ({ kind: 'error', error })),
-    { kind: 'moved', incarnation: 1, epoch: 2 },
-    { kind: 'missed', boot: id.caller },
+    { kind: 'retry', why: 'w', isHalted: true, needsInit: true },
     { kind: 'expired', why: 'w', executed: 'no' },
     ...['retry', 'lost', 'waiting'].map((kind) => ({ kind, why: 'w' })),
   ].map((answer) => ({ kind: 'answer', token, answer })),
@@ -238,29 +240,22 @@ const journalFrames = [
   { ...extent, actors: [life.actor] },
   { ...extent, prefix: 'A/', after: '', limit: 5 },
   { ...extent, after: [1, life.actor], limit: 5 },
-  { orders: [1], rows: [[life.actor, [{ ...upTo, order: 1, blocks: [1], wakeAt: 9, isTombstone: false }]]] },
+  {
+    orders: [1],
+    rows: [[life.actor, [{ ...upTo, order: 1, blocks: [1], wakeAt: 9, absence: 'deleted', endedAt: 9 }]]],
+  },
   [[1, life.actor]],
-  [['A shard 1', [[1, 2]]]],
-  { actor: life.actor, shardEpoch: 1, options: shardOptions, init: args, token: 't', isCopy: false },
-  member,
+  [['A shard 1', [[1, 2, 1]]]],
+  { actor, epoch: 1 },
+  { incarnation: 1, absence: 'stopped' },
   { journal: log, indexes: [1] },
   [[1], 'why'],
   [args],
   [line],
 ]
-const journalReaders = [
-  FIND,
-  BLOCKS,
-  LENGTH,
-  HISTORY,
-  TRACES,
-  RANGE,
-  NAMES,
-  DUE,
-  SUMMARY,
-  CLAIM,
-  MEMBER,
-].flatMap(({ body, answer }) => [body, answer] as Reader<unknown>[])
+const journalReaders = [FIND, BLOCKS, LENGTH, HISTORY, TRACES, RANGE, NAMES, DUE, SUMMARY, MEMBER].flatMap(
+  ({ body, answer }) => [body, answer] as Reader<unknown>[],
+)
 
 const figures = {
   peer: { peerId: peer, name: 'n' },
@@ -286,7 +281,7 @@ const figures = {
 
 const sample = (kind: string) => commands.find((command) => command.kind === kind)!
 const other = { peer: '12D3KooWB', boot: '12D3KooWB/1', store: 't' }
-/** Two peers, an invite, a journal, and an actor at the first peer. */
+/** Two peers, an invite, a journal, and a shard of each layout at the first peer. */
 const beginning = [
   ...[{}, other].map((who) => ({
     ...sample('admit'),
@@ -294,7 +289,7 @@ const beginning = [
   })),
   sample('invite'),
   { ...sample('open'), keepers: [other] },
-  { ...sample('create'), home: boot },
+  ...['A/b', 'B/c'].map((name) => ({ kind: 'shard', actor: name, home: boot })),
 ]
 
 /** Applies commands as the head gets them: after the reader of messages has accepted them. */
@@ -307,7 +302,7 @@ function tableAfter(given: unknown): RegistryTable {
   return table
 }
 
-equal(tableAfter(beginning).actors.at(boot as BootId).load, 1, 'the first commands were refused')
+equal(tableAfter(beginning).shards.at(boot as BootId).load, 2, 'the first commands were refused')
 
 const codec = { encode, decode }
 export const registry = tableAfter([...beginning, sample('trying'), sample('recover')])

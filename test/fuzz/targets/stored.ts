@@ -120,6 +120,7 @@ const changes: readonly AgendaChange[] = [
   ['entered', 'l', 5, callKey, 'm', none, 9],
   ['interrupted', 'l'],
   ['ended', 'k'],
+  ['health', { failures: 1, haltedBy: 'why', kills: 1, countedCrashes: 1 }],
 ]
 const patches = [
   [KEYS, [], 'date', [VALUE, 1]],
@@ -133,7 +134,7 @@ const record = (sequence: number, kind: EncodedRecord['head']['kind'], body: Uin
   head: { ...life, sequence, kind },
   body: copy(body),
   note: kind === 'delta' ? 'm' : [[sequence, 'm', boot]],
-  tags: kind === 'snapshot' ? { wakeAt: 9, birth: [2, 1] } : undefined,
+  tags: kind === 'snapshot' ? { wakeAt: 9, tally: [2, 1, 0] } : undefined,
 })
 const snapshot = record(1, 'snapshot', encodeSnapshot({ state: encode(state), ...rest }))
 const deltas = patches.map((each, at) => {
@@ -154,11 +155,11 @@ const blocks = [
   blockOf([snapshot, ...deltas]),
   blockOf([record(1, 'release', large)], 200),
   blockOf([record(1, 'carried', blockOf(deltas)), snapshot]),
-  blockOf([record(0, 'tombstone', new Uint8Array()), snapshot]),
+  blockOf([{ ...snapshot, tags: { absence: 'deleted', endedAt: 9 } }]),
 ]
 
 const cipher = new Cipher(new Uint8Array(32), (bytes) => new Uint8Array(bytes))
-const place = { what: 'init', actor: life.actor } as const
+const place = { what: 'sent', actor: life.actor } as const
 
 /** The Ed25519 key whose seed is all zeros. */
 const publicKey = Buffer.from('3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29', 'hex')
@@ -213,11 +214,13 @@ const ahead = Buffer.concat(
 const ofPeer = { at: 1, identity: none, secret: none, keyId: 'k', pointer, peers } as PeerHead
 const backups = [
   await written((file) =>
-    writeBackup(file, { at: 1, registry: encodeRegistry(registry), logs: [[log, 4]] }, [{ log, proofs }]),
+    writeBackup(file, { at: 1, registry: encodeRegistry(registry), logs: [[log, 4]] }, [
+      { log, blocks: proofs },
+    ]),
   ),
   await written((file) => writeBackup(file, ofPeer, [])),
 ]
-const taggedBackup = await written((file) => writeBackup(file, ofPeer, [{ log, proofs }], cipher))
+const taggedBackup = await written((file) => writeBackup(file, ofPeer, [{ log, blocks: proofs }], cipher))
 const backupTarget = (seeds: typeof backups, keys: readonly Cipher[]) =>
   target({
     seeds,
@@ -230,7 +233,7 @@ const backupTarget = (seeds: typeof backups, keys: readonly Cipher[]) =>
         {
           head: ({ logs }) => new Map(logs),
           peer: ({ identity, secret = none }) => Buffer.concat([identity, secret]),
-          piece: ({ proofs }) => Buffer.concat(proofs),
+          piece: (piece) => Buffer.concat(piece.blocks),
         },
         keys,
       ),

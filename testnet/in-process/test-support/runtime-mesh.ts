@@ -84,7 +84,7 @@ export class RuntimeMesh extends SimMesh {
   }
   /** The peer that is the actor's home, or '' if it has none. */
   hostOf(actor: string): string {
-    const home = this.registry.actors.groupOf(actor as ActorKey)?.home
+    const home = this.registry.shards.of(actor as ActorKey)?.home
     return home ? peerOfBoot(home) : ''
   }
   /** The journals that the peer writes. */
@@ -116,12 +116,12 @@ export class RuntimeMesh extends SimMesh {
 
   /** Asks for a move of the actor, by default to any other peer with its class. Resolves when that is committed. */
   move(key: string, to?: string): Promise<CommandResult> {
-    const { key: actor, epoch } = this.registry.actors.groupOf(key as ActorKey)!
+    const { key: actor, epoch } = this.registry.shards.of(key as ActorKey)!
     const able = this.#others(this.hostOf(key)).filter(({ self }) =>
       this.node(self).runtime.types.includes(typeOfActor(actor)),
     )
     const { self } = to === undefined ? able[Math.floor(this.random() * able.length)]! : this.node(to).peer
-    const committed = this.#leading.command({ kind: 'move', actor, epoch, to: self })
+    const committed = this.#leading.command({ kind: 'move', shard: actor, epoch, to: self })
     committed.catch(() => {}) // a test that waits for the move's effect instead may end first
     return committed
   }

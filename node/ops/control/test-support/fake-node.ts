@@ -83,7 +83,7 @@ const actor = (name: string, status: ActorStatus['status']): ActorStatus => ({
 export const groupOfOne = ({ name, ...status }: ActorStatus): GroupStatus => ({
   ...status,
   count: 1,
-  names: [name],
+  name,
 })
 export const FAKE_ACTORS: readonly ActorStatus[] = [actor('visits', 'running'), actor('old', 'stopped')]
 
@@ -217,6 +217,10 @@ export class FakeNode implements MeshNode {
   retryDeadLetters = async (ids: readonly number[]): Promise<void> => void this.asked.push(`retry ${ids}`)
   terminateWorkflow = async (type: unknown, name: string, id: string): Promise<void> =>
     void this.asked.push(`terminate ${type}/${name} ${id}`)
+  erase = async ({ check }: { check?: boolean | undefined } = {}) => {
+    const pending = check ? [] : [{ peerId: 'away', name: 'away' }]
+    return { at: 0, done: pending.length === 0, pending, retaining: [], shards: [] }
+  }
   dropDeadLetters = async (ids: readonly number[]): Promise<void> => void this.asked.push(`drop ${ids}`)
   invite = (): Promise<string> => Promise.resolve('mesh2-fake-invite')
   invites = (): readonly never[] => []
@@ -228,9 +232,12 @@ export class FakeNode implements MeshNode {
   async createActor(
     type: string | ActorClass,
     name: string,
-    { init = [], options = {} }: CreateOptions = {},
+    { init = [] }: CreateOptions = {},
   ): Promise<void> {
-    this.asked.push(`create ${String(type)}/${name} ${JSON.stringify(init)} ${JSON.stringify(options)}`)
+    this.asked.push(`create ${String(type)}/${name} ${JSON.stringify(init)}`)
+  }
+  async deleteType(type: string): Promise<void> {
+    this.asked.push(`delete all ${type}`)
   }
   async deleteActor(type: string, name: string, options: DeleteOptions = {}): Promise<void> {
     this.asked.push([`delete ${type}/${name}`, ...Object.keys(options)].join(' '))

@@ -9,7 +9,7 @@ import { plural } from './words.js'
 const PAGE = 100
 
 export const toneOf = (status) =>
-  ({ running: 'good', dead: 'bad', waiting: 'warn', busy: 'active' })[status] ?? 'soft'
+  ({ running: 'good', waiting: 'warn', busy: 'active' })[status] ?? 'soft'
 
 /** A dot for each copy that there should be. More than those, after a move, are no news. */
 function copiesOf(mesh, actor) {
@@ -83,7 +83,7 @@ export function Actors({ mesh, type: first = '' }) {
   }
   // The few with an unusual status are not searched for among millions: the registry and the figures name them.
   const listed = usePage(status === '' ? query : undefined, mesh)
-  const named = new Map(mesh.actors.map((actor) => [keyOf(actor), actor]))
+  const named = new Map([...(listed.actors ?? []), ...mesh.actors].map((actor) => [keyOf(actor), actor]))
   const busy = workingActors(mesh).map((actor) => ({
     ...actor,
     ...named.get(keyOf(actor)),
@@ -108,7 +108,7 @@ export function Actors({ mesh, type: first = '' }) {
       .sort()
       .map((each) => html`<option key=${each}>${each}</option>`)
   const unusual = [...mesh.groups, ...busy].filter((each) => each.status !== 'running')
-  const isPartial = status !== '' && groups.some(({ count, names }) => count > names?.length)
+  const isPartial = status !== '' && groups.some(({ count, shard }) => shard && count > 0)
   return html`<h1>${plural(actorsIn(groups), 'actor')}</h1>
     <div class="row">
       <input class="grow" type="search" aria-label="Name begins with" value=${prefix}
@@ -124,7 +124,7 @@ export function Actors({ mesh, type: first = '' }) {
     </div>
     ${error && html`<p class="bad" role="alert">${error.message}</p>`}
     ${unreadable.map((why) => html`<p class="warn">Actors may be missing: ${why}</p>`)}
-    ${isPartial && html`<p class="soft">Only a few actors of each shard are shown.</p>`}
+    ${isPartial && html`<p class="soft">Whole shards have this status. Choose their type and any status to see their actors.</p>`}
     <section>
       <table>
         <thead>

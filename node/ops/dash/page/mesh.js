@@ -53,7 +53,7 @@ export function useMesh() {
           status,
           figures,
           groups: groups ?? before.groups,
-          actors: groups?.flatMap(namedIn) ?? before.actors,
+          actors: groups?.filter(({ name }) => name !== undefined) ?? before.actors,
           members: members ?? before.members,
           reports: reports ?? before.reports,
           samples: [...before.samples, sample].slice(-1 - WINDOW),
@@ -131,12 +131,9 @@ export function useWatch({ type, name }, changed) {
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms))
 
-/** Only in a small mesh are these all actors. */
-const namedIn = (group) => group.names.map((name) => ({ ...group, name }))
-
 /** The type has more actors than `mesh.actors` names. */
 export const hasUnnamed = ({ groups }, type) =>
-  groups.some((group) => group.type === type && group.count > group.names.length)
+  groups.some((group) => group.type === type && group.shard)
 
 /** How many actors these groups, or lines of a report, stand for. */
 export const actorsIn = (groups) => groups.reduce((sum, { count = 1 }) => sum + count, 0)

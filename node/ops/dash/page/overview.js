@@ -41,7 +41,7 @@ function verdictOf(mesh, copies) {
 
 /** The actors by their number of live copies, the safest first. */
 function copiesOf(mesh) {
-  const living = mesh.groups.filter(({ status, count }) => count > 0 && !['stopped', 'dead'].includes(status))
+  const living = mesh.groups.filter(({ status, count }) => count > 0 && status !== 'stopped')
   const rated = living.map((group) => {
     const copies = Math.min(group.keepersWanted, liveKeepers(mesh, group).length)
     return { ...group, copies, tone: copies === group.keepersWanted ? 'good' : copies > 0 ? 'warn' : 'bad' }

@@ -1,7 +1,7 @@
 // What became of the actors of lost peers, as a time line with the newest first.
 
 import { actorLink, html } from './html.js'
-import { actorsIn, hasUnnamed } from './mesh.js'
+import { actorsIn } from './mesh.js'
 import { plural, sentence, time } from './words.js'
 
 export function Reports({ mesh }) {
@@ -10,20 +10,18 @@ export function Reports({ mesh }) {
   const isBack = (boot) =>
     mesh.members.some(({ peerId, liveness }) => boot.startsWith(peerId) && liveness === 'alive')
   const known = new Map(mesh.actors.map((actor) => [`${actor.type}/${actor.name}`, actor]))
-  const row = ({ actor, count, detail }) => {
-    const now = known.get(actor)
+  const row = ({ shard, count, detail }) => {
+    const now = known.get(shard)
     const where = now ? `${now.status}${now.peer ? ` on ${now.peer.name}` : ''}` : 'deleted'
     const then = detail.replace(/12D3\w+/g, nameOf)
-    if (count !== undefined)
-      return html`<li>${plural(count, 'actor')} of ${actor} <span class="soft">${then}</span></li>`
-    if (!now && hasUnnamed(mesh, actor.split('/')[0]))
-      return html`<li>${actor} <span class="soft">${then}</span></li>`
-    return html`<li>${now ? actorLink(now) : actor} <span class="soft">${then}; now ${where}</span></li>`
+    if (!shard.includes('/'))
+      return html`<li>${plural(count, 'actor')} of ${shard} <span class="soft">${then}</span></li>`
+    return html`<li>${now ? actorLink(now) : shard} <span class="soft">${then}; now ${where}</span></li>`
   }
   return html`<h1>Lost peers</h1>
     ${mesh.reports.length === 0 && html`<section class="empty">No peer was lost. If one is, this page says what became of its actors.</section>`}
-    ${[...mesh.reports].reverse().map(({ id, kind, at, boot, cause, actors, more }) => {
-      const outcomes = Map.groupBy(actors, ({ outcome }) => outcome)
+    ${[...mesh.reports].reverse().map(({ id, kind, at, boot, cause, shards, more }) => {
+      const outcomes = Map.groupBy(shards, ({ outcome }) => outcome)
       return html`<section key=${id} class="moment">
         <div class="row spread"><h2>${kind === 'rescue' ? `${nameOf(boot)} rescued the registry` : `${nameOf(boot)} was lost${isBack(boot) ? ', and is back' : ''}`}</h2><span class="soft">${time(at)}</span></div>
         <p class="soft">${sentence(cause.replace('its peer', 'the peer'))}</p>
@@ -33,7 +31,7 @@ export function Reports({ mesh }) {
           <ul class="lines">${those.map(row)}</ul>
         </details>`,
         )}
-        ${more > 0 && html`<p>${plural(more, 'more actor')}${actors.at(-1).outcome === 'recovered' && ' recovered'}</p>`}
+        ${more > 0 && html`<p>${plural(more, 'more actor')}${shards.at(-1).outcome === 'recovered' && ' recovered'}</p>`}
       </section>`
     })}`
 }

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { actorKey, type BootId, bootId, peerId } from '../ids.ts'
-import { ActorTable } from './actor-table.ts'
-import type { ActorEntry } from './types.ts'
+import { ShardTable } from './shard-table.ts'
+import type { ShardEntry } from './types.ts'
 
 const boots = ['a', 'b', 'c'].map((peer) => bootId(peerId(peer), '1'))
 const entry = fc
@@ -13,16 +13,13 @@ const entry = fc
     apart: fc.boolean(),
   })
   .map(
-    ({ name, home, slots, apart }): ActorEntry => ({
+    ({ name, home, slots, apart }): ShardEntry => ({
       key: actorKey('Counter', `${name}`),
       options: {
-        maxRestarts: -1,
         class: { keepers: 3 },
         labels: {},
         placement: { resources: { slots }, ...(apart && { apartFrom: ['Clock'] }) },
       },
-      init: new Uint8Array(),
-      incarnation: 1,
       epoch: 1,
       home,
       sources: [],
@@ -32,7 +29,7 @@ const entry = fc
   )
 
 /** As the sums are, counted again. */
-function counted(entries: readonly ActorEntry[], boot: BootId) {
+function counted(entries: readonly ShardEntry[], boot: BootId) {
   const there = entries.filter(({ home }) => home === boot)
   const slots = there.reduce((sum, { options }) => sum + options.placement!.resources!['slots']!, 0)
   return {
@@ -47,12 +44,12 @@ test('after any changes the sums are those of the entries, and of a copy made of
     fc.property(
       fc.array(fc.oneof({ weight: 4, arbitrary: entry }, fc.integer({ min: 0, max: 5 }))),
       (changes) => {
-        const table = new ActorTable(1)
+        const table = new ShardTable(1)
         for (const change of changes)
           if (typeof change === 'number') table.delete(actorKey('Counter', `${change}`))
           else table.set(change.key, change)
         const entries = [...table.values()]
-        for (const each of [table, new ActorTable(1, entries)])
+        for (const each of [table, new ShardTable(1, entries)])
           for (const boot of boots) {
             const there = each.at(boot)
             expect({ load: there.load, slots: there.used('slots'), shuns: there.shuns('Clock') }).toEqual(

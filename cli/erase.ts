@@ -1,0 +1,37 @@
+// `mesh erase`: removes the data of deleted actors from the files of all peers now.
+
+import type { EraseOptions, EraseOutcome } from '../node/api/node.ts'
+import { printable } from '../node/printable.ts'
+import type { CommandSpec, CommonOptions } from './helpers/command.ts'
+import { EXIT } from './helpers/exit-codes.ts'
+
+export const eraseCommand: CommandSpec = {
+  usage: 'erase',
+  summary: 'Remove deleted actors from the files of all peers now.',
+  details:
+    'It rewrites all data while calls go on, and says which peers have not done so yet. Without it, that happens once a week.',
+  options: (command) => {
+    command.option('--check', 'begin no erasure, and report on the last one')
+  },
+  async run(run) {
+    const { dataDir, check } = run.options<CommonOptions & EraseOptions>()
+    const outcome = await run.services.control(dataDir).send('POST /v1/erase', { check })
+    run.print(outcome, () => textOf(outcome))
+    return outcome.done ? undefined : EXIT.unavailable
+  },
+}
+
+function textOf({ at, done, pending, retaining, shards }: EraseOutcome): string {
+  if (done) return `All peers have erased what was deleted before ${new Date(at).toISOString()}\n`
+  const names = (peers: EraseOutcome['pending']): string =>
+    peers.map(({ name }) => printable(name)).join(', ')
+  const lines = [
+    pending.length > 0 && `Not erased yet on ${names(pending)}. A peer that is away erases when it returns`,
+    shards.length > 0 &&
+      `Shards that are not compacted yet: ${shards.length}, such as ${printable(shards[0]!)}. Each needs a host`,
+    retaining.length > 0 &&
+      `Logs from before a rescue stay on ${names(retaining)}. Replace these data directories, one at a time`,
+    '"mesh erase --check" reports again',
+  ]
+  return `${lines.filter(Boolean).join('\n')}\n`
+}

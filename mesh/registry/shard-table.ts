@@ -1,0 +1,136 @@
+// The registry's shards, and the resources that they use on each boot. The sums are updated with every change, so that
+// a command that gives a shard an owner knows what is left there, however large the mesh is. So is the list of the few
+// shards that regular checks have to look at.
+
+import type { TypeEntry } from '../abilities.ts'
+import { type ActorKey, type BootId, isHashed, shardKey, typeOfActor } from '../ids.ts'
+import { hash53 } from '../placement/hash.ts'
+import { Occupancy, type Occupant } from '../placement/occupancy.ts'
+import type { AlikeActors, ShardEntry, Shards } from './types.ts'
+
+export function occupantOf({ key, options: { placement }, vacancy }: ShardEntry): Occupant {
+  const type = typeOfActor(key)
+  // [vacant-shard-holds-nothing]
+  return vacancy ? { type, isVacant: true } : { type, ...(placement && { placement }) }
+}
+
+export const shardIndexOf = (actor: ActorKey, shards: number): number => hash53(actor) % shards
+
+/** About how many actors the shard has. */
+export const sizeOf = ({ key, census, vacancy }: ShardEntry): number =>
+  isHashed(key) ? Math.max(0, census?.count ?? 0) : Number(vacancy === undefined)
+
+/** The same for several shards. */
+export function livingIn(shards: Iterable<ShardEntry>): number {
+  let count = 0
+  for (const shard of shards) count += sizeOf(shard)
+  return count
+}
+
+/** See {@link Shards.unusual}. */
+const isUnusual = ({ status, home, version = 0, notices, trials }: ShardEntry): boolean =>
+  status.kind === 'moving' ||
+  home === null ||
+  version > 0 ||
+  notices !== undefined ||
+  !!trials?.some(({ lost }) => lost > 0)
+
+export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
+  readonly #boots = new Map<BootId, Occupancy>()
+  readonly #alike = new Map<BootId, Map<string, AlikeActors>>()
+  readonly #unusual = new Map<ActorKey, ShardEntry>()
+  readonly perType: number
+  readonly types: Map<string, TypeEntry>
+
+  constructor(
+    perType: number,
+    entries: Iterable<ShardEntry> = [],
+    types: Iterable<readonly [string, TypeEntry]> = [],
+  ) {
+    super()
+    this.perType = perType
+    this.types = new Map(types)
+    for (const entry of entries) this.set(entry.key, entry)
+  }
+
+  keyOf(actor: ActorKey): ActorKey {
+    const type = typeOfActor(actor)
+    const isShared = !isHashed(actor) && this.types.get(type)?.layout === 'hashed'
+    return isShared ? shardKey(type, shardIndexOf(actor, this.perType)) : actor
+  }
+
+  of(actor: ActorKey): ShardEntry | undefined {
+    return this.get(this.keyOf(actor))
+  }
+
+  servedBy(boot: BootId, actor: ActorKey, epoch: number): ShardEntry | undefined {
+    const shard = this.of(actor)
+    return shard?.home === boot && shard.epoch === epoch ? shard : undefined
+  }
+
+  at(boot: BootId): Occupancy {
+    return this.#boots.get(boot) ?? new Occupancy()
+  }
+
+  alikeAt(boot: BootId): readonly AlikeActors[] {
+    return [...(this.#alike.get(boot)?.values() ?? [])]
+  }
+
+  unusual(): readonly ShardEntry[] {
+    return [...this.#unusual.values()]
+  }
+
+  override set(key: ActorKey, entry: ShardEntry): this {
+    const before = this.get(key)
+    if (
+      !before ||
+      before.home !== entry.home ||
+      before.options !== entry.options ||
+      before.version !== entry.version ||
+      before.vacancy !== entry.vacancy ||
+      before.census !== entry.census
+    ) {
+      if (before) this.#count(before, -1)
+      this.#count(entry, 1)
+    }
+    if (isUnusual(entry)) this.#unusual.set(key, entry)
+    else this.#unusual.delete(key)
+    return super.set(key, entry)
+  }
+
+  override delete(key: ActorKey): boolean {
+    const before = this.get(key)
+    if (before) this.#count(before, -1)
+    this.#unusual.delete(key)
+    return super.delete(key)
+  }
+
+  override clear(): void {
+    this.#boots.clear()
+    this.#alike.clear()
+    this.#unusual.clear()
+    super.clear()
+  }
+
+  #count(entry: ShardEntry, by: 1 | -1): void {
+    const boot = entry.home
+    if (boot === null) return
+    const occupancy = this.at(boot)
+    const occupant = occupantOf(entry)
+    occupancy.count(occupant, { load: by, room: by })
+    if (occupancy.load > 0) this.#boots.set(boot, occupancy)
+    else this.#boots.delete(boot)
+    this.#countAlike(boot, occupant.type, entry, by)
+  }
+
+  #countAlike(boot: BootId, type: string, entry: ShardEntry, by: 1 | -1): void {
+    const { options, version = 0 } = entry
+    const groups = this.#alike.get(boot) ?? new Map<string, AlikeActors>()
+    const key = `${type} ${version} ${JSON.stringify(options)}`
+    const count = (groups.get(key)?.count ?? 0) + by * sizeOf(entry)
+    if (count > 0) groups.set(key, { type, options, version, count })
+    else groups.delete(key)
+    if (groups.size > 0) this.#alike.set(boot, groups)
+    else this.#alike.delete(boot)
+  }
+}

@@ -1,0 +1,52 @@
+// What a call gets if its actor is halted, stopped, or does not exist.
+//
+// - [repeat-outlives-actor] A repeat gets its first answer, also from a tombstone, and from the next actor of the name.
+// - [only-creators-create] Only a method that may create the actor gets an object. A read goes to a stand-in, so nobody
+//   can fill the mesh by asking for names.
+
+import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
+import { isTombstone } from '../../../checkpoint/records/records.ts'
+import { callerGone, notFound, recreated, wasStopped } from '../call/call-errors.ts'
+import { type Answer, type CallFrame, errorAnswer, refusal } from '../messages/frames.ts'
+import { CREATE } from '../type/reserved.ts'
+import { checkMethod, type TypeInfo } from '../type/type-info.ts'
+import { answerIn, rememberedAnswer } from './answered-calls.ts'
+import { errorIdOf } from './callers.ts'
+import { type Job, TOO_LATE } from './jobs.ts'
+import { answerOfKey } from './keyed-calls.ts'
+import type { HomeServices } from './services.ts'
+import { optionsOfOrder } from './system-calls.ts'
+
+/** [only-creators-create] */
+export const mayCreate = (info: TypeInfo, { system, alarm, method }: CallFrame): boolean =>
+  system ? method === CREATE : !alarm && info.creates.has(method)
+
+/** Undefined if the call needs an object. */
+export function answerWithoutObject(
+  { frame, deadline }: Job,
+  log: ActorLog | undefined,
+  { info, services }: { readonly info: TypeInfo; readonly services: HomeServices },
+): Answer | 'stand in' | undefined {
+  const { actor, method, key, system } = frame
+  if (deadline <= services.clock.now()) return TOO_LATE
+  const haltedBy = log?.agenda.health.haltedBy ?? ''
+  if (log !== undefined && !isTombstone(log) && haltedBy === '') return undefined
+  if (services.isGone(frame.id.caller)) return callerGone(frame, 'unknown')
+  const first =
+    rememberedAnswer(log, frame) ?? (key && answerOfKey(log?.keys, frame, key, services.clock.wall()))
+  if (first !== undefined) return first.answer // [repeat-outlives-actor]
+  const threw = log?.calls.lookup(errorIdOf(frame.id))
+  if (threw?.kind === 'settled') return answerIn(threw.result, frame)
+  if (haltedBy !== '') return { kind: 'retry', why: haltedBy, isHalted: true }
+  const takesName = system && method === CREATE && optionsOfOrder(frame).force
+  if (log?.absence === 'stopped' && !takesName) return refusal(wasStopped(actor))
+  if (frame.alarm) return refusal(recreated(actor))
+  try {
+    checkMethod(info, method, system ? 'system' : 'call')
+  } catch (error) {
+    return errorAnswer(error)
+  }
+  if (frame.init?.length === 0) return { kind: 'retry', why: 'it does not exist any more', needsInit: true }
+  if (mayCreate(info, frame)) return undefined
+  return info.hasStandIns && info.readOnly.has(method) ? 'stand in' : refusal(notFound(actor, info.creates))
+}

@@ -1,0 +1,25 @@
+// When an actor is halted. Its log counts failed starts, kills, and crashes of its host while it was awake.
+
+import type { Health } from '../../../checkpoint/records/agenda.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import type { TypeInfo } from '../type/type-info.ts'
+
+/** A start that has run for this long was successful: an actor that crashes its host usually does so at once. */
+export const STEADY_MS = 5000
+
+/** `cause` is empty for a kill or a crash. */
+export function afterFailure(
+  health: Health,
+  key: ActorKey,
+  { maxRestarts }: TypeInfo,
+  cause: string,
+): Health {
+  if (maxRestarts < 0) return health
+  const failures = health.failures + 1
+  if (failures <= maxRestarts) return { ...health, failures }
+  const last = cause === '' ? 'It was killed, or its host was lost' : `The last start: ${cause}`
+  const haltedBy = `it is halted, because its ${maxRestarts} restart(s) are used up. ${last}. Its state is kept: "mesh restart ${key}" or node.restartActor starts it again, and "mesh delete ${key}" or node.deleteActor discards it`
+  return { ...health, failures, haltedBy }
+}
+
+export const forgiven = (health: Health): Health => ({ ...health, failures: 0, haltedBy: '' })

@@ -1,0 +1,199 @@
+// The life of an actor at the owner of its shard, as one pure function. Calls, alarms, passivation, compaction and moves
+// only send it events. activation.ts carries out its effects, and decides nothing about their order.
+//
+// Most phases have one task, which begins when the phase is entered, and is aborted when it is left. Whenever the actor
+// has neither an object nor a task, `decide` chooses the next phase from what the log and the mailbox have.
+//
+//     asleep ─▶ loading ─▶ decide ─▶ starting ─▶ serving ─▶ stopping ─▶ decide
+//                            │          └───────────┴─▶ pausing ─▶ decide
+//                            ├─▶ answering, ordering, ending, saving, idle ─▶ decide
+//                            ├─▶ releasing ─▶ released
+//                            └─▶ asleep
+//
+// One mailbox lasts through all phases. So a call that arrives while the actor
+//
+// - falls asleep waits for `onDeactivate`, and then gets a new object;
+// - moves is sent back, and its caller repeats it at the next owner. Only reads are answered until the last write returns;
+// - is deleted waits for the tombstone. A repeat then gets its first answer, and any other call finds no actor.
+//
+// - [one-object] An object starts only after the previous one has stopped, or was killed.
+// - [nothing-after-release] Once the actor leaves, nothing begins but its stop and its release.
+// - [sleep-only-saved] It leaves memory only with an empty mailbox, and when one acknowledged record has everything.
+// - [tombstone-before-next-life] No tombstone is being written while the next actor of the name begins. It could land
+//   behind that actor's first record, and delete it.
+
+export type Phase =
+  /** It is not in memory. */
+  | 'asleep'
+  /** Its newest records are looked up and read. */
+  | 'loading'
+  /** It has no object, and stays in memory: it is halted, or is being copied. */
+  | 'idle'
+  /** Calls that cannot get an object are answered, because the actor is halted or does not exist. */
+  | 'answering'
+  /** A restart, a deletion or a restore is recorded (orders.ts). */
+  | 'ordering'
+  /** One attempt to make an object: constructor, migration, `onActivate`. */
+  | 'starting'
+  /** A failure is counted, and the next attempt waits. */
+  | 'pausing'
+  | 'serving'
+  /** Running calls return, and `onDeactivate` runs. */
+  | 'stopping'
+  /** It is deleted. Its last sends are delivered, and its tombstone is written. */
+  | 'ending'
+  /** It writes the snapshot from which it will wake. */
+  | 'saving'
+  /** It writes its last record under this owner. */
+  | 'releasing'
+  | 'released'
+
+export interface Life {
+  readonly phase: Phase
+  /** It needs an object even without a call. */
+  readonly isDue: boolean
+  readonly isLeaving: boolean
+  /** A copy into the current journal runs beside the phases, so that compaction never waits for an actor's code. */
+  readonly copy: 'none' | 'wanted' | 'running'
+}
+
+export const ASLEEP: Life = { phase: 'asleep', isDue: false, isLeaving: false, copy: 'none' }
+
+export type LifeEvent =
+  /** The mailbox has a new call. */
+  | 'call'
+  /** An alarm, a workflow or a watch needs the object. */
+  | 'due'
+  /** An order has its turn. With `kill`, it does not wait for running code. */
+  | 'order'
+  | 'kill'
+  /** The object has recorded the actor's end. */
+  | 'deleted'
+  /** Nothing is going on, and its memory is wanted. */
+  | 'passivate'
+  | 'copy'
+  | 'copied'
+  /** Its shard moves, or its peer closes. `hurry`: running calls have had their time. */
+  | 'leave'
+  | 'hurry'
+  /** This peer no longer owns its shard. */
+  | 'evict'
+  /** The task of the current phase has ended. `failed`: a start has thrown, or the object is lost. */
+  | 'done'
+  | 'failed'
+
+/** What the log and the mailbox have. It is read only once the log is loaded. */
+export interface Situation {
+  /** `absent`: no record, or a tombstone. `provisional`: no call has succeeded yet. */
+  readonly log: 'absent' | 'provisional' | 'actor' | 'halted' | 'deleted'
+  /** What comes next. `answer`: a call that gets its answer without an object. */
+  readonly mailbox: 'empty' | 'call' | 'answer' | 'order'
+  readonly isSaved: boolean
+}
+
+export type Effect =
+  /** Aborts the task of the last phase, and begins that of the new one. */
+  | 'enter'
+  /** Discards the object with its running calls. With `interrupt`, `onDeactivate` can still run. */
+  | 'kill'
+  | 'interrupt'
+  | 'copy'
+  /** Sends back all that waits: calls, copies and watches. */
+  | 'redirect'
+
+export interface Step {
+  readonly life: Life
+  readonly effects: readonly Effect[]
+}
+
+export function next(life: Life, event: LifeEvent, situation: Situation): Step {
+  const step = react(life, event, situation)
+  return mayCopy(step.life, situation)
+    ? { life: { ...step.life, copy: 'running' }, effects: [...step.effects, 'copy'] }
+    : step
+}
+
+function react(life: Life, event: LifeEvent, situation: Situation): Step {
+  const { phase } = life
+  if (event === 'evict') return enter({ ...life, isLeaving: true }, 'released', 'kill', 'redirect')
+  if (life.isLeaving) return whileLeaving(life, event)
+  switch (event) {
+    case 'call':
+      return wake(life, situation)
+    case 'due':
+      return phase === 'serving' ? stay(life) : wake({ ...life, isDue: true }, situation)
+    case 'copy':
+      return life.copy === 'none' ? wake({ ...life, copy: 'wanted' }, situation) : stay(life)
+    case 'copied':
+      return wake({ ...life, copy: 'none' }, situation)
+    case 'kill':
+      return phase === 'serving' || phase === 'stopping'
+        ? enter({ ...life, isDue: true }, 'ordering', 'kill')
+        : react(life, 'order', situation)
+    case 'order':
+      if (phase === 'serving') return enter({ ...life, isDue: true }, 'stopping')
+      // The order may be the remedy for a start that fails or hangs.
+      return phase === 'starting' || phase === 'pausing' ? decide(life, situation) : wake(life, situation)
+    case 'deleted':
+      return phase === 'serving' ? enter(life, 'stopping') : stay(life)
+    case 'passivate':
+      if (phase === 'serving') return enter(life, 'stopping')
+      return phase === 'idle' && life.copy === 'none' ? enter(life, 'saving') : stay(life)
+    case 'leave': {
+      const leaving = { ...life, isLeaving: true }
+      if (phase === 'stopping') return stay(leaving, 'redirect')
+      return enter(leaving, phase === 'serving' ? 'stopping' : 'releasing', 'redirect')
+    }
+    case 'hurry':
+      return stay(life)
+    case 'failed':
+      if (phase === 'serving' || phase === 'stopping')
+        return enter({ ...life, isDue: true }, 'pausing', 'kill')
+      // An actor that does not exist yet is tried again only while a call waits for it.
+      return enter({ ...life, isDue: situation.log === 'actor' }, 'pausing')
+    case 'done':
+      if (phase !== 'starting') return decide(life, situation)
+      return enter({ ...life, isDue: false }, situation.log === 'deleted' ? 'stopping' : 'serving')
+  }
+}
+
+/** [nothing-after-release] */
+function whileLeaving(life: Life, event: LifeEvent): Step {
+  const isStopping = life.phase === 'stopping'
+  if (event === 'done') return enter(life, isStopping ? 'releasing' : 'released')
+  if (isStopping && (event === 'kill' || event === 'failed'))
+    return enter(life, 'releasing', 'kill', 'redirect')
+  return stay(life, isStopping && event === 'hurry' ? 'interrupt' : 'redirect')
+}
+
+/** Something new is wanted. A phase with a task finds it when that is done, but nobody waits for a snapshot. */
+function wake(life: Life, situation: Situation): Step {
+  if (life.phase === 'asleep') return enter(life, 'loading')
+  return life.phase === 'idle' || life.phase === 'saving' ? decide(life, situation) : stay(life)
+}
+
+/** What an actor without an object does next ([one-object]), the most urgent thing first. */
+function decide(life: Life, { log, mailbox, isSaved }: Situation): Step {
+  if (log === 'deleted') return enter(life, 'ending')
+  if (log === 'absent' && life.copy !== 'none') return enter(life, 'idle') // [tombstone-before-next-life]
+  if (mailbox === 'order') return enter(life, 'ordering')
+  if (mailbox === 'answer') return enter(life, 'answering')
+  if (mailbox === 'call' || (life.isDue && log !== 'absent' && log !== 'halted'))
+    return enter(life, 'starting')
+  const resting = { ...life, isDue: false }
+  // Sends to a halted actor come again and again, and each would load its state.
+  if (life.copy !== 'none' || (log === 'halted' && life.phase !== 'saving')) return enter(resting, 'idle')
+  return enter(resting, isSaved ? 'asleep' : 'saving') // [sleep-only-saved]
+}
+
+function mayCopy({ copy, phase, isLeaving }: Life, situation: Situation): boolean {
+  if (copy !== 'wanted' || isLeaving || phase === 'loading') return false
+  return (phase !== 'starting' && phase !== 'ordering') || situation.log !== 'absent' // [tombstone-before-next-life]
+}
+
+const stay = (life: Life, ...effects: Effect[]): Step => ({ life, effects })
+
+const enter = (life: Life, phase: Phase, ...before: Effect[]): Step => ({
+  life: { ...life, phase },
+  effects: [...before, 'enter'],
+})

@@ -1,0 +1,126 @@
+// Orders restart, delete or restore an actor. They need only its log, so they work although the actor cannot start.
+//
+// - [order-is-a-record] An order is one record, with its entry in the table of calls. It stays in the mailbox, and is
+//   answered from that table once all that follows from the record is done. So it takes effect once, under any owner.
+// - [audit-before-record] A deletion or a kill is reported first, so that no crash of its owner or its caller hides it.
+
+import { isDeepStrictEqual } from 'node:util'
+import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
+import type { AgendaChange } from '../../../checkpoint/records/agenda.ts'
+import { encode } from '../../../checkpoint/records/codec.ts'
+import { isEnding, isTaken } from '../../../checkpoint/records/records.ts'
+import { BadInputError } from '../../api/errors.ts'
+import { noSuchActor, wasStopped } from '../call/call-errors.ts'
+import { type Answer, refusal } from '../messages/frames.ts'
+import { DELETE, RESTART } from '../type/reserved.ts'
+import type { TypeInfo } from '../type/type-info.ts'
+import type { ActivationLog } from './activation-log.ts'
+import { rememberedAnswer } from './answered-calls.ts'
+import { afterFailure, forgiven } from './health.ts'
+import type { Job, Jobs } from './jobs.ts'
+import type { HomeServices } from './services.ts'
+import {
+  encodeWithin,
+  endOf,
+  isRewind,
+  optionsOfOrder,
+  replacementIn,
+  replacing,
+  withAlarms,
+} from './system-calls.ts'
+
+interface Parts {
+  readonly info: TypeInfo
+  readonly services: HomeServices
+  readonly log: ActivationLog
+  readonly jobs: Jobs
+}
+
+/** Takes the order one step further: writes its record, or answers it. */
+export async function carryOut(job: Job | undefined, parts: Parts, signal: AbortSignal): Promise<undefined> {
+  const { log, jobs, services } = parts
+  // A killed object may have deleted its actor, which comes first.
+  if (job === undefined || isEnding(log.now) || !jobs.mayRun(job)) return
+  let answer: Answer | undefined = rememberedAnswer(log.now, job.frame)?.answer
+  if (answer === undefined)
+    try {
+      await record(job, parts, signal)
+      await services.reports.ordered(log.entry, log.now)
+      return
+    } catch (error) {
+      signal.throwIfAborted()
+      answer = refusal(error)
+    }
+  await log.confirmed()
+  jobs.answer(job, answer)
+}
+
+async function record(job: Job, parts: Parts, signal: AbortSignal): Promise<void> {
+  const { log, info } = parts
+  const { method, actor } = job.frame
+  const { force, keepName } = optionsOfOrder(job.frame)
+  const { now, living } = log
+  if (isTaken(now) && (method === DELETE || (method === RESTART && force && living !== undefined))) {
+    const action = method === RESTART ? 'kill' : keepName ? 'stop' : 'delete'
+    await parts.services.reports.audit(action, job.frame) // [audit-before-record]
+    signal.throwIfAborted()
+    if (!job.isQueued) return // It was cancelled.
+  }
+  if (method === DELETE) {
+    // An actor that has ended while the order waited is the one that was meant.
+    const isMeant = living !== undefined || now?.absence === 'stopped' || job.arrivedAt <= log.endedAt
+    if (!isMeant) throw noSuchActor(actor)
+    return commit(job, now!, endOf(now!, keepName))
+  }
+  if (living === undefined && (method === RESTART || isRewind(job.frame))) {
+    if (now?.absence !== 'stopped') throw noSuchActor(actor)
+    throw method === RESTART ? new BadInputError(wasStopped(actor).message) : wasStopped(actor)
+  }
+  if (method !== RESTART) return restore(job, parts, signal)
+  const { health } = living!.agenda
+  const isKill = force && health.haltedBy === ''
+  const killed = { ...health, kills: health.kills + 1 }
+  commit(job, living!, [['health', isKill ? afterFailure(killed, actor, info, '') : forgiven(health)]])
+}
+
+async function restore(job: Job, parts: Parts, signal: AbortSignal): Promise<void> {
+  const { log, services } = parts
+  const { entry } = log
+  const replacement = await replacementIn(job.frame, { ...parts, entry })
+  const { stored, did, init } = replacement
+  const patches = encodeWithin(services, replacing(stored.state))
+  // First, so that no older class becomes the owner of this state (apply A9).
+  await services.versions.announce(entry, stored.version, () => signal.throwIfAborted())
+  if (log.living === undefined) await services.reports.reserve(entry, signal)
+  signal.throwIfAborted()
+  if (!job.isQueued) return // It was cancelled.
+  const target = log.living ?? log.begin(log.fresh(log.nextEntry(), { ...stored, init }, patches.length))
+  // Only a snapshot has a version and fields. It is written together with the call, as one record.
+  const isAlike = stored.version === target.version && isDeepStrictEqual(stored.fields, target.fields)
+  if (!isAlike) target.migrate(stored)
+  if (target.absence === 'provisional') target.create()
+  const changes = [
+    ...withAlarms(target.agenda, replacement),
+    ['health', forgiven(target.agenda.health)] as const,
+  ]
+  commit(job, target, changes, did, target.state === stored.state ? undefined : patches)
+  const watches = services.watches.of(entry.key)
+  if (watches?.check()) watches.changed() // The check ends those of a stand-in.
+}
+
+/** [order-is-a-record] */
+function commit(
+  { frame }: Job,
+  log: ActorLog,
+  changes: readonly AgendaChange[],
+  did = `${frame.method} `,
+  patches?: Uint8Array,
+): void {
+  log.commit(
+    patches,
+    { ...frame.id, floors: frame.floors, result: encode(log.sequence + 1) },
+    changes,
+    false,
+    did,
+  )
+}

@@ -1,0 +1,192 @@
+// What an owner tells the registry about the actors in its shards. Only the reservation of a dedicated shard is needed for
+// an actor to run. All else is for people, or saves memory, so nothing waits long for it.
+
+import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
+import { numbersFrom } from '../../../checkpoint/records/agenda.ts'
+import { type ActorKey, actorCaller, type BootId, isBoot, isHashed, peerOfBoot } from '../../../mesh/ids.ts'
+import { digestOfSender } from '../../../mesh/registry/ended-senders.ts'
+import type { AuditedOrder, Command, Notice, ShardEntry, Tally } from '../../../mesh/registry/types.ts'
+import { Batches } from '../../command-batches.ts'
+import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import type { Clock } from '../../ports.ts'
+import { Debounce, NO_LIMIT_MS, within } from '../../timing.ts'
+import { wasStopped } from '../call/call-errors.ts'
+import { unlessAborted } from '../call/cancellation.ts'
+import type { CallFrame } from '../messages/frames.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
+
+/** People look at the numbers of a small shard at once. For larger ones, one command a second is enough. */
+const FEW_ACTORS = 8
+const COUNT_MS = 1000
+/** An order is answered after this time, even if `status()` does not show its effect yet. */
+const PATIENCE_MS = 1000
+
+type Place = Pick<ActorEntry, 'key' | 'epoch'>
+
+export class ShardReports {
+  readonly #mesh: MeshHandle
+  readonly #clock: Clock
+  readonly #boot: BootId
+  /** By shard. */
+  readonly #tallies = new Map<ActorKey, Tally>()
+  readonly #untold = new Map<ActorKey, Tally>()
+  readonly #counting: Debounce
+  /** By hashed shard: the highest incarnation that has ended here. Its tombstone may be dropped within the epoch. */
+  readonly #ended = new Map<ActorKey, number>()
+  /** By dedicated shard: its last `occupy`, until that is applied. */
+  readonly #occupying = new Map<ActorKey, Promise<unknown>>()
+  /** By actor: the newest notice that is on its way. */
+  readonly #noticing = new Map<ActorKey, Notice>()
+  readonly #notices: Batches<null, Notice & { readonly epoch: number }>
+  readonly #senders: Batches<null, string>
+  readonly #orders: Batches<null, AuditedOrder>
+  #isCounting = false
+  #stopped = false
+
+  constructor({
+    mesh,
+    clock,
+    boot,
+  }: { readonly mesh: MeshHandle; readonly clock: Clock; readonly boot: BootId }) {
+    this.#mesh = mesh
+    this.#clock = clock
+    this.#boot = boot
+    this.#counting = new Debounce(clock, COUNT_MS, () => void this.#tellCounts())
+    this.#notices = new Batches(clock, (_, notices) => this.#tell({ kind: 'notice', boot, notices }), 0)
+    this.#orders = new Batches(clock, (_, orders) => this.#tell({ kind: 'audit', orders }), 0)
+    this.#senders = new Batches(clock, (_, senders) => this.#tell({ kind: 'ended', senders }))
+  }
+
+  stop(): void {
+    this.#stopped = true
+    for (const part of [this.#counting, this.#notices, this.#orders, this.#senders]) part.stop()
+  }
+
+  /** Higher than every incarnation that the name has had, also one whose records are gone. */
+  nextIncarnation({ key, epoch, incarnation }: ActorEntry): number {
+    const { shards, lostOrders } = this.#mesh.registry!
+    return (
+      Math.max(
+        numbersFrom(lostOrders.length, epoch - 1),
+        incarnation,
+        this.#ended.get(shards.keyOf(key)) ?? 0,
+      ) + 1
+    )
+  }
+
+  /** Returns the tally for the log's next record, and reports it once that is acknowledged. */
+  count(actor: Place, change: 'created' | 'deleted', log: ActorLog): Tally | undefined {
+    const shard = this.#shardOf(actor)
+    if (shard === undefined || !isHashed(shard.key)) return undefined
+    const before = this.#tallies.get(shard.key)
+    const [epoch, created, deleted] = before?.[0] === shard.epoch ? before : [shard.epoch, 0, 0]
+    const tally: Tally = change === 'created' ? [epoch, created + 1, deleted] : [epoch, created, deleted + 1]
+    this.#tallies.set(shard.key, tally)
+    const report = (): void => {
+      const [its, ...untold] = this.#untold.get(shard.key) ?? tally
+      if (its < epoch || untold[0] + untold[1] <= tally[1] + tally[2]) this.#untold.set(shard.key, tally)
+      this.#countSoon([shard.key])
+    }
+    log.onceDurable(log.sequence + 1, report, () => {})
+    return tally
+  }
+
+  #countSoon(keys: readonly ActorKey[]): void {
+    if (this.#isCounting || this.#stopped || keys.length === 0) return
+    const { shards } = this.#mesh.registry!
+    if (keys.some((key) => (shards.get(key)?.census?.count ?? 0) < FEW_ACTORS)) void this.#tellCounts()
+    else this.#counting.ask()
+  }
+
+  async #tellCounts(): Promise<void> {
+    if (this.#isCounting || this.#untold.size === 0) return
+    const shards = Array.from(this.#untold, ([shard, tally]) => ({ shard, tally }))
+    this.#untold.clear()
+    this.#isCounting = true
+    await this.#tell({ kind: 'counted', shards })
+    this.#isCounting = false
+    this.#countSoon([...this.#untold.keys()])
+  }
+
+  /** Lets every peer show whether the actor is halted or stopped, or why its start fails. */
+  status(actor: Place, log: ActorLog | undefined, failure = ''): Promise<void> | undefined {
+    const { key, epoch } = actor
+    const haltedBy = log?.agenda.health.haltedBy
+    const status = haltedBy ? 'halted' : log?.absence === 'stopped' ? 'stopped' : 'failing'
+    const text = haltedBy || (status === 'stopped' ? wasStopped(key).message : failure)
+    const shown = this.#noticing.get(key) ?? this.#shardOf(actor)?.notices?.find((each) => each.actor === key)
+    // An actor that runs makes its own notice.
+    if (this.#stopped || text === (shown?.status === 'running' ? '' : (shown?.text ?? ''))) return undefined
+    const notice = { actor: key, epoch, status, text } as const
+    this.#noticing.set(key, notice)
+    return this.#briefly(
+      this.#notices
+        .add(null, notice)
+        .then(() => this.#noticing.get(key) === notice && this.#noticing.delete(key)),
+    )
+  }
+
+  /** Lets every peer log who gave the order. */
+  audit(action: AuditedOrder['action'], { actor, id: { caller } }: CallFrame): Promise<void> {
+    const by = peerOfBoot(isBoot(caller) ? caller : this.#boot)
+    return this.#briefly(this.#orders.add(null, { action, actor, by }))
+  }
+
+  /** A person has restarted, restored or deleted the actor, so its quarantined work gets another chance. */
+  async ordered(actor: Place, log: ActorLog | undefined): Promise<void> {
+    const { key, epoch } = actor
+    const works = (this.#shardOf(actor)?.trials ?? [])
+      .filter((trial) => trial.actor === key)
+      .map(({ method, args }) => ({ actor: key, epoch, method, args }))
+    const told = this.status(actor, log)
+    if (works.length > 0) await this.#briefly(this.#tell({ kind: 'tried', boot: this.#boot, works }))
+    await told
+  }
+
+  /** Its tombstone is acknowledged. `hasCalled`: other actors may remember it as a sender. */
+  async ended(actor: ActorEntry, tombstone: ActorLog, hasCalled: boolean): Promise<void> {
+    const { key, incarnation } = actor
+    const shard = this.#mesh.registry!.shards.keyOf(key)
+    if (hasCalled) void this.#senders.add(null, digestOfSender(actorCaller(key, incarnation)))
+    const told = this.status(actor, tombstone)
+    if (isHashed(shard)) this.#ended.set(shard, Math.max(incarnation, this.#ended.get(shard) ?? 0))
+    else await this.#briefly(this.occupy(actor, 'tombstone'))
+    await told
+  }
+
+  /**
+   * Resolves when an actor may be created in the name's shard ([vacant-shard-holds-nothing]). If this peer has no room,
+   * the shard moves, which aborts the signal.
+   */
+  async reserve(actor: Place, signal: AbortSignal): Promise<void> {
+    const isReserved = (): boolean => {
+      const shard = this.#shardOf(actor)
+      return shard !== undefined && shard.vacancy === undefined && !this.#occupying.has(actor.key)
+    }
+    if (!isReserved()) await this.occupy(actor, 'actor')
+    if (!isReserved()) await unlessAborted(signal, new Promise(() => {}), () => signal.reason)
+  }
+
+  /** The commands for one shard are applied in the order of these calls. */
+  async occupy({ key: shard, epoch }: Place, by: (Command & { kind: 'occupy' })['by']): Promise<void> {
+    const told = Promise.resolve(this.#occupying.get(shard)).then(() =>
+      this.#tell({ kind: 'occupy', shard, epoch, by }),
+    )
+    this.#occupying.set(shard, told)
+    await told
+    if (this.#occupying.get(shard) === told) this.#occupying.delete(shard)
+  }
+
+  #shardOf({ key, epoch }: Place): ShardEntry | undefined {
+    return this.#mesh.registry?.shards.servedBy(this.#boot, key, epoch)
+  }
+
+  /** Resolves when the command is applied, or this boot is over. */
+  async #tell(command: Command): Promise<void> {
+    if (!this.#stopped) await this.#mesh.command(command, NO_LIMIT_MS).catch(() => {})
+  }
+
+  async #briefly(told: Promise<unknown>): Promise<void> {
+    await within(this.#clock, told, PATIENCE_MS, undefined)
+  }
+}

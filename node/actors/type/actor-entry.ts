@@ -1,0 +1,23 @@
+// One incarnation of an actor, with the placement that its shard had when it was looked up.
+
+import type { ActorKey } from '../../../mesh/ids.ts'
+import type { ShardEntry } from '../../../mesh/registry/types.ts'
+
+export interface ActorEntry
+  extends Pick<ShardEntry, 'epoch' | 'options' | 'sources' | 'restarts' | 'crashes'> {
+  readonly key: ActorKey
+  /** Higher for each actor that gets the name. */
+  readonly incarnation: number
+}
+
+/** The incarnation of a name without an actor, and so of its stand-in. */
+export const NO_INCARNATION = 0
+
+export const isStandIn = ({ incarnation }: Pick<ActorEntry, 'incarnation'>): boolean =>
+  incarnation === NO_INCARNATION
+
+export const entryIn = (
+  { epoch, options, sources, restarts, crashes = 0 }: ShardEntry,
+  key: ActorKey,
+  incarnation: number,
+): ActorEntry => ({ key, incarnation, epoch, options, sources, restarts, crashes })

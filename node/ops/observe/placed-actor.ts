@@ -1,0 +1,63 @@
+// What the registry shows about one name: the row of its shard, without what concerns the shard's other actors.
+
+import { type ActorKey, isHashed } from '../../../mesh/ids.ts'
+import { sizeOf } from '../../../mesh/registry/shard-table.ts'
+import { isSetAside } from '../../../mesh/registry/trials.ts'
+import type { Notice, RegistryState, ShardEntry, Trial } from '../../../mesh/registry/types.ts'
+import { START } from '../../actors/activation/trials.ts'
+import type { FoundActor } from '../../actors/directory.ts'
+import type { ActorStatus } from '../../api/status.ts'
+
+/** It does not say that the actor exists. */
+export interface PlacedActor
+  extends Pick<ShardEntry, 'key' | 'options' | 'epoch' | 'home' | 'sources' | 'restarts' | 'status'> {
+  readonly shard: ActorKey
+  readonly trials: readonly Trial[]
+  /** Missing if all is well, and if the shard has too many newer ones. */
+  readonly notice: Pick<Notice, 'status' | 'text'> | undefined
+}
+
+/** With the key of a hashed shard: what its unremarkable actors have in common. */
+export const placedIn = (shard: ShardEntry, key: ActorKey): PlacedActor => ({
+  ...shard,
+  key,
+  shard: shard.key,
+  trials: shard.trials?.filter(({ actor }) => actor === key) ?? [],
+  notice: shard.notices?.find(({ actor, status }) => actor === key && status !== 'running'),
+})
+
+/** Undefined if the name's shard is unused. */
+export function placedActor(registry: RegistryState | undefined, key: ActorKey): PlacedActor | undefined {
+  const shard = registry?.shards.of(key)
+  return shard && placedIn(shard, key)
+}
+
+/** The shard's actors that are halted, failing or stopped, or have quarantined work. */
+function remarkableIn(shard: ShardEntry): readonly PlacedActor[] {
+  const { notices = [], trials = [] } = shard
+  const named = [...notices.filter(({ status }) => status !== 'running'), ...trials.filter(isSetAside)]
+  return Array.from(new Set(named.map(({ actor }) => actor)), (actor) => placedIn(shard, actor))
+}
+
+export function stateOf({ notice, home, trials, status }: PlacedActor): ActorStatus['status'] {
+  if (notice !== undefined) return notice.status === 'stopped' ? 'stopped' : 'waiting'
+  const cannotStart = trials.some((trial) => isSetAside(trial) && trial.method === START.method)
+  return home === null || cannotStart ? 'waiting' : status.kind
+}
+
+/** Divides a shard into its remarkable actors, and all the others. */
+export function partsOf(
+  shard: ShardEntry,
+): readonly { readonly actor: PlacedActor; readonly count: number }[] {
+  const singles = remarkableIn(shard).map((actor) => ({ actor, count: 1 }))
+  if (!isHashed(shard.key) && (singles.length > 0 || shard.vacancy === 'vacant')) return singles
+  const counted = singles.filter(({ actor }) => stateOf(actor) !== 'stopped').length
+  return [{ actor: placedIn(shard, shard.key), count: Math.max(0, sizeOf(shard) - counted) }, ...singles]
+}
+
+/** The directory knows every stopped name, and the registry only the newest. */
+export function placedAsFound({ shard, key, isStopped }: FoundActor): PlacedActor {
+  const placed = placedIn(shard, key)
+  if (isStopped) return { ...placed, notice: { status: 'stopped', text: '' } }
+  return placed.notice?.status === 'stopped' ? { ...placed, notice: undefined } : placed
+}

@@ -1,0 +1,126 @@
+// What a deletion leaves in logs and dead letters. node/backup.test.ts looks at real files.
+
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { Actor } from '../../node/api/actor.ts'
+import type { ActorOptions } from '../../node/api/actor-options.ts'
+import { createTestMesh } from './index.ts'
+import type { PeerNode } from './peer-node.ts'
+
+const ADDRESS = '12 Rue Morgue'
+
+class Customer extends Actor<{ address: string }> {
+  static readonly options: ActorOptions = { retry: { attempts: 1 }, idleMs: 1000, history: { records: 100 } }
+  override state = { address: '' }
+  move(address: string) {
+    this.state.address = address
+    return address
+  }
+  note(address: string) {
+    this.state.address = address
+  }
+  refuse(text: string) {
+    throw new Error(text)
+  }
+  async tell(name: string, text: string) {
+    await this.context.actor(Customer, name).send.refuse(text)
+  }
+}
+
+async function stage() {
+  const mesh = await createTestMesh({ peers: 3, actors: { Customer }, log: () => {} })
+  onTestFinished(() => mesh.close())
+  const peerOf = (n: number) => (mesh.peer(n) as PeerNode).peer
+  const isInLogs = async (text: string): Promise<boolean> => {
+    const reads = mesh.peers
+      .map(peerOf)
+      .flatMap(({ driver, store }) => driver.logsOnDisk.map(({ key }) => store.read(key, 0, 2 ** 20)))
+    await mesh.advance(500)
+    return (await Promise.all(reads)).flat().some((block) => Buffer.from(block).includes(text))
+  }
+  const ada = mesh.actor(Customer, 'ada')
+  const move = () => ada.with({ idempotencyKey: 'move' }).move(ADDRESS)
+  return { mesh, node: mesh.node, ada, bob: mesh.actor(Customer, 'bob'), move, isInLogs, peerOf }
+}
+
+test('an erasure takes state, history, answers and notices out of all logs, and a repeat does not run again', async () => {
+  const { mesh, node, ada, bob, move, isInLogs } = await stage()
+  await bob.move('Baker Street')
+  await move()
+  await ada.send.refuse(ADDRESS)
+  await mesh.advance('5 seconds')
+  await node.erase() // carries the history
+  await node.deleteActor(Customer, 'ada')
+  expect(await move()).toBe(ADDRESS)
+  expect(await isInLogs(ADDRESS)).toBe(true)
+  expect(await node.erase()).toMatchObject({ done: true })
+  expect(await isInLogs(ADDRESS)).toBe(false)
+  await expect(move()).rejects.toMatchObject({ code: 'CALL_EXPIRED' })
+  expect(await node.hasActor(Customer, 'ada')).toBe(false)
+  expect((await node.actorState(Customer, 'bob')).state).toEqual({ address: 'Baker Street' })
+})
+
+test.each([0, 1, 2])('peer %i is named while it is away, and erases when it returns', async (away) => {
+  const { mesh, ada, isInLogs } = await stage()
+  const node = mesh.peer((away + 1) % 3)
+  await ada.note(ADDRESS)
+  await mesh.crash(away)
+  expect((await node.actorState(Customer, 'ada')).state).toEqual({ address: ADDRESS })
+  await node.deleteActor(Customer, 'ada')
+  await node.actor(Customer, 'ada').move('the next of the name')
+  expect(await node.erase()).toMatchObject({ done: false, pending: [{ name: `peer-${away}` }], shards: [] })
+  await mesh.restart(away)
+  expect(await node.erase({ check: true })).toMatchObject({ done: true })
+  expect(await isInLogs(ADDRESS)).toBe(false)
+})
+
+test('an idle mesh erases by itself: first the state, and after their time the answers and the name', async () => {
+  const { mesh, node, ada, move, isInLogs, peerOf } = await stage()
+  const nextErasure = async (): Promise<void> => {
+    const { at } = await node.erase({ check: true })
+    // `advance` moves only the clock of the actors.
+    for (const { clock, driver } of mesh.peers.map(peerOf)) {
+      const ahead = clock.wall() - clock.now() + driver.settings.eraseEveryMs
+      vi.spyOn(clock, 'wall').mockImplementation(() => clock.now() + ahead)
+    }
+    while ((await node.erase({ check: true })).at === at) await mesh.advance('1 second')
+  }
+  await move()
+  await ada.move('Elm Street')
+  await node.deleteActor(Customer, 'ada')
+  await nextErasure()
+  expect(await isInLogs('Elm Street')).toBe(false)
+  expect(await move()).toBe(ADDRESS)
+  await mesh.advance('26 hours')
+  await nextErasure()
+  expect([await isInLogs(ADDRESS), await isInLogs('Customer/ada')]).toEqual([false, false])
+})
+
+test('a deletion removes the letters for its actor, but not its sends, nor those that failed to create another', async () => {
+  const { mesh, node, ada, bob } = await stage()
+  await ada.tell('nobody', 'first')
+  await bob.tell('ada', ADDRESS)
+  await mesh.advance('1 minute')
+  await ada.tell('nobody', 'last')
+  await node.deleteActor(Customer, 'ada')
+  await mesh.advance('1 minute')
+  expect((await node.deadLetters()).flatMap(({ args }) => args)).toEqual(['first', 'last'])
+})
+
+test.each([0, 5000])(
+  'a state is read without the records of other actors, after %i ms of rest',
+  async (ms) => {
+    const { mesh, ada, peerOf } = await stage()
+    await ada.move(ADDRESS)
+    await mesh.advance(ms)
+    for (let n = 0; n < 100; n++) await mesh.actor(Customer, `${n}`).move('Baker Street')
+    for (const peer of mesh.peers) {
+      await mesh.peer(peer).actorState(Customer, 'ada') // makes the index
+      const read = vi.spyOn(peerOf(peer).store, 'read')
+      expect(await mesh.peer(peer).actorState(Customer, 'ada')).toMatchObject({
+        state: { address: ADDRESS },
+        notes: [],
+      })
+      expect(read.mock.calls.reduce((sum, [, from, to]) => sum + to - from, 0)).toBeLessThan(10)
+    }
+  },
+)
