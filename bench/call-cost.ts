@@ -53,8 +53,8 @@ async function start(checkout: string, index: number): Promise<Subject> {
   await host('c', { invite })
   const caller = await host('caller', { invite, host: false, keep: false })
   const isSettled = (): boolean => {
-    const { admitted, members, registryKeepers, head } = caller.status()
-    return admitted && members === 4 && registryKeepers >= 3 && head !== null
+    const { admitted, members, registryReplicas, head } = caller.status()
+    return admitted && members === 4 && registryReplicas >= 3 && head !== null
   }
   while (!isSettled()) await new Promise((resume) => setTimeout(resume, 50))
   for (let n = 0; n < ACTORS; n++) await caller.createActor('Echo', `${n}`)

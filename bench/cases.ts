@@ -1,5 +1,5 @@
 // All cases, in the order in which they run. Another file's case needs one line here. A program that prints its own
-// figures is added with `program(name, about, [its path])`.
+// metrics is added with `program(name, about, [its path])`.
 
 import { calls } from './cases/calls.ts'
 import { durable } from './cases/durable.ts'

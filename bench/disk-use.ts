@@ -30,7 +30,7 @@ try {
   const text = values.json
     ? JSON.stringify(outcome, null, 2)
     : Object.entries(outcome)
-        .map(([figure, value]) => `${figure.padEnd(22)}${JSON.stringify(value)}`)
+        .map(([metric, value]) => `${metric.padEnd(22)}${JSON.stringify(value)}`)
         .join('\n')
   process.stdout.write(`${text}\n`)
   process.exitCode = outcome.ok ? 0 : 1

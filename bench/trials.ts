@@ -1,11 +1,11 @@
-// Repeats trials on a real mesh on this machine, and prints figures. The tests run each of them once.
+// Repeats trials on a real mesh on this machine, and prints numbers. The tests run each of them once.
 //
 //   node bench/trials.ts head-and-host --times 20     kill the head and the host of an actor at the same moment
 //   node bench/trials.ts many-peers --peers 50        all see all, one head; then a tenth of them are killed under load
 //   node bench/trials.ts replacement --megabytes 500  three identical peers are all replaced twice, by kill -9 at /readyz
 //   node bench/trials.ts founding --times 20          identical peers start at once, some times during a cut: one mesh
 //   node bench/trials.ts whole-mesh                   kill every peer and start them again; then with one disk wiped
-//   node bench/trials.ts damaged-files --only facts   damage each kind of file of one keeper, while another is behind
+//   node bench/trials.ts damaged-files --only hard-state   damage each kind of file of one replica, while another is behind
 //   node bench/trials.ts idle --minutes 10            memory, processor time and messages of a mesh at rest
 //   node bench/trials.ts chaos --times 100 --minutes 2 --parallel 3 --clients 2 --pace 100 --first 1
 //                                                     `mesh chaos` over many seeds, with totals
@@ -16,7 +16,7 @@
 //   node bench/trials.ts crowd --actors 1000000 --minutes 60 --only table
 //                                                     very many actors, of which few are awake; parts: see crowd.ts
 //
-// With --json, stdout gets only the figures, as JSON. Exits with 1 if a trial broke a promise.
+// With --json, stdout gets only the numbers, as JSON. Exits with 1 if a trial broke a promise.
 
 import { parseArgs } from 'node:util'
 import { chaosSeeds } from './trials/chaos-seeds.ts'
@@ -97,7 +97,7 @@ async function main(): Promise<void> {
     const text = values.json
       ? JSON.stringify({ trial: name, ...outcome }, null, 2)
       : Object.entries(outcome)
-          .map(([figure, value]) => `${figure.padEnd(26)}${JSON.stringify(value)}`)
+          .map(([metric, value]) => `${metric.padEnd(26)}${JSON.stringify(value)}`)
           .join('\n')
     process.stdout.write(`${text}\n`)
     process.exitCode = outcome.ok ? 0 : 1

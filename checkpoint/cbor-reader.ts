@@ -53,7 +53,7 @@ export type OwnTag = (tag: number, content: readonly unknown[]) => unknown
 export const readValue = (bytes: Uint8Array, ownTag: OwnTag): unknown => new Reader(bytes, ownTag).whole()
 
 /**
- * Reads a message, an invite or facts. Their maps are objects, and they have no references, special forms or records.
+ * Reads a message, an invite or hard state. Their maps are objects, and they have no references, special forms or records.
  * Their byte arrays may be views of `bytes`. Throws for other bytes.
  */
 export const readPlain = (bytes: Uint8Array): unknown => new Reader(bytes, undefined).whole()

@@ -63,7 +63,7 @@ export const writeValue = (value: unknown, about: number, ownForm: OwnForm): Uin
   write(value, about, ownForm)
 
 /**
- * Writes a message, an invite or facts, so that any library reads them: objects are maps, and there are no special
+ * Writes a message, an invite or hard state, so that any library reads them: objects are maps, and there are no special
  * forms. A hole becomes undefined, and half of a surrogate pair U+FFFD. Throws like {@link writeValue}.
  */
 export const writePlain = (value: unknown): Uint8Array => write(value, 0, undefined)

@@ -1,5 +1,12 @@
 // The protocol's types that checkpoint/ uses, so that its files import them from one place.
 
 export type { ActorKey, BootId, CallerId, LogKey, PeerId, StoreId } from '../mesh/ids.ts'
-export type { Copied, FactsPatch, LogFacts, Pointer, RecordedLife, StoreFacts } from '../mesh/log-types.ts'
+export type {
+  Copied,
+  HardStatePatch,
+  LogHardState,
+  Pointer,
+  RecordedLife,
+  StoreHardState,
+} from '../mesh/log-types.ts'
 export type { Tally } from '../mesh/registry/types.ts'

@@ -24,7 +24,7 @@ interface Dog {
   readonly kind: 'dog'
   readonly tricks: readonly { readonly name: string; readonly steps: number }[]
   readonly ages: Readonly<Record<string, number>>
-  readonly home: string | null
+  readonly owner: string | null
 }
 const name = text(5, 1)
 const pet = variants<Cat | Dog, 'kind'>('kind', {
@@ -32,12 +32,12 @@ const pet = variants<Cat | Dog, 'kind'>('kind', {
   dog: {
     tricks: list(object<Dog['tricks'][number]>({ name, steps: count }), 2),
     ages: record(name, count),
-    home: nullable(name),
+    owner: nullable(name),
   },
 })
 const cat = { kind: 'cat', lives: 9 }
 const trick = { name: 'sit', steps: 1 }
-const dog = { kind: 'dog', tricks: [trick], ages: { rex: 3 }, home: null }
+const dog = { kind: 'dog', tricks: [trick], ages: { rex: 3 }, owner: null }
 
 test('a value is read with the fields of its type and no others', () => {
   expect(pet(dog)).toStrictEqual(dog)

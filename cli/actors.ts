@@ -1,4 +1,4 @@
-// `mesh actors`: lists every actor of the mesh with its host and its keepers. There may be millions, so each page
+// `mesh actors`: lists every actor of the mesh with its host and its replicas. There may be millions, so each page
 // is printed when it comes.
 
 import { withNames } from '../mesh/peer-names.ts'
@@ -55,7 +55,7 @@ export const actorsCommand: CommandSpec = {
 }
 
 async function tableOf(run: Run, actors: readonly ActorStatus[]): Promise<string> {
-  const refs = actors.flatMap(({ peer, keepers }) => (peer === null ? keepers : [peer, ...keepers]))
+  const refs = actors.flatMap(({ peer, replicas }) => (peer === null ? replicas : [peer, ...replicas]))
   const nameOf = await peerNames(run, refs)
   const note = ({ cause = '' }: ActorStatus) => withNames(cause, nameOf)
   return table(actors, columns(nameOf), { isWide: run.options().verbose, note })
@@ -66,5 +66,5 @@ const columns = (nameOf: NameOf): readonly Column<ActorStatus>[] => [
   { title: 'state', value: (actor) => actor.status },
   { title: 'host', value: ({ peer }) => (peer === null ? '-' : nameOf(peer.peerId)) },
   { title: 'restarts', value: (actor) => actor.restarts, align: 'right' },
-  { title: 'keepers', value: (actor) => actor.keepers.map(({ peerId }) => nameOf(peerId)).join(' ') },
+  { title: 'replicas', value: (actor) => actor.replicas.map(({ peerId }) => nameOf(peerId)).join(' ') },
 ]

@@ -3,7 +3,7 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import type { PeerFigures } from '../node/api/figures.ts'
+import type { PeerMetrics } from '../node/api/metrics.ts'
 import { loadCommands } from './commands.ts'
 import { cli, fakeNode, tempDir } from './test-support/run-cli.ts'
 
@@ -39,8 +39,8 @@ test('status has the warnings of other peers, each once', async () => {
   const [own] = node.status().warnings
   const stuck = 'Cart.ship has been running on Cart/ada for 14 s'
   const of = (peerId: string, ...warnings: string[]) =>
-    ({ peer: { peerId, name: peerId }, warnings }) as unknown as PeerFigures
-  node.currentFigures = [of(node.peerId, 'the same in short'), of('b', own!, stuck), of('c', own!)]
+    ({ peer: { peerId, name: peerId }, warnings }) as unknown as PeerMetrics
+  node.currentMetrics = [of(node.peerId, 'the same in short'), of('b', own!, stuck), of('c', own!)]
   const { out } = await cli(['status'], { node })
   expect(out.match(/warning: .*/g)).toEqual([`warning: ${own}`, `warning: ${stuck}`])
 })
@@ -75,7 +75,7 @@ test('peers have unique names, and whole IDs only with --verbose', async () => {
       name: two!,
       daemonOf: two!,
       peer: { peerId: two!, name: 'shop' },
-      keepers: [],
+      replicas: [],
       cause,
     },
   ]
@@ -121,12 +121,12 @@ test('actors: a list that may lack some says why, and exits with 10', async () =
   node.actors = async () => ({
     actors: node.currentActors,
     next: undefined,
-    unreadable: ['no keeper answers'],
+    unreadable: ['no replica answers'],
   })
   expect(await cli(['actors'], { node })).toMatchObject({
     code: 10,
     out: expect.stringContaining('Counter/visits'),
-    err: 'mesh: actors may be missing: no keeper answers\n',
+    err: 'mesh: actors may be missing: no replica answers\n',
   })
 })
 

@@ -17,7 +17,7 @@ export const expelCommand: CommandSpec = {
     '<peer> is a name or an ID; the peer may be running, lost or gone. Every member cuts its link to it, its actors are recovered, and its copies are replaced. All invites end. If it was an admin, the mesh also gets a new secret, as by "mesh rotate-secret". This cannot be undone: the machine can only join as a new peer.',
   destroys: true,
   options: (command) => {
-    command.option('--force', 'do it even if some log then lacks a majority of its keepers', false)
+    command.option('--force', 'do it even if some log then lacks a majority of its replicas', false)
   },
   async run(run) {
     const { dataDir, force } = run.options<Options>()

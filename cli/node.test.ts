@@ -141,7 +141,7 @@ test('events are printed in words, and many recovered actors are counted', async
     shard: 'Counter/x',
     count: 1,
     outcome: 'lost',
-    detail: 'two of three keepers are gone',
+    detail: 'two of three replicas are gone',
   })
   await vi.waitFor(() => expect(run.out()).toContain('16 Counter actors recovered'))
   const lines = run
@@ -151,7 +151,7 @@ test('events are printed in words, and many recovered actors are counted', async
   expect(lines).toContain('shop-3?[2J (12D3KooWx) joined')
   expect(lines).toContain('shop-3 (12D3KooWx) is lost: recovering its actors')
   expect(lines).toContain('this peer is the head now (term 4)')
-  expect(lines).toContain('Counter/x is lost: two of three keepers are gone')
+  expect(lines).toContain('Counter/x is lost: two of three replicas are gone')
   await node.close()
 })
 

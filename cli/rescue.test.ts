@@ -18,7 +18,7 @@ test('mesh rescue: three of five peers are gone for good, and the other two cont
 
   // With fewer, the two that stay could be a majority.
   await net.waitUntil('all keep the registry', (views) =>
-    answering(views).every(({ seen }) => seen.status.registryKeepers === 5),
+    answering(views).every(({ seen }) => seen.status.registryReplicas === 5),
   )
   await Promise.all([2, 3, 4].map((index) => net.kill(index)))
   for (const index of [2, 3, 4]) await net.noticed(index)
@@ -60,18 +60,18 @@ test('mesh rescue: three of five peers are gone for good, and the other two cont
   await add('ledger-0', 'together')
 })
 
-test('mesh rescue <peer>: a lost peer has one keeper left, and its actors continue from that', async () => {
+test('mesh rescue <peer>: a lost peer has one replica left, and its actors continue from that', async () => {
   const net = await createTestnet(7, { teardown: onTestFinished, peer: () => ({ control: true }) })
   for (const each of NAMES) await net.call(0, 'Ledger', each, 'add', ['before'], 60_000)
   const views = await net.settled()
-  // The head's own journals have five keepers and survive the loss of two, so this loses a journal of another peer.
+  // The head's own journals have five replicas and survive the loss of two, so this loses a journal of another peer.
   const { seen } = answering(views)[0]!
-  const ledger = NAMES.find((each) => groupOf(seen, 'Ledger', each)?.keepers.length === 3)!
+  const ledger = NAMES.find((each) => groupOf(seen, 'Ledger', each)?.replicas.length === 3)!
   const chosen = groupOf(seen, 'Ledger', ledger)!
   const host = net.hostOf(views, 'Ledger', ledger)
-  const keepers = chosen.keepers.map(({ peerId }) => net.peers.findIndex((peer) => peer.peerId === peerId))
-  const second = keepers.find((index) => index !== host)!
-  const at = net.peers.findIndex(({ index }) => index !== host && !keepers.includes(index))
+  const replicas = chosen.replicas.map(({ peerId }) => net.peers.findIndex((peer) => peer.peerId === peerId))
+  const second = replicas.find((index) => index !== host)!
+  const at = net.peers.findIndex(({ index }) => index !== host && !replicas.includes(index))
   const name = `peer-${host}`
   const recover = (...flags: string[]) => cli(['rescue', name, ...flags, '--data-dir', net.peer(at).dir])
   for (const flags of [[], ['--accept-loss']]) {
@@ -88,6 +88,6 @@ test('mesh rescue <peer>: a lost peer has one keeper left, and its actors contin
   expect((await recover()).code).toBe(2)
   const done = await recover('--accept-loss')
   expect(done.err).toBe('')
-  expect(done.out.replace(/\s+/g, ' ')).toContain('possible loss: 1 of 3 keepers')
+  expect(done.out.replace(/\s+/g, ' ')).toContain('possible loss: 1 of 3 replicas')
   expect(await net.call(at, 'Ledger', ledger, 'tokens', [], 60_000)).toEqual(['before'])
 })

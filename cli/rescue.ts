@@ -36,7 +36,7 @@ Without one, the registry continues from its longest copy, and then all actors. 
 async function rescueRegistry(run: Run): Promise<RegistryRescue> {
   const { dataDir, acceptLoss } = run.options<Options>()
   const outcome = await run.services.control(dataDir).send('POST /v1/rescue-registry', { acceptLoss })
-  const nameOf = await peerNames(run, [outcome.holder, ...outcome.keepers])
+  const nameOf = await peerNames(run, [outcome.holder, ...outcome.replicas])
   run.print(outcome, () => registryText(outcome, nameOf))
   return outcome
 }
@@ -50,15 +50,15 @@ async function rescueActors(run: Run, target: string): Promise<ActorsRescue> {
 }
 
 function registryText(outcome: RegistryRescue, nameOf: NameOf): string {
-  const { holder, keepers, missing, records, done, reports } = outcome
+  const { holder, replicas, missing, records, done, reports } = outcome
   const copy = `the copy of ${nameOf(holder.peerId)}, which has ${count(records, 'record')} of the newest term`
   if (done)
     return `${wrap(`the registry was rescued from ${copy}`)}\n${describeReports(reports, nameOf, false)}`
   return [
-    `${missing.length} of the ${count(keepers.length, 'peer')} that kept the registry are not here: ${missing.map(({ peerId }) => nameOf(peerId)).join(', ')}`,
+    `${missing.length} of the ${count(replicas.length, 'peer')} that kept the registry are not here: ${missing.map(({ peerId }) => nameOf(peerId)).join(', ')}`,
     `A rescue continues from the longest copy that is here: ${copy}.`,
     'It loses later changes of the registry, such as shards moved and peers admitted. Later records in the journals that are here are used.',
-    'If an actor has lost a majority of its keepers too, its latest acknowledged calls may be lost. Every actor is reported.',
+    'If an actor has lost a majority of its replicas too, its latest acknowledged calls may be lost. Every actor is reported.',
     'If one of the missing peers may return with its disk, start it instead: with a majority nothing is lost.',
     'Nothing was done. To proceed: mesh rescue --accept-loss',
   ]
@@ -73,7 +73,7 @@ function actorsText({ boot, peer, actors, waitingFor, done, reports }: ActorsRes
   return [
     `${nameOf(peer.peerId)}${waitingFor === '' ? ' is to be recovered with loss' : `: ${waitingFor}`}`,
     `${count(actors.length, 'shard')} concerned${actors.length > 0 ? `: ${named}${more}` : ''}`,
-    'Each would continue from its last record on a keeper that is here. Later calls are lost, acknowledged or not.',
+    'Each would continue from its last record on a replica that is here. Later calls are lost, acknowledged or not.',
     'If one of the missing peers may return with its disk, start it instead: with a majority nothing is lost.',
     `Nothing was done. To proceed: mesh rescue ${boot} --accept-loss`,
   ]

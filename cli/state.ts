@@ -35,7 +35,7 @@ export const stateCommand: CommandSpec = {
       return [
         title,
         valueText(state),
-        ...[...found.agenda, ...found.notes].map((note) => wrap(withNames(note, nameOf))),
+        ...[...found.taskQueue, ...found.notes].map((note) => wrap(withNames(note, nameOf))),
       ].join('')
     })
     return undefined

@@ -12,12 +12,12 @@ export const statusCommand: CommandSpec = {
   summary: 'Show the state of the running node and its mesh.',
   async run(run) {
     const client = run.services.control(run.options().dataDir)
-    const [own, figures] = await Promise.all([
+    const [own, metrics] = await Promise.all([
       client.send('GET /v1/status'),
-      client.send('GET /v1/figures').catch(() => []),
+      client.send('GET /v1/metrics').catch(() => []),
     ])
     // A stuck actor is known to its host only.
-    const warnings = measuredPeers(figures).flatMap(({ peer, warnings }) =>
+    const warnings = measuredPeers(metrics).flatMap(({ peer, warnings }) =>
       peer.peerId === own.peerId ? [] : warnings,
     )
     const status: NodeStatus = { ...own, warnings: [...new Set([...own.warnings, ...warnings])] }
@@ -52,7 +52,7 @@ function describe(status: NodeStatus, nameOf: NameOf): string {
       : []),
     [
       'registry',
-      `${count(status.registryKeepers, 'copy', 'copies')}${status.registrySafe ? '' : ', fewer than there could be'}`,
+      `${count(status.registryReplicas, 'copy', 'copies')}${status.registrySafe ? '' : ', fewer than there could be'}`,
     ],
     ...(encryption ? ([['key', `id ${encryption.keyId}, ${encryption.stage}`]] as const) : []),
     ...(links.length > 0

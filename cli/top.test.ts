@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { type MeasuredPeer, type MethodFigures, TIME_BOUNDS_MS } from '../node/api/figures.ts'
+import { type MeasuredPeer, type MethodMetrics, TIME_BOUNDS_MS } from '../node/api/metrics.ts'
 import { cli, fakeNode, startCli } from './test-support/run-cli.ts'
 
 /** `ms`: what each run took. */
-const method = (name: string, ms: readonly number[], more: Partial<MethodFigures> = {}): MethodFigures => ({
+const method = (name: string, ms: readonly number[], more: Partial<MethodMetrics> = {}): MethodMetrics => ({
   type: 'Cart',
   method: name,
   calls: ms.length,
@@ -37,7 +37,7 @@ const flat = (text: string): string => text.replace(/ +/g, ' ')
 
 test('top adds up what the peers measured, and names a peer that did not answer', async () => {
   const node = await fakeNode()
-  node.currentFigures = [
+  node.currentMetrics = [
     peer('one', {
       methods: [method('add', [1, 1, 2, 400]), method('pay', [1], { errors: { TypeError: 2, NOPE: 1 } })],
       actors: [
@@ -73,14 +73,14 @@ gone does not answer
 warning: two peers have no majority
 `,
   )
-  expect(JSON.parse((await cli(['top', '--json'], { node })).out)).toEqual(node.currentFigures)
+  expect(JSON.parse((await cli(['top', '--json'], { node })).out)).toEqual(node.currentMetrics)
 })
 
 test('a method that fails is shown although ten others are busier, and names fit and steer no terminal', async () => {
   const node = await fakeNode()
   const busy = Array.from({ length: 15 }, (_, index) => method(`busy${index}`, [100 - index, 100]))
   const failing = method(`\u001b[31m${'fail'.repeat(50)}`, [1], { errors: { [`${'E'.repeat(60)}`]: 1 } })
-  node.currentFigures = [peer('one', { methods: [...busy, failing] })]
+  node.currentMetrics = [peer('one', { methods: [...busy, failing] })]
   const { out } = await cli(['top'], { node })
   expect(out).toContain('Cart.?[31mfail')
   expect(out).not.toContain('\u001b')
@@ -99,7 +99,7 @@ test('the three newest errors are shown with their actors, and steer no terminal
       lastError: { name: 'ada', at: Date.now() - age * 1000, text: 'no\u001b[2J' },
     }),
   )
-  node.currentFigures = [peer('one', { methods })]
+  node.currentMetrics = [peer('one', { methods })]
   const { out } = await cli(['top'], { node })
   expect(out.match(/^pay\d(?= failed on Cart\/ada .* ago: no)/gm)).toEqual(['pay1', 'pay2', 'pay3'])
   expect(out).not.toContain('\u001b')
@@ -109,7 +109,7 @@ test('on a terminal it goes on until Ctrl-C', async () => {
   const node = await fakeNode()
   const run = startCli(['top', '--data-dir', node.dataDir], { isTty: true })
   await expect.poll(() => run.out(), { timeout: 10_000 }).toContain('no method has run yet')
-  node.currentFigures = [peer('one', { methods: [method('add', [1])] })]
+  node.currentMetrics = [peer('one', { methods: [method('add', [1])] })]
   await expect.poll(() => run.out(), { timeout: 10_000 }).toContain('Cart.add')
   run.signal()
   expect(await run.exit).toBe(0)

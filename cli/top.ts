@@ -52,7 +52,7 @@ export const topCommand: CommandSpec = {
 }
 
 async function sample(run: Run): Promise<Sample> {
-  const peers = await run.services.control(run.options().dataDir).send('GET /v1/figures')
+  const peers = await run.services.control(run.options().dataDir).send('GET /v1/metrics')
   return { at: performance.now(), peers }
 }
 

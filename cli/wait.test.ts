@@ -10,11 +10,11 @@ const SOON = ['--timeout', '150ms']
 
 async function healthy(): Promise<FakeNode> {
   const node = await fakeNode()
-  const keepers = FAKE_MEMBERS.map(({ peerId, name }) => ({ peerId, name }))
+  const replicas = FAKE_MEMBERS.map(({ peerId, name }) => ({ peerId, name }))
   node.currentMembers = FAKE_MEMBERS.map((member) => ({ ...member, keep: true }))
   const [first] = node.currentMembers
   node.currentStatus = { ...node.currentStatus, head: { peerId: first!.peerId, name: first!.name } }
-  node.currentActors = FAKE_ACTORS.map((actor) => ({ ...actor, keepers }))
+  node.currentActors = FAKE_ACTORS.map((actor) => ({ ...actor, replicas }))
   return node
 }
 
@@ -41,7 +41,7 @@ test('unfulfilled conditions are explained, and the exit code is 10', async () =
 
 test('a large shard counts with all its members, and an empty one not at all', async () => {
   const node = await healthy()
-  const bare = { ...node.groups()[0]!, keepers: [] }
+  const bare = { ...node.groups()[0]!, replicas: [] }
   node.groups = () => [
     { ...bare, shard: { index: 7, of: 128 }, count: 5000 },
     { ...bare, shard: { index: 8, of: 128 }, count: 0, names: [] },
@@ -65,7 +65,7 @@ test('copies of the actors are not enough: the registry needs its copies as well
   node.currentStatus = { ...node.currentStatus, registrySafe: false }
   expect(await cli(['wait', '--for', 'replicas-ok', ...SOON], { node })).toMatchObject({
     code: 10,
-    err: 'mesh: not after 150 ms: replicas-ok: the registry has fewer live keepers than it could\n',
+    err: 'mesh: not after 150 ms: replicas-ok: the registry has fewer live replicas than it could\n',
   })
 })
 

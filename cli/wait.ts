@@ -144,10 +144,10 @@ function lackingCopies({ status, members, groups }: MeshAnswers): string | undef
   if (status.unsoundCopies.length > 0) return some(status.unsoundCopies, '; ')
   const lacking = notWhole({ members, groups })
   if (lacking.length === 0)
-    return status.registrySafe ? undefined : 'the registry has fewer live keepers than it could'
+    return status.registrySafe ? undefined : 'the registry has fewer live replicas than it could'
   const listed = lacking.map((group) => {
-    const { type, name, shard, status, keepersWanted, cause } = group
-    const copies = `${copiesOf(group, members)} of ${count(keepersWanted, 'copy', 'copies')}`
+    const { type, name, shard, status, replicasWanted, cause } = group
+    const copies = `${copiesOf(group, members)} of ${count(replicasWanted, 'copy', 'copies')}`
     const title = shard
       ? `${shardKey(type, shard.index)} with ${count(group.count, 'actor')}:`
       : `${type}/${name}`

@@ -29,9 +29,9 @@ export class OnDisks extends Actor<Sum> {
   }
 }
 
-/** 2. "…and sync it across the cluster": that is done already. `keepers` says how far, here to five peers. */
+/** 2. "…and sync it across the cluster": that is done already. `replicas` says how far, here to five peers. */
 export class OnMoreDisks extends OnDisks {
-  static readonly options: ActorOptions = { keepers: 5 }
+  static readonly options: ActorOptions = { replicas: 5 }
 }
 
 /** Gives an actor the node on which it runs, because several share this process. An app has only one. */
@@ -51,7 +51,7 @@ export class InKv extends Actor<Record<string, never>> {
 
 /** 4. "Write the state to an actor placed on the head node": this actor follows the head, and is as durable as any other. */
 export class SavedSums extends Actor<{ sums: Record<string, Sum> }> {
-  static readonly options: ActorOptions = { home: 'head', readOnly: ['load'] }
+  static readonly options: ActorOptions = { owner: 'head', readOnly: ['load'] }
   override state = { sums: {} as Record<string, Sum> }
   load(name: string): Sum {
     return this.state.sums[name] ?? NOTHING

@@ -44,10 +44,10 @@ export async function startLocalMesh(size: number, actors: readonly ActorClass[]
     async copied() {
       const isUp = (peer: PeerRef | null): boolean =>
         nodes.some((node) => !closed.has(node) && node.peerId === peer?.peerId)
-      const isCopied = ({ count, status, peer, keepers }: GroupStatus): boolean =>
+      const isCopied = ({ count, status, peer, replicas }: GroupStatus): boolean =>
         count === 0 ||
         status === 'stopped' ||
-        (isUp(peer) && (keepers.filter(isUp).length - 1) * 2 > keepers.length)
+        (isUp(peer) && (replicas.filter(isUp).length - 1) * 2 > replicas.length)
       for (const node of nodes)
         while (!closed.has(node) && !(node.status().registrySafe && node.groups().every(isCopied)))
           await sleep(20)

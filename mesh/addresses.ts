@@ -1,7 +1,7 @@
 // The addresses of peers: which ones go to disk, and which peers to stay connected to.
 
 import type { PeerId } from './ids.ts'
-import type { Pointer, StoreFacts } from './log-types.ts'
+import type { Pointer, StoreHardState } from './log-types.ts'
 import { isLost } from './membership/facts.ts'
 import type { Member } from './membership/types.ts'
 import type { Parts } from './parts.ts'
@@ -24,7 +24,7 @@ export class Addresses {
   #seen: Seen | undefined
   #wanted: Wanted | undefined
 
-  constructor(parts: Parts, stored: StoreFacts['peers']) {
+  constructor(parts: Parts, stored: StoreHardState['peers']) {
     this.#parts = parts
     this.#onDisk = new Map(
       Object.entries(stored).map(([peer, addresses]) => [peer as PeerId, addresses.join(' ')]),

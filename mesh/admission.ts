@@ -1,24 +1,25 @@
 // This boot's entry in the registry: requested until it is there, and kept up to date.
 //
-// D1 (guarantees R7) a disk that is older than what the registry knows of it has forgotten promises. It continues as a
-//    new store, which gets the missing data from the others.
-// D2 of two processes with one identity, one ends. A process does not take the place of another one that it finds
-//    alive, and does not take its own place back after it was replaced.
-// D3 a copy takes the place of a process only after that process has ended. Silence proves nothing, however long it
-//    lasts. An address that refuses connections does. If nothing answers at all, a person who knows has to say so.
+// - [stale-disk-is-new-store] A disk that is older than what the registry knows of it has forgotten promises. It
+//   continues as a new store, which gets the missing data from the others. Part of [lost-data-never-votes].
+// - [one-process-per-identity] Of two processes with one identity, one ends. A process does not take the place of
+//   another one that it finds alive, and does not take its own place back after it was replaced.
+// - [copy-waits-for-original] A copy takes the place of a process only after that process has ended. Silence proves
+//   nothing, however long it lasts. An address that refuses connections does. If nothing answers at all, a person who
+//   knows has to say so.
 
-import type { Abilities } from './abilities.ts'
+import type { Capabilities } from './capabilities.ts'
 import { FEATURES } from './features.ts'
 import { type BootId, bootId, storeId } from './ids.ts'
 import type { ProbeResult } from './input.ts'
-import type { StoreFacts } from './log-types.ts'
+import type { StoreHardState } from './log-types.ts'
 import type { PeerDescription } from './membership/types.ts'
 import type { Parts } from './parts.ts'
 import { keyIdsOf } from './placement/candidates.ts'
 import type { PeerEntry } from './registry/types.ts'
 
 export interface AdmissionParts extends Parts {
-  readonly abilities: Abilities
+  readonly capabilities: Capabilities
   /** Called if this boot was recovered before it was admitted. */
   readonly fenced: () => void
   /** Called when a copied store was admitted as it is. */
@@ -29,7 +30,7 @@ export interface AdmissionParts extends Parts {
 
 interface Rival {
   readonly boot: BootId
-  /** This store does not know that boot, so the store is older (D1). */
+  /** This store does not know that boot, so the store is older [stale-disk-is-new-store]. */
   readonly isNewer: boolean
   /** Whether its process still listens. */
   readonly process?: ProbeResult | 'asked'
@@ -39,7 +40,7 @@ export class Admission {
   readonly #parts: AdmissionParts
   /** Boots under which this store may have been admitted: the last known one, and those tried since. */
   #boots: readonly BootId[]
-  /** Reported to the registry, which may not have heard of it (recover E2). */
+  /** Reported to the registry, which may not have heard of it [only-crashes-count]. */
   readonly #stopped: BootId | undefined
   #onDisk: BootId | undefined
   #asking = false
@@ -52,7 +53,7 @@ export class Admission {
   /** This disk may be the copy of one that is in use. */
   #isDoubtful: boolean
 
-  constructor(parts: AdmissionParts, { boots, stopped }: Pick<StoreFacts, 'boots' | 'stopped'>) {
+  constructor(parts: AdmissionParts, { boots, stopped }: Pick<StoreHardState, 'boots' | 'stopped'>) {
     this.#stopped = stopped
     this.#parts = parts
     this.#boots = boots
@@ -80,13 +81,13 @@ export class Admission {
   }
 
   tick(): void {
-    const { env, membership, follower, issuer, abilities, fenced } = this.#parts
+    const { env, membership, follower, issuer, capabilities, fenced } = this.#parts
     const state = follower.state
     if (!state || this.#asking || this.#onDisk !== env.boot) return
     const described = membership.self.description
     const known = state.peers.get(env.self)
     if (this.#wasAdmitted && known && known.store !== env.store && !known.outdated)
-      // D2
+      // [one-process-per-identity]
       return this.#end(
         `another process runs with the identity of this peer, from another data directory, and took its place. If that is the wrong one, stop it and start this one again`,
       )
@@ -104,7 +105,7 @@ export class Admission {
       addresses,
       labels,
       types,
-      abilities,
+      capabilities,
       features: FEATURES,
       ...(resources && { resources }),
       ...keyIdsOf(described),
@@ -146,7 +147,7 @@ export class Admission {
     if (this.#rival?.boot === boot) this.#rival = { ...this.#rival, process: result }
   }
 
-  /** True once this store may take the place of the rival (D3). */
+  /** True once this store may take the place of the rival [copy-waits-for-original]. */
   #isOver(rival: Rival, known: PeerEntry | undefined): boolean {
     const { env } = this.#parts
     const { boot, isNewer, process } = rival

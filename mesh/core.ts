@@ -2,11 +2,11 @@
 // those that need it. The core knows no clock, socket, disk or promise: input.ts and effect.ts are the only ways in and
 // out.
 
-import type { Abilities } from './abilities.ts'
 import { Addresses } from './addresses.ts'
 import { Admission } from './admission.ts'
-import { Apart } from './apart.ts'
-import { Archives } from './archives.ts'
+import type { Capabilities } from './capabilities.ts'
+import { ColdSegments } from './cold-segments.ts'
+import { Divergence } from './divergence.ts'
 import type { Door } from './door.ts'
 import type { Effect } from './effect.ts'
 import { type Codec, Env, type Random } from './env.ts'
@@ -18,11 +18,11 @@ import { type BootId, type LogKey, type PeerId, peerOfBoot } from './ids.ts'
 import type { Input } from './input.ts'
 import { Journals } from './journals.ts'
 import { Leaving } from './leaving.ts'
-import type { DamagedCopy, LogFacts, Pointer, StoreFacts } from './log-types.ts'
+import type { DamagedCopy, LogHardState, Pointer, StoreHardState } from './log-types.ts'
 import { Damage } from './logs/damage.ts'
-import { LogKeeper } from './logs/keeper.ts'
 import { KeptLogs, soundLength } from './logs/kept-logs.ts'
 import { Repairs } from './logs/repairs.ts'
+import { LogReplica } from './logs/replica.ts'
 import { Clocks } from './membership/clocks.ts'
 import { initialFact } from './membership/facts.ts'
 import { Membership } from './membership/membership.ts'
@@ -47,9 +47,9 @@ export interface CoreInit {
   readonly startedAt: number
   readonly description: PeerDescription
   /** Only for the registry: gossip is repeated all the time, so it is kept short. */
-  readonly abilities: Abilities
-  /** The facts in the store, and the contiguous length of each log. */
-  readonly facts: StoreFacts
+  readonly capabilities: Capabilities
+  /** The hard state in the store, and the contiguous length of each log. */
+  readonly hardState: StoreHardState
   readonly lengths: ReadonlyMap<LogKey, number>
   /** Found a mesh if the store knows none. Never set together with a join address. */
   readonly found: boolean
@@ -70,15 +70,15 @@ export class MeshCore {
   readonly #parts: Parts
   readonly #found: boolean
   readonly #founding: Founding | undefined
-  readonly #keeper: LogKeeper
+  readonly #replica: LogReplica
   readonly #damage: Damage
-  readonly #archives: Archives
+  readonly #coldSegments: ColdSegments
   readonly #leadership: Leadership
   readonly #journals: Journals
   readonly #leaving: Leaving
   readonly #addresses: Addresses
   readonly #admission: Admission
-  readonly #apart: Apart
+  readonly #divergence: Divergence
   readonly #clocks: Clocks
   /** What the node offers, and the role within which this peer describes that. */
   #offer: PeerDescription
@@ -86,7 +86,7 @@ export class MeshCore {
   #tickedAt: number | undefined
 
   constructor(init: CoreInit) {
-    const { self, boot, startedAt, description, facts, settings, random } = init
+    const { self, boot, startedAt, description, hardState, settings, random } = init
     this.#found = init.found
     this.#offer = description
     const membership = new Membership({
@@ -95,25 +95,25 @@ export class MeshCore {
       busyTimeoutMs: settings.busyTimeoutMs,
       random: random.number,
     })
-    const env = new Env({ ...init, store: facts.storeId, copied: facts.copied, opinions: membership })
+    const env = new Env({ ...init, store: hardState.storeId, copied: hardState.copied, opinions: membership })
     const follower = new Follower(env, init.validatesRegistry)
-    const pointers = new PointerStore(env, facts.pointer, (pointer, before) =>
+    const pointers = new PointerStore(env, hardState.pointer, (pointer, before) =>
       this.#leadership.moved(pointer, before),
     )
-    if (facts.pointer) follower.moveTo(facts.pointer)
-    const logs = new KeptLogs(env, facts, init.lengths)
+    if (hardState.pointer) follower.moveTo(hardState.pointer)
+    const logs = new KeptLogs(env, hardState, init.lengths)
     const issuer = new Issuer(env, pointers, follower)
     const plan = new Plan(env, membership, follower)
     const parts = { env, membership, follower, pointers, logs, issuer, plan }
     this.#env = env
     this.#parts = parts
     const repairs = new Repairs(env, logs)
-    this.#archives = new Archives(parts, repairs)
+    this.#coldSegments = new ColdSegments(parts, repairs)
     this.#damage = new Damage(parts, repairs, {
       replace: (log) => (log === follower.log ? this.#leadership.renew() : this.#journals.roll(log)),
       changed: () => this.#describe(),
     })
-    this.#keeper = new LogKeeper(env, pointers, logs, repairs, {
+    this.#replica = new LogReplica(env, pointers, logs, repairs, {
       promised: (log, ballot) => {
         if (follower.state?.journals.has(log)) env.emit({ type: 'sealed', journal: log })
         this.#leadership.rivalled(log, ballot)
@@ -129,22 +129,22 @@ export class MeshCore {
     })
     this.#leadership = new Leadership(parts, {
       isLeaving: () => this.#leaving.active,
-      isContested: () => this.#apart.hasDoubts,
-      isListening: () => this.#apart.isListening,
+      isContested: () => this.#divergence.hasDoubts,
+      isListening: () => this.#divergence.isListening,
       applied: () => this.#registryMoved(),
       fence: () => this.#fence(),
     })
     if (init.expect !== undefined)
-      this.#founding = new Founding(parts, init.expect, facts.vote, () => this.#leadership.found())
+      this.#founding = new Founding(parts, init.expect, hardState.vote, () => this.#leadership.found())
     this.#journals = new Journals(parts, () => this.#fence())
     this.#leaving = new Leaving({ ...parts, leadership: this.#leadership, journals: this.#journals })
-    this.#addresses = new Addresses(parts, facts.peers)
+    this.#addresses = new Addresses(parts, hardState.peers)
     this.#clocks = new Clocks(membership, () => this.#describe())
-    this.#apart = new Apart(parts, () => this.#leadership.hearsHead)
+    this.#divergence = new Divergence(parts, () => this.#leadership.hearsHead)
     this.#admission = new Admission(
       {
         ...parts,
-        abilities: init.abilities,
+        capabilities: init.capabilities,
         fenced: () => this.#fence(),
         trusted: () => this.#describe(),
         renewed: () => {
@@ -152,7 +152,7 @@ export class MeshCore {
           this.#fence()
         },
       },
-      facts,
+      hardState,
     )
   }
 
@@ -181,11 +181,11 @@ export class MeshCore {
   get headHeardAt(): number {
     return this.#parts.follower.progressAt
   }
-  /** As this peer sees it, no other choice of keepers would let the registry survive the loss of more peers. */
+  /** As this peer sees it, no other choice of replicas would let the registry survive the loss of more peers. */
   get registrySafe(): boolean {
     const state = this.#parts.follower.state
-    const keepers = this.#parts.pointers.current?.keepers
-    return state !== undefined && !!keepers && this.#parts.plan.isRegistrySafe(state, keepers)
+    const replicas = this.#parts.pointers.current?.replicas
+    return state !== undefined && !!replicas && this.#parts.plan.isRegistrySafe(state, replicas)
   }
   members(): readonly Member[] {
     return this.#parts.membership.members()
@@ -194,12 +194,12 @@ export class MeshCore {
     return this.#parts.membership.reach()
   }
   /** Connected peers that are refused, because they belong to another mesh, or to another history of this one. */
-  get apart(): ReadonlyMap<PeerId, string> {
-    return this.#apart.peers
+  get diverged(): ReadonlyMap<PeerId, string> {
+    return this.#divergence.peers
   }
   /** That peer follows another history, or may do so. */
   ignores(peer: PeerId): boolean {
-    return this.#apart.ignores(peer)
+    return this.#divergence.ignores(peer)
   }
   /** Why the expected peers have founded no mesh yet. */
   get whyNotFounded(): string | undefined {
@@ -208,16 +208,16 @@ export class MeshCore {
 
   /** The logs in this store. */
   get heldLogs(): readonly LogKey[] {
-    return this.#parts.logs.held().map(({ facts }) => facts.key)
+    return this.#parts.logs.held().map(({ hardState }) => hardState.key)
   }
-  get logsOnDisk(): readonly LogFacts[] {
+  get logsOnDisk(): readonly LogHardState[] {
     return this.#parts.logs.onDisk()
   }
   /** The copies on which a take-over or a recovery could rely, with their lengths. */
   get soundCopies(): readonly (readonly [LogKey, number])[] {
     const { logs } = this.#parts
     return logs.held().flatMap((log) => {
-      const { key } = log.facts
+      const { key } = log.hardState
       const isInUse = key === this.pointer?.key || this.registry?.journals.has(key)
       return isInUse ? [[key, soundLength(log)] as const] : []
     })
@@ -235,7 +235,7 @@ export class MeshCore {
     return this.registry && this.#leadership.lossRefusal(this.registry, boot)
   }
   /** Where shards could live. */
-  get homes(): Pick<Plan, 'whyNoHome' | 'homeWith' | 'olderHome'> {
+  get owners(): Pick<Plan, 'whyNoOwner' | 'ownerWith' | 'olderOwner'> {
     return this.#parts.plan
   }
   /** Which peers pass on frames of calls. */
@@ -284,7 +284,7 @@ export class MeshCore {
       case 'message':
         return this.#message(input.from, input.boot, input.message)
       case 'gossip':
-        if (this.#apart.has(input.from)) return
+        if (this.#divergence.has(input.from)) return
         return this.#member({ ...input, facts: believedFacts(this.#parts, input.from, input.facts) })
       case 'stored':
         return env.completed(input.op, input.result)
@@ -310,7 +310,7 @@ export class MeshCore {
       case 'describe':
         this.#offer = { ...this.#offer, ...input.description }
         this.#describe()
-        // At once, because a recovery may be about to choose homes.
+        // At once, because a recovery may be about to choose owners.
         return this.#leaving.active ? undefined : this.#admission.tick()
       case 'load':
         return this.#member(input)
@@ -330,14 +330,14 @@ export class MeshCore {
     const isOwn = from === env.self && !(this.registry && isExpelled(this.registry, from))
     const message = isOwn ? said : believed(this.#parts, from, said)
     if (message === undefined) return
-    if (this.#apart.refuses(from, boot, message)) {
-      if (this.#apart.has(from) && env.connected.delete(from))
+    if (this.#divergence.refuses(from, boot, message)) {
+      if (this.#divergence.has(from) && env.connected.delete(from))
         this.#member({ type: 'disconnected', peer: from, boot, refused: false })
       return
     }
     switch (message.kind) {
       case 'pong':
-        if (env.relays.proven(from)) env.emit({ type: 'detour', peer: from })
+        if (env.relays.proven(from)) env.emit({ type: 'forwarding', peer: from })
         return this.#member({ type: 'message', from, message })
       case 'view':
       case 'ping':
@@ -350,9 +350,9 @@ export class MeshCore {
       case 'fill':
       case 'confirm':
       case 'fetch':
-        return this.#keeper.handle(from, message)
+        return this.#replica.handle(from, message)
       case 'fetched':
-        if (message.id === 0) return this.#keeper.handle(from, message)
+        if (message.id === 0) return this.#replica.handle(from, message)
         return this.#leadership.handle(from, boot, message)
       case 'ack':
       case 'confirmed':
@@ -361,7 +361,8 @@ export class MeshCore {
         if (this.#journals.handle(message)) return
         return this.#leadership.handle(from, boot, message)
       case 'records':
-        // A newcomer would ask for blocks that it cannot use yet, and then wait for their next copy (large-messages L1).
+        // A newcomer would ask for blocks that it cannot use yet, and then wait for their next copy
+        // [large-resends-back-off].
         if (from === env.self || this.#parts.pointers.isFirstUnderWay) return
         if (this.#parts.follower.records(from, message).length > 0 || message.blocks.length > 0)
           this.#registryMoved()
@@ -389,7 +390,7 @@ export class MeshCore {
         if (!env.relays.accepts(message.from, message.boot, from)) return
         return this.#message(message.from, message.boot, message.message)
       case 'notRelayed':
-        if (env.relays.failed(message.to, from)) env.emit({ type: 'detour', peer: message.to })
+        if (env.relays.failed(message.to, from)) env.emit({ type: 'forwarding', peer: message.to })
         return
       default:
         return this.#leadership.handle(from, boot, message)
@@ -403,7 +404,7 @@ export class MeshCore {
     this.#describe()
   }
 
-  /** Expelled peers have left, whatever they say themselves (access X2). */
+  /** Expelled peers have left, whatever they say themselves [expulsion-is-final]. */
   #dismissExpelled(): void {
     const { env, membership } = this.#parts
     for (const { peer } of this.registry?.access.expelled ?? []) {
@@ -418,7 +419,7 @@ export class MeshCore {
   #start(): void {
     if (this.#env.copied === 'torn') this.#describe()
     this.#admission.tryBoot()
-    this.#apart.start()
+    this.#divergence.start()
     this.#parts.logs.tidy()
     this.#parts.follower.progressed()
     if (!this.#parts.pointers.current && this.#found) this.#leadership.found()
@@ -428,7 +429,7 @@ export class MeshCore {
     if (this.#env.door.roleOf(peer) === undefined) return
     this.#env.connected.set(peer, boot)
     this.#env.relays.connected(peer)
-    this.#apart.connected(peer)
+    this.#divergence.connected(peer)
     this.#clocks.connected(peer)
     // This comes first, so that peers of different meshes find out before they exchange anything else.
     this.#parts.pointers.sendTo(peer)
@@ -444,7 +445,7 @@ export class MeshCore {
     for (const effect of this.#parts.membership.step(input, env.now)) {
       if (effect.type === 'send') env.send(effect.to, this.#clocks.sending(effect.to, effect.message))
       else if (effect.type === 'publish' || effect.type === 'relink') env.emit(effect)
-      else if (effect.type === 'knock') env.emit({ ...effect, type: 'probe' })
+      else if (effect.type === 'tcpProbe') env.emit({ ...effect, type: 'probe' })
       else {
         this.#leadership.touch()
         const boot = this.#parts.membership.get(effect.peer)?.boot
@@ -473,10 +474,11 @@ export class MeshCore {
     this.#leadership.touch()
     const own = this.#parts.follower.state?.boots.get(this.#env.boot)
     const isOver = own !== undefined && own.status !== 'live'
-    // A boot that is over gets only that answer to its commands (apply A5), and its successor issues them again.
+    // A boot that is over gets only that answer to its commands [command-applies-once], and its successor issues them
+    // again.
     if (!isOver) this.#parts.issuer.settle()
-    // Before any log is retired: early questions are answered with "sealed", which says more than "unknown".
-    if (own?.status === 'live') this.#keeper.admitted()
+    // Before any log is retired: early requests are answered with "sealed", which says more than "unknown".
+    if (own?.status === 'live') this.#replica.admitted()
     const pointer = this.#parts.pointers.current
     if (pointer) retireUnneededLogs(this.#parts.logs, this.#parts.follower, pointer, this.#env.store)
     if (isOver) this.#fence()
@@ -485,12 +487,12 @@ export class MeshCore {
   /** This boot has ended. Its peer goes on as a new one. */
   #fence(): void {
     this.#leaving.bootEnded()
-    if (this.#leaving.isGone) return // leaving L4: a new boot would join the mesh again while the process ends
+    if (this.#leaving.isGone) return // [no-boot-after-leave]: a new boot would join the mesh again while the process ends
     const env = this.#env
     const old = env.boot
     this.#admission.renew()
     this.#journals.reset()
-    this.#archives.reset()
+    this.#coldSegments.reset()
     this.#parts.issuer.reset()
     this.#leadership.reset()
     this.#member({ type: 'reboot', boot: env.boot, startedAt: env.wall })
@@ -519,21 +521,22 @@ export class MeshCore {
     this.#dismissExpelled()
     this.#followRole()
     this.#clocks.tick(this.admitted)
-    this.#apart.reconsider((from, boot, message) => this.#message(from, boot, message))
+    this.#divergence.reconsider((from, boot, message) => this.#message(from, boot, message))
     this.#member({ type: 'tick' })
     this.#founding?.tick()
     this.#parts.follower.tick()
     this.#parts.issuer.tick()
     this.#journals.tick()
     this.#damage.tick()
-    this.#archives.tick()
+    this.#coldSegments.tick()
     this.#leadership.tick(stalled)
-    // A peer that is leaving and was recovered meanwhile has to be admitted again before it can say that it leaves (leaving L1).
+    // A peer that is leaving and was recovered meanwhile has to be admitted again before it can say that it leaves
+    // [commit-before-departure].
     const hasToSaySo = !this.#leaving.isGone && this.#parts.follower.state?.peers.has(env.self)
     if (!this.#leaving.active || hasToSaySo) this.#admission.tick()
     this.#leaving.tick()
     this.#addresses.tick()
     this.#tellWhoIsBehind()
-    for (const peer of env.relays.due()) env.emit({ type: 'detour', peer })
+    for (const peer of env.relays.due()) env.emit({ type: 'forwarding', peer })
   }
 }

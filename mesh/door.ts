@@ -46,5 +46,5 @@ export const signed = (door: Door, successor: Successor): Successor => ({
 export const isSigned = (door: Door, successor: Successor): boolean =>
   door.isSignedBy(peerOfBoot(successor.writer), textOf(successor), successor.signature ?? '')
 
-const textOf = ({ term, writer, key, keepers, parent, lineage }: Successor): string =>
-  `writes ${JSON.stringify([term, writer, key, keepers.map(({ peer, store }) => [peer, store]), parent?.key, parent?.length, parent?.hash, lineage.depth, lineage.ancestors, lineage.authors])}`
+const textOf = ({ term, writer, key, replicas, parent, lineage }: Successor): string =>
+  `writes ${JSON.stringify([term, writer, key, replicas.map(({ peer, store }) => [peer, store]), parent?.key, parent?.length, parent?.hash, lineage.depth, lineage.ancestors, lineage.authors])}`

@@ -1,9 +1,9 @@
 // The only way out of the core: what to write, send and report. Store operations have a number. Their results return as
-// `stored` inputs (input.ts), and the core matches each to its operation (guarantees R6).
+// `stored` inputs (input.ts), and the core matches each to its operation [fence-late-messages].
 
 import type { RescueResult } from './head/rescue-result.ts'
 import type { BootId, LogKey, PeerId } from './ids.ts'
-import type { FactsPatch, JournalClass } from './log-types.ts'
+import type { HardStatePatch, JournalClass } from './log-types.ts'
 import type { Fact } from './membership/types.ts'
 import type { MeshMessage } from './messages.ts'
 import type { Command, CommandResult, MoveCommand } from './registry/types.ts'
@@ -40,7 +40,7 @@ export type StoreEffect =
     }
   | { readonly type: 'hash'; readonly op: number; readonly log: LogKey; readonly length: number }
   | { readonly type: 'sync'; readonly op: number }
-  | { readonly type: 'persist'; readonly op: number; readonly patch: FactsPatch }
+  | { readonly type: 'persist'; readonly op: number; readonly patch: HardStatePatch }
   | { readonly type: 'drop'; readonly op: number; readonly log: LogKey }
 
 /**
@@ -79,14 +79,14 @@ export type Effect =
   | StoreEffect
   | { readonly type: 'send'; readonly to: PeerId; readonly message: MeshMessage }
   /** Messages to that peer take another way from now on: a relay, or the link again. What it has not answered may be lost. */
-  | { readonly type: 'detour'; readonly peer: PeerId }
+  | { readonly type: 'forwarding'; readonly peer: PeerId }
   | { readonly type: 'publish'; readonly facts: readonly Fact[] }
   /** The link to that boot carries nothing, so it must be closed and replaced. */
   | { readonly type: 'relink'; readonly peer: PeerId; readonly boot: BootId }
   /** Find out whether the process of that boot still listens (`probed` in input.ts). */
   | { readonly type: 'probe'; readonly boot: BootId; readonly addresses: readonly string[] }
   | { readonly type: 'want'; readonly peers: ReadonlyMap<PeerId, readonly string[]> }
-  /** The committed registry has changed in more than its trials. */
+  /** The committed registry has changed in more than its poison checks. */
   | { readonly type: 'registry' }
   | { readonly type: 'commandDone'; readonly token: number; readonly result: CommandResult }
   | { readonly type: 'rescued'; readonly token: number; readonly result: RescueResult }

@@ -1,12 +1,15 @@
 // What a role inside the core may do: send, use the store, and emit events. There is one Env per core, and `now` is set
 // at each step. A store operation takes a continuation for its result, which remembers what it was issued under and
-// checks that (guarantees R6).
+// checks that [fence-late-messages].
+//
+// - [fence-late-messages] A late message or result is checked against the log, boot and epoch that it was issued under.
+// - [safe-without-clocks] No safety decision depends on a clock. Time only decides when work begins.
 
 import type { Door } from './door.ts'
 import type { Effect, MeshEvent, StoreEffect, StoreResults } from './effect.ts'
 import type { BootId, LogKey, PeerId, StoreId } from './ids.ts'
 import { LargeMessages } from './large-messages.ts'
-import type { Copied, FactsPatch, RecordedLife } from './log-types.ts'
+import type { Copied, HardStatePatch, RecordedLife } from './log-types.ts'
 import type { MeshMessage } from './messages.ts'
 import { allows } from './registry/roles.ts'
 import { type PeerOpinions, Relays } from './relays.ts'
@@ -35,7 +38,7 @@ export class Env {
   wall = 0
   boot: BootId
   store: StoreId
-  /** How this store was copied, until the registry has admitted it (keeper K10). */
+  /** How this store was copied, until the registry has admitted it [copied-store-needs-all]. */
   copied: Copied | undefined
   /** Somebody says that this disk is a copy, and that its original will never run again. */
   readonly moved: boolean
@@ -141,7 +144,7 @@ export class Env {
   sync(then: () => void): void {
     this.#operation<'sync'>((op) => ({ type: 'sync', op }), then)
   }
-  persist(patch: FactsPatch, then: () => void): void {
+  persist(patch: HardStatePatch, then: () => void): void {
     this.#operation<'persist'>((op) => ({ type: 'persist', op, patch }), then)
   }
   drop(log: LogKey, then: () => void = () => {}): void {

@@ -1,6 +1,6 @@
 // What the software of a peer can do beyond the base of the protocol. During an upgrade, peers of different releases are
 // in one mesh. Each lists its features in its handshake and in its entry of the registry. A feature is used only after
-// the command `use`, which needs all members to have it (apply A10).
+// the command `use`, which needs all members to have it [feature-needs-all-members].
 // See docs/adr/0026-features-instead-of-a-version-number.md.
 
 import type { PeerEntry, RegistryState } from './registry/types.ts'

@@ -1,10 +1,13 @@
 // Founding a mesh (docs/adr/0045). A peer that has nobody to join founds one at once. Identical peers, which all have the
 // same addresses to join, vote on which of them does.
 //
-// F1 A store has one vote, and it is on the disk before anybody hears of it.
-// F2 A peer founds the mesh only with the votes of `expect` peers, and of every peer behind its addresses. A member of a
-//    mesh never votes, so there is no second mesh while an address leads to the first, or to nobody.
-// F3 A vote is taken back only when its candidate has given up for good. Silence proves nothing: it may have founded.
+// - [one-durable-vote] A store has one vote, and it is on the disk before anybody hears of it. Otherwise a peer that
+//   starts again votes for a second founder.
+// - [found-with-all-votes] A peer founds the mesh only with the votes of `expect` peers, and of every peer behind its
+//   addresses. A member of a mesh never votes, so there is no second mesh while an address leads to the first, or to
+//   nobody.
+// - [vote-stays-until-withdrawal] A vote is taken back only when its candidate has given up for good. Silence proves
+//   nothing: it may have founded.
 
 import type { Env } from './env.ts'
 import { compareIds, type PeerId, type StoreId } from './ids.ts'
@@ -15,19 +18,19 @@ import type { Parts } from './parts.ts'
 import { snapshotBlocks } from './registry/blocks.ts'
 import { emptyRegistry, noErasure } from './registry/state.ts'
 
-/** The founder's log 0 has one keeper: itself. Its key is the identity of the mesh. */
+/** The founder's log 0 has one replica: itself. Its key is the identity of the mesh. */
 export function foundMesh(env: Env, logs: KeptLogs, then: (log: ChosenLog, length: number) => void): void {
   env.createLog((key) => {
-    const keepers = [{ peer: env.self, store: env.store }]
+    const replicas = [{ peer: env.self, store: env.store }]
     const blocks = snapshotBlocks(
-      { ...emptyRegistry(key, env.settings.shards), keepers, erasure: noErasure(Math.floor(env.wall)) },
+      { ...emptyRegistry(key, env.settings.shards), replicas, erasure: noErasure(Math.floor(env.wall)) },
       env.codec,
     )
     const first: ChosenLog = {
       term: 0,
       writer: env.boot,
       key,
-      keepers,
+      replicas,
       parent: null,
       lineage: NO_ANCESTORS,
       meshId: key,
@@ -99,12 +102,12 @@ export class Founding {
 
   tick(): void {
     const { env, pointers } = this.#parts
-    if (pointers.current || pointers.isMoving || this.#isBusy) return // F2
+    if (pointers.current || pointers.isMoving || this.#isBusy) return // [found-with-all-votes]
     if (env.now - this.#toldAt >= env.settings.resendMs) this.#tell()
     const chosen = this.#vote.for
     if (chosen === undefined) this.#choose()
     else if (chosen.store === env.store) this.#count(chosen)
-    else if (this.#hasGivenUp(chosen)) this.#cast(undefined) // F3
+    else if (this.#hasGivenUp(chosen)) this.#cast(undefined) // [vote-stays-until-withdrawal]
   }
 
   #choose(): void {
@@ -121,14 +124,14 @@ export class Founding {
     const { env } = this.#parts
     const ayes = [...this.#heard].flatMap(([peer, vote]) => (isSame(vote.for, own) ? peer : []))
     if (ayes.length + 1 >= this.#expect && this.#includesNamed(ayes)) {
-      this.#isBusy = true // F3: it never gives up now
+      this.#isBusy = true // [vote-stays-until-withdrawal]: it never gives up now
       return this.#found()
     }
     const rival = this.#bestRival()
     if (env.now >= this.#dueAt || (rival && compareIds(rival.peer, env.self) < 0)) this.#cast(undefined)
   }
 
-  /** F2 */
+  /** [found-with-all-votes] */
   #includesNamed(peers: readonly PeerId[]): boolean {
     return this.#named?.every((peer) => peers.includes(peer)) === true
   }
@@ -155,7 +158,7 @@ export class Founding {
     this.#isBusy = true
     env.persist({ vote }, () => {
       this.#isBusy = false
-      this.#vote = vote // F1
+      this.#vote = vote // [one-durable-vote]
       // A voter may need two syncs, on a disk that is as slow as this one.
       const stepMs = env.settings.stepTimeoutMs + 4 * (env.now - began)
       this.#dueAt = env.now + stepMs * ((chosen ? 1 : 0) + env.random.number())

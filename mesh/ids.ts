@@ -33,7 +33,7 @@ export const isHashed = (key: ActorKey): boolean => !key.includes('/')
 export const typeOfActor = (key: ActorKey): string => key.slice(0, key.indexOf(isHashed(key) ? ' ' : '/'))
 export const nameOfActor = (key: ActorKey): string => key.slice(key.indexOf('/') + 1)
 
-/** The caller ID of an actor's agenda: `actor:<incarnation>:<key>`. No peer ID contains a colon. */
+/** The caller ID of an actor's task queue: `actor:<incarnation>:<key>`. No peer ID contains a colon. */
 export const actorCaller = (actor: ActorKey, incarnation: number): ActorCaller =>
   `actor:${incarnation}:${actor}` as ActorCaller
 /** The actor and incarnation behind a caller ID; undefined for a boot. */

@@ -44,7 +44,7 @@ export type Input =
   | { readonly type: 'confirmJournal'; readonly token: number; readonly journal: LogKey }
   /** Whether anything still listens where that boot did. */
   | { readonly type: 'probed'; readonly boot: BootId; readonly result: ProbeResult }
-  /** The other peers behind the addresses to join; undefined while one of these does not answer (founding F2). */
+  /** The other peers behind the addresses to join; undefined while one of these does not answer [found-with-all-votes]. */
   | { readonly type: 'named'; readonly peers: readonly PeerId[] | undefined }
   /** The fields that have changed. */
   | { readonly type: 'describe'; readonly description: Partial<PeerDescription> }

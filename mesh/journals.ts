@@ -1,15 +1,18 @@
 // The journals that this boot writes. Each is opened in the registry before its first record, one per class in use. It
-// is rolled when a keeper is lost or most of it is history, and closed when everything in it is acknowledged
+// is rolled when a replica is lost or most of it is history, and closed when everything in it is acknowledged
 // (docs/internals/protocol/recovery.md).
 //
-// J1 nothing is appended to a journal before its `open` is committed and applied here.
-// J2 if a keeper of one of them answers `logSealed`, or the registry ends this boot, the whole boot is fenced.
-// J3 nothing is appended after `close` named a length: the owner heard of the roll before, and continues in the next
-//    journal.
-// J4 a rolled journal is closed in time, at its acknowledged length. The rest of it is void, and those records go into
-//    the next journal.
-// J5 if a keeper does not know the journal any more, the journal is rolled, but the boot never ends because of that:
-//    this peer still has the data. Only `logSealed` and the registry tell whether others consider this boot over.
+// - [no-append-before-open] Nothing is appended to a journal before its `open` is committed and applied here. Otherwise
+//   nobody recovers what it wrote.
+// - [seal-fences-boot] If a replica of one of them answers `logSealed`, or the registry ends this boot, the whole boot
+//   is fenced. Otherwise it still answers for actors that have another owner.
+// - [no-append-after-close] Nothing is appended after `close` named a length: the user heard of the roll before, and
+//   continues in the next journal. Otherwise an acknowledged block lies beyond the journal's end.
+// - [close-at-acked-length] A rolled journal is closed in time, at its acknowledged length. The rest of it is void, and
+//   those records go into the next journal.
+// - [unknown-only-rolls] If a replica does not know the journal any more, the journal is rolled, but the boot never ends
+//   because of that: this peer still has the data. Only `logSealed` and the registry tell whether others consider this
+//   boot over.
 
 import type { Env } from './env.ts'
 import type { LogKey, PeerId } from './ids.ts'
@@ -49,7 +52,7 @@ export class Journals {
   readonly #opening = new Map<string, Opening>()
   readonly #retryAt = new Map<string, number>()
 
-  /** `fenced`: a keeper has sealed a journal of this boot. */
+  /** `fenced`: a replica has sealed a journal of this boot. */
   constructor(parts: Parts, fenced: () => void) {
     this.#env = parts.env
     this.#parts = parts
@@ -77,7 +80,8 @@ export class Journals {
 
   append(key: LogKey, block: Uint8Array, token: number, recordBytes = 0): void {
     const journal = this.#written.get(key)
-    // J3 nothing is appended to a journal that is gone (its owner was told) or whose closing length is already named.
+    // [no-append-after-close] nothing is appended to a journal that is gone (its user was told) or whose closing length
+    // is already named.
     if (!journal || journal.state === 'closing') return
     const slot = { index: -1, token }
     journal.waiting.push(slot)
@@ -114,7 +118,8 @@ export class Journals {
   tick(): void {
     for (const [key, journal] of this.#written) {
       journal.writer.tick()
-      // J4: if the majority is lost, the unacknowledged records are not waited for, but written again into the next journal.
+      // [close-at-acked-length]: if the majority is lost, the unacknowledged records are not waited for, but written
+      // again into the next journal.
       if (journal.state === 'draining' && (journal.writer.drained || this.#hasWaited(journal)))
         this.#close(key, journal)
       else if (journal.state === 'current' && journal.lost.size > 0) this.roll(key)
@@ -128,7 +133,7 @@ export class Journals {
     const waitedMs = now - drainingSince
     if (waitedMs >= settings.stepTimeoutMs) return true
     const shards = waitedMs < settings.tickMs ? [] : this.#parts.follower.state!.shards.unusual()
-    return shards.some(({ home, status }) => home === boot && status.kind === 'moving')
+    return shards.some(({ owner, status }) => owner === boot && status.kind === 'moving')
   }
 
   reconnected(peer: PeerId): void {
@@ -145,7 +150,7 @@ export class Journals {
   reset(): void {
     for (const { writer } of this.#written.values()) writer.stop()
     this.#written.clear()
-    // Such an `open` may still be committed, but its log stays empty (J1).
+    // Such an `open` may still be committed, but its log stays empty [no-append-before-open].
     for (const { key } of this.#opening.values()) if (key) this.#parts.logs.forgo(key)
     this.#opening.clear()
   }
@@ -166,9 +171,9 @@ export class Journals {
     env.createLog((key) => {
       if (env.boot !== boot) return env.drop(key)
       opening.key = key
-      // It gets its order when it is open, and nothing is appended before (J1).
+      // It gets its order when it is open, and nothing is appended before [no-append-before-open].
       logs.hold(key, 'journal', -1)
-      issuer.issue({ kind: 'open', journal: key, boot, class: journalClass, keepers: [] }, (result) => {
+      issuer.issue({ kind: 'open', journal: key, boot, class: journalClass, replicas: [] }, (result) => {
         const isOver = () => env.boot !== boot || this.#opening.get(name) !== opening
         if (isOver()) return
         if (result.ok)
@@ -187,7 +192,8 @@ export class Journals {
 
   #opened(key: LogKey, opening: Opening): void {
     const env = this.#env
-    // J1: the issuer answers only when this peer's registry has the journal, unless it is already retired.
+    // [no-append-before-open]: the issuer answers only when this peer's registry has the journal, unless it is already
+    // retired.
     const entry = this.#parts.follower.state?.journals.get(key)
     if (entry?.status.kind !== 'open') return
     this.#parts.logs.hold(key, 'journal', entry.order)
@@ -200,14 +206,14 @@ export class Journals {
         key,
         class: 'journal',
         order: entry.order,
-        keepers: entry.keepers,
+        replicas: entry.replicas,
         length: 0,
       },
       {
         committed: (length) => this.#committed(key, length),
         sealed: () => this.#fenced(),
-        // Even if it is all of them (J5).
-        keeperLost: ({ store }) => void lost.add(store),
+        // Even if it is all of them [unknown-only-rolls].
+        replicaLost: ({ store }) => void lost.add(store),
       },
     )
     this.#written.set(key, {
@@ -228,7 +234,7 @@ export class Journals {
   }
 
   /**
-   * Once all earlier journals are retired or archived, all that has to be copied is in this one, so its size limits
+   * Once all earlier journals are retired or cold, all that has to be copied is in this one, so its size limits
    * that.
    */
   #measure(key: LogKey, journal: Written): void {
@@ -236,8 +242,8 @@ export class Journals {
     const own = state?.journals.get(key)
     if (!state || !own) return
     const name = classKey(own.class)
-    for (const { boot, order, class: of, archive } of state.journals.values())
-      if (boot === own.boot && order < own.order && archive === undefined && classKey(of) === name) return
+    for (const { boot, order, class: of, coldSegment } of state.journals.values())
+      if (boot === own.boot && order < own.order && coldSegment === undefined && classKey(of) === name) return
     journal.alive = { size: sizeOf(journal), known: true }
   }
 
@@ -252,7 +258,7 @@ export class Journals {
     }
   }
 
-  /** Once the length is named, nothing more of this journal is acknowledged (J3). */
+  /** Once the length is named, nothing more of this journal is acknowledged [no-append-after-close]. */
   #close(key: LogKey, journal: Written): void {
     invariant(journal.state !== 'closing', 'a journal is closed once')
     journal.state = 'closing'

@@ -1,8 +1,9 @@
 // Slows down the repeats of large messages. The protocol repeats what has no answer after `resendMs`. A busy peer needs
 // longer than that for megabytes, and each copy would put it further behind, until it seems lost.
 //
-// L1 The pause before the next copy of a large message doubles each time, up to a limit. Small messages never wait.
-// L2 A new link ends all pauses, because the copies on the old one may be lost.
+// - [large-resends-back-off] The pause before the next copy of a large message doubles each time, up to a limit. Small
+//   messages never wait.
+// - [new-link-resets-backoff] A new link ends all pauses, because the copies on the old one may be lost.
 
 import type { PeerId } from './ids.ts'
 
@@ -41,7 +42,7 @@ export class LargeMessages {
       this.#sent.delete(key)
     }
     const key = `${to} ${name}`
-    const pauseMs = Math.min(longestMs, 2 * (this.#sent.get(key)?.pauseMs ?? settings.resendMs)) // L1
+    const pauseMs = Math.min(longestMs, 2 * (this.#sent.get(key)?.pauseMs ?? settings.resendMs)) // [large-resends-back-off]
     this.#sent.delete(key)
     this.#sent.set(key, { at: now, pauseMs })
   }
@@ -51,7 +52,7 @@ export class LargeMessages {
     if (this.#sent.size > 0) this.#sent.delete(`${to} ${name}`)
   }
 
-  /** L2 */
+  /** [new-link-resets-backoff] */
   reconnected(peer: PeerId): void {
     for (const key of this.#sent.keys()) if (key.startsWith(`${peer} `)) this.#sent.delete(key)
   }

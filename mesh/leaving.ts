@@ -1,16 +1,17 @@
-// A planned stop: this peer announces it, its shards move away, it passes the head on, and it goes. It stays a keeper,
+// A planned stop: this peer announces it, its shards move away, it passes the head on, and it goes. It stays a replica,
 // and waits for successors only where a log would lose its majority (docs/adr/0047). All of it takes at most
 // leaveTimeoutMs. What could not be handed over stays on this disk and returns with it.
 //
-//  L1 A peer departs only once the committed registry has its present boot as leaving. Before that, it can become a
-//     home at any moment.
-//  L2 If no peer that could keep its logs stays, they stay on its disk. But it waits until the others that are leaving
-//     have written what they have: their shards are released and their journals closed. The head goes last, because it
-//     tells them.
-//  L3 Without a head nothing can be handed over. A peer that has had none for longer than a take-over lasts says so and
-//     goes, with everything on its disk. So in the smaller part of a split mesh, leaving does not last as long as the
-//     split.
-//  L4 A peer that has left stays away while its process ends: whatever it hears, it takes no new boot.
+// - [commit-before-departure] A peer departs only once the committed registry has its present boot as leaving. Before
+//   that, it can become an owner at any moment.
+// - [last-replicas-wait] If no peer that could keep its logs stays, they stay on its disk. But it waits until the
+//   others that are leaving have written what they have: their shards are released and their journals closed. The head
+//   goes last, because it tells them.
+// - [headless-leave-ends] Without a head nothing can be handed over. A peer that has had none for longer than a
+//   take-over lasts says so and goes, with everything on its disk. So in the smaller part of a split mesh, leaving does
+//   not last as long as the split.
+// - [no-boot-after-leave] A peer that has left stays away while its process ends: whatever it hears, it takes no new
+//   boot. Otherwise it comes back for a moment, and is then lost without a goodbye.
 
 import type { Leadership } from './head/leadership.ts'
 import type { BootId, PeerId } from './ids.ts'
@@ -61,7 +62,7 @@ export class Leaving {
     this.tick()
   }
 
-  /** Tells the disk and, if there is a head, the registry that the end of this boot is no crash (recover E2). */
+  /** Tells the disk and, if there is a head, the registry that the end of this boot is no crash [only-crashes-count]. */
   announceStop(): void {
     const { env, follower, issuer } = this.#parts
     const { boot } = env
@@ -83,17 +84,17 @@ export class Leaving {
     if (this.#hasMeshStopped()) return this.#done()
     if (follower.hearsHead) this.#headAt = env.now
     if (env.now - this.#headAt >= 2 * env.settings.headTimeoutMs)
-      return this.#giveUp('it reaches too few peers for the mesh to have a head') // L3
+      return this.#giveUp('it reaches too few peers for the mesh to have a head') // [headless-leave-ends]
     if (this.#waited(env.settings.leaveTimeoutMs)) return this.#giveUp('the hand-over took too long')
     if (this.#state !== 'handing-over') return
     const own = state?.peers.get(env.self)
     // Its admission may still be running. A peer that never took part has nothing to hand over, and waits only briefly.
     if (!state || own?.boot !== env.boot)
       return !own && this.#waited(env.settings.headTimeoutMs) ? this.#done() : undefined
-    if (!own.leaving) return this.#announce() // L1
+    if (!own.leaving) return this.#announce() // [commit-before-departure]
     if (this.#hosts(state)) return
     journals.closeAll()
-    if (this.#isEnd(state)) return this.#isWaitedFor(state) ? undefined : this.#done() // L2
+    if (this.#isEnd(state)) return this.#isWaitedFor(state) ? undefined : this.#done() // [last-replicas-wait]
     if (this.#writes(state) || leadership.isWriting || plan.awaitsSuccessor(state)) return
     this.#state = 'departing'
     issuer.issue({ kind: 'left', peer: env.self, boot: env.boot }, (result) => {
@@ -144,16 +145,16 @@ export class Leaving {
     return this.#parts.membership.live().every(({ peer }) => peer === this.#parts.env.self)
   }
 
-  /** So many keepers of the registry have stopped in good order that no head is to be expected. */
+  /** So many replicas of the registry have stopped in good order that no head is to be expected. */
   #hasMeshStopped(): boolean {
     const { env, membership, pointers, follower } = this.#parts
-    const keepers = pointers.current?.keepers ?? []
+    const replicas = pointers.current?.replicas ?? []
     // Its farewell may have been lost.
     const hasStopped = (peer: PeerId): boolean =>
       membership.get(peer)?.liveness === 'left' ||
       (follower.state?.peers.get(peer)?.leaving === true && !env.reaches(peer))
-    const rest = keepers.filter(({ peer }) => !hasStopped(peer))
-    return !follower.hearsHead && keepers.length > 1 && rest.length < majority(keepers.length)
+    const rest = replicas.filter(({ peer }) => !hasStopped(peer))
+    return !follower.hearsHead && replicas.length > 1 && rest.length < majority(replicas.length)
   }
 
   /** A peer that keeps logs is gone, and did not leave. */
@@ -187,7 +188,7 @@ export class Leaving {
   }
 
   #hosts(state: RegistryState, boot = this.#parts.env.boot): boolean {
-    for (const { home } of state.shards.values()) if (home === boot) return true
+    for (const { owner } of state.shards.values()) if (owner === boot) return true
     return false
   }
 

@@ -1,9 +1,10 @@
-// A replicated log as the protocol sees it: its keepers, its class, and the facts that a keeper must have on disk about it.
+// A replicated log as the protocol sees it: its replicas, its class, and the hard state that a replica must have on
+// disk about it.
 
 import type { ActorKey, BootId, LogKey, PeerId, StoreId } from './ids.ts'
 
 /** A store chosen to hold a copy of a log. The peer says where to find it; only the store counts. */
-export interface Keeper {
+export interface Replica {
   readonly peer: PeerId
   readonly store: StoreId
 }
@@ -26,17 +27,17 @@ export interface Lineage {
   readonly authors: readonly (readonly [peer: PeerId, term: number])[]
 }
 
-/** The registry's next log. Chosen once per registry log (guarantees R3). */
+/** The registry's next log. Chosen once per registry log [one-successor]. */
 export interface Successor {
   /** Grows with each registry log; each generation begins at a number of its own (generation.ts). */
   readonly term: number
   readonly writer: BootId
   readonly key: LogKey
-  readonly keepers: readonly Keeper[]
+  readonly replicas: readonly Replica[]
   /** The log it follows, cut at `length` blocks with tree hash `hash` (hex). Null only for log 0 and the first one after a rescue. */
   readonly parent: { readonly key: LogKey; readonly length: number; readonly hash: string } | null
   readonly lineage: Lineage
-  /** Its writer's, over the fields above (senders Q3). Log 0 has none. */
+  /** Its writer's, over the fields above [pointer-needs-signature]. Log 0 has none. */
   readonly signature?: string
 }
 
@@ -50,12 +51,12 @@ export interface ChosenLog extends Successor {
 
 /** The newest chosen term that a store knows. It only moves forward. */
 export interface Pointer extends ChosenLog {
-  /** Where the keepers and the writer were last reachable. */
+  /** Where the replicas and the writer were last reachable. */
   readonly addresses: Readonly<Record<PeerId, readonly string[]>>
 }
 
-/** The facts about one log that a keeper has on disk, beside the blocks. */
-export interface LogFacts {
+/** The hard state for one log that a replica has on disk, beside the blocks. */
+export interface LogHardState {
   readonly key: LogKey
   readonly class: LogClass
   /** The journal's opening order in the registry; a registry log's term. */
@@ -85,7 +86,7 @@ export interface DamagedCopy {
 }
 
 /** One attempt of a store to found the mesh. `n` is the number of its vote for itself. */
-export interface Candidacy extends Keeper {
+export interface Candidacy extends Replica {
   readonly n: number
 }
 
@@ -97,17 +98,20 @@ export interface Vote {
 }
 
 /** Everything small that a store keeps. Changed atomically and always synced. */
-export interface StoreFacts {
+export interface StoreHardState {
   readonly storeId: StoreId
   /** Boot nonces under which this store may have been admitted: the last known one, and those tried since. */
   readonly boots: readonly BootId[]
-  /** The last admitted boot that was stopped on purpose (recover E2). */
+  /** The last admitted boot that was stopped on purpose [only-crashes-count]. */
   readonly stopped?: BootId
   readonly vote?: Vote
   readonly pointer?: Pointer
-  readonly logs: Readonly<Record<LogKey, LogFacts>>
-  /** Journals with a lower opening order and no facts here were retired, and their names forgotten (kept-logs K9). */
-  readonly journalFloor?: number
+  readonly logs: Readonly<Record<LogKey, LogHardState>>
+  /**
+   * Journals with a lower opening order and no hard state here were retired, and their names forgotten
+   * [forget-only-below-mark].
+   */
+  readonly journalLowWaterMark?: number
   /** Last known addresses of peers. */
   readonly peers: Readonly<Record<PeerId, readonly string[]>>
   /** Set while the registry has not admitted a store that was copied from elsewhere. */
@@ -121,8 +125,8 @@ export interface StoreFacts {
  */
 export type Copied = 'whole' | 'torn'
 
-/** A change of {@link StoreFacts}: given fields replace the stored ones, per log and per peer; `null` removes a log. */
-export interface FactsPatch {
+/** A change of {@link StoreHardState}: given fields replace the stored ones, per log and per peer; `null` removes a log. */
+export interface HardStatePatch {
   /** This store continues as another one, and no longer answers as the old one. */
   readonly storeId?: StoreId
   readonly copied?: Copied | null
@@ -130,23 +134,23 @@ export interface FactsPatch {
   readonly stopped?: BootId
   readonly vote?: Vote
   readonly pointer?: Pointer
-  readonly logs?: Readonly<Record<LogKey, LogFacts | null>>
-  readonly journalFloor?: number
+  readonly logs?: Readonly<Record<LogKey, LogHardState | null>>
+  readonly journalLowWaterMark?: number
   readonly peers?: Readonly<Record<PeerId, readonly string[]>>
 }
 
 /** Which peers may keep an actor's journal, and how many. One open journal per boot and distinct class in use. */
 export interface JournalClass {
-  /** The number of keepers. The host's own store counts if it may keep the journal. */
-  readonly keepers: number
+  /** The number of replicas. The host's own store counts if it may keep the journal. */
+  readonly replicas: number
   /** Only peers with all these labels may keep. */
   readonly labels?: Readonly<Record<string, string>>
   /** Only these peers (ids or names) may keep. */
   readonly peers?: readonly string[]
 }
 
-/** Keepers of a journal, unless the actors' class asks for another number. */
-export const DEFAULT_KEEPERS = 3
+/** Replicas of a journal, unless the actors' class asks for another number. */
+export const DEFAULT_REPLICAS = 3
 
 /** A life of an actor that has records in a journal. */
 export interface RecordedLife {
@@ -156,7 +160,7 @@ export interface RecordedLife {
   readonly isHashed: boolean
 }
 
-/** The copy of a log at one of its keepers. */
+/** The copy of a log at one of its replicas. */
 export interface LogCopy {
   readonly log: LogKey
   readonly peer: PeerId

@@ -8,11 +8,11 @@ import type { CommandResult, IssuedCommand } from './registry/types.ts'
 
 /**
  * The proof that justifies a seal although its writer was heard a moment ago. `cut-off`: the writer has no working link
- * to its keepers, as it says itself, or as its keepers say.
+ * to its replicas, as it says itself, or as its replicas say.
  */
 export type Force = 'none' | 'refused' | 'consent' | 'newer-boot' | 'cut-off'
 
-/** `copied`: the sender's store may have forgotten its promises (keeper K10). */
+/** `copied`: the sender's store may have forgotten its promises [copied-store-needs-all]. */
 export type LogMessage =
   /** Append: proofs of blocks `from`…; without proofs it asks for an acknowledgement of the blocks that are there. */
   | {
@@ -54,9 +54,9 @@ export type LogMessage =
       readonly ballot: Ballot
       readonly length: number
       readonly hash: string
-      /** The copy is damaged. It has `length` blocks, and may have acknowledged this many (promises K13). */
+      /** The copy is damaged. It has `length` blocks, and may have acknowledged this many [seal-counts-owed-blocks]. */
       readonly owed?: number
-      /** For a journal: the length that a repair has reached since, if that is on the disk (promises K4). */
+      /** For a journal: the length that a repair has reached since, if that is on the disk [seal-reply-is-stable]. */
       readonly filled?: { readonly length: number; readonly hash: string }
       readonly accepted?: { readonly ballot: Ballot; readonly successor: Successor }
       readonly copied?: true
@@ -134,18 +134,18 @@ export interface JournalCopy {
 export type RegistryMessage =
   /** The sender is in no mesh yet, and helps to found one. */
   | ({ readonly kind: 'vote'; readonly store: StoreId } & Vote)
-  /** `apart`: the sender refuses the receiver's history, which the two pointers alone may not show. */
-  | { readonly kind: 'pointer'; readonly pointer: Pointer; readonly apart?: true }
+  /** `diverged`: the sender refuses the receiver's history, which the two pointers alone may not show. */
+  | { readonly kind: 'pointer'; readonly pointer: Pointer; readonly diverged?: true }
   /** Committed blocks of the registry log from its writer or any follower; empty as a heartbeat. */
   | {
       readonly kind: 'records'
       readonly log: LogKey
       readonly from: number
       readonly blocks: readonly Uint8Array[]
-      /** The writer's, over the log up to the last of these blocks (follower F5). */
+      /** The writer's, over the log up to the last of these blocks [blocks-from-writer]. */
       readonly signature?: string
       readonly commit: number
-      /** The writer's last confirmation round that a majority of the keepers answered, as far as the sender knows. */
+      /** The writer's last confirmation round that a majority of the replicas answered, as far as the sender knows. */
       readonly round?: number
     }
   | { readonly kind: 'follow'; readonly log: LogKey; readonly from: number }
@@ -159,13 +159,13 @@ export type RegistryMessage =
       readonly term: number
       readonly position: number
     }
-  /** A candidate is still taking over `log` (candidate C7). */
+  /** A candidate is still taking over `log` [slow-step-continues]. */
   | { readonly kind: 'campaigning'; readonly log: LogKey; readonly ballot: Ballot }
   /** The head offers its place to a stable peer with a lower ID. */
   | { readonly kind: 'offer'; readonly log: LogKey }
   /** The head asks a writer to continue in a new journal. */
   | { readonly kind: 'roll'; readonly journal: LogKey }
-  /** The head suggests another home for a shard. Its host moves it, unless it is busy (balancer B5). */
+  /** The head suggests another owner for a shard. Its host moves it, unless it is busy [moves-are-suggestions]. */
   | { readonly kind: 'suggest'; readonly shard: ActorKey; readonly epoch: number; readonly to: PeerId }
   /** A peer that considers a rescue asks others what they know of the registry. */
   | { readonly kind: 'survey'; readonly id: number }
@@ -186,9 +186,9 @@ export type RegistryMessage =
     }
 
 /**
- * Messages that may travel through a third peer (relays L1): questions and answers that mean the same whichever way
- * they take. Not `append`, `ack`, `confirm` and `records`, which show that two peers reach each other, and no messages for
- * which nobody waits.
+ * Messages that may travel through a third peer [forward-only-link-free]: requests and answers that mean the same
+ * whichever way they take. Not `append`, `ack`, `confirm` and `records`, which show that two peers reach each other,
+ * and no messages for which nobody waits.
  */
 const RELAYABLE = [
   'seal',
@@ -227,7 +227,7 @@ export type RelayMessage =
   /** A message to that peer was lost: the relay has no link to it, or too much is waiting on that link. */
   | { readonly kind: 'notRelayed'; readonly to: PeerId }
 
-/** A keeper has sealed a log, and says how much of it it has. */
+/** A replica has sealed a log, and says how much of it it has. */
 export type SealedMessage = LogMessage & { readonly kind: 'sealed' }
 
 export type MeshMessage = LogMessage | RegistryMessage | MembershipMessage | RelayMessage

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { PointerStore } from './pointer.ts'
 import { Bench, pointerAfter, pointerOf } from './test-support/role.ts'
 
-test('protocol I12: the pointer only moves forward, and to a descendant', () => {
+test('[pointer-never-goes-back]: the pointer only moves forward, and to a descendant', () => {
   const bench = new Bench('a', [])
   const stored = pointerOf('a', ['a'])
   const pointers = new PointerStore(bench.env, stored, () => {})

@@ -1,7 +1,8 @@
-// The pointer: the newest chosen registry term that this store knows. It only moves forward (protocol I12), only to
-// chosen successors, and is on disk before any answer that relies on it (guarantees R2).
+// The pointer: the newest chosen registry term that this store knows. It only moves forward [pointer-never-goes-back],
+// only to chosen successors, and is on disk before any answer that relies on it [sync-before-reply].
 //
-// P1 it moves only to a descendant. Two histories that have forked make two meshes, which are never merged (ADR 0048).
+// - [pointer-follows-lineage] It moves only to a descendant. Two histories that have forked make two meshes, which are
+//   never merged (ADR 0048).
 
 import type { Env } from './env.ts'
 import type { PeerId } from './ids.ts'
@@ -58,7 +59,7 @@ export class PointerStore {
 
   /** Stores a chosen pointer if it is newer; `then` runs when this or a newer one is on disk. */
   adopt(pointer: Pointer, then: () => void = () => {}): void {
-    if (this.newest && continued(pointer, this.newest) === 'forked') return // P1
+    if (this.newest && continued(pointer, this.newest) === 'forked') return // [pointer-follows-lineage]
     if (comparePointers(pointer, this.#current) <= 0) return then()
     if (this.#writing && comparePointers(pointer, this.#writing.pointer) <= 0) {
       this.#writing.waiting.push(then)

@@ -8,12 +8,15 @@ export function majority(size: number): number {
 /** The smallest number of members, out of `size`, that share a member with every majority: one of two, two of three. */
 export const meetsEveryMajority = (size: number): number => size - majority(size) + 1
 
-/** Whether these answers, out of `size`, are enough: a majority that are not from copied stores, or all (keeper K10). */
+/**
+ * Whether these answers, out of `size`, are enough: a majority that are not from copied stores, or all
+ * [copied-store-needs-all].
+ */
 export function decides(answers: readonly { readonly copied?: true }[], size: number): boolean {
   return answers.length === size || answers.filter(({ copied }) => !copied).length >= majority(size)
 }
 
-/** The answers that owe blocks which none of them has (promises K13). */
+/** The answers that owe blocks which none of them has [seal-counts-owed-blocks]. */
 export function owing<Answer extends Held>(answers: readonly Answer[]): readonly Answer[] {
   const longest = Math.max(0, ...answers.map(({ length }) => length))
   return answers.filter(({ owed = 0 }) => owed > longest)
@@ -21,7 +24,7 @@ export function owing<Answer extends Held>(answers: readonly Answer[]): readonly
 
 /**
  * Whether the longest of these sealed copies, out of `size`, has all that a majority acknowledged. A later block can have
- * been acknowledged only by keepers that are silent or owe it, so these must be too few.
+ * been acknowledged only by replicas that are silent or owe it, so these must be too few.
  */
 export function coversAcknowledged(answers: readonly Held[], size: number): boolean {
   return size - answers.length + owing(answers).length < majority(size)
@@ -32,7 +35,7 @@ interface Held {
   readonly owed?: number
 }
 
-/** The largest length that a majority of the keepers has, by the length that each of them acknowledged. */
+/** The largest length that a majority of the replicas has, by the length that each of them acknowledged. */
 export function majorityLength(lengths: readonly number[]): number {
   if (lengths.length === 0) return 0
   const descending = [...lengths].sort((a, b) => b - a)

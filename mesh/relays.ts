@@ -3,14 +3,17 @@
 // (node/driver/call-frames.ts). This file only remembers which peer was asked to relay what. It neither waits nor resends:
 // the roles and the callers repeat unanswered messages, each time through another relay.
 //
-// L1 only messages whose meaning does not depend on a link are relayed (messages.ts). No relayed vote, promise or
-//    command shows that two peers can talk to each other, so appending, confirming and failure detection use
-//    links only. A circuit through a relay is such a link (docs/adr/0043).
-// L2 (guarantees R6) a relay names the boot at the other end of its own authenticated link. The receiver accepts the
-//    message only if it considers this the peer's present boot, so a restart ends what the earlier boot had relayed.
-// L3 one hop: `relayed` cannot be relayed itself, so a relay without a link to the receiver drops it, and says so.
-// L4 a detour ends when the link works. A peer pings a link that the other side avoids. After a pong or a new
-//    connection, what is still on its way through relays starts no detour, or each answer would prolong it for ever.
+// - [forward-only-link-free] Only messages whose meaning does not depend on a link are relayed (messages.ts). No
+//   relayed vote, promise or command shows that two peers can talk to each other, so appending, confirming and failure
+//   detection use links only. A circuit through a relay is such a link (docs/adr/0043).
+// - [relay-names-sender] A relay names the boot at the other end of its own authenticated link. The receiver accepts
+//   the message only if it considers this the peer's present boot, so a restart ends what the earlier boot had relayed.
+//   Part of [fence-late-messages].
+// - [forward-one-hop] One hop: `relayed` cannot be relayed itself, so a relay without a link to the receiver drops it,
+//   and says so.
+// - [link-ends-forwarding] Forwarding ends when the link works. A peer pings a link that the other side avoids. After a
+//   pong or a new connection, what is still on its way through relays starts no forwarding, or each answer would prolong it
+//   for ever.
 
 import type { BootId, PeerId } from './ids.ts'
 import { isRelayable, type MeshMessage } from './messages.ts'
@@ -107,12 +110,12 @@ export class Relays {
     return due
   }
 
-  /** Whether to accept something that `relay` passed on from that boot of `peer` (L2). */
+  /** Whether to accept something that `relay` passed on from that boot of `peer` [relay-names-sender]. */
   accepts(peer: PeerId, boot: BootId, relay: PeerId): boolean {
     const { now, settings, self, connected } = this.#port
     const isPresent = this.#opinions.get(peer)?.boot === boot && (connected.get(peer) ?? boot) === boot
     if (peer === self || !isPresent) return false
-    if (now - (this.#provenAt.get(peer) ?? Number.NEGATIVE_INFINITY) < settings.relayAfterMs / 2) return true // L4
+    if (now - (this.#provenAt.get(peer) ?? Number.NEGATIVE_INFINITY) < settings.relayAfterMs / 2) return true // [link-ends-forwarding]
     this.#heard.delete(peer)
     this.#heard.set(peer, { relay, at: now })
     const unlinked = this.#unlinked.get(peer)
@@ -148,7 +151,7 @@ export class Relays {
   }
 
   /**
-   * The relay for an answer, which takes the way of the question: the other side knows that the link is gone, this one
+   * The relay for an answer, which takes the way of the request: the other side knows that the link is gone, this one
    * perhaps not yet.
    */
   answering(peer: PeerId): PeerId | undefined {
@@ -184,14 +187,14 @@ export class Relays {
     )
   }
 
-  /** Boots that are reached through a relay although there is a link to them (L4). */
+  /** Boots that are reached through a relay although there is a link to them [link-ends-forwarding]. */
   avoided(): readonly BootId[] {
     return [...this.#heard.keys()].flatMap(
       (peer) => (this.answering(peer) && this.#port.connected.get(peer)) ?? [],
     )
   }
 
-  /** The link to that peer has just brought an answer. True if that ends a detour, on which frames may have been lost. */
+  /** The link to that peer has just brought an answer. True if that ends forwarding, on which frames may have been lost. */
   proven(peer: PeerId): boolean {
     this.#provenAt.set(peer, this.#port.now)
     const wasAvoided = this.answering(peer) !== undefined

@@ -1,12 +1,18 @@
-// Whose messages count. Hosts are believed, because each of them may be the head. Callers and keepers are not.
+// Whose messages count. Hosts are believed, because each of them may be the head. Callers and replicas are not.
 //
-// Q1 A message needs the role that the table names.
-// Q2 A keeper answers only for its own store, and fetches only logs that it keeps.
-// Q3 A newer registry log counts only with the signature of its writer, whoever tells of it. From a caller or keeper, that
-//    has to be a known host: after a cold start, keepers may be the only ones who know the log.
-// Q4 A caller or keeper tells facts only about itself, and its doubts about the receiver, who can refute them.
-// Q5 A relay can make up what it passes on. So it has to be a host, and commands about members need an admin.
-// Q6 A proposal counts only if a host has signed it. A keeper that was away may have accepted that of an expelled peer.
+// - [message-needs-role] A message needs the role that the table names. Otherwise a caller seals journals, or feeds a
+//   follower a registry of its own.
+// - [replica-speaks-for-itself] A replica answers only for its own store, and fetches only logs that it keeps. Otherwise
+//   one replica is a majority, and reads everything.
+// - [pointer-needs-signature] A newer registry log counts only with the signature of its writer, whoever tells of it.
+//   From a caller or replica, that has to be a known host: after a cold start, replicas may be the only ones who know the
+//   log.
+// - [only-hosts-accuse] A caller or replica tells facts only about itself, and its doubts about the receiver, who can
+//   refute them. Otherwise a caller has any host recovered.
+// - [relay-must-be-host] A relay can make up what it passes on. So it has to be a host, and commands about members need
+//   an admin.
+// - [proposal-needs-signature] A proposal counts only if a host has signed it. A replica that was away may have accepted
+//   that of an expelled peer.
 
 import { isSigned } from './door.ts'
 import { generationOf } from './generation.ts'
@@ -64,16 +70,16 @@ export const MESSAGE_ROLES: Readonly<Record<MeshMessage['kind'], Role>> = {
 /** The message as far as it counts; undefined if it does not. */
 export function believed(parts: Parts, from: PeerId, message: MeshMessage): MeshMessage | undefined {
   const role = parts.env.door.roleOf(from)
-  if (!allows(role, MESSAGE_ROLES[message.kind])) return undefined // Q1
+  if (!allows(role, MESSAGE_ROLES[message.kind])) return undefined // [message-needs-role]
   if (isForged(parts, message)) return undefined
   if (role === 'admin') return message
   if (role === 'host')
-    return message.kind === 'relayed' && isAboveHosts(message.message) ? undefined : message // Q5
+    return message.kind === 'relayed' && isAboveHosts(message.message) ? undefined : message // [relay-must-be-host]
   if ('facts' in message) return { ...message, facts: believedFacts(parts, from, message.facts) }
   return isOwnBusiness(parts, from, message) ? message : undefined
 }
 
-/** Q4 */
+/** [only-hosts-accuse] */
 export function believedFacts(
   { env, membership }: Parts,
   from: PeerId,
@@ -92,14 +98,14 @@ export function believedFacts(
   })
 }
 
-/** Q6. Without the registry of this term, a peer may not know every host. */
+/** [proposal-needs-signature]. Without the registry of this term, a peer may not know every host. */
 function mayBeChosen(parts: Parts, successor: Successor): boolean {
   const { env, follower } = parts
   if (follower.stateTerm === follower.term) return isOfHost(parts, successor)
   return !env.door.isExpelled(peerOfBoot(successor.writer)) && isSigned(env.door, successor)
 }
 
-/** Q3, Q6 */
+/** [pointer-needs-signature], [proposal-needs-signature] */
 function isForged(parts: Parts, message: MeshMessage): boolean {
   if (message.kind === 'accept') return !mayBeChosen(parts, message.successor)
   if (message.kind === 'sealed' && message.accepted) return !mayBeChosen(parts, message.accepted.successor)
@@ -119,18 +125,18 @@ function isAboveHosts(message: MeshMessage): boolean {
 }
 
 function isOwnBusiness(parts: Parts, from: PeerId, message: MeshMessage): boolean {
-  if ('store' in message && isOfAnother(parts, from, message.store)) return false // Q2
+  if ('store' in message && isOfAnother(parts, from, message.store)) return false // [replica-speaks-for-itself]
   switch (message.kind) {
     case 'pingAck':
-      return !message.ok // Q4: it could keep a dead peer alive.
+      return !message.ok // [only-hosts-accuse]: it could keep a dead peer alive.
     case 'pointer':
       return isHarmless(parts, from, message.pointer)
     case 'sealed':
-      return message.accepted === undefined || isOfHost(parts, message.accepted.successor) // Q3
+      return message.accepted === undefined || isOfHost(parts, message.accepted.successor) // [pointer-needs-signature]
     case 'fetch': {
       const journal = parts.follower.state?.journals.get(message.log)
       if (journal === undefined) return message.log === parts.follower.log
-      return [...journal.keepers, ...(journal.archive?.wanted ?? [])].some(({ peer }) => peer === from) // Q2
+      return [...journal.replicas, ...(journal.coldSegment?.wanted ?? [])].some(({ peer }) => peer === from) // [replica-speaks-for-itself]
     }
     default:
       return true
@@ -145,15 +151,15 @@ function isOfAnother(
 ): boolean {
   if (state?.peers.get(from)?.store === store) return false
   const owners = [
-    ...(pointers.current?.keepers ?? []),
+    ...(pointers.current?.replicas ?? []),
     ...(state?.peers.values() ?? []),
-    ...[...(state?.journals.values() ?? [])].flatMap(({ keepers }) => keepers),
+    ...[...(state?.journals.values() ?? [])].flatMap(({ replicas }) => replicas),
   ]
   const owner = owners.find((each) => each.store === store)
   return owner ? owner.peer !== from : membership.get(from)?.description.store !== store
 }
 
-/** Q3. No signature covers the rescues, so only hosts can tell of a new one. */
+/** [pointer-needs-signature]. No signature covers the rescues, so only hosts can tell of a new one. */
 function isHarmless(parts: Parts, from: PeerId, pointer: Pointer): boolean {
   const known = parts.pointers.current
   // The only host may have lost its store.

@@ -1,5 +1,5 @@
-// Every time-out and limit of the protocol, with its unit and its reason. None of them can make anything unsafe (guarantees R8);
-// they trade detection time against false alarms and memory.
+// Every time-out and limit of the protocol, with its unit and its reason. None of them can make anything unsafe
+// [safe-without-clocks]; they trade detection time against false alarms and memory.
 
 import { defaultMembershipSettings } from './membership/settings.ts'
 import type { MembershipSettings } from './membership/types.ts'
@@ -22,17 +22,17 @@ export interface MeshSettings {
   readonly headTimeoutMs: number
   /** Extra wait per rank in ID order, longer than a take-over takes, so that candidates do not get in each other's way. */
   readonly candidateStaggerMs: number
-  /** A keeper refuses a seal without proof if it has heard the writer within this time. Below headTimeoutMs. */
+  /** A replica refuses a seal without proof if it has heard the writer within this time. Below headTimeoutMs. */
   readonly stickinessMs: number
   /** How often unanswered messages are repeated. */
   readonly resendMs: number
   /** After this time without a link, messages to a peer are relayed. Long enough for several attempts to reconnect. */
   readonly relayAfterMs: number
   /**
-   * A keeper that is away for this long is replaced: longer than a quick restart takes, shorter than the likely time to
+   * A replica that is away for this long is replaced: longer than a quick restart takes, shorter than the likely time to
    * a second failure.
    */
-  readonly keeperLostAfterMs: number
+  readonly replicaLostAfterMs: number
   /**
    * The number of copies grows to this as peers join, 3 or 5, or to what a class asks for. Only a person lowers it, so
    * it should not exceed the smallest size of a group that grows and shrinks by itself.
@@ -60,7 +60,7 @@ export interface MeshSettings {
   readonly commandsPerBlock: number
   /** Bytes of blocks in one message to a follower that is behind. */
   readonly catchUpBytes: number
-  /** How many shards the head moves to better homes at the same time; 0: only those that must follow the head… */
+  /** How many shards the head moves to better owners at the same time; 0: only those that must follow the head… */
   readonly rebalanceMoves: number
   /** …and the shortest time between two rounds of moves. Callers of a moving shard wait for a moment, so few should move at once. */
   readonly rebalanceEveryMs: number
@@ -86,7 +86,7 @@ export const defaultMeshSettings: MeshSettings = {
   stickinessMs: 1000,
   resendMs: 250,
   relayAfterMs: 1000,
-  keeperLostAfterMs: 2500,
+  replicaLostAfterMs: 2500,
   maxCopies: 5,
   absentPeerGraceMs: 4000,
   stepTimeoutMs: 2000,

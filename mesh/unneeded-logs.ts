@@ -1,8 +1,8 @@
 // Retires the logs of this store that nobody needs any more, according to the committed registry.
 //
-// U1 copies that a rescue, or a recovery with loss, left out are not "unneeded": they are kept aside for people,
-//    without a time limit. These are registry logs of an earlier generation, journals that only a lost registry knew,
-//    and copies that are longer than the end of their journal.
+// - [retain-abandoned-copies] Copies that a rescue, or a recovery with loss, left out are not "unneeded": they are
+//   retained for people, without a time limit. These are registry logs of an earlier generation, journals that only a
+//   lost registry knew, and copies that are longer than the end of their journal.
 
 import { generationOf } from './generation.ts'
 import type { StoreId } from './ids.ts'
@@ -22,33 +22,33 @@ export function retireUnneededLogs(
   const { state, stateTerm } = follower
   if (!state) return
   for (const log of logs.held()) {
-    const { key, class: logClass, order, promised } = log.facts
+    const { key, class: logClass, order, promised } = log.hardState
     if (logClass === 'registry') {
-      const aside = generationOf(order) < generationOf(pointer.term) // U1
-      if (!aside && order >= 0 && order <= pointer.term - TERMS_KEPT) logs.retire(key)
+      const retained = generationOf(order) < generationOf(pointer.term) // [retain-abandoned-copies]
+      if (!retained && order >= 0 && order <= pointer.term - TERMS_KEPT) logs.retire(key)
       continue
     }
     const entry = state.journals.get(key)
     // If the log was first heard of by its seal, the registry has its order, and its ballot the term that still had it.
     if (entry && order < 0 && promised) logs.hold(key, logClass, entry.order)
     const known = order > 0 ? order < state.nextOrder : (promised?.n ?? Infinity) < stateTerm
-    if (!entry && known && !isAside(state, log, stateTerm)) logs.retire(key)
+    if (!entry && known && !isRetained(state, log, stateTerm)) logs.retire(key)
   }
   logs.forgetRetired(state.nextOrder, () => {
-    const kept = [...state.journals.values()].filter(({ keepers }) =>
-      keepers.some((keeper) => keeper.store === store),
+    const kept = [...state.journals.values()].filter(({ replicas }) =>
+      replicas.some((replica) => replica.store === store),
     )
     return kept.map(({ key, order }) => ({ key, class: 'journal', order }))
   })
 }
 
-/** U1. */
-function isAside(
+/** [retain-abandoned-copies]. */
+function isRetained(
   { lostOrders, cutJournals }: RegistryState,
-  { facts, length }: KeptLog,
+  { hardState, length }: KeptLog,
   term: number,
 ): boolean {
-  const { key, order, promised } = facts
+  const { key, order, promised } = hardState
   const lost =
     order > 0
       ? order >= (lostOrders[generationOf(order)] ?? Infinity)

@@ -424,7 +424,7 @@ test('a restored mesh has the dead letters, and its warning does not tell an enc
   await vi.waitFor(() => expect(restored.status().warnings.join()).toContain(warning), 20_000)
 })
 
-test('an actor that was being deleted at the moment of a backup delivers its last sends in the restored mesh, and ends', async () => {
+test('an actor that was being deleted at the consistent cut of a backup delivers its last sends in the restored mesh, and ends', async () => {
   let isDown = true
   class Bank extends Account {
     protected override onActivate(): void {

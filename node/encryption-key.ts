@@ -105,10 +105,10 @@ export function encryptionStatus(registry: RegistryState): EncryptionStatus | un
   if (keyId === undefined) return undefined
   if (keyChange !== undefined) {
     const left = actorsWithOldKey(registry)
-    // Those without a home come first, because they do not get on by themselves.
-    const homeless = left.filter(({ home }) => home === null)
-    const names = [...new Set([...homeless, ...left])].map(({ key, home }) =>
-      home === null ? `${key} (has no home)` : key,
+    // Those without an owner come first, because they do not get on by themselves.
+    const unassigned = left.filter(({ owner }) => owner === null)
+    const names = [...new Set([...unassigned, ...left])].map(({ key, owner }) =>
+      owner === null ? `${key} (has no owner)` : key,
     )
     const actorsLeft = left.reduce((sum, shard) => sum + Math.max(1, sizeOf(shard)), 0)
     const work =

@@ -73,8 +73,8 @@ async function meshWith(encryption: NodeOptions['encryption']): Promise<MeshNode
   const a = await start({ ...keyed, name: 'a' })
   const invite = await a.invite({ uses: 2 })
   const b = await start({ ...keyed, name: 'b', invite })
-  const keeper = await start({ name: 'keeper', invite })
-  return [a, b, keeper]
+  const replica = await start({ name: 'replica', invite })
+  return [a, b, replica]
 }
 const PARTS = ['init', 'state', 'alarm', 'result', 'kv']
 
@@ -91,7 +91,7 @@ const where = async (nodes: readonly MeshNode[]): Promise<Record<string, string[
   return found
 }
 
-test('without a key, the files of a keeper contain all data', { timeout: 60_000 }, async () => {
+test('without a key, the files of a replica contain all data', { timeout: 60_000 }, async () => {
   const nodes = await meshWith(undefined)
   await fill(nodes)
   await vi.waitFor(
@@ -104,18 +104,18 @@ test('with a key, no file contains readable data, and a peer with the key contin
   timeout: 90_000,
 }, async () => {
   const nodes = await meshWith({ key: KEY })
-  const [a, b, keeper] = nodes as [MeshNode, MeshNode, MeshNode]
+  const [a, b, replica] = nodes as [MeshNode, MeshNode, MeshNode]
   await fill(nodes)
   await vi.waitFor(async () => {
-    const kept = (await a.actors()).actors.find(({ name }) => name === 'v')?.keepers.map(({ name }) => name)
-    expect(kept).toContain('keeper')
+    const kept = (await a.actors()).actors.find(({ name }) => name === 'v')?.replicas.map(({ name }) => name)
+    expect(kept).toContain('replica')
   }, 20_000)
   expect(await where(nodes)).toEqual({})
-  expect((await a.actors()).actors.every(({ peer }) => peer?.name !== 'keeper')).toBe(true)
+  expect((await a.actors()).actors.every(({ peer }) => peer?.name !== 'replica')).toBe(true)
   const host = (await a.actors()).actors.find(({ name }) => name === 'v')!.peer!.name
   const [lost, other] = host === 'a' ? [a, b] : [b, a]
   await lost.close()
-  expect(await keeper.actor(Vault, 'v').with({ timeoutMs: 45_000 }).said()).toEqual([
+  expect(await replica.actor(Vault, 'v').with({ timeoutMs: 45_000 }).said()).toEqual([
     mark('init'),
     ...Array.from({ length: 3 }, () => mark('state')),
   ])
@@ -174,7 +174,7 @@ test('a wrong key does not open the disk either, because the stored ID is not th
 async function textsIn(dataDir: string): Promise<(readonly [CipherPlace, Uint8Array])[]> {
   const store = await openHypercoreStore({ directory: join(dataDir, 'store'), random: realRandom.id })
   const texts: (readonly [CipherPlace, Uint8Array])[] = []
-  for (const { key, class: logClass, dropped } of Object.values(store.facts.logs)) {
+  for (const { key, class: logClass, dropped } of Object.values(store.hardState.logs)) {
     for (let index = 0; !dropped && index < (await store.length(key)); index++) {
       const [block] = (await store.read(key, index, index + 1)) as [Uint8Array]
       for (const piece of logClass === 'registry' ? [] : piecesOf(block).map(({ bytes }) => bytes()))
@@ -203,9 +203,9 @@ test('after a change of the key, the old one opens nothing in any log, and the n
 }, async () => {
   const [oldKey, newKey] = [Buffer.from(KEY, 'hex'), Buffer.from(OTHER_KEY, 'base64')]
   const nodes = await meshWith({ key: oldKey })
-  const keeper = nodes[2]!
-  const vault = keeper.actor(Vault, 'v').with({ timeoutMs: 45_000 })
-  const status = () => keeper.status().encryption
+  const replica = nodes[2]!
+  const vault = replica.actor(Vault, 'v').with({ timeoutMs: 45_000 })
+  const status = () => replica.status().encryption
   await fill(nodes)
   const [early] = (await vault.history()).records
   const backup = join(tempDir(), 'before')
@@ -237,7 +237,7 @@ test('after a change of the key, the old one opens nothing in any log, and the n
   }
   const [a] = (await Promise.all(
     nodes.map(({ name, dataDir }) =>
-      start({ name, dataDir, ...(name !== 'keeper' && { encryption: { key: newKey } }) }),
+      start({ name, dataDir, ...(name !== 'replica' && { encryption: { key: newKey } }) }),
     ),
   )) as [MeshNode]
   const again = a.actor(Vault, 'v').with({ timeoutMs: 45_000 })

@@ -11,7 +11,7 @@
 //   }
 //
 //   const node = await createNode({ dataDir: './data', actors: { Counter } })
-//   await node.actor(Counter, 'visits').increment()   // resolves when the new count is on a majority of its keepers
+//   await node.actor(Counter, 'visits').increment()   // resolves when the new count is on a majority of its replicas
 
 /** @internal Left out of the declarations. */
 import '#node-version'
@@ -57,7 +57,6 @@ export {
   ActorDiedError,
   ActorError,
   ActorUnavailableError,
-  AgendaFullError,
   BadInputError,
   CallCancelledError,
   CallExpiredError,
@@ -75,12 +74,13 @@ export {
   OverloadedError,
   PortInUseError,
   PublicError,
+  QuarantinedError,
   ReentrantCallError,
   RoleTooLowError,
-  SetAsideError,
   StateError,
   StepInterruptedError,
   StepTimeoutError,
+  TaskQueueFullError,
   TooLargeError,
   TooManyKeysError,
   UnknownMethodError,
@@ -91,15 +91,6 @@ export {
   WrongKeyError,
   WrongSecretError,
 } from './api/errors.ts'
-export {
-  type BusyActor,
-  type DiskFigures,
-  type MeasuredPeer,
-  type MethodFigures,
-  type MissingPeer,
-  type PeerFigures,
-  TIME_BOUNDS_MS,
-} from './api/figures.ts'
 export type {
   ActorHistory,
   HistoryKind,
@@ -128,6 +119,15 @@ export type {
   RoleOutcome,
   RotateOutcome,
 } from './api/membership.ts'
+export {
+  type BusyActor,
+  type DiskMetrics,
+  type MeasuredPeer,
+  type MethodMetrics,
+  type MissingPeer,
+  type PeerMetrics,
+  TIME_BOUNDS_MS,
+} from './api/metrics.ts'
 export type {
   ActorHere,
   ActorRecovered,

@@ -138,7 +138,7 @@ describe.each([
   })
 
   test('sends and alarms are part of the call that makes them', async () => {
-    const actor = here('agenda')
+    const actor = here('taskQueue')
     await actor.sendTo(`sent ${type.name}`, 4)
     expect(await failure(actor.sendTo(`sent ${type.name}`, 100, true))).toBeInstanceOf(ActorError)
     await expect.poll(() => plain(`sent ${type.name}`).add(0)).toBe(4)
@@ -172,7 +172,7 @@ describe.each([
 ] as const)('fields of its own in %s', (_where, type) => {
   const fields = (name: string) => node.actor(type, name)
 
-  test('own-state O2, guarantees G4: a call that throws leaves nothing behind: the next one gets another object', async () => {
+  test('[failure-discards-object], [atomic-calls]: a call that throws leaves nothing behind: the next one gets another object', async () => {
     const actor = fields('fields')
     expect(await actor.add('a', 1)).toBe(1)
     expect(await failure(actor.addAndFail('b', 100))).toMatchObject({ message: 'after that' })
@@ -240,7 +240,7 @@ describe('the end of a worker affects only its actor, which continues from its l
     expect(await actor.add(1)).toBe(6)
   })
 
-  test('guarantees G3: a retried call gets the first results of the calls that it made', async () => {
+  test('[exactly-once-in-state]: a retried call gets the first results of the calls that it made', async () => {
     const actor = isolated('once')
     expect(await actor.crashOnce('once-nested')).toBe(101)
     expect(await plain('once-nested').add(0)).toBe(1)
@@ -248,7 +248,7 @@ describe('the end of a worker affects only its actor, which continues from its l
     expect(await actor.get()).toBe(1)
   })
 
-  test('guarantees G1: acknowledged calls survive a crash under continuous load', async () => {
+  test('[no-acknowledged-call-is-lost]: acknowledged calls survive a crash under continuous load', async () => {
     const actor = isolated('load')
     await actor.add(0)
     const calls = Array.from({ length: 50 }, () => actor.add(1))

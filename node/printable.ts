@@ -11,7 +11,7 @@ export const printableLines = (text: string): string =>
     found === '\n' || found === '\t' ? found : `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`,
   )
 
-/** The fields of the node's own log entries, except figures. */
+/** The fields of the node's own log entries, except numbers. */
 export interface LogLine {
   readonly msg?: string | undefined
   readonly actor?: string | undefined

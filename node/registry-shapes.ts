@@ -10,7 +10,7 @@ import {
   text,
   where,
 } from '../checkpoint/shapes.ts'
-import type { ClassOptions } from '../mesh/abilities.ts'
+import type { ClassOptions } from '../mesh/capabilities.ts'
 import type { ActorKey, BootId, LogKey, PeerId } from '../mesh/ids.ts'
 import type { JournalClass } from '../mesh/log-types.ts'
 import type { Placement } from '../mesh/placement/occupancy.ts'
@@ -58,7 +58,7 @@ export const resources = optional(record(name, amount(MAX_AMOUNT)))
 export const types = list(name, 10_000)
 
 export const journalClass = object<JournalClass>({
-  keepers: integer(1),
+  replicas: integer(1),
   labels: optional(labels),
   peers: optional(list(name, 1_000)),
 })
@@ -67,7 +67,7 @@ const placement = object<Placement>({
   preferLabels: optional(labels),
   spread: optional(name),
   apartFrom: optional(types),
-  home: optional(oneOf('head')),
+  owner: optional(oneOf('head')),
   peer: optional(peer),
 })
 export const classOptions = object<ClassOptions>({

@@ -19,7 +19,7 @@ export interface RuntimeEvents {
   }) => void
   /** The actor left memory, except for the place of its record. */
   readonly passivated?: (event: { readonly actor: ActorKey; readonly epoch: number }) => void
-  /** The actor's home is no longer here. */
+  /** The actor's owner is no longer here. */
   readonly stopped?: (event: {
     readonly actor: ActorKey
     readonly epoch: number

@@ -18,11 +18,11 @@ import {
   RANGE,
   SUMMARY,
   TRACES,
-} from '../node/actors/messages/journal-questions.ts'
+} from '../node/actors/messages/journal-requests.ts'
 import { Runtime } from '../node/actors/runtime.ts'
 import { DEAD_LETTERS_TYPE, LIMITS_TYPE } from '../node/actors/type/reserved.ts'
 import type { ActorClasses } from '../node/api/actor.ts'
-import { type MeshHandle, type Question, question } from '../node/driver/mesh-handle.ts'
+import { type MeshHandle, type RequestType, requestType } from '../node/driver/mesh-handle.ts'
 import { describeKeys } from '../node/encryption-key.ts'
 import type { AlarmFailed, SendFailed } from '../node/runtime-events.ts'
 import { SimMesh, type SimOptions, type SimPeer } from '../testnet/in-process/mesh.ts'
@@ -52,7 +52,7 @@ export interface ActorMeshOptions {
   readonly cipher?: (id: PeerId) => Cipher | readonly Cipher[] | undefined
 }
 
-const JOURNAL_QUESTIONS: ReadonlySet<object> = new Set([
+const JOURNAL_REQUESTS: ReadonlySet<object> = new Set([
   FIND,
   BLOCKS,
   LENGTH,
@@ -63,7 +63,7 @@ const JOURNAL_QUESTIONS: ReadonlySet<object> = new Set([
   SUMMARY,
   DUE,
 ])
-const UNANSWERED = question('unanswered', anything, anything)
+const UNANSWERED = requestType('unanswered', anything, anything)
 
 export class ActorMesh {
   readonly #options: ActorMeshOptions
@@ -76,8 +76,8 @@ export class ActorMesh {
   readonly failed: (SendFailed | AlarmFailed)[] = []
   /** Called for every frame of a call before it is sent. Return false to drop it. */
   onFrame: (sent: SentFrame) => boolean = () => true
-  /** Return false to leave a peer's question about journals unanswered. */
-  onRestore: (asker: PeerId, question: object) => boolean = () => true
+  /** Return false to leave a peer's request about journals unanswered. */
+  onRestore: (asker: PeerId, request: object) => boolean = () => true
 
   private constructor(options: ActorMeshOptions, mesh: (self: ActorMesh) => SimMesh, peers: number) {
     this.#options = options
@@ -85,7 +85,7 @@ export class ActorMesh {
     this.ids = Array.from({ length: peers }, (_, index) => this.mesh.name(index))
   }
 
-  /** Resolves when all peers are admitted and every journal has its keepers. */
+  /** Resolves when all peers are admitted and every journal has its replicas. */
   static async of(peers: number, options: ActorMeshOptions = {}): Promise<ActorMesh> {
     const made = new ActorMesh(
       options,
@@ -96,7 +96,7 @@ export class ActorMesh {
           ...(options.settings ? { settings: options.settings } : {}),
           describe: (id) => ({ ...options.describe?.(id), ...describeKeys(ciphersOf(options, id)) }),
           onStart: (peer) => self.#start(peer),
-          abilities: (id) => self.runtimes.get(id)!.abilities,
+          capabilities: (id) => self.runtimes.get(id)!.capabilities,
         }),
       peers,
     )
@@ -127,19 +127,19 @@ export class ActorMesh {
   key(name: string): ActorKey {
     return name.startsWith('wide') ? actorKey('WideLedger', name) : actorKey('Ledger', name)
   }
-  /** The actor's home. Throws if it has none. */
-  home(name: string, at?: PeerId): PeerId {
-    return peerOfBoot(this.entry(name, at)!.home!)
+  /** The actor's owner. Throws if it has none. */
+  owner(name: string, at?: PeerId): PeerId {
+    return peerOfBoot(this.entry(name, at)!.owner!)
   }
   journals(name: string): JournalEntry[] {
-    const { home } = this.entry(name)!
-    return [...this.registry().journals.values()].filter(({ boot }) => boot === home)
+    const { owner } = this.entry(name)!
+    return [...this.registry().journals.values()].filter(({ boot }) => boot === owner)
   }
   /** Peers that keep the newest journal of the actor's host. */
-  keepers(name: string): PeerId[] {
+  replicas(name: string): PeerId[] {
     return this.journals(name)
       .at(-1)!
-      .keepers.map(({ peer }) => peer)
+      .replicas.map(({ peer }) => peer)
   }
   others(...but: PeerId[]): PeerId[] {
     return this.ids.filter((id) => !but.includes(id) && this.mesh.peers.has(id))
@@ -173,13 +173,13 @@ export class ActorMesh {
   /** Creates the actor on that peer, or moves it there. Then its state is only in the journal of that host. */
   async place(name: string, at: PeerId, token: string): Promise<void> {
     await this.call(at, name, 'add', token)
-    if (this.home(name) !== at) await this.move(name, at)
+    if (this.owner(name) !== at) await this.move(name, at)
     await this.settled(name)
   }
   async settled(name: string): Promise<void> {
     await this.mesh.until(
       `${name} is copied into its host's journal`,
-      () => this.entry(name)!.sources.length === 0 && this.journals(name).length > 0,
+      () => this.entry(name)!.segments.length === 0 && this.journals(name).length > 0,
     )
   }
 
@@ -214,7 +214,7 @@ export class ActorMesh {
 
   #isAt(name: string, peer: PeerId): boolean {
     const entry = this.mesh.peers.get(peer)?.driver.registry?.shards.of(this.key(name))
-    return entry?.home != null && peerOfBoot(entry.home) === peer && entry.status.kind === 'running'
+    return entry?.owner != null && peerOfBoot(entry.owner) === peer && entry.status.kind === 'running'
   }
 
   #start(peer: SimPeer): void {
@@ -251,8 +251,8 @@ export class ActorMesh {
             return driver.sendService(to, sent, isLate)
           }
         if (property === 'ask')
-          return (to: PeerId, asked: Question<unknown, unknown>, body: unknown, timeoutMs: number) => {
-            const isHeld = JOURNAL_QUESTIONS.has(asked) && !this.onRestore(id, asked)
+          return (to: PeerId, asked: RequestType<unknown, unknown>, body: unknown, timeoutMs: number) => {
+            const isHeld = JOURNAL_REQUESTS.has(asked) && !this.onRestore(id, asked)
             return driver.ask(to, isHeld ? UNANSWERED : asked, body, timeoutMs)
           }
         const value: unknown = Reflect.get(target, property, target)
@@ -264,10 +264,10 @@ export class ActorMesh {
 
 const ciphersOf = ({ cipher }: ActorMeshOptions, id: PeerId): readonly Cipher[] => [cipher?.(id) ?? []].flat()
 
-/** Sources that the registry no longer knows, so that nothing can be read from them (protocol I9). */
+/** Segments that the registry no longer knows, so that nothing can be read from them [retire-only-unneeded]. */
 export function unreadable({ shards, journals }: RegistryState): string[] {
-  return [...shards.values()].flatMap(({ key, sources }) =>
-    sources
+  return [...shards.values()].flatMap(({ key, segments }) =>
+    segments
       .filter(({ journal }) => !journals.has(journal))
       .map(({ journal }) => `${key} needs ${journal}, which is gone`),
   )

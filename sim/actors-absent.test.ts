@@ -11,7 +11,7 @@ test('a peer whose registry lags does not miss an actor whose first call was ans
   at.mesh.network.fate = (_from, to, { kind }) => (to === reader && kind === 'records' ? 'lost' : 0)
   await at.call(at.head, 'warm', 'all')
   let name = ''
-  // The reader cannot be a home now, so some attempts may hang.
+  // The reader cannot be an owner now, so some attempts may hang.
   for (let n = 0; name === ''; n++) {
     const added = watch(at.send(writer!, `new-${n}`, 'add', ['first']))
     await at.mesh.clock.run(100)
@@ -24,7 +24,7 @@ test('a peer whose registry lags does not miss an actor whose first call was ans
   expect(await at.mesh.await(read)).toMatchObject({ tokens: ['first'] })
 })
 
-test('catch-ups U1: a catch-up does not take the confirmation that was asked for an earlier one', async () => {
+test('[catch-up-is-fresh]: a catch-up does not take the confirmation that was asked for an earlier one', async () => {
   const at = await meshOf(3)
   const [writer, reader] = at.others(at.head)
   await at.call(writer!, 'warm', 'add', 'so that no journal has to be opened')
@@ -38,7 +38,7 @@ test('catch-ups U1: a catch-up does not take the confirmation that was asked for
   await at.mesh.until('the next round is over', () => later.settled)
 })
 
-test('head H4: a head that was replaced without knowing it confirms no absence', async () => {
+test('[noop-confirms-head]: a head that was replaced without knowing it confirms no absence', async () => {
   const at = await meshOf(3)
   const old = at.head
   const rest = at.others(old)

@@ -3,7 +3,7 @@
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { isSetAside } from '../mesh/registry/trials.ts'
+import { isQuarantined } from '../mesh/registry/poison-checks.ts'
 import { STEADY_MS } from '../node/actors/activation/health.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, LEDGER_KINDS, meshOf, watch } from './actor-stage.ts'
@@ -57,8 +57,8 @@ async function supervised(type = Deadly): Promise<{ readonly at: ActorMesh; read
   return { at, ended }
 }
 
-const setAsideOf = (at: ActorMesh, name: string): readonly string[] =>
-  (at.entry(name)?.trials ?? []).filter(isSetAside).map(({ method }) => method)
+const quarantinedOf = (at: ActorMesh, name: string): readonly string[] =>
+  (at.entry(name)?.poisonChecks ?? []).filter(isQuarantined).map(({ method }) => method)
 
 /** Runs until then, and restarts ended processes. */
 async function until(at: ActorMesh, what: string, condition: () => boolean): Promise<void> {
@@ -73,7 +73,7 @@ async function until(at: ActorMesh, what: string, condition: () => boolean): Pro
 const NEIGHBOURS = ['b', 'c', 'd', 'e', 'f']
 
 test.each(['add', 'all'])(
-  'trials B1 B2: a call of %s that ends its hosts is set aside; those that ran beside it are not',
+  '[blame-only-running-work] [suspect-runs-alone]: a call of %s that ends its hosts is quarantined; those that ran beside it are not',
   async (method) => {
     const { at, ended } = await supervised()
     const [zero, one] = at.ids as [PeerId, PeerId]
@@ -89,17 +89,17 @@ test.each(['add', 'all'])(
       answer = text
     })
     await until(at, 'it is answered', () => answer !== '')
-    expect(answer).toBe('SET_ASIDE')
+    expect(answer).toBe('QUARANTINED')
     expect(ended.length).toBe(3)
-    expect(setAsideOf(at, 'a')).toEqual([method])
+    expect(quarantinedOf(at, 'a')).toEqual([method])
     for (const call of [...innocent, beside]) expect(await at.mesh.await(call)).toContain('"size":2')
     // If anybody repeats the call, it is the same work, and refused at once.
     expect(
       await code(at.mesh.await(at.send(at.live[0]!.id, 'a', method, method === 'add' ? ['deadly'] : []))),
-    ).toBe('SET_ASIDE')
+    ).toBe('QUARANTINED')
     deadly.is = () => false
     expect(await at.call(caller, 'a', 'size')).toMatchObject({ size: 2 })
-    for (const name of NEIGHBOURS) expect(setAsideOf(at, name)).toEqual([])
+    for (const name of NEIGHBOURS) expect(quarantinedOf(at, name)).toEqual([])
     // Repaired, and then restarted by a person.
     await at.mesh.await(at.runtimes.get(caller)!.restart('Ledger', 'a'))
     expect(
@@ -109,24 +109,24 @@ test.each(['add', 'all'])(
   },
 )
 
-test('trials B1 B2: a call that ends its hosts is set aside, even if its caller abandons and repeats it', async () => {
+test('[blame-only-running-work] [suspect-runs-alone]: a call that ends its hosts is quarantined, even if its caller abandons and repeats it', async () => {
   const { at, ended } = await supervised()
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'a1')
   deadly.is = (what) => what === 'deadly'
   const answers: string[] = []
-  await until(at, 'it is set aside', () => {
+  await until(at, 'it is quarantined', () => {
     const call = at.runtimes.get(zero)!.call('Ledger', 'a', 'add', ['deadly'], { maxRetries: 0 })
     void code(call).then((answer) => answers.push(answer))
-    return answers.includes('SET_ASIDE')
+    return answers.includes('QUARANTINED')
   })
   expect(ended.length).toBe(3)
-  expect(setAsideOf(at, 'a')).toEqual(['add'])
+  expect(quarantinedOf(at, 'a')).toEqual(['add'])
   expect(await at.call(zero, 'a', 'add', 'a2')).toMatchObject({ size: 2 })
 })
 
 test.each(['deadly', 'onActivate'])(
-  'trials B1 B2: the first call of a name is set aside, too, although it creates nothing: %s',
+  '[blame-only-running-work] [suspect-runs-alone]: the first call of a name is quarantined, too, although it creates nothing: %s',
   async (poison) => {
     const { at, ended } = await supervised()
     const [zero, one] = at.ids as [PeerId, PeerId]
@@ -134,16 +134,16 @@ test.each(['deadly', 'onActivate'])(
     await at.move('a', one)
     deadly.is = (what) => what === poison
     at.send(zero, 'a', 'add', ['deadly'])
-    await until(at, 'it is set aside', () => setAsideOf(at, 'a').length > 0)
+    await until(at, 'it is quarantined', () => quarantinedOf(at, 'a').length > 0)
     await at.mesh.clock.run(5000)
     expect([ended.length, await at.exists('a')]).toEqual([3, false])
   },
 )
 
-/** After this time at its next home, the registry has forgotten that an actor lost a host (ADR 0034). */
+/** After this time at its next owner, the registry has forgotten that an actor lost a host (ADR 0034). */
 const FORGOTTEN_MS = STEADY_MS + 3000
 
-test('trials B1 B2: a call that takes seconds to end its host is set aside after three hosts, too', async () => {
+test('[blame-only-running-work] [suspect-runs-alone]: a call that takes seconds to end its host is quarantined after three hosts, too', async () => {
   const { at, ended } = await supervised()
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -152,10 +152,10 @@ test('trials B1 B2: a call that takes seconds to end its host is set aside after
   const call = at.send(zero, 'a', 'later')
   const seen = watch(call)
   await until(at, 'it is answered', () => seen.settled)
-  expect([await code(call), ended.length]).toEqual(['SET_ASIDE', 3])
+  expect([await code(call), ended.length]).toEqual(['QUARANTINED', 3])
 })
 
-test('trials B1 B2: a call that is abandoned, and repeated only after its actor has run steadily, ends three hosts, too', async () => {
+test('[blame-only-running-work] [suspect-runs-alone]: a call that is abandoned, and repeated only after its actor has run steadily, ends three hosts, too', async () => {
   const { at, ended } = await supervised()
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -170,20 +170,20 @@ test('trials B1 B2: a call that is abandoned, and repeated only after its actor 
     await at.mesh.clock.run(FORGOTTEN_MS)
     expect(at.entry('a')!.crashes).toBeUndefined()
   }
-  expect([answers.at(-1), ended.length]).toEqual(['SET_ASIDE', 3])
+  expect([answers.at(-1), ended.length]).toEqual(['QUARANTINED', 3])
 })
 
-test('trials B1 B2: an actor that ends its hosts at its start has to wait, until it is killed once; its neighbours continue', async () => {
+test('[blame-only-running-work] [suspect-runs-alone]: an actor that ends its hosts at its start has to wait, until it is killed once; its neighbours continue', async () => {
   const { at, ended } = await supervised()
   const [zero, one] = at.ids as [PeerId, PeerId]
   const caller = at.head === zero ? zero : at.head
-  const home = one === caller ? at.ids[2]! : one
-  for (const name of ['a', ...NEIGHBOURS]) await at.place(name, home, `${name}1`)
+  const owner = one === caller ? at.ids[2]! : one
+  for (const name of ['a', ...NEIGHBOURS]) await at.place(name, owner, `${name}1`)
   await at.mesh.clock.run(200)
-  await at.call(caller, 'a', 'add', 'a2') // trials B4
+  await at.call(caller, 'a', 'add', 'a2') // [proven-start-skips-check]
   deadly.is = (what, name) => name === 'a' && what === 'onActivate'
-  at.mesh.kill(home)
-  await until(at, 'it is set aside', () => setAsideOf(at, 'a').length > 0)
+  at.mesh.kill(owner)
+  await until(at, 'it is quarantined', () => quarantinedOf(at, 'a').length > 0)
   expect(ended.length).toBeLessThanOrEqual(3)
   const { length } = ended
   for (const name of NEIGHBOURS) expect((await at.tokens(caller, name)).length).toBe(1)
@@ -196,7 +196,7 @@ test('trials B1 B2: an actor that ends its hosts at its start has to wait, until
 })
 
 test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12])(
-  'trials B4: a start that ends the host of a passivated actor is set aside after three hosts, after %i calls',
+  '[proven-start-skips-check]: a start that ends the host of a passivated actor is quarantined after three hosts, after %i calls',
   async (calls) => {
     const { at, ended } = await supervised(Drowsy)
     const caller = at.head
@@ -205,15 +205,15 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12])(
     await at.mesh.clock.run(2000)
     deadly.is = (what) => what === 'onActivate'
     void code(at.send(caller, 'a', 'size'))
-    await until(at, 'it is set aside', () => setAsideOf(at, 'a').length > 0)
-    expect([ended.length, setAsideOf(at, 'a')]).toEqual([3, ['']])
+    await until(at, 'it is quarantined', () => quarantinedOf(at, 'a').length > 0)
+    expect([ended.length, quarantinedOf(at, 'a')]).toEqual([3, ['']])
   },
 )
 
-test('trials B4: actors that were serving start at their next home without a record, unless that is lost too', async () => {
+test('[proven-start-skips-check]: actors that were serving start at their next owner without a record, unless that is lost too', async () => {
   const { at } = await supervised()
-  const [home] = at.others(at.head) as [PeerId]
-  await at.place('a', home, 'a1')
+  const [owner] = at.others(at.head) as [PeerId]
+  await at.place('a', owner, 'a1')
   await at.mesh.clock.run(200)
   await at.call(at.head, 'a', 'add', 'a2')
   const starts = new Set<PeerId>()
@@ -222,8 +222,8 @@ test('trials B4: actors that were serving start at their next home without a rec
     return 0
   }
   for (const recorded of [0, 1]) {
-    const boot = at.boot(at.home('a'))
-    at.mesh.kill(at.home('a'))
+    const boot = at.boot(at.owner('a'))
+    at.mesh.kill(at.owner('a'))
     await at.recovered(boot)
     await at.mesh.clock.run(200)
     await at.call(at.head, 'a', 'add', `${recorded}`)
@@ -232,7 +232,7 @@ test('trials B4: actors that were serving start at their next home without a rec
 })
 
 test.each(LEDGER_KINDS)(
-  'trials B3: the loss of hosts where an actor waits for its state does not set it aside, %s',
+  '[waiting-call-blamed-once]: the loss of hosts where an actor waits for its state does not quarantine it, %s',
   async (_, types) => {
     const hosts = new Set(['01'])
     const describe = (id: PeerId) => ({ canHost: hosts.has(id.slice(-2)) })
@@ -240,7 +240,7 @@ test.each(LEDGER_KINDS)(
     const [zero, one] = at.ids as [PeerId, PeerId]
     await at.call(zero, 'a', 'add', 'a1')
     // They have to ask for the state.
-    for (const next of at.others(zero, one, ...at.keepers('a')).slice(0, 3)) {
+    for (const next of at.others(zero, one, ...at.replicas('a')).slice(0, 3)) {
       hosts.add(next.slice(-2))
       at.mesh.kill(next)
       await at.mesh.start(next)
@@ -249,20 +249,20 @@ test.each(LEDGER_KINDS)(
     at.onRestore = () => false
     const reading = at.send(zero, 'a', 'all')
     for (let lost = 0; lost < 3; lost++) {
-      const home = at.home('a', zero)
-      const boot = at.boot(home)
-      at.mesh.kill(home)
+      const owner = at.owner('a', zero)
+      const boot = at.boot(owner)
+      at.mesh.kill(owner)
       await at.recovered(boot)
-      await at.mesh.until('it has another home', () => at.entry('a', zero)?.home !== boot)
+      await at.mesh.until('it has another owner', () => at.entry('a', zero)?.owner !== boot)
       await at.mesh.clock.run(1000)
     }
-    expect(setAsideOf(at, 'a')).toEqual([])
+    expect(quarantinedOf(at, 'a')).toEqual([])
     at.onRestore = () => true
     expect(await at.mesh.await(reading)).toMatchObject({ tokens: ['a1'] })
   },
 )
 
-test('trials B1 B2: a send and an alarm that end their hosts are reported as failed, and their actors continue', async () => {
+test('[blame-only-running-work] [suspect-runs-alone]: a send and an alarm that end their hosts are reported as failed, and their actors continue', async () => {
   const { at, ended } = await supervised()
   const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -270,13 +270,13 @@ test('trials B1 B2: a send and an alarm that end their hosts are reported as fai
   deadly.is = (what) => what === 'x.sent' || what === 'y.rung'
   await at.call(zero, 'a', 'post', 'x', 'Ledger', 'b')
   await until(at, 'the send is told', () => at.failed.length > 0)
-  expect(at.failed[0]).toMatchObject({ name: 'b', method: 'add', error: { code: 'SET_ASIDE' } })
+  expect(at.failed[0]).toMatchObject({ name: 'b', method: 'add', error: { code: 'QUARANTINED' } })
   expect(ended.length).toBeLessThanOrEqual(3)
   const before = ended.length
   at.failed.length = 0
   await at.call(at.live[0]!.id, 'b', 'arm', 'y', 100)
   await until(at, 'the alarm is told', () => at.failed.length > 0)
-  expect(at.failed[0]).toMatchObject({ method: 'add', error: { code: 'SET_ASIDE' } })
+  expect(at.failed[0]).toMatchObject({ method: 'add', error: { code: 'QUARANTINED' } })
   expect(ended.length - before).toBeLessThanOrEqual(3)
   expect(await at.tokens(three, 'b')).toEqual(['b1', 'y'])
   expect(await at.tokens(three, 'a')).toEqual(['a1', 'x'])
@@ -293,28 +293,31 @@ class Clinging extends Ledger {
 test.each([
   ['', Ledger],
   [', whatever holds them up', Clinging],
-])('trials B1: the work of hosts that close in good order is not blamed%s', async (_, type) => {
-  const at = await meshOf(5, { types: [type, WideLedger] })
-  const [zero, one, two, three, four] = at.ids as [PeerId, PeerId, PeerId, PeerId, PeerId]
-  await at.place('b', zero, 'b1')
-  await at.place('a', one, 'a1')
-  for (let n = 0; n < 10; n++) await at.call(zero, `c${n}`, 'add', 'c')
-  const long = code(at.send(zero, 'a', 'slowly', ['a2', 'Ledger', 'b', 1_000_000], 600_000))
-  let answer = ''
-  void long.then((text) => {
-    answer = text
-  })
-  for (let restart = 0; restart < 5; restart++) {
-    await at.mesh.clock.run(1000)
-    const home = at.home('a')
-    if (home === zero) break
-    const boot = at.boot(home)
-    await at.mesh.await(at.runtimes.get(home)!.finish('closing'))
-    at.mesh.kill(home)
-    await at.recovered(boot)
-    await at.mesh.start(home)
-  }
-  expect([one, two, three, four]).toContain(at.home('a'))
-  expect(answer).toBe('')
-  expect(at.entry('a')!.trials?.filter(({ lost }) => lost > 0) ?? []).toEqual([])
-})
+])(
+  '[blame-only-running-work]: the work of hosts that close in good order is not blamed%s',
+  async (_, type) => {
+    const at = await meshOf(5, { types: [type, WideLedger] })
+    const [zero, one, two, three, four] = at.ids as [PeerId, PeerId, PeerId, PeerId, PeerId]
+    await at.place('b', zero, 'b1')
+    await at.place('a', one, 'a1')
+    for (let n = 0; n < 10; n++) await at.call(zero, `c${n}`, 'add', 'c')
+    const long = code(at.send(zero, 'a', 'slowly', ['a2', 'Ledger', 'b', 1_000_000], 600_000))
+    let answer = ''
+    void long.then((text) => {
+      answer = text
+    })
+    for (let restart = 0; restart < 5; restart++) {
+      await at.mesh.clock.run(1000)
+      const owner = at.owner('a')
+      if (owner === zero) break
+      const boot = at.boot(owner)
+      await at.mesh.await(at.runtimes.get(owner)!.finish('closing'))
+      at.mesh.kill(owner)
+      await at.recovered(boot)
+      await at.mesh.start(owner)
+    }
+    expect([one, two, three, four]).toContain(at.owner('a'))
+    expect(answer).toBe('')
+    expect(at.entry('a')!.poisonChecks?.filter(({ lost }) => lost > 0) ?? []).toEqual([])
+  },
+)

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { MEMBER } from '../node/actors/messages/member-questions.ts'
+import { MEMBER } from '../node/actors/messages/member-requests.ts'
 import { RESTORE } from '../node/actors/type/reserved.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
 import { leave } from '../node/peer/leave.ts'
@@ -67,11 +67,11 @@ async function stage(options: ActorOptions, more: ActorMeshOptions = {}) {
     call: (name: string, method: string, ...args: unknown[]) => code(at.call(app, name, method, ...args)),
     tokens: (name: string) => at.tokens(app, name),
     remove: (name: string, keepName = false) => mesh.await(runtime.delete('Ledger', name, { keepName })),
-    crash: (name: string) => startAgain(at.home(name)),
-    moveOn: (name: string) => at.move(name, at.others(app, at.home(name))[0]!),
+    crash: (name: string) => startAgain(at.owner(name)),
+    moveOn: (name: string) => at.move(name, at.others(app, at.owner(name))[0]!),
     roll(name: string): void {
       const journal = at.journals(name).at(-1)!.key
-      mesh.peers.get(at.home(name))!.driver.message(app, at.boot(app), { kind: 'roll', journal })
+      mesh.peers.get(at.owner(name))!.driver.message(app, at.boot(app), { kind: 'roll', journal })
     },
     /** Restarts the hosts in turn. */
     async deploy(beforeEach: (id: PeerId) => Promise<unknown>): Promise<void> {
@@ -171,7 +171,7 @@ describe.each<[string, ActorOptions]>([
     await call('a', 'add', 'first')
     for (const ms of [0, 3, 100]) {
       await remove('a')
-      const owner = at.runtimes.get(at.home('a'))!
+      const owner = at.runtimes.get(at.owner('a'))!
       await mesh.until('it has left memory', () => owner.live === 0)
       const { order } = at.journals('a').at(-1)!
       mesh.network.fate = (_from, _to, message) =>
@@ -201,7 +201,7 @@ describe.each<[string, ActorOptions]>([
     else {
       const { driver } = mesh.peers.get(at.head)!
       const name = { actor: at.key('a'), epoch: at.entry('a')!.epoch }
-      expect(await mesh.await(driver.ask(at.home('a'), MEMBER, name, 1000))).toBeNull()
+      expect(await mesh.await(driver.ask(at.owner('a'), MEMBER, name, 1000))).toBeNull()
     }
     const { actors } = await mesh.await(runtime.directory.list({ prefix: 'Ledger/a', after: '', limit: 9 }))
     expect([actors, await at.exists('a')]).toEqual([[], false])
@@ -215,15 +215,15 @@ describe.each<[string, ActorOptions]>([
     const options = { ...layout }
     const { at, mesh, app, call, tokens, deploy } = await stage(options)
     await call('a', 'size')
-    options.keepers = 5
+    options.replicas = 5
     const calls: Promise<unknown>[] = []
     await deploy(async (id) => {
-      expect(at.entry('a')!.options.class.keepers).toBe(3)
+      expect(at.entry('a')!.options.class.replicas).toBe(3)
       calls.push(at.send(app, 'a', 'work', [id, 6000]))
       await mesh.clock.run(500)
     })
     await mesh.await(Promise.all(calls))
-    await mesh.until('it has them', () => at.entry('a')!.options.class.keepers === 5, 5000)
+    await mesh.until('it has them', () => at.entry('a')!.options.class.replicas === 5, 5000)
     expect((await tokens('a')).toSorted()).toEqual(at.others(app))
   })
 
@@ -246,7 +246,7 @@ describe.each<[string, ActorOptions]>([
     await expectAbsent()
     await ref.send.open!('opened')
     await ref.send.add!('behind')
-    await mesh.until('it has an owner', () => at.entry('a')?.home != null)
+    await mesh.until('it has an owner', () => at.entry('a')?.owner != null)
     await crash('a')
     const watched = ref.watch.all!()
     await deploy(() => mesh.await(watched.fresh()))

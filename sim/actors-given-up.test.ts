@@ -39,7 +39,7 @@ function answersTo(at: ActorMesh, caller: PeerId): Answer[] {
   return answers
 }
 
-test('outgoing-call C5: calls of a peer that does not know that it was fenced take effect once, under its next boot', async () => {
+test('[new-id-only-if-unexecuted]: calls of a peer that does not know that it was fenced take effect once, under its next boot', async () => {
   const at = await meshOf(5)
   const [zero, one, , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -55,7 +55,7 @@ test('outgoing-call C5: calls of a peer that does not know that it was fenced ta
   expect((await at.tokens(zero, 'a')).toSorted()).toEqual(['a1', 'a2', 'a3'])
 })
 
-test('outgoing-call C5: a call that times out before this peer has its next boot says that it was not executed', async () => {
+test('[new-id-only-if-unexecuted]: a call that times out before this peer has its next boot says that it was not executed', async () => {
   const at = await meshOf(5)
   const [zero, one, , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -68,7 +68,7 @@ test('outgoing-call C5: a call that times out before this peer has its next boot
   expect(await at.tokens(zero, 'a')).toEqual(['a1'])
 })
 
-test('outgoing-call C5: a call that was sent twice to a host that got neither takes effect once', async () => {
+test('[new-id-only-if-unexecuted]: a call that was sent twice to a host that got neither takes effect once', async () => {
   const at = await meshOf(5)
   const [zero, one, , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -83,7 +83,7 @@ test('outgoing-call C5: a call that was sent twice to a host that got neither ta
   expect(await at.tokens(zero, 'a')).toEqual(['a1', 'a2'])
 })
 
-test('outgoing-call C5: a call that was sent to two hosts is not repeated, even if neither may have got it', async () => {
+test('[new-id-only-if-unexecuted]: a call that was sent to two hosts is not repeated, even if neither may have got it', async () => {
   const at = await meshOf(5)
   const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -98,7 +98,7 @@ test('outgoing-call C5: a call that was sent to two hosts is not repeated, even 
   expect(await at.tokens(zero, 'a')).toEqual(['a1'])
 })
 
-test('outgoing-call C5: a host never says that a call was not executed if it had the call before', async () => {
+test('[new-id-only-if-unexecuted]: a host never says that a call was not executed if it had the call before', async () => {
   const at = await meshOf(5)
   const [zero, one, , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')

@@ -18,7 +18,7 @@ const history = (at: ActorMesh, from: PeerId, name = 'a'): Promise<ActorHistory>
   at.mesh.await(ref(at, from, name).history())
 const numbers = ({ records }: ActorHistory): readonly number[] => records.map(({ record }) => record)
 
-test('guarantees R10: an unacknowledged record is in no history, and its number goes to another record', async () => {
+test('[read-only-committed]: an unacknowledged record is in no history, and its number goes to another record', async () => {
   const at = await meshOf(5)
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -43,7 +43,7 @@ test('guarantees R10: an unacknowledged record is in no history, and its number 
   expect(new Set(numbers(first!)).size).toBe(first!.records.length)
 })
 
-test('guarantees G3: the host dies while it restores an earlier record: the restore takes effect once, or not at all', async () => {
+test('[exactly-once-in-state]: the host dies while it restores an earlier record: the restore takes effect once, or not at all', async () => {
   let restored = 0
   for (let moment = 0; moment < 8; moment++) {
     const at = await meshOf(5, { seed: moment + 1 })
@@ -77,14 +77,14 @@ test.each([
   ['are silent', () => new Promise<never>(() => {})],
   ['fail', () => Promise.reject(new Error('EIO'))],
 ])(
-  'keepers that %s when they are asked for a listed record: the app gets errors of the catalogue',
+  'replicas that %s when they are asked for a listed record: the app gets errors of the catalogue',
   async (_, prove) => {
     const at = await meshOf(5)
     await at.place('a', at.ids[1]!, 'a1')
-    const [reader] = at.others(...at.keepers('a')) as [PeerId]
+    const [reader] = at.others(...at.replicas('a')) as [PeerId]
     const record = numbers(await history(at, reader))[0]!
     const spies = at
-      .keepers('a')
+      .replicas('a')
       .map((peer) => vi.spyOn(at.mesh.peers.get(peer)!.store, 'prove').mockImplementation(prove))
     const asked = () => at.runtimes.get(reader)!.inspection.state(at.key('a'), record)
     await expect(at.mesh.await(asked())).rejects.toMatchObject({
@@ -113,15 +113,15 @@ async function expectAll(at: ActorMesh, from: PeerId, tokens: readonly string[])
   }
 }
 
-test('history-carrier C1: hosts die one after the other while a promised history is copied: all of it survives', async () => {
+test('[carry-before-retire]: hosts die one after the other while a promised history is copied: all of it survives', async () => {
   for (let moment = 0; moment < 6; moment++) {
     const at = await meshOf(6, { seed: moment + 1, types: [Kept, WideLedger] })
     const [zero] = at.ids as [PeerId]
-    // A former host would have a journal already, which could lose two keepers at once.
+    // A former host would have a journal already, which could lose two replicas at once.
     await at.call(zero, 'a', 'add', 'a1')
-    if (at.home('a') === zero) await at.move('a', at.ids[1]!)
+    if (at.owner('a') === zero) await at.move('a', at.ids[1]!)
     await at.settled('a')
-    const one = at.home('a')
+    const one = at.owner('a')
     const tokens = ['a1']
     const add = async (token: string): Promise<void> => {
       await at.call(zero, 'a', 'add', token)
@@ -131,17 +131,17 @@ test('history-carrier C1: hosts die one after the other while a promised history
     at.mesh.kill(one)
     await add('a4')
     await at.mesh.clock.run(moment * 4)
-    const home = at.home('a', zero)
-    if (home !== zero) {
-      at.mesh.kill(home)
+    const owner = at.owner('a', zero)
+    if (owner !== zero) {
+      at.mesh.kill(owner)
       await add('a5')
     }
-    await at.mesh.until('its old journals are given up', () => at.entry('a')!.sources.length === 0, 120_000)
+    await at.mesh.until('its old journals are given up', () => at.entry('a')!.segments.length === 0, 120_000)
     await expectAll(at, zero, tokens)
   }
 })
 
-test('history-carrier C1: an actor moves before its history is copied: all of it survives', async () => {
+test('[carry-before-retire]: an actor moves before its history is copied: all of it survives', async () => {
   const at = await meshOf(5, { types: [Kept, WideLedger] })
   const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -152,7 +152,7 @@ test('history-carrier C1: an actor moves before its history is copied: all of it
     await at.call(zero, 'a', 'add', `b${n}`)
     tokens.push(`b${n}`)
   }
-  await at.mesh.until('its old journals are given up', () => at.entry('a')!.sources.length === 0, 120_000)
+  await at.mesh.until('its old journals are given up', () => at.entry('a')!.segments.length === 0, 120_000)
   await expectAll(at, zero, tokens)
 })
 

@@ -40,12 +40,12 @@ class Other extends Actor<{ added: string[] }> {
 const mesh = (peers = 3, seed = 1): Promise<ActorMesh> =>
   meshOf(peers, { seed, types: [IsolatedLedger, Other] })
 const lose = (at: ActorMesh, name: string): void => {
-  expect(at.threads.get(at.home(name))!.lose()).toBe(true)
+  expect(at.threads.get(at.owner(name))!.lose()).toBe(true)
 }
 const others = (at: ActorMesh, name: string): Promise<unknown> =>
   at.mesh.await(at.runtimes.get(at.head)!.call('WideLedger', name, 'added', []))
 
-test('executor I2: a thread works on the state of the last record, however its host got that', async () => {
+test('[states-in-commit-order]: a thread works on the state of the last record, however its host got that', async () => {
   const at = await mesh()
   const [zero] = at.ids as [PeerId]
   const tokens = Array.from({ length: 30 }, (_, n) => `t${n}`)
@@ -53,7 +53,7 @@ test('executor I2: a thread works on the state of the last record, however its h
   expect(await at.tokens(zero, 'a')).toEqual(tokens)
 })
 
-test('executor I1, guarantees G3: a thread is lost at every moment of a call: its effects happen once', async () => {
+test('[uncommitted-work-is-void], [exactly-once-in-state]: a thread is lost at every moment of a call: its effects happen once', async () => {
   for (let ms = 0; ms < 60; ms += 2) {
     const at = await mesh(3, ms + 1)
     const [zero, one] = at.ids as [PeerId, PeerId]
@@ -67,7 +67,7 @@ test('executor I1, guarantees G3: a thread is lost at every moment of a call: it
   }
 })
 
-test('outbox S1 S3: a thread is lost: its sends arrive once, and its alarms run', async () => {
+test('[send-after-commit] [send-open-until-removed]: a thread is lost: its sends arrive once, and its alarms run', async () => {
   for (let ms = 0; ms < 40; ms += 4) {
     const at = await mesh(3, ms + 1)
     const [zero, one] = at.ids as [PeerId, PeerId]
@@ -90,7 +90,7 @@ test('outbox S1 S3: a thread is lost: its sends arrive once, and its alarms run'
   }
 })
 
-test('outbox S3: a new object starts only when the answered calls of the former one are written', async () => {
+test('[send-open-until-removed]: a new object starts only when the answered calls of the former one are written', async () => {
   const at = await meshOf(7, { types: [IsolatedLedger, Other] })
   const [, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'first')
@@ -98,7 +98,7 @@ test('outbox S3: a new object starts only when the answered calls of the former 
   await at.mesh.clock.run(120) // the call was answered, and its answer waits for the next record
   const unsaved = (): number => at.runtimes.get(one)!.savedOf(at.key('a'))!.unsaved
   expect(unsaved()).toBe(0)
-  at.split([one], at.keepers('a'))
+  at.split([one], at.replicas('a'))
   lose(at, 'a')
   expect(unsaved()).toBe(1)
   await at.mesh.clock.run(500)
@@ -107,11 +107,11 @@ test('outbox S3: a new object starts only when the answered calls of the former 
   expect(await at.tokens(one, 'a')).toEqual(['first', 'p'])
 })
 
-test('actor-log A9: a thread is lost, and a journal closes without its last record', async () => {
+test('[rewrite-after-roll]: a thread is lost, and a journal closes without its last record', async () => {
   const at = await meshOf(7, { types: [IsolatedLedger, Other] })
   const [, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'first')
-  for (const keeper of at.keepers('a')) if (keeper !== one) at.mesh.kill(keeper)
+  for (const replica of at.replicas('a')) if (replica !== one) at.mesh.kill(replica)
   watch(at.send(one, 'a', 'add', ['second']))
   await at.mesh.clock.run(50)
   expect(at.runtimes.get(one)!.savedOf(at.key('a'))!.unsaved).toBe(1)
@@ -133,7 +133,7 @@ test('a call without retries fails with the reason why the thread ended, and ano
   expect(await at.tokens(zero, 'a')).toEqual(['first'])
 })
 
-test('live-actor L6: checkpoint() in a thread: the saved changes survive the loss of the host', async () => {
+test('[relaxed-only-to-caller]: checkpoint() in a thread: the saved changes survive the loss of the host', async () => {
   const at = await meshOf(3, { types: [LooseLedger, Other] })
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'first')
@@ -170,7 +170,7 @@ test('answers under a relaxed policy survive the loss of the thread', async () =
   expect(await at.tokens(zero, 'a')).toEqual(['first', 'answered', 'after'])
 })
 
-test('own-state O2, guarantees G4: an object with its own fields is replaced after a throw', async () => {
+test('[failure-discards-object], [atomic-calls]: an object with its own fields is replaced after a throw', async () => {
   const at = await meshOf(3, { types: [FieldsLedger, Other] })
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'first')
@@ -207,12 +207,12 @@ test('the host dies just after a thread did, and while it starts another', async
   }
 })
 
-test('executor I3: a thread is lost at the moment when its object is made, for a new actor and for a stored one', async () => {
+test('[executor-fails-alone]: a thread is lost at the moment when its object is made, for a new actor and for a stored one', async () => {
   const at = await mesh()
   const [zero] = at.ids as [PeerId]
   for (const threads of at.threads.values()) threads.stillborn = 2
   await at.call(zero, 'a', 'add', 'first')
-  const threads = at.threads.get(at.home('a'))!
+  const threads = at.threads.get(at.owner('a'))!
   threads.stillborn = 2
   lose(at, 'a')
   await at.call(zero, 'a', 'add', 'second')

@@ -11,7 +11,7 @@ const IDLE_MS = 2000
 
 const asleep = (at: ActorMesh, name: string): Promise<unknown> =>
   at.mesh.until(`${name} is passive`, () => {
-    const runtime = at.runtimes.get(at.home(name))!
+    const runtime = at.runtimes.get(at.owner(name))!
     return runtime.passive > 0 && runtime.live === 0
   })
 
@@ -29,13 +29,13 @@ test('the host of passivated actors dies: every actor returns with its whole sta
   for (const name of ['a', 'b', 'c']) expect(await at.tokens(two, name)).toEqual([`${name}1`, `${name}2`])
 })
 
-test('a passivated actor moves away and back, and is passivated at each home', async () => {
+test('a passivated actor moves away and back, and is passivated at each owner', async () => {
   const at = await meshOf(5, { idleMs: IDLE_MS })
   const [, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
-  for (const [round, home] of [two, one, two].entries()) {
+  for (const [round, owner] of [two, one, two].entries()) {
     await asleep(at, 'a')
-    await at.move('a', home)
+    await at.move('a', owner)
     await at.call(three, 'a', 'add', `r${round}`)
   }
   await asleep(at, 'a')
@@ -90,7 +90,8 @@ test('[sleeper-keeps-answers] a late copy of a call that threw gets the old answ
   at.repeat(again, one)
   await at.mesh.clock.run(500)
   expect(await at.tokens(zero, 'a')).toEqual(['a1'])
-  // After three more calls, the floor shows that the caller has the answer. Only the floor remains of the call.
+  // After three more calls, the low-water mark shows that the caller has the answer. Only the low-water mark remains of
+  // the call.
   await at.call(three, 'a', 'all')
   await at.call(three, 'a', 'all')
   await asleep(at, 'a')
@@ -112,7 +113,7 @@ test('[sleeper-keeps-answers] a passivated actor is copied into the next journal
   expect(await code(at.mesh.await(at.send(three, 'a', 'addThenThrow', ['never'])))).toBe('ACTOR_ERROR')
   await asleep(at, 'a')
   const wholeIn = at.journals('a').map(({ key }) => key)
-  // Beside such records, the sleeper is not worth an archive.
+  // Beside such records, the sleeper is not worth a cold segment.
   for (let n = 1; n <= 12; n++) await at.call(zero, 'busy', 'add', `b${n}`.repeat(20_000))
   await at.mesh.clock.run(8000)
   await asleep(at, 'a')
@@ -195,7 +196,7 @@ test('hooks: their changes stay in the state wherever the actor goes; a crash ru
   expect(await at.tokens(zero, 'a')).toEqual([...before, 'back'])
 })
 
-test('guarantees G5: a host that is cut off during onActivate reveals nothing of it; the next home starts again', async () => {
+test('[output-gate]: a host that is cut off during onActivate reveals nothing of it; the next owner starts again', async () => {
   const at = await hookedMesh()
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('other', two, 'o1')
@@ -213,7 +214,7 @@ test('guarantees G5: a host that is cut off during onActivate reveals nothing of
   at.mesh.network.heal()
 })
 
-test('outbox S1: sends of onActivate leave once, when their record is acknowledged', async () => {
+test('[send-after-commit]: sends of onActivate leave once, when their record is acknowledged', async () => {
   const at = await announcingMesh()
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('other', two, 'o1')
@@ -250,13 +251,13 @@ test('[nothing-after-release] an actor that is moved while onActivate runs revea
   const [zero, , two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('other', two, 'o1')
   const added = at.send(zero, 'a', 'add', ['a1'])
-  await at.mesh.until('its first home starts it', () => goOn !== undefined)
-  const first = at.home('a')
+  await at.mesh.until('its first owner starts it', () => goOn !== undefined)
+  const first = at.owner('a')
   await at.move('a', at.others(first, two)[0]!)
   await at.mesh.await(added)
   goOn!()
   await at.mesh.clock.run(3000)
-  // No valid record contains the state from its first home.
+  // No valid record contains the state from its first owner.
   expect(await at.tokens(zero, 'other')).toEqual(['o1'])
   expect((await at.call<{ life: number }>(zero, 'a', 'all')).life).toBe(2)
 })
@@ -346,7 +347,7 @@ test.each(['passivated', 'stopping', 'moving'] as const)(
   },
 )
 
-test('guarantees G5: a hook that took too long can make no more calls', async () => {
+test('[output-gate]: a hook that took too long can make no more calls', async () => {
   const at = await meshOf(5, { idleMs: IDLE_MS, types: [Talkative, WideLedger] })
   const [, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -368,7 +369,7 @@ test('kill of a passivated actor, and of one whose host is lost meanwhile', asyn
   await asleep(at, 'a')
   await at.mesh.await(at.runtimes.get(zero)!.restart('Ledger', 'a', { force: true }))
   expect(await at.tokens(two, 'a')).toEqual(['a1'])
-  const victim = at.home('a')
+  const victim = at.owner('a')
   const from = at.others(victim)[0]!
   at.split([victim], at.others(victim))
   const killing = at.runtimes.get(from)!.restart('Ledger', 'a', { force: true, timeoutMs: 60_000 })
@@ -440,7 +441,7 @@ test('a peer that was cut off does not repeat the creation of an actor that othe
 })
 
 test.each([2, 3, 4])(
-  'apply A5: what a peer asked for before it was given up is asked for again under its next boot, seed %i',
+  '[command-applies-once]: what a peer asked for before it was given up is asked for again under its next boot, seed %i',
   async (seed) => {
     const at = await meshOf(5, { seed })
     const [zero, one] = at.ids as [PeerId, PeerId]
@@ -468,7 +469,7 @@ test.each([2, 3, 4])(
 )
 
 test.each(LEDGER_KINDS)(
-  'apply A1: delete while the host is cut off: the name is not free before the host is recovered, %s',
+  '[seal-or-release]: delete while the host is cut off: the name is not free before the host is recovered, %s',
   async (_, types) => {
     const at = await meshOf(5, { types })
     const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
@@ -495,12 +496,12 @@ test.each([3, 5, 6])(
     const at = await meshOf(5, { seed })
     const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
     await at.place('a', one, 'old')
-    await at.mesh.until('three knows where it is', () => at.entry('a', three)?.home === at.boot(one))
+    await at.mesh.until('three knows where it is', () => at.entry('a', three)?.owner === at.boot(one))
     at.mesh.network.fate = (_from, to, { kind }) => (to === three && kind === 'records' ? 'lost' : 0)
     await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a'))
     const early = code(at.send(three, 'a', 'add', ['early']))
     await at.mesh.clock.run(500)
-    // Created again at the same home, so only the numbers of its life distinguish the two.
+    // Created again at the same owner, so only the numbers of its life distinguish the two.
     await at.place('a', one, 'new')
     const late = code(at.send(three, 'a', 'add', ['late']))
     const read = code(at.send(three, 'a', 'all'))
@@ -517,7 +518,7 @@ async function deletedUnheard(): Promise<{ at: ActorMesh; host: PeerId; behind: 
   const [zero, host, , behind] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', host, 'old')
   await at.place('b', host, 'other')
-  await at.mesh.until('it is known', () => at.entry('b', behind)?.home === at.boot(host))
+  await at.mesh.until('it is known', () => at.entry('b', behind)?.owner === at.boot(host))
   at.mesh.network.fate = (_from, to, { kind }) => (to === behind && kind === 'records' ? 'lost' : 0)
   await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a'))
   return { at, host, behind }
@@ -549,7 +550,7 @@ test('a call that the deleted actor has run is not run by a new one, although it
   const at = await meshOf(5)
   const [zero, one, , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'old')
-  await at.mesh.until('it is known', () => at.entry('a', three)?.home === at.boot(one))
+  await at.mesh.until('it is known', () => at.entry('a', three)?.owner === at.boot(one))
   at.onFrame = ({ to }) => to !== three
   const call = code(at.send(three, 'a', 'add', ['once']))
   await at.mesh.clock.run(500)
@@ -575,7 +576,7 @@ test('a forced deletion fails the running call, and the waiting one reaches the 
   expect(await at.tokens(zero, 'a')).toEqual(['late'])
 })
 
-test('a start that throws at every home is retried, shows its cause meanwhile, and works once it is repaired', async () => {
+test('a start that throws at every owner is retried, shows its cause meanwhile, and works once it is repaired', async () => {
   const at = await hookedMesh()
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -653,7 +654,7 @@ test('a passivated actor is loaded for its alarm, and no actor is passivated bef
   await at.place('b', two, 'b1')
   await at.call(zero, 'a', 'arm', 'l1', 20_000)
   await asleep(at, 'a')
-  expect(at.runtimes.get(one)!.agenda.alarms).toBe(1)
+  expect(at.runtimes.get(one)!.taskQueue.alarms).toBe(1)
   await at.mesh.clock.run(20_000)
   await asleep(at, 'a')
   expect(await at.tokens(zero, 'a')).toEqual(['a1', 'l1', 'l1.rung'])
@@ -714,7 +715,7 @@ test('[repeat-outlives-actor] a send to a free name does not reach a later actor
   await at.call(zero, 'a', 'post', 's', 'Ledger', 'b')
   await at.mesh.until(
     'it has arrived, and nobody knows',
-    () => lost > 0 || at.entry('b')?.home === at.boot(one),
+    () => lost > 0 || at.entry('b')?.owner === at.boot(one),
   )
   expect(await at.tokens(zero, 'b')).toEqual(['s.sent'])
   const boot = at.boot(one)

@@ -19,15 +19,15 @@ function proven(at: ActorMesh, from: PeerId, token: string): Promise<Proven> {
   const added = at.runtimes.get(from)!.call('Ledger', 'a', 'add', [token], options)
   const call = added.then((value) => {
     const { key: journal } = at.journals('a').at(-1)!
-    const { length } = at.mesh.disks.get(at.home('a'))!.writtenLogs.get(journal) ?? []
+    const { length } = at.mesh.disks.get(at.owner('a'))!.writtenLogs.get(journal) ?? []
     return { value: value as Seen, journal, length }
   })
   call.catch(() => {})
   return call
 }
-/** Keepers with all of that on their disks. */
+/** Replicas with all of that on their disks. */
 const onDisk = (at: ActorMesh, { journal, length }: Proven): PeerId[] =>
-  at.keepers('a').filter((peer) => at.mesh.disks.get(peer)!.durableLength(journal) >= length)
+  at.replicas('a').filter((peer) => at.mesh.disks.get(peer)!.durableLength(journal) >= length)
 
 async function stage(
   seed: number,
@@ -36,16 +36,16 @@ async function stage(
   const at = await meshOf(5, { seed, ...options })
   const one = at.ids[1]!
   await at.place('a', one, 'a1')
-  const [caller] = at.others(one, ...at.keepers('a'))
+  const [caller] = at.others(one, ...at.replicas('a'))
   return { at, one, caller: caller! }
 }
 
-test('guarantees R2: a call is on the disks of a majority when it is answered', async () => {
+test('[sync-before-reply]: a call is on the disks of a majority when it is answered', async () => {
   const { at, caller } = await stage(3)
   expect(onDisk(at, await at.mesh.await(proven(at, caller, 'a2'))).length).toBeGreaterThanOrEqual(2)
 })
 
-test('writer W1: one keeper’s disk is not enough', async () => {
+test('[commit-by-majority]: one replica’s disk is not enough', async () => {
   const { at, one, caller } = await stage(4)
   at.mesh.network.fate = (_from, to, message) =>
     message.kind === 'ack' && to === one && _from !== one ? 'lost' : 0
@@ -71,7 +71,7 @@ test.each([0, 1, 2])(
   },
 )
 
-test('the host asks again for a lost answer of a keeper', async () => {
+test('the host asks again for a lost answer of a replica', async () => {
   const { at, one, caller } = await stage(5)
   let lost = 0
   at.mesh.network.fate = (from, to, message) =>
@@ -90,9 +90,9 @@ test('no caller waits for ever if journals roll meanwhile', async () => {
   expect((await at.tokens(at.ids[2]!, 'a')).length).toBe(81)
 })
 
-test('writer W6: a keeper that missed a block catches up while calls go on', async () => {
+test('[resend-missed-blocks]: a replica that missed a block catches up while calls go on', async () => {
   const { at, one, caller } = await stage(4)
-  const behind = at.keepers('a').find((peer) => peer !== one)!
+  const behind = at.replicas('a').find((peer) => peer !== one)!
   let missed: { readonly log: LogKey; readonly index: number } | undefined
   let held = 0
   at.mesh.network.fate = (from, to, message) => {
@@ -107,9 +107,9 @@ test('writer W6: a keeper that missed a block catches up while calls go on', asy
   expect(held).toBeGreaterThan(missed!.index + 5)
 })
 
-test('writer W6: a keeper with a slow disk gets no block twice while calls go on', async () => {
+test('[resend-missed-blocks]: a replica with a slow disk gets no block twice while calls go on', async () => {
   const { at, one, caller } = await stage(4)
-  const slow = at.keepers('a').find((peer) => peer !== one)!
+  const slow = at.replicas('a').find((peer) => peer !== one)!
   const { key } = at.journals('a').at(-1)!
   at.mesh.diskSlowness.set(slow, 300)
   const sent: number[] = []

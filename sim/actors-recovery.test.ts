@@ -2,7 +2,7 @@
 
 import { describe, expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { LENGTH } from '../node/actors/messages/journal-questions.ts'
+import { LENGTH } from '../node/actors/messages/journal-requests.ts'
 import type { MeshError } from '../node/api/errors.ts'
 import { meshOf } from './actor-stage.ts'
 
@@ -13,7 +13,7 @@ async function withActor() {
   return { at, caller, host }
 }
 
-describe('outgoing-call C8: a call is on its way to a host that is lost', () => {
+describe('[unsent-attempt-is-free]: a call is on its way to a host that is lost', () => {
   async function lost(isUnsent: boolean, maxRetries: number) {
     const { at, caller, host } = await withActor()
     at.mesh.network.isUnsent = () => isUnsent
@@ -56,41 +56,41 @@ describe('outgoing-call C8: a call is on its way to a host that is lost', () => 
   })
 })
 
-test('a keeper that seals a journal reads it before it has any of the actors', async () => {
+test('a replica that seals a journal reads it before it has any of the actors', async () => {
   const { at, host } = await withActor()
   const { key: journal, boot } = at.journals('a').at(-1)!
-  const keepers = at.keepers('a').filter((peer) => peer !== host)
-  const reads = keepers.map((peer) => vi.spyOn(at.mesh.peers.get(peer)!.store, 'read'))
+  const replicas = at.replicas('a').filter((peer) => peer !== host)
+  const reads = replicas.map((peer) => vi.spyOn(at.mesh.peers.get(peer)!.store, 'read'))
   at.mesh.network.fate = (_from, _to, { kind }) => (kind === 'sealed' ? 'lost' : 0)
   at.mesh.kill(host)
   await at.mesh.clock.run(500)
-  expect(at.entry('a')!.home).toBe(boot)
+  expect(at.entry('a')!.owner).toBe(boot)
   for (const { mock } of reads) expect(mock.calls.map(([log]) => log)).toContain(journal)
   at.mesh.network.fate = undefined
-  expect(await at.tokens(keepers[0]!, 'a')).toEqual(['first'])
+  expect(await at.tokens(replicas[0]!, 'a')).toEqual(['first'])
 })
 
-test('only the new home opens a journal: an empty one would hold up the recovery of its own peer', async () => {
+test('only the new owner opens a journal: an empty one would hold up the recovery of its own peer', async () => {
   const { at, host } = await withActor()
   const writers = (): string[] => [...at.registry().journals.values()].map(({ boot }) => boot)
   const before = writers()
   at.mesh.kill(host)
   await at.mesh.clock.run(10_000)
-  expect(writers().filter((boot) => boot !== at.entry('a')!.home && !before.includes(boot))).toEqual([])
+  expect(writers().filter((boot) => boot !== at.entry('a')!.owner && !before.includes(boot))).toEqual([])
 })
 
-test('a new home reports its journal as empty while the state is on its way', async () => {
+test('a new owner reports its journal as empty while the state is on its way', async () => {
   const at = await meshOf(5)
   await at.call(at.head, 'a', 'add', 'first') // without a move, so that no other peer has a journal
-  const host = at.home('a')
-  const keepers = at.keepers('a').filter((peer) => peer !== host)
-  for (const peer of keepers)
+  const host = at.owner('a')
+  const replicas = at.replicas('a').filter((peer) => peer !== host)
+  for (const peer of replicas)
     vi.spyOn(at.mesh.peers.get(peer)!.store, 'read').mockReturnValue(new Promise(() => {}))
   const boot = at.boot(host)
   at.mesh.kill(host)
   await at.recovered(boot)
   await at.mesh.until('it has a journal', () => at.journals('a').length > 0)
   await at.mesh.clock.run(100)
-  const { driver } = at.mesh.peers.get(at.others(at.home('a'))[0]!)!
-  expect(await at.mesh.await(driver.ask(at.home('a'), LENGTH, at.journals('a')[0]!.key, 100))).toBe(0)
+  const { driver } = at.mesh.peers.get(at.others(at.owner('a'))[0]!)!
+  expect(await at.mesh.await(driver.ask(at.owner('a'), LENGTH, at.journals('a')[0]!.key, 100))).toBe(0)
 })

@@ -14,13 +14,13 @@ const took = async (at: ActorMesh, work: () => Promise<unknown>): Promise<number
   return at.mesh.clock.now - began
 }
 
-/** An actor on a host that is not the head, another keeper of it, and two peers that are neither. */
+/** An actor on a host that is not the head, another replica of it, and two peers that are neither. */
 async function placed(at: ActorMesh) {
   const host = at.others(at.head)[0]!
   await at.place('a', host, 'a0')
-  const keeper = at.keepers('a').find((peer) => peer !== host)!
-  const [caller, other] = at.others(host, keeper, at.head) as [PeerId, PeerId]
-  return { host, keeper, caller, other }
+  const replica = at.replicas('a').find((peer) => peer !== host)!
+  const [caller, other] = at.others(host, replica, at.head) as [PeerId, PeerId]
+  return { host, replica, caller, other }
 }
 
 test('a peer that has no link to the host is answered through another one', async () => {
@@ -95,20 +95,20 @@ test('a link dies unnoticed on busy peers: a late call also goes through other p
 
 test('a call without retries does not go through other peers to a dead host', async () => {
   const at = await meshOf(5)
-  const { host, keeper, caller } = await placed(at)
+  const { host, replica, caller } = await placed(at)
   at.mesh.kill(host)
-  at.mesh.kill(keeper)
+  at.mesh.kill(replica)
   await at.mesh.clock.run(3000)
   const call = at.runtimes
     .get(caller)!
     .call('Ledger', 'a', 'add', ['a1'], { maxRetries: 0, timeoutMs: 60_000 })
   await at.mesh.clock.run(3000)
-  await at.mesh.start(keeper)
+  await at.mesh.start(replica)
   await at.mesh.await(call)
   expect(await at.tokens(caller, 'a')).toEqual(['a0', 'a1'])
 })
 
-test('a peer without a link to the head learns of new homes within a second, without trying to replace the head', async () => {
+test('a peer without a link to the head learns of new owners within a second, without trying to replace the head', async () => {
   const at = await meshOf(5)
   const { head } = at
   const [one, two, far] = at.others(head) as [PeerId, PeerId, PeerId]
@@ -123,7 +123,7 @@ test('a peer without a link to the head learns of new homes within a second, wit
   }
   await at.mesh.clock.run(10_000)
   await at.move('a', two)
-  expect(await took(at, () => at.mesh.until('it is told', () => at.home('a', far) === two))).toBeLessThan(
+  expect(await took(at, () => at.mesh.until('it is told', () => at.owner('a', far) === two))).toBeLessThan(
     1000,
   )
   await at.mesh.clock.run(10_000)
@@ -132,22 +132,22 @@ test('a peer without a link to the head learns of new homes within a second, wit
   expect(at.mesh.peers.get(head)!.driver.pointer!.term).toBe(term)
 })
 
-test('a new home that has no link to any keeper of its actor reads the state through others', async () => {
+test('a new owner that has no link to any replica of its actor reads the state through others', async () => {
   const at = await meshOf(8, { seed: 2 })
   const host = at.others(at.head)[0]!
   await at.place('a', host, 'a0')
-  const keepers = at.keepers('a')
-  const home = at.others(at.head, ...keepers).at(-2)!
-  await at.place('b', home, 'b0')
-  expect(at.keepers('b').filter((peer) => keepers.includes(peer))).toEqual([])
-  at.split([home], keepers)
+  const replicas = at.replicas('a')
+  const owner = at.others(at.head, ...replicas).at(-2)!
+  await at.place('b', owner, 'b0')
+  expect(at.replicas('b').filter((peer) => replicas.includes(peer))).toEqual([])
+  at.split([owner], replicas)
   await at.mesh.clock.run(2500)
-  await at.move('a', home)
-  expect(await took(at, () => at.tokens(home, 'a'))).toBeLessThan(500)
+  await at.move('a', owner)
+  expect(await took(at, () => at.tokens(owner, 'a'))).toBeLessThan(500)
   expect(await at.tokens(host, 'a')).toEqual(['a0'])
 })
 
-test('relays L2: a frame is accepted only from the present boot of its sender', async () => {
+test('[relay-names-sender]: a frame is accepted only from the present boot of its sender', async () => {
   const at = await meshOf(3)
   const [one, two, three] = at.ids as [PeerId, PeerId, PeerId]
   const { driver } = at.mesh.peers.get(one)!
@@ -168,10 +168,10 @@ test('large results, creations and backups also work through other peers', async
   await at.mesh.clock.run(2500)
   expect(await took(at, () => at.tokens(caller, 'a'))).toBeLessThan(200)
   expect(await took(at, () => at.call(caller, 'new', 'add', 'n1'))).toBeLessThan(1000)
-  await at.mesh.await(at.runtimes.get(caller)!.backups.moments.take())
+  await at.mesh.await(at.runtimes.get(caller)!.backups.consistentCuts.take())
 })
 
-test('relays L4: a detour ends once the link works, however many calls are on their way', async () => {
+test('[link-ends-forwarding]: forwarding ends once the link works, however many calls are on their way', async () => {
   // In a single run, the link's regular ping can come in time by chance.
   for (const seed of [12, 13, 14, 15]) {
     const at = await meshOf(seed)
@@ -190,7 +190,7 @@ test('relays L4: a detour ends once the link works, however many calls are on th
     }
     await at.mesh.await(late)
     await clock.run(2000)
-    expect(at.home('a')).toBe(host)
+    expect(at.owner('a')).toBe(host)
     expect(relayedAt.at(-1)! - relayedAt[0]!, `seed ${seed}`).toBeLessThan(200)
   }
 })

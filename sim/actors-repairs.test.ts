@@ -49,7 +49,7 @@ async function spoiled(token: string, type: ActorClass = Touchy, idleMs = 0) {
   const at = await meshOf(5, { types: () => types, idleMs })
   await at.call(at.ids[0]!, 'a', 'add', 'good')
   await at.call(at.ids[0]!, 'a', 'add', token)
-  const [from] = at.others(at.home('a')) as [PeerId]
+  const [from] = at.others(at.owner('a')) as [PeerId]
   const runtime = at.runtimes.get(from)!
   const ref = runtime.ref('Ledger', 'a').with({ timeoutMs: 4000 })
   return {
@@ -63,7 +63,7 @@ async function spoiled(token: string, type: ActorClass = Touchy, idleMs = 0) {
 }
 
 const asleep = (at: ActorMesh): Promise<unknown> =>
-  at.mesh.until('it is passive', () => at.runtimes.get(at.home('a'))!.passive === 1)
+  at.mesh.until('it is passive', () => at.runtimes.get(at.owner('a'))!.passive === 1)
 
 test('an actor whose start throws can be looked at and restored, and then answers the calls that wait', async () => {
   const { at, from, runtime, ref, kill } = await spoiled('throw')
@@ -266,7 +266,7 @@ test('[order-is-a-record] a restore that waited for a start is left to the objec
   expect(await at.tokens(from, 'a')).toEqual(['good', 'after'])
 })
 
-test('jobs J2: an interrupted method that returns after all does not give its object the calls of the next one', async () => {
+test('[dropped-object-is-silent]: an interrupted method that returns after all does not give its object the calls of the next one', async () => {
   const { Dawdling, goOn } = dawdling()
   const { at, from, runtime, ref } = await spoiled('hang', Dawdling)
   await at.call(from, 'a', 'arm')

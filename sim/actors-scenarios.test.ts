@@ -21,7 +21,7 @@ test('move-to-a-host-with-an-older-journal: the newest epoch wins, not the newes
   expect(await at.tokens(three, 'old')).toEqual(['o1'])
 })
 
-test('move-away-and-back-without-a-write keeps the state through three homes', async () => {
+test('move-away-and-back-without-a-write keeps the state through three owners', async () => {
   const at = await meshOf(5)
   const [, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -41,16 +41,16 @@ test('host-dies-before-its-first-snapshot, three times, and nothing is lost', as
   const [zero] = at.ids as [PeerId]
   await at.call(zero, 'a', 'add', 'a1')
   await at.call(zero, 'a', 'add', 'a2')
-  if (at.home('a') === zero) await at.move('a', at.ids[1]!)
+  if (at.owner('a') === zero) await at.move('a', at.ids[1]!)
   for (let time = 0; time < 3; time++) {
-    const victim = at.home('a', zero)
+    const victim = at.owner('a', zero)
     const boot = at.boot(victim)
     at.mesh.kill(victim)
     await at.mesh.until('the next host is chosen', () => {
-      const { home } = at.entry('a', zero)!
-      return home !== null && home !== boot
+      const { owner } = at.entry('a', zero)!
+      return owner !== null && owner !== boot
     })
-    if (at.home('a', zero) === zero) break
+    if (at.owner('a', zero) === zero) break
     await at.mesh.start(victim)
   }
   expect(await at.tokens(zero, 'a')).toEqual(['a1', 'a2'])
@@ -147,7 +147,7 @@ test('release-acknowledged-then-head-dies: the actor is moved by the next head, 
   await at.mesh.await(driver.command({ kind: 'move', shard: at.entry('a')!.key, epoch, to: two }))
   await at.mesh.until('the head is dead', () => dead)
   expect(await at.tokens(three, 'a')).toEqual(['a1'])
-  await at.mesh.until('it moved', () => at.entry('a', three)!.epoch > epoch && at.home('a', three) === two)
+  await at.mesh.until('it moved', () => at.entry('a', three)!.epoch > epoch && at.owner('a', three) === two)
   await at.call(three, 'a', 'add', 'a2')
   expect(await at.tokens(three, 'a')).toEqual(['a1', 'a2'])
 })
@@ -221,7 +221,7 @@ async function withLostAnswer(at: ActorMesh, from: PeerId, name: string, token: 
   return { call, frame: frames.at(-1)!, frames }
 }
 
-test('guarantees G3: a retry after the answer was lost gets the first result, here and at the next home', async () => {
+test('[exactly-once-in-state]: a retry after the answer was lost gets the first result, here and at the next owner', async () => {
   const at = await meshOf(5)
   const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -232,7 +232,7 @@ test('guarantees G3: a retry after the answer was lost gets the first result, he
   expect(await at.tokens(zero, 'a')).toEqual(['a1', 'a2', 'a3'])
 })
 
-test('guarantees G3: a retry after the host died gets the first result', async () => {
+test('[exactly-once-in-state]: a retry after the host died gets the first result', async () => {
   const at = await meshOf(5)
   const [zero, one, , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -243,7 +243,7 @@ test('guarantees G3: a retry after the host died gets the first result', async (
   expect(await at.tokens(zero, 'a')).toEqual(['a1', 'a2', 'a3'])
 })
 
-test('guarantees G3: a very late retry gets the first result, because only floors remove results, never time', async () => {
+test('[exactly-once-in-state]: a very late retry gets the first result, because only low-water marks remove results, never time', async () => {
   const at = await meshOf(5)
   const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -264,7 +264,7 @@ test('guarantees G3: a very late retry gets the first result, because only floor
   expect((await at.tokens(zero, 'a')).filter((token) => token === 'a2')).toEqual(['a2'])
 })
 
-test('duplicate-after-prune: a late copy of an answered frame is refused, at every home', async () => {
+test('duplicate-after-prune: a late copy of an answered frame is refused, at every owner', async () => {
   const at = await meshOf(5)
   const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -299,12 +299,12 @@ test('duplicate-after-prune: a late copy of an answered frame is refused, at eve
 })
 
 test.each(LEDGER_KINDS)(
-  'a call that waited at the new home while its caller died is not executed a second time, %s',
+  'a call that waited at the new owner while its caller died is not executed a second time, %s',
   async (_, types) => {
     const at = await meshOf(7, { types })
     const [zero, one] = at.ids as [PeerId, PeerId]
     await at.place('a', one, 'a1')
-    const [caller, next] = at.others(zero, one, ...at.keepers('a')) as [PeerId, PeerId]
+    const [caller, next] = at.others(zero, one, ...at.replicas('a')) as [PeerId, PeerId]
     watch((await withLostAnswer(at, caller, 'a', 'a2')).call)
     // The next host has to request the journal, and nobody answers for now. So the caller's retry waits there.
     let held = true
@@ -321,7 +321,7 @@ test.each(LEDGER_KINDS)(
   },
 )
 
-test('live-actor L4: a call that was answered without a change has no effect when a copy arrives', async () => {
+test('[cache-unwritten-answers]: a call that was answered without a change has no effect when a copy arrives', async () => {
   const at = await meshOf(5)
   const [zero, one, , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -415,7 +415,7 @@ test('frozen-host-wakes-and-answers-a-read: a client with an old registry never 
   const at = await meshOf(7)
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
-  const client = at.others(zero, one, two, ...at.keepers('a'))[0]!
+  const client = at.others(zero, one, two, ...at.replicas('a'))[0]!
   expect(await at.tokens(client, 'a')).toEqual(['a1'])
   const boot = at.boot(one)
   const rest = at.others(one, client)
@@ -441,15 +441,15 @@ test('frozen-host-wakes-and-answers-a-read: a client with an old registry never 
   expect((await at.tokens(client, 'a')).slice(0, 2)).toEqual(['a1', 'a2'])
 })
 
-test('guarantees G5: nobody sees an unacknowledged change: no read, no error, no call to another actor', async () => {
+test('[output-gate]: nobody sees an unacknowledged change: no read, no error, no call to another actor', async () => {
   const at = await meshOf(7)
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'a1')
-  const keepers = at.keepers('a')
-  const outside = at.others(one, ...keepers)
+  const replicas = at.replicas('a')
+  const outside = at.others(one, ...replicas)
   const far = outside.find((id) => id !== zero)!
   await at.place('b', far, 'b1')
-  at.split([one], keepers) // its journal cannot grow, but all other peers still hear it
+  at.split([one], replicas) // its journal cannot grow, but all other peers still hear it
   const lost = at.send(one, 'a', 'add', ['a2'])
   await at.mesh.clock.run(20)
   const calls = [
@@ -472,35 +472,35 @@ test('guarantees G5: nobody sees an unacknowledged change: no read, no error, no
   expect(await at.tokens(far, 'b')).toEqual(['b1'])
 })
 
-test('guarantees G5: a new actor answers nothing before its first record is acknowledged', async () => {
+test('[output-gate]: a new actor answers nothing before its first record is acknowledged', async () => {
   const at = await meshOf(7)
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('x', one, 'x1') // opens the journal
-  const keepers = at.keepers('x')
-  const far = at.others(zero, one, ...keepers)[0]!
+  const replicas = at.replicas('x')
+  const far = at.others(zero, one, ...replicas)[0]!
   const reads: { name: string; seen: { settled: boolean } }[] = []
-  const isHere = ({ name }: { name: string }) => at.entry(name, one)?.home === at.boot(one)
+  const isHere = ({ name }: { name: string }) => at.entry(name, one)?.owner === at.boot(one)
   for (let n = 0; n < 30 && !reads.some(isHere); n++) {
     reads.push({ name: `f${n}`, seen: watch(at.send(far, `f${n}`, 'size')) })
     await at.mesh.clock.run(200, () => reads.some(isHere))
   }
-  at.split([one], keepers)
+  at.split([one], replicas)
   await at.mesh.clock.run(900)
   const here = reads.filter(isHere)
   expect(here.length).toBeGreaterThan(0)
   expect(here.filter(({ seen }) => seen.settled)).toEqual([])
 })
 
-test('power-loss-of-a-keeper-then-host-dies: no acknowledged call is lost, in both classes', async () => {
+test('power-loss-of-a-replica-then-host-dies: no acknowledged call is lost, in both classes', async () => {
   const at = await meshOf(5)
   const [zero, one] = at.ids as [PeerId, PeerId]
   for (const name of ['a', 'wide-a']) {
     await at.place(name, one, `${name}1`)
     await at.call(zero, name, 'add', `${name}2`)
   }
-  const keeper = at.keepers('a').find((id) => id !== one && id !== zero)!
-  at.mesh.kill(keeper, true)
-  await at.mesh.start(keeper)
+  const replica = at.replicas('a').find((id) => id !== one && id !== zero)!
+  at.mesh.kill(replica, true)
+  await at.mesh.start(replica)
   const boot = at.boot(one)
   at.mesh.kill(one)
   await at.mesh.start(one)
@@ -576,7 +576,7 @@ test('move away, write there, and back to a host that dies before its first snap
   const { key: shard, epoch } = at.entry('a')!
   const { driver } = at.mesh.peers.get(zero)!
   await at.mesh.await(driver.command({ kind: 'move', shard, epoch, to: one }))
-  await at.mesh.until('it is back', () => at.entry('a', zero)!.home === at.boot(one))
+  await at.mesh.until('it is back', () => at.entry('a', zero)!.owner === at.boot(one))
   at.mesh.kill(one) // its journal only has the state of the first stay
   expect(await at.tokens(zero, 'a')).toEqual(['a1', 'a2'])
 })
@@ -589,25 +589,25 @@ test('blocks beyond the sealed length are never read, even if they are on the re
   at.split([one], at.others(one))
   at.send(one, 'a', 'add', ['lost'])
   const boot = at.boot(one)
-  const isOld = (source: { journal: string }) => source.journal === journal!.key
-  await at.mesh.until('its host is given up', () => at.entry('a', zero)!.home !== boot)
+  const isOld = (segment: { journal: string }) => segment.journal === journal!.key
+  await at.mesh.until('its host is given up', () => at.entry('a', zero)!.owner !== boot)
   const { store } = at.mesh.peers.get(one)!
   const sealed = at.registry(zero).journals.get(journal!.key)!.status
   const held = await at.mesh.await(store.length(journal!.key))
   expect(held).toBeGreaterThan(sealed.kind === 'open' ? held : sealed.length)
-  // Each new home dies at once, until the store with too many blocks is the only one left.
+  // Each new owner dies at once, until the store with too many blocks is the only one left.
   at.mesh.kill(one)
   at.mesh.network.heal()
   await at.mesh.start(one)
   for (let time = 0; time < 2; time++) {
-    await at.mesh.until('it has a home', () => at.entry('a', zero)!.home !== null)
-    const home = at.home('a', zero)
-    if (home === one || home === zero || !at.entry('a', zero)!.sources.some(isOld)) break
-    const dead = at.entry('a', zero)!.home!
-    at.mesh.kill(home)
-    await at.mesh.until('its home is lost', () => at.entry('a', zero)!.home !== dead)
+    await at.mesh.until('it has an owner', () => at.entry('a', zero)!.owner !== null)
+    const owner = at.owner('a', zero)
+    if (owner === one || owner === zero || !at.entry('a', zero)!.segments.some(isOld)) break
+    const dead = at.entry('a', zero)!.owner!
+    at.mesh.kill(owner)
+    await at.mesh.until('its owner is lost', () => at.entry('a', zero)!.owner !== dead)
   }
-  expect(at.entry('a', zero)!.sources.some(isOld)).toBe(true)
+  expect(at.entry('a', zero)!.segments.some(isOld)).toBe(true)
   expect(await at.tokens(zero, 'a')).toEqual(['a1'])
 })
 
@@ -622,18 +622,18 @@ test('missOneJournal: a recovery that does not name every open journal of the bo
   expect(open.length).toBe(2)
   for (const named of [[], open.slice(0, 1), open.slice(1)]) {
     const journals = Object.fromEntries(named.map(({ key }) => [key, { length: 0, hash: '' }]))
-    const command = { kind: 'recover', boot, journals, cause: 'a test', at: 0, homes: {} } as const
+    const command = { kind: 'recover', boot, journals, cause: 'a test', at: 0, owners: {} } as const
     expect(await at.mesh.await(driver.command(command))).toMatchObject({ ok: false, why: 'journals-changed' })
   }
   expect(await at.tokens(zero, 'a')).toEqual(['a1'])
 })
 
-test('guarantees G5: a read waits for the sync that its base needs', async () => {
+test('[output-gate]: a read waits for the sync that its base needs', async () => {
   const at = await meshOf(5)
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('wide-a', one, 's1')
   const never = () => new Promise<void>(() => {})
-  for (const id of at.keepers('wide-a')) at.mesh.peers.get(id)!.store.sync = never
+  for (const id of at.replicas('wide-a')) at.mesh.peers.get(id)!.store.sync = never
   const lost = at.send(one, 'wide-a', 'add', ['s2'])
   await at.mesh.clock.run(50)
   const calls = [
@@ -652,11 +652,11 @@ test('[start-is-a-change] the first state of a new actor survives the loss of it
   for (const name of ['a', 'b', 'c']) {
     await at.call(zero, name, 'size') // creates it, and changes nothing
     const { life } = await at.call<Listed>(zero, name, 'all')
-    const home = at.home(name)
-    if (home === zero) continue
-    at.mesh.kill(home)
+    const owner = at.owner(name)
+    if (owner === zero) continue
+    at.mesh.kill(owner)
     expect((await at.call<Listed>(zero, name, 'all')).life).toBe(life)
-    await at.mesh.start(home)
+    await at.mesh.start(owner)
   }
 })
 
@@ -718,29 +718,29 @@ test('moveWithoutDrain: a release waits for the method that runs, so nothing is 
   expect(size).toBe(2)
   await at.mesh.until(
     'it moved',
-    () => at.entry('a', two)!.epoch > epoch && at.entry('a', two)!.home !== null,
+    () => at.entry('a', two)!.epoch > epoch && at.entry('a', two)!.owner !== null,
   )
   expect(await at.tokens(two, 'a')).toEqual(['a1', 's'])
 })
 
-test('retireEarly: an old journal remains a source until the copy of its actor is acknowledged', async () => {
+test('retireEarly: an old journal remains a segment until the copy of its actor is acknowledged', async () => {
   const at = await meshOf(7)
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'a1')
   const next: PeerId[] = []
   for (const id of at.others(zero, one)) {
     await at.place(`at-${id}`, id, 'x') // opens a journal there
-    if (!at.keepers(`at-${id}`).includes(zero)) next.push(id)
+    if (!at.replicas(`at-${id}`).includes(zero)) next.push(id)
   }
   const host = next[0]!
-  at.split([host], at.keepers(`at-${host}`)) // it reaches the head, but none of its writes is acknowledged
+  at.split([host], at.replicas(`at-${host}`)) // it reaches the head, but none of its writes is acknowledged
   const { key: shard, epoch } = at.entry('a')!
   const { driver } = at.mesh.peers.get(zero)!
   await at.mesh.await(driver.command({ kind: 'move', shard, epoch, to: host }))
-  await at.mesh.until('it is there', () => at.entry('a')!.home === at.boot(host))
+  await at.mesh.until('it is there', () => at.entry('a')!.owner === at.boot(host))
   await at.mesh.clock.run(800)
   expect(at.entry('a')).toMatchObject({ epoch: epoch + 1 })
-  expect(at.entry('a')!.sources.length).toBeGreaterThan(0)
+  expect(at.entry('a')!.segments.length).toBeGreaterThan(0)
   at.mesh.kill(host)
   at.mesh.network.heal()
   expect(await at.tokens(zero, 'a')).toEqual(['a1'])
@@ -750,9 +750,9 @@ test('an actor stops although its journal loses its majority just then: the rele
   const at = await ActorMesh.of(5, { seed: 21 })
   const host = at.others(at.head)[0]!
   await at.place('a', host, 'first')
-  const [one, two] = at.keepers('a').filter((peer) => peer !== host) as [PeerId, PeerId]
+  const [one, two] = at.replicas('a').filter((peer) => peer !== host) as [PeerId, PeerId]
   const write = at.send(host, 'a', 'add', ['second'], 20_000)
-  for (const keeper of [one, two]) at.mesh.kill(keeper)
+  for (const replica of [one, two]) at.mesh.kill(replica)
   const stopping = at.runtimes.get(host)!.delete('Ledger', 'a', { keepName: true, timeoutMs: 60_000 })
   await at.mesh.await(stopping, 60_000)
   await write.catch(() => {})
@@ -761,10 +761,10 @@ test('an actor stops although its journal loses its majority just then: the rele
   at.end()
 })
 
-test('guarantees R9: a peer that is not the home of an actor sends its callers away', async () => {
+test('[apply-only-committed]: a peer that is not the owner of an actor sends its callers away', async () => {
   const at = await meshOf(4)
-  const [, home, other, caller] = at.ids as [PeerId, PeerId, PeerId, PeerId]
-  await at.place('a', home, 'a1')
+  const [, owner, other, caller] = at.ids as [PeerId, PeerId, PeerId, PeerId]
+  await at.place('a', owner, 'a1')
   await at.mesh.clock.run(1000)
   const answers: string[] = []
   at.onFrame = (sent) => {
@@ -783,7 +783,7 @@ test('a call that begins as its shard appears in the registry does not overtake 
   const [caller] = at.others(at.head) as [PeerId]
   let second: Promise<unknown> | undefined
   at.mesh.peers.get(caller)!.driver.onRegistry(() => {
-    if (at.entry('a', caller)?.home) second ??= at.send(caller, 'a', 'add', ['a2'])
+    if (at.entry('a', caller)?.owner) second ??= at.send(caller, 'a', 'add', ['a2'])
   })
   await at.call(caller, 'a', 'add', 'a1')
   await at.mesh.await(second!)
@@ -791,7 +791,7 @@ test('a call that begins as its shard appears in the registry does not overtake 
 })
 
 test.each(LEDGER_KINDS)(
-  'guarantees R4: an actor stays until its release is acknowledged, %s',
+  '[seal-or-release]: an actor stays until its release is acknowledged, %s',
   async (_, types) => {
     const at = await meshOf(4, { types })
     const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
@@ -800,9 +800,9 @@ test.each(LEDGER_KINDS)(
     const { key: shard, epoch } = at.entry('a')!
     await at.mesh.await(at.mesh.peers.get(zero)!.driver.command({ kind: 'move', shard, epoch, to: two }))
     await at.mesh.clock.run(500)
-    expect(at.home('a')).toBe(one)
+    expect(at.owner('a')).toBe(one)
     at.mesh.network.fate = () => 0
-    await at.mesh.until('it has moved', () => at.entry('a')!.home === at.boot(two))
+    await at.mesh.until('it has moved', () => at.entry('a')!.owner === at.boot(two))
     expect(await at.tokens(zero, 'a')).toEqual(['a1'])
   },
 )

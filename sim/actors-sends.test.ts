@@ -1,9 +1,10 @@
-// Directed scenarios of many sends to one target, which are on their way together (outbox S4, S8).
+// Directed scenarios of many sends to one target, which are on their way together [sends-in-order],
+// [send-names-predecessor].
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { MAX_UNDER_WAY_BYTES } from '../node/actors/agenda/limits.ts'
 import type { CallFrame } from '../node/actors/messages/frames.ts'
+import { MAX_UNDER_WAY_BYTES } from '../node/actors/task-queue/limits.ts'
 import { seededRandom } from '../testnet/random.ts'
 import type { SentFrame } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
@@ -40,11 +41,11 @@ async function stage(onRun: (token: string, peer: PeerId) => Promise<void> | voi
   const post = (tokens: readonly string[], bytes = 0) => at.call(caller, 'a', 'postAll', tokens, bytes)
   /** The tokens of the target when all is delivered. Peers that have ended are started again meanwhile. */
   const arrived = async (): Promise<readonly string[]> => {
-    const isSent = (): boolean => at.live.every(({ id }) => at.runtimes.get(id)!.agenda.sends === 0)
+    const isSent = (): boolean => at.live.every(({ id }) => at.runtimes.get(id)!.taskQueue.sends === 0)
     for (let seconds = 0; seconds < 120; seconds++) {
       await at.mesh.clock.run(1000)
       for (const id of at.ids) if (!at.mesh.peers.has(id)) await at.mesh.start(id)
-      await at.tokens(caller, 'a') // so its agenda is in memory
+      await at.tokens(caller, 'a') // so its task queue is in memory
       if (isSent()) return (await at.tokens(caller, 'b')).slice(1)
     }
     throw new Error('sends are left after two minutes')
@@ -70,7 +71,7 @@ test.each([
   expect(runs).toEqual(['first', ...tokens])
 })
 
-test('outbox S8: sends that are lost, late or repeated take effect once and in order', async () => {
+test('[send-names-predecessor]: sends that are lost, late or repeated take effect once and in order', async () => {
   const { at, post, arrived } = await stage()
   const random = seededRandom(1)
   at.onFrame = (sent) => {
@@ -83,7 +84,7 @@ test('outbox S8: sends that are lost, late or repeated take effect once and in o
   expect(at.failed).toEqual([])
 })
 
-test('outbox S8: no send overtakes one that throws, until that has succeeded or is a dead letter', async () => {
+test('[send-names-predecessor]: no send overtakes one that throws, until that has succeeded or is a dead letter', async () => {
   const { at, caller, runs, post, arrived } = await stage((token) => {
     if (token === 's40' || (token === 's20' && !runs.slice(0, -1).includes(token))) throw new Error('no')
   })
@@ -98,7 +99,7 @@ test('outbox S8: no send overtakes one that throws, until that has succeeded or 
   expect(letters.map(({ args }) => args[0])).toEqual(['s40'])
 })
 
-test('outbox S8: a send of a read-only method does not run beside those before it', async () => {
+test('[send-names-predecessor]: a send of a read-only method does not run beside those before it', async () => {
   const { at, runs, post, arrived } = await stage(
     () => new Promise((resolve) => at.mesh.clock.set(5, resolve)),
   )
@@ -117,20 +118,20 @@ test.each([
   await post(tokensUpTo(300))
   await at.mesh.until('many are under way', () => runs.length > 40)
   expect(runs.length).toBeLessThan(300)
-  if (what === 'dies') at.mesh.kill(at.home(name))
+  if (what === 'dies') at.mesh.kill(at.owner(name))
   else await at.move(name, at.ids[3]!)
   expect(await arrived()).toEqual(tokensUpTo(300))
   expect(at.failed).toEqual([])
 })
 
-test('a send that ends its hosts is set aside alone, and ends no more of them because it had company', async () => {
+test('a send that ends its hosts is quarantined alone, and ends no more of them because it had company', async () => {
   let ended = 0
   const { at, post, arrived } = await stage((token, peer) => {
     if (token !== 's20') return
     ended++
     at.mesh.kill(peer)
   })
-  // The send before it is late at the next home, so it comes there out of turn.
+  // The send before it is late at the next owner, so it comes there out of turn.
   let deadly = 0
   at.onFrame = (sent) => {
     const frame = deliveryIn(sent)
@@ -141,7 +142,7 @@ test('a send that ends its hosts is set aside alone, and ends no more of them be
   }
   await post(tokensUpTo(40))
   expect(await arrived()).toEqual(tokensUpTo(40).filter((token) => token !== 's20'))
-  expect(at.failed.map(({ error }) => error)).toMatchObject([{ code: 'SET_ASIDE' }])
+  expect(at.failed.map(({ error }) => error)).toMatchObject([{ code: 'QUARANTINED' }])
   expect(ended).toBe(3)
 })
 

@@ -47,7 +47,7 @@ test.each([
   [3, 'leave'],
   [3, 'close'],
 ] as const)(
-  'recover E2: peers stop in turn and return, and no restart is counted: %i by %s',
+  '[only-crashes-count]: peers stop in turn and return, and no restart is counted: %i by %s',
   async (peers, how) => {
     const { at, expectUntouched } = await strictMesh(peers)
     for (const id of at.ids) await at.mesh.await(stop(at, id, how))
@@ -57,7 +57,7 @@ test.each([
 )
 
 test.each(['leave', 'close'] as const)(
-  'recover E2: all peers %s at once, and one returns late',
+  '[only-crashes-count]: all peers %s at once, and one returns late',
   async (how) => {
     const { at, expectUntouched } = await strictMesh(3)
     await at.mesh.await(Promise.all(at.ids.map((id) => stop(at, id, how))))
@@ -69,25 +69,28 @@ test.each(['leave', 'close'] as const)(
   },
 )
 
-test('recover E2: the last peer to close had no majority, and the others return without it', async () => {
+test('[only-crashes-count]: the last peer to close had no majority, and the others return without it', async () => {
   const { at, expectUntouched } = await strictMesh(3)
   for (const id of at.ids) await at.mesh.await(stop(at, id, 'close'))
   for (const id of at.ids.slice(0, 2)) await at.mesh.start(id)
   await expectUntouched()
 })
 
-test.each(['leave', 'close'] as const)('recover E2: a rolling restart by %s counts nothing', async (how) => {
-  const { at, expectUntouched } = await strictMesh(3)
-  for (const id of at.ids) {
-    await at.mesh.await(stop(at, id, how))
-    await at.mesh.clock.run(3000)
-    await at.mesh.start(id)
-    await at.mesh.clock.run(5000)
-  }
-  await expectUntouched()
-})
+test.each(['leave', 'close'] as const)(
+  '[only-crashes-count]: a rolling restart by %s counts nothing',
+  async (how) => {
+    const { at, expectUntouched } = await strictMesh(3)
+    for (const id of at.ids) {
+      await at.mesh.await(stop(at, id, how))
+      await at.mesh.clock.run(3000)
+      await at.mesh.start(id)
+      await at.mesh.clock.run(5000)
+    }
+    await expectUntouched()
+  },
+)
 
-test('recover E2: a process manager kills a peer whose leave takes too long, and nothing is counted', async () => {
+test('[only-crashes-count]: a process manager kills a peer whose leave takes too long, and nothing is counted', async () => {
   const { at, ref, expectUntouched } = await strictMesh(3)
   const [zero, one] = at.ids as [PeerId, PeerId]
   watch(ref(zero, one).slowly(20_000))
@@ -97,7 +100,7 @@ test('recover E2: a process manager kills a peer whose leave takes too long, and
   await expectUntouched()
 })
 
-test('recover E2: a crash after a planned stop counts', async () => {
+test('[only-crashes-count]: a crash after a planned stop counts', async () => {
   const { at, done } = await strictMesh(1)
   const [only] = at.ids as [PeerId]
   await at.mesh.await(stop(at, only, 'leave'))
@@ -108,7 +111,7 @@ test('recover E2: a crash after a planned stop counts', async () => {
   expect(await code(done(only, only))).toBe('ACTOR_UNAVAILABLE')
 })
 
-test('outgoing-call C10: calls that may not be retried follow their actor when its host leaves', async () => {
+test('[planned-move-is-free]: calls that may not be retried follow their actor when its host leaves', async () => {
   const { at, ref, begun } = await strictMesh(3)
   const [zero, one] = at.ids as [PeerId, PeerId]
   const calls = ['x', 'y', 'z'].map((job) => code(ref(zero, one).work(job, 3000)))
@@ -124,8 +127,8 @@ test.each([
   ['the only peer makes and runs', 1, 0, 0],
 ])('a leave finishes the calls and sends that %s', async (_, peers, caller, host) => {
   const { at, ref, place, begun, done } = await meshWithJobs(peers)
-  const [from, home] = [at.ids[caller]!, at.ids[host]!]
-  await place('a', home)
+  const [from, owner] = [at.ids[caller]!, at.ids[host]!]
+  await place('a', owner)
   const a = ref(from, 'a')
   const answers = Promise.all([
     code(a.work('first', 3000).then(() => a.work('third', 100))),
@@ -207,10 +210,10 @@ test.each(['restart', 'kill'] as const)(
     await ref(zero, one).send.work('sent')
     // A send that is on its way when the host dies may have run, and this class allows no second attempt.
     await at.mesh.clock.run(3000)
-    await at.mesh.until('its state is copied', () => at.entry(one)!.sources.length === 0)
+    await at.mesh.until('its state is copied', () => at.entry(one)!.segments.length === 0)
     await at.mesh.start(one)
-    if (at.home(one) === zero) await at.move(one, at.ids[2]!)
-    at.mesh.kill(at.home(one))
+    if (at.owner(one) === zero) await at.move(one, at.ids[2]!)
+    at.mesh.kill(at.owner(one))
     await at.mesh.clock.run(40_000)
     expect([noticeOf(at, one)?.status, begun.slice(5)]).toEqual(['halted', []])
     const runtime = at.runtimes.get(zero)!

@@ -26,15 +26,18 @@ test('the method of a send or an alarm can call others however long it has run',
   expect([await done(zero, 'c'), aborted, at.failed]).toEqual([['sent', 'rung'], [], []])
 })
 
-test.each([0, 1])('live-actor L5: a call from peer %i is aborted when its time is over', async (from) => {
-  const { at, ref, place } = await meshWithJobs(3)
-  await place('a', at.ids[1]!)
-  const a = ref(at.ids[from]!, 'a')
-  expect(await code(at.mesh.await(a.with({ timeoutMs: 1000 }).untilAborted()))).toBe('CALL_TIMEOUT')
-  expect(await code(at.mesh.await(a.with({ timeoutMs: 500 }).work('next')))).toBe('"next"')
-})
+test.each([0, 1])(
+  '[cancel-when-nobody-waits]: a call from peer %i is aborted when its time is over',
+  async (from) => {
+    const { at, ref, place } = await meshWithJobs(3)
+    await place('a', at.ids[1]!)
+    const a = ref(at.ids[from]!, 'a')
+    expect(await code(at.mesh.await(a.with({ timeoutMs: 1000 }).untilAborted()))).toBe('CALL_TIMEOUT')
+    expect(await code(at.mesh.await(a.with({ timeoutMs: 500 }).work('next')))).toBe('"next"')
+  },
+)
 
-test('live-actor L5: a method that ignores its signal is dropped with its changes, also if its caller has died', async () => {
+test('[cancel-when-nobody-waits]: a method that ignores its signal is dropped with its changes, also if its caller has died', async () => {
   const { at, ref, done, place, aborted } = await meshWithJobs(3)
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await place('a', one)

@@ -41,9 +41,9 @@ test('a simulated mesh validates its registry after a command', async () => {
   const { at, host, expectStop } = await stage()
   const { shards } = host.driver.registry as RegistryTable
   const shard = at.entry('a')!
-  shards.set(shard.key, { ...shard, home: null, status: { kind: 'moving' } })
+  shards.set(shard.key, { ...shard, owner: null, status: { kind: 'moving' } })
   host.driver.command({ kind: 'noop' }).catch(() => {})
-  await expectStop('a shard that moves has a home')
+  await expectStop('a shard that moves has an owner')
 })
 
 test('it breaks no rule that a peer stops while an answer without an object waits for its replicas', async () => {

@@ -1,9 +1,9 @@
-// Checks the statements of committed registries about shards, boots and terms, on all peers and at all times (apply A1,
-// A2, guarantees R4, G2, G6).
+// Checks the statements of committed registries about shards, boots and terms, on all peers and at all times
+// [seal-or-release], [new-owner-new-epoch], [seal-or-release], [one-writer], [nothing-silent].
 //
-//  1. An epoch of a shard has one home, for ever and on every peer.
-//  2. In the registry of one process, epochs only grow, also if a shard is dropped ([epoch-never-repeats]).
-//  3. A dead boot stays dead and is nobody's home. A report names every shard that it had.
+//  1. An epoch of a shard has one owner, for ever and on every peer.
+//  2. In the registry of one process, epochs only grow, also if a shard is dropped [epoch-never-repeats].
+//  3. A dead boot stays dead and is nobody's owner. A report names every shard that it had.
 //  4. A term is one log, written by one boot.
 //  5. No boot has more actors than its peer has room for, or two actors that must be apart (room.ts).
 
@@ -34,7 +34,7 @@ function kept<Key, Entry>(
 
 export class Assignments {
   readonly #fail: (text: string) => void
-  readonly #homes = new Map<string, string>()
+  readonly #owners = new Map<string, string>()
   readonly #terms = new Map<string, string>()
 
   constructor(fail: (text: string) => void) {
@@ -52,7 +52,7 @@ export class Assignments {
         const before = ever.get(key)
         this.#owner(peer, state, shard, before)
         if (before && epoch < before.epoch + (last?.shards.has(key) ? 0 : 1))
-          this.#fail(`${peer}: apply A2 ${key} went back from epoch ${before.epoch} to ${epoch}`)
+          this.#fail(`${peer}: [new-owner-new-epoch] ${key} went back from epoch ${before.epoch} to ${epoch}`)
         ever.set(key, shard)
       }
       const now = {
@@ -72,17 +72,22 @@ export class Assignments {
       this.#terms,
       `${rescues.length}/${term}`,
       `${key} by ${writer}`,
-      `${peer}: guarantees R3 term ${term}`,
+      `${peer}: [one-successor] term ${term}`,
     )
   }
 
   #owner(peer: PeerId, state: RegistryState, shard: ShardEntry, before: ShardEntry | undefined): void {
-    const { key, epoch, home } = shard
-    if (home === null) return
+    const { key, epoch, owner } = shard
+    if (owner === null) return
     if (shard !== before)
-      this.#once(this.#homes, `${key} ${epoch}`, home, `${peer}: apply A2 epoch ${epoch} of ${key}`)
-    if (state.boots.get(home)?.status === 'dead')
-      this.#fail(`${peer}: apply A1 ${key} is at home on ${home}, which is dead`)
+      this.#once(
+        this.#owners,
+        `${key} ${epoch}`,
+        owner,
+        `${peer}: [new-owner-new-epoch] epoch ${epoch} of ${key}`,
+      )
+    if (state.boots.get(owner)?.status === 'dead')
+      this.#fail(`${peer}: [seal-or-release] ${key} is owned by ${owner}, which is dead`)
   }
 
   #boot(
@@ -93,18 +98,18 @@ export class Assignments {
   ): void {
     const before = last.boots.get(boot)?.status
     if (before === 'dead' && status !== 'dead')
-      this.#fail(`${peer}: apply A3 ${boot} was dead and is ${status}`)
+      this.#fail(`${peer}: [recover-names-all-journals] ${boot} was dead and is ${status}`)
     if (before === undefined || before === 'dead' || status !== 'dead') return
     const report = reports.find((each) => each.boot === boot && each.kind === 'lost')
     // A planned stop ends a boot without a recovery.
-    if (!report && !planned) return this.#fail(`${peer}: guarantees G6 there is no report of ${boot}`)
-    for (const { key, home, epoch, restarts } of last.shards.values()) {
+    if (!report && !planned) return this.#fail(`${peer}: [nothing-silent] there is no report of ${boot}`)
+    for (const { key, owner, epoch, restarts } of last.shards.values()) {
       // This process may have missed an earlier release. Only a recovery counts as a restart.
       const now = shards.get(key)
       const isNamed = report && (report.more > 0 || report.shards.some(({ shard }) => shard === key))
       const isRecovered = now?.epoch === epoch + 1 && now.restarts === restarts + 1
-      if (home === boot && isRecovered && !isNamed)
-        this.#fail(`${peer}: guarantees G6 the report of ${boot} does not name ${key}`)
+      if (owner === boot && isRecovered && !isNamed)
+        this.#fail(`${peer}: [nothing-silent] the report of ${boot} does not name ${key}`)
     }
   }
 

@@ -9,18 +9,18 @@ import { around, between, cutPairs } from './cuts.ts'
 
 async function judged() {
   const at = await meshOf(5)
-  const home = at.others(at.head)[0]!
-  await at.place('a', home, 'first')
+  const owner = at.others(at.head)[0]!
+  await at.place('a', owner, 'first')
   const availability = new Availability(at.mesh)
   const rules = (): string[] => availability.broken.map((text) => text.split(' ')[1]!)
   /** A call without an answer. */
   const asks = (from: PeerId) => availability.asked(at.mesh.peers.get(from)!, at.key('a'))
   const run = (ms: number) => at.mesh.clock.run(ms)
-  return { at, home, availability, rules, asks, run }
+  return { at, owner, availability, rules, asks, run }
 }
 
-test('V1 V2 a peer in contact is neither declared dead nor fenced; one that was apart a moment ago may be', async () => {
-  const { at, home, availability, rules, run } = await judged()
+test('[reachable-is-not-dead] [connected-is-not-fenced] a peer in contact is neither declared dead nor fenced; one that was apart a moment ago may be', async () => {
+  const { at, owner, availability, rules, run } = await judged()
   const dead = (peer: PeerId, boot = at.boot(peer)) =>
     availability.happened(at.head, {
       kind: 'peer',
@@ -31,24 +31,24 @@ test('V1 V2 a peer in contact is neither declared dead nor fenced; one that was 
     })
   const fenced = (peer: PeerId) =>
     availability.happened(peer, { kind: 'fenced', old: at.boot(peer), boot: at.boot(peer) })
-  const mend = cutPairs(at.mesh.network, around(home, at.ids))
-  dead(home)
+  const mend = cutPairs(at.mesh.network, around(owner, at.ids))
+  dead(owner)
   mend()
   await run(SETTLED_MS / 2)
-  dead(home)
-  fenced(home)
+  dead(owner)
+  fenced(owner)
   expect(rules()).toEqual([])
   await run(SETTLED_MS)
-  dead(home, bootId(home, 'before'))
+  dead(owner, bootId(owner, 'before'))
   expect(rules()).toEqual([])
-  dead(home)
-  fenced(home)
-  expect(rules()).toEqual(['V1', 'V2'])
+  dead(owner)
+  fenced(owner)
+  expect(rules()).toEqual(['[reachable-is-not-dead]', '[connected-is-not-fenced]'])
 })
 
-test('V3 an actor that no fault touches answers at once, whatever happens elsewhere', async () => {
-  const { at, home, rules, asks, run } = await judged()
-  const [caller, far] = at.others(home) as [PeerId, PeerId]
+test('[unaffected-calls-stay-fast] an actor that no fault touches answers at once, whatever happens elsewhere', async () => {
+  const { at, owner, rules, asks, run } = await judged()
+  const [caller, far] = at.others(owner) as [PeerId, PeerId]
   const over = asks(caller)
   await run(UNTOUCHED_MS / 2)
   over()
@@ -56,36 +56,36 @@ test('V3 an actor that no fault touches answers at once, whatever happens elsewh
   expect(rules()).toEqual([])
   asks(caller)
   asks(far)
-  cutPairs(at.mesh.network, [[far, home]])
+  cutPairs(at.mesh.network, [[far, owner]])
   await run(UNTOUCHED_MS + 500)
-  expect(rules()).toEqual(['V3'])
+  expect(rules()).toEqual(['[unaffected-calls-stay-fast]'])
 })
 
-test('V4 an actor whose home is cut off is served elsewhere; without its keepers, it is not served', async () => {
-  const { at, home, availability, rules, asks, run } = await judged()
-  const keepers = at.keepers('a')
-  const rest = at.others(...keepers)
-  const mend = cutPairs(at.mesh.network, between(rest, keepers))
+test('[answered-after-fault] an actor whose owner is cut off is served elsewhere; without its replicas, it is not served', async () => {
+  const { at, owner, availability, rules, asks, run } = await judged()
+  const replicas = at.replicas('a')
+  const rest = at.others(...replicas)
+  const mend = cutPairs(at.mesh.network, between(rest, replicas))
   const over = asks(rest[0]!)
   await run(2 * ANSWERED_MS)
   expect(availability.longestWaitMs).toBe(0)
   expect(rules()).toEqual([])
   mend()
-  cutPairs(at.mesh.network, around(home, at.ids))
-  // With only a detour to the new home, the stricter V3 does not apply.
-  await at.recovered(at.boot(home))
-  const far = at.others(home, at.home('a'), at.head)[0]!
-  cutPairs(at.mesh.network, [[far, at.home('a')]])
+  cutPairs(at.mesh.network, around(owner, at.ids))
+  // With only forwarding to the new owner, the stricter [unaffected-calls-stay-fast] does not apply.
+  await at.recovered(at.boot(owner))
+  const far = at.others(owner, at.owner('a'), at.head)[0]!
+  cutPairs(at.mesh.network, [[far, at.owner('a')]])
   over()
   asks(far)
   await run(ALWAYS_ANSWERED_MS - 500)
   expect(availability.longestWaitMs).toBeGreaterThan(ANSWERED_MS)
   expect(rules()).toEqual([])
   await run(1000)
-  expect(rules()).toEqual(['V4'])
+  expect(rules()).toEqual(['[answered-after-fault]'])
 })
 
-test('V5 one change of the network causes only a few terms', async () => {
+test('[few-terms-per-change] one change of the network causes only a few terms', async () => {
   const { at, availability, rules, run } = await judged()
   const head = (term: number) => availability.happened(at.head, { kind: 'head', peer: at.head, term })
   for (const term of [2, 3, 4]) head(term)
@@ -94,21 +94,24 @@ test('V5 one change of the network causes only a few terms', async () => {
   for (const term of [5, 6, 7]) head(term)
   expect(rules()).toEqual([])
   head(8)
-  expect(rules()).toEqual(['V5'])
+  expect(rules()).toEqual(['[few-terms-per-change]'])
 })
 
 test.each([
   ['grey', 4],
   ['ended', 3],
-])('V5 two peers that were %s and return together may cause %d terms', async (cause, most) => {
-  const { at, availability, rules, run } = await judged()
-  const head = (term: number) => availability.happened(at.head, { kind: 'head', peer: at.head, term })
-  const { contact } = at.mesh.network
-  for (const id of at.ids.slice(1, 3)) contact.stops(id, cause)
-  await run(6000)
-  for (const id of at.ids.slice(1, 3)) contact.runs(id, cause)
-  head(1 + most)
-  expect(rules()).toEqual([])
-  head(2 + most)
-  expect(rules()).toEqual(['V5'])
-})
+])(
+  '[few-terms-per-change] two peers that were %s and return together may cause %d terms',
+  async (cause, most) => {
+    const { at, availability, rules, run } = await judged()
+    const head = (term: number) => availability.happened(at.head, { kind: 'head', peer: at.head, term })
+    const { contact } = at.mesh.network
+    for (const id of at.ids.slice(1, 3)) contact.stops(id, cause)
+    await run(6000)
+    for (const id of at.ids.slice(1, 3)) contact.runs(id, cause)
+    head(1 + most)
+    expect(rules()).toEqual([])
+    head(2 + most)
+    expect(rules()).toEqual(['[few-terms-per-change]'])
+  },
+)

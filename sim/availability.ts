@@ -2,34 +2,38 @@
 // This is not about safety (invariants.ts): nothing would be lost, but callers would wait. The bounds are in
 // testnet/bounds.ts.
 //
-//  V1 A peer is not considered dead by anybody who has reached it directly for SETTLED_MS. Earlier verdicts, and those
-//     of others, change nothing. Boots that were fenced are exceptions.
-//  V2 No boot is fenced that has reached all running peers for SETTLED_MS, including those that ended meanwhile.
-//  V3 A call is answered within UNTOUCHED_MS, whatever happens elsewhere, if the caller is admitted, knows the actor's
-//     home and has reached it for SETTLED_MS, and the home has reached a majority of the actor's keepers for as long.
-//     When an actor moves, the time begins anew. While one peer alone keeps the registry, the home must reach it too:
-//     no other head could open the home's journal, or admit a keeper that has started again. During a hand-over the
-//     home must reach the head, and the head a majority of the registry's keepers: only a commit ends a hand-over.
-//  V4 A call is answered within ALWAYS_ANSWERED_MS of the last change of the network (swarm/report.ts judges ANSWERED_MS),
-//     if the caller reaches a peer that can be head and the actor's home, and the home can write. If the home
-//     cannot write, the caller must reach a peer that can be head and write, because the actor moves there. A peer that
-//     can write reaches a majority of the actor's keepers; one that can be head reaches a majority of the registry's.
-//     Callers reach other peers directly or over one hop, because no message is passed on twice. So nothing is promised
-//     while two connected peers are further apart, as in a ring of six. A peer that can be head must also reach somebody
-//     who knows that term: the first keepers of a term learn of it once it is chosen, and cannot know it if they were
-//     cut off before. Nothing is promised either in the first half second of a mesh, when one peer keeps the registry.
-//     Whoever the keepers are, the same bound holds for callers among enough machines that all reach each other (machines M2).
-//     No actor moves to a peer that is leaving.
-//     For V3 and V4, a home is one boot of a peer. A boot that was fenced, or has ended, cannot write any more, even if
-//     the peer runs again and everybody reaches it: its actors move first, and only the head can decide that.
-//  V5 After a change of the network, the registry begins at most TERMS_PER_CHANGE terms, and then one in TERM_EVERY_MS.
-//     Changes less than SETTLED_MS earlier may still cause theirs. A term that compacts a full log does not count: some
-//     seeds fill their short logs once a second. If several lossy peers recover at the same moment, each further one
-//     may cause a term: its links count as good at another time, when enough pings have made up for the late ones.
-//     The first term with five keepers does not count either. A registry with one keeper takes three as soon as it can,
-//     so peers that are admitted one after the other make it grow twice.
-//  V6 While nothing else is wrong, no peer that is busy for less than `busyTimeoutMs` at a time is considered dead, is
-//     recovered, or is fenced. So the time of V4 begins only when a frozen home has had that long.
+// - [reachable-is-not-dead] A peer is not considered dead by anybody who has reached it directly for SETTLED_MS.
+//   Earlier verdicts, and those of others, change nothing. Boots that were fenced are exceptions.
+// - [connected-is-not-fenced] No boot is fenced that has reached all running peers for SETTLED_MS, including those that
+//   ended meanwhile.
+// - [unaffected-calls-stay-fast] A call is answered within UNTOUCHED_MS, whatever happens elsewhere, if the caller is
+//   admitted, knows the actor's owner and has reached it for SETTLED_MS, and the owner has reached a majority of the
+//   actor's replicas for as long. When an actor moves, the time begins anew. While one peer alone keeps the registry,
+//   the owner must reach it too: no other head could open the owner's journal, or admit a replica that has started again.
+//   During a hand-over the owner must reach the head, and the head a majority of the registry's replicas: only a commit
+//   ends a hand-over.
+// - [answered-after-fault] A call is answered within ALWAYS_ANSWERED_MS of the last change of the network
+//   (swarm/report.ts judges ANSWERED_MS), if the caller reaches a peer that can be head and the actor's owner, and the
+//   owner can write. If the owner cannot write, the caller must reach a peer that can be head and write, because the
+//   actor moves there. A peer that can write reaches a majority of the actor's replicas; one that can be head reaches a
+//   majority of the registry's. Callers reach other peers directly or over one hop, because no message is passed on
+//   twice. So nothing is promised while two connected peers are further apart, as in a ring of six. A peer that can be
+//   head must also reach somebody who knows that term: the first replicas of a term learn of it once it is chosen, and
+//   cannot know it if they were cut off before. Nothing is promised either in the first half second of a mesh, when one
+//   peer keeps the registry. Whoever the replicas are, the same bound holds for callers among enough machines that all
+//   reach each other [serves-without-minority]. No actor moves to a peer that is leaving. For
+//   [unaffected-calls-stay-fast] and [answered-after-fault], an owner is one boot of a peer. A boot that was fenced, or
+//   has ended, cannot write any more, even if the peer runs again and everybody reaches it: its actors move first, and
+//   only the head can decide that.
+// - [few-terms-per-change] After a change of the network, the registry begins at most TERMS_PER_CHANGE terms, and then
+//   one in TERM_EVERY_MS. Changes less than SETTLED_MS earlier may still cause theirs. A term that compacts a full log
+//   does not count: some seeds fill their short logs once a second. If several lossy peers recover at the same moment,
+//   each further one may cause a term: its links count as good at another time, when enough pings have made up for the
+//   late ones. The first term with five replicas does not count either. A registry with one replica takes three as soon
+//   as it can, so peers that are admitted one after the other make it grow twice.
+// - [busy-is-not-fenced] While nothing else is wrong, no peer that is busy for less than `busyTimeoutMs` at a time is
+//   considered dead, is recovered, or is fenced. So the time of [answered-after-fault] begins only when a frozen owner
+//   has had that long.
 
 import type { MeshEvent } from '../mesh/effect.ts'
 import { type ActorKey, type BootId, type LogKey, type PeerId, peerOfBoot } from '../mesh/ids.ts'
@@ -41,7 +45,7 @@ import { NEVER } from '../testnet/in-process/contact.ts'
 import type { SimMesh, SimPeer } from '../testnet/in-process/mesh.ts'
 import { between } from './cuts.ts'
 
-/** One for a lost head, one for lost keepers, and one for a returning peer with a lower ID. */
+/** One for a lost head, one for lost replicas, and one for a returning peer with a lower ID. */
 const TERMS_PER_CHANGE = 3
 
 /** A peer that loses most of its packets comes and goes, and may be replaced each time. */
@@ -58,27 +62,30 @@ interface Call {
   readonly asked: number
   /** The actor's epoch when it was last looked at. */
   epoch: number
-  /** Since when V3, and V4, require an answer. Never before the call was made. */
+  /**
+   * Since when [unaffected-calls-stay-fast], and [answered-after-fault], require an answer. Never before the call was
+   * made.
+   */
   untouched: number
   served: number
 }
 
 export class Availability {
   readonly broken: string[] = []
-  /** The longest wait that V4 covers; undefined if no call was timed. */
+  /** The longest wait that [answered-after-fault] covers; undefined if no call was timed. */
   longestWaitMs: number | undefined
   readonly #mesh: SimMesh
   readonly #groups: Groups
   readonly #calls = new Set<Call>()
   /** The newest term, now and at the last change of the network. */
   #terms = { changedAt: 0, before: 1, now: 1 }
-  #hadFiveKeepers: boolean
+  #hadFiveReplicas: boolean
 
   /** `groups`: the sets of machines that are enough to serve at present. */
   constructor(mesh: SimMesh, groups: Groups = () => []) {
     this.#groups = groups
     this.#mesh = mesh
-    this.#hadFiveKeepers = this.#newest()?.driver.pointer?.keepers.length === 5
+    this.#hadFiveReplicas = this.#newest()?.driver.pointer?.replicas.length === 5
     const look = (): void => {
       this.#look()
       mesh.clock.set(LOOK_EVERY_MS, look)
@@ -95,12 +102,14 @@ export class Availability {
       const since = contact.direct(id, event.peer)
       const isOver = this.#mesh.peers.get(event.peer)?.driver.boot !== event.boot
       if (since <= settled && !isOver)
-        this.#fail(`V1 ${id} holds ${event.peer} dead, which it has reached since ${since}`)
+        this.#fail(
+          `[reachable-is-not-dead] ${id} holds ${event.peer} dead, which it has reached since ${since}`,
+        )
     }
     if (event.kind !== 'fenced') return
     const others = [...this.#mesh.peers.keys()].map((other) => contact.direct(id, other))
     if (Math.max(...others, ...contact.toEnded(id, settled)) <= settled)
-      this.#fail(`V2 ${id} was fenced, and reached everybody`)
+      this.#fail(`[connected-is-not-fenced] ${id} was fenced, and reached everybody`)
   }
 
   #spareTheBusy(id: PeerId, event: MeshEvent): void {
@@ -110,7 +119,9 @@ export class Availability {
     const since = network.contact.onlyBusySince(settings.busyTimeoutMs)
     // A busy peer may hear of an earlier fault's effects that much later.
     if (since <= clock.now - SETTLED_MS - settings.busyTimeoutMs)
-      this.#fail(`V6 peers were only busy since ${since}, but at ${id}: ${JSON.stringify(event)}`)
+      this.#fail(
+        `[busy-is-not-fenced] peers were only busy since ${since}, but at ${id}: ${JSON.stringify(event)}`,
+      )
   }
 
   #headed(id: PeerId, term: number): void {
@@ -122,14 +133,16 @@ export class Availability {
     this.#terms.now = term
     const pointer = peers.get(id)?.driver.pointer
     const compacts = (pointer?.parent?.length ?? 0) > settings.registryMaxBlocks
-    const growsToFive = !this.#hadFiveKeepers && pointer?.keepers.length === 5
-    this.#hadFiveKeepers ||= growsToFive
+    const growsToFive = !this.#hadFiveReplicas && pointer?.replicas.length === 5
+    this.#hadFiveReplicas ||= growsToFive
     if (compacts || growsToFive) this.#terms.before++
     const changes = network.contact.changesWithin(SETTLED_MS)
     const lossy = Math.max(0, network.contact.lossyRecovered - 1)
     const most = changes * TERMS_PER_CHANGE + lossy + Math.floor((clock.now - changedAt) / TERM_EVERY_MS)
     if (term - this.#terms.before > most)
-      this.#fail(`V5 term ${term}, and term ${this.#terms.before} when the network last changed`)
+      this.#fail(
+        `[few-terms-per-change] term ${term}, and term ${this.#terms.before} when the network last changed`,
+      )
   }
 
   /** A peer calls an actor that waits for nothing. Returns the function to call when the call has ended. */
@@ -156,25 +169,25 @@ export class Availability {
     if (driver.pointer!.term === 0 || this.#isStretched(from)) call.served = now
     const entry = driver.registry?.shards.of(call.actor)
     if (!entry) return
-    const home = entry.home && peerOfBoot(entry.home)
+    const owner = entry.owner && peerOfBoot(entry.owner)
     const journals = this.#journals(
       driver,
-      entry.home,
-      entry.sources.map(({ journal }) => journal),
+      entry.owner,
+      entry.segments.map(({ journal }) => journal),
     )
     const reaches = (id: PeerId): number =>
-      Math.max(0, ...journals.map((keepers) => contact.majority(id, keepers)))
-    const writes = home !== null && this.#mayWrite(driver, entry) && reaches(home) < NEVER
+      Math.max(0, ...journals.map((replicas) => contact.majority(id, replicas)))
+    const writes = owner !== null && this.#mayWrite(driver, entry) && reaches(owner) < NEVER
     const { registry: known, admitted } = call.from.driver
     const knows = admitted && known?.shards.of(call.actor)?.epoch === entry.epoch
-    const { key, keepers, writer } = driver.pointer!
-    const registry = keepers.map(({ peer }) => peer)
-    const headed = writes && registry.length === 1 ? contact.majority(home, registry) : 0
+    const { key, replicas, writer } = driver.pointer!
+    const registry = replicas.map(({ peer }) => peer)
+    const headed = writes && registry.length === 1 ? contact.majority(owner, registry) : 0
     const head = peerOfBoot(writer)
     const isMoving = writes && entry.status.kind === 'moving'
-    const handsOver = isMoving ? Math.max(contact.overOne(home, head), contact.majority(head, registry)) : 0
+    const handsOver = isMoving ? Math.max(contact.overOne(owner, head), contact.majority(head, registry)) : 0
     const untouched =
-      writes && knows ? Math.max(contact.direct(from, home), reaches(home), headed, handsOver) : NEVER
+      writes && knows ? Math.max(contact.direct(from, owner), reaches(owner), headed, handsOver) : NEVER
     const informed = [...this.#mesh.peers.values()].filter((peer) => peer.driver.pointer?.key === key)
     const heads = [...this.#mesh.peers.keys()].map((id) => ({
       id,
@@ -186,24 +199,29 @@ export class Availability {
     }))
     const stays = ({ id }: { id: PeerId }): boolean => driver.registry!.peers.get(id)?.leaving !== true
     const served = writes
-      ? Math.max(contact.overOne(from, home), reaches(home), Math.min(...heads.map(({ since }) => since)))
+      ? Math.max(contact.overOne(from, owner), reaches(owner), Math.min(...heads.map(({ since }) => since)))
       : Math.min(...heads.filter(stays).map(({ id, since }) => Math.max(since, reaches(id))))
     const settled = call.epoch === entry.epoch ? untouched + SETTLED_MS : now
     call.epoch = entry.epoch
     call.untouched = Math.max(call.untouched, Math.min(settled, now))
     call.served = Math.max(call.served, Math.min(served, this.#amongEnough(from), now), contact.changedAt)
-    if (home !== null && contact.frozenSince(home) < NEVER)
+    if (owner !== null && contact.frozenSince(owner) < NEVER)
       call.served = Math.max(
         call.served,
-        Math.min(now, contact.frozenSince(home) + this.#mesh.settings.busyTimeoutMs),
+        Math.min(now, contact.frozenSince(owner) + this.#mesh.settings.busyTimeoutMs),
       )
     const waitMs = now - call.served
     this.longestWaitMs = Math.max(this.longestWaitMs ?? 0, waitMs)
-    const late = now - call.untouched > UNTOUCHED_MS ? 'V3' : waitMs > ALWAYS_ANSWERED_MS ? 'V4' : undefined
+    const late =
+      now - call.untouched > UNTOUCHED_MS
+        ? '[unaffected-calls-stay-fast]'
+        : waitMs > ALWAYS_ANSWERED_MS
+          ? '[answered-after-fault]'
+          : undefined
     if (!late) return
     this.#calls.delete(call)
     this.#fail(
-      `${late} ${from} waits for ${call.actor} at ${home} since ${call.asked.toFixed(0)}, served since ${call.served.toFixed(0)}`,
+      `${late} ${from} waits for ${call.actor} at ${owner} since ${call.asked.toFixed(0)}, served since ${call.served.toFixed(0)}`,
     )
   }
 
@@ -226,7 +244,7 @@ export class Availability {
   }
 
   /** The boot has not ended, and need not ask the head for a journal of the actor's class first. */
-  #mayWrite(driver: SimPeer['driver'], { home: boot, options }: ShardEntry): boolean {
+  #mayWrite(driver: SimPeer['driver'], { owner: boot, options }: ShardEntry): boolean {
     const isOn = boot !== null && this.#mesh.peers.get(peerOfBoot(boot))?.driver.boot === boot
     return (
       isOn &&
@@ -236,12 +254,12 @@ export class Availability {
     )
   }
 
-  /** The keepers of every journal that may have the actor's state. */
-  #journals(driver: SimPeer['driver'], home: BootId | null, sources: readonly LogKey[]): PeerId[][] {
+  /** The replicas of every journal that may have the actor's state. */
+  #journals(driver: SimPeer['driver'], owner: BootId | null, segments: readonly LogKey[]): PeerId[][] {
     const all = [...driver.registry!.journals.values()]
     return all
-      .filter(({ key, boot }) => boot === home || sources.includes(key))
-      .map(({ keepers }) => keepers.map(({ peer }) => peer))
+      .filter(({ key, boot }) => boot === owner || segments.includes(key))
+      .map(({ replicas }) => replicas.map(({ peer }) => peer))
   }
 
   /** The peer with the newest registry: the head of the newest term, if there is one. */

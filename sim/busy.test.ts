@@ -34,7 +34,7 @@ async function expectNoHarm(at: ActorMesh): Promise<void> {
       event.kind === 'peer' ? event.after === 'dead' : /fenced|recovering/.test(event.kind),
     )
   expect(harm).toEqual([])
-  expect(at.ids.map((id) => at.home(id))).toEqual(at.ids)
+  expect(at.ids.map((id) => at.owner(id))).toEqual(at.ids)
   for (const id of at.ids) expect(await at.tokens(at.head, id)).toContain('first')
 }
 
@@ -95,7 +95,7 @@ test('all peers are busy at once', async () => {
   await expectNoHarm(at)
 })
 
-test('the duties of a busy head and keeper move on, and its own calls are answered when it wakes', async () => {
+test('the duties of a busy head and replica move on, and its own calls are answered when it wakes', async () => {
   const at = await populated(5)
   const { head } = at
   const rest = at.others(head)

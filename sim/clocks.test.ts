@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { meshTroubles } from '../node/ops/observe/mesh-troubles.ts'
+import { meshWarnings } from '../node/ops/observe/mesh-warnings.ts'
 import type { ActorMeshOptions } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
 
@@ -32,8 +32,8 @@ async function stage(peers: number, options: ActorMeshOptions = {}) {
     },
     /** The peers that any peer warns of. */
     blamed(): readonly string[] {
-      const troubles = at.live.flatMap(({ driver }) => meshTroubles(driver, 0))
-      return at.ids.filter((id) => troubles.some(({ key }) => key === `clock ${id}`))
+      const warnings = at.live.flatMap(({ driver }) => meshWarnings(driver, 0))
+      return at.ids.filter((id) => warnings.some(({ key }) => key === `clock ${id}`))
     },
     /** Waits, and repeats all calls. */
     async expectNoHarm(): Promise<void> {
@@ -53,7 +53,7 @@ describe.each([25 * HOUR_MS, -25 * HOUR_MS])('a clock that is %i ms ahead', (ms)
   ])('costs the %s of %i peers its actors, until it is corrected', async (who, peers) => {
     const { at, last, arm, set, blamed, expectNoHarm } = await stage(peers)
     const wrong = who === 'head' ? at.head : last
-    if (at.home('a') !== wrong) await at.move('a', wrong)
+    if (at.owner('a') !== wrong) await at.move('a', wrong)
     const { pointer } = at.live[0]!.driver
     set(wrong, ms)
     await arm('meanwhile')
@@ -71,7 +71,7 @@ describe.each([25 * HOUR_MS, -25 * HOUR_MS])('a clock that is %i ms ahead', (ms)
     expect(load()).toBeGreaterThan(0)
   })
 
-  test('clocks W2: the only host keeps its actors, which go by the time of the keepers', async () => {
+  test('[wrong-clock-defers]: the only host keeps its actors, which go by the time of the replicas', async () => {
     let host: PeerId | undefined
     const { at, first, arm, set, blamed, expectNoHarm } = await stage(3, {
       describe(id) {
@@ -84,12 +84,12 @@ describe.each([25 * HOUR_MS, -25 * HOUR_MS])('a clock that is %i ms ahead', (ms)
     await at.mesh.start(first)
     await arm('right after the start')
     await expectNoHarm()
-    expect([blamed(), at.home('a')]).toEqual([[first], first])
+    expect([blamed(), at.owner('a')]).toEqual([[first], first])
     set(first, 0)
     await expectNoHarm()
   })
 
-  test('clocks W1: a wrong clock does not win when the only other peer restarts', async () => {
+  test('[majority-sets-time]: a wrong clock does not win when the only other peer restarts', async () => {
     const { at, first, last, set, blamed, expectNoHarm } = await stage(2)
     for (const id of [last, first]) {
       at.mesh.kill(id)
@@ -101,7 +101,7 @@ describe.each([25 * HOUR_MS, -25 * HOUR_MS])('a clock that is %i ms ahead', (ms)
     }
   })
 
-  test('clocks W4: leaves no trace if it is corrected soon after the start', async () => {
+  test('[follow-settled-time]: leaves no trace if it is corrected soon after the start', async () => {
     const { at, last, arm, set, expectNoHarm } = await stage(3)
     at.mesh.kill(last)
     set(last, ms)
@@ -141,7 +141,7 @@ test('callers do not outvote a host', async () => {
   expect(blamed()).toEqual(at.others(first))
 })
 
-test('clocks W3: no clock is wrong after all machines have slept, or one was frozen', async () => {
+test('[stepped-clock-has-no-vote]: no clock is wrong after all machines have slept, or one was frozen', async () => {
   const { at, last, set, blamed } = await stage(3)
   const expectNoBlame = async (): Promise<void> => {
     for (let ms = 0; ms < SETTLED_MS; ms += 50) {

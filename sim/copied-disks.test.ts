@@ -9,14 +9,14 @@ import { type Stage, stage } from './stage.ts'
 function putBack(on: Stage, id: PeerId, image: ReturnType<Stage['image']>, copied: Copied): void {
   const disk = on.mesh.disks.get(id)!
   on.invariants.remember(disk)
-  disk.restore({ ...image, facts: { ...image.facts!, copied } })
-  on.invariants.wentBack(image.facts!.storeId)
+  disk.restore({ ...image, hardState: { ...image.hardState!, copied } })
+  on.invariants.wentBack(image.hardState!.storeId)
 }
 
 const storesOf = (on: Stage) => on.ids.map((id) => on.mesh.disks.get(id)!.storeId)
 const heads = (on: Stage) => [...on.mesh.peers.values()].filter(({ driver }) => driver.isHead)
 
-describe('keeper K10: a copied disk', () => {
+describe('[copied-store-needs-all]: a copied disk', () => {
   test('the copies of a whole mesh, each stopped before, continue as the original stores', async () => {
     const on = await stage(51, 3)
     const stores = storesOf(on)
@@ -24,7 +24,7 @@ describe('keeper K10: a copied disk', () => {
     for (const id of on.ids) putBack(on, id, on.image(id), 'whole')
     await on.whole()
     expect(storesOf(on)).toEqual(stores)
-    for (const id of on.ids) expect(on.mesh.disks.get(id)!.durableFacts?.copied).toBeUndefined()
+    for (const id of on.ids) expect(on.mesh.disks.get(id)!.durableHardState?.copied).toBeUndefined()
   })
 
   test('an older copy decides nothing about the registry without all others, and becomes another store in the end', async () => {
@@ -49,7 +49,7 @@ describe('keeper K10: a copied disk', () => {
       await on.mesh.clock.run(10_000)
       expect(heads(on)).toEqual([])
       await on.whole()
-      expect(on.mesh.disks.get(a)!.storeId).not.toBe(old.facts?.storeId)
+      expect(on.mesh.disks.get(a)!.storeId).not.toBe(old.hardState?.storeId)
     }
   })
 
@@ -62,8 +62,8 @@ describe('keeper K10: a copied disk', () => {
       on.mesh.kill(id)
       putBack(on, id, old, 'torn')
       await on.whole()
-      expect(on.mesh.disks.get(id)!.storeId).not.toBe(old.facts?.storeId)
-      await on.mesh.until('five keep the registry', () => on.driver(id).pointer?.keepers.length === 5)
+      expect(on.mesh.disks.get(id)!.storeId).not.toBe(old.hardState?.storeId)
+      await on.mesh.until('five keep the registry', () => on.driver(id).pointer?.replicas.length === 5)
     }
   })
 
@@ -74,12 +74,12 @@ describe('keeper K10: a copied disk', () => {
       for (const each of on.ids) on.mesh.kill(each)
       putBack(on, id, on.image(id), 'torn')
       await on.whole()
-      await on.mesh.until('three keep the registry', () => on.driver(id).pointer?.keepers.length === 3)
+      await on.mesh.until('three keep the registry', () => on.driver(id).pointer?.replicas.length === 3)
     }
   })
 })
 
-describe('admission D3: a copy whose original may run', () => {
+describe('[copy-waits-for-original]: a copy whose original may run', () => {
   /** A mesh of three peers, one of them stopped, and a copy of its disk from before its last start. */
   async function withOlderDisk(seed: number) {
     const on = await stage(seed, 3)
@@ -108,7 +108,7 @@ describe('admission D3: a copy whose original may run', () => {
       await on.start(id)
       await on.mesh.until('it ends', () => ends.length > 0)
       expect(ends.join()).toContain(advice)
-      expect(known().store).toBe(old.facts!.storeId)
+      expect(known().store).toBe(old.hardState!.storeId)
     }
   })
 
@@ -119,13 +119,13 @@ describe('admission D3: a copy whose original may run', () => {
     on.mesh.moved.add(id)
     await on.whole()
     expect(ends).toEqual([])
-    expect(known().store).not.toBe(old.facts!.storeId)
+    expect(known().store).not.toBe(old.hardState!.storeId)
   })
 
   test('does not replace the original while something listens there, even with its newest state and a confirmation', async () => {
     const { on, id, newest, ends, known } = await withOlderDisk(60)
     const { boot } = known()
-    expect(newest.facts!.boots).toContain(boot)
+    expect(newest.hardState!.boots).toContain(boot)
     on.mesh.network.elsewhere.set(id, 'accepted')
     on.mesh.moved.add(id)
     await on.start(id)

@@ -36,10 +36,10 @@ async function remove(at: ActorMesh, peer: PeerId): Promise<void> {
   await at.mesh.until('it keeps nothing', () => !keepsAnything(driver.registry!, store))
 }
 
-const keptBy = (keepers: NonNullable<ActorOptions['keepers']>) => [
+const keptBy = (replicas: NonNullable<ActorOptions['replicas']>) => [
   class extends Ledger {
     static readonly actorName = 'Ledger'
-    static override readonly options = { ...Ledger.options, keepers }
+    static override readonly options = { ...Ledger.options, replicas }
   },
 ]
 
@@ -49,13 +49,13 @@ const ENDS = [
 ] as const
 
 test.each(ENDS)(
-  'a peer that %s stays a keeper, and votes on a term that it has never seen',
+  'a peer that %s stays a replica, and votes on a term that it has never seen',
   async (_, end) => {
     const at = await withData(3)
     await end(at, A)
     await at.mesh.clock.run(3 * FORGET_MS)
     await at.call(C, 'a', 'add', 'second')
-    expect([at.registry().keepers.length, at.keepers('a').length]).toEqual([3, 3])
+    expect([at.registry().replicas.length, at.replicas('a').length]).toEqual([3, 3])
     at.mesh.kill(B)
     expect(await at.mesh.await(code(at.send(C, 'b', 'add', ['alone'], 10_000)))).toMatch(/^[A-Z_]+$/)
     await at.mesh.start(A)
@@ -83,7 +83,7 @@ test('a dead peer and then the running head are removed, and the last one serves
   await at.call(B, 'a', 'add', 'second')
   expect([await at.tokens(B, 'a'), [...at.registry().peers.keys()]]).toEqual([['first', 'second'], [B]])
   const last = at.live[0]!.driver.command({ kind: 'remove', peer: B })
-  expect(await at.mesh.await(last)).toMatchObject({ why: 'no-keepers' })
+  expect(await at.mesh.await(last)).toMatchObject({ why: 'no-replicas' })
 })
 
 test.each(ENDS)(
@@ -119,14 +119,14 @@ test('a class that asks for five copies gets a registry with five, also in a gro
   expect(at.registry().copies).toBe(5)
 })
 
-test.each([1, 2])('a peer stops only when a class with %i keepers can do without it', async (keepers) => {
-  const at = await withData(3, { types: keptBy(keepers) })
+test.each([1, 2])('a peer stops only when a class with %i replicas can do without it', async (replicas) => {
+  const at = await withData(3, { types: keptBy(replicas) })
   await stop(at, A)
   await at.call(B, 'a', 'add', 'second')
   expect(await at.tokens(B, 'a')).toEqual(['first', 'second'])
 })
 
-test('an actor that no peer can run keeps its state while all its keepers are replaced', async () => {
+test('an actor that no peer can run keeps its state while all its replicas are replaced', async () => {
   const host = nameOf(9)
   const at = await withData(3, { describe: (id) => ({ canHost: id === A || id === host }) })
   for (const [n, old] of at.ids.entries()) {
@@ -146,7 +146,7 @@ test('a peer that joins during a removal brings the third copy back for good', a
   await at.mesh.start(D)
   await at.mesh.clock.run(5000)
   await stop(at, D)
-  expect([at.registry().copies, at.registry().keepers.length]).toEqual([3, 3])
+  expect([at.registry().copies, at.registry().replicas.length]).toEqual([3, 3])
 })
 
 test('a running peer is not removed if only an absent one could take its place in a majority', async () => {
@@ -158,7 +158,7 @@ test('a running peer is not removed if only an absent one could take its place i
   await at.call(A, 'a', 'add', 'second')
 })
 
-test('a removal does not wait for an absent keeper that has never had an archive', async () => {
+test('a removal does not wait for an absent replica that has never had a cold segment', async () => {
   const settings = { shards: 1, journalMaxBytes: 32 * 1024 }
   const at = await withData(5, { types: keptBy(5), idleMs: 400, settings })
   for (const id of [D, E]) at.mesh.kill(id)
@@ -166,13 +166,13 @@ test('a removal does not wait for an absent keeper that has never had an archive
     await at.call(A, `s${n}`, 'add', 'x'.repeat(600))
     await at.mesh.clock.run(80)
   }
-  expect([...at.registry().journals.values()].some(({ archive }) => archive)).toBe(true)
+  expect([...at.registry().journals.values()].some(({ coldSegment }) => coldSegment)).toBe(true)
   await remove(at, D)
   at.mesh.kill(A)
   expect(await at.tokens(B, 'a')).toEqual(['first'])
 })
 
-test('of the only two keepers that a class allows, one that has stopped can be removed', async () => {
+test('of the only two replicas that a class allows, one that has stopped can be removed', async () => {
   const at = await withData(4, { types: keptBy({ peers: [A, D] }) })
   await at.mesh.await(at.live[0]!.driver.command({ kind: 'rotate', key: 'k'.repeat(43) })) // Admins need a secret.
   await stop(at, D)

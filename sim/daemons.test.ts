@@ -20,14 +20,14 @@ class Agent extends Ledger {
 const types = [Agent, WideLedger]
 const agents = (at: ActorMesh): ShardEntry[] =>
   [...at.registry(at.live[0]!.id).shards.values()].filter(({ key }) => key.startsWith('Ledger/'))
-const homes = (at: ActorMesh): Record<string, string | null> =>
-  Object.fromEntries(agents(at).map(({ key, home }) => [key, home && peerOfBoot(home)]))
+const owners = (at: ActorMesh): Record<string, string | null> =>
+  Object.fromEntries(agents(at).map(({ key, owner }) => [key, owner && peerOfBoot(owner)]))
 const all = (ids: readonly PeerId[]) => Object.fromEntries(ids.map((id) => [actorKey('Ledger', id), id]))
 
 async function meshWithAgents(peers: number): Promise<ActorMesh> {
   made.length = 0
   const at = await meshOf(peers, { types })
-  await at.mesh.until('every peer has its daemon', () => agents(at).every(({ home }) => home !== null))
+  await at.mesh.until('every peer has its daemon', () => agents(at).every(({ owner }) => owner !== null))
   return at
 }
 /** Ends the peer's process, and waits until the mesh has noticed. */
@@ -38,22 +38,22 @@ async function lose(at: ActorMesh, id: PeerId): Promise<void> {
 }
 const otherThanHead = (at: ActorMesh): PeerId => at.others(at.head)[0]!
 
-test('daemons D1: every peer has a daemon with its ID as the name, made without a call, and lists all of them', async () => {
+test('[daemon-is-pinned]: every peer has a daemon with its ID as the name, made without a call, and lists all of them', async () => {
   const at = await meshWithAgents(4)
-  expect(homes(at)).toEqual(all(at.ids))
+  expect(owners(at)).toEqual(all(at.ids))
   await at.mesh.clock.run(1000)
   expect([...made].sort()).toEqual([...at.ids])
   for (const runtime of at.runtimes.values()) expect([...runtime.daemons(Agent)].sort()).toEqual([...at.ids])
   const fifth = at.mesh.name(4)
   await at.mesh.start(fifth)
-  await at.mesh.until('the newcomer has one', () => homes(at)[`Ledger/${fifth}`] === fifth)
+  await at.mesh.until('the newcomer has one', () => owners(at)[`Ledger/${fifth}`] === fifth)
 })
 
 test.each<[string, (at: ActorMesh, id: PeerId) => void]>([
   ['with its disk', () => {}],
   ['without its disk', (at, id) => at.mesh.wipe(id)],
 ])(
-  'daemons D1: the daemon of a lost peer waits, and goes on where it was when its peer is back %s',
+  '[daemon-is-pinned]: the daemon of a lost peer waits, and goes on where it was when its peer is back %s',
   async (_, between) => {
     const at = await meshWithAgents(5)
     const id = otherThanHead(at)
@@ -63,15 +63,15 @@ test.each<[string, (at: ActorMesh, id: PeerId) => void]>([
     const waiting = at.send(other, id, 'add', ['while it was away'])
     const seen = watch(waiting)
     await at.mesh.clock.run(20_000)
-    expect([homes(at)[`Ledger/${id}`], seen.settled]).toEqual([null, false])
-    expect(at.mesh.peers.get(other)!.driver.whyNoHome(actorKey('Ledger', id))).toBe(
+    expect([owners(at)[`Ledger/${id}`], seen.settled]).toEqual([null, false])
+    expect(at.mesh.peers.get(other)!.driver.whyNoOwner(actorKey('Ledger', id))).toBe(
       `it lives on ${id} only, which is not here`,
     )
     between(at, id)
     const again = at.send(other, id, 'add', ['called in time'])
     await at.mesh.start(id)
     await at.mesh.await(again, 60_000)
-    expect(homes(at)).toEqual(all(at.ids))
+    expect(owners(at)).toEqual(all(at.ids))
     expect((await at.tokens(other, id)).filter((token) => token !== 'while it was away')).toEqual([
       'before',
       'called in time',
@@ -88,7 +88,7 @@ test('the head and the host of a daemon are lost together: the daemon still wait
   at.mesh.kill(id)
   await at.recovered(boot)
   await at.mesh.clock.run(5000)
-  expect(homes(at)).toMatchObject({ [`Ledger/${id}`]: null, [`Ledger/${head}`]: null })
+  expect(owners(at)).toMatchObject({ [`Ledger/${id}`]: null, [`Ledger/${head}`]: null })
   await at.mesh.start(id)
   expect(await at.tokens(id, id)).toEqual(['kept'])
 })
@@ -100,9 +100,9 @@ test('a peer that was declared dead by mistake gets its daemon back, with everyt
   await at.call(id, id, 'add', 'before')
   at.split([id], at.others(id))
   await at.recovered(boot)
-  expect(homes(at)[`Ledger/${id}`]).toBeNull()
+  expect(owners(at)[`Ledger/${id}`]).toBeNull()
   at.mesh.network.heal()
-  await at.mesh.until('it is home again', () => homes(at)[`Ledger/${id}`] === id)
+  await at.mesh.until('it is back', () => owners(at)[`Ledger/${id}`] === id)
   expect(await at.tokens(at.head, id)).toEqual(['before'])
 })
 
@@ -113,14 +113,14 @@ test('a peer that leaves does not hand its daemon over, and the state waits for 
   const { driver } = at.mesh.peers.get(id)!
   await at.mesh.await(driver.leave())
   at.mesh.kill(id)
-  expect(homes(at)[`Ledger/${id}`]).toBeNull()
+  expect(owners(at)[`Ledger/${id}`]).toBeNull()
   expect([...at.runtimes.get(at.head)!.daemons('Ledger')]).toContain(id)
   await at.mesh.start(id)
   expect(await at.tokens(at.head, id)).toEqual(['kept'])
-  expect(homes(at)[`Ledger/${id}`]).toBe(id)
+  expect(owners(at)[`Ledger/${id}`]).toBe(id)
 })
 
-test('daemons D2: a stopped daemon stays stopped after a restart; a deleted one is created again by a restart or a call', async () => {
+test('[boot-creates-daemons]: a stopped daemon stays stopped after a restart; a deleted one is created again by a restart or a call', async () => {
   const at = await meshWithAgents(4)
   const [stopped, deleted] = at.others(at.head) as [PeerId, PeerId]
   const runtime = at.runtimes.get(at.head)!
@@ -143,7 +143,7 @@ test('daemons D2: a stopped daemon stays stopped after a restart; a deleted one 
   expect(await at.tokens(at.head, stopped)).toEqual([])
 })
 
-test('daemons D1: a daemon cannot be created elsewhere, nor moved', async () => {
+test('[daemon-is-pinned]: a daemon cannot be created elsewhere, nor moved', async () => {
   const at = await meshWithAgents(3)
   expect(await code(at.mesh.await(at.send(at.head, 'nobody', 'all')))).toBe('BAD_INPUT')
   expect(await code(at.mesh.await(at.runtimes.get(at.head)!.create('Ledger', 'nobody')))).toBe('BAD_INPUT')
@@ -151,9 +151,9 @@ test('daemons D1: a daemon cannot be created elsewhere, nor moved', async () => 
   await at.call(id, id, 'add', 'here')
   const { epoch, key: shard } = at.entry(id)!
   await at.mesh.await(at.mesh.peers.get(at.head)!.driver.command({ kind: 'move', shard, epoch, to }))
-  await at.mesh.until('the move is over', () => at.entry(id)!.epoch > epoch && at.entry(id)!.home !== null)
+  await at.mesh.until('the move is over', () => at.entry(id)!.epoch > epoch && at.entry(id)!.owner !== null)
   await at.mesh.clock.run(20_000)
-  expect(homes(at)).toEqual(all(at.ids))
+  expect(owners(at)).toEqual(all(at.ids))
   expect(await at.tokens(to, id)).toEqual(['here'])
 })
 
@@ -167,7 +167,7 @@ test('only peers with the labels that its type requires have one', async () => {
     describe: (id) => ({ labels: id.endsWith('1') ? { probe: 'yes' } : {} }),
   })
   await at.mesh.clock.run(5000)
-  expect(homes(at)).toEqual(all([at.ids[1]!]))
+  expect(owners(at)).toEqual(all([at.ids[1]!]))
 })
 
 test('the daemon of a new peer can be called through a peer that has not heard of it yet', async () => {

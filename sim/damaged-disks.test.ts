@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { type LogKey, type PeerId, peerOfBoot } from '../mesh/ids.ts'
-import { meshTroubles } from '../node/ops/observe/mesh-troubles.ts'
+import { meshWarnings } from '../node/ops/observe/mesh-warnings.ts'
 import { recoverBoot } from '../node/peer/giving-up.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf } from './actor-stage.ts'
@@ -13,7 +13,7 @@ const driverOf = ({ mesh }: ActorMesh | Stage, id: PeerId) => mesh.peers.get(id)
 const lengthOf = (on: ActorMesh | Stage, id: PeerId, log: LogKey): number =>
   diskOf(on, id).writtenLogs.get(log)?.length ?? 0
 const warnings = (on: ActorMesh | Stage, id: PeerId): string =>
-  meshTroubles(driverOf(on, id), 60_000)
+  meshWarnings(driverOf(on, id), 60_000)
     .map(({ text }) => text)
     .join('\n')
 
@@ -21,14 +21,14 @@ function rotAll(on: ActorMesh | Stage, id: PeerId, log: LogKey): void {
   for (let index = 0; index < lengthOf(on, id, log); index++) diskOf(on, id).rot(log, index)
 }
 
-/** That keeper gets no more blocks of the log. */
-function holdBack({ mesh }: ActorMesh | Stage, keeper: PeerId, log: LogKey): void {
+/** That replica gets no more blocks of the log. */
+function holdBack({ mesh }: ActorMesh | Stage, replica: PeerId, log: LogKey): void {
   mesh.network.fate = (_from, to, message) =>
-    to === keeper && message.kind === 'append' && message.log === log ? 'lost' : 0
+    to === replica && message.kind === 'append' && message.log === log ? 'lost' : 0
 }
 
 /** Three peers. The newest acknowledged blocks of the host's journal are at the host and at `damaged`, and not at `late`. */
-async function withLateKeeper() {
+async function withLateReplica() {
   const on = await stage(41, 3)
   const [late, damaged, host] = on.ids as [PeerId, PeerId, PeerId]
   const { boot } = on.driver(host)
@@ -40,8 +40,8 @@ async function withLateKeeper() {
   return { on, late, damaged, host, key, acknowledged }
 }
 
-test('journal-recovery V5: a keeper with a shortened journal is no witness: the recovery waits for the disk that has everything', async () => {
-  const { on, late, damaged, host, key, acknowledged } = await withLateKeeper()
+test('[damaged-copy-proves-nothing]: a replica with a shortened journal is no witness: the recovery waits for the disk that has everything', async () => {
+  const { on, late, damaged, host, key, acknowledged } = await withLateReplica()
   on.mesh.kill(host)
   on.mesh.kill(damaged)
   on.invariants.remember(diskOf(on, damaged))
@@ -54,8 +54,8 @@ test('journal-recovery V5: a keeper with a shortened journal is no witness: the 
   expect(on.oracle.ended.get(key)).toBeGreaterThanOrEqual(acknowledged)
 })
 
-test('journal-recovery V5: a damaged keeper counts if another one has all that it owes, so a dead host is recovered', async () => {
-  const { on, late, damaged: sound, host, key, acknowledged } = await withLateKeeper()
+test('[damaged-copy-proves-nothing]: a damaged replica counts if another one has all that it owes, so a dead host is recovered', async () => {
+  const { on, late, damaged: sound, host, key, acknowledged } = await withLateReplica()
   on.mesh.kill(host)
   on.mesh.kill(late)
   on.invariants.remember(diskOf(on, late))
@@ -68,7 +68,7 @@ test('journal-recovery V5: a damaged keeper counts if another one has all that i
 })
 
 test('a repair finds the only copy of the last blocks rotten: they were not acknowledged, and the recovery ends without them', async () => {
-  const on = await stage(42, 5, { keepers: 5 })
+  const on = await stage(42, 5, { replicas: 5 })
   const [tail, host] = on.ids.slice(3) as [PeerId, PeerId]
   const { boot } = on.driver(host)
   const { key } = [...on.registry.journals.values()].findLast((journal) => journal.boot === boot)!
@@ -110,7 +110,7 @@ test('a host returns with rot amid blocks that only it has: the journal ends wit
   await on.whole()
 })
 
-test('candidate C8: a keeper with a shortened registry elects no head with a keeper that is behind', async () => {
+test('[longest-copy-needs-proof]: a replica with a shortened registry elects no head with a replica that is behind', async () => {
   const at = await meshOf(3)
   const { head } = at
   const [damaged, late] = at.others(head) as [PeerId, PeerId]
@@ -162,36 +162,36 @@ test('rot in a copy that nobody reads is found, reported and mended', async () =
   const at = await meshOf(3)
   await at.call(at.head, 'a', 'add', 'kept')
   await at.mesh.clock.run(500)
-  const [keeper] = at.others(at.home('a')) as [PeerId]
+  const [replica] = at.others(at.owner('a')) as [PeerId]
   const { key } = at.journals('a').at(-1)!
-  const length = lengthOf(at, keeper, key)
-  rotAll(at, keeper, key)
-  await at.mesh.until('it is mended', () => !diskOf(at, keeper).isDamaged(key))
-  expect(lengthOf(at, keeper, key)).toBe(length)
-  expect(at.mesh.peers.get(keeper)!.events).toContainEqual(expect.objectContaining({ code: 'COPY_DAMAGED' }))
+  const length = lengthOf(at, replica, key)
+  rotAll(at, replica, key)
+  await at.mesh.until('it is mended', () => !diskOf(at, replica).isDamaged(key))
+  expect(lengthOf(at, replica, key)).toBe(length)
+  expect(at.mesh.peers.get(replica)!.events).toContainEqual(expect.objectContaining({ code: 'COPY_DAMAGED' }))
   await at.mesh.clock.run(1000)
   expect(at.ids.map((id) => warnings(at, id))).toEqual(['', '', ''])
 })
 
-test('while a copy cannot be mended, every peer says so, and its keeper acknowledges nothing', async () => {
+test('while a copy cannot be mended, every peer says so, and its replica acknowledges nothing', async () => {
   const at = await meshOf(3)
   await at.call(at.head, 'a', 'add', 'kept')
   await at.mesh.clock.run(500)
-  const host = at.home('a')
-  const [keeper, other] = at.others(host) as [PeerId, PeerId]
+  const host = at.owner('a')
+  const [replica, other] = at.others(host) as [PeerId, PeerId]
   const { key } = at.journals('a').at(-1)!
   const acknowledged: number[] = []
-  rotAll(at, keeper, key)
+  rotAll(at, replica, key)
   at.mesh.network.fate = (from, _to, message) => {
-    if (from === keeper && message.kind === 'ack' && message.log === key) acknowledged.push(message.length)
+    if (from === replica && message.kind === 'ack' && message.log === key) acknowledged.push(message.length)
     return message.kind === 'fetched' ? 'lost' : 0
   }
-  await at.mesh.until('it is found', () => driverOf(at, keeper).damagedCopies().length > 0)
+  await at.mesh.until('it is found', () => driverOf(at, replica).damagedCopies().length > 0)
   await at.call(host, 'a', 'add', 'later')
   await at.mesh.clock.run(2000)
   expect(new Set(acknowledged)).toEqual(new Set([0]))
-  expect(warnings(at, keeper)).toMatch(`its copy of journal ${key.slice(0, 8)} of ${host}`)
-  expect(warnings(at, other)).toMatch(new RegExp(`one more loss .* ${keeper} has damaged copies`))
+  expect(warnings(at, replica)).toMatch(`its copy of journal ${key.slice(0, 8)} of ${host}`)
+  expect(warnings(at, other)).toMatch(new RegExp(`one more loss .* ${replica} has damaged copies`))
 })
 
 test('rot that the loss of the host brings to light stops no actor', async () => {
@@ -205,14 +205,14 @@ test('rot that the loss of the host brings to light stops no actor', async () =>
   at.mesh.network.fate = (_from, _to, { kind }) => (kind === 'fetched' ? 'lost' : 0)
   at.mesh.kill(host)
   for (const name of names) expect(await at.tokens(rotten, name)).toEqual([name])
-  expect(names.map((name) => at.home(name))).toContain(rotten)
+  expect(names.map((name) => at.owner(name))).toContain(rotten)
 })
 
-test('damage M2: a host whose own copy rots goes on in a new journal, with the actors that sleep in the old one', async () => {
+test('[damaged-writer-rolls]: a host whose own copy rots goes on in a new journal, with the actors that sleep in the old one', async () => {
   const at = await meshOf(3, { idleMs: 1000 })
   await at.call(at.head, 'a', 'add', 'kept')
   await at.mesh.clock.run(3000)
-  const host = at.home('a')
+  const host = at.owner('a')
   const { key, boot } = at.journals('a').at(-1)!
   rotAll(at, host, key)
   await at.call(host, 'a', 'add', 'later')
@@ -222,26 +222,26 @@ test('damage M2: a host whose own copy rots goes on in a new journal, with the a
   expect(await at.tokens(at.others()[0]!, 'a')).toEqual(['kept', 'later'])
 })
 
-test('repairs K14: a rotten copy stays while nobody shows a better one', async () => {
+test('[keep-last-damaged-copy]: a rotten copy stays while nobody shows a better one', async () => {
   const at = await meshOf(3)
   for (const token of ['1', '2', '3']) await at.call(at.head, 'a', 'add', token)
-  const host = at.home('a')
-  const [keeper, late] = at.others(host) as [PeerId, PeerId]
+  const host = at.owner('a')
+  const [replica, late] = at.others(host) as [PeerId, PeerId]
   const { key } = at.journals('a').at(-1)!
   holdBack(at, late, key)
   await at.call(host, 'a', 'add', '4')
   at.mesh.kill(late)
   at.mesh.freeze(host)
-  const length = lengthOf(at, keeper, key)
-  diskOf(at, keeper).rot(key, 1)
-  await at.mesh.until('it is found', () => driverOf(at, keeper).damagedCopies().length > 0)
+  const length = lengthOf(at, replica, key)
+  diskOf(at, replica).rot(key, 1)
+  await at.mesh.until('it is found', () => driverOf(at, replica).damagedCopies().length > 0)
   await at.mesh.start(late)
   await at.mesh.clock.run(10_000)
-  expect(lengthOf(at, keeper, key)).toBe(length)
+  expect(lengthOf(at, replica, key)).toBe(length)
 })
 
-test('repairs K14: a keeper that ends between dropping a rotten copy and fetching it still knows what it owes', async () => {
-  const { on, damaged, host, key, acknowledged } = await withLateKeeper()
+test('[keep-last-damaged-copy]: a replica that ends between dropping a rotten copy and fetching it still knows what it owes', async () => {
+  const { on, damaged, host, key, acknowledged } = await withLateReplica()
   const { fate } = on.mesh.network
   on.mesh.network.fate = (from, to, message) =>
     message.kind === 'fetched' && message.from === 0 ? 'lost' : fate!(from, to, message)
@@ -278,7 +278,7 @@ test('a single peer with a shortened disk loses nothing quietly, and the advice 
 
 test('a person may give up a journal that has ended, if its only complete copy at hand is damaged', async () => {
   const at = await meshOf(3, { describe: (id) => ({ canHost: id.endsWith('2') }) })
-  const [late, keeper, host] = at.ids as [PeerId, PeerId, PeerId]
+  const [late, replica, host] = at.ids as [PeerId, PeerId, PeerId]
   await at.call(host, 'a', 'add', 'kept')
   const { key, boot } = at.journals('a').at(-1)!
   await at.call(host, 'a', 'add', 'lost')
@@ -286,7 +286,7 @@ test('a person may give up a journal that has ended, if its only complete copy a
   at.mesh.kill(host)
   await at.recovered(boot)
   await expect(recoverBoot(driverOf(at, late), peerOfBoot(boot), false)).rejects.toThrow('has a majority')
-  for (const id of [late, keeper]) diskOf(at, id).rot(key, lengthOf(at, id, key) - 1)
+  for (const id of [late, replica]) diskOf(at, id).rot(key, lengthOf(at, id, key) - 1)
   await at.mesh.until('both have found it', () =>
     at.live.every(({ driver }) => driver.damagedCopies().length > 0),
   )

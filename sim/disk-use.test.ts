@@ -38,7 +38,7 @@ async function startMesh(settings: Partial<MeshSettings>): Promise<[SimMesh, Map
     seed: 1,
     types: ['Board', 'Broken'],
     settings,
-    abilities: (id) => runtimes.get(id)!.abilities,
+    capabilities: (id) => runtimes.get(id)!.capabilities,
     onStart: ({ id, driver, store, clock }) =>
       void runtimes.set(id, new Runtime({ mesh: driver, store, clock, types: [Board, Broken] })),
   })
@@ -51,9 +51,9 @@ async function startMesh(settings: Partial<MeshSettings>): Promise<[SimMesh, Map
 /** The most bytes of journals on any disk. The registry has its own limit. */
 const bytesOfJournals = (mesh: SimMesh): number =>
   Math.max(
-    ...[...mesh.disks.values()].map(({ writtenLogs, durableFacts }) =>
+    ...[...mesh.disks.values()].map(({ writtenLogs, durableHardState }) =>
       [...writtenLogs]
-        .filter(([key]) => durableFacts?.logs[key]?.class !== 'registry')
+        .filter(([key]) => durableHardState?.logs[key]?.class !== 'registry')
         .flatMap(([, blocks]) => blocks)
         .reduce((sum, { block }) => sum + block.byteLength, 0),
     ),

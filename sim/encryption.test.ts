@@ -59,21 +59,21 @@ async function fill(at: ActorMesh): Promise<void> {
   await at.mesh.await(Promise.all(done))
   await at.mesh.clock.run(3000)
 }
-const homes = (at: ActorMesh): string[] =>
-  [...at.registry(at.live[0]!.id).shards.values()].map(({ home }) => (home ? peerOfBoot(home) : 'nowhere'))
+const owners = (at: ActorMesh): string[] =>
+  [...at.registry(at.live[0]!.id).shards.values()].map(({ owner }) => (owner ? peerOfBoot(owner) : 'nowhere'))
 
-test('without a key, the disks of keepers contain readable data of actors', async () => {
+test('without a key, the disks of replicas contain readable data of actors', async () => {
   const at = await meshOf(5, { types })
   await fill(at)
-  const keepers = ['created', 'full', 'other'].flatMap((name) => at.keepers(name))
-  expect(holding(at, MARKER).map((path) => path.split(':')[0])).toEqual(expect.arrayContaining(keepers))
+  const replicas = ['created', 'full', 'other'].flatMap((name) => at.replicas(name))
+  expect(holding(at, MARKER).map((path) => path.split(':')[0])).toEqual(expect.arrayContaining(replicas))
 })
 
 test('with a key, no disk contains readable data, even after moves, kills and failed starts', async () => {
   const at = await meshOf(5, { types, cipher: withKeys })
   await fill(at)
   expect(holding(at, MARKER)).toEqual([])
-  const host = at.home('full')
+  const host = at.owner('full')
   const boot = at.boot(host)
   at.mesh.kill(host)
   await at.recovered(boot)
@@ -88,12 +88,12 @@ test('with a key, no disk contains readable data, even after moves, kills and fa
   await at.mesh.clock.run(30_000)
   expect(await at.tokens(asked, 'full')).toContain(`${MARKER} token`)
   expect(holding(at, MARKER)).toEqual([])
-  // Keepers without the key still have copies.
-  const kept = at.journals('full').flatMap(({ keepers }) => keepers.map(({ peer }) => peer))
+  // Replicas without the key still have copies.
+  const kept = at.journals('full').flatMap(({ replicas }) => replicas.map(({ peer }) => peer))
   expect(KEYLESS.some((id) => kept.includes(id))).toBe(true)
 })
 
-test('apply A8: peers without the key never run an encrypted actor, but can call and create some', async () => {
+test('[one-mesh-key]: peers without the key never run an encrypted actor, but can call and create some', async () => {
   const at = await meshOf(5, { types, cipher: withKeys })
   const [keyless] = KEYLESS
   for (let n = 0; n < 12; n++) await at.call(keyless!, `no-${n}`, 'add', 'token')
@@ -102,7 +102,7 @@ test('apply A8: peers without the key never run an encrypted actor, but can call
     const boot = at.boot(id)
     at.mesh.kill(id)
     await at.recovered(boot)
-    expect(homes(at).filter((home) => KEYLESS.includes(peerId(home)))).toEqual([])
+    expect(owners(at).filter((owner) => KEYLESS.includes(peerId(owner)))).toEqual([])
     if (id !== at.others(...KEYLESS).at(-1)) await at.mesh.start(id)
   }
   await at.mesh.await(at.runtimes.get(keyless!)!.create('Ledger', 'mine', { init: [MARKER] }))
@@ -114,18 +114,18 @@ test('only peers without the key are left: the actors wait, and say for what', a
   const only = peerId('peer-02')
   const at = await meshOf(3, { types, cipher: (id) => (id === only ? cipher : undefined) })
   await at.call(at.ids[0]!, 'a', 'add', 'kept')
-  expect(at.home('a')).toBe(only)
+  expect(at.owner('a')).toBe(only)
   const boot = at.boot(only)
   at.mesh.kill(only)
   await at.recovered(boot)
   await at.mesh.clock.run(5000)
   const why = `no connected peer that can run Ledger has its encryption key (id ${cipher.keyId})`
-  expect(at.live.map(({ driver }) => driver.whyNoHome(actorKey('Ledger', 'a')))).toEqual([why, why])
+  expect(at.live.map(({ driver }) => driver.whyNoOwner(actorKey('Ledger', 'a')))).toEqual([why, why])
   await at.mesh.start(only)
   expect(await at.tokens(at.ids[1]!, 'a')).toEqual(['kept'])
 })
 
-test('apply A8: a peer with another key is refused, and says so; the mesh goes on', async () => {
+test('[one-mesh-key]: a peer with another key is refused, and says so; the mesh goes on', async () => {
   const other = new Cipher(new Uint8Array(32).fill(2))
   const stranger = peerId('peer-04')
   const at = await meshOf(4, { types, cipher: (id) => (id === stranger ? other : cipher) })
@@ -141,7 +141,7 @@ test('apply A8: a peer with another key is refused, and says so; the mesh goes o
   expect(await at.tokens(at.ids[1]!, 'a')).toEqual(['kept'])
 })
 
-test('apply A8: a mesh that has actors is not encrypted afterwards', async () => {
+test('[one-mesh-key]: a mesh that has actors is not encrypted afterwards', async () => {
   let keyed: Cipher | undefined
   const at = await meshOf(3, { types, cipher: () => keyed })
   await at.call(at.ids[0]!, 'a', 'add', 'plain')
@@ -155,7 +155,7 @@ test('apply A8: a mesh that has actors is not encrypted afterwards', async () =>
   expect(fatal).toMatchObject({ message: expect.stringContaining('actors that are not encrypted') })
 })
 
-test('cipher E3: an actor with an undecryptable state waits, and never gets another state', async () => {
+test('[tampering-throws]: an actor with an undecryptable state waits, and never gets another state', async () => {
   let garbled = false
   /** Has the key, but finds every record changed. */
   class Garbling extends Cipher {
@@ -169,7 +169,7 @@ test('cipher E3: an actor with an undecryptable state waits, and never gets anot
   const garbling = new Garbling(new Uint8Array(32).fill(1))
   const at = await meshOf(5, { types, cipher: () => garbling })
   await at.call(at.ids[0]!, 'a', 'add', 'kept')
-  const host = at.home('a')
+  const host = at.owner('a')
   const boot = at.boot(host)
   garbled = true
   at.mesh.kill(host)

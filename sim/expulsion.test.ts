@@ -1,5 +1,5 @@
 // An expelled peer that goes on as if nothing had happened. The simulated network cuts no link, so the protocol alone
-// has to keep it out (access X2).
+// has to keep it out [expulsion-is-final].
 
 import { describe, expect, test } from 'vitest'
 import { type PeerId, peerOfBoot } from '../mesh/ids.ts'
@@ -18,11 +18,11 @@ async function isWithout(on: Stage, peer: PeerId): Promise<void> {
     others.every(({ driver }) => {
       const { boots, journals, access } = driver.registry!
       const open = [...journals.values()].filter(({ status }) => status.kind === 'open')
-      const keepers = [driver.pointer!, ...open].flatMap((log) => log.keepers)
+      const replicas = [driver.pointer!, ...open].flatMap((log) => log.replicas)
       return (
         access.expelled.length === 1 &&
         driver.head() !== peer &&
-        keepers.every((keeper) => keeper.peer !== peer) &&
+        replicas.every((replica) => replica.peer !== peer) &&
         [...boots.values()].every(({ boot, status }) => status === 'dead' || peerOfBoot(boot) !== peer)
       )
     }),
@@ -34,9 +34,9 @@ async function isWithout(on: Stage, peer: PeerId): Promise<void> {
   on.sound()
 }
 
-describe.each([1, 2, 3])('access X2, seed %d', (seed) => {
+describe.each([1, 2, 3])('[expulsion-is-final], seed %d', (seed) => {
   test.each([
-    ['a keeper of three', 3, false],
+    ['a replica of three', 3, false],
     ['the head of three', 3, true],
     ['the head of five', 5, true],
   ])('%s is expelled, and tries to return', async (_who, size, isHead) => {

@@ -49,11 +49,11 @@ function extremesOf(value: unknown): readonly unknown[] {
   )
 }
 
-const options = { class: { keepers: 3 }, labels: {} }
-const keepers = [{ peer, store: 's' }]
-const opening = (journal: string) => ({ kind: 'open', journal, boot, class: options.class, keepers })
-const use = (actor: string) => ({ kind: 'shard', actor, home: boot })
-const ability = (layout: string) => ({
+const options = { class: { replicas: 3 }, labels: {} }
+const replicas = [{ peer, store: 's' }]
+const opening = (journal: string) => ({ kind: 'open', journal, boot, class: options.class, replicas })
+const use = (actor: string) => ({ kind: 'shard', actor, owner: boot })
+const capability = (layout: string) => ({
   layout,
   options,
   version: 0,
@@ -61,13 +61,13 @@ const ability = (layout: string) => ({
   creates: ['m'],
 })
 const entry = {
-  ...keepers[0],
+  ...replicas[0],
   boot,
   name: 'n',
   addresses: [],
   labels: {},
   types: [],
-  abilities: { A: ability('dedicated'), B: ability('hashed') },
+  capabilities: { A: capability('dedicated'), B: capability('hashed') },
   canHost: true,
   canKeep: true,
 }
@@ -87,7 +87,7 @@ function staysUsableAfter(given: readonly unknown[]): void {
   let n = 0
   /** As the head does it, through a block. */
   const issue = (command: unknown, by = boot): CommandResult => {
-    const issued = { boot: by, n: ++n, floor: n, command } as IssuedCommand
+    const issued = { boot: by, n: ++n, lowWaterMark: n, command } as IssuedCommand
     const size = sizeOrRefusal(registryCodec, issued)
     const result =
       typeof size === 'number'
@@ -111,7 +111,7 @@ function staysUsableAfter(given: readonly unknown[]): void {
     const journals = Object.fromEntries(
       journalsToEnd(table, lost).map(({ key }) => [key, { length: 1, hash: '' }]),
     )
-    works({ kind: 'recover', boot: lost.boot, journals, cause: '', at: 1, homes: {} })
+    works({ kind: 'recover', boot: lost.boot, journals, cause: '', at: 1, owners: {} })
   }
   for (const { key: shard, epoch, census } of [...table.shards.values()]) {
     expect(Math.abs(census?.count ?? 0)).toBeLessThan(MOST / 2)
@@ -119,7 +119,7 @@ function staysUsableAfter(given: readonly unknown[]): void {
     works(use(isHashed(shard) ? actorKey(typeOfActor(shard), `new-${n}`) : shard))
   }
   for (const { key: shard, epoch } of [...table.shards.values()]) {
-    works({ kind: 'assign', shards: [{ shard, epoch, home: boot }] })
+    works({ kind: 'assign', shards: [{ shard, epoch, owner: boot }] })
     expect(epoch).toBeLessThan(2 ** 32)
   }
   const next = `${peer}/next`
@@ -130,15 +130,15 @@ function staysUsableAfter(given: readonly unknown[]): void {
   works({ kind: 'rotate', key: 'z'.repeat(43) })
 }
 
-test.each(Object.keys(readers))('storable Q1: each field of %s', (kind) => {
+test.each(Object.keys(readers))('[append-only-valid-commands]: each field of %s', (kind) => {
   const samples = USUAL.filter((command) => command!.kind === kind)
   expect(samples).not.toEqual([])
   for (const command of samples.flatMap(extremesOf)) staysUsableAfter([command])
 })
 
-test('storable Q1: sequences of usual and extreme commands', () => {
+test('[append-only-valid-commands]: sequences of usual and extreme commands', () => {
   const storable = EXTREME.filter(
-    (command) => !registryCodec.whyUnreadable({ boot, n: 1, floor: 1, command }),
+    (command) => !registryCodec.whyUnreadable({ boot, n: 1, lowWaterMark: 1, command }),
   )
   const command = fc.oneof(fc.constantFrom<unknown>(...USUAL), fc.constantFrom(...storable))
   fc.assert(fc.property(fc.array(command, { maxLength: 40, size: 'max' }), staysUsableAfter), {
@@ -146,21 +146,24 @@ test('storable Q1: sequences of usual and extreme commands', () => {
   })
 })
 
-test('storable Q1: each peer gets a refusal, and the head does not rely on their checks', async () => {
+test('[append-only-valid-commands]: each peer gets a refusal, and the head does not rely on their checks', async () => {
   const at = await meshOf(3)
-  const command: Command = { kind: 'shard', actor: `Ledger/${LONG.repeat(129)}` as never, home: null }
+  const command: Command = { kind: 'shard', actor: `Ledger/${LONG.repeat(129)}` as never, owner: null }
   for (const { driver } of at.live)
     expect(await at.mesh.await(driver.command(command))).toMatchObject({
       why: 'not-storable',
       detail: expect.stringContaining('actor'),
     })
   const { driver: head } = at.live.find(({ driver }) => driver.isHead)!
-  head.message(head.self, head.boot, { kind: 'cmd', issued: { boot: head.boot, n: 999, floor: 1, command } })
+  head.message(head.self, head.boot, {
+    kind: 'cmd',
+    issued: { boot: head.boot, n: 999, lowWaterMark: 1, command },
+  })
   expect(await at.mesh.await(head.command({ kind: 'noop' }))).toEqual({ ok: true })
   expect(at.registry().shards.size).toBe(0)
 })
 
-test('storable Q2: large commands get a block each, and one that fits into none is refused', async () => {
+test('[command-fits-block]: large commands get a block each, and one that fits into none is refused', async () => {
   const at = await meshOf(1)
   const { driver } = at.live[0]!
   const notice = { actor: at.key('a'), epoch: 1, status: 'failing', text: 'x'.repeat(4096) }

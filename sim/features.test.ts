@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { MeshDriver } from '../node/driver/driver.ts'
-import { meshTroubles } from '../node/ops/observe/mesh-troubles.ts'
+import { meshWarnings } from '../node/ops/observe/mesh-warnings.ts'
 import { meshOf } from './actor-stage.ts'
 
 test('every peer names those that hold a feature back, until the last one has it', async () => {
@@ -14,7 +14,7 @@ test('every peer names those that hold a feature back, until the last one has it
     return at.mesh.await(driver.command({ kind: 'admit', entry: upgraded, previous: [] }))
   }
   const use = () => at.mesh.await(c.command({ kind: 'use', feature: 'time-travel' }))
-  const said = () => meshTroubles(c, 0).flatMap(({ code, text }) => (code === 'OLDER_PEERS' ? text : []))
+  const said = () => meshWarnings(c, 0).flatMap(({ code, text }) => (code === 'OLDER_PEERS' ? text : []))
   await upgrade(a)
   await upgrade(b)
   expect(await use()).toMatchObject({ why: 'needs-upgrade' })

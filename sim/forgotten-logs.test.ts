@@ -1,11 +1,11 @@
-// The names of retired logs are forgotten (kept-logs K9), and late messages do not create these logs again.
+// The names of retired logs are forgotten [forget-only-below-mark], and late messages do not create these logs again.
 
 import { expect, test } from 'vitest'
 import { type LogKey, type PeerId, peerOfBoot } from '../mesh/ids.ts'
 import type { MeshMessage } from '../mesh/messages.ts'
 import { type Stage, stage, threeCopies } from './stage.ts'
 
-const names = (on: Stage, id: PeerId): string[] => Object.keys(on.mesh.disks.get(id)!.durableFacts!.logs)
+const names = (on: Stage, id: PeerId): string[] => Object.keys(on.mesh.disks.get(id)!.durableHardState!.logs)
 
 /** Cuts `some` off from the others. Their streams still look open. */
 const separate = (on: Stage, some: readonly PeerId[], cut: 'noticed' | 'unnoticed'): void => {
@@ -21,23 +21,23 @@ const separate = (on: Stage, some: readonly PeerId[], cut: 'noticed' | 'unnotice
 const forgotten = (on: Stage, log: LogKey, ids: readonly PeerId[]) =>
   on.mesh.until('its name is forgotten', () => ids.every((id) => !names(on, id).includes(log)))
 
-test('keepers that have forgotten a retired journal do not acknowledge writes of its returning host', async () => {
+test('replicas that have forgotten a retired journal do not acknowledge writes of its returning host', async () => {
   const on = await stage(41, 5, threeCopies, { retiredNames: 1 })
   const journal = [...on.registry.journals.values()].find(
-    ({ boot, keepers }) => peerOfBoot(boot) !== on.head && keepers.every(({ peer }) => peer !== on.head),
+    ({ boot, replicas }) => peerOfBoot(boot) !== on.head && replicas.every(({ peer }) => peer !== on.head),
   )!
   const host = peerOfBoot(journal.boot)
-  const keepers = journal.keepers.map(({ peer }) => peer).filter((peer) => peer !== host)
+  const replicas = journal.replicas.map(({ peer }) => peer).filter((peer) => peer !== host)
   separate(on, [host], 'unnoticed')
-  await forgotten(on, journal.key, keepers)
+  await forgotten(on, journal.key, replicas)
   await on.mesh.clock.run(3000)
-  for (const keeper of keepers) {
-    on.mesh.kill(keeper)
-    await on.start(keeper)
+  for (const replica of replicas) {
+    on.mesh.kill(replica)
+    await on.start(replica)
   }
-  await on.mesh.until('they are admitted', () => keepers.every((id) => on.driver(id).admitted))
+  await on.mesh.until('they are admitted', () => replicas.every((id) => on.driver(id).admitted))
   await on.mesh.clock.run(2000)
-  // It meets its keepers again without news of the past. A candidate would read that in the registry.
+  // It meets its replicas again without news of the past. A candidate would read that in the registry.
   on.mesh.network.fate = (from, to, { kind }) =>
     (to === host && ['records', 'view', 'ping'].includes(kind)) ||
     (from === host && ['seal', 'relay'].includes(kind))
@@ -45,12 +45,12 @@ test('keepers that have forgotten a retired journal do not acknowledge writes of
       : 0
   const answers: string[] = []
   on.seen.push((from, to, message) => {
-    if (to !== host || !keepers.includes(from) || !('log' in message) || message.log !== journal.key) return
+    if (to !== host || !replicas.includes(from) || !('log' in message) || message.log !== journal.key) return
     answers.push(message.kind)
   })
-  for (const keeper of keepers) {
-    on.mesh.network.mend(host, keeper)
-    on.mesh.network.reset(host, keeper)
+  for (const replica of replicas) {
+    on.mesh.network.mend(host, replica)
+    on.mesh.network.reset(host, replica)
   }
   await on.mesh.clock.run(1500)
   on.sound()
@@ -62,7 +62,7 @@ test('keepers that have forgotten a retired journal do not acknowledge writes of
 test('a candidate of an old term gets no vote about a forgotten registry log', async () => {
   const on = await stage(42, 5, threeCopies, { retiredNames: 1, registryMaxBlocks: 20 })
   const { pointer } = on.driver(on.head)
-  const { key, keepers } = pointer!
+  const { key, replicas } = pointer!
   const behind = on.ids.at(-1)!
   const votes: MeshMessage[] = []
   on.seen.push((_from, to, message) => {
@@ -71,7 +71,7 @@ test('a candidate of an old term gets no vote about a forgotten registry log', a
   })
   on.mesh.kill(behind)
   // Each new host extends the registry log, which leads to new terms.
-  const others = keepers.map(({ peer }) => peer).filter((peer) => peer !== behind)
+  const others = replicas.map(({ peer }) => peer).filter((peer) => peer !== behind)
   for (let round = 0; names(on, others[0]!).includes(key) || names(on, others[1]!).includes(key); round++) {
     expect(round).toBeLessThan(40)
     const id = on.ids[1 + (round % 3)]!
@@ -104,11 +104,11 @@ test('names of retired logs do not pile up', async () => {
   await on.whole()
 })
 
-test('a keeper answers for a journal that it never heard of, even if it has forgotten others meanwhile', async () => {
+test('a replica answers for a journal that it never heard of, even if it has forgotten others meanwhile', async () => {
   const on = await stage(44, 5, threeCopies, { retiredNames: 1 })
   const journal = () =>
     [...on.registry.journals.values()].find(
-      ({ boot, keepers }) => peerOfBoot(boot) === host && keepers.every(({ peer }) => peer !== on.head),
+      ({ boot, replicas }) => peerOfBoot(boot) === host && replicas.every(({ peer }) => peer !== on.head),
     )!
   const host = on.ids.at(-1)!
   let deaf: PeerId | undefined
@@ -121,16 +121,16 @@ test('a keeper answers for a journal that it never heard of, even if it has forg
   await on.start(host)
   await on.mesh.until('it writes', () => on.oracle.lastWrite.has(on.mesh.peers.get(host)!))
   const { key, boot, order } = journal()
-  // The keeper forgets the journal of this peer, once that is retired.
+  // The replica forgets the journal of this peer, once that is retired.
   const other = [...on.registry.journals.values()]
-    .filter(({ keepers }) => keepers.some(({ peer }) => peer === deaf))
+    .filter(({ replicas }) => replicas.some(({ peer }) => peer === deaf))
     .map((each) => peerOfBoot(each.boot))
     .find((id) => id !== host && id !== deaf && id !== on.head)!
   on.mesh.kill(other)
   await on.mesh.clock.run(2000)
   await on.start(other)
-  const floor = () => on.mesh.disks.get(deaf!)!.durableFacts!.journalFloor ?? 0
-  await on.mesh.until('what was retired is forgotten', () => floor() > order, 20_000)
+  const lowWaterMark = () => on.mesh.disks.get(deaf!)!.durableHardState!.journalLowWaterMark ?? 0
+  await on.mesh.until('what was retired is forgotten', () => lowWaterMark() > order, 20_000)
   on.mesh.kill(host)
   on.mesh.network.fate = undefined
   await on.mesh.until(
@@ -142,7 +142,7 @@ test('a keeper answers for a journal that it never heard of, even if it has forg
   await on.whole()
 })
 
-test('kept-logs K9: a host that ends before it learns that its journal is open still answers for it', async () => {
+test('[forget-only-below-mark]: a host that ends before it learns that its journal is open still answers for it', async () => {
   const on = await stage(45, 2, threeCopies, { journalMaxBlocks: 8, retiredNames: 1 })
   const host = on.ids[1]!
   expect(on.head).not.toBe(host)
@@ -153,7 +153,7 @@ test('kept-logs K9: a host that ends before it learns that its journal is open s
       ({ boot, order }) =>
         peerOfBoot(boot) === host &&
         order >= since &&
-        order < (on.mesh.disks.get(host)!.durableJournalFloor ?? 0),
+        order < (on.mesh.disks.get(host)!.durableJournalLowWaterMark ?? 0),
     ),
   )
   on.mesh.kill(host)

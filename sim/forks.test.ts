@@ -36,10 +36,10 @@ async function meet(on: ActorMesh, real: readonly PeerId[], other: PeerId): Prom
   on.mesh.kill(other)
   await on.mesh.start(other) // A new process knows the addresses of all that run.
   await on.mesh.clock.run(10_000)
-  for (const id of real) expect(driver(on, id).apart().has(other), id).toBe(true)
+  for (const id of real) expect(driver(on, id).diverged().has(other), id).toBe(true)
 }
 
-describe('apart A1', () => {
+describe('[follow-own-history]', () => {
   test.each([1, 4])(
     'old copies of two of three disks begin %d terms, and the third keeps its history',
     async (terms) => {
@@ -71,7 +71,7 @@ describe('apart A1', () => {
     do await restart(on, [a])
     while (termAt(on, a) < termAt(on, b) + 5)
     await meet(on, [b, c], a)
-    expect(driver(on, a).apart().size).toBe(2)
+    expect(driver(on, a).diverged().size).toBe(2)
     expect(await on.tokens(b, 'x')).toEqual(['answered'])
   })
 
@@ -105,7 +105,7 @@ describe('an expelled host rescues its copy', () => {
     return { on, real, away, thief }
   }
 
-  test('apart A3: a member that returns finds the mesh, although the thief is faster', async () => {
+  test('[head-outranks-rescue]: a member that returns finds the mesh, although the thief is faster', async () => {
     const { on, real, away } = await robbed()
     on.mesh.network.fate = (from, to) => (to === away && real.includes(from) ? 300 : 0)
     await restart(on, [away])
@@ -123,7 +123,7 @@ describe('an expelled host rescues its copy', () => {
   })
 })
 
-test('apart A3: a mesh with a head follows no rescue that has its whole registry, and none later', async () => {
+test('[head-outranks-rescue]: a mesh with a head follows no rescue that has its whole registry, and none later', async () => {
   const on = await ActorMesh.of(3)
   const [a, b] = on.ids as Five
   const c = on.mesh.name(9)
@@ -142,7 +142,7 @@ test('apart A3: a mesh with a head follows no rescue that has its whole registry
   const tell = async (id: PeerId) => {
     driver(on, id).message(c, pointer.writer, { kind: 'pointer', pointer })
     await on.mesh.clock.run(5000)
-    expect([driver(on, id).pointer!.rescues, driver(on, id).apart().has(c)]).toEqual([[], true])
+    expect([driver(on, id).pointer!.rescues, driver(on, id).diverged().has(c)]).toEqual([[], true])
   }
   await tell(a)
   for (const id of on.ids) on.mesh.kill(id)

@@ -30,7 +30,7 @@ async function endsAsOneMesh(mesh: SimMesh, ids: readonly PeerId[]): Promise<voi
   expect([meshesIn(mesh), mesh.failures]).toEqual([1, []])
 }
 
-test('founding F2: fewer peers than expected wait, and say so', async () => {
+test('[found-with-all-votes]: fewer peers than expected wait, and say so', async () => {
   const mesh = meshOf(1, () => peers(2))
   await startAll(mesh, peers(2))
   await mesh.clock.run(20_000)
@@ -39,7 +39,7 @@ test('founding F2: fewer peers than expected wait, and say so', async () => {
   await endsAsOneMesh(mesh, peers(3))
 })
 
-test('founding F2: three new peers that are cut off from the mesh found no second one', async () => {
+test('[found-with-all-votes]: three new peers that are cut off from the mesh found no second one', async () => {
   let named = peers(3)
   const mesh = meshOf(1, () => named)
   await endsAsOneMesh(mesh, named)
@@ -50,7 +50,7 @@ test('founding F2: three new peers that are cut off from the mesh found no secon
   await endsAsOneMesh(mesh, named)
 })
 
-test('founding F1, F3: voters wait for a founder that has vanished, also after a power failure', async () => {
+test('[one-durable-vote], [vote-stays-until-withdrawal]: voters wait for a founder that has vanished, also after a power failure', async () => {
   const mesh = meshOf(1, () => [])
   let founder: PeerId | undefined
   mesh.onDiskOperation = (id, operation) => {

@@ -10,7 +10,7 @@ test('a third peer that has not met the second does not take one copy of the reg
   at.mesh.network.cut(at.others(at.head)[0]!, third)
   const { driver } = await at.mesh.start(third)
   await at.mesh.until('the registry is safe', () => driver.admitted && driver.registrySafe)
-  expect(driver.pointer?.keepers).toHaveLength(3)
+  expect(driver.pointer?.replicas).toHaveLength(3)
 })
 
 test('a call says that the only copy of the registry was lost with its host', async () => {

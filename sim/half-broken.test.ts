@@ -16,7 +16,7 @@ const AT_ONCE_MS = 200
 /** Long enough for a peer to be declared dead and its actors to move. Afterwards, TCP would need almost as long again. */
 const CUT_MS = 7000
 
-/** Five peers, each with one actor that is named after its home. */
+/** Five peers, each with one actor that is named after its owner. */
 async function populated(): Promise<ActorMesh> {
   const at = await meshOf(5)
   for (const id of at.ids) await at.place(id, id, 'first')
@@ -43,12 +43,12 @@ describe('a peer reaches only one other, which reaches everybody', () => {
   const bridged = async (who: 'head' | 'other') => {
     const at = await populated()
     const id = someone(at, who)
-    const bridge = at.others(id, ...at.keepers(id))[0]!
+    const bridge = at.others(id, ...at.replicas(id))[0]!
     cutPairs(at.mesh.network, behindBridge(id, bridge, at.ids))
     return { at, id, bridge, rest: at.others(id, bridge) }
   }
 
-  test('its actors answer all peers that reach a majority of their keepers', async () => {
+  test('its actors answer all peers that reach a majority of their replicas', async () => {
     const { at, id, bridge, rest } = await bridged('other')
     const waits = calls(at, [bridge, ...rest], [id])
     await at.mesh.clock.run(2 * ANSWERED_MS)
@@ -112,7 +112,7 @@ describe('a peer is cut off for a while and returns', () => {
     })
 
   test.each([1, 2])(
-    'view M7: the verdicts of %i do not count at a head that cannot ask the accused',
+    '[ignore-cut-off-accuser]: the verdicts of %i do not count at a head that cannot ask the accused',
     async (count) => {
       const at = await populated()
       const { clock, network } = at.mesh
@@ -143,7 +143,7 @@ describe('writes among the other peers take no longer than without a fault', () 
   const FAULTS = {
     'cut off': (at: ActorMesh, id: PeerId) => cutPairs(at.mesh.network, around(id, at.ids)),
     'behind a bridge': (at: ActorMesh, id: PeerId) =>
-      cutPairs(at.mesh.network, behindBridge(id, at.others(id, ...at.keepers(id))[0]!, at.ids)),
+      cutPairs(at.mesh.network, behindBridge(id, at.others(id, ...at.replicas(id))[0]!, at.ids)),
     grey: (at: ActorMesh, id: PeerId) => at.mesh.network.grey.set(id, 0.56),
   }
   for (const who of ['head', 'other'] as const)
@@ -159,7 +159,7 @@ describe('writes among the other peers take no longer than without a fault', () 
       network.grey.clear()
       network.heal()
       await clock.run(SERVED_AGAIN_MS)
-      // Without one keeper, a write waits for the other one, and not for the faster of the two.
+      // Without one replica, a write waits for the other one, and not for the faster of the two.
       expect(waits.longestMs).toBeLessThan(calmMs + 2 * network.maxDelayMs)
     })
 })
@@ -169,8 +169,8 @@ test.each([0.4, 0.5, 0.6, 0.7])(
   async (loss) => {
     const at = await meshOf(4)
     const { clock, network, peers } = at.mesh
-    const keepers = peers.get(at.head)!.driver.pointer!.keepers.map(({ peer }) => peer)
-    const [deaf] = at.others(...keepers)
+    const replicas = peers.get(at.head)!.driver.pointer!.replicas.map(({ peer }) => peer)
+    const [deaf] = at.others(...replicas)
     const healthy = at.others(at.head, deaf!)
     network.grey.set(deaf!, loss)
     await clock.run(CUT_MS)
@@ -231,7 +231,7 @@ test.each([
     const sizes = new Set<number>()
     for (let left = 12_000; left > 0; left -= 100) {
       await at.mesh.clock.run(100)
-      for (const { driver } of at.live) sizes.add(driver.pointer!.keepers.length)
+      for (const { driver } of at.live) sizes.add(driver.pointer!.replicas.length)
     }
     expect(Math.min(...sizes)).toBeGreaterThanOrEqual(3)
   },
@@ -239,19 +239,19 @@ test.each([
 
 test('a host gets the order to move its actor, but cannot answer the head: the actor stays', async () => {
   const at = await meshOf(6)
-  const home = someone(at, 'other')
-  await at.place(home, home, 'first')
-  const near = at.keepers(home).find((id) => id !== home && id !== at.head)!
-  const next = at.others(home, near, at.head)[0]!
-  const far = at.others(home, near, next)
-  cutPairs(at.mesh.network, [...between([home], [next, ...far]), ...between([near], far)])
-  const waits = calls(at, [near], [home])
-  await at.mesh.until('it has to move', () => at.entry(home, home)!.status.kind === 'moving')
+  const owner = someone(at, 'other')
+  await at.place(owner, owner, 'first')
+  const near = at.replicas(owner).find((id) => id !== owner && id !== at.head)!
+  const next = at.others(owner, near, at.head)[0]!
+  const far = at.others(owner, near, next)
+  cutPairs(at.mesh.network, [...between([owner], [next, ...far]), ...between([near], far)])
+  const waits = calls(at, [near], [owner])
+  await at.mesh.until('it has to move', () => at.entry(owner, owner)!.status.kind === 'moving')
   await at.mesh.clock.run(ANSWERED_MS)
   expect(waits.longestMs).toBeLessThan(UNTOUCHED_MS)
 })
 
-test('every peer reaches two neighbours: actors answer all peers that reach a majority of their keepers', async () => {
+test('every peer reaches two neighbours: actors answer all peers that reach a majority of their replicas', async () => {
   const at = await populated()
   cutPairs(at.mesh.network, ring(at.ids))
   const waits = calls(at, at.ids, at.ids)
@@ -293,7 +293,7 @@ test('a peer that reaches only a minority can leave soon, without handing over a
   expect(await at.mesh.await(driver.leave(), ANSWERED_MS)).toBe(false)
 })
 
-test('leaving L4: a peer that has left a minority stays away if the network is repaired while its process ends', async () => {
+test('[no-boot-after-leave]: a peer that has left a minority stays away if the network is repaired while its process ends', async () => {
   const at = await populated()
   const few = at.others(at.head).slice(-2)
   const mend = cutPairs(at.mesh.network, between(few, at.others(...few)))
@@ -321,18 +321,18 @@ describe('the head', () => {
       .events.flatMap((event) => (event.kind === 'head' && event.term > since ? [event.peer] : []))
   const termOf = (at: ActorMesh): number => at.mesh.peers.get(at.ids.at(-1)!)!.driver.pointer!.term
 
-  /** The registry needs another keeper, and only one peer can be it. */
-  const lackingKeeper = async (size: number) => {
+  /** The registry needs another replica, and only one peer can be it. */
+  const lackingReplica = async (size: number) => {
     const at = await meshOf(size)
     const { head } = at
-    const keepers = at.mesh.peers.get(head)!.driver.pointer!.keepers.map(({ peer }) => peer)
-    const spare = at.others(...keepers)[0]!
-    at.mesh.kill(keepers.find((id) => id !== head)!)
+    const replicas = at.mesh.peers.get(head)!.driver.pointer!.replicas.map(({ peer }) => peer)
+    const spare = at.others(...replicas)[0]!
+    at.mesh.kill(replicas.find((id) => id !== head)!)
     return { at, head, spare, rest: at.others(head, spare) }
   }
 
   test('is cut off after it has sealed its own log for a new term: others take over', async () => {
-    const { at, head, spare, rest } = await lackingKeeper(6)
+    const { at, head, spare, rest } = await lackingReplica(6)
     const { network } = at.mesh
     let isDeaf = false
     network.trace = (from, _to, message) => {
@@ -340,14 +340,14 @@ describe('the head', () => {
       isDeaf = true
       for (const other of [spare, ...rest]) network.cut(other, head, 'unnoticed')
     }
-    await at.mesh.until('the head seals its log to have another keeper', () => isDeaf)
+    await at.mesh.until('the head seals its log to have another replica', () => isDeaf)
     const waits = commands(at, rest)
     await at.mesh.clock.run(2 * ANSWERED_MS)
     expect(waits.longestMs).toBeLessThan(ANSWERED_MS)
   })
 
-  test('continues although a peer is silent that it wants as a keeper', async () => {
-    const { at, spare, rest } = await lackingKeeper(4)
+  test('continues although a peer is silent that it wants as a replica', async () => {
+    const { at, spare, rest } = await lackingReplica(4)
     await at.mesh.clock.run(1600)
     cutPairs(at.mesh.network, around(spare, at.ids))
     const waits = commands(at, rest)
@@ -370,7 +370,7 @@ describe('the head', () => {
   })
 
   test('changes once if two peers with lower IDs come one after the other', async () => {
-    const at = await meshOf(5) // with the greatest number of keepers for a registry
+    const at = await meshOf(5) // with the greatest number of replicas for a registry
     const before = termOf(at)
     await at.mesh.start(at.mesh.name(-2))
     await at.mesh.clock.run(500)
@@ -388,7 +388,7 @@ describe('the head', () => {
     await at.mesh.clock.run(ANSWERED_MS)
     const offers: PeerId[] = []
     at.mesh.network.trace = (from, _to, { kind }) => void (kind === 'offer' && offers.push(from))
-    // It answers pings, so it stays alive in everybody's view, but its keepers hear nothing from it.
+    // It answers pings, so it stays alive in everybody's view, but its replicas hear nothing from it.
     at.mesh.network.fate = (from, _to, message) => (from === head && 'log' in message ? 'lost' : 0)
     await at.mesh.until('another peer is the head', () => at.others(head).some(isHead))
     at.mesh.network.fate = undefined
@@ -415,8 +415,8 @@ describe('the head', () => {
   test('ends while two of the other three have no link: the first that reaches a majority takes over, and nobody else tries', async () => {
     const at = await meshOf(4)
     const { head } = at
-    const keepers = at.mesh.peers.get(head)!.driver.pointer!.keepers.map(({ peer }) => peer)
-    const [first, middle] = at.others(head).filter((id) => keepers.includes(id)) as [PeerId, PeerId]
+    const replicas = at.mesh.peers.get(head)!.driver.pointer!.replicas.map(({ peer }) => peer)
+    const [first, middle] = at.others(head).filter((id) => replicas.includes(id)) as [PeerId, PeerId]
     const last = at.others(head, first, middle)[0]!
     cutPairs(at.mesh.network, between([first], [last]))
     await at.mesh.clock.run(ANSWERED_MS)
@@ -428,7 +428,7 @@ describe('the head', () => {
     expect([...sealing]).toEqual([first])
   })
 
-  test('keeps its keepers if peers go, and return one after the other', async () => {
+  test('keeps its replicas if peers go, and return one after the other', async () => {
     const at = await meshOf(5)
     const [one, other] = at.others(at.head) as [PeerId, PeerId]
     const mend = [one, other].map((id) => cutPairs(at.mesh.network, around(id, at.ids)))
@@ -443,11 +443,11 @@ describe('the head', () => {
   })
 })
 
-test('a host that is cut off loses its actors soon, even if its link to one keeper still answers pings', async () => {
+test('a host that is cut off loses its actors soon, even if its link to one replica still answers pings', async () => {
   const at = await populated()
   const host = someone(at, 'other')
-  const keeper = at.keepers(host).find((peer) => peer !== host)!
-  cutPairs(at.mesh.network, behindBridge(host, keeper, at.ids))
+  const replica = at.replicas(host).find((peer) => peer !== host)!
+  cutPairs(at.mesh.network, behindBridge(host, replica, at.ids))
   at.mesh.network.fate = (_from, to, { kind }) =>
     kind === 'pingAck' || (to === host && kind !== 'ping' && kind !== 'pong') ? 'lost' : 0
   const waits = calls(at, at.others(host), [host])
@@ -459,11 +459,11 @@ test('a host that is cut off hands its actors over in peace if its last link wor
   const at = await populated()
   await at.mesh.clock.run(ANSWERED_MS)
   const host = someone(at, 'other')
-  const keeper = at.keepers(host).find((peer) => peer !== host && peer !== at.head)!
-  cutPairs(at.mesh.network, behindBridge(host, keeper, at.ids))
+  const replica = at.replicas(host).find((peer) => peer !== host && peer !== at.head)!
+  cutPairs(at.mesh.network, behindBridge(host, replica, at.ids))
   at.mesh.network.fate = (_from, to, { kind }) => (to === host && kind === 'records' ? 600 : 0)
   await at.mesh.clock.run(2 * ANSWERED_MS)
-  expect(at.home(host)).not.toBe(host)
+  expect(at.owner(host)).not.toBe(host)
   expect(at.mesh.peers.get(host)!.events.filter(({ kind }) => kind === 'fenced')).toEqual([])
 })
 
@@ -475,9 +475,9 @@ test('a recovery that is called off leaves no seal that fences the idle host lat
   const {
     key: log,
     order,
-    keepers,
+    replicas,
   } = [...registry!.journals.values()].findLast((each) => each.boot === boot)!
-  const { peer, store } = keepers.find(({ peer }) => peer !== host && peer !== at.head)!
+  const { peer, store } = replicas.find(({ peer }) => peer !== host && peer !== at.head)!
   const ballot = { n: 1, boot: peers.get(at.head)!.driver.boot }
   peers.get(peer)!.driver.message(at.head, ballot.boot, {
     kind: 'seal',
@@ -501,7 +501,7 @@ test.each([
   const at = await populated()
   const { clock, network } = at.mesh
   const host = someone(at, 'other')
-  const keeper = at.keepers(host).find((peer) => peer !== host)!
+  const replica = at.replicas(host).find((peer) => peer !== host)!
   let isAnswered = false
   network.fate = (from, _to, { kind }) => (from === host && kind === lost ? 'lost' : 0)
   void at.send(host, host, method, ['second']).then(() => {
@@ -510,7 +510,7 @@ test.each([
   await clock.run(20)
   expect(isAnswered).toBe(false)
   network.fate = () => 0
-  network.reset(host, keeper)
+  network.reset(host, replica)
   network.maintain() // the redial
   await clock.run(AT_ONCE_MS)
   expect(isAnswered).toBe(true)

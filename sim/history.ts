@@ -1,12 +1,13 @@
 // Compares the answers that callers of ledgers got with each other, and with the content of the ledgers at the end
-// (protocol I1, I10, guarantees G1 to G5).
+// [one-actor-history], [output-gate], [no-acknowledged-call-is-lost], [one-writer], [exactly-once-in-state],
+// [atomic-calls].
 
 import type { DeadLetter } from '../node/api/dead-letters.ts'
 import { checkList, type ListOperation } from '../testnet/check/linearizability.ts'
 import { ABSENT, brief, type Listed, type Seen, type Tried } from './ledger.ts'
 import { Lives } from './lives.ts'
 
-/** An entry of an actor's agenda, which must still take effect. */
+/** An entry of an actor's task queue, which must still take effect. */
 export interface Owed {
   readonly kind: 'send' | 'alarm'
   /** It is owed as long as none of these ends. */
@@ -101,7 +102,7 @@ export class LedgerHistory {
   }
 
   /**
-   * Reports entries that neither took effect nor are a dead letter, although all agendas are empty, and those with two
+   * Reports entries that neither took effect nor are a dead letter, although all task queues are empty, and those with two
    * letters. The other checks find entries that took effect twice.
    */
   checkOwed(final: ReadonlyMap<string, Listed>, kind: Owed['kind'], letters: readonly DeadLetter[]): void {
@@ -118,7 +119,7 @@ export class LedgerHistory {
       const isKept = own.some(
         ({ method, code }) =>
           method === 'addIfLucky' ||
-          code === 'SET_ASIDE' ||
+          code === 'QUARANTINED' ||
           (code === 'ACTOR_DIED' && this.lives.mayHaveEnded(owed.by)) ||
           (method === 'relay' && code === 'REENTRANT_CALL'),
       )
@@ -152,7 +153,7 @@ export class LedgerHistory {
     }
   }
 
-  /** The sends of one call take effect in their order (outbox S4). */
+  /** The sends of one call take effect in their order [sends-in-order]. */
   #checkParts(key: string, tokens: readonly string[]): void {
     const newest = new Map<string, string>()
     for (const token of tokens) {

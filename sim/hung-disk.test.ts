@@ -19,7 +19,7 @@ function watched(): Promise<Stage> {
 }
 
 test.each(['head', 'other'])(
-  'disk-watch W1: the disk of the %s hangs, and its journals are recovered',
+  '[slow-sync-means-hung]: the disk of the %s hangs, and its journals are recovered',
   async (who) => {
     const on = await watched()
     const { mesh } = on
@@ -72,7 +72,7 @@ test('an operation may stand for many slow syncs', async () => {
   expect(outcomes).toEqual(['done'])
 })
 
-test('disk-watch W2: only reads hang; then every operation fails, and close does not wait', async () => {
+test('[stuck-operation-means-hung]: only reads hang; then every operation fails, and close does not wait', async () => {
   const { time, watch, outcomes, follow, takes } = watching(1)
   const never = () => takes(FOR_EVER)
   const store = watch.around({ length: never, close: never, sync: async () => {} } as unknown as LogStore)
@@ -91,7 +91,7 @@ test('an opening may take long while the disk answers', async () => {
   expect(outcomes).toEqual(['done'])
 })
 
-test('disk-watch W3: time in which the process does not run is not held against the disk', async () => {
+test('[stall-is-no-disk-fault]: time in which the process does not run is not held against the disk', async () => {
   const time = new VirtualClock()
   const clock = new PeerClock(time, (run) => run(), 0)
   const answer = Promise.withResolvers<void>()

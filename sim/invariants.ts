@@ -1,17 +1,20 @@
-// Checks the invariants of docs/internals/protocol.md and the rules of docs/guarantees.md, as far as they are visible from
-// outside. Every message is checked when it is sent, against the present content of the disks.
+// Checks the rules of the protocol, as far as they are visible from outside. Every message is checked when it is sent,
+// against the current content of the disks, and a failure names its rule. assignments.ts checks owners and reports,
+// history.ts the answers to calls, oracle.ts single blocks, and swarm/run-seed.ts the end of a run. Nothing here can see
+// [safe-without-clocks] or [fixed-replica-set].
 //
-//   here: protocol I2 to I7, I9, I11, I12; guarantees R1, R2, R3, R5, R7, R9; leaks
-//   assignments.ts: protocol I8; guarantees R4, G6
-//   history.ts: protocol I1, I10; guarantees R6, R10
-//   oracle.ts: protocol I7 for single blocks; guarantees R5 with `acknowledged`
-//   swarm/run-seed.ts: protocol I13
-//   nowhere: guarantees R8 (test/structure.test.ts: the core has no clock; here wall clocks jump) and
-//     guarantees R11 (no command changes keepers)
+// These rules hold for the mesh as a whole, so no single file enforces them:
+//
+// - [one-actor-history] The acknowledged calls and the read results of an actor form one history, without duplicates.
+// - [one-registry-history] The committed blocks of the registry form one history.
+// - [ack-matches-disk] No replica acknowledges a log that its disk says is sealed, nor more blocks than it has.
+// - [one-owner-at-a-time] An actor gets an owner only when every earlier owner is dead or has released it.
+// - [pointer-never-goes-back] A store's pointer never moves back.
+// - [answers-or-reported] When all faults are over, each actor answers, or a report says why not.
 
 import type { MemoryDisk } from '../checkpoint/store/memory-disk.ts'
 import type { LogKey, PeerId, StoreId } from '../mesh/ids.ts'
-import type { Ballot, Keeper, LogFacts, Pointer } from '../mesh/log-types.ts'
+import type { Ballot, LogHardState, Pointer, Replica } from '../mesh/log-types.ts'
 import { compareBallots } from '../mesh/logs/ballot.ts'
 import type { MeshMessage } from '../mesh/messages.ts'
 import { comparePointers } from '../mesh/pointer.ts'
@@ -49,15 +52,15 @@ export class Invariants {
     })
   }
 
-  /** guarantees R5: a majority has all blocks that the writer considers acknowledged. */
+  /** [commit-by-majority]: a majority has all blocks that the writer considers acknowledged. */
   acknowledged({ id, driver }: SimPeer, journal: LogKey, length: number): void {
     const entry = driver.registry?.journals.get(journal)
     if (!entry) return
-    const { keepers } = entry
-    const holding = keepers.filter((keeper) => this.#holds(keeper, entry, length))
-    if (holding.length < majority(keepers.length))
+    const { replicas } = entry
+    const holding = replicas.filter((replica) => this.#holds(replica, entry, length))
+    if (holding.length < majority(replicas.length))
       this.#fail(
-        `${id}: guarantees R5 ${length} of ${journal.slice(0, 6)} acknowledged, held by ${holding.length}`,
+        `${id}: [commit-by-majority] ${length} of ${journal.slice(0, 6)} acknowledged, held by ${holding.length}`,
       )
   }
 
@@ -102,38 +105,40 @@ export class Invariants {
     from: PeerId,
     disk: MemoryDisk,
     message: MeshMessage & { log: LogKey },
-    facts: LogFacts | undefined,
+    hardState: LogHardState | undefined,
   ): void {
     const written = disk.writtenLogs.get(message.log)?.length ?? 0
     const held = disk.durableLength(message.log)
     const fail = (text: string) =>
       this.#fail(`${from}: ${message.kind} of ${message.log.slice(0, 6)}: ${text}`)
     if (message.kind === 'ack') {
-      if (!facts) fail('protocol I4 its class is not on disk')
-      if (facts?.seal) fail('protocol I4 it is sealed')
-      if (held < message.length) fail(`protocol I4 ${message.length} acknowledged, ${held} on disk`)
+      if (!hardState) fail('[ack-matches-disk] its class is not on disk')
+      if (hardState?.seal) fail('[ack-matches-disk] it is sealed')
+      if (held < message.length) fail(`[ack-matches-disk] ${message.length} acknowledged, ${held} on disk`)
       const lengths = this.#acknowledged.get(message.store) ?? new Map<LogKey, number>()
       this.#acknowledged.set(message.store, lengths)
       lengths.set(message.log, Math.max(message.length, lengths.get(message.log) ?? 0))
     } else if (message.kind === 'confirmed') {
-      if (facts?.seal) fail('protocol I4 it is sealed')
+      if (hardState?.seal) fail('[ack-matches-disk] it is sealed')
     } else if (message.kind === 'held') {
-      if (held < message.length) fail(`protocol I7 ${message.length} claimed, ${held} on disk`)
+      if (held < message.length) fail(`[end-covers-acked] ${message.length} claimed, ${held} on disk`)
     } else if (message.kind === 'sealed') {
-      if (facts?.seal?.length !== (message.owed ?? message.length))
-        fail('protocol I6 the seal is not on disk')
-      if (!atLeast(facts?.promised, message.ballot)) fail('protocol I6 the promise is not on disk')
-      if (message.accepted && !atLeast(facts?.accepted?.ballot, message.accepted.ballot))
-        fail('protocol I6 the acceptance it tells of is not on disk')
+      if (hardState?.seal?.length !== (message.owed ?? message.length))
+        fail('[sync-before-reply] the seal is not on disk')
+      if (!atLeast(hardState?.promised, message.ballot))
+        fail('[sync-before-reply] the promise is not on disk')
+      if (message.accepted && !atLeast(hardState?.accepted?.ballot, message.accepted.ballot))
+        fail('[sync-before-reply] the acceptance it tells of is not on disk')
       const acknowledged = this.#acknowledged.get(message.store)?.get(message.log) ?? 0
-      if (facts?.owed !== undefined && (message.owed ?? message.length) < acknowledged)
-        fail(`promises K13 its damaged copy had ${acknowledged} acknowledged`)
-      if (written < message.length) fail(`protocol I7 sealed at ${message.length}, ${written} on disk`)
+      if (hardState?.owed !== undefined && (message.owed ?? message.length) < acknowledged)
+        fail(`[seal-counts-owed-blocks] its damaged copy had ${acknowledged} acknowledged`)
+      if (written < message.length) fail(`[end-covers-acked] sealed at ${message.length}, ${written} on disk`)
       const filled = message.filled?.length ?? 0
       if (disk.durableLength(message.log) < filled)
-        fail(`promises K4 repaired to ${filled}, which is not on disk`)
+        fail(`[seal-reply-is-stable] repaired to ${filled}, which is not on disk`)
     } else if (message.kind === 'accepted') {
-      if (!atLeast(facts?.accepted?.ballot, message.ballot)) fail('protocol I6 the acceptance is not on disk')
+      if (!atLeast(hardState?.accepted?.ballot, message.ballot))
+        fail('[sync-before-reply] the acceptance is not on disk')
     }
   }
 
@@ -141,26 +146,30 @@ export class Invariants {
     if (!pointer) return
     const before = this.#pointers.get(store)
     if (before && comparePointers(pointer, before) < 0)
-      this.#fail(`${from}: protocol I12 its pointer moved back`)
+      this.#fail(`${from}: [pointer-never-goes-back] its pointer moved back`)
     this.#pointers.set(store, pointer)
   }
 
   #pointer(from: PeerId, pointer: Pointer, stored: Pointer | undefined): void {
     this.#assignments.pointer(from, pointer)
     // A peer sends its pointer to whom it refuses. Without a rescue or a forgotten promise, nothing forks.
-    for (const why of this.#mesh.peers.get(from)!.driver.apart().values())
-      this.#fail(`${from}: apart A1 ${why}`)
+    for (const why of this.#mesh.peers.get(from)!.driver.diverged().values())
+      this.#fail(`${from}: [follow-own-history] ${why}`)
     if (comparePointers(pointer, stored) > 0)
-      this.#fail(`${from}: guarantees R2 it told a pointer it has not stored`)
+      this.#fail(`${from}: [sync-before-reply] it told a pointer it has not stored`)
     if (!pointer.parent) return
     const known = this.#successors.get(pointer.parent.key)
     if (known === undefined) {
       this.#successors.set(pointer.parent.key, pointer.key)
       const of = { key: pointer.key, order: pointer.term }
-      const holding = pointer.keepers.filter((keeper) => !this.#diskOf(keeper) || this.#holds(keeper, of, 1))
-      if (holding.length < majority(pointer.keepers.length))
-        this.#fail(`protocol I5 only ${holding.length} keepers of term ${pointer.term} have its snapshot`)
-    } else if (known !== pointer.key) this.#fail(`protocol I3 two successors of ${pointer.parent.key}`)
+      const holding = pointer.replicas.filter(
+        (replica) => !this.#diskOf(replica) || this.#holds(replica, of, 1),
+      )
+      if (holding.length < majority(pointer.replicas.length))
+        this.#fail(
+          `[snapshot-before-proposal] only ${holding.length} replicas of term ${pointer.term} have its snapshot`,
+        )
+    } else if (known !== pointer.key) this.#fail(`[one-successor] two successors of ${pointer.parent.key}`)
   }
 
   #records(from: PeerId, message: MeshMessage & { kind: 'records' }, pointer: Pointer | undefined): void {
@@ -171,54 +180,54 @@ export class Invariants {
       const before = known[place]
       if (before === block) continue
       if (before && Buffer.compare(before, block) !== 0)
-        this.#fail(`${from}: protocol I2 two blocks at ${message.log}#${place}`)
+        this.#fail(`${from}: [one-registry-history] two blocks at ${message.log}#${place}`)
       known[place] = block
     }
     if (message.commit <= (this.#committed.get(message.log) ?? 0) || pointer?.key !== message.log) return
     this.#committed.set(message.log, message.commit)
     const of = { key: message.log, order: pointer.term }
-    const holding = pointer.keepers.filter(
-      (keeper) => this.#knows(keeper, pointer) && this.#holds(keeper, of, message.commit),
+    const holding = pointer.replicas.filter(
+      (replica) => this.#knows(replica, pointer) && this.#holds(replica, of, message.commit),
     )
-    if (holding.length < majority(pointer.keepers.length))
+    if (holding.length < majority(pointer.replicas.length))
       this.#fail(
-        `${from}: protocol I11, head H1 ${message.commit} blocks of term ${pointer.term} told as committed, ${holding.length} of ${pointer.keepers.length} keepers have them and the pointer`,
+        `${from}: [apply-only-committed], [head-acts-after-commit] ${message.commit} blocks of term ${pointer.term} told as committed, ${holding.length} of ${pointer.replicas.length} replicas have them and the pointer`,
       )
   }
 
   #registry(peer: SimPeer, state: RegistryState): void {
-    for (const { key, keepers, order, status } of state.journals.values()) {
+    for (const { key, replicas, order, status } of state.journals.values()) {
       if (status.kind === 'open' || this.#ended.has(key)) continue
       this.#ended.add(key)
       if (this.#isRetired(key, order)) continue
-      const holding = keepers.filter((keeper) => this.#holds(keeper, { key, order }, status.length))
-      if (holding.length < (status.kind === 'sealed' ? meetsEveryMajority : majority)(keepers.length))
+      const holding = replicas.filter((replica) => this.#holds(replica, { key, order }, status.length))
+      if (holding.length < (status.kind === 'sealed' ? meetsEveryMajority : majority)(replicas.length))
         this.#fail(
-          `${peer.id}: protocol I7 journal ${key.slice(0, 6)} ended at ${status.length}, held by ${holding.length} of ${keepers.length}`,
+          `${peer.id}: [end-covers-acked] journal ${key.slice(0, 6)} ended at ${status.length}, held by ${holding.length} of ${replicas.length}`,
         )
     }
     for (const actor of state.shards.values())
-      for (const source of actor.sources)
-        if (!state.journals.has(source.journal))
-          this.#fail(`${peer.id}: protocol I9 a source of ${actor.key} was retired`)
+      for (const segment of actor.segments)
+        if (!state.journals.has(segment.journal))
+          this.#fail(`${peer.id}: [retire-only-unneeded] a segment of ${actor.key} was retired`)
   }
 
   #holds(
-    keeper: Keeper,
+    replica: Replica,
     { key: log, order }: { readonly key: LogKey; readonly order: number },
     length: number,
   ): boolean {
-    const disk = this.#diskOf(keeper)
+    const disk = this.#diskOf(replica)
     const held = disk?.durableLength(log)
-    const lost = this.#lost.get(keeper.store)?.lengths.get(log)
-    const facts = disk?.durableLog(log)
-    const gone = facts ? facts.retired : order < (disk?.durableJournalFloor ?? 0)
-    const retired = gone && this.#acknowledged.get(keeper.store)?.get(log)
-    return Math.max(held ?? 0, lost ?? 0, facts?.owed ?? 0, retired || 0) >= length
+    const lost = this.#lost.get(replica.store)?.lengths.get(log)
+    const hardState = disk?.durableLog(log)
+    const gone = hardState ? hardState.retired : order < (disk?.durableJournalLowWaterMark ?? 0)
+    const retired = gone && this.#acknowledged.get(replica.store)?.get(log)
+    return Math.max(held ?? 0, lost ?? 0, hardState?.owed ?? 0, retired || 0) >= length
   }
 
-  #knows(keeper: Keeper, pointer: Pointer): boolean {
-    const stored = [this.#diskOf(keeper)?.durablePointer, this.#lost.get(keeper.store)?.pointer]
+  #knows(replica: Replica, pointer: Pointer): boolean {
+    const stored = [this.#diskOf(replica)?.durablePointer, this.#lost.get(replica.store)?.pointer]
     return stored.some((each) => each !== undefined && comparePointers(each, pointer) >= 0)
   }
 
@@ -229,7 +238,7 @@ export class Invariants {
     )
   }
 
-  #diskOf({ peer, store }: Keeper): MemoryDisk | undefined {
+  #diskOf({ peer, store }: Replica): MemoryDisk | undefined {
     const disk = this.#mesh.disks.get(peer)
     return disk?.storeId === store ? disk : undefined
   }
@@ -239,15 +248,15 @@ export class Invariants {
     const leaks: string[] = []
     for (const { id, disk, driver } of this.#mesh.peers.values()) {
       const { pointer, registry } = driver
-      const facts = disk.durableFacts
-      if (!pointer || !registry || !facts) continue
+      const hardState = disk.durableHardState
+      if (!pointer || !registry || !hardState) continue
       const needed = (key: LogKey) =>
         registry.journals.has(key) || key === pointer.key || key === pointer.parent?.key
-      for (const log of Object.values(facts.logs))
+      for (const log of Object.values(hardState.logs))
         if (!log.retired && !needed(log.key) && !isRecent(log, pointer))
           leaks.push(`${id} keeps ${log.class} ${log.key.slice(0, 6)} order ${log.order}`)
       for (const [key, blocks] of disk.writtenLogs)
-        if (!needed(key) && (!facts.logs[key] || facts.logs[key].retired))
+        if (!needed(key) && (!hardState.logs[key] || hardState.logs[key].retired))
           leaks.push(`${id} has ${blocks.length} blocks of ${key.slice(0, 6)} that nobody knows of`)
     }
     return leaks
@@ -258,7 +267,7 @@ export class Invariants {
  * Recent logs are no leaks: registry logs of this term and the last one, and logs first known from a seal of this term,
  * which the next term removes.
  */
-const isRecent = ({ class: of, order, promised }: LogFacts, { term }: Pointer): boolean =>
+const isRecent = ({ class: of, order, promised }: LogHardState, { term }: Pointer): boolean =>
   of === 'registry' ? order >= term - 1 : order < 0 && (promised?.n ?? -1) >= term
 
 const atLeast = (stored: Ballot | undefined, told: Ballot): boolean =>

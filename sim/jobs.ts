@@ -53,12 +53,12 @@ export async function meshWithJobs(peers: number, own: ActorOptions = {}, more: 
   const at: ActorMesh = await meshOf(peers, { types: [Jobs], ...more })
   const ref = (from: PeerId, name: string) => at.runtimes.get(from)!.ref(Jobs, name)
   const done = (from: PeerId, name: string) => at.call<string[]>(from, name, 'done')
-  /** Creates the actor with that home. */
-  const place = async (name: string, home: PeerId): Promise<void> => {
-    await at.mesh.await(at.runtimes.get(home)!.create(Jobs, name))
-    await done(home, name)
-    if (at.home(name) !== home) await at.move(name, home)
-    await done(home, name)
+  /** Creates the actor with that owner. */
+  const place = async (name: string, owner: PeerId): Promise<void> => {
+    await at.mesh.await(at.runtimes.get(owner)!.create(Jobs, name))
+    await done(owner, name)
+    if (at.owner(name) !== owner) await at.move(name, owner)
+    await done(owner, name)
   }
   return { at, ref, done, place, begun, aborted }
 }

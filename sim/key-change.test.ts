@@ -151,7 +151,7 @@ test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))(
   },
 )
 
-test('keys Y2: the change waits for a peer that is away, and can be called off until then', async () => {
+test('[key-change-needs-all]: the change waits for a peer that is away, and can be called off until then', async () => {
   const { at, old, keyed, restart, status } = await stage()
   const [away, ...others] = keyed as [PeerId, ...PeerId[]]
   await at.call(KEYLESS, 'a', 'add', 'kept')
@@ -182,7 +182,7 @@ test('the change does not wait for a peer that was expelled', async () => {
   expect(await at.tokens(KEYLESS, 'a')).toEqual(['kept'])
 })
 
-test('keys Y1, keys Y3: an actor without a home keeps the old key in use, and a peer that lacks a key is refused', async () => {
+test('[peer-has-all-keys], [old-key-until-retired]: an actor without an owner keeps the old key in use, and a peer that lacks a key is refused', async () => {
   class Picky extends Kept {
     static override readonly options = { ...Kept.options, labels: { gpu: 'yes' } }
   }
@@ -197,7 +197,7 @@ test('keys Y1, keys Y3: an actor without a home keeps the old key in use, and a 
   labels = {}
   for (const id of keyed) await restart(id, NEW, old)
   await at.mesh.clock.run(20_000)
-  const detail = expect.stringContaining(`${at.entry('a')!.key} (has no home)`)
+  const detail = expect.stringContaining(`${at.entry('a')!.key} (has no owner)`)
   expect(status()).toEqual({ keyId: NEW.keyId, stage: 'rewriting', actorsLeft: 1, detail })
   labels = { gpu: 'yes' }
   expect((await restart(one, NEW))?.message).toContain(`still needs the old one (id ${old.keyId})`)

@@ -140,15 +140,15 @@ describe('a keyed call with a nested call takes effect once, although its gatewa
     at.mesh.kill(gateway)
     hooks.at = () => {}
     at.onFrame = () => true
-    await at.mesh.start(gateway) // the keepers may need it for a majority
+    await at.mesh.start(gateway) // the replicas may need it for a majority
     const answer = await call(other, kinds[kind], 'order', 'x')
     expect([answer, await call(target, kinds[kind], 'order', 'x')]).toEqual(['2', '2'])
     expect([await tokens('a'), await tokens('b')]).toEqual([['x'], ['x after 1']])
   })
 })
 
-describe('a call that has entered the agenda', () => {
-  test('keyed-calls U4: is finished by the next host before other calls, although nobody repeats it', async () => {
+describe('a call that has entered the task queue', () => {
+  test('[enqueued-call-finishes]: is finished by the next host before other calls, although nobody repeats it', async () => {
     const { at, other, host, gateway, begin, call, hold, reached, tokens } = await stage()
     hold('called')
     void begin(gateway, KEY, 'order', 'x')
@@ -162,23 +162,26 @@ describe('a call that has entered the agenda', () => {
     expect(await call(other, KEY, 'order', 'x')).toBe('2')
   })
 
-  test.each(['aborts', 'times out'])('keyed-calls U4: is finished although its caller %s', async (how) => {
-    const { at, other, gateway, begin, call, end, hold, reached, tokens, steps } = await stage()
-    const goOn = hold('put x after 1')
-    const abort = new AbortController()
-    const first = begin(gateway, { ...KEY, signal: abort.signal, timeoutMs: 1000 }, 'order', 'x')
-    await reached('put x after 1')
-    if (how === 'aborts') abort.abort()
-    expect(await end(first)).toBe(how === 'aborts' ? 'CALL_CANCELLED' : 'CALL_TIMEOUT')
-    await at.mesh.clock.run(7000)
-    goOn()
-    await at.mesh.clock.run(500)
-    expect([await tokens('a'), await tokens('b')]).toEqual([['x'], ['x after 1']])
-    expect(await call(other, KEY, 'order', 'x')).toBe('2')
-    expect(steps).toEqual(['begun', 'put x after 1', 'called'])
-  })
+  test.each(['aborts', 'times out'])(
+    '[enqueued-call-finishes]: is finished although its caller %s',
+    async (how) => {
+      const { at, other, gateway, begin, call, end, hold, reached, tokens, steps } = await stage()
+      const goOn = hold('put x after 1')
+      const abort = new AbortController()
+      const first = begin(gateway, { ...KEY, signal: abort.signal, timeoutMs: 1000 }, 'order', 'x')
+      await reached('put x after 1')
+      if (how === 'aborts') abort.abort()
+      expect(await end(first)).toBe(how === 'aborts' ? 'CALL_CANCELLED' : 'CALL_TIMEOUT')
+      await at.mesh.clock.run(7000)
+      goOn()
+      await at.mesh.clock.run(500)
+      expect([await tokens('a'), await tokens('b')]).toEqual([['x'], ['x after 1']])
+      expect(await call(other, KEY, 'order', 'x')).toBe('2')
+      expect(steps).toEqual(['begun', 'put x after 1', 'called'])
+    },
+  )
 
-  test('keyed-calls U3: calls nobody before that is acknowledged', async () => {
+  test('[enqueue-before-calling-out]: calls nobody before that is acknowledged', async () => {
     const { at, host, begin, steps } = await stage()
     at.mesh.network.fate = (from, _to, message) => (from === host && message.kind === 'append' ? 'lost' : 0)
     void begin(host, KEY, 'order', 'x')
@@ -186,18 +189,19 @@ describe('a call that has entered the agenda', () => {
     expect(steps).toEqual(['begun'])
   })
 
-  test('keyed-calls U3: the targets of its calls forget them, so their records do not grow', async () => {
+  test('[enqueue-before-calling-out]: the targets of its calls forget them, so their records do not grow', async () => {
     const { at, other, call } = await stage()
-    const floors: number[] = []
+    const lowWaterMarks: number[] = []
     at.onFrame = (sent) => {
-      if (isNested(sent) && sent.frame.kind === 'call') floors.push(sent.frame.id.n - sent.frame.floors.all)
+      if (isNested(sent) && sent.frame.kind === 'call')
+        lowWaterMarks.push(sent.frame.id.n - sent.frame.lowWaterMarks.all)
       return true
     }
     for (const token of 'xyz') await call(other, { idempotencyKey: token }, 'order', token)
-    expect(floors).toEqual([0, 0, 0])
+    expect(lowWaterMarks).toEqual([0, 0, 0])
   })
 
-  test('keyed-calls U3: its floor is not above a send that its method has made before', async () => {
+  test('[enqueue-before-calling-out]: its low-water mark is not above a send that its method has made before', async () => {
     const { at, other, call, tokens } = await stage()
     await call(other, KEY, 'sendThenCall', 'x')
     await at.mesh.clock.run(1000)
@@ -205,14 +209,14 @@ describe('a call that has entered the agenda', () => {
   })
 
   test.each(['in place', 'after a move'])(
-    'keyed-calls U6: if its last call timed out, its repeat finds the result of that: %s',
+    '[interrupted-call-keeps-number]: if its last call timed out, its repeat finds the result of that: %s',
     async (where) => {
       const { at, other, host, target, gateway, call, tokens } = await stage()
       at.onFrame = ({ from, to }) => from !== target || to !== host
       expect(await call(gateway, KEY, 'order', 'x', 500)).toBe(THREW)
       at.onFrame = () => true
       if (where === 'after a move') await at.move('a', gateway)
-      await call(other, { idempotencyKey: 'raises the floor' }, 'sendThenCall', 'y')
+      await call(other, { idempotencyKey: 'raises the low-water mark' }, 'sendThenCall', 'y')
       await at.mesh.clock.run(1000)
       expect(await tokens('a')).toEqual([])
       expect(await call(other, KEY, 'order', 'x', 500)).toBe('2')
@@ -220,13 +224,14 @@ describe('a call that has entered the agenda', () => {
     },
   )
 
-  test('keyed-calls U6: if it was interrupted and never repeated, it holds the floor for a day', async () => {
+  test('[interrupted-call-keeps-number]: if it was interrupted and never repeated, it holds the low-water mark for a day', async () => {
     const { at, other, target, call, leap } = await stage()
     at.onFrame = ({ from }) => from !== target
     await call(other, KEY, 'order', 'x', 500)
     const behind: boolean[] = []
     at.onFrame = (sent) => {
-      if (isNested(sent) && sent.frame.kind === 'call') behind.push(sent.frame.floors.all < sent.frame.id.n)
+      if (isNested(sent) && sent.frame.kind === 'call')
+        behind.push(sent.frame.lowWaterMarks.all < sent.frame.id.n)
       return true
     }
     await call(other, { idempotencyKey: 'y' }, 'order', 'y')
@@ -236,7 +241,7 @@ describe('a call that has entered the agenda', () => {
     expect([behind[0], behind.at(-1)]).toEqual([true, false])
   })
 
-  test('keyed-calls U6: if it throws at the next host with nobody to hear it, its repeat makes no new calls', async () => {
+  test('[interrupted-call-keeps-number]: if it throws at the next host with nobody to hear it, its repeat makes no new calls', async () => {
     const { at, other, host, begin, call, hold, hooks, reached, tokens, steps } = await stage()
     hold('called')
     void begin(host, KEY, 'order', 'x')
@@ -251,7 +256,7 @@ describe('a call that has entered the agenda', () => {
   })
 
   test.each(['has aborted', 'has timed out', 'is dead'])(
-    'keyed-calls U6: if it throws when its caller %s, its repeat makes no new calls',
+    '[interrupted-call-keeps-number]: if it throws when its caller %s, its repeat makes no new calls',
     async (how) => {
       const { at, other, gateway, begin, call, hooks, reached, tokens } = await stage()
       const { promise, reject } = Promise.withResolvers<void>()
@@ -269,7 +274,7 @@ describe('a call that has entered the agenda', () => {
     },
   )
 
-  test('keyed-calls U5: if it throws, its own retry gets the error at the next host, and a repeat is a new call', async () => {
+  test('[throw-frees-key]: if it throws, its own retry gets the error at the next host, and a repeat is a new call', async () => {
     const { at, other, host, gateway, begin, call, end, throwOnce, tokens } = await stage()
     throwOnce('called')
     let isAnswered = false
@@ -318,7 +323,7 @@ describe('a key', () => {
     expect(await tokens('a')).toEqual(['x'])
   })
 
-  test('keyed-calls U1: of two calls that wait with it for other arguments, one is refused', async () => {
+  test('[keyed-write-once]: of two calls that wait with it for other arguments, one is refused', async () => {
     const { at, other, gateway, begin, end, hold, reached } = await stage()
     const goOn = hold('put first')
     void begin(other, {}, 'put', 'first')
@@ -330,7 +335,7 @@ describe('a key', () => {
   })
 
   test.each(['returns', 'throws', 'is aborted', 'times out'])(
-    'keyed-calls U2: a repeat joins a running call that %s',
+    '[repeats-share-answer]: a repeat joins a running call that %s',
     async (how) => {
       const { at, other, gateway, begin, end, hooks, reached, steps } = await stage()
       const { promise, resolve, reject } = Promise.withResolvers<void>()
@@ -349,7 +354,7 @@ describe('a key', () => {
     },
   )
 
-  test('keyed-calls U5: is free again after its call threw, but a late copy of that call does not run', async () => {
+  test('[throw-frees-key]: is free again after its call threw, but a late copy of that call does not run', async () => {
     const { at, other, host, gateway, call, throwOnce, tokens } = await stage()
     throwOnce('put x')
     const frames: SentFrame[] = []
@@ -360,7 +365,7 @@ describe('a key', () => {
     expect([await call(other, KEY, 'put', 'y'), await tokens('a')]).toEqual(['2', ['y']])
   })
 
-  test('keyed-calls U1: keeps the result of a call that changed nothing', async () => {
+  test('[keyed-write-once]: keeps the result of a call that changed nothing', async () => {
     const { at, other, host, gateway, call } = await stage()
     expect(await call(gateway, KEY, 'has', 'x')).toBe('false')
     await call(other, {}, 'put', 'x')
@@ -368,7 +373,7 @@ describe('a key', () => {
     expect(await call(other, KEY, 'has', 'x')).toBe('false')
   })
 
-  test('keyed-calls U7: of a read leaves nothing, but what the read calls takes effect once', async () => {
+  test('[keyed-read-stores-nothing]: of a read leaves nothing, but what the read calls takes effect once', async () => {
     const { other, gateway, call, tokens } = await stage()
     for (const from of [gateway, other]) expect(await call(from, KEY, 'look', 'x')).toBe('2')
     await call(other, { idempotencyKey: 'another' }, 'look', 'x')
@@ -392,7 +397,7 @@ describe('a key', () => {
     expect(callIds.map((id) => callIds.indexOf(id))).toEqual([0, 0, 2, 3, 4, 5])
   })
 
-  test('key-table K1: stays through snapshots, passivation, a move, a failover and a restore', async () => {
+  test('[key-commits-with-change]: stays through snapshots, passivation, a move, a failover and a restore', async () => {
     const { at, other, target, gateway, call, steps } = await stage({}, 2000)
     const ref = at.runtimes.get(other)!.ref('Ledger', 'a')
     await call(gateway, KEY, 'put', 'x')
@@ -414,7 +419,7 @@ describe('a key', () => {
     expect(steps).toHaveLength(2)
   })
 
-  test('key-table K1: is lost together with its change under a relaxed checkpoint', async () => {
+  test('[key-commits-with-change]: is lost together with its change under a relaxed checkpoint', async () => {
     const { at, other, host, gateway, call, tokens, steps } = await stage({
       checkpoint: { everyMs: MINUTE_MS },
     })
@@ -428,21 +433,24 @@ describe('a key', () => {
   test.each([
     ['key', KEY, DAY_MS],
     ['session', inSession(1), 15 * MINUTE_MS],
-  ])('key-table K2: a %s lasts for its time, also at a host whose clock is ahead', async (_, how, lifeMs) => {
-    const { at, other, host, call, leap } = await stage()
-    await call(other, how, 'put', 'x')
-    await at.move('a', other)
-    await leap(
-      3 * MINUTE_MS,
-      at.live.filter(({ id }) => id !== host),
-    )
-    await leap(lifeMs - MINUTE_MS)
-    expect(await call(other, how, 'put', 'x')).toBe('2')
-    await leap(5 * MINUTE_MS)
-    expect(await call(other, how, 'put', 'x')).toBe('3')
-  })
+  ])(
+    '[key-expires-by-time]: a %s lasts for its time, also at a host whose clock is ahead',
+    async (_, how, lifeMs) => {
+      const { at, other, host, call, leap } = await stage()
+      await call(other, how, 'put', 'x')
+      await at.move('a', other)
+      await leap(
+        3 * MINUTE_MS,
+        at.live.filter(({ id }) => id !== host),
+      )
+      await leap(lifeMs - MINUTE_MS)
+      expect(await call(other, how, 'put', 'x')).toBe('2')
+      await leap(5 * MINUTE_MS)
+      expect(await call(other, how, 'put', 'x')).toBe('3')
+    },
+  )
 
-  test('key-table K2: a full actor refuses new ones until old ones expire, and goes on with all else', async () => {
+  test('[key-expires-by-time]: a full actor refuses new ones until old ones expire, and goes on with all else', async () => {
     const { at, other, host, begin, call, leap } = await stage()
     await call(other, inSession(1), 'put', 'x')
     for (let from = 1; from < MAX_LINES; from += 1111) {
@@ -485,7 +493,7 @@ describe('a key', () => {
 })
 
 describe('a session', () => {
-  test('key-table K3: keeps results and errors until its floor has passed them, and never runs those calls again', async () => {
+  test('[session-confirms-answers]: keeps results and errors until its low-water mark has passed them, and never runs those calls again', async () => {
     const { at, other, host, gateway, call, throwOnce, tokens } = await stage()
     throwOnce('put y')
     const both = async (from: PeerId) => [
@@ -525,7 +533,7 @@ describe('a session', () => {
   )
 })
 
-describe('outgoing-call C15: a keyed call whose peer is cut off and replaced', () => {
+describe('[keyed-call-survives-fencing]: a keyed call whose peer is cut off and replaced', () => {
   /** The cut begins while the method runs. */
   async function cutOff(caller: 'gateway' | 'host' | 'other', how: CallOptions, method = 'order') {
     const made = await stage()

@@ -84,7 +84,7 @@ export class Ledger extends Actor<LedgerState> {
     this.state.tokens.push(`${token}.b`)
     return { ...this.#seen(), other }
   }
-  /** Reports the present state to another ledger, so that state must never be lost (guarantees G5). */
+  /** Reports the present state to another ledger, so that state must never be lost [output-gate]. */
   async mirror(token: string, type: string, name: string): Promise<Seen> {
     const { life, tokens } = this.state
     const base = JSON.stringify([this.context.key, life, tokens.length, brief(tokens.at(-1) ?? '')])
@@ -170,7 +170,7 @@ export class Ledger extends Actor<LedgerState> {
 
 /** A ledger with five copies, and so with other journals than a plain one. */
 export class WideLedger extends Ledger {
-  static override readonly options: ActorOptions = { ...Ledger.options, keepers: 5 }
+  static override readonly options: ActorOptions = { ...Ledger.options, replicas: 5 }
 }
 
 /** A ledger on every peer. */

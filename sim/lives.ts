@@ -1,12 +1,13 @@
-// Checks to which life an answer belongs if names are deleted or stopped, and created again (ADR 0052, guarantees G1).
-// A life begins with each first state. It may stay provisional: reads and calls that throw see it, and it ends unasked.
+// Checks to which life an answer belongs if names are deleted or stopped, and created again (ADR 0052,
+// [no-acknowledged-call-is-lost]). A life begins with each first state. It may stay provisional: reads and calls that
+// throw see it, and it ends unasked.
 //
 //  1. Each life of a ledger, as its state names it, belongs to one incarnation at its hosts, and a later life to a
 //     higher one. A second life in one incarnation would have lost acknowledged calls.
 //  2. No more actors of a name have ended than somebody has asked for.
 //  3. After the answer to a deletion, nobody sees a life that was seen before the request, or by the deleting call.
 //  4. A read finds no actor only before the first one or between two.
-//  5. No host starts a name that is only read ([only-creators-create]).
+//  5. No host starts a name that is only read [only-creators-create].
 //  6. A stopped name stays stopped, unless somebody has asked to free it.
 
 import type { ActorKey } from '../mesh/ids.ts'

@@ -18,13 +18,13 @@ const losses = [
     'a journal that loses its majority is left behind: its host goes on in a fresh one, and may die then',
     false,
   ],
-  ['a journal whose keepers come back with empty disks is left behind: what its host has is not lost', true],
+  ['a journal whose replicas come back with empty disks is left behind: what its host has is not lost', true],
 ] as const
 test.each(losses)('%s', async (_title, comeBack) => {
   const runtimes = new Map<PeerId, Runtime>()
   const mesh: SimMesh = new SimMesh({
     seed: 11,
-    abilities: (id) => runtimes.get(id)!.abilities,
+    capabilities: (id) => runtimes.get(id)!.capabilities,
     onStart: (peer) => {
       invariants.watch(peer)
       const { id, driver, store, clock } = peer
@@ -43,17 +43,17 @@ test.each(losses)('%s', async (_title, comeBack) => {
   expect(await mesh.await(call(ids[0]!))).toBe(1)
   const registry = () => mesh.peers.get(ids[0]!)!.driver.registry!
   const actor = [...registry().shards.values()][0]!
-  const journal = [...registry().journals.values()].find(({ boot }) => boot === actor.home)!
-  const host = journal.keepers.find(({ peer }) => actor.home!.startsWith(peer))!.peer
-  const keepers = journal.keepers.map(({ peer }) => peer).filter((peer) => peer !== host)
-  expect(keepers).toHaveLength(2)
-  const survivor = ids.find((id) => id !== host && !keepers.includes(id))!
-  for (const keeper of keepers) {
-    invariants.remember(mesh.disks.get(keeper)!)
-    if (comeBack) mesh.wipe(keeper)
-    else mesh.kill(keeper)
+  const journal = [...registry().journals.values()].find(({ boot }) => boot === actor.owner)!
+  const host = journal.replicas.find(({ peer }) => actor.owner!.startsWith(peer))!.peer
+  const replicas = journal.replicas.map(({ peer }) => peer).filter((peer) => peer !== host)
+  expect(replicas).toHaveLength(2)
+  const survivor = ids.find((id) => id !== host && !replicas.includes(id))!
+  for (const replica of replicas) {
+    invariants.remember(mesh.disks.get(replica)!)
+    if (comeBack) mesh.wipe(replica)
+    else mesh.kill(replica)
   }
-  if (comeBack) for (const keeper of keepers) await mesh.start(keeper)
+  if (comeBack) for (const replica of replicas) await mesh.start(replica)
   expect(await mesh.await(call(survivor), 90_000)).toBe(2)
   await mesh.until('the journal without a majority is closed', () => {
     const state = mesh.peers.get(survivor)!.driver.registry!

@@ -16,7 +16,7 @@ async function counted(peers: number) {
   return { mesh: at.mesh, machines }
 }
 
-test('M1 a change must be on two disks, and a longer text does not stand for it', async () => {
+test('[answered-on-two-disks] a change must be on two disks, and a longer text does not stand for it', async () => {
   const { mesh, machines } = await counted(3)
   mesh.wipe(C)
   machines.answered('token 12')
@@ -27,7 +27,7 @@ test('M1 a change must be on two disks, and a longer text does not stand for it'
   expect(machines.broken).toEqual([expect.stringContaining('[]'), expect.stringContaining(`[${A}]`)])
 })
 
-test('M1 a disk counts with what it had synced before its files were cut, and with nothing else', async () => {
+test('[answered-on-two-disks] a disk counts with what it had synced before its files were cut, and with nothing else', async () => {
   const { mesh, machines } = await counted(3)
   machines.cuts(B)
   for (const id of [B, C]) mesh.wipe(id)
@@ -35,7 +35,7 @@ test('M1 a disk counts with what it had synced before its files were cut, and wi
   expect(machines.broken).toEqual([expect.stringContaining('token 13')])
 })
 
-test('M2 a machine that has lost its disk is the one to spare, until the mesh is whole again', async () => {
+test('[serves-without-minority] a machine that has lost its disk is the one to spare, until the mesh is whole again', async () => {
   const { mesh, machines } = await counted(3)
   const spare = () => [A, B, C].filter((id) => machines.canSpare([id]))
   expect([spare(), machines.canSpare([A, B])]).toEqual([[A, B, C], false])

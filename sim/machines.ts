@@ -1,24 +1,24 @@
-// Counts machines, as a user does. The other checks compare a log with its keepers of the moment, so they cannot see that
-// there are too few of these. This one asks for keepers only to learn that the mesh has become whole.
+// Counts machines, as a user does. The other checks compare a log with its replicas of the moment, so they cannot see that
+// there are too few of these. This one asks for replicas only to learn that the mesh has become whole.
 //
-//  M1 Once a mesh has been whole with three copies, every answered change is synced on two disks; with five, on three.
-//     The check searches the disks for the bytes of the change. A lost disk counts with what it had, until the mesh is
-//     whole again.
-//  M2 From then on it serves without a person while one machine is missing; with five copies, two. A machine that has
-//     lost its disk counts as missing until the mesh is whole again. sequences/run.ts, swarm/run-seed.ts and
-//     availability.ts check that.
+// - [answered-on-two-disks] Once a mesh has been whole with three copies, every answered change is synced on two disks;
+//   with five, on three. The check searches the disks for the bytes of the change. A lost disk counts with what it had,
+//   until the mesh is whole again.
+// - [serves-without-minority] From then on it serves without a person while one machine is missing; with five copies,
+//   two. A machine that has lost its disk counts as missing until the mesh is whole again. sequences/run.ts,
+//   swarm/run-seed.ts and availability.ts check that.
 
 import { decode, encode } from '../checkpoint/records/codec.ts'
 import type { DiskImage, MemoryBlock, MemoryDisk } from '../checkpoint/store/memory-disk.ts'
 import type { PeerId } from '../mesh/ids.ts'
-import type { Keeper, Pointer } from '../mesh/log-types.ts'
+import type { Pointer, Replica } from '../mesh/log-types.ts'
 import { majority } from '../mesh/quorum.ts'
 import type { RegistryBlock } from '../mesh/registry/blocks.ts'
 import type { SimMesh } from '../testnet/in-process/mesh.ts'
 import type { Invariants } from './invariants.ts'
 
 interface KeptSet {
-  readonly keepers: readonly Keeper[]
+  readonly replicas: readonly Replica[]
 }
 
 const LOOK_EVERY_MS = 100
@@ -48,7 +48,7 @@ export class Machines {
     look()
   }
 
-  /** Whether the mesh must serve without these machines (M2). */
+  /** Whether the mesh must serve without these machines [serves-without-minority]. */
   canSpare(missing: readonly PeerId[]): boolean {
     const { size } = new Set([...missing, ...this.#lost.keys()])
     return this.#wasWhole && size <= this.#copies - majority(this.#copies)
@@ -69,7 +69,7 @@ export class Machines {
     this.#wasWhole = false
   }
 
-  /** A call that stored this text has been answered, now or earlier (M1). */
+  /** A call that stored this text has been answered, now or earlier [answered-on-two-disks]. */
   answered(text: string): void {
     if (!this.#wasWhole) return
     const bytes = encode(text)
@@ -82,7 +82,9 @@ export class Machines {
     })
     if (holders.length >= majority(this.#copies) || this.broken.length >= 20) return
     const at = this.#mesh.clock.now.toFixed(1)
-    this.broken.push(`${at} machines M1 ${text} was answered, and is only on the disks of [${holders}]`)
+    this.broken.push(
+      `${at} [answered-on-two-disks] ${text} was answered, and is only on the disks of [${holders}]`,
+    )
   }
 
   /** Every member runs, and every log that exists or is decided has all its copies on their disks. */
@@ -91,8 +93,9 @@ export class Machines {
     const drivers = [...peers.values()].map(({ driver }) => driver)
     const { pointer, registry } = drivers.find(({ isHead }) => isHead) ?? {}
     if (!pointer || !registry) return false
-    const isThere = ({ peer, store }: Keeper): boolean => peers.get(peer)?.disk.storeId === store
-    const isKept = ({ keepers }: KeptSet): boolean => keepers.length >= this.#copies && keepers.every(isThere)
+    const isThere = ({ peer, store }: Replica): boolean => peers.get(peer)?.disk.storeId === store
+    const isKept = ({ replicas }: KeptSet): boolean =>
+      replicas.length >= this.#copies && replicas.every(isThere)
     return (
       drivers.every((driver) => driver.admitted && driver.pointer?.key === pointer.key) &&
       [...registry.peers.values()].every((entry) => isThere(entry) && !entry.removed) &&
@@ -103,7 +106,7 @@ export class Machines {
 }
 
 /**
- * Sets of keepers that are on some disk, or on their way there, and may still be committed: journals opened in
+ * Sets of replicas that are on some disk, or on their way there, and may still be committed: journals opened in
  * blocks from `committed` on, and accepted successors.
  */
 function decidedSets({ peers }: SimMesh, { key: log }: Pointer, committed: number): KeptSet[] {

@@ -3,7 +3,7 @@ import type { PeerId } from '../mesh/ids.ts'
 import type { JournalClass } from '../mesh/log-types.ts'
 import { SimMesh } from '../testnet/in-process/mesh.ts'
 
-const three: JournalClass = { keepers: 3 }
+const three: JournalClass = { replicas: 3 }
 
 async function started(size: number, seed: number): Promise<{ mesh: SimMesh; ids: PeerId[] }> {
   const mesh = new SimMesh({ seed })
@@ -12,10 +12,10 @@ async function started(size: number, seed: number): Promise<{ mesh: SimMesh; ids
   await mesh.until('everybody is admitted', () =>
     [...mesh.peers.values()].every(({ driver }) => driver.admitted),
   )
-  const keepers = size >= 5 ? 5 : size >= 3 ? 3 : 1
+  const replicas = size >= 5 ? 5 : size >= 3 ? 3 : 1
   await mesh.until('the registry is kept', () =>
     [...mesh.peers.values()].every(
-      ({ driver }) => driver.pointer?.keepers.length === keepers && driver.registry !== undefined,
+      ({ driver }) => driver.pointer?.replicas.length === replicas && driver.registry !== undefined,
     ),
   )
   return { mesh, ids }
@@ -24,7 +24,7 @@ async function started(size: number, seed: number): Promise<{ mesh: SimMesh; ids
 const heads = (mesh: SimMesh) =>
   [...mesh.peers.values()].filter(({ driver }) => driver.isHead).map(({ id }) => id)
 
-test('five peers find each other, one head, five registry keepers', async () => {
+test('five peers find each other, one head, five registry replicas', async () => {
   const { mesh, ids } = await started(5, 1)
   await mesh.until('one head', () => heads(mesh).length === 1)
   expect(heads(mesh)).toEqual([ids[0]])
@@ -104,7 +104,7 @@ test('a peer that has left is no longer searched for, once it is forgotten', asy
   const { mesh, ids } = await started(4, 8)
   await mesh.clock.run(3000)
   const gone = ids[3]!
-  const stored = () => ids.slice(0, 3).map((id) => mesh.disks.get(id)!.durableFacts!.peers[gone])
+  const stored = () => ids.slice(0, 3).map((id) => mesh.disks.get(id)!.durableHardState!.peers[gone])
   expect(stored().every((addresses) => addresses!.length > 0)).toBe(true)
   expect(await mesh.await(mesh.peers.get(gone)!.driver.leave())).toBe(true)
   mesh.kill(gone)
@@ -121,7 +121,7 @@ test('a leave in good order passes the registry on', async () => {
   expect(await mesh.await(driver.leave())).toBe(true)
   mesh.kill(ids[0]!)
   await mesh.until('a new head', () => heads(mesh).length === 1 && heads(mesh)[0] === ids[1])
-  expect(mesh.peers.get(ids[1]!)!.driver.pointer?.keepers).toHaveLength(5)
+  expect(mesh.peers.get(ids[1]!)!.driver.pointer?.replicas).toHaveLength(5)
 })
 
 test('peers leave one after the other, each within a second, the head as well', async () => {
@@ -142,7 +142,7 @@ test('peers leave one after the other, each within a second, the head as well', 
   }
 })
 
-test('leaving L1: a peer that has to leave before its admission leaves like an admitted one', async () => {
+test('[commit-before-departure]: a peer that has to leave before its admission leaves like an admitted one', async () => {
   const { mesh, ids } = await started(3, 10)
   const late = mesh.name(7)
   const { driver } = await mesh.start(late)
@@ -153,7 +153,7 @@ test('leaving L1: a peer that has to leave before its admission leaves like an a
 })
 
 test.each([2, 3, 5])(
-  'leaving L2: all leave at once: within seconds, and together they are the mesh, %i peers',
+  '[last-replicas-wait]: all leave at once: within seconds, and together they are the mesh, %i peers',
   async (size) => {
     const { mesh, ids } = await started(size, 11)
     const journals = await mesh.await(
@@ -196,7 +196,7 @@ test('the last peer that leaves keeps the mesh on its disk, and the others wait 
   await mesh.until('both are back', () => [...mesh.peers.values()].every(({ driver }) => driver.admitted))
 })
 
-test('journals J1: a host gets no journal that the registry has refused', async () => {
+test('[no-append-before-open]: a host gets no journal that the registry has refused', async () => {
   const { mesh, ids } = await started(3, 2)
   const opening = mesh.peers.get(ids[1]!)!.driver.journal({ ...three, labels: { zone: 'nowhere' } })
   expect(await mesh.await(opening.then(() => 'opened', String))).toContain(

@@ -10,7 +10,7 @@ export class Oracle {
   readonly acknowledged = new Map<LogKey, number>()
   readonly ended = new Map<LogKey, number>()
   readonly wrong: string[] = []
-  /** Journals that may lose data, because their hosts and a majority of their keepers have lost unsynced writes. */
+  /** Journals that may lose data, because their hosts and a majority of their replicas have lost unsynced writes. */
   readonly excused = new Set<LogKey>()
   /** The last acknowledged write of each peer's present process. */
   readonly lastWrite = new Map<SimPeer, number>()

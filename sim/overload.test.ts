@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest'
 import { nameOfActor, type PeerId } from '../mesh/ids.ts'
 import type { MeshMessage } from '../mesh/messages.ts'
-import { START, Trials } from '../node/actors/activation/trials.ts'
+import { PoisonChecks, START } from '../node/actors/activation/poison-checks.ts'
 import { PeerClock, VirtualClock } from '../testnet/in-process/clock.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf, watch } from './actor-stage.ts'
@@ -13,7 +13,7 @@ const LARGE = 'x'.repeat(100_000)
 const BEHIND_MS = 8000
 const FEW = 6
 
-describe('outgoing-call C7: 1,000 calls wait for one host', () => {
+describe('[retries-take-turns]: 1,000 calls wait for one host', () => {
   async function crowd() {
     const at = await meshOf(5)
     const [caller, host, other] = at.others(at.head) as [PeerId, PeerId, PeerId]
@@ -59,7 +59,7 @@ describe('outgoing-call C7: 1,000 calls wait for one host', () => {
       return true
     }
     at.mesh.peers.get(caller)!.driver.onRegistry(() => {
-      if (at.home('busy', caller) !== host) at.mesh.clock.set(0, () => void at.send(caller, 'busy', 'size'))
+      if (at.owner('busy', caller) !== host) at.mesh.clock.set(0, () => void at.send(caller, 'busy', 'size'))
     })
     await at.mesh.await(calls, 2500)
     expect(arrived.length).toBeGreaterThan(1000)
@@ -88,7 +88,7 @@ test.each(['dead', 'restarted'])('a head with many actors recovers a %s peer wit
   expect(seals).toBeGreaterThan(0)
 })
 
-describe('outgoing-call C7', () => {
+describe('[retries-take-turns]', () => {
   async function placed() {
     const at = await meshOf(4)
     const [caller, host] = at.others(at.head) as [PeerId, PeerId]
@@ -127,7 +127,7 @@ describe('outgoing-call C7', () => {
   })
 })
 
-test('trials B1: a record that was late, but is committed, lets no later work begin without its own', async () => {
+test('[blame-only-running-work]: a record that was late, but is committed, lets no later work begin without its own', async () => {
   const time = new VirtualClock()
   const entry = { key: 'T/a', epoch: 2, crashes: 1 } as never
   let [takesMs, committed] = [1500, 0]
@@ -136,17 +136,21 @@ test('trials B1: a record that was late, but is committed, lets no later work be
     if (kind === 'trying') committed++
   }
   const mesh = { command, registry: { shards: { of: () => entry } } }
-  const trials = new Trials({ clock: new PeerClock(time, (run) => run(), 0), boot: 'p/1', mesh } as never)
-  trials.expect(entry, () => START)
+  const poisonChecks = new PoisonChecks({
+    clock: new PeerClock(time, (run) => run(), 0),
+    boot: 'p/1',
+    mesh,
+  } as never)
+  poisonChecks.expect(entry, () => START)
   await time.run(2000)
   takesMs = 10
-  await trials.begin(entry, START)
-  const call = watch(trials.begin(entry, { method: 'poison', args: '' }))
+  await poisonChecks.begin(entry, START)
+  const call = watch(poisonChecks.begin(entry, { method: 'poison', args: '' }))
   await time.run(100, () => call.settled)
   expect(committed).toBe(2)
 })
 
-describe('large-messages L1: a large message without an answer is repeated only a few times', () => {
+describe('[large-resends-back-off]: a large message without an answer is repeated only a few times', () => {
   /** Loses and counts the messages that fit. */
   function losing(at: ActorMesh, fits: (message: MeshMessage, to: PeerId) => boolean): { copies: number } {
     const lost = { copies: 0 }
@@ -154,44 +158,44 @@ describe('large-messages L1: a large message without an answer is repeated only 
     return lost
   }
 
-  async function keeperBehind() {
+  async function replicaBehind() {
     const at = await meshOf(3)
-    const [host, keeper] = at.others(at.head) as [PeerId, PeerId]
+    const [host, replica] = at.others(at.head) as [PeerId, PeerId]
     await at.place('a', host, 'first')
     await at.mesh.clock.run(1000)
     const { key } = at.journals('a').at(-1)!
     const isBlocks = (message: MeshMessage): boolean =>
       message.kind === 'append' && message.log === key && message.proofs.length > 0
-    const lost = losing(at, (message, to) => to === keeper && isBlocks(message))
+    const lost = losing(at, (message, to) => to === replica && isBlocks(message))
     await at.call(host, 'a', 'add', LARGE)
     await at.mesh.clock.run(BEHIND_MS)
-    return { at, host, keeper, lost }
+    return { at, host, replica, lost }
   }
 
-  test('blocks for a keeper', async () => {
-    expect((await keeperBehind()).lost.copies).toBeLessThanOrEqual(FEW)
+  test('blocks for a replica', async () => {
+    expect((await replicaBehind()).lost.copies).toBeLessThanOrEqual(FEW)
   })
 
-  test('large-messages L2: blocks that are lost again after a new link are repeated soon', async () => {
-    const { at, host, keeper, lost } = await keeperBehind()
+  test('[new-link-resets-backoff]: blocks that are lost again after a new link are repeated soon', async () => {
+    const { at, host, replica, lost } = await replicaBehind()
     lost.copies = 0
-    at.mesh.network.reset(host, keeper)
+    at.mesh.network.reset(host, replica)
     await at.mesh.clock.run(1500)
     expect(lost.copies).toBeGreaterThanOrEqual(2)
   })
 
   test('a small block does not wait for the pauses of a catch-up that is over', async () => {
     const at = await meshOf(3)
-    const [host, keeper] = at.others(at.head) as [PeerId, PeerId]
+    const [host, replica] = at.others(at.head) as [PeerId, PeerId]
     await at.place('a', host, 'first')
-    at.split([host], [keeper])
-    at.mesh.network.reset(host, keeper)
+    at.split([host], [replica])
+    at.mesh.network.reset(host, replica)
     for (let n = 0; n < 4; n++) await at.call(host, 'a', 'add', `${n}`.repeat(700_000))
     at.mesh.network.heal()
     await at.mesh.clock.run(200)
     const { key } = at.journals('a').at(-1)!
     let copies = 0
-    losing(at, (sent, to) => sent.kind === 'append' && sent.log === key && (to !== keeper || ++copies === 1))
+    losing(at, (sent, to) => sent.kind === 'append' && sent.log === key && (to !== replica || ++copies === 1))
     await at.mesh.await(at.send(host, 'a', 'add', ['small']), 1000)
   })
 
@@ -205,7 +209,7 @@ describe('large-messages L1: a large message without an answer is repeated only 
       const name = nameOfActor(alike[0]!)
       await at.tokens(at.head, name)
       const { epoch } = at.entry(name)!
-      const { driver } = at.mesh.peers.get(at.home(name))!
+      const { driver } = at.mesh.peers.get(at.owner(name))!
       const notices = alike.map((actor) => ({
         actor,
         epoch,
@@ -218,7 +222,7 @@ describe('large-messages L1: a large message without an answer is repeated only 
     }
   }
 
-  test('a newcomer gets a large registry with its first question', async () => {
+  test('a newcomer gets a large registry with its first request', async () => {
     const at = await meshOf(3)
     await enlargeRegistry(at, 25)
     for (const n of [3, 4]) {
@@ -231,7 +235,7 @@ describe('large-messages L1: a large message without an answer is repeated only 
   test.each([
     ['follow', 'records'],
     ['fetch', 'fetched'],
-  ] as const)('the answer to %s', async (question, answer) => {
+  ] as const)('the answer to %s', async (request, answer) => {
     const at = await meshOf(3)
     const { driver } = at.mesh.peers.get(at.head)!
     await enlargeRegistry(at, 1)
@@ -240,7 +244,7 @@ describe('large-messages L1: a large message without an answer is repeated only 
     const log = driver.pointer!.key
     for (let ms = 0; ms < BEHIND_MS; ms += 250) {
       driver.message(asker.id, asker.driver.boot, {
-        kind: question,
+        kind: request,
         log,
         from: 0,
         upTo: 1000,
@@ -269,7 +273,7 @@ describe('large-messages L1: a large message without an answer is repeated only 
     expect(await at.mesh.await(done, 5000)).toEqual({ ok: true })
   })
 
-  test('large-messages L2: a new link ends the pause of a command', async () => {
+  test('[new-link-resets-backoff]: a new link ends the pause of a command', async () => {
     const { at, driver, lost, done } = await commandBehind()
     const copies = lost.copies
     await at.mesh.until('a long pause begins', () => lost.copies > copies)

@@ -1,4 +1,4 @@
-// Directed scenarios of placement: conditions for homes, waiting actors, and moves to better homes.
+// Directed scenarios of placement: conditions for owners, waiting actors, and moves to better owners.
 
 import { expect, test } from 'vitest'
 import { actorKey, type PeerId } from '../mesh/ids.ts'
@@ -13,7 +13,7 @@ class GpuLedger extends Ledger {
 }
 class PinnedLedger extends Ledger {
   static readonly actorName = 'Ledger'
-  static override readonly options = { ...Ledger.options, home: 'head' as const }
+  static override readonly options = { ...Ledger.options, owner: 'head' as const }
 }
 class LonelyLedger extends Ledger {
   static readonly actorName = 'Ledger'
@@ -31,7 +31,7 @@ const withGpu =
     indexes.includes(index(id)) ? { resources: { gpu: 1 } } : {}
 const northernNewcomer = (id: PeerId) => (index(id) === 9 ? { labels: { zone: 'north' } } : {})
 const why = (at: ActorMesh, name: string, peer: PeerId): string =>
-  at.mesh.peers.get(peer)!.driver.whyNoHome(at.key(name))
+  at.mesh.peers.get(peer)!.driver.whyNoOwner(at.key(name))
 /** Numbers of actors per peer. */
 const loads = (at: ActorMesh): number[] =>
   at.live.map(({ driver }) => at.registry().shards.at(driver.boot).load)
@@ -40,11 +40,11 @@ test('the host with the only gpu dies: its actor waits and says for what, and co
   const at = await meshOf(4, { types: [GpuLedger, WideLedger], describe: withGpu(1, 9) })
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.call(zero, 'a', 'add', 'a1')
-  expect(at.home('a')).toBe(one)
+  expect(at.owner('a')).toBe(one)
   const boot = at.boot(one)
   at.mesh.kill(one)
   await at.recovered(boot)
-  expect(at.entry('a')).toMatchObject({ home: null, status: { kind: 'running' } })
+  expect(at.entry('a')).toMatchObject({ owner: null, status: { kind: 'running' } })
   for (const peer of at.others(one)) {
     await at.mesh.until(`${peer} knows`, () => why(at, 'a', peer) !== '')
     expect(why(at, 'a', peer)).toMatch(/^needs gpu=1: peer-\d\d offers none, /)
@@ -55,7 +55,7 @@ test('the host with the only gpu dies: its actor waits and says for what, and co
   const patient = at.send(two, 'a', 'add', ['a2'])
   await at.mesh.start(at.mesh.name(9))
   expect(((await at.mesh.await(patient, 90_000)) as Seen).size).toBe(2)
-  expect(at.home('a')).toBe(at.mesh.name(9))
+  expect(at.owner('a')).toBe(at.mesh.name(9))
   expect(await at.tokens(zero, 'a')).toEqual(['a1', 'a2'])
 })
 
@@ -67,7 +67,7 @@ test('a waiting actor gets the resources that another one frees', async () => {
   const seen = watch(waiting)
   await at.mesh.until('it waits', () => at.entry('b') !== undefined)
   await at.mesh.clock.run(3000)
-  expect([seen.settled, at.entry('b')!.home]).toEqual([false, null])
+  expect([seen.settled, at.entry('b')!.owner]).toEqual([false, null])
   expect(why(at, 'b', two)).toBe(
     'needs gpu=1: peer-01 has 0 of 1 left, peer-00 offers none, peer-02 offers none',
   )
@@ -75,7 +75,7 @@ test('a waiting actor gets the resources that another one frees', async () => {
   expect(((await at.mesh.await(waiting)) as Seen).size).toBe(1)
 })
 
-test('apply A6: many simultaneous creations never exceed the room, and stops make room for as many', async () => {
+test('[registry-checks-placement]: many simultaneous creations never exceed the room, and stops make room for as many', async () => {
   const describe = () => ({ resources: { gpu: 2 } })
   const at = await meshOf(3, { types: [GpuLedger, WideLedger], describe })
   const names = Array.from({ length: 10 }, (_, n) => `a${n}`)
@@ -83,13 +83,13 @@ test('apply A6: many simultaneous creations never exceed the room, and stops mak
   calls.forEach(watch)
   await at.mesh.until('all are known', () => names.every((name) => at.entry(name)))
   await at.mesh.clock.run(2000)
-  const homeless = () => names.filter((name) => at.entry(name)!.home === null)
-  expect(homeless().length).toBe(4)
-  const lucky = names.filter((name) => !homeless().includes(name))
+  const unassigned = () => names.filter((name) => at.entry(name)!.owner === null)
+  expect(unassigned().length).toBe(4)
+  const lucky = names.filter((name) => !unassigned().includes(name))
   for (const name of lucky.slice(0, 4))
     await at.mesh.await(at.runtimes.get(at.ids[0]!)!.delete('Ledger', name, { keepName: true }))
   await at.mesh.await(Promise.allSettled(calls), 90_000)
-  expect(homeless()).toEqual([])
+  expect(unassigned()).toEqual([])
   expect(at.live.map(({ driver }) => at.registry().shards.at(driver.boot).resources.gpu)).toEqual([2, 2, 2])
 })
 
@@ -102,12 +102,12 @@ test('[vacant-shard-holds-nothing] any peer keeps the tombstone of a daemon, but
   const boot = at.boot(one)
   at.mesh.kill(one)
   await at.recovered(boot)
-  expect(shard()).toMatchObject({ vacancy: 'vacant', home: expect.any(String) })
+  expect(shard()).toMatchObject({ vacancy: 'vacant', owner: expect.any(String) })
   const created = runtime.create('DaemonLedger', one)
-  await at.mesh.until('it waits for its peer', () => shard().home === null)
+  await at.mesh.until('it waits for its peer', () => shard().owner === null)
   await at.mesh.start(one)
   await at.mesh.await(created)
-  expect(shard().home).toBe(at.boot(one))
+  expect(shard().owner).toBe(at.boot(one))
 })
 
 test('types that must be apart never share a peer, whichever comes first', async () => {
@@ -115,28 +115,28 @@ test('types that must be apart never share a peer, whichever comes first', async
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.call(zero, 'a', 'add', 'a1')
   for (const name of ['wide-1', 'wide-2', 'wide-3']) await at.call(zero, name, 'add', 'x')
-  const alone = at.home('a')
-  for (const name of ['wide-1', 'wide-2', 'wide-3']) expect(at.home(name)).not.toBe(alone)
+  const alone = at.owner('a')
+  for (const name of ['wide-1', 'wide-2', 'wide-3']) expect(at.owner(name)).not.toBe(alone)
   for (const name of ['b', 'c']) await at.call(one, name, 'add', 'x')
-  expect([at.home('b'), at.home('c')]).toEqual([alone, alone])
+  expect([at.owner('b'), at.owner('c')]).toEqual([alone, alone])
   await expect(at.move('a', at.others(alone)[0]!)).rejects.toThrow('a is at')
-  expect(at.home('a')).toBe(alone)
+  expect(at.owner('a')).toBe(alone)
 })
 
 test('the head changes, by a loss and by a hand-over: the pinned actor follows with its state', async () => {
   const at = await meshOf(5, { types: [PinnedLedger, WideLedger], settings: { rebalanceMoves: 0 } })
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.call(two, 'a', 'add', 'a1')
-  expect(at.home('a')).toBe(zero)
+  expect(at.owner('a')).toBe(zero)
   const boot = at.boot(zero)
   at.mesh.kill(zero)
   await at.mesh.until('there is another head', () => at.live.some(({ driver }) => driver.isHead))
   await at.recovered(boot)
   await at.call(two, 'a', 'add', 'a2')
-  expect([at.head, at.home('a')]).toEqual([one, one])
+  expect([at.head, at.owner('a')]).toEqual([one, one])
   await at.mesh.start(zero)
   await at.mesh.until('the head is handed over', () => at.mesh.peers.get(zero)!.driver.isHead)
-  await at.mesh.until('it followed', () => at.home('a', zero) === zero)
+  await at.mesh.until('it followed', () => at.owner('a', zero) === zero)
   await at.call(two, 'a', 'add', 'a3')
   expect(await at.tokens(one, 'a')).toEqual(['a1', 'a2', 'a3'])
 })
@@ -148,7 +148,7 @@ test('a pinned actor that is moved elsewhere returns to the head', async () => {
   const { key: shard, epoch } = at.entry('a')!
   await at.mesh.await(at.mesh.peers.get(zero)!.driver.command({ kind: 'move', shard, epoch, to: one }))
   await at.mesh.until('it has moved', () => at.entry('a')!.epoch > epoch)
-  expect(at.home('a')).toBe(zero)
+  expect(at.owner('a')).toBe(zero)
 })
 
 test('a new peer gets its share of actors under load: each call takes effect once, and then moves end', async () => {
@@ -198,7 +198,7 @@ test('only a few actors move at a time: four begin, and more a second later', as
   })
   const newcomer = at.mesh.name(9)
   await at.mesh.start(newcomer)
-  await at.mesh.until('all are in the north', () => names.every((name) => at.home(name) === newcomer))
+  await at.mesh.until('all are in the north', () => names.every((name) => at.owner(name) === newcomer))
   expect([begun.size, most]).toEqual([14, 4])
   const times = [...begun.values()].sort((a, b) => a - b)
   times.forEach((time, n) => {
@@ -207,7 +207,7 @@ test('only a few actors move at a time: four begin, and more a second later', as
   })
 })
 
-test('balancer B5: an actor with a long call is not rebalanced until that ends; others are moved first', async () => {
+test('[moves-are-suggestions]: an actor with a long call is not rebalanced until that ends; others are moved first', async () => {
   const work = Promise.withResolvers<void>()
   class BusyLedger extends Ledger {
     static readonly actorName = 'Ledger'
@@ -220,14 +220,14 @@ test('balancer B5: an actor with a long call is not rebalanced until that ends; 
   const names = Array.from({ length: 20 }, (_, n) => `a${n}`)
   await at.mesh.await(Promise.all(names.map((name) => at.send(at.ids[0]!, name, 'add', ['x']))))
   const busy = names.slice(0, 16)
-  const homes = (): PeerId[] => busy.map((name) => at.home(name))
-  const before = homes()
+  const owners = (): PeerId[] => busy.map((name) => at.owner(name))
+  const before = owners()
   const works = busy.map((name) => at.send(at.ids[0]!, name, 'work', ['worked']))
   await at.mesh.clock.run(1000)
   const newcomer = at.mesh.name(9)
   await at.mesh.start(newcomer)
   await at.mesh.clock.run(40_000)
-  expect(homes()).toEqual(before)
+  expect(owners()).toEqual(before)
   for (const name of busy) expect(at.entry(name)!.status).toEqual({ kind: 'running' })
   expect(loads(at).at(-1)).toBeGreaterThanOrEqual(1)
   work.resolve()
@@ -244,11 +244,11 @@ test('with rebalanceMoves: 0, a new peer gets no running actors', async () => {
   expect(loads(at)[2]).toBe(0)
 })
 
-test('an actor moves to a new peer with a preferred label, but balancer B4 not while a lost peer is being recovered', async () => {
+test('an actor moves to a new peer with a preferred label, but [recover-before-balancing] not while a lost peer is being recovered', async () => {
   const at = await meshOf(5, { types: [NorthernLedger, WideLedger], describe: northernNewcomer })
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.call(zero, 'a', 'add', 'a1')
-  const victim = at.home('a') === one ? two : one
+  const victim = at.owner('a') === one ? two : one
   await at.place('wide-b', victim, 'b1')
   const boot = at.boot(victim)
   // The head does not hear that a journal is sealed.
@@ -262,6 +262,6 @@ test('an actor moves to a new peer with a preferred label, but balancer B4 not w
   expect([at.entry('a')!.epoch, at.registry().boots.get(boot)?.status]).toEqual([epoch, 'live'])
   at.mesh.network.fate = undefined
   await at.recovered(boot)
-  await at.mesh.until('it has moved north', () => at.home('a') === at.mesh.name(9))
+  await at.mesh.until('it has moved north', () => at.owner('a') === at.mesh.name(9))
   expect(await at.tokens(zero, 'a')).toEqual(['a1'])
 })

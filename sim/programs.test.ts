@@ -1,5 +1,6 @@
-// Runs random programs of calls in simulated meshes, whose hosts, heads and keepers are killed meanwhile, and on plain
-// objects in memory. All answers and the final states must be the same (guarantees G1, G3, G4).
+// Runs random programs of calls in simulated meshes, whose hosts, heads and replicas are killed meanwhile, and on plain
+// objects in memory. All answers and the final states must be the same [no-acknowledged-call-is-lost],
+// [exactly-once-in-state], [atomic-calls].
 
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
@@ -115,7 +116,7 @@ class Model {
   }
 }
 
-const VICTIMS = ['host', 'head', 'keeper'] as const
+const VICTIMS = ['host', 'head', 'replica'] as const
 
 interface Step {
   readonly actor: (typeof NAMES)[number]
@@ -200,12 +201,12 @@ class Program {
   #victim(actor: string, who: (typeof VICTIMS)[number]): PeerId | undefined {
     const head = this.#at.live.find(({ driver }) => driver.isHead)?.id
     if (who === 'head' || head === undefined) return head
-    if (this.#at.entry(actor)?.home == null) return undefined
-    if (who === 'host') return this.#at.home(actor)
+    if (this.#at.entry(actor)?.owner == null) return undefined
+    if (who === 'host') return this.#at.owner(actor)
     return this.#at
       .journals(actor)
       .at(-1)
-      ?.keepers.find(({ peer }) => peer !== this.#at.home(actor))?.peer
+      ?.replicas.find(({ peer }) => peer !== this.#at.owner(actor))?.peer
   }
 
   async #healed(): Promise<void> {
@@ -215,11 +216,11 @@ class Program {
     this.#down = undefined
     await mesh.start(id, false)
     await mesh.until(
-      'everybody is admitted, and every actor has a home',
+      'everybody is admitted, and every actor has an owner',
       () =>
         this.#at.live.every(({ driver }) => driver.admitted) &&
         this.#at.live.some(({ driver }) => driver.isHead) &&
-        NAMES.every((name) => this.#at.live.every(({ id: at }) => this.#at.entry(name, at)?.home != null)),
+        NAMES.every((name) => this.#at.live.every(({ id: at }) => this.#at.entry(name, at)?.owner != null)),
     )
   }
 
@@ -233,9 +234,9 @@ class Program {
     const from = this.#alive(0)
     const held = async (name: string): Promise<Held> =>
       (await this.#at.call(from, name, 'held')) as unknown as Held
-    for (const name of NAMES) await held(name) // an agenda continues once its actor is read
+    for (const name of NAMES) await held(name) // a task queue continues once its actor is read
     await mesh.until('everything is sent', () =>
-      this.#at.live.every(({ id }) => runtimes.get(id)!.agenda.sends === 0),
+      this.#at.live.every(({ id }) => runtimes.get(id)!.taskQueue.sends === 0),
     )
     for (const [name, model] of this.#models) {
       const { values, inbox } = await held(name)
@@ -259,7 +260,7 @@ async function outcomeOf(call: Promise<unknown>): Promise<unknown> {
   }
 }
 
-test('guarantees G1, G3, G4: random programs of calls with kills of hosts, heads and keepers give the answers and states of plain objects', {
+test('[no-acknowledged-call-is-lost], [exactly-once-in-state], [atomic-calls]: random programs of calls with kills of hosts, heads and replicas give the answers and states of plain objects', {
   timeout: 300_000,
 }, async () => {
   const numRuns = Number(process.env['PROGRAMS'] ?? 12)

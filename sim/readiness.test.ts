@@ -25,15 +25,15 @@ async function readyMesh(size: number, maxCopies = 5) {
   return { at, ids, whyNotReady, whyNotServing, ready }
 }
 
-test('readiness D1: a kill counts before anybody has noticed it, also where copies are to spare', async () => {
+test('[readiness-is-fresh]: a kill counts before anybody has noticed it, also where copies are to spare', async () => {
   const { at, ids, whyNotReady } = await readyMesh(7)
   const { driver } = at.live[0]!
-  const keepers = at.journals('a').flatMap((journal) => journal.keepers.map(({ peer }) => peer))
-  at.mesh.freeze(ids.findLast((id) => !keepers.includes(id) && id !== driver.head())!)
+  const replicas = at.journals('a').flatMap((journal) => journal.replicas.map(({ peer }) => peer))
+  at.mesh.freeze(ids.findLast((id) => !replicas.includes(id) && id !== driver.head())!)
   expect(await whyNotReady()).toEqual(expect.stringMatching(/does not answer|is lost/))
 })
 
-test('readiness D1: a peer that gets no news of the registry is not ready', async () => {
+test('[readiness-is-fresh]: a peer that gets no news of the registry is not ready', async () => {
   const { at, ids, whyNotReady } = await readyMesh(3)
   const { driver } = at.live.find((peer) => peer.driver.isHead)!
   const stale = ids.find((id) => id !== driver.self)
@@ -42,24 +42,29 @@ test('readiness D1: a peer that gets no news of the registry is not ready', asyn
   expect(await whyNotReady(stale)).toEqual(expect.stringMatching(/no head answers/))
 })
 
-test.each(['a journal', 'the registry'])('readiness D2: one block of %s is missing', async (log) => {
-  const { at, ids, whyNotReady, whyNotServing, ready } = await readyMesh(3)
-  const { driver } = at.live[0]!
-  at.mesh.network.fate = (_from, to, message) =>
-    to === ids[2] && message.kind === 'append' && (message.class === 'registry') === (log === 'the registry')
-      ? 'lost'
-      : 0
-  await at.call(ids[0], 'a', 'add', 'second')
-  await at.mesh.await(driver.command({ kind: 'noop' }))
-  expect(await whyNotReady()).toEqual(expect.stringMatching(/peer-02 is behind/))
-  expect(await whyNotServing(ids[2])).toEqual(expect.stringMatching(/peer-02 is behind/))
-  expect(risksOf(driver)).toEqual([])
-  at.mesh.network.fate = undefined
-  await ready()
-  expect(await whyNotServing(ids[2])).toBeUndefined()
-})
+test.each(['a journal', 'the registry'])(
+  '[count-complete-replicas]: one block of %s is missing',
+  async (log) => {
+    const { at, ids, whyNotReady, whyNotServing, ready } = await readyMesh(3)
+    const { driver } = at.live[0]!
+    at.mesh.network.fate = (_from, to, message) =>
+      to === ids[2] &&
+      message.kind === 'append' &&
+      (message.class === 'registry') === (log === 'the registry')
+        ? 'lost'
+        : 0
+    await at.call(ids[0], 'a', 'add', 'second')
+    await at.mesh.await(driver.command({ kind: 'noop' }))
+    expect(await whyNotReady()).toEqual(expect.stringMatching(/peer-02 is behind/))
+    expect(await whyNotServing(ids[2])).toEqual(expect.stringMatching(/peer-02 is behind/))
+    expect(risksOf(driver)).toEqual([])
+    at.mesh.network.fate = undefined
+    await ready()
+    expect(await whyNotServing(ids[2])).toBeUndefined()
+  },
+)
 
-test('readiness D3: two peers of three are not ready, but go on serving, or begin to', async () => {
+test('[risk-stops-no-serving]: two peers of three are not ready, but go on serving, or begin to', async () => {
   const { at, ids, whyNotReady, whyNotServing } = await readyMesh(3)
   at.mesh.freeze(ids[2])
   expect(await whyNotServing()).toBeUndefined()
@@ -69,20 +74,23 @@ test('readiness D3: two peers of three are not ready, but go on serving, or begi
   expect(await whyNotServing(ids[1])).toBeUndefined()
 })
 
-test.each([0, 1])('readiness D4: the last peer of three serves only when another is back (%i)', async (n) => {
-  const { at, ids, whyNotServing, ready } = await readyMesh(3)
-  await ready(ids[n])
-  for (const id of at.others(ids[n]!)) at.mesh.kill(id)
-  expect(await whyNotServing(ids[n])).toEqual(expect.stringMatching(/no head answers/))
-  await at.mesh.start(ids[2])
-  expect(await at.tokens(ids[n]!, 'a')).toEqual(['first'])
-  expect(await whyNotServing(ids[n])).toBeUndefined()
-})
+test.each([0, 1])(
+  '[serving-needs-head]: the last peer of three serves only when another is back (%i)',
+  async (n) => {
+    const { at, ids, whyNotServing, ready } = await readyMesh(3)
+    await ready(ids[n])
+    for (const id of at.others(ids[n]!)) at.mesh.kill(id)
+    expect(await whyNotServing(ids[n])).toEqual(expect.stringMatching(/no head answers/))
+    await at.mesh.start(ids[2])
+    expect(await at.tokens(ids[n]!, 'a')).toEqual(['first'])
+    expect(await whyNotServing(ids[n])).toBeUndefined()
+  },
+)
 
-test('readiness D4: a head is not enough while most actors wait for lost keepers', async () => {
+test('[serving-needs-head]: a head is not enough while most actors wait for lost replicas', async () => {
   const { at, ids, whyNotServing, ready } = await readyMesh(7)
   await at.place('a', ids[3], 'second')
-  const lost = [ids[3], at.keepers('a').find((id) => id !== ids[3])!]
+  const lost = [ids[3], at.replicas('a').find((id) => id !== ids[3])!]
   const asked = at.others(...lost)[0]!
   await ready(asked)
   for (const id of lost) at.mesh.kill(id)

@@ -1,4 +1,4 @@
-// Directed scenarios of the recovery of a lost boot: reports of keepers, missing blocks, and a host that is still
+// Directed scenarios of the recovery of a lost boot: reports of replicas, missing blocks, and a host that is still
 // alive.
 
 import { expect, test } from 'vitest'
@@ -18,49 +18,49 @@ const isDead = (on: Stage, { boot }: JournalEntry): boolean =>
     ({ driver }) => driver.isHead && driver.registry?.boots.get(boot)?.status === 'dead',
   )
 
-test('forgetSeal: a keeper that restarts still refuses what it sealed', async () => {
+test('forgetSeal: a replica that restarts still refuses what it sealed', async () => {
   const on = await stage(21, 5)
   const host = on.ids[3]!
   const journal = openJournal(on, host)
-  const keeper = journal.keepers.map(({ peer }) => peer).find((peer) => peer !== host && peer !== on.head)!
+  const replica = journal.replicas.map(({ peer }) => peer).find((peer) => peer !== host && peer !== on.head)!
   on.mesh.freeze(host)
   let restarted = false
   on.mesh.network.fate = (from, to, message) => {
     const { kind } = message
-    // The recovery does not end, so the journal stays in use, and the keeper is not asked again.
+    // The recovery does not end, so the journal stays in use, and the replica is not asked again.
     if (kind === 'sealed' && message.log === journal.key) return 'lost'
-    if (restarted && kind === 'seal' && to === keeper) return 'lost'
+    if (restarted && kind === 'seal' && to === replica) return 'lost'
     // No peer that knows of the replacement reaches the host.
-    return to === host && (from !== keeper || ['records', 'pointer'].includes(kind)) ? 'lost' : 0
+    return to === host && (from !== replica || ['records', 'pointer'].includes(kind)) ? 'lost' : 0
   }
-  const sealed = () => on.mesh.disks.get(keeper)!.durableLog(journal.key)?.seal !== undefined
-  await on.mesh.until('the keeper sealed it', sealed)
-  on.mesh.kill(keeper)
+  const sealed = () => on.mesh.disks.get(replica)!.durableLog(journal.key)?.seal !== undefined
+  await on.mesh.until('the replica sealed it', sealed)
+  on.mesh.kill(replica)
   restarted = true
-  await on.start(keeper)
+  await on.start(replica)
   const answers: string[] = []
   on.seen.push((from, to, message) => {
     const isAnswer = message.kind === 'logSealed' || message.kind === 'ack'
-    if (from === keeper && to === host && isAnswer && message.log === journal.key) answers.push(message.kind)
+    if (from === replica && to === host && isAnswer && message.log === journal.key) answers.push(message.kind)
   })
   on.mesh.thaw(host)
-  await on.mesh.until('the keeper answers', () => answers.length > 0)
+  await on.mesh.until('the replica answers', () => answers.length > 0)
   expect(answers[0]).toBe('logSealed')
   on.sound()
   await on.whole()
 })
 
 const losses = [
-  ['a keeper whose power failed has all that it acknowledged', 'power'],
-  ['unknownCounts: a keeper that lost its disk does not speak for what was on it', 'disk'],
+  ['a replica whose power failed has all that it acknowledged', 'power'],
+  ['unknownCounts: a replica that lost its disk does not speak for what was on it', 'disk'],
 ] as const
 for (const [title, loss] of losses)
   test(title, async () => {
     const on = await stage(22, 5)
     const host = on.ids[3]!
     const journal = openJournal(on, host)
-    const [first, second] = journal.keepers.map(({ peer }) => peer).filter((peer) => peer !== host)
-    // One keeper falls behind, so the host and the other keeper alone have the blocks that are acknowledged now.
+    const [first, second] = journal.replicas.map(({ peer }) => peer).filter((peer) => peer !== host)
+    // One replica falls behind, so the host and the other replica alone have the blocks that are acknowledged now.
     on.mesh.network.fate = (_from, to, message) =>
       to === second && message.kind === 'append' && message.log === journal.key ? 'lost' : 0
     await on.mesh.clock.run(300)
@@ -77,24 +77,24 @@ for (const [title, loss] of losses)
     expect(on.oracle.ended.get(journal.key)).toBeGreaterThanOrEqual(acknowledged)
   })
 
-test('only-one-keeper-has-the-tail-and-dies-in-repair: nobody waits for unacknowledged blocks', async () => {
+test('only-one-replica-has-the-tail-and-dies-in-repair: nobody waits for unacknowledged blocks', async () => {
   // Chance decides whether others are asked for the last blocks, or the head counted enough copies without them. Four
   // cases are enough.
   for (const seed of [31, 33, 37, 38]) {
-    const on = await stage(seed, 7, { keepers: 5 })
+    const on = await stage(seed, 7, { replicas: 5 })
     const host = on.ids[5]!
     const { boot } = on.driver(host)
     const journal = [...on.registry.journals.values()].find(
-      (each) => each.boot === boot && each.status.kind === 'open' && each.keepers.length === 5,
+      (each) => each.boot === boot && each.status.kind === 'open' && each.replicas.length === 5,
     )!
-    const registryKeepers = on.driver(on.head).pointer!.keepers.map(({ peer }) => peer)
-    const others = journal.keepers.map(({ peer }) => peer).filter((peer) => peer !== host)
-    const tail = others.find((peer) => peer !== on.head && !registryKeepers.includes(peer)) ?? others.at(-1)!
+    const registryReplicas = on.driver(on.head).pointer!.replicas.map(({ peer }) => peer)
+    const others = journal.replicas.map(({ peer }) => peer).filter((peer) => peer !== host)
+    const tail = others.find((peer) => peer !== on.head && !registryReplicas.includes(peer)) ?? others.at(-1)!
     on.mesh.network.fate = (_from, to, message) =>
       to !== tail && message.kind === 'append' && message.log === journal.key ? 'lost' : 0
     await on.mesh.clock.run(200)
     on.mesh.kill(host)
-    // It answers before the last of the others, so all keepers must get the blocks that it alone has.
+    // It answers before the last of the others, so all replicas must get the blocks that it alone has.
     const late = others.filter((peer) => peer !== tail && peer !== on.head).at(-1)
     on.mesh.network.fate = (from, _to, { kind }) => (kind === 'sealed' && from === late ? 300 : 0)
     let died = false
@@ -111,16 +111,16 @@ test('only-one-keeper-has-the-tail-and-dies-in-repair: nobody waits for unacknow
   }
 })
 
-test('keeper K8 oldDiskAfterAnother: an old disk that returns after an empty one has no vote', async () => {
+test('[admitted-before-voting] oldDiskAfterAnother: an old disk that returns after an empty one has no vote', async () => {
   const on = await stage(23, 5)
   const host = on.ids[3]!
   const journal = openJournal(on, host)
-  const [first, second] = journal.keepers.map(({ peer }) => peer).filter((peer) => peer !== host)
+  const [first, second] = journal.replicas.map(({ peer }) => peer).filter((peer) => peer !== host)
   const image = on.mesh.disks.get(first!)!.image()
   on.mesh.kill(first!)
   await on.start(first!)
   await on.mesh.until('it is back', () => on.driver(first!).admitted)
-  // One keeper falls behind, so the host and the other keeper alone have the blocks that are acknowledged now.
+  // One replica falls behind, so the host and the other replica alone have the blocks that are acknowledged now.
   on.mesh.network.fate = (_from, to, message) =>
     to === second && message.kind === 'append' && message.log === journal.key ? 'lost' : 0
   await on.mesh.clock.run(300)
@@ -133,7 +133,7 @@ test('keeper K8 oldDiskAfterAnother: an old disk that returns after an empty one
   on.mesh.disks.get(first!)!.restore(image)
   await on.start(first!)
   await on.whole()
-  expect(on.mesh.disks.get(first!)!.storeId).not.toBe(image.facts?.storeId)
+  expect(on.mesh.disks.get(first!)!.storeId).not.toBe(image.hardState?.storeId)
   expect(on.oracle.ended.get(journal.key)).toBeGreaterThanOrEqual(acknowledged)
 })
 

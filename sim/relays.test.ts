@@ -10,19 +10,19 @@ const unlink = (on: Stage, a: PeerId, b: PeerId): void => {
   on.mesh.network.cut(b, a)
 }
 
-/** A host that is not the head, the other keepers of its journal, and all peers that are neither. */
+/** A host that is not the head, the other replicas of its journal, and all peers that are neither. */
 function journalOfOther(on: Stage) {
   const { head } = on
   const journal = [...on.registry.journals.values()].find(
-    ({ boot, status, keepers }) =>
+    ({ boot, status, replicas }) =>
       status.kind === 'open' &&
       peerOfBoot(boot) !== head &&
-      keepers.length === 3 &&
-      keepers.every(({ peer }) => peer !== head),
+      replicas.length === 3 &&
+      replicas.every(({ peer }) => peer !== head),
   )!
   const host = peerOfBoot(journal.boot)
-  const keepers = journal.keepers.map(({ peer }) => peer).filter((peer) => peer !== host)
-  return { journal, host, keepers: keepers as [PeerId, PeerId] }
+  const replicas = journal.replicas.map(({ peer }) => peer).filter((peer) => peer !== host)
+  return { journal, host, replicas: replicas as [PeerId, PeerId] }
 }
 
 const isRecovered = (on: Stage, boot: string) => () =>
@@ -32,23 +32,23 @@ const isRecovered = (on: Stage, boot: string) => () =>
       [...driver.registry!.boots.values()].some((each) => each.boot === boot && each.status === 'dead'),
   )
 
-test('a keeper without a link to the head is still sealed and repaired', async () => {
+test('a replica without a link to the head is still sealed and repaired', async () => {
   const on = await stage(31, 5)
-  const { journal, host, keepers } = journalOfOther(on)
-  unlink(on, on.head, keepers[0])
+  const { journal, host, replicas } = journalOfOther(on)
+  unlink(on, on.head, replicas[0])
   await on.mesh.clock.run(6000)
   on.mesh.kill(host)
   await on.mesh.until('the boot is recovered', isRecovered(on, journal.boot), 5000)
   await on.whole()
 })
 
-test('keepers without any link to the head are sealed and repaired with a limited number of requests', async () => {
+test('replicas without any link to the head are sealed and repaired with a limited number of requests', async () => {
   const on = await stage(35, 7)
-  const { journal, host, keepers } = journalOfOther(on)
-  for (const keeper of keepers) unlink(on, on.head, keeper)
+  const { journal, host, replicas } = journalOfOther(on)
+  for (const replica of replicas) unlink(on, on.head, replica)
   await on.mesh.clock.run(3000)
   on.mesh.network.fate = (_from, to, message) =>
-    message.kind === 'append' && message.log === journal.key && to === keepers[0] ? 'lost' : 0
+    message.kind === 'append' && message.log === journal.key && to === replicas[0] ? 'lost' : 0
   await on.mesh.clock.run(500)
   let asked = 0
   on.seen.push((from, _to, { kind }) => {
@@ -60,10 +60,10 @@ test('keepers without any link to the head are sealed and repaired with a limite
   await on.whole()
 })
 
-test('a keeper gets missing blocks from one without a link to it', async () => {
+test('a replica gets missing blocks from one without a link to it', async () => {
   const on = await stage(32, 5)
-  const { journal, host, keepers } = journalOfOther(on)
-  const [behind, whole] = keepers
+  const { journal, host, replicas } = journalOfOther(on)
+  const [behind, whole] = replicas
   unlink(on, behind, whole)
   await on.mesh.clock.run(3000)
   on.mesh.network.fate = (_from, to, message) =>
@@ -106,31 +106,31 @@ test('a peer that can only be reached through others gets no new tasks', async (
   await on.mesh.clock.run(20_000)
   const newest = [...on.registry.journals.values()].filter(({ boot }) => boot === on.driver(near).boot)
   expect(newest.length).toBeGreaterThan(0)
-  for (const { keepers } of newest) expect(keepers.map(({ peer }) => peer)).not.toContain(far)
+  for (const { replicas } of newest) expect(replicas.map(({ peer }) => peer)).not.toContain(far)
   expect(on.driver(head).pointer!.term).toBeGreaterThanOrEqual(term)
   expect(on.head).toBe(head)
   await on.whole()
 })
 
-test('a host without a link to the head replaces a lost keeper', async () => {
+test('a host without a link to the head replaces a lost replica', async () => {
   const on = await stage(38, 6)
-  const { host, keepers } = journalOfOther(on)
+  const { host, replicas } = journalOfOther(on)
   unlink(on, on.head, host)
   await on.mesh.clock.run(3000)
-  on.mesh.kill(keepers[0])
+  on.mesh.kill(replicas[0])
   const isKept = () => {
     const open = [...on.registry.journals.values()].filter(
       ({ boot, status }) => status.kind === 'open' && peerOfBoot(boot) === host,
     )
     return open.some(
-      ({ keepers: now }) => now.length === 3 && now.every(({ peer }) => on.mesh.peers.has(peer)),
+      ({ replicas: now }) => now.length === 3 && now.every(({ peer }) => on.mesh.peers.has(peer)),
     )
   }
-  await on.mesh.until('its newest journal has three keepers that live', isKept, 10_000)
+  await on.mesh.until('its newest journal has three replicas that live', isKept, 10_000)
   await on.whole()
 })
 
-test('a peer that hears nothing of the head tries to replace it, and keepers that hear the head refuse', async () => {
+test('a peer that hears nothing of the head tries to replace it, and replicas that hear the head refuse', async () => {
   const on = await stage(36, 5)
   const { head } = on
   const far = on.ids.find((id) => id !== head)!
@@ -146,7 +146,7 @@ test('a peer that hears nothing of the head tries to replace it, and keepers tha
   await on.whole()
 })
 
-test('follower F4: a head that only one peer hears is replaced, whatever that peer reports', async () => {
+test('[round-proves-head]: a head that only one peer hears is replaced, whatever that peer reports', async () => {
   const on = await stage(37, 5)
   const { head } = on
   const [near, ...rest] = on.ids.filter((id) => id !== head) as [PeerId, ...PeerId[]]
@@ -156,7 +156,7 @@ test('follower F4: a head that only one peer hears is replaced, whatever that pe
   await on.whole()
 })
 
-test('relays L2: relayed messages of an earlier boot have no effect', async () => {
+test('[relay-names-sender]: relayed messages of an earlier boot have no effect', async () => {
   const on = await stage(35, 5)
   const { head } = on
   const joiner = on.mesh.name(9)

@@ -79,26 +79,29 @@ test.each([
   ['killed', Asking],
   ['killed in its thread', AskingInThread],
   ['cut off', Asking],
-])('outgoing-call C14: the call of a run that was %s does not follow its target', async (how, type) => {
-  const { at, zero, three, held, kill, expectNoEffect } = await stage('answer', type)
-  const call = at.send(zero, 'asking', 'ask')
-  await at.mesh.until('the first run has asked', () => held.length > 0)
-  if (how === 'cut off') at.split([three], at.others(three))
-  else kill()
-  expect(await at.mesh.await(call, 90_000)).toBe(false)
-  await expectNoEffect()
-})
+])(
+  '[abandoned-run-stops-calling]: the call of a run that was %s does not follow its target',
+  async (how, type) => {
+    const { at, zero, three, held, kill, expectNoEffect } = await stage('answer', type)
+    const call = at.send(zero, 'asking', 'ask')
+    await at.mesh.until('the first run has asked', () => held.length > 0)
+    if (how === 'cut off') at.split([three], at.others(three))
+    else kill()
+    expect(await at.mesh.await(call, 90_000)).toBe(false)
+    await expectNoEffect()
+  },
+)
 
 test.each([
   ['a step', Asking],
   ['a step in a thread', AskingInThread],
-])('outgoing-call C14: nor does the call of a failed attempt of %s', async (_, type) => {
+])('[abandoned-run-stops-calling]: nor does the call of a failed attempt of %s', async (_, type) => {
   const { askInStep, expectNoEffect } = await stage('answer', type)
   await askInStep('throws')
   await expectNoEffect()
 })
 
-test('outgoing-call C14: nor does the call of an interrupted run with a key', async () => {
+test('[abandoned-run-stops-calling]: nor does the call of an interrupted run with a key', async () => {
   const { at, zero, expectNoEffect } = await stage('answer')
   const call = () =>
     at.mesh.await(at.runtimes.get(zero)!.call('Ledger', 'asking', 'askAndRead', [], { idempotencyKey: 'k' }))
@@ -111,7 +114,7 @@ test('outgoing-call C14: nor does the call of an interrupted run with a key', as
 })
 
 test.each<Failing>(['throws', 'takes too long'])(
-  'live-actor L4: the call of an attempt that %s does not run after that of the next attempt',
+  '[cache-unwritten-answers]: the call of an attempt that %s does not run after that of the next attempt',
   async (first) => {
     const { at, one, held, askInStep, expectNoEffect } = await stage('call')
     await askInStep(first)
@@ -122,7 +125,7 @@ test.each<Failing>(['throws', 'takes too long'])(
   },
 )
 
-test('outgoing-call C11: a second run that cannot reach its target does not hear that nothing was executed', async () => {
+test('[refusal-covers-one-frame]: a second run that cannot reach its target does not hear that nothing was executed', async () => {
   const { at, zero, one, held, kill } = await stage('answer')
   const call = at.send(zero, 'asking', 'pay')
   await at.mesh.until('the first run has paid', () => held.length > 0)

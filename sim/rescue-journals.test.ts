@@ -20,7 +20,7 @@ async function stage(options: ActorMeshOptions) {
     on.mesh.network.fate = undefined
     const disk = on.mesh.disks.get(last)!
     const image = disk.image()
-    if (copied) disk.restore({ ...image, facts: { ...image.facts!, copied } })
+    if (copied) disk.restore({ ...image, hardState: { ...image.hardState!, copied } })
     await on.mesh.start(last)
     const result = await on.mesh.await(driver().rescue(true))
     if (!result.ok) throw new Error(result.detail)
@@ -67,7 +67,7 @@ test.each([
     await on.mesh.await(on.runtimes.get(first)!.delete('Ledger', 'again'))
     written.delete('again')
     for (const [round, to] of [second, first, last, second].entries()) {
-      if (on.home('moves') !== to) await on.move('moves', to)
+      if (on.owner('moves') !== to) await on.move('moves', to)
       for (const name of ['stays', 'moves', 'again', `new-${round}`, 'wide-of-a-new-type'])
         await add(name, `${round}`)
     }
@@ -95,7 +95,7 @@ test('an actor of which the remaining disk has nothing is reported as lost', asy
   await on.place('a', first, 'paid')
   await rescue()
   expect(new Set(outcomes('a'))).toEqual(new Set(['lost']))
-  expect(on.entry('a', last)!.sources).toEqual([])
+  expect(on.entry('a', last)!.segments).toEqual([])
 })
 
 test('a copy of the last disk can be rescued, and one that is torn says what to do first', async () => {

@@ -12,8 +12,8 @@ import { commands } from './waits.ts'
 const driver = (on: ActorMesh, id: PeerId) => on.mesh.peers.get(id)!.driver
 const rescue = (on: ActorMesh, at: PeerId, acceptLoss = true): Promise<RescueResult> =>
   on.mesh.await(driver(on, at).rescue(acceptLoss))
-const keepersOfRegistry = (on: ActorMesh): PeerId[] =>
-  driver(on, on.live[0]!.id).pointer!.keepers.map(({ peer }) => peer)
+const replicasOfRegistry = (on: ActorMesh): PeerId[] =>
+  driver(on, on.live[0]!.id).pointer!.replicas.map(({ peer }) => peer)
 
 /** Every running peer is admitted in the same generation, and no recovery is waiting. */
 const settled = (on: ActorMesh, generation: number) =>
@@ -28,12 +28,12 @@ const settled = (on: ActorMesh, generation: number) =>
     ),
   )
 
-/** Seven peers with one actor each. Two of the registry's five keepers remain. */
+/** Seven peers with one actor each. Two of the registry's five replicas remain. */
 async function withoutMajority(seed: number) {
   const on = await ActorMesh.of(7, { seed })
   const names = on.ids.map((_, index) => `actor-${index}`)
   for (const [index, name] of names.entries()) await on.place(name, on.ids[index]!, 'before')
-  const lost = keepersOfRegistry(on).slice(0, 3)
+  const lost = replicasOfRegistry(on).slice(0, 3)
   for (const id of lost) on.mesh.kill(id)
   await on.mesh.clock.run(8000)
   return { on, names, lost }
@@ -89,25 +89,25 @@ describe('mesh rescue', () => {
     await on.mesh.clock.run(8000)
     const onDisk = driver(on, last)
       .rescue(true)
-      .then(() => on.mesh.disks.get(last)!.durableFacts!.pointer!.term)
+      .then(() => on.mesh.disks.get(last)!.durableHardState!.pointer!.term)
     expect(generationOf(await on.mesh.await(onDisk))).toBe(1)
   })
 
-  test('is refused while a majority of the keepers is there, even without a head', async () => {
+  test('is refused while a majority of the replicas is there, even without a head', async () => {
     const on = await ActorMesh.of(5)
     on.mesh.network.fate = (_from, _to, message) => (message.kind === 'seal' && message.registry ? 'lost' : 0)
     on.mesh.kill(on.head)
     await on.mesh.clock.run(8000)
     const result = await rescue(on, on.live[0]!.id)
     expect(result).toMatchObject({ ok: false, why: 'not-needed' })
-    expect(!result.ok && result.detail).toContain("4 of the registry's 5 keepers")
+    expect(!result.ok && result.detail).toContain("4 of the registry's 5 replicas")
   })
 
   test('a disk that is newer than the rescued registry does not count as a copy', async () => {
     const on = await ActorMesh.of(7, { seed: 12 })
-    const keepers = keepersOfRegistry(on)
-    const [newer, other] = on.ids.filter((id) => !keepers.includes(id)) as [PeerId, PeerId]
-    const at = keepers[4]!
+    const replicas = replicasOfRegistry(on)
+    const [newer, other] = on.ids.filter((id) => !replicas.includes(id)) as [PeerId, PeerId]
+    const at = replicas[4]!
     on.split([at], on.ids)
     // Admitted under a boot that the remaining peer never learns of.
     on.mesh.kill(newer)
@@ -116,11 +116,11 @@ describe('mesh rescue', () => {
     await on.mesh.until('it is admitted', () => driver(on, newer).admitted)
     const { boot } = driver(on, newer)
     await on.mesh.until('its disk remembers no older boot', () => {
-      const { boots } = on.mesh.disks.get(newer)!.durableFacts!
+      const { boots } = on.mesh.disks.get(newer)!.durableHardState!
       return boots.length === 1 && boots[0] === boot
     })
-    expect(driver(on, newer).pointer!.keepers.some(({ peer }) => peer === newer)).toBe(false)
-    for (const id of [...keepers.slice(0, 4), other, newer]) on.mesh.kill(id)
+    expect(driver(on, newer).pointer!.replicas.some(({ peer }) => peer === newer)).toBe(false)
+    for (const id of [...replicas.slice(0, 4), other, newer]) on.mesh.kill(id)
     on.mesh.network.heal()
     await on.mesh.start(newer)
     await on.mesh.clock.run(8000)
@@ -166,12 +166,12 @@ describe('mesh rescue', () => {
     await rescue(on, on.live[0]!.id)
     await settled(on, 1)
     await on.mesh.clock.run(20_000)
-    const before = new Map(lost.map((id) => [id, on.mesh.disks.get(id)!.durableFacts!]))
+    const before = new Map(lost.map((id) => [id, on.mesh.disks.get(id)!.durableHardState!]))
     for (const id of lost) await on.mesh.start(id)
     await settled(on, 1)
     await on.mesh.clock.run(20_000)
     for (const id of lost) {
-      const { logs, pointer } = on.mesh.disks.get(id)!.durableFacts!
+      const { logs, pointer } = on.mesh.disks.get(id)!.durableHardState!
       expect(generationOf(pointer!.term)).toBe(1)
       const kept = Object.values(before.get(id)!.logs).filter(
         ({ class: of, order, retired }) => of === 'registry' && order >= 0 && !retired,
@@ -190,7 +190,7 @@ describe('mesh rescue', () => {
 
   test('the lost majority was alive elsewhere: it keeps what it has answered, and both halves warn', async () => {
     const on = await ActorMesh.of(7, { seed: 5 })
-    const majority = keepersOfRegistry(on).slice(0, 3)
+    const majority = replicasOfRegistry(on).slice(0, 3)
     const rest = on.ids.filter((id) => !majority.includes(id))
     on.split(majority, rest)
     await on.mesh.clock.run(10_000)
@@ -201,7 +201,7 @@ describe('mesh rescue', () => {
     await on.call(majority[0]!, 'before', 'add', 'one')
     on.mesh.network.heal()
     await on.mesh.clock.run(20_000)
-    for (const id of on.ids) expect(driver(on, id).apart().size).toBeGreaterThan(0)
+    for (const id of on.ids) expect(driver(on, id).diverged().size).toBeGreaterThan(0)
     expect(await on.tokens(majority[1]!, 'before')).toEqual(['one'])
     // The advice of the warning.
     for (const id of rest) on.mesh.wipe(id)
@@ -213,11 +213,11 @@ describe('mesh rescue', () => {
 
   test('the results of two rescues in two halves are never merged: both sides refuse with an error', async () => {
     const on = await ActorMesh.of(7, { seed: 6 })
-    const keepers = keepersOfRegistry(on)
-    const spare = on.ids.filter((id) => !keepers.includes(id))
-    for (const id of keepers.slice(0, 3)) on.mesh.kill(id)
-    const one = [keepers[3]!, spare[0]!]
-    const two = [keepers[4]!, spare[1]!]
+    const replicas = replicasOfRegistry(on)
+    const spare = on.ids.filter((id) => !replicas.includes(id))
+    for (const id of replicas.slice(0, 3)) on.mesh.kill(id)
+    const one = [replicas[3]!, spare[0]!]
+    const two = [replicas[4]!, spare[1]!]
     on.split(one, two)
     await on.mesh.clock.run(10_000)
     for (const half of [one, two]) expect(await rescue(on, half[0]!)).toMatchObject({ ok: true, done: true })
@@ -228,7 +228,7 @@ describe('mesh rescue', () => {
     for (const { id, events } of on.live) {
       expect(driver(on, id).pointer!.rescues).toEqual(keys.get(id))
       expect(events.some((event) => event.kind === 'warning' && event.code === 'FORKED')).toBe(true)
-      expect([...driver(on, id).apart().keys()].sort()).toEqual([...(one.includes(id) ? two : one)].sort())
+      expect([...driver(on, id).diverged().keys()].sort()).toEqual([...(one.includes(id) ? two : one)].sort())
     }
     for (const [half, name] of [
       [one, 'one'],
@@ -238,9 +238,9 @@ describe('mesh rescue', () => {
       expect(await on.tokens(half[1]!, name)).toEqual([name])
     }
     // A peer that was away during both follows the first one that it meets, and refuses the others.
-    await on.mesh.start(keepers[0]!)
-    await on.mesh.until('it is admitted', () => driver(on, keepers[0]!).admitted)
-    expect(driver(on, keepers[0]!).apart().size).toBeGreaterThan(0)
+    await on.mesh.start(replicas[0]!)
+    await on.mesh.until('it is admitted', () => driver(on, replicas[0]!).admitted)
+    expect(driver(on, replicas[0]!).diverged().size).toBeGreaterThan(0)
     expect(on.mesh.failures).toEqual([])
   })
 
@@ -252,7 +252,7 @@ describe('mesh rescue', () => {
     )
     expect(results.filter(({ ok }) => ok)).toHaveLength(1)
     await settled(on, 1)
-    expect(on.live.every(({ driver: each }) => each.apart().size === 0)).toBe(true)
+    expect(on.live.every(({ driver: each }) => each.diverged().size === 0)).toBe(true)
   })
 })
 
@@ -267,16 +267,16 @@ describe('mesh rescue', () => {
       .map(({ detail }) => detail)
       .join()
 
-  /** An actor whose host is neither the head nor a keeper of the registry, so its loss affects only its journal. */
+  /** An actor whose host is neither the head nor a replica of the registry, so its loss affects only its journal. */
   async function hosted(seed: number) {
     const on = await ActorMesh.of(7, { seed })
-    const kept = keepersOfRegistry(on)
+    const kept = replicasOfRegistry(on)
     const host = on.ids.find((id) => !kept.includes(id))!
     await on.place('a', host, 'before')
     const boot = on.boot(host)
-    const keepers = on.keepers('a').filter((id) => id !== host)
-    const at = on.ids.find((id) => id !== host && !keepers.includes(id))!
-    return { on, host, boot, keepers, at }
+    const replicas = on.replicas('a').filter((id) => id !== host)
+    const at = on.ids.find((id) => id !== host && !replicas.includes(id))!
+    return { on, host, boot, replicas, at }
   }
 
   test('is refused if the boot is alive, is being recovered, or was recovered', async () => {
@@ -292,9 +292,9 @@ describe('mesh rescue', () => {
   })
 
   test('a new head decides once it knows which peers are there, so the request need not be repeated', async () => {
-    const { on, host, boot, keepers } = await hosted(20)
+    const { on, host, boot, replicas } = await hosted(20)
     const { head } = on
-    const gone = keepers.find((id) => id !== head)!
+    const gone = replicas.find((id) => id !== head)!
     const at = on.others(host, head, gone).at(-1)!
     for (const id of [host, gone]) on.mesh.kill(id)
     await on.mesh.clock.run(5000)
@@ -304,10 +304,10 @@ describe('mesh rescue', () => {
     await on.recovered(boot)
   })
 
-  test('uses the copy of the last of three keepers, and says that more may be lost', async () => {
-    const { on, host, boot, keepers, at } = await hosted(9)
-    const [gone, left] = keepers as [PeerId, PeerId]
-    // The remaining keeper lacks the last record, although that was acknowledged.
+  test('uses the copy of the last of three replicas, and says that more may be lost', async () => {
+    const { on, host, boot, replicas, at } = await hosted(9)
+    const [gone, left] = replicas as [PeerId, PeerId]
+    // The remaining replica lacks the last record, although that was acknowledged.
     on.mesh.network.fate = (from, to, message) =>
       message.kind === 'append' && from === host && to === left ? 'lost' : 0
     await on.call(host, 'a', 'add', 'after')
@@ -319,7 +319,7 @@ describe('mesh rescue', () => {
     expect(await giveUp(on, at, boot)).toEqual({ ok: true })
     await on.recovered(boot)
     expect(await on.tokens(at, 'a')).toEqual(['before'])
-    expect(reported(on, 'a')).toContain('possible loss: 1 of 3 keepers')
+    expect(reported(on, 'a')).toContain('possible loss: 1 of 3 replicas')
     await on.call(at, 'a', 'add', 'new')
     // The longer copies return, and are kept for people. The actor continues from its present state.
     const cut = [...on.registry().cutJournals.keys()][0]!
@@ -327,7 +327,7 @@ describe('mesh rescue', () => {
     await on.mesh.start(gone)
     await on.mesh.clock.run(30_000)
     for (const id of [host, gone]) {
-      expect(on.mesh.disks.get(id)!.durableFacts!.logs[cut]?.retired).toBeUndefined()
+      expect(on.mesh.disks.get(id)!.durableHardState!.logs[cut]?.retired).toBeUndefined()
       expect(on.mesh.disks.get(id)!.writtenLogs.get(cut)!.length).toBeGreaterThan(
         on.registry().cutJournals.get(cut)!,
       )
@@ -337,10 +337,10 @@ describe('mesh rescue', () => {
   })
 
   test.each([14, 15, 16])(
-    'promises K4: what a repair had brought to the last keeper before it broke off is not left out, seed %i',
+    '[seal-reply-is-stable]: what a repair had brought to the last replica before it broke off is not left out, seed %i',
     async (seed) => {
-      const { on, host, boot, keepers, at } = await hosted(seed)
-      const [whole, short] = keepers as [PeerId, PeerId]
+      const { on, host, boot, replicas, at } = await hosted(seed)
+      const [whole, short] = replicas as [PeerId, PeerId]
       on.mesh.network.fate = (from, to, message) => {
         if (message.kind === 'append' && from === host && to === short) return 'lost'
         return message.kind === 'held' ? 'lost' : 0
@@ -365,27 +365,27 @@ describe('mesh rescue', () => {
     },
   )
 
-  test('without any keeper, the actor begins again, and the report says so', async () => {
-    const { on, host, boot, keepers, at } = await hosted(10)
-    for (const id of [host, ...keepers]) on.mesh.kill(id)
+  test('without any replica, the actor begins again, and the report says so', async () => {
+    const { on, host, boot, replicas, at } = await hosted(10)
+    for (const id of [host, ...replicas]) on.mesh.kill(id)
     await on.mesh.until('the registry goes on', () => on.live.some(({ driver: each }) => each.isHead))
     await on.mesh.clock.run(10_000)
     expect(await giveUp(on, at, boot)).toEqual({ ok: true })
     await on.recovered(boot)
-    expect(reported(on, 'a')).toContain('empty; possible loss: 0 of 3 keepers')
+    expect(reported(on, 'a')).toContain('empty; possible loss: 0 of 3 replicas')
     expect(await on.tokens(at, 'a')).toEqual([])
     on.end()
   })
 
   test('a recovered boot whose journals were lost before they were copied can be given up, too', async () => {
-    const { on, host, boot, keepers, at } = await hosted(11)
-    // Nobody may read the journal, so the actor waits at its new home, with this journal as its source.
+    const { on, host, boot, replicas, at } = await hosted(11)
+    // Nobody may read the journal, so the actor waits at its new owner, with this journal as its segment.
     on.onRestore = () => false
-    const copies = new Set([host, ...keepers])
+    const copies = new Set([host, ...replicas])
     on.mesh.kill(host)
     await on.recovered(boot)
-    await on.mesh.until('it has a home', () => on.entry('a')?.home != null)
-    const holder = on.home('a')
+    await on.mesh.until('it has an owner', () => on.entry('a')?.owner != null)
+    const holder = on.owner('a')
     for (const id of copies) if (id !== holder) on.mesh.kill(id)
     if (copies.has(holder)) on.mesh.kill(holder)
     await on.mesh.clock.run(15_000)
@@ -401,8 +401,8 @@ describe('mesh rescue', () => {
   test.each([17, 18])(
     'a boot that was recovered, of whose journal only a shorter copy is left, can be given up too, seed %i',
     async (seed) => {
-      const { on, host, boot, keepers, at } = await hosted(seed)
-      const [whole, short] = keepers as [PeerId, PeerId]
+      const { on, host, boot, replicas, at } = await hosted(seed)
+      const [whole, short] = replicas as [PeerId, PeerId]
       on.mesh.network.fate = (from, to, message) =>
         message.kind === 'append' && from === host && to === short ? 'lost' : 0
       await on.call(host, 'a', 'add', 'after')
@@ -421,33 +421,33 @@ describe('mesh rescue', () => {
       expect(await waiting).toBe('ACTOR_UNAVAILABLE')
       expect(await giveUp(on, at, boot)).toEqual({ ok: true })
       expect(await on.tokens(at, 'a')).toEqual(['before'])
-      expect(reported(on, 'a')).toContain('possible loss: 1 of 3 keepers')
+      expect(reported(on, 'a')).toContain('possible loss: 1 of 3 replicas')
       on.end()
     },
   )
 
-  test('a head knows about missing keepers even after it has begun a new term', async () => {
-    const { on, host, boot, keepers, at } = await hosted(19)
+  test('a head knows about missing replicas even after it has begun a new term', async () => {
+    const { on, host, boot, replicas, at } = await hosted(19)
     const { head } = on
-    const gone = keepers.find((id) => id !== head && keepersOfRegistry(on).includes(id))!
+    const gone = replicas.find((id) => id !== head && replicasOfRegistry(on).includes(id))!
     for (const id of [host, gone]) on.mesh.kill(id)
-    const waits = () => driver(on, head).recoveries().get(boot)?.lacksKeepers === true
-    await on.mesh.until('keepers are missing', waits)
+    const waits = () => driver(on, head).recoveries().get(boot)?.lacksReplicas === true
+    await on.mesh.until('replicas are missing', waits)
     const { term } = driver(on, head).pointer!
     // One of them keeps the registry, and another peer replaces it in the next term.
     await on.mesh.until('its next term begins', () => driver(on, head).pointer!.term > term)
     await on.mesh.until('it is head of that', () => driver(on, head).isHead)
     await on.mesh.until('it recovers again', () => driver(on, head).recoveries().has(boot))
-    expect(driver(on, head).recoveries().get(boot)!.lacksKeepers).toBe(true)
+    expect(driver(on, head).recoveries().get(boot)!.lacksReplicas).toBe(true)
     expect(await giveUp(on, at, boot)).toEqual({ ok: true })
     await on.recovered(boot)
     expect(await on.tokens(at, 'a')).toEqual(['before'])
     on.end()
   })
 
-  test('apply A5: a peer that was cut off does not repeat the acceptance of a loss', async () => {
-    const { on, host, boot, keepers } = await hosted(13)
-    const [gone, left] = keepers as [PeerId, PeerId]
+  test('[command-applies-once]: a peer that was cut off does not repeat the acceptance of a loss', async () => {
+    const { on, host, boot, replicas } = await hosted(13)
+    const [gone, left] = replicas as [PeerId, PeerId]
     const at = on.others(on.head, host, gone, left).at(-1)!
     const own = on.boot(at)
     on.onRestore = () => false
@@ -460,7 +460,7 @@ describe('mesh rescue', () => {
     on.split([at], on.others(at))
     on.mesh.network.fate = undefined
     await on.recovered(boot)
-    // Only the last keeper has data of the actor, and it is away for a moment.
+    // Only the last replica has data of the actor, and it is away for a moment.
     on.mesh.kill(left)
     await on.recovered(own)
     on.mesh.network.heal()

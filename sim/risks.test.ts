@@ -25,7 +25,7 @@ const allSay = (at: ActorMesh, text: RegExp | undefined): Promise<void> =>
     }),
   )
 
-test('a keeper that answers pings, but gets no blocks of a journal', async () => {
+test('a replica that answers pings, but gets no blocks of a journal', async () => {
   const { at, ids } = await three()
   at.mesh.network.fate = (_from, to, message) =>
     to === ids[2] && message.kind === 'append' && message.class !== 'registry' ? 'lost' : 0
@@ -35,7 +35,7 @@ test('a keeper that answers pings, but gets no blocks of a journal', async () =>
   await allSay(at, undefined)
 })
 
-test('a keeper that gets no blocks of the registry', async () => {
+test('a replica that gets no blocks of the registry', async () => {
   const { at, ids } = await three()
   at.mesh.network.fate = (_from, to, message) =>
     to === ids[2] && message.kind === 'append' && message.class === 'registry' ? 'lost' : 0
@@ -51,7 +51,7 @@ const allName = (at: ActorMesh, ...sentences: string[]): Promise<void> =>
 test('a copy that is behind is named, also where four others make it no risk', async () => {
   const at = await meshOf(5)
   const { driver } = at.live[0]!
-  await at.mesh.until('the registry has five keepers', () => driver.pointer?.keepers.length === 5)
+  await at.mesh.until('the registry has five replicas', () => driver.pointer?.replicas.length === 5)
   at.mesh.network.fate = (_from, to, { kind }) => (to === at.ids[4] && kind === 'append' ? 'lost' : 0)
   await at.mesh.await(driver.command({ kind: 'noop' }))
   await allName(at, 'peer-04 is behind with its copies')
@@ -73,7 +73,7 @@ test('a damaged copy is named until it is mended', async () => {
   await allName(at)
 })
 
-test('a busy journal whose keepers answer a little late is no risk', async () => {
+test('a busy journal whose replicas answer a little late is no risk', async () => {
   const { at, ids } = await three()
   at.mesh.network.fate = (_from, to, { kind }) => (to === ids[2] && kind === 'append' ? 200 : 0)
   for (let n = 0; n < 150; n++) {
@@ -104,17 +104,17 @@ test('the last peer is a single one once the others are removed', async () => {
   expect(risksOf(driver)).toMatchObject([{ intended: true }])
 })
 
-test('an archive counts with the types that sleep in it, until its lost copy is made again', async () => {
+test('a cold segment counts with the types that sleep in it, until its lost copy is made again', async () => {
   const at = await meshOf(4, { idleMs: 400, settings: { shards: 1, journalMaxBytes: 32 * 1024 } })
-  const [head, home] = at.ids as [PeerId, PeerId]
-  await at.place('a', home, 'first')
+  const [head, owner] = at.ids as [PeerId, PeerId]
+  await at.place('a', owner, 'first')
   for (let n = 0; n < 80; n++) {
     await at.call(head, `n${n}`, 'add', `${n}`.padEnd(600, '.'))
     await at.mesh.clock.run(50)
   }
-  const archive = () =>
-    [...at.registry().journals.values()].find(({ archive }) => archive?.whole.length === 3)
-  await at.mesh.until('there is an archive', () => archive() !== undefined)
+  const coldSegment = () =>
+    [...at.registry().journals.values()].find(({ coldSegment }) => coldSegment?.whole.length === 3)
+  await at.mesh.until('there is a cold segment', () => coldSegment() !== undefined)
   await allSay(at, undefined)
   const isWhole = (): boolean => {
     const { driver } = at.live[0]!
@@ -122,8 +122,8 @@ test('an archive counts with the types that sleep in it, until its lost copy is 
     return notWhole({ members: memberStatuses(driver), groups }).length === 0
   }
   at.mesh.network.fate = (_from, _to, { kind }) => (kind === 'fetched' ? 'lost' : 0)
-  at.mesh.kill(archive()!.keepers.find(({ peer }) => peer !== head && peer !== home)!.peer)
-  await at.mesh.clock.run(15_000) // the open journals have new keepers by then
+  at.mesh.kill(coldSegment()!.replicas.find(({ peer }) => peer !== head && peer !== owner)!.peer)
+  await at.mesh.clock.run(15_000) // the open journals have new replicas by then
   await allSay(at, /would stop Ledger actors: \S+ is lost. The mesh is making new copies/)
   expect(isWhole()).toBe(false)
   at.mesh.network.fate = undefined

@@ -1,6 +1,6 @@
 // Finds states that no committed registry may have: a boot whose actors use more than its peer offers, two actors on
 // one boot although one of them must be apart from the other, or an actor away from the peer that it is bound to or
-// from its key (apply A6). This code is meant to be obvious, so it adds up everything each time.
+// from its key [registry-checks-placement]. This code is meant to be obvious, so it adds up everything each time.
 
 import { type BootId, peerOfBoot, typeOfActor } from '../mesh/ids.ts'
 import type { PeerEntry, RegistryState, ShardEntry } from '../mesh/registry/types.ts'
@@ -9,50 +9,54 @@ export function overcommitted({ shards, peers, keyId, keyChange }: RegistryState
   const peerAt = new Map<BootId | null, PeerEntry>(Array.from(peers.values(), (peer) => [peer.boot, peer]))
   const wrong = [...shards.values()]
     .filter(
-      ({ home, vacancy, options: { placement } }) =>
-        home && !vacancy && placement?.peer && peerOfBoot(home) !== placement.peer,
+      ({ owner, vacancy, options: { placement } }) =>
+        owner && !vacancy && placement?.peer && peerOfBoot(owner) !== placement.peer,
     )
-    .map(({ key, home }) => `apply A6 ${key} is bound to another peer than that of ${home}`)
-  for (const { key, home, options } of shards.values()) {
-    const peer = peerAt.get(home)
+    .map(
+      ({ key, owner }) => `[registry-checks-placement] ${key} is bound to another peer than that of ${owner}`,
+    )
+  for (const { key, owner, options } of shards.values()) {
+    const peer = peerAt.get(owner)
     if (peer === undefined || options.keyId === undefined) continue
     const has = [peer.keyId, ...(peer.previousKeyIds ?? [])]
     if (![options.keyId, keyId, keyChange?.from ?? keyId].every((needed) => has.includes(needed)))
-      wrong.push(`apply A6 ${key} is on ${home}, which has not its key`)
+      wrong.push(`[registry-checks-placement] ${key} is on ${owner}, which has not its key`)
   }
-  for (const [home, there] of neighbours(shards.values())) {
+  for (const [owner, there] of neighbours(shards.values())) {
     const sums: Record<string, number> = {}
     for (const { options } of there)
       for (const [name, amount] of Object.entries(options.placement?.resources ?? {}))
         sums[name] = (sums[name] ?? 0) + amount
-    const peer = peerAt.get(home)
+    const peer = peerAt.get(owner)
     // Nobody knows any more what a replaced boot offered.
     if (peer)
       for (const [name, sum] of Object.entries(sums))
         if (sum > (peer.resources?.[name] ?? 0) + 1e-9)
           wrong.push(
-            `apply A6 ${home} offers ${name}=${peer.resources?.[name] ?? 0} and its actors use ${sum}`,
+            `[registry-checks-placement] ${owner} offers ${name}=${peer.resources?.[name] ?? 0} and its actors use ${sum}`,
           )
     for (const one of there)
       for (const other of there)
         if (one !== other && one.options.placement?.apartFrom?.includes(typeOfActor(other.key)))
-          wrong.push(`apply A6 ${one.key} keeps apart from ${other.key}, and both are on ${home}`)
+          wrong.push(
+            `[registry-checks-placement] ${one.key} keeps apart from ${other.key}, and both are on ${owner}`,
+          )
   }
   return wrong
 }
 
 /** Shards that are not vacant, by owner, for owners with at least one shard that has conditions. */
 function neighbours(shards: Iterable<ShardEntry>): Map<BootId, ShardEntry[]> {
-  const homes = new Map<BootId, ShardEntry[]>()
+  const owners = new Map<BootId, ShardEntry[]>()
   for (const shard of shards) {
-    const { home, vacancy } = shard
-    if (home === null || vacancy !== undefined) continue // [vacant-shard-holds-nothing]
-    const there = homes.get(home)
+    const { owner, vacancy } = shard
+    if (owner === null || vacancy !== undefined) continue // [vacant-shard-holds-nothing]
+    const there = owners.get(owner)
     if (there) there.push(shard)
-    else homes.set(home, [shard])
+    else owners.set(owner, [shard])
   }
-  for (const [home, there] of homes)
+  for (const [owner, there] of owners)
     if (!there.some(({ options: { placement } }) => placement?.resources || placement?.apartFrom))
-      homes.delete(home)
-  return homes
+      owners.delete(owner)
+  return owners
 }

@@ -58,7 +58,7 @@ test('one-to-three-founder-dies-at-each-step', { timeout: 600_000 }, async () =>
   }
 })
 
-test('adopt-a-dead-candidate’s-successor: accepted once, by a keeper that lives', async () => {
+test('adopt-a-dead-candidate’s-successor: accepted once, by a replica that lives', async () => {
   const on = await stage(3, 5)
   on.mesh.kill(on.head)
   let accepted: { key: string; candidate: PeerId } | undefined
@@ -97,7 +97,7 @@ test('candidate-restarts-between-prepare-and-accept: its old promises and answer
   await on.whole()
 })
 
-test('head H1 ackBeforePointer: a late acknowledgement for a candidate does not count for the pointer', async () => {
+test('[head-acts-after-commit] ackBeforePointer: a late acknowledgement for a candidate does not count for the pointer', async () => {
   const on = await stage(5, 5)
   const old = on.head
   const others = on.ids.filter((id) => id !== old)
@@ -117,24 +117,24 @@ test('head H1 ackBeforePointer: a late acknowledgement for a candidate does not 
   await on.whole()
 })
 
-test('only-one-keeper-has-the-tail-and-dies-in-repair: another holder is asked', async () => {
-  const on = await stage(6, 7, { keepers: 5 })
+test('only-one-replica-has-the-tail-and-dies-in-repair: another holder is asked', async () => {
+  const on = await stage(6, 7, { replicas: 5 })
   const host = on.ids[5]!
   const journal = [...on.registry.journals.values()].find(
-    ({ boot, status, keepers }) =>
-      peerOfBoot(boot) === host && status.kind === 'open' && keepers.length === 5,
+    ({ boot, status, replicas }) =>
+      peerOfBoot(boot) === host && status.kind === 'open' && replicas.length === 5,
   )!
-  const behind = journal.keepers.slice(3).map(({ peer }) => peer)
-  // Two of five keepers fall behind, and then the host dies.
+  const behind = journal.replicas.slice(3).map(({ peer }) => peer)
+  // Two of five replicas fall behind, and then the host dies.
   on.mesh.network.fate = (from, to, message) =>
     message.kind === 'append' && from === host && message.log === journal.key && behind.includes(to)
       ? 'lost'
       : 0
   await on.mesh.clock.run(200)
   on.mesh.kill(host)
-  // The head gets the answers of both slow keepers before those of the others.
+  // The head gets the answers of both slow replicas before those of the others.
   on.mesh.network.fate = (from, _to, { kind }) => (kind === 'sealed' && from === tail[1] ? 30 : 0)
-  const tail = journal.keepers
+  const tail = journal.replicas
     .map(({ peer }) => peer)
     .filter((peer) => peer !== host && !behind.includes(peer))
   let died: PeerId | undefined
@@ -157,18 +157,18 @@ test('only-one-keeper-has-the-tail-and-dies-in-repair: another holder is asked',
   await on.whole()
 })
 
-test('power-loss-of-a-keeper-then-host-dies', async () => {
+test('power-loss-of-a-replica-then-host-dies', async () => {
   const on = await stage(7, 3)
   const host = on.ids[1]!
-  const keeper = on.ids[2]!
-  on.mesh.kill(keeper, true)
+  const replica = on.ids[2]!
+  on.mesh.kill(replica, true)
   await on.mesh.clock.run(50)
-  await on.start(keeper)
+  await on.start(replica)
   const { boot } = on.driver(host)
   await on.mesh.clock.run(12_000)
   expect(on.driver(host).boot).toBe(boot)
   on.mesh.kill(host)
-  // Two of three keepers run, long after the power returned. Nobody waits for the third.
+  // Two of three replicas run, long after the power returned. Nobody waits for the third.
   await on.mesh.until(
     'the boot of the host is recovered',
     () => on.registry.boots.get(boot)?.status === 'dead',
@@ -177,13 +177,13 @@ test('power-loss-of-a-keeper-then-host-dies', async () => {
   await on.whole()
 })
 
-test('power-loss-of-both-keepers: nothing is lost, and the host goes on', async () => {
+test('power-loss-of-both-replicas: nothing is lost, and the host goes on', async () => {
   const on = await stage(8, 3)
-  const [host, ...keepers] = on.ids as [PeerId, PeerId, PeerId]
+  const [host, ...replicas] = on.ids as [PeerId, PeerId, PeerId]
   const { boot } = on.driver(host)
-  for (const id of keepers) on.mesh.kill(id, true)
+  for (const id of replicas) on.mesh.kill(id, true)
   await on.mesh.clock.run(100)
-  for (const id of keepers) await on.start(id)
+  for (const id of replicas) await on.start(id)
   await on.mesh.clock.run(10_000)
   expect(on.driver(host).boot).toBe(boot)
   await on.whole()
@@ -194,11 +194,11 @@ test('a host ends before it has stored the order of its journal: its copy counte
   const host = on.ids[2]!
   const { driver, disk } = on.mesh.peers.get(host)!
   const { boot } = driver
-  const journal = await on.mesh.await(driver.journal({ keepers: 2 }))
+  const journal = await on.mesh.await(driver.journal({ replicas: 2 }))
   on.mesh.diskSlowness.set(host, 10)
-  const keepers = on.registry.journals.get(journal.key)!.keepers.map(({ peer }) => peer)
-  expect(keepers).toContain(host)
-  expect(keepers).toHaveLength(2)
+  const replicas = on.registry.journals.get(journal.key)!.replicas.map(({ peer }) => peer)
+  expect(replicas).toContain(host)
+  expect(replicas).toHaveLength(2)
   let acknowledged = false
   void journal.append(new Uint8Array(1)).then(() => {
     acknowledged = true
@@ -272,7 +272,7 @@ test('uncommitted-assign-is-not-acted-on: nobody applies a command that only the
   on.mesh.network.fate = (from, _to, message) =>
     from === head && message.kind === 'append' && message.class === 'registry' ? 'lost' : 0
   on.driver(head)
-    .command({ kind: 'shard', actor: 'Counter/a' as never, home: null })
+    .command({ kind: 'shard', actor: 'Counter/a' as never, owner: null })
     .catch(() => {})
   await on.mesh.clock.run(120)
   for (const { driver } of on.mesh.peers.values()) expect(driver.registry?.shards.size).toBe(0)
@@ -283,10 +283,10 @@ test('uncommitted-assign-is-not-acted-on: nobody applies a command that only the
   await on.whole()
 })
 
-test('wiped-keeper-with-its-old-peer-id: it has no vote, and a new keeper takes its place', async () => {
+test('wiped-replica-with-its-old-peer-id: it has no vote, and a new replica takes its place', async () => {
   const on = await stage(12, 5)
   const id = on.ids[4]!
-  const store = on.mesh.disks.get(id)!.durableFacts!.storeId
+  const store = on.mesh.disks.get(id)!.durableHardState!.storeId
   on.mesh.wipe(id)
   const votes: string[] = []
   on.seen.push((_from, _to, message) => {
@@ -298,7 +298,7 @@ test('wiped-keeper-with-its-old-peer-id: it has no vote, and a new keeper takes 
     const registry = on.mesh.peers.size === 5 ? on.driver(on.ids[0]!).registry : undefined
     const pointer = on.driver(on.ids[0]!).pointer!
     const open = [...(registry?.journals.values() ?? [])].filter(({ status }) => status.kind === 'open')
-    return ![pointer, ...open].some(({ keepers }) => keepers.some((keeper) => keeper.store === store))
+    return ![pointer, ...open].some(({ replicas }) => replicas.some((replica) => replica.store === store))
   })
   expect(votes).toEqual([])
   await on.whole()
@@ -314,7 +314,7 @@ for (const power of [false, true])
     }
   })
 
-test('head-without-keepers: a head without its majority acknowledges nothing, and continues when that returns', async () => {
+test('head-without-replicas: a head without its majority acknowledges nothing, and continues when that returns', async () => {
   const on = await stage(14, 5)
   const { head } = on
   const others = on.ids.filter((id) => id !== head)
@@ -380,7 +380,7 @@ test('a peer with a lower ID that reaches the head but no majority causes no rep
   await on.mesh.until('it gets the head once it reaches a majority', () => on.driver(low).isHead, 300_000)
 })
 
-test('retire-uncommitted-at-take-over: no keeper drops a journal that the registry still has', async () => {
+test('retire-uncommitted-at-take-over: no replica drops a journal that the registry still has', async () => {
   const on = await stage(17, 5)
   const { head } = on
   const host = on.ids[3]!
@@ -418,7 +418,7 @@ test('unnecessary logs are removed: those of fenced boots, failed candidates and
   expect(on.invariants.leaks()).toEqual([])
 })
 
-test('head H2 commandOfAnOldBoot: a late command of a dead process is not executed', async () => {
+test('[command-from-its-boot] commandOfAnOldBoot: a late command of a dead process is not executed', async () => {
   const on = await stage(19, 5)
   const { head } = on
   const id = on.ids[3]!
@@ -428,7 +428,7 @@ test('head H2 commandOfAnOldBoot: a late command of a dead process is not execut
     if (from === id && message.kind === 'cmd' && message.issued.command.kind === 'shard') late = message
   })
   const actor = 'Counter/a' as never
-  await on.mesh.await(on.driver(id).command({ kind: 'shard', actor, home: null }))
+  await on.mesh.await(on.driver(id).command({ kind: 'shard', actor, owner: null }))
   on.mesh.kill(id)
   await on.mesh.until('its boot is recovered', () => on.registry.boots.get(boot)?.status === 'dead')
   await on.start(id)
@@ -441,7 +441,7 @@ test('head H2 commandOfAnOldBoot: a late command of a dead process is not execut
   await on.whole()
 })
 
-test('journals J3 ackAfterClose: late blocks are not acknowledged after the journal has its final length', async () => {
+test('[no-append-after-close] ackAfterClose: late blocks are not acknowledged after the journal has its final length', async () => {
   const on = await stage(20, 5)
   const host = on.ids[3]!
   const { head } = on
@@ -450,7 +450,7 @@ test('journals J3 ackAfterClose: late blocks are not acknowledged after the jour
     (each) => each.boot === boot && each.status.kind === 'open',
   )!
   let named = false
-  // Its keepers get no messages until it is closed without their unacknowledged blocks. Then all arrive at once.
+  // Its replicas get no messages until it is closed without their unacknowledged blocks. Then all arrive at once.
   on.mesh.network.fate = (from, _to, message) => {
     if (from !== host) return 0
     if (message.kind === 'cmd' && message.issued.command.kind === 'close') {
@@ -472,7 +472,7 @@ test.each([
   [3, 2],
   [4, 1],
 ])(
-  'leaving L3: in the smaller part of a divided mesh, a peer leaves within seconds, and nothing is lost, seed %i, %i cut off',
+  '[headless-leave-ends]: in the smaller part of a divided mesh, a peer leaves within seconds, and nothing is lost, seed %i, %i cut off',
   async (seed, size) => {
     const on = await stage(seed, 5)
     const [small, large] = [on.ids.slice(0, size), on.ids.slice(size)]

@@ -1,11 +1,12 @@
-// Directed scenarios of shards and archives (ADR 0042). All ledgers share one shard, fall asleep soon, and fill small journals.
+// Directed scenarios of shards and cold segments (ADR 0042). All ledgers share one shard, fall asleep soon, and fill
+// small journals.
 
 import { expect, test } from 'vitest'
 import { Cipher } from '../checkpoint/records/cipher.ts'
 import type { PeerId } from '../mesh/ids.ts'
 import type { RegistryTable } from '../mesh/registry/state.ts'
 import type { JournalEntry } from '../mesh/registry/types.ts'
-import { BLOCKS } from '../node/actors/messages/journal-questions.ts'
+import { BLOCKS } from '../node/actors/messages/journal-requests.ts'
 import type { Runtime } from '../node/actors/runtime.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
 import type { Workflow } from '../node/api/workflow-types.ts'
@@ -55,7 +56,7 @@ const typesWith = (options: ActorOptions) => [
   WideLedger,
 ]
 
-/** `zero` is the head, and `one` the home of the shard, whose first member is `a`. */
+/** `zero` is the head, and `one` the owner of the shard, whose first member is `a`. */
 async function stage(options: ActorMeshOptions = {}, peers = 5) {
   started.length = 0
   onStart = () => {}
@@ -70,8 +71,8 @@ const runtimeOf = (at: ActorMesh): Runtime => at.runtimes.get(at.live[0]!.id)!
 const namesOf = (prefix: string, count: number): string[] =>
   Array.from({ length: count }, (_, n) => `${prefix}${String(n).padStart(3, '0')}`)
 const tokenOf = (name: string): string => name.padEnd(600, '.')
-const archives = (at: ActorMesh): JournalEntry[] =>
-  [...at.registry().journals.values()].filter(({ archive }) => archive)
+const coldSegments = (at: ActorMesh): JournalEntry[] =>
+  [...at.registry().journals.values()].filter(({ coldSegment }) => coldSegment)
 const each = <Result>(at: ActorMesh, names: readonly string[], work: (name: string) => Promise<Result>) =>
   at.mesh.await(Promise.all(names.map(work)))
 const tokensOf = (at: ActorMesh, names: readonly string[]) =>
@@ -79,14 +80,14 @@ const tokensOf = (at: ActorMesh, names: readonly string[]) =>
 const remove = (at: ActorMesh, names: readonly string[]) =>
   each(at, names, (name) => runtimeOf(at).delete('Ledger', name))
 
-/** Makes that many actors. Most of them sleep in archives afterwards, and so do those that slept before. */
+/** Makes that many actors. Most of them sleep in cold segments afterwards, and so do those that slept before. */
 async function fill(at: ActorMesh, prefix = 's', count = 60): Promise<string[]> {
   const names = namesOf(prefix, count)
   for (let from = 0; from < count; from += 10) {
     await each(at, names.slice(from, from + 10), (name) => at.send(at.head, name, 'add', [tokenOf(name)]))
     await at.mesh.clock.run(2 * IDLE_MS)
   }
-  expect(archives(at)).not.toEqual([])
+  expect(coldSegments(at)).not.toEqual([])
   return names
 }
 
@@ -101,9 +102,9 @@ async function listed(at: ActorMesh, after = '', limit = 1000): Promise<string[]
   return actors.map(({ key }) => key.slice(range.prefix.length))
 }
 
-async function loseHome(at: ActorMesh, name = 'a'): Promise<void> {
-  const boot = at.entry(name)!.home!
-  at.mesh.kill(at.home(name))
+async function loseOwner(at: ActorMesh, name = 'a'): Promise<void> {
+  const boot = at.entry(name)!.owner!
+  at.mesh.kill(at.owner(name))
   await at.recovered(boot)
 }
 
@@ -151,10 +152,10 @@ test('a name that is created with arguments during its first call is one actor',
   expect(outcomes.size).toBe(2)
 })
 
-test('[no-segment-skipped] calls wait while a source is out of reach, and then find the old actor or one new one', async () => {
+test('[no-segment-skipped] calls wait while a segment is out of reach, and then find the old actor or one new one', async () => {
   const { at, zero, one } = await stage()
   at.onRestore = () => false
-  await at.move('a', at.others(one, ...at.keepers('a'))[0]!)
+  await at.move('a', at.others(one, ...at.replicas('a'))[0]!)
   const calls = ['a', 'new'].flatMap((name) => ['x', 'y'].map((token) => at.send(zero, name, 'add', [token])))
   const any = watch(Promise.race(calls))
   await at.mesh.clock.run(8000)
@@ -165,7 +166,7 @@ test('[no-segment-skipped] calls wait while a source is out of reach, and then f
   expect(tokens.map((own) => own.toSorted().join())).toEqual(['a1,x,y', 'x,y'])
 })
 
-test('[memory-has-own-records] actors are found while their journals are closed, indexed and cleaned', async () => {
+test('[memory-has-own-records] actors are found while their journals are closed, indexed and compacted', async () => {
   const { at, zero } = await stage()
   const names = await fill(at)
   for (const name of names) {
@@ -177,25 +178,25 @@ test('[memory-has-own-records] actors are found while their journals are closed,
   expect(at.entry('a')!.census!.count).toBe(names.length + 1)
 })
 
-test('copier T4: a deleted actor stays deleted when its expired tombstone is cleaned before its state', async () => {
+test('[tombstone-outlives-records]: a deleted actor stays deleted when its expired tombstone is compacted before its state', async () => {
   const { at, two } = await stage()
   const [gone, ...names] = await fill(at)
-  const [withState] = archives(at)
+  const [withState] = coldSegments(at)
   await at.move('a', two)
   await remove(at, [gone!])
   await at.mesh.clock.run(3000)
   const withTombstone = at.journals('a').at(-1)!
   await expireTombstones(at)
   await at.move('a', at.ids[3]!)
-  const isSource = ({ key }: JournalEntry) => at.entry('a')!.sources.some(({ journal }) => journal === key)
-  await at.mesh.until('the tombstone is cleaned', () => !isSource(withTombstone))
-  expect(isSource(withState!)).toBe(true)
-  await loseHome(at)
+  const isSegment = ({ key }: JournalEntry) => at.entry('a')!.segments.some(({ journal }) => journal === key)
+  await at.mesh.until('the tombstone is compacted', () => !isSegment(withTombstone))
+  expect(isSegment(withState!)).toBe(true)
+  await loseOwner(at)
   expect(await listed(at)).toEqual(['a', ...names])
   expect(await at.call(at.head, gone!, 'add', 'anew')).toMatchObject({ size: 1 })
 })
 
-test('copier T1: the power fails right after a cleaning', async () => {
+test('[copied-means-acked]: the power fails right after a compaction', async () => {
   const { at, two } = await stage()
   const names = namesOf('s', 5)
   await each(at, names, (name) => at.send(two, name, 'add', [tokenOf(name)]))
@@ -206,23 +207,23 @@ test('copier T1: the power fails right after a cleaning', async () => {
   await expectFilled(at, names)
 })
 
-test('cleaner L1: a source stays while the state of one member cannot be read', async () => {
+test('[copy-before-drop]: a segment stays while the state of one member cannot be read', async () => {
   const { at, zero, one } = await stage()
-  at.onRestore = (_asker, question) => question !== BLOCKS
-  await at.move('a', at.others(one, ...at.keepers('a'))[0]!)
+  at.onRestore = (_asker, request) => request !== BLOCKS
+  await at.move('a', at.others(one, ...at.replicas('a'))[0]!)
   await at.mesh.clock.run(12_000)
-  expect(at.entry('a')!.sources).not.toEqual([])
+  expect(at.entry('a')!.segments).not.toEqual([])
   at.onRestore = () => true
   await at.settled('a')
   expect(await at.tokens(zero, 'a')).toEqual(['a1'])
 })
 
-test('cleaner L2: births that a lost host has not reported are counted', async () => {
+test('[count-before-drop]: births that a lost host has not reported are counted', async () => {
   const { at, zero } = await stage()
   await each(at, namesOf('m', 10), (name) => at.send(zero, name, 'add', ['x']))
   await at.mesh.clock.run(3000)
   await each(at, namesOf('n', 10), (name) => at.send(zero, name, 'add', ['x']))
-  await loseHome(at)
+  await loseOwner(at)
   await at.mesh.clock.run(5000)
   expect(at.entry('a')!.census!.count).toBe(21)
 })
@@ -236,7 +237,7 @@ test('restarted actors keep their state and alarms, while journals roll', async 
   await each(at, names, (name) => at.send(zero, name, 'add', ['y']))
   const sleepers = await fill(at, 's', 160)
   await at.move('a', two)
-  await loseHome(at)
+  await loseOwner(at)
   started.length = 0
   await at.mesh.until('the alarms ring', () => names.every((name) => started.includes(name)))
   await at.mesh.clock.run(500)
@@ -278,21 +279,21 @@ test('[ended-sender-stays-refused] a stopped actor sends nothing when the next o
 test('[ended-sender-stays-refused] a deleted actor sends nothing, also when the registry has forgotten it', () =>
   expectNoLateSend('delete', async (at) => forgetSenders(at)))
 
-test('archived Z1: all peers are replaced by empty ones, one after the other', async () => {
+test('[copy-before-replica-swap]: all peers are replaced by empty ones, one after the other', async () => {
   const { at } = await stage({}, 3)
   const names = await fill(at)
-  const [first] = archives(at)
+  const [first] = coldSegments(at)
   started.length = 0
   for (const id of at.ids) {
     at.mesh.wipe(id)
     await restart(at, [id])
     await at.mesh.clock.run(10_000)
   }
-  expect([archives(at)[0]!.key, started]).toEqual([first!.key, []])
+  expect([coldSegments(at)[0]!.key, started]).toEqual([first!.key, []])
   await expectFilled(at, names)
 })
 
-test('waker U1 U2: each alarm of a sleeper rings once and in time, although its host is lost between two of them', async () => {
+test('[newest-record-sets-due] [wake-progress-is-durable]: each alarm of a sleeper rings once and in time, although its host is lost between two of them', async () => {
   const { at, zero } = await stage()
   await at.call(zero, 'twice', 'arm', 'x', 12_000)
   await at.call(zero, 'twice', 'arm', 'y', 40_000)
@@ -305,24 +306,24 @@ test('waker U1 U2: each alarm of a sleeper rings once and in time, although its 
   await at.mesh.clock.run(9000)
   expect(started).toEqual(['twice'])
   await fill(at, 't')
-  expect(at.entry('a')!.sources.some(({ dueFrom }) => dueFrom)).toBe(true)
+  expect(at.entry('a')!.segments.some(({ dueFrom }) => dueFrom)).toBe(true)
   started.length = 0
-  await loseHome(at)
+  await loseOwner(at)
   await at.mesh.clock.run(23_000)
   expect(started).toEqual(['late', 'later', 'twice'])
   expect(await at.tokens(zero, 'twice')).toEqual(['x', 'y', 'x.rung', 'y.rung'])
 })
 
-test('the metrics count an alarm that waits in an archive', async () => {
+test('the metrics count an alarm that waits in a cold segment', async () => {
   const { at, zero } = await stage()
   await at.call(zero, 'late', 'arm', 'x', 600_000)
   await fill(at)
-  await loseHome(at)
+  await loseOwner(at)
   await at.mesh.clock.run(3000)
-  expect(at.runtimes.get(at.home('late'))!.agenda.alarms).toBe(1)
+  expect(at.runtimes.get(at.owner('late'))!.taskQueue.alarms).toBe(1)
 })
 
-test('a new home starts the sleepers whose workflows wait, once and one by one, and no others', async () => {
+test('a new owner starts the sleepers whose workflows wait, once and one by one, and no others', async () => {
   const { at, zero } = await stage()
   const names = namesOf('w', 70)
   await each(at, names, (name) => at.send(zero, name, 'wait'))
@@ -331,7 +332,7 @@ test('a new home starts the sleepers whose workflows wait, once and one by one, 
   started.length = 0
   const times: number[] = []
   onStart = () => times.push(at.mesh.clock.now)
-  await loseHome(at)
+  await loseOwner(at)
   await at.mesh.clock.run(10_000)
   expect(started.toSorted()).toEqual(names)
   expect(times.at(-1)! - times[0]!).toBeGreaterThan(3000)
@@ -365,7 +366,7 @@ test.each(['dead', 'cut off'])(
 )
 
 test.each([5, 5000])(
-  'arguments of %i bytes outlast sleep, archives, a lost host and a kill',
+  'arguments of %i bytes outlast sleep, cold segments, a lost host and a kill',
   async (bytes) => {
     const { at, zero } = await stage()
     const word = 'w'.repeat(bytes)
@@ -373,7 +374,7 @@ test.each([5, 5000])(
     await at.mesh.await(runtimeOf(at).create('Ledger', 'created', { init: [word] }))
     const names = ['called', 'created']
     const kill = () => each(at, names, (name) => runtimeOf(at).restart('Ledger', name, { force: true }))
-    for (const step of [() => at.mesh.clock.run(2000), () => fill(at), () => loseHome(at), kill]) {
+    for (const step of [() => at.mesh.clock.run(2000), () => fill(at), () => loseOwner(at), kill]) {
       await step()
       for (const name of names) expect((await at.call(zero, name, 'word')) === word).toBe(true)
     }
@@ -384,21 +385,21 @@ test('changed options of a class reach its sleepers once all hosts have them', a
   let options: ActorOptions = {}
   const { at } = await stage({ types: () => typesWith(options) }, 3)
   const names = await fill(at)
-  options = { keepers: 5 }
+  options = { replicas: 5 }
   for (const id of at.ids) {
-    expect(at.entry('a')!.options.class.keepers).toBe(3)
+    expect(at.entry('a')!.options.class.replicas).toBe(3)
     await restart(at, [id])
     names.push(id)
     await at.call(id, id, 'add', tokenOf(id))
     await at.mesh.clock.run(5000)
   }
   await expectRest(at)
-  expect(new Set(archives(at).map((journal) => journal.class.keepers))).toEqual(new Set([5]))
+  expect(new Set(coldSegments(at).map((journal) => journal.class.replicas))).toEqual(new Set([5]))
   await restart(at, at.ids, true)
   await expectFilled(at, names)
 })
 
-test('a change of the key reaches the states, arguments and histories in archives', async () => {
+test('a change of the key reaches the states, arguments and histories in cold segments', async () => {
   const [old, next] = [1, 2].map((n) => new Cipher(new Uint8Array(32).fill(n))) as [Cipher, Cipher]
   let keys = [old]
   const { at, zero } = await stage({ cipher: () => keys, types: typesWith({ history: { records: 20 } }) }, 3)
@@ -420,7 +421,7 @@ test('a change of the key reaches the states, arguments and histories in archive
   expect(await at.tokens(zero, 'b')).toEqual(['x'])
 })
 
-test('a promised history that is spread over archives outlasts their cleaning', async () => {
+test('a promised history that is spread over cold segments outlasts their compaction', async () => {
   const { at, zero } = await stage({ types: typesWith({ history: { records: 50 } }) })
   const names: string[] = []
   for (const token of ['s', 't', 'u']) {
@@ -435,9 +436,9 @@ test('a promised history that is spread over archives outlasts their cleaning', 
   }
   const before = await adds()
   expect(before).toHaveLength(4)
-  const old = archives(at)
+  const old = coldSegments(at)
   await remove(at, names)
-  await loseHome(at)
+  await loseOwner(at)
   await expectRest(at)
   expect(old.filter(({ key }) => !at.registry().journals.has(key)).length).toBeGreaterThan(1)
   expect(await adds()).toEqual(before)
@@ -451,7 +452,7 @@ test('a list has each sleeper once, page by page, and wakes nobody', async () =>
   await at.mesh.await(runtimeOf(at).delete('Ledger', names[4]!, { keepName: true }))
   await at.mesh.clock.run(2000)
   started.length = 0
-  await loseHome(at)
+  await loseOwner(at)
   const page = await listed(at, '', 110)
   expect([...page, ...(await listed(at, at.key(page.at(-1)!)))]).toEqual(['a', ...names])
   expect(started).toEqual([])
@@ -460,26 +461,26 @@ test('a list has each sleeper once, page by page, and wakes nobody', async () =>
 test('deleted actors give their disk space back', async () => {
   const { at } = await stage({}, 3)
   const names = await fill(at, 's', 150)
-  const bytes = () => archives(at).reduce((sum, { archive }) => sum + archive!.bytes, 0)
+  const bytes = () => coldSegments(at).reduce((sum, { coldSegment }) => sum + coldSegment!.bytes, 0)
   expect(bytes()).toBeGreaterThan(3 * JOURNAL_BYTES)
   await remove(at, names)
   await at.mesh.clock.run(10_000)
   await expectRest(at)
   expect([bytes(), at.entry('a')!.census!.count]).toEqual([0, 1])
-  await loseHome(at)
+  await loseOwner(at)
   expect(await listed(at)).toEqual(['a'])
 })
 
-test('tombstones that fill archives give their disk space back when they expire, although nothing else happens', async () => {
+test('tombstones that fill cold segments give their disk space back when they expire, although nothing else happens', async () => {
   const { at } = await stage({}, 3)
   const names = namesOf('t'.repeat(150), 150)
   await each(at, names, (name) => at.send(at.head, name, 'size'))
   for (const name of names) await remove(at, [name])
   await expectRest(at)
-  expect(archives(at)).not.toEqual([])
+  expect(coldSegments(at)).not.toEqual([])
   await expireTombstones(at)
-  await at.mesh.until('they are gone', () => archives(at).length === 0, 90_000)
-  await loseHome(at)
+  await at.mesh.until('they are gone', () => coldSegments(at).length === 0, 90_000)
+  await loseOwner(at)
   expect(await listed(at)).toEqual(['a'])
 })
 
@@ -525,7 +526,7 @@ test('[nothing-after-release] an actor whose move waits for a step does not fall
   const { at, zero, one, two } = await stage({ types: [Working, WideLedger], idleMs: 4 })
   const tokens = ['a1']
   for (let round = 0; round < 12; round++) {
-    const [from, to] = at.home('a') === one ? [one, two] : [two, one]
+    const [from, to] = at.owner('a') === one ? [one, two] : [two, one]
     step = Promise.withResolvers()
     await at.call(from, 'a', 'begin')
     await at.mesh.clock.run(100)
@@ -545,11 +546,11 @@ test('[nothing-after-release] an actor whose move waits for a step does not fall
   }
 })
 
-test('a new keeper asks for each block of an archive once, also if the first answer comes twice', async () => {
+test('a new replica asks for each block of a cold segment once, also if the first answer comes twice', async () => {
   const { at, zero, one } = await stage({ settings: { catchUpBytes: 600 } })
   await fill(at)
-  await at.mesh.until('there is an archive', () =>
-    archives(at).some(({ archive }) => archive!.whole.length === 3),
+  await at.mesh.until('there is a cold segment', () =>
+    coldSegments(at).some(({ coldSegment }) => coldSegment!.whole.length === 3),
   )
   const { network, peers, clock } = at.mesh
   const asked: string[] = []
@@ -558,7 +559,7 @@ test('a new keeper asks for each block of an archive once, also if the first ans
     if (message.kind === 'fetched' && message.from === 0)
       clock.set(0, () => peers.get(to)!.driver.message(from, at.boot(from), message))
   }
-  at.mesh.kill(archives(at)[0]!.keepers.find(({ peer }) => peer !== zero && peer !== one)!.peer)
+  at.mesh.kill(coldSegments(at)[0]!.replicas.find(({ peer }) => peer !== zero && peer !== one)!.peer)
   await clock.run(10_000)
   expect(asked.length).toBeGreaterThan(10)
   expect(asked).toEqual([...new Set(asked)])

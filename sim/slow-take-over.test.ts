@@ -12,14 +12,14 @@ import { Stage, stage, threeCopies } from './stage.ts'
 const AT_ONCE_MS = 700
 
 /**
- * The registry needs another keeper, which dies or falls silent before it has the snapshot. Returns how long this
+ * The registry needs another replica, which dies or falls silent before it has the snapshot. Returns how long this
  * delays commands.
  */
 async function lostWhileItIsTaken(lose: (on: Stage, spare: PeerId) => void): Promise<number> {
   const on = await stage(1, 4)
   const { head } = on
-  const keepers = on.driver(head).pointer!.keepers.map(({ peer }) => peer)
-  const spare = on.ids.find((id) => !keepers.includes(id))!
+  const replicas = on.driver(head).pointer!.replicas.map(({ peer }) => peer)
+  const spare = on.ids.find((id) => !replicas.includes(id))!
   let since: number | undefined
   on.seen.push((from, to, message) => {
     const isSnapshot = message.kind === 'append' && message.class === 'registry' && !message.pointer
@@ -27,7 +27,7 @@ async function lostWhileItIsTaken(lose: (on: Stage, spare: PeerId) => void): Pro
     since = on.mesh.clock.now
     lose(on, spare)
   })
-  on.mesh.kill(keepers.find((id) => id !== head)!)
+  on.mesh.kill(replicas.find((id) => id !== head)!)
   await on.mesh.until('its place is being taken', () => since !== undefined)
   await on.mesh.await(on.driver(head).command({ kind: 'noop' }))
   const heldUpMs = on.mesh.clock.now - since!
@@ -36,10 +36,10 @@ async function lostWhileItIsTaken(lose: (on: Stage, spare: PeerId) => void): Pro
   return heldUpMs
 }
 
-test('a keeper of the next term ends before it has the snapshot: others replace it at once', async () =>
+test('a replica of the next term ends before it has the snapshot: others replace it at once', async () =>
   expect(await lostWhileItIsTaken((on, spare) => on.mesh.kill(spare))).toBeLessThan(AT_ONCE_MS))
 
-test('a keeper of the next term falls silent before it has the snapshot: others replace it when it is declared dead', async () =>
+test('a replica of the next term falls silent before it has the snapshot: others replace it when it is declared dead', async () =>
   expect(await lostWhileItIsTaken((on, spare) => on.mesh.freeze(spare))).toBeLessThan(
     defaultMeshSettings.stepTimeoutMs,
   ))
@@ -66,7 +66,7 @@ describe.each([1, 3, 4, 6])('seed %d: the head is lost, and slow links are all t
     const head = () => [...on.mesh.peers.values()].find(({ driver }) => driver.isHead)
     await on.mesh.until('a new head', () => head() !== undefined, 3 * ANSWERED_MS)
     await on.mesh.clock.run(2 * ANSWERED_MS)
-    expect(head()!.driver.pointer!.keepers).toHaveLength(5)
+    expect(head()!.driver.pointer!.replicas).toHaveLength(5)
     on.sound()
   }
 
@@ -91,13 +91,13 @@ function spread(on: Stage, sites: string, oneWayMs: number): void {
   on.mesh.network.chaos = (from, to) => ({ heldMs: siteOf(from) === siteOf(to) ? 0 : oneWayMs })
 }
 
-/** The keepers of the peer's open journal. */
-const keepersOf = (on: Stage, id: PeerId): PeerId[] =>
+/** The replicas of the peer's open journal. */
+const replicasOf = (on: Stage, id: PeerId): PeerId[] =>
   [...on.registry.journals.values()]
     .findLast(({ boot, status }) => boot === on.driver(id).boot && status.kind === 'open')!
-    .keepers.map(({ peer }) => peer)
+    .replicas.map(({ peer }) => peer)
 
-test('candidate C6: one pair is left, and a peer far from both: the pair takes over', async () => {
+test('[no-seal-over-bad-links]: one pair is left, and a peer far from both: the pair takes over', async () => {
   const on = await stage(1, 4)
   spread(on, 'aaab', 170)
   await on.mesh.clock.run(8000)
@@ -113,12 +113,12 @@ test('the only good link leads to a peer that cannot keep', async () => {
   await on.mesh.clock.run(8000)
   await replaceHead(on)
   await on.mesh.clock.run(2 * ANSWERED_MS)
-  expect(on.driver(on.head).pointer!.keepers).toHaveLength(5)
-  expect(keepersOf(on, nameOf(2)).length).toBeGreaterThanOrEqual(3)
+  expect(on.driver(on.head).pointer!.replicas).toHaveLength(5)
+  expect(replicasOf(on, nameOf(2)).length).toBeGreaterThanOrEqual(3)
   on.sound()
 })
 
-test('a host that cannot keep, with a good link to one keeper only, does not write to that disk alone', async () => {
+test('a host that cannot keep, with a good link to one replica only, does not write to that disk alone', async () => {
   const on = await new Stage(1, 4, threeCopies, {}, (id) => ({ canKeep: id !== nameOf(4) })).begin()
   spread(on, 'aaba', 170)
   on.mesh.network.cut(nameOf(4), nameOf(2))
@@ -129,7 +129,7 @@ test('a host that cannot keep, with a good link to one keeper only, does not wri
   let fewest = 3
   await on.mesh.clock.run(20_000, () => {
     const journals = [...(on.driver(nameOf(1)).registry?.journals.values() ?? [])]
-    fewest = Math.min(fewest, ...journals.map(({ keepers }) => keepers.length))
+    fewest = Math.min(fewest, ...journals.map(({ replicas }) => replicas.length))
     return false
   })
   expect(fewest).toBeGreaterThan(1)
@@ -161,15 +161,15 @@ async function lossyPeerReturns(seed: number): Promise<{ terms: number; writes: 
   return counted
 }
 
-test('a lossy peer returns: terms are rare, and journals keep their fast keepers', {
+test('a lossy peer returns: terms are rare, and journals keep their fast replicas', {
   timeout: 600_000, // each seed takes about five seconds of processor time
 }, async () => {
   const seeds = 12
   let allTerms = 0
   for (let seed = 1; seed <= seeds; seed++) {
     const { terms, writes } = await lossyPeerReturns(seed)
-    expect(terms, `seed ${seed}`).toBeLessThanOrEqual(3) // availability V5
-    // About 1,150 with a keeper nearby, and under 100 if every write waits for a distant one.
+    expect(terms, `seed ${seed}`).toBeLessThanOrEqual(3) // [few-terms-per-change]
+    // About 1,150 with a replica nearby, and under 100 if every write waits for a distant one.
     expect(writes, `seed ${seed}`).toBeGreaterThan(1000)
     allTerms += terms
   }
@@ -236,12 +236,12 @@ test('another candidate completes a take-over: the peer that proposed it is head
   expect(on.head).toBe(first)
 })
 
-test('a chosen term waits for slow disks: the fast keepers let it begin', async () => {
+test('a chosen term waits for slow disks: the fast replicas let it begin', async () => {
   const on = await stage(2, 6)
   const { term } = on.driver(on.head).pointer!
   on.seen.push((_from, _to, message) => {
     if (message.kind !== 'pointer' || message.pointer.term !== term + 1) return
-    for (const { peer } of message.pointer.keepers.slice(2)) on.mesh.diskSlowness.set(peer, 3 * SLOW_DISK)
+    for (const { peer } of message.pointer.replicas.slice(2)) on.mesh.diskSlowness.set(peer, 3 * SLOW_DISK)
   })
   expect(await replaceHead(on)).toBe(1)
 })

@@ -1,7 +1,7 @@
 // A mesh with writes on every peer, checked by invariants.ts, for directed scenarios about the registry and journals.
 
 import type { DiskImage } from '../checkpoint/store/memory-disk.ts'
-import type { Ability } from '../mesh/abilities.ts'
+import type { Capability } from '../mesh/capabilities.ts'
 import type { PeerId } from '../mesh/ids.ts'
 import type { JournalClass } from '../mesh/log-types.ts'
 import type { MeshMessage } from '../mesh/messages.ts'
@@ -10,10 +10,10 @@ import { SimMesh, type SimOptions } from '../testnet/in-process/mesh.ts'
 import { Invariants } from './invariants.ts'
 import { Oracle } from './oracle.ts'
 
-export const threeCopies: JournalClass = { keepers: 3 }
+export const threeCopies: JournalClass = { replicas: 3 }
 
 /** These peers have no runtime, so the shards of their only type ask for a label that nobody has. */
-const COUNTER: Ability = {
+const COUNTER: Capability = {
   layout: 'dedicated',
   options: { class: threeCopies, labels: { runtime: 'yes' } },
   version: 0,
@@ -42,7 +42,7 @@ export class Stage {
       seed,
       settings,
       describe,
-      abilities: () => ({ Counter: COUNTER }),
+      capabilities: () => ({ Counter: COUNTER }),
       onStart: (peer) => {
         this.#opening.delete(peer.id)
         this.oracle.watch(peer)
@@ -70,10 +70,10 @@ export class Stage {
 
   async begin(): Promise<this> {
     for (const [index, id] of this.ids.entries()) await this.start(id, index === 0)
-    const keepers = this.ids.length >= 5 ? 5 : this.ids.length >= 3 ? 3 : 1
+    const replicas = this.ids.length >= 5 ? 5 : this.ids.length >= 3 ? 3 : 1
     await this.mesh.until('everybody is admitted and the registry is kept', () =>
       [...this.mesh.peers.values()].every(
-        ({ driver }) => driver.admitted && driver.pointer?.keepers.length === keepers,
+        ({ driver }) => driver.admitted && driver.pointer?.replicas.length === replicas,
       ),
     )
     await this.mesh.clock.run(4000)

@@ -51,7 +51,7 @@ const isTakeOver = (message: MeshMessage): boolean =>
   (message.kind === 'append' && message.class === 'registry') ||
   message.kind === 'pointer'
 
-test(`${STORMS} storms: the registry is taken over while candidates and keepers end between any two of its messages`, {
+test(`${STORMS} storms: the registry is taken over while candidates and replicas end between any two of its messages`, {
   timeout: 3_600_000,
 }, async () => {
   for (let seed = 1; seed <= STORMS; seed++) {
@@ -76,7 +76,7 @@ const isRecovery = (message: MeshMessage): boolean =>
   (message.kind === 'append' && message.class !== 'registry')
 
 for (const power of [false, true])
-  test(`${STORMS} storms: hosts are recovered while their keepers fall behind, end and come back, ${power ? 'with' : 'without'} power failures`, {
+  test(`${STORMS} storms: hosts are recovered while their replicas fall behind, end and come back, ${power ? 'with' : 'without'} power failures`, {
     timeout: 3_600_000,
   }, async () => {
     for (let seed = 1; seed <= STORMS; seed++) {

@@ -38,7 +38,7 @@ for (const [end, happen] of Object.entries(ENDS))
       expect(at.head).toBe(second === LOWER ? LOWER : SERVER)
       await at.place('here', SERVER, 'both')
       await at.place('there', second, 'both')
-      expect(at.keepers('here')).toHaveLength(2)
+      expect(at.replicas('here')).toHaveLength(2)
       await happen(at, second)
       await at.mesh.await(
         Promise.all(['here', 'there', 'new'].map((name) => at.send(SERVER, name, 'add', ['after'], 15_000))),
@@ -58,7 +58,7 @@ test('the second peer acknowledges nothing alone, and gets its copies again afte
   at.mesh.network.heal()
   await at.mesh.clock.run(20_000)
   expect(await at.tokens(LOWER, 'there')).toEqual(['both', 'after'])
-  expect(at.keepers('there')).toHaveLength(2)
+  expect(at.replicas('there')).toHaveLength(2)
 })
 
 test('a server that lost its power has every answered call, without the other copy', async () => {
@@ -94,7 +94,7 @@ test('a peer that stays away and was replaced is forgotten, and finds its boot d
   await at.mesh.clock.run(20_000)
   expect(listed(at)).toEqual(at.others(away))
   expect(at.registry().boots.get(boot)?.status).toBe('dead')
-  expect(at.mesh.disks.get(at.head)!.durableFacts!.peers[away]).toEqual([])
+  expect(at.mesh.disks.get(at.head)!.durableHardState!.peers[away]).toEqual([])
   await at.call(at.head, 'a', 'add', 'meanwhile')
   at.mesh.network.heal()
   await at.mesh.clock.run(20_000)
@@ -105,7 +105,7 @@ test('a peer that stays away and was replaced is forgotten, and finds its boot d
 test('peers whose copies a recovery waits for are not forgotten', async () => {
   const at = await meshOf(5, forgetful)
   await at.place('a', at.ids[4]!, 'before')
-  const away = at.keepers('a').slice(0, 2)
+  const away = at.replicas('a').slice(0, 2)
   for (const id of away) at.mesh.kill(id)
   await at.mesh.clock.run(2 * FORGET_MS)
   expect(listed(at)).toEqual(at.ids)

@@ -2,7 +2,7 @@
 // peers that have the called methods.
 
 import { expect, test } from 'vitest'
-import { versionAt } from '../mesh/abilities.ts'
+import { versionAt } from '../mesh/capabilities.ts'
 import { type PeerId, typeOfActor } from '../mesh/ids.ts'
 import { ActorUnavailableError } from '../node/api/errors.ts'
 import type { ActorMesh } from './actor-mesh.ts'
@@ -40,16 +40,18 @@ async function mixed(peers: number, newer: Set<number>, type: typeof Ledger = Ne
   const at = await meshOf(peers, { types })
   return { at, ids: at.ids as [PeerId, PeerId, PeerId, PeerId], problems: problemsOf(at) }
 }
-/** All statements of the registry about failed starts, and about homes that cannot read a state (apply A9). */
+/** All statements of the registry about failed starts, and about owners that cannot read a state [owner-can-read-state]. */
 function problemsOf(at: ActorMesh): string[] {
   const problems: string[] = []
   for (const { driver } of at.live)
     driver.onRegistry(({ shards, peers }) => {
-      for (const { key, notices = [], home, version = 0 } of shards.values()) {
+      for (const { key, notices = [], owner, version = 0 } of shards.values()) {
         for (const { actor, text } of notices) problems.push(`${actor}: ${text}`)
-        const peer = [...peers.values()].find(({ boot }) => boot === home)
+        const peer = [...peers.values()].find(({ boot }) => boot === owner)
         if (peer && versionAt(peer, typeOfActor(key)) < version)
-          problems.push(`apply A9: ${key} is of version ${version}, and its home ${home} has an older class`)
+          problems.push(
+            `[owner-can-read-state]: ${key} is of version ${version}, and its owner ${owner} has an older class`,
+          )
       }
     })
   return problems
@@ -63,16 +65,16 @@ test('a peer with the older class joins, and the others leave: it gets no state 
   for (const name of names) await at.call(zero, name, 'add', 'x')
   await at.mesh.start(two)
   await at.mesh.clock.run(20_000)
-  for (const name of names) expect(at.home(name)).not.toBe(two)
+  for (const name of names) expect(at.owner(name)).not.toBe(two)
   const boot = at.boot(zero)
   at.mesh.kill(zero)
   await at.recovered(boot)
   for (const name of names) expect(await at.call(two, name, 'size')).toMatchObject({ size: 1 })
-  expect(names.map((name) => at.home(name))).toEqual(names.map(() => one))
+  expect(names.map((name) => at.owner(name))).toEqual(names.map(() => one))
   expect(problems).toEqual([])
 })
 
-test('apply A9: a host is lost at any moment of a migration: the next one can read its records', async () => {
+test('[owner-can-read-state]: a host is lost at any moment of a migration: the next one can read its records', async () => {
   for (let ms = 0; ms < 120; ms += 5) {
     const { at, ids, problems } = await mixed(4, new Set([2, 3]))
     const [zero, one, two] = ids
@@ -82,7 +84,7 @@ test('apply A9: a host is lost at any moment of a migration: the next one can re
       .get(zero)!
       .driver.command({ kind: 'move', shard, epoch, to: two })
       .catch(() => {})
-    await at.mesh.until('it is at its new home', () => at.entry('a')?.home === at.boot(two))
+    await at.mesh.until('it is at its new owner', () => at.entry('a')?.owner === at.boot(two))
     await at.mesh.clock.run(ms)
     at.mesh.kill(two)
     const tokens = await at.tokens(one, 'a')
@@ -134,7 +136,7 @@ test('a method that only the newer class has: the actor moves there, and unknown
   const [zero, one, two] = ids
   await at.place('a', zero, 'a1')
   expect(await at.call(one, 'a', 'last')).toBe('a1')
-  expect(at.home('a')).toBe(two)
+  expect(at.owner('a')).toBe(two)
   expect(await code(at.call(one, 'a', 'lost'))).toBe('UNKNOWN_METHOD')
   expect(await code(at.call(two, 'a', 'lost'))).toBe('UNKNOWN_METHOD')
 })
@@ -202,7 +204,7 @@ test('a rollback peer by peer: the last upgraded peer hands its actors over in a
   expect(problems).toEqual([])
 })
 
-test('hosts P4: one of three peers is upgraded and rolled back: nothing was migrated meanwhile, and nobody waits', async () => {
+test('[owner-preference-order]: one of three peers is upgraded and rolled back: nothing was migrated meanwhile, and nobody waits', async () => {
   const newer = new Set<number>()
   const { at, ids, problems } = await mixed(3, newer)
   const [zero, one, two] = ids

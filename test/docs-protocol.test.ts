@@ -62,8 +62,8 @@ const unionIn = (path: string, name: string): string =>
 test.each([
   ['handshake message', read('node/net/transport/handshake.ts'), /^ {2}(\w+): \{.*\},$/gm],
   ['answer', unionIn('node/actors/messages/frames.ts', 'Answer'), KINDS],
-  ['question', sourcesIn('node').join('\n'), /= question\(\s*'(\w+)'/g],
-  ['agenda change', read('checkpoint/records/agenda.ts'), /readonly \['(\w+)'/g],
+  ['request', sourcesIn('node').join('\n'), /= requestType\(\s*'(\w+)'/g],
+  ['task queue change', read('checkpoint/records/task-queue.ts'), /readonly \['(\w+)'/g],
 ])('the table of each %s', (title, source, pattern) => {
   const kinds = [...source.matchAll(pattern)].map((match) => match[1]!)
   expect(kinds.length).toBeGreaterThan(3)
@@ -71,7 +71,7 @@ test.each([
 })
 
 test('the steps of a backup, the services, and the reasons for refused commands', () => {
-  const [, steps = ''] = /type Step = (.*)/.exec(read('node/actors/moment.ts')) ?? []
+  const [, steps = ''] = /type Step = (.*)/.exec(read('node/actors/consistent-cut.ts')) ?? []
   expect(firstCells('step')).toEqual([...steps.matchAll(/'([\w-]+)'/g)].map((match) => match[1]!).sort())
   const [, reasons = ''] = /type RejectReason =([\s\S]*?)\n\n/.exec(read('mesh/registry/types.ts')) ?? []
   expect(firstCells('reason')).toEqual([...reasons.matchAll(/'([\w-]+)'/g)].map((match) => match[1]!).sort())
@@ -85,7 +85,7 @@ test('the protocol version', () => {
   expect(everything).toContain(`\`version\` ${PROTOCOL_VERSION}, `)
 })
 
-test('which messages may take a detour', () => {
+test('which messages may be forwarded', () => {
   const [, listed = ''] = /`message` is one of (.*)\./.exec(everything) ?? []
   const kinds = Object.keys(messages)
   expect([...listed.matchAll(/`(\w+)`/g)].map((match) => match[1]!).sort()).toEqual(

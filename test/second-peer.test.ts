@@ -42,12 +42,12 @@ test('a peer that was written from the documentation joins, reads the registry, 
   }
   const entry = { peer: id, boot, ...about, canHost: false, canKeep: false }
   const command = { kind: 'admit', entry, previous: [] }
-  peer.send({ kind: 'cmd', issued: { boot, n: 1, floor: 1, command } })
+  peer.send({ kind: 'cmd', issued: { boot, n: 1, lowWaterMark: 1, command } })
   expect(await peer.next('done')).toMatchObject({ n: 1, result: { ok: true } })
 
   const call = {
     id: { caller: boot, n: 1, path: '' },
-    floors: { own: 1, all: 1 },
+    lowWaterMarks: { own: 1, all: 1 },
     chain: [],
     actor: 'Counter/visits',
     incarnation: 1,

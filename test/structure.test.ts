@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { checkRuleCodes } from './rule-codes.ts'
+import { checkRuleNames } from './rule-names.ts'
 import { blank, type SourceFile, type Violation } from './source-text.ts'
 import {
   checkAll,
@@ -102,31 +102,16 @@ test.each<[string, (files: readonly SourceFile[]) => Violation[], readonly Sourc
     checkFileCycles,
     [at('node/x.ts', "import type { Y } from './y.ts'"), at('node/y.ts', "import type { X } from './x.ts'")],
   ],
-  ['a rule of another file, and not of which', checkRuleCodes, [at('mesh/x.ts', '// As K1 says.')]],
-  ['in a title', checkRuleCodes, [at('mesh/x.test.ts', "test('K1 all is well', f)")]],
+  ['a citation of no rule', checkRuleNames, [at('mesh/x.ts', '// As [sync-first] says.')]],
+  ['in a title', checkRuleNames, [at('mesh/x.test.ts', "test('[sync-first] all is well', f)")]],
+  ['in a document', checkRuleNames, [at('docs/x.md', 'It is durable (`[sync-first]`).')]],
+  ['a rule that only a document states', checkRuleNames, [at('docs/x.md', ' * - [sync-first] It syncs.')]],
   [
-    'a rule that its file has not',
-    checkRuleCodes,
-    [at('mesh/x.ts', '// keeper K2'), at('mesh/keeper.ts', '// K1 It keeps.')],
+    'two rules of one name',
+    checkRuleNames,
+    ['mesh/x.ts', 'node/y.ts'].map((path) => at(path, '// - [sync-first] It syncs.')),
   ],
-  [
-    'a rule that two files of that name have',
-    checkRuleCodes,
-    [
-      at('mesh/x.ts', '/** As outbox O1 says. */'),
-      ...['mesh/a', 'node/b'].map((f) => at(`${f}/outbox.ts`, '// O1 x')),
-    ],
-  ],
-  [
-    'a document cites a rule, and not of which file',
-    checkRuleCodes,
-    [at('docs/x.md', 'A seal is for good (K1).'), at('mesh/keeper.ts', '// K1 It keeps.')],
-  ],
-  [
-    'a document cites a rule that the file has not',
-    checkRuleCodes,
-    [at('docs/x.md', 'K1 and K2 in\n`mesh/keeper.ts` say so.'), at('mesh/keeper.ts', '// K1 It keeps.')],
-  ],
+  ['a code in place of a name', checkRuleNames, [at('mesh/x.ts', 'sync() // K1')]],
   [
     'two classes of one name',
     checkClassNames,
@@ -189,14 +174,13 @@ test.each<[string, SourceFile]>([
   expect(checkAll([file])).toEqual([])
 })
 
-test('rules are cited with their file, or bare in it and in its test', () => {
+test('rules and promises are cited by their names from anywhere', () => {
   const files = [
-    at('docs/guarantees.md', '**R1** It keeps.'),
-    at('mesh/keeper.ts', '// K1 (guarantees R1) It keeps.\n\nkeep() // K1'),
-    at('mesh/keeper.test.ts', "test('K1 it keeps', f)"),
-    at('mesh/x.ts', "// Kept (guarantees\n// R1, keeper K1), not so 'K1'.\nconst key = 'K1'"),
+    at('docs/guarantees.md', '## The promises\n\n### One writer\n\nSee `[sync-first]` and [a-link](x.md).'),
+    at('mesh/replica.ts', '// - [sync-first] It syncs.\n/**\n * - [seal-last] Part of [one-writer].\n */'),
+    at('node/x.ts', "const key = 'K1' // [sync-first], [seal-last]\nconst letter = /[a-z]/"),
   ]
-  expect(checkRuleCodes(files)).toEqual([])
+  expect(checkRuleNames(files)).toEqual([])
 })
 
 test('imports are read as the compiler reads them', () => {

@@ -2,7 +2,7 @@
 // and forbidden texts. structure.test.ts applies them to the project and to planted violations.
 
 import { basename, dirname } from 'node:path/posix'
-import { checkRuleCodes } from './rule-codes.ts'
+import { checkRuleNames } from './rule-names.ts'
 import { blank, type SourceFile, type Violation } from './source-text.ts'
 
 /** The folders that each folder may import, including itself. */
@@ -53,8 +53,8 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     watch: ['execute'],
     kv: ['call'],
     worker: ['watch', 'kv'],
-    agenda: ['call', 'journal'],
-    workflow: ['agenda', 'execute'],
+    'task-queue': ['call', 'journal'],
+    workflow: ['task-queue', 'execute'],
     activation: ['workflow', 'watch'],
     host: ['activation'],
   },
@@ -273,7 +273,7 @@ export const checkAll = (files: readonly SourceFile[]): Violation[] => [
   ...checkFileCycles(files),
   ...checkClassNames(files),
   ...checkMentions(files),
-  ...checkRuleCodes(files),
+  ...checkRuleNames(files),
   ...checkPurity(files),
   ...checkConfinement(files),
   ...checkOwnLocation(files),

@@ -1,4 +1,4 @@
-// How long callers may wait while the network is broken in part (guarantees G7): in the simulator, and in real
+// How long callers may wait while the network is broken in part [available-with-a-majority]: in the simulator, and in real
 // processes on a machine that has time for them. Milliseconds.
 
 /** How long the effects of an earlier fault last: a suspicion for at most 2 s, and messages on slow links for longer. */
@@ -8,7 +8,7 @@ export const SETTLED_MS = 5000
 export const UNTOUCHED_MS = 2000
 
 /**
- * For actors of a lost host, while some live peer reaches a majority of the actor's keepers and of the registry's. A
+ * For actors of a lost host, while some live peer reaches a majority of the actor's replicas and of the registry's. A
  * silent peer is declared dead after 3 s, a new head takes over one second later, and the actors are back after another
  * one. This has no margin, so one run in a hundred may exceed it.
  */

@@ -1,5 +1,5 @@
 // Real processes: the host is killed while its actors are passivated. Other tests are in
-// agenda.test.ts, isolation.test.ts (threads), large-state.test.ts (snapshots) and upgrade.test.ts (migrations).
+// task-queue.test.ts, isolation.test.ts (threads), large-state.test.ts (snapshots) and upgrade.test.ts (migrations).
 
 import { expect, onTestFinished, test } from 'vitest'
 import type { Slept } from './test-support/failover-actors.ts'

@@ -169,7 +169,7 @@ test('the founder loses its disk and joins the mesh that it once founded', async
   await expectTokens(net, ['before'], 0)
 })
 
-test('all peers are killed and one of three keepers loses its disk: nothing is lost', async () => {
+test('all peers are killed and one of three replicas loses its disk: nothing is lost', async () => {
   const net = await createTestnet(3, { teardown: onTestFinished })
   await addToAll(net, 'before', running(net))
   await whole(net)

@@ -33,7 +33,7 @@ test('the host is killed: the history continues, and an earlier state can be res
   )
 })
 
-test('history-carrier C1: a promised history survives a kill, rolls and a leave, and can be restored; another one is gone', async () => {
+test('[carry-before-retire]: a promised history survives a kill, rolls and a leave, and can be restored; another one is gone', async () => {
   const net = await createTestnet(4, {
     teardown: onTestFinished,
     actors: new URL('./test-support/kept-ledger.ts', import.meta.url).href,

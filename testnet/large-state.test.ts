@@ -70,7 +70,7 @@ async function meshWithLarge(peer: (index: number) => TestPeerOptions = () => ({
   const fill = async (blobs: number): Promise<void> => {
     for (let n = 0; n < blobs; n += 4) await call('fill', n, n + 4)
   }
-  /** Kills the host when another keeper has a third of a snapshot, but not all of it. Resolves with the host's index. */
+  /** Kills the host when another replica has a third of a snapshot, but not all of it. Resolves with the host's index. */
   const killInSnapshot = async (bytes: number): Promise<number> => {
     const begun = join(net.dir, 'begun')
     const index = await host()
@@ -112,16 +112,16 @@ test(`${STATE_BYTES / MB} MB are written and read back, and survive their host, 
 
 test(`of ${ENCRYPTED_BYTES / MB} MB encrypted nothing is lost, or readable on any disk, when their host is killed in the middle of a snapshot`, async () => {
   const encryption = { key: '5e'.repeat(32) }
-  const keeper = 3
+  const replica = 3
   const { net, call, host, fill, killInSnapshot } = await meshWithLarge((index) =>
-    index === keeper ? {} : { encryption },
+    index === replica ? {} : { encryption },
   )
   const blobs = ENCRYPTED_BYTES / BLOB_BYTES
   await fill(blobs)
   expect(await call('add', 'before')).toEqual(['before'])
   const first = await killInSnapshot(ENCRYPTED_BYTES)
   expect(await call('add', 'after a loss')).toEqual(['before', 'after a loss'])
-  expect([first, keeper]).not.toContain(await host())
+  expect([first, replica]).not.toContain(await host())
   expect(await call('blobsWhole', 0, blobs)).toBe(blobs)
   expect(await readable(net)).toEqual([])
 })

@@ -50,27 +50,29 @@ test('not settled: a peer does not know yet that the others have replaced it', (
   expect(isSettled([view('A', { ...seen(['A']), reports: [{ ...report, kind: 'rescue' }] })])).toBe(true)
 })
 
-test('whole: every actor runs on a live peer and has its keepers on live peers', () => {
+test('whole: every actor runs on a live peer and has its replicas on live peers', () => {
   const peer = (peerId: string) => ({ peerId, name: peerId })
-  const actor = { ...GROUPS[0]!, peer: peer('A'), keepers: ['A', 'B', 'C'].map(peer) }
+  const actor = { ...GROUPS[0]!, peer: peer('A'), replicas: ['A', 'B', 'C'].map(peer) }
   const whole: PeerSnapshot = { ...seen(['A', 'B', 'C']), groups: [actor] }
   expect(isWhole(whole)).toBe(true)
   expect(isWhole({ ...whole, members: members(['A', 'B']) })).toBe(false)
-  expect(isWhole({ ...whole, groups: [{ ...actor, keepers: actor.keepers.slice(1) }] })).toBe(false)
+  expect(isWhole({ ...whole, groups: [{ ...actor, replicas: actor.replicas.slice(1) }] })).toBe(false)
   expect(isWhole({ ...whole, groups: [{ ...actor, status: 'waiting', peer: null }] })).toBe(false)
   const daemon = { ...actor, status: 'waiting', peer: null, daemonOf: 'D' } as const
   expect(isWhole({ ...whole, groups: [daemon] })).toBe(true)
   expect(isWhole({ ...whole, groups: [{ ...daemon, daemonOf: 'B' }] })).toBe(false)
-  expect(isWhole({ ...whole, groups: [{ ...actor, status: 'stopped', peer: null, keepers: [] }] })).toBe(true)
+  expect(isWhole({ ...whole, groups: [{ ...actor, status: 'stopped', peer: null, replicas: [] }] })).toBe(
+    true,
+  )
   expect(isWhole({ ...whole, status: { ...whole.status, registrySafe: false } })).toBe(false)
   expect(isWhole({ ...whole, status: { ...whole.status, unsoundCopies: ['B is behind'] } })).toBe(false)
 })
 
 test('whole: as many copies as are asked for, or as there are live peers that keep', () => {
   const peer = (peerId: string) => ({ peerId, name: peerId })
-  const withCopies = (keepers: readonly string[], keepersWanted: number): PeerSnapshot => ({
+  const withCopies = (replicas: readonly string[], replicasWanted: number): PeerSnapshot => ({
     ...seen(['A', 'B', 'C']),
-    groups: [{ ...GROUPS[0]!, peer: peer('A'), keepers: keepers.map(peer), keepersWanted }],
+    groups: [{ ...GROUPS[0]!, peer: peer('A'), replicas: replicas.map(peer), replicasWanted }],
   })
   expect(isWhole(withCopies(['A'], 1))).toBe(true)
   expect(isWhole(withCopies(['A'], 3))).toBe(false)

@@ -85,10 +85,10 @@ export function notWhole({ members, groups }: SeenMesh): readonly GroupStatus[] 
   const alive = new Set(there.map(({ peerId }) => peerId))
   const able = there.filter(({ keep }) => keep).length
   const isKept = (group: GroupStatus): boolean => {
-    const { keepers, keepersWanted } = group
+    const { replicas, replicasWanted } = group
     const present = copiesOf(group, members)
-    const spare = present === keepers.length || present - 1 > keepers.length / 2
-    return present >= Math.min(keepersWanted, able) && spare
+    const spare = present === replicas.length || present - 1 > replicas.length / 2
+    return present >= Math.min(replicasWanted, able) && spare
   }
   return groups.filter(
     (group) =>
@@ -107,13 +107,13 @@ export const isWholeNow = (views: readonly PeerView[]): boolean =>
   isSettled(views) && answering(views).every(({ seen }) => isWhole(seen))
 
 /** Live peers that keep the group. */
-export const copiesOf = ({ keepers }: Pick<GroupStatus, 'keepers'>, members: SeenMesh['members']): number =>
-  keepers.filter(({ peerId }) => members.some((each) => each.peerId === peerId && each.liveness === 'alive'))
+export const copiesOf = ({ replicas }: Pick<GroupStatus, 'replicas'>, members: SeenMesh['members']): number =>
+  replicas.filter(({ peerId }) => members.some((each) => each.peerId === peerId && each.liveness === 'alive'))
     .length
 
-/** A majority of the group's keepers remains without these peers, so it can be recovered while they are away. */
+/** A majority of the group's replicas remains without these peers, so it can be recovered while they are away. */
 export const recoversWithout = (group: GroupStatus, lost: readonly (string | undefined)[]): boolean =>
-  group.keepers.filter(({ peerId }) => !lost.includes(peerId)).length * 2 > group.keepers.length
+  group.replicas.filter(({ peerId }) => !lost.includes(peerId)).length * 2 > group.replicas.length
 
 /** As one peer sees it: if the head and any other peer are lost at the same moment, every actor comes back. */
 export function survivesHeadAndOther(seen: PeerSnapshot): boolean {
@@ -121,7 +121,7 @@ export function survivesHeadAndOther(seen: PeerSnapshot): boolean {
   const head = seen.status.head?.peerId
   return (
     alive.length >= 5 &&
-    seen.status.registryKeepers >= 5 &&
+    seen.status.registryReplicas >= 5 &&
     isWhole(seen) &&
     alive.every((other) =>
       seen.groups.every((group) => group.count === 0 || recoversWithout(group, [head, other])),
@@ -136,16 +136,16 @@ export function dumpView(view: PeerView): string {
   const title = `peer ${view.index} (${end(view.peerId)}): ${view.process}`
   if (view.seen === undefined) return view.process === 'running' ? `${title}, does not answer` : title
   const { status, members, groups, reports } = view.seen
-  const homes = new Map<string, number>()
+  const owners = new Map<string, number>()
   for (const group of groups) {
-    const home = `${group.status}@${group.peer === null ? 'nobody' : end(group.peer.peerId)}`
-    homes.set(home, (homes.get(home) ?? 0) + group.count)
+    const owner = `${group.status}@${group.peer === null ? 'nobody' : end(group.peer.peerId)}`
+    owners.set(owner, (owners.get(owner) ?? 0) + group.count)
   }
   return [
     title,
-    `  head ${end(status.head?.peerId)} term ${status.term} admitted ${status.admitted} registry keepers ${status.registryKeepers} boot ${status.boot.slice(-8)}`,
+    `  head ${end(status.head?.peerId)} term ${status.term} admitted ${status.admitted} registry replicas ${status.registryReplicas} boot ${status.boot.slice(-8)}`,
     `  members ${members.map((member) => `${end(member.peerId)}:${member.liveness}${member.head ? '*' : ''}`).join(' ')}`,
-    `  actors ${[...homes].map(([home, n]) => `${home}×${n}`).join(' ') || 'none'}`,
+    `  actors ${[...owners].map(([owner, n]) => `${owner}×${n}`).join(' ') || 'none'}`,
     ...reports.map(
       (report) =>
         `  report ${report.id}: boot ${end(report.boot.split('/')[0])}, ${report.cause}, ${actorsIn(report.shards) + report.more} actors`,

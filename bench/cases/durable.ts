@@ -1,5 +1,5 @@
-// Durable calls to actors with three keepers, compared with their necessary parts: the trips to the host and on to a
-// keeper, and an append or a sync.
+// Durable calls to actors with three replicas, compared with their necessary parts: the trips to the host and on to a
+// replica, and an append or a sync.
 
 import { LIBP2P, SYNC, startDisk, startLibp2p } from '../floors/start.ts'
 import type { Case, Row } from '../harness/case.ts'
@@ -16,7 +16,7 @@ const METHODS = { Cell: 'set', Cart: 'add' } as const
 
 export const durable: Case = {
   name: 'durable',
-  about: 'calls that change a state, with three keepers',
+  about: 'calls that change a state, with three replicas',
   async run(bench) {
     const libp2p = await startLibp2p(bench)
     const disk = await startDisk(bench)

@@ -1,6 +1,6 @@
 // The cost of an idle mesh for each peer, compared with an idle node process.
 
-import type { Case, FigureRow } from '../harness/case.ts'
+import type { Case, MetricRow } from '../harness/case.ts'
 import { program } from '../harness/program.ts'
 import { spread } from '../harness/statistics.ts'
 import { Worker } from '../harness/worker.ts'
@@ -48,18 +48,18 @@ export const idle: Case = {
     })
     const [peers, none] = [changes.slice(0, -1), changes.at(-1)!]
     const group = `a peer of ${PEERS} at rest, 100 actors`
-    const figure = (name: string, unit: string, of: keyof typeof none): FigureRow => ({
-      kind: 'figure',
+    const metric = (name: string, unit: string, of: keyof typeof none): MetricRow => ({
+      kind: 'metric',
       group,
       name,
       unit,
       value: spread(peers.map((each) => each[of])),
     })
-    const memory = figure('resident memory', 'MiB', 'rss')
+    const memory = metric('resident memory', 'MiB', 'rss')
     return [
-      figure('processor, share of one', '', 'cpu'),
-      figure('messages sent per second', '', 'sent'),
-      figure('messages received per second', '', 'received'),
+      metric('processor, share of one', '', 'cpu'),
+      metric('messages sent per second', '', 'sent'),
+      metric('messages received per second', '', 'received'),
       {
         ...memory,
         ratio: {

@@ -1,6 +1,6 @@
 // Calls with an argument and a result of 30 MB.
 
-import type { Case, FigureRow } from '../harness/case.ts'
+import type { Case, MetricRow } from '../harness/case.ts'
 import { spread } from '../harness/statistics.ts'
 import { Worker } from '../harness/worker.ts'
 
@@ -15,8 +15,8 @@ export const largeCalls: Case = {
     bench.teardown(() => peers.kill())
     const times = await peers.run('measure', { dataDir, rounds: bench.rounds })
     return [...times].map(
-      ([name, { calls, json }]): FigureRow => ({
-        kind: 'figure',
+      ([name, { calls, json }]): MetricRow => ({
+        kind: 'metric',
         group: '30 MB',
         name,
         unit: 's',

@@ -1,4 +1,4 @@
-// Reads from another peer. Local reads are answered at once, linearizable ones after the keepers have confirmed the
+// Reads from another peer. Local reads are answered at once, linearizable ones after the replicas have confirmed the
 // host.
 
 import { LIBP2P, startLibp2p } from '../floors/start.ts'
@@ -14,7 +14,7 @@ const BYTES = 64
 
 export const reads: Case = {
   name: 'reads',
-  about: 'remote reads: local and linearizable, three keepers',
+  about: 'remote reads: local and linearizable, three replicas',
   async run(bench) {
     const libp2p = await startLibp2p(bench)
     const mesh = await startMesh(bench, 3)

@@ -1,7 +1,7 @@
 // Kills or freezes a host with many actors, while the client calls each of them. The floor is the shortest possible
 // wait of a client: its connection closes, the port refuses, and another server answers over plain TCP.
 
-import type { Bench, Case, FigureRow, Row } from '../harness/case.ts'
+import type { Bench, Case, MetricRow, Row } from '../harness/case.ts'
 import { compare, type Subject } from '../harness/compare.ts'
 import { type Measured, measured, spread } from '../harness/statistics.ts'
 import { Worker } from '../harness/worker.ts'
@@ -69,8 +69,8 @@ export const recovery: Case = {
       const serving = compared
         .filter(({ subject }) => subject !== TCP_FAIL_OVER)
         .map(
-          ({ subject, maxMs }): FigureRow => ({
-            kind: 'figure',
+          ({ subject, maxMs }): MetricRow => ({
+            kind: 'metric',
             group: `${group}: until all serve`,
             name: subject,
             unit: 'ms',
@@ -85,7 +85,7 @@ export const recovery: Case = {
 
 export const restore: Case = {
   name: 'restore',
-  about: 'a host is killed: time until every actor has three live keepers again',
+  about: 'a host is killed: time until every actor has three live replicas again',
   async run(bench) {
     const mesh = await startMesh(bench, PEERS, { settings })
     const times: number[] = []
@@ -95,15 +95,15 @@ export const restore: Case = {
       const since = Date.now()
       mesh.hosts[victim]!.signal('SIGKILL')
       await mesh.client.run('noticed', `host-${victim}`)
-      times.push((await mesh.client.run('kept', { type: cellAt(victim), keepers: 3 })) - since)
-      bench.say(`three keepers again after ${times.at(-1)} ms`)
+      times.push((await mesh.client.run('kept', { type: cellAt(victim), replicas: 3 })) - since)
+      bench.say(`three replicas again after ${times.at(-1)} ms`)
       await mesh.hosts[victim]!.kill()
       await mesh.restart(victim)
       await mesh.client.run('seated', victim)
     }
     return [
       {
-        kind: 'figure',
+        kind: 'metric',
         group: 'replica count',
         name: '100 actors on the killed peer',
         unit: 'ms',
@@ -111,7 +111,7 @@ export const restore: Case = {
       },
       {
         kind: 'note',
-        text: 'Where the journals of the new homes had the lost peer as a keeper, that is replaced after `keeperLostAfterMs`, 2,500 ms by default.',
+        text: 'Where the journals of the new owners had the lost peer as a replica, that is replaced after `replicaLostAfterMs`, 2,500 ms by default.',
       },
     ]
   },

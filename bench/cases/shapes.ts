@@ -1,7 +1,7 @@
 // What a call costs for states of real shapes. A change should cost the same in a large container as in a small one, so
 // each row compares the processor time of two subjects, in all processes together.
 
-import type { Bench, Case, FigureRow, Row } from '../harness/case.ts'
+import type { Bench, Case, MetricRow, Row } from '../harness/case.ts'
 import { spread } from '../harness/statistics.ts'
 import { type Mesh, named, startMesh } from '../mesh/mesh.ts'
 
@@ -77,10 +77,10 @@ export const shapes: Case = {
     await mesh.client.run('mixed', { ...planOf(SHAPES[0]!.against, 'warm'), forMs: 2 * bench.warmUpMs })
     for (const [n, shape] of SHAPES.entries()) await add(shape.name, () => compared(bench, mesh, shape, n))
     await add('sends', async () => [
-      await figure(bench, `${SENDS} sends to one actor (aim: 4000)`, 'a second', (n) => sendRate(mesh, n)),
+      await metric(bench, `${SENDS} sends to one actor (aim: 4000)`, 'a second', (n) => sendRate(mesh, n)),
     ])
     await add('tokens', async () => [
-      await figure(bench, `journal for ${TOKENS} tokens with +=, beside 200 kB (aim: ≤ 1)`, 'MB', (n) =>
+      await metric(bench, `journal for ${TOKENS} tokens with +=, beside 200 kB (aim: ≤ 1)`, 'MB', (n) =>
         tokenMegabytes(mesh, n),
       ),
     ])
@@ -96,7 +96,7 @@ const planOf = ({ type, methods, size }: Subject, name: string) => ({
   inFlight: size === undefined ? 256 : 16,
 })
 
-async function compared(bench: Bench, mesh: Mesh, shape: Shape, turn: number): Promise<readonly FigureRow[]> {
+async function compared(bench: Bench, mesh: Mesh, shape: Shape, turn: number): Promise<readonly MetricRow[]> {
   const { name, subject, against, aim } = shape
   const sides = [against, subject].map((each, n) => ({
     plan: planOf(each, `shape-${turn}-${n}`),
@@ -120,7 +120,7 @@ async function compared(bench: Bench, mesh: Mesh, shape: Shape, turn: number): P
   const [floor, own] = [sides[0]!.us, sides[1]!.us]
   const to = `${against.name}${aim === undefined ? '' : ` (aim: ≤ ${aim})`}`
   const ratio = { to, median: spread(own.map((us, round) => us / floor[round]!)).median }
-  return [{ kind: 'figure', group: 'processor time of a call', name, unit: 'µs', value: spread(own), ratio }]
+  return [{ kind: 'metric', group: 'processor time of a call', name, unit: 'µs', value: spread(own), ratio }]
 }
 
 async function fill(mesh: Mesh, type: string, name: string, size: number): Promise<void> {
@@ -138,15 +138,15 @@ async function processorUs(mesh: Mesh): Promise<number> {
   return usages.reduce((sum, usage) => sum + usage.cpuUs, 0)
 }
 
-async function figure(
+async function metric(
   bench: Bench,
   name: string,
   unit: string,
   measure: (round: number) => Promise<number>,
-): Promise<FigureRow> {
+): Promise<MetricRow> {
   const values: number[] = []
   for (let round = 0; round < bench.rounds; round++) values.push(await measure(round))
-  return { kind: 'figure', group: 'other work', name, unit, value: spread(values) }
+  return { kind: 'metric', group: 'other work', name, unit, value: spread(values) }
 }
 
 async function sendRate(mesh: Mesh, round: number): Promise<number> {

@@ -67,7 +67,7 @@ export const activation: Case = {
       rows.push(
         ...(await compare(
           {
-            group: `${inFlight} in flight, ${actors} passive actors, one keeper`,
+            group: `${inFlight} in flight, ${actors} passive actors, one replica`,
             by: inFlight === 1 ? 'latency' : 'throughput',
             steady: true,
             subjects: [

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { install, ROOT } from '../../test/package/install.ts'
-import type { Bench, Case, FigureRow } from '../harness/case.ts'
+import type { Bench, Case, MetricRow } from '../harness/case.ts'
 import { endedChildrenUs } from '../harness/processor.ts'
 import { spread } from '../harness/statistics.ts'
 
@@ -42,22 +42,22 @@ export const start: Case = {
     const checkouts = [ROOT, ...(bench.beside === undefined ? [] : [bench.beside])]
     const subjects = []
     for (const checkout of checkouts) subjects.push(await Subject.install(bench, checkout))
-    const figures = new Map<string, { group: string; name: string; unit: string; all: Measured[] }>()
+    const metrics = new Map<string, { group: string; name: string; unit: string; all: Measured[] }>()
     for (let round = 1; round <= bench.rounds; round += 1) {
       for (const subject of subjects) {
         const group = subject.checkout === ROOT ? 'this checkout' : 'the other checkout'
         bench.say(`round ${round}: ${group}`)
         await subject.measure((name, unit, measured) => {
-          const figure = figures.get(group + name) ?? { group, name, unit, all: [] }
-          figures.set(group + name, figure)
-          figure.all.push(measured)
+          const metric = metrics.get(group + name) ?? { group, name, unit, all: [] }
+          metrics.set(group + name, metric)
+          metric.all.push(measured)
         })
       }
     }
-    return [...figures.values()].map(({ all, ...figure }): FigureRow => {
+    return [...metrics.values()].map(({ all, ...metric }): MetricRow => {
       const ratios = all.flatMap(({ value, floor }) => (floor === undefined ? [] : [value / floor]))
       const ratio = ratios.length > 0 && { ratio: { to: 'node -e 0', median: spread(ratios).median } }
-      return { kind: 'figure', ...figure, value: spread(all.map(({ value }) => value)), ...ratio }
+      return { kind: 'metric', ...metric, value: spread(all.map(({ value }) => value)), ...ratio }
     })
   },
 }

@@ -2,14 +2,14 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { decodeInvite, encodeInvite } from '../../node/net/transport/invite.ts'
-import type { Case, FigureRow } from '../harness/case.ts'
+import type { Case, MetricRow } from '../harness/case.ts'
 import { spread } from '../harness/statistics.ts'
 import { Worker } from '../harness/worker.ts'
 import { startMesh } from '../mesh/mesh.ts'
 import { ATTACKS } from '../mesh/stranger.ts'
 
 const NOBODY = 'no stranger'
-const FIGURES = [
+const METRICS = [
   { key: 'cpu', group: 'processor of the peer without calls, share of one', unit: '' },
   { key: 'rss', group: 'its resident memory', unit: 'MiB' },
   { key: 'p50Ms', group: 'a call, p50', unit: 'ms' },
@@ -54,7 +54,7 @@ export const strangers: Case = {
     }
 
     await calls(bench.warmUpMs)
-    const rows: FigureRow[] = []
+    const rows: MetricRow[] = []
     for (const name of [NOBODY, ...(Object.keys(ATTACKS) as (keyof typeof ATTACKS)[])] as const) {
       bench.say(name)
       await host.stalls()
@@ -63,8 +63,8 @@ export const strangers: Case = {
       const rounds = [await measure()]
       while (rounds.length < bench.rounds) rounds.push(await measure())
       await stranger.run('end')
-      for (const { key, group, unit } of FIGURES)
-        rows.push({ kind: 'figure', group, name, unit, value: spread(rounds.map((round) => round[key])) })
+      for (const { key, group, unit } of METRICS)
+        rows.push({ kind: 'metric', group, name, unit, value: spread(rounds.map((round) => round[key])) })
     }
     return rows
   },

@@ -9,8 +9,8 @@ const POSTS = { name: 'wall', perSecond: 100, seconds: 5, bytes: 64 }
 /** Fills the buffers of the system within the first seconds. */
 const LARGE_POSTS = { ...POSTS, bytes: 20_000 }
 
-const figure = (group: string, name: string, unit: string, values: readonly number[]): Row => ({
-  kind: 'figure',
+const metric = (group: string, name: string, unit: string, values: readonly number[]): Row => ({
+  kind: 'metric',
   group,
   name,
   unit,
@@ -50,10 +50,10 @@ export const watchers: Case = {
       const rates = (what: keyof (typeof runs)[0]) =>
         runs.filter((run) => run.count === count).map((run) => run[what] / run.took)
       return [
-        figure(group, 'processor of the host', 'ms/s', rates('hostMs')),
-        figure(group, 'processor of the gateway', 'ms/s', rates('gatewayMs')),
-        figure(group, 'bytes to each', 'B/s', rates('bytes')),
-        figure(group, 'messages to each', '1/s', rates('messages')),
+        metric(group, 'processor of the host', 'ms/s', rates('hostMs')),
+        metric(group, 'processor of the gateway', 'ms/s', rates('gatewayMs')),
+        metric(group, 'bytes to each', 'B/s', rates('bytes')),
+        metric(group, 'messages to each', '1/s', rates('messages')),
       ]
     })
 
@@ -62,7 +62,7 @@ export const watchers: Case = {
       await writer.run('post', LARGE_POSTS)
       const megabytes = (step * seconds * POSTS.perSecond * LARGE_POSTS.bytes) / 1e6
       const held = (await gateway.run('heldBytes')) / 2 ** 20
-      rows.push(figure('1 stalled', `memory of the gateway after ${megabytes} MB of changes`, 'MiB', [held]))
+      rows.push(metric('1 stalled', `memory of the gateway after ${megabytes} MB of changes`, 'MiB', [held]))
     }
     return rows
   },

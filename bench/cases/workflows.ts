@@ -1,4 +1,4 @@
-// What a step costs. Each figure is for a whole job, from its start until its caller knows of its end.
+// What a step costs. Each number is for a whole job, from its start until its caller knows of its end.
 
 import type { Case, Row } from '../harness/case.ts'
 import { compare, type Subject } from '../harness/compare.ts'

@@ -8,7 +8,7 @@ import { createTestnet, type Testnet, type TestPeerOptions } from '../../testnet
 const DISK_FACTOR = 5
 /**
  * …plus this much, however small the states are: rocksdb's write-ahead logs and tables before compaction, journals that
- * are too small to be rolled, and the store's own facts.
+ * are too small to be rolled, and the store's own hard state.
  */
 const DISK_CONSTANT_BYTES = 192 * 1024 * 1024
 

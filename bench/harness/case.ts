@@ -26,16 +26,16 @@ export interface CallsRow {
   readonly stalls?: Stalls
 }
 
-/** This subject's figure divided by that of another one, round by round. */
+/** This subject's number divided by that of another one, round by round. */
 export interface Ratio extends Spread {
   readonly to: string
   /** `latency`: medians, where less is better. `throughput`: calls per second, where more is better. */
   readonly by: 'latency' | 'throughput'
 }
 
-/** A single figure that is not the time of a call. */
-export interface FigureRow {
-  readonly kind: 'figure'
+/** A single number that is not the time of a call. */
+export interface MetricRow {
+  readonly kind: 'metric'
   readonly group: string
   readonly name: string
   readonly unit: string
@@ -49,7 +49,7 @@ export interface NoteRow {
   readonly text: string
 }
 
-export type Row = CallsRow | FigureRow | NoteRow
+export type Row = CallsRow | MetricRow | NoteRow
 
 export interface Case {
   readonly name: string

@@ -61,8 +61,8 @@ export async function compare(
   }
   return subjects.map(({ name, floors = [], besides = [] }): CallsRow => {
     const all = of(name)
-    const over = (figure: Exclude<keyof Measured, 'processorUs'>): Spread =>
-      spread(all.map((each) => each[figure]))
+    const over = (metric: Exclude<keyof Measured, 'processorUs'>): Spread =>
+      spread(all.map((each) => each[metric]))
     const worstStalls = stalls.get(name)
     const cpuUs = spread(processor.get(name) ?? [])
     return {

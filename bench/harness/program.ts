@@ -1,4 +1,4 @@
-// Runs a program that prints its own figures as a case. Its output is quoted as notes.
+// Runs a program that prints its own numbers as a case. Its output is quoted as notes.
 
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'

@@ -25,7 +25,7 @@ test('an idle event loop reports no work', async () => {
   expect(meter.take().workMs).toBeLessThan(10)
 })
 
-test('several processes are summed up by the maximum of each figure', () => {
+test('several processes are summed up by the maximum of each number', () => {
   const all = [
     { stallMs: 3, workMs: 2 },
     { stallMs: 1, workMs: 9 },

@@ -39,7 +39,7 @@ test('the order of the times does not matter, and the rate refers to the whole d
   expect(measured([3, 1, 2], 500)).toEqual({ p50Ms: 2, p99Ms: 3, maxMs: 3, perSecond: 6, count: 3 })
 })
 
-test('an empty measurement has no figures', () => {
+test('an empty measurement has no numbers', () => {
   expect(measured([], 10)).toEqual({
     p50Ms: Number.NaN,
     p99Ms: Number.NaN,

@@ -1,4 +1,4 @@
-// Turns single times into figures for one measurement, and for several rounds of it.
+// Turns single times into numbers for one measurement, and for several rounds of it.
 
 /** One measurement of many equal calls, in milliseconds. */
 export interface Measured {
@@ -15,7 +15,7 @@ export interface Measured {
 /** With this many rounds, the range shows the machine's worst moment, and says little about the median. */
 const MANY_ROUNDS = 20
 
-/** One figure over several rounds. */
+/** One number over several rounds. */
 export interface Spread {
   readonly median: number
   readonly min: number

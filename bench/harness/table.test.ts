@@ -37,7 +37,7 @@ const row = (subject: string, more: Partial<CallsRow> = {}): CallsRow => ({
   ...more,
 })
 
-test('calls, figures and notes of a case', () => {
+test('calls, metrics and notes of a case', () => {
   const rows: Row[] = [
     { kind: 'note', text: 'Erlang/OTP: 25' },
     row('echo'),
@@ -46,7 +46,7 @@ test('calls, figures and notes of a case', () => {
       cpuUs: same(150),
       stalls: { stallMs: 12, workMs: 3 },
     }),
-    { kind: 'figure', group: 'at rest', name: 'memory', unit: 'MiB', value: same(80) },
+    { kind: 'metric', group: 'at rest', name: 'memory', unit: 'MiB', value: same(80) },
   ]
   expect(tables(rows).split('\n')).toEqual([
     '| one by one | p50 ms | p99 ms | per second | processor µs | ratio                  | longest stall (own work) ms |',
@@ -54,7 +54,7 @@ test('calls, figures and notes of a case', () => {
     '| echo       | 1      | 2      | 1000       |              |                        |                             |',
     '| call       | 1      | 2      | 1000       | 150          | 1.5 × the time of echo | 12 (3)                      |',
     '',
-    '| at rest | figure |',
+    '| at rest | metric |',
     '| ------- | ------ |',
     '| memory  | 80 MiB |',
     '',

@@ -1,6 +1,6 @@
 // Formats rows as Markdown tables with aligned columns, for terminals and documents.
 
-import type { CallsRow, FigureRow, Row } from './case.ts'
+import type { CallsRow, MetricRow, Row } from './case.ts'
 import type { Spread } from './statistics.ts'
 
 /** Three significant digits, without an exponent: 0.0123, 1.23, 12.3, 123, 1230. */
@@ -25,10 +25,10 @@ export function tables(rows: readonly Row[]): string {
   const groups = [...new Set(rows.flatMap((row) => (row.kind === 'note' ? [] : [row.group])))]
   const parts = groups.flatMap((group) => {
     const calls = rows.filter((row): row is CallsRow => row.kind === 'calls' && row.group === group)
-    const figures = rows.filter((row): row is FigureRow => row.kind === 'figure' && row.group === group)
+    const metrics = rows.filter((row): row is MetricRow => row.kind === 'metric' && row.group === group)
     return [
       ...(calls.length > 0 ? [aligned(callsTable(group, calls))] : []),
-      ...(figures.length > 0 ? [aligned(figuresTable(group, figures))] : []),
+      ...(metrics.length > 0 ? [aligned(metricsTable(group, metrics))] : []),
     ]
   })
   const notes = rows.flatMap((row) => (row.kind === 'note' ? [row.text] : []))
@@ -59,13 +59,13 @@ function callsTable(group: string, rows: readonly CallsRow[]): readonly (readonl
   return [head, ...body]
 }
 
-function figuresTable(group: string, rows: readonly FigureRow[]): readonly (readonly string[])[] {
+function metricsTable(group: string, rows: readonly MetricRow[]): readonly (readonly string[])[] {
   const body = rows.map(({ name, unit, value, ratio }) => [
     name,
     `${shown(value)} ${unit}`,
     ratio === undefined ? '' : `${short(ratio.median)} × ${ratio.to}`,
   ])
-  return [[group, 'figure', 'ratio'], ...body]
+  return [[group, 'metric', 'ratio'], ...body]
 }
 
 /** Leaves out columns that are empty in every line. */

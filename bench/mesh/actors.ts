@@ -2,7 +2,7 @@
 
 import { Actor, type ActorOptions, type Workflow } from '../../node/index.ts'
 
-/** Answers a remote call without a change, and without asking the keepers to confirm the host. */
+/** Answers a remote call without a change, and without asking the replicas to confirm the host. */
 export class Echo extends Actor {
   static readonly options: ActorOptions = { readOnly: ['echo'], reads: 'local' }
   echo(data: Uint8Array): Uint8Array {
@@ -10,7 +10,7 @@ export class Echo extends Actor {
   }
 }
 
-/** The same, after the keepers have confirmed the host. */
+/** The same, after the replicas have confirmed the host. */
 export class CertainEcho extends Actor {
   static readonly options: ActorOptions = { readOnly: ['echo'] }
   echo(data: Uint8Array): Uint8Array {

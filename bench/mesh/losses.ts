@@ -23,12 +23,12 @@ export interface Loss {
   readonly busyMs: number
 }
 
-/** Creates these actors, each with a state and three keepers, on host `victim`. */
+/** Creates these actors, each with a state and three replicas, on host `victim`. */
 export async function populate(mesh: Mesh, names: readonly string[], victim: number): Promise<void> {
   await mesh.client.run('create', { type: cellAt(victim), names, inFlight: 256 })
   await mesh.client.run('seated', victim)
   await mesh.client.run('once', { type: cellAt(victim), method: 'set', names, inFlight: 256, bytes: BYTES })
-  await mesh.client.run('kept', { type: cellAt(victim), keepers: 3 })
+  await mesh.client.run('kept', { type: cellAt(victim), replicas: 3 })
 }
 
 /** Index of a host that is the head, or that is not. */

@@ -48,7 +48,7 @@ export async function startMesh(
   // The client must not become the head, because some cases kill the head.
   await chooseIdentity(join(directory, 'client'), (id) => ids.every((host) => host < id))
   const client = await start('client', { host: false, keep: false, invite })
-  const settled = { peers: size + 1, keepers: size >= 5 ? 5 : size >= 3 ? 3 : 1 }
+  const settled = { peers: size + 1, replicas: size >= 5 ? 5 : size >= 3 ? 3 : 1 }
   const everybody = () => Promise.all([...hosts, client].map((peer) => peer.run('settled', settled)))
   await everybody()
   return {

@@ -102,18 +102,18 @@ export const leave = (): Promise<unknown> => running().leave()
 /** Waits until the mesh has this many peers, this one is admitted, and enough of them keep the registry. */
 export const settled = ({
   peers,
-  keepers,
+  replicas,
 }: {
   readonly peers: number
-  readonly keepers: number
+  readonly replicas: number
 }): Promise<void> =>
-  until(`${peers} peers, ${keepers} of them with the registry`, () => {
-    const { admitted, members, registryKeepers, head } = running().status()
+  until(`${peers} peers, ${replicas} of them with the registry`, () => {
+    const { admitted, members, registryReplicas, head } = running().status()
     const alive = running()
       .members()
       .filter(({ liveness }) => liveness === 'alive')
     return (
-      admitted && head !== null && members === peers && alive.length === peers && registryKeepers >= keepers
+      admitted && head !== null && members === peers && alive.length === peers && registryReplicas >= replicas
     )
   })
 
@@ -200,16 +200,16 @@ export async function served(
   return measured(times, Date.now() - since)
 }
 
-/** Waits until every actor of a type has this many live keepers. Resolves with the wall-clock time. */
+/** Waits until every actor of a type has this many live replicas. Resolves with the wall-clock time. */
 export async function kept({
   type,
-  keepers,
+  replicas,
 }: {
   readonly type: string
-  readonly keepers: number
+  readonly replicas: number
 }): Promise<number> {
   await until(
-    `${keepers} live keepers of every ${type}`,
+    `${replicas} live replicas of every ${type}`,
     async () => {
       const alive = new Set(
         running()
@@ -220,7 +220,7 @@ export async function kept({
       return running()
         .groups()
         .filter((group) => group.type === type && group.count > 0)
-        .every((group) => group.keepers.filter(({ name }) => alive.has(name)).length >= keepers)
+        .every((group) => group.replicas.filter(({ name }) => alive.has(name)).length >= replicas)
     },
     120_000,
   )

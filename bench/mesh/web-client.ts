@@ -109,7 +109,7 @@ export async function watch(plan: {
   })
 }
 
-/** What all watchers have got since the last question. */
+/** What all watchers have got since the last request. */
 export function received(): typeof got {
   const before = got
   got = { bytes: 0, messages: 0 }

@@ -16,7 +16,7 @@ const SHAPES = [
 
 export const peersDurable: Case = {
   name: 'peers-durable',
-  about: 'durable calls, three keepers, beside NATS JetStream R3 and etcd',
+  about: 'durable calls, three replicas, beside NATS JetStream R3 and etcd',
   async run(bench) {
     const nats = await startNats(bench)
     const etcd = await startEtcd(bench)

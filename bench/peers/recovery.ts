@@ -52,7 +52,7 @@ export const peersRecovery: Case = {
       erlang ? { kind: 'note', text: erlang.version } : skipped('Erlang/OTP', ERLANG_HOW),
       {
         kind: 'note',
-        text: 'Ray restarts the process on the same machine, from a file there; what a lost machine costs it is not in this figure. The Erlang program restarts by hand from a file that both nodes can read.',
+        text: 'Ray restarts the process on the same machine, from a file there; what a lost machine costs it is not in this number. The Erlang program restarts by hand from a file that both nodes can read.',
       },
     ]
     return [...rows, ...notes] satisfies Row[]

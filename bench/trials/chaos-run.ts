@@ -17,15 +17,15 @@ export interface ChaosTask {
   readonly paceMs: number
 }
 
-/** The figures for one kind of fault in one run, with times in milliseconds, as in docs/operating/chaos.md. */
-export interface KindFigures {
+/** The numbers for one kind of fault in one run, with times in milliseconds, as in docs/operating/chaos.md. */
+export interface KindMetrics {
   readonly kind: FaultKind
   readonly happened: number
   readonly detectionMs: readonly number[]
   readonly recoveryMs: readonly number[]
 }
 
-export interface ChaosFigures {
+export interface ChaosMetrics {
   readonly ok: boolean
   readonly seed: number
   readonly seconds: number
@@ -34,10 +34,10 @@ export interface ChaosFigures {
   readonly codes: Readonly<Record<string, number>>
   /** Broken promises in the history, and peers or actors that did not return. */
   readonly wrong: readonly string[]
-  readonly kinds: readonly KindFigures[]
+  readonly kinds: readonly KindMetrics[]
 }
 
-function figures(result: ChaosResult): ChaosFigures {
+function metrics(result: ChaosResult): ChaosMetrics {
   const { faults, history, losses, began, ended } = result
   const recovered = recoveries(history, faults)
   const detected = detections(losses, faults)
@@ -72,7 +72,7 @@ process.once('message', async (task) => {
       workloads: ['counter', 'append', 'kv', 'bank'],
       teardown: (end) => void ends.push(end),
     })
-    process.send?.(figures(result))
+    process.send?.(metrics(result))
   } finally {
     for (const end of ends) await end()
     process.removeAllListeners('disconnect')

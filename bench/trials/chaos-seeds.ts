@@ -5,14 +5,14 @@ import { fileURLToPath } from 'node:url'
 import type { Spread } from '../../testnet/chaos/measure.ts'
 import { spread } from '../../testnet/chaos/measure.ts'
 import { FAULT_KINDS, type FaultKind } from '../../testnet/chaos/plan.ts'
-import type { ChaosFigures, ChaosTask } from './chaos-run.ts'
+import type { ChaosMetrics, ChaosTask } from './chaos-run.ts'
 import { type Outcome, round, type Trial } from './trial.ts'
 
 const RUN = fileURLToPath(new URL('./chaos-run.ts', import.meta.url))
 
 export async function chaosSeeds(trial: Trial): Promise<Outcome> {
   const { times, first, parallel, peers, minutes, clients, pace, say } = trial
-  const done: ChaosFigures[] = []
+  const done: ChaosMetrics[] = []
   let interrupted = false
   process.once('SIGINT', () => {
     interrupted = true
@@ -22,26 +22,26 @@ export async function chaosSeeds(trial: Trial): Promise<Outcome> {
   const lane = async (): Promise<void> => {
     for (const seed of seeds) {
       if (interrupted) return
-      const figures = await run({
+      const metrics = await run({
         seed,
         peers,
         seconds: minutes * 60,
         clientsPerPeer: clients,
         paceMs: pace,
       })
-      done.push(figures)
-      say(`${done.length} of ${times}: ${line(figures)}`)
+      done.push(metrics)
+      say(`${done.length} of ${times}: ${line(metrics)}`)
     }
   }
   await Promise.all(Array.from({ length: parallel }, lane))
   return sumUp(done)
 }
 
-function run(task: ChaosTask): Promise<ChaosFigures> {
+function run(task: ChaosTask): Promise<ChaosMetrics> {
   return new Promise((resolve) => {
     // Has its own process group, so that Ctrl-C in this process does not reach it.
     const child = fork(RUN, { detached: true })
-    child.once('message', (figures) => resolve(figures as ChaosFigures))
+    child.once('message', (metrics) => resolve(metrics as ChaosMetrics))
     child.once('exit', (code, signal) =>
       resolve(crashed(task, `its process ended: ${signal ?? `code ${code}`}`)),
     )
@@ -49,7 +49,7 @@ function run(task: ChaosTask): Promise<ChaosFigures> {
   })
 }
 
-const crashed = ({ seed }: ChaosTask, why: string): ChaosFigures => ({
+const crashed = ({ seed }: ChaosTask, why: string): ChaosMetrics => ({
   ok: false,
   seed,
   seconds: 0,
@@ -60,12 +60,12 @@ const crashed = ({ seed }: ChaosTask, why: string): ChaosFigures => ({
   kinds: [],
 })
 
-const happened = ({ kinds }: ChaosFigures): number => kinds.reduce((sum, each) => sum + each.happened, 0)
+const happened = ({ kinds }: ChaosMetrics): number => kinds.reduce((sum, each) => sum + each.happened, 0)
 
-const line = (figures: ChaosFigures): string =>
+const line = (metrics: ChaosMetrics): string =>
   [
-    `seed ${figures.seed} ${figures.ok ? 'ok' : 'FAILED'}, ${round(figures.seconds)} s, ${happened(figures)} faults, ${figures.acknowledged} calls`,
-    ...figures.wrong,
+    `seed ${metrics.seed} ${metrics.ok ? 'ok' : 'FAILED'}, ${round(metrics.seconds)} s, ${happened(metrics)} faults, ${metrics.acknowledged} calls`,
+    ...metrics.wrong,
   ].join('\n    ')
 
 interface KindTotal {
@@ -74,7 +74,7 @@ interface KindTotal {
   readonly recoveryMs?: Spread
 }
 
-function total(runs: readonly ChaosFigures[], kind: FaultKind): KindTotal {
+function total(runs: readonly ChaosMetrics[], kind: FaultKind): KindTotal {
   const parts = runs.flatMap(({ kinds }) => kinds.filter((each) => each.kind === kind))
   const detectionMs = spread(parts.flatMap((part) => part.detectionMs))
   const recoveryMs = spread(parts.flatMap((part) => part.recoveryMs))
@@ -85,8 +85,8 @@ function total(runs: readonly ChaosFigures[], kind: FaultKind): KindTotal {
   }
 }
 
-function sumUp(runs: readonly ChaosFigures[]): Outcome {
-  const sum = (of: (run: ChaosFigures) => number): number => runs.reduce((all, each) => all + of(each), 0)
+function sumUp(runs: readonly ChaosMetrics[]): Outcome {
+  const sum = (of: (run: ChaosMetrics) => number): number => runs.reduce((all, each) => all + of(each), 0)
   const codes = new Set(runs.flatMap((each) => Object.keys(each.codes)))
   return {
     ok: sum(happened) > 0 && runs.every(({ ok }) => ok),

@@ -63,16 +63,17 @@ export async function settled(): Promise<void> {
   for (; ; await sleep(250)) {
     const hosts = node.members().filter(({ liveness, host }) => host && liveness === 'alive')
     const alive = new Set(hosts.map(({ peerId }) => peerId))
-    const { registryKeepers, actorsTotal } = node.status()
+    const { registryReplicas, actorsTotal } = node.status()
     const isSafe = (n: number): boolean => {
       const status = user(n).status()
       return (
         !status ||
-        (status.status === 'running' && status.keepers.filter(({ peerId }) => alive.has(peerId)).length === 3)
+        (status.status === 'running' &&
+          status.replicas.filter(({ peerId }) => alive.has(peerId)).length === 3)
       )
     }
     const isEven = hosts.length === 3 && hosts.every(({ actors }) => actors >= actorsTotal / 4)
-    if (registryKeepers === 3 && isEven && Array.from({ length: SAMPLE }).every((_, n) => isSafe(n))) return
+    if (registryReplicas === 3 && isEven && Array.from({ length: SAMPLE }).every((_, n) => isSafe(n))) return
   }
 }
 

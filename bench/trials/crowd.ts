@@ -17,7 +17,7 @@ import { AWAKE, IDLE_MS } from './crowd-peer.ts'
 import { type Outcome, round, sleep, type Trial } from './trial.ts'
 
 type Peer = Worker<typeof import('./crowd-peer.ts')>
-type Figures = Record<string, number>
+type Metrics = Record<string, number>
 
 const STEP = 100_000
 const SINGLE_CALLS = 300
@@ -66,8 +66,8 @@ class Crowd {
   /** Resolves with the number of times that a peer was taken for lost. */
   async grow(): Promise<number> {
     const { actors, minutes, say } = this.#trial
-    const total = async (figure: 'losses' | 'cpuUs'): Promise<number> =>
-      (await this.#samples()).reduce((sum, each) => sum + each[figure], 0)
+    const total = async (metric: 'losses' | 'cpuUs'): Promise<number> =>
+      (await this.#samples()).reduce((sum, each) => sum + each[metric], 0)
     const losses = await total('losses')
     const until = performance.now() + minutes * 60_000
     while (this.#users + AWAKE < actors && performance.now() < until) {
@@ -83,7 +83,7 @@ class Crowd {
     return (await total('losses')) - losses
   }
 
-  async measure(): Promise<Figures> {
+  async measure(): Promise<Metrics> {
     const caller = this.#caller
     await this.#whileAwake(() => sleep(this.#users > 0 ? 2 * IDLE_MS : 0))
     const { perSecond, hostMb, callerMb } = await this.#drive()
@@ -93,7 +93,7 @@ class Crowd {
       step: Math.floor(this.#users / SINGLE_CALLS),
       inFlight: 1,
     }
-    const figures = {
+    const metrics = {
       'MiB of a host': hostMb,
       'MiB of the caller': callerMb,
       'calls a second': perSecond,
@@ -109,11 +109,11 @@ class Crowd {
       // Without what the heap and the allocator have kept from the growth.
       'MiB after a restart': (await this.#drive()).hostMb,
     }
-    this.#trial.say(JSON.stringify(figures))
-    return figures
+    this.#trial.say(JSON.stringify(metrics))
+    return metrics
   }
 
-  async replace(): Promise<Figures> {
+  async replace(): Promise<Metrics> {
     const name = await this.#hostThat(false)
     const copiesS = await this.#whileAwake(async () => {
       await this.#kill(name)
@@ -125,7 +125,7 @@ class Crowd {
     return { copiesS, read: this.#users + AWAKE, readPerSecond: round(perSecond) }
   }
 
-  async alarms(): Promise<Figures> {
+  async alarms(): Promise<Metrics> {
     const users = { from: 0, count: Math.floor((this.#users + AWAKE) / 10) }
     const overMs = (1000 * users.count) / RINGS
     const at = Date.now() + overMs + 2 * IDLE_MS
@@ -143,12 +143,12 @@ class Crowd {
     return { alarms: users.count, asleepS, lastLateS: round((last - at - overMs) / 1000) }
   }
 
-  async search(): Promise<Figures> {
+  async search(): Promise<Metrics> {
     const { p50Ms, p99Ms } = await this.#caller.run('search', this.#users)
     return { p50Ms: round(p50Ms), p99Ms: round(p99Ms) }
   }
 
-  async backup(): Promise<Figures> {
+  async backup(): Promise<Metrics> {
     const [file, dataDir] = [join(this.#directory, 'backup'), join(this.#directory, 'restored')]
     const peer = await this.#process()
     const backupS = await seconds(() => [...this.#hosts.values()][0]!.run('backup', file))
@@ -163,7 +163,7 @@ class Crowd {
     return { backupS, restoreS, listed, wrong }
   }
 
-  async end(): Promise<Figures> {
+  async end(): Promise<Metrics> {
     await this.#caller.run('callAllAwake')
     const { wrong, actorsTotal } = await this.#caller.run('sample')
     return { made: this.#users + AWAKE, counted: actorsTotal, wrong }
@@ -247,11 +247,11 @@ export async function crowd(trial: Trial): Promise<Outcome> {
   await mesh.begin()
   const few = isWanted('table') ? await mesh.measure() : undefined
   const losses = await mesh.grow()
-  const table = Object.entries(few ? await mesh.measure() : {}).map(([figure, many]) => {
-    const base = few![figure] ?? few!['ms a call']!
-    return [figure, `${base.toFixed(1)} → ${many.toFixed(1)}: ${(many / base).toFixed(2)} ×`]
+  const table = Object.entries(few ? await mesh.measure() : {}).map(([metric, many]) => {
+    const base = few![metric] ?? few!['ms a call']!
+    return [metric, `${base.toFixed(1)} → ${many.toFixed(1)}: ${(many / base).toFixed(2)} ×`]
   })
-  const parts: Record<string, Figures> = {}
+  const parts: Record<string, Metrics> = {}
   for (const part of [
     ...(['search', 'replace', 'alarms', 'backup'] as const).filter(isWanted),
     'end' as const,

@@ -1,4 +1,4 @@
-// Damages one file of one keeper of three, at the worst moment: the keeper has acknowledged calls that only the host has
+// Damages one file of one replica of three, at the worst moment: the replica has acknowledged calls that only the host has
 // besides, and the host returns last. Does that with each kind of file and each kind of damage.
 
 import { readdirSync, readFileSync, statSync } from 'node:fs'
@@ -18,8 +18,8 @@ const FILES = [
   'store/logs/db/OPTIONS-*',
   'store/logs/db/IDENTITY',
   'store/logs/CORESTORE',
-  'store/facts',
-  'store/facts.copy',
+  'store/hard-state',
+  'store/hard-state.copy',
   'store/lengths',
   'store/place.json',
   'identity.key',
@@ -30,7 +30,7 @@ const FILES = [
   'listen.json',
 ]
 const ACTOR = ['Ledger', 'a'] as const
-/** The time that the two keepers have to recover the actor by themselves, rightly or wrongly. */
+/** The time that the two replicas have to recover the actor by themselves, rightly or wrongly. */
 const WITHOUT_HOST_MS = 4000
 const HEALING_MS = 60_000
 /** Any key will do: without one, a peer has no `key.id`. */
@@ -103,11 +103,11 @@ class Mesh {
     const { dir, logFile } = net.peer(victim)
     const logged = statSync(logFile).size
     damageFile(newest(dir, file) ?? fail(`there is no ${file}`), damage)
-    const keepers = Promise.all([net.start(victim), net.start(late)])
-    await Promise.race([keepers, sleep(WITHOUT_HOST_MS)])
+    const replicas = Promise.all([net.start(victim), net.start(late)])
+    await Promise.race([replicas, sleep(WITHOUT_HOST_MS)])
     const early = await net.call(late, ...ACTOR, 'tokens', [], WITHOUT_HOST_MS).catch(() => undefined)
     if (early !== undefined) this.#compare(early)
-    await Promise.all([keepers, net.start(host)])
+    await Promise.all([replicas, net.start(host)])
     this.#compare(await net.call(victim, ...ACTOR, 'tokens', [], HEALING_MS))
     await this.#healed()
     const output = readFileSync(logFile).subarray(logged).toString()

@@ -56,12 +56,12 @@ async function killBoth(
   listen: (onLost: () => void) => void,
 ): Promise<Round> {
   const since = performance.now()
-  const figures = { readyMs: 0, detectedMs: 0, answeredMs: 0, allAnsweredMs: 0 }
+  const metrics = { readyMs: 0, detectedMs: 0, answeredMs: 0, allAnsweredMs: 0 }
   try {
     tokens.push(`${token}-before`)
     await addToAll(net, `${token}-before`)
     const views = await net.waitUntil('host and head may be lost together', survivesBoth, 60_000)
-    figures.readyMs = round(performance.now() - since)
+    metrics.readyMs = round(performance.now() - since)
     const head = net.headOf(views)
     const name = NAMES.find((each) => net.hostOf(views, 'Ledger', each) !== head)
     if (name === undefined) throw new Error('the head hosts every actor')
@@ -72,24 +72,24 @@ async function killBoth(
     const killedAt = performance.now()
     const after = (): number => round(performance.now() - killedAt)
     listen(() => {
-      figures.detectedMs ||= after()
+      metrics.detectedMs ||= after()
     })
     await Promise.all([net.kill(head), net.kill(host)])
     tokens.push(`${token}-after`)
     await Promise.all([
       addToAll(net, `${token}-after`, [name]).then(() => {
-        figures.answeredMs = after()
+        metrics.answeredMs = after()
       }),
       addToAll(net, `${token}-after`, others),
     ])
-    figures.allAnsweredMs = after()
+    metrics.allAnsweredMs = after()
     await Promise.all([net.start(head), net.start(host)])
     await net.settled(60_000)
     const wrong = await mistakes(net, tokens)
     if (wrong.length > 0) throw new Error(wrong.join('\n'))
-    return figures
+    return metrics
   } catch (error) {
     const views = await net.waitUntil('', () => false, 0).catch((dump: Error) => dump.message)
-    return { ...figures, error: `${(error as Error).message}\n${views}` }
+    return { ...metrics, error: `${(error as Error).message}\n${views}` }
   }
 }

@@ -68,7 +68,7 @@ export async function start(options: Omit<NodeOptions, 'actors'>): Promise<void>
 export const invite = (): Promise<string> => node.invite({ uses: 100 })
 
 export async function settled(peers: number): Promise<void> {
-  while (node.status().members < peers || node.status().registryKeepers < 3) await sleep(50)
+  while (node.status().members < peers || node.status().registryReplicas < 3) await sleep(50)
 }
 
 const nameOf = (kind: Kind, n: number): string => `${kind}-${n % KINDS[kind].actors}`

@@ -20,7 +20,7 @@ const MOST_RECOVERY_MS = 15_000
 export async function overload(trial: Trial): Promise<Outcome> {
   const kinds = KIND_NAMES.filter((kind) => new RegExp(trial.only).test(kind))
   if (kinds.length === 0) throw new Error(`--only matches none of ${KIND_NAMES.join(', ')}`)
-  const figures: Record<string, unknown> = {}
+  const metrics: Record<string, unknown> = {}
   let ok = true
   for (const kind of kinds) {
     const directory = mkdtempSync(join(tmpdir(), 'mesh-overload-'))
@@ -29,13 +29,13 @@ export async function overload(trial: Trial): Promise<Outcome> {
       await startPeers(peers, trial.peers, directory)
       const outcome = await offerTwice(kind, peers, trial)
       ok &&= outcome.ok
-      for (const [figure, value] of Object.entries(outcome)) figures[`${kind} ${figure}`] = value
+      for (const [metric, value] of Object.entries(outcome)) metrics[`${kind} ${metric}`] = value
     } finally {
       await Promise.all(peers.map((peer) => peer.kill()))
       rmSync(directory, { recursive: true, force: true })
     }
   }
-  return { ok, ...figures }
+  return { ok, ...metrics }
 }
 
 /** Adds the hosts to `peers`, and the caller as the last. */

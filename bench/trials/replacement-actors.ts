@@ -18,7 +18,7 @@ export class Awake extends Actor {
   }
 }
 
-/** Ends up in archives. */
+/** Ends up in cold segments. */
 export class Asleep extends Awake {
   static readonly options = { idleMs: 200 }
 }

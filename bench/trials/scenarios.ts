@@ -5,7 +5,7 @@ import { withoutDump } from '../../cli/helpers/testnet-errors.ts'
 import { messageOf } from '../../node/net/transport/errors.ts'
 import type { JudgedFault } from '../../testnet/chaos/availability.ts'
 import { runChaos } from '../../testnet/chaos/chaos.ts'
-import { figuresOf } from '../../testnet/chaos/figures.ts'
+import { metricsOf } from '../../testnet/chaos/metrics.ts'
 import { packetsHere } from '../../testnet/packets/available.ts'
 import { SCENARIOS, type Scenario } from '../scenarios/scenarios.ts'
 import { stage } from '../scenarios/stage.ts'
@@ -43,13 +43,13 @@ export async function scenarios(trial: Trial): Promise<Outcome> {
       judged.push(...run.judged)
       problems.push(...run.problems.map((text) => `until ${name}, seed ${seed}: ${text}`))
     }
-  const figures = Object.fromEntries(
-    chosen.map(([name]) => [name, figuresOf(judged.filter((each) => each.name === name))]),
+  const metrics = Object.fromEntries(
+    chosen.map(([name]) => [name, metricsOf(judged.filter((each) => each.name === name))]),
   )
-  say(`\nMedian / maximum ≤ bound, in ms:\n\n${availabilityTable('scenario', figures)}`)
+  say(`\nMedian / maximum ≤ bound, in ms:\n\n${availabilityTable('scenario', metrics)}`)
   const isGood = ({ breaches, isBusy }: Judged): boolean => isBusy || breaches.length === 0
   const ok = problems.length === 0 && judged.length === planned.length && judged.every(isGood)
-  return { ok, problems, ...figures }
+  return { ok, problems, ...metrics }
 }
 
 async function runOnOneMesh(

@@ -1,4 +1,4 @@
-// Shared parts of the trials: ledgers that record which calls were applied, the condition for a fault, and figures.
+// Shared parts of the trials: ledgers that record which calls were applied, the condition for a fault, and numbers.
 
 import type { Testnet } from '../../testnet/testnet.ts'
 import { answering, type PeerView, survivesHeadAndOther } from '../../testnet/view.ts'
@@ -28,7 +28,7 @@ export interface Trial {
 /** `ok` decides the exit code. Everything else is for the reader. */
 export interface Outcome {
   readonly ok: boolean
-  readonly [figure: string]: unknown
+  readonly [metric: string]: unknown
 }
 
 export const NAMES: readonly string[] = Array.from({ length: 12 }, (_, i) => `ledger-${i}`)

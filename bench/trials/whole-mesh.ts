@@ -1,4 +1,4 @@
-// Kills every peer at once under load, and starts them again. Then does the same with one keeper's disk wiped.
+// Kills every peer at once under load, and starts them again. Then does the same with one replica's disk wiped.
 
 import { createTestnet, type Testnet } from '../../testnet/testnet.ts'
 import { answering } from '../../testnet/view.ts'
@@ -37,10 +37,10 @@ async function killAll(
     })
   await sleep(LOAD_MS)
   const views = await net.waitUntil('registry and journals are on enough peers', survivesBoth, 60_000)
-  // Wipes a keeper that is not the actor's host, so that the lost copy matters.
+  // Wipes a replica that is not the actor's host, so that the lost copy matters.
   const entry = answering(views)[0]?.seen.groups[0]
-  const keeper = entry?.keepers.find(({ peerId }) => peerId !== entry.peer?.peerId)
-  const victim = net.peers.findIndex(({ peerId }) => peerId === keeper?.peerId)
+  const replica = entry?.replicas.find(({ peerId }) => peerId !== entry.peer?.peerId)
+  const victim = net.peers.findIndex(({ peerId }) => peerId === replica?.peerId)
   await Promise.all(net.peers.map((peer) => peer.kill()))
   const since = performance.now()
   const others = net.peers.map(({ index }) => index).filter((index) => !wipe || index !== victim)

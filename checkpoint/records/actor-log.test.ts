@@ -98,7 +98,7 @@ function commit(log: ActorLog, n: number, made: Change): boolean {
   )
   if (altered.length === 0) return false
   const patches = [KEYS, [], ...altered.flatMap((key) => [key, [VALUE, after[key]]])]
-  log.commit(encode(patches), { caller, n, path: '', floors: { own: 0, all: 0 }, result: encode(n) })
+  log.commit(encode(patches), { caller, n, path: '', lowWaterMarks: { own: 0, all: 0 }, result: encode(n) })
   return true
 }
 
@@ -121,7 +121,7 @@ const neededIn = async (index: JournalIndex, length: number): Promise<readonly n
 describe('actor log', () => {
   test.each([
     ['at once', undefined, undefined],
-    ['in slices (A6)', inSmallSlices, undefined],
+    ['in slices [consistent-sliced-snapshot]', inSmallSlices, undefined],
     ['in slices, encrypted', inSmallSlices, new Cipher(new Uint8Array(32).fill(1))],
   ])(
     'any prefix of the journal replays to what the actor was at its last whole record in it: snapshots made %s',
@@ -211,7 +211,7 @@ describe('actor log', () => {
     expect(log.durableCopy?.state).toEqual({ list: [] })
   })
 
-  describe('A5 changes that are put off', () => {
+  describe('[deferred-gets-written] changes that are deferred', () => {
     const started = () => {
       let marked = 0
       const state = initial()
@@ -227,23 +227,28 @@ describe('actor log', () => {
       log.take(J)
       log.acknowledged(1, J, 0)
       marked = 0
-      const putOff = (n: number): void => {
+      const defer = (n: number): void => {
         const patches = appending(n, n)
-        log.commit(patches, { caller, n, path: '', floors: { own: n, all: n }, result: encode(n) }, [], true)
+        log.commit(
+          patches,
+          { caller, n, path: '', lowWaterMarks: { own: n, all: n }, result: encode(n) },
+          [],
+          true,
+        )
       }
-      return { log, putOff, marked: () => marked }
+      return { log, defer, marked: () => marked }
     }
 
     test('are written when somebody waits for them, or with the next ordinary change', async () => {
-      const { log, putOff, marked } = started()
+      const { log, defer, marked } = started()
       log.keepDurable()
-      putOff(0)
-      putOff(1)
+      defer(0)
+      defer(1)
       expect([marked(), log.sequence, log.durable]).toEqual([0, 3, 1])
       const durable = log.whenDurable(2)
       expect(marked()).toBe(1)
       expect(log.take(J).map(({ head }) => head.sequence)).toEqual([2, 3])
-      putOff(2)
+      defer(2)
       log.acknowledged(3, J, 1)
       await durable
       // Changes after the take are in no record, and not part of the durable state.
@@ -256,8 +261,8 @@ describe('actor log', () => {
     })
 
     test('take a limited amount of memory, because many of them become one snapshot', () => {
-      const { log, putOff, marked } = started()
-      for (let n = 0; n < 10_000; n++) putOff(n)
+      const { log, defer, marked } = started()
+      for (let n = 0; n < 10_000; n++) defer(n)
       expect(marked()).toBe(0)
       void log.whenDurable(log.sequence)
       const records = log.take(J)
@@ -268,7 +273,7 @@ describe('actor log', () => {
     })
   })
 
-  test('A7 no record follows a release: a request for a snapshot gets the release', async () => {
+  test('[release-is-last] no record follows a release: a request for a snapshot gets the release', async () => {
     const log = makeLog(initial())
     const released = log.release()
     const last = log.sequence
@@ -281,7 +286,7 @@ describe('actor log', () => {
     expect(log.sequence).toBe(last)
   })
 
-  test('A7 a release that is written again ends with its last copy', async () => {
+  test('[release-is-last] a release that is written again ends with its last copy', async () => {
     const log = makeLog(initial())
     const released = log.release()
     const [first] = log.take(J)
@@ -294,7 +299,7 @@ describe('actor log', () => {
     expect(await released).toEqual({ journal: J, index: 1 })
   })
 
-  test('A9 a roll asks for one snapshot, and only if records of that journal are not acknowledged', () => {
+  test('[rewrite-after-roll] a roll asks for one snapshot, and only if records of that journal are not acknowledged', () => {
     let marks = 0
     const options = { life, state: initial(), calls: new CallTable(), sequence: 0, isGone: () => false }
     const log = new ActorLog({ ...options, mark: () => void marks++ })
@@ -330,7 +335,7 @@ describe('actor log', () => {
     expect(replay(life, [block])).toMatchObject({ sequence: 1, state: initial() })
   })
 
-  test('A6 a snapshot in slices shows its moment, although changes come meanwhile', async () => {
+  test('[consistent-sliced-snapshot] a snapshot in slices shows its moment, although changes come meanwhile', async () => {
     const list = Array.from({ length: 50 }, (_, n) => n)
     const log = makeLog({ list: [...list] }, inSmallSlices)
     void log.writeSnapshot()
@@ -346,7 +351,7 @@ describe('actor log', () => {
     expect(log.state).toEqual({ list })
   })
 
-  test('A1 a snapshot contains the version of its state, and a replay returns it', () => {
+  test('[atomic-log-step] a snapshot contains the version of its state, and a replay returns it', () => {
     const log = makeLog(initial())
     const blocks: Uint8Array[] = []
     const flush = (): void => void blocks.push(encodeBlock(log.take(J).flatMap((record) => cut(record))))
@@ -364,7 +369,7 @@ describe('actor log', () => {
     expect(replay(life, blocks.slice(0, 2))).toMatchObject({ version: 0, state: { list: [1] } })
   })
 
-  test('guarantees R10: an index that has read more still answers correctly for a shorter journal', async () => {
+  test('[read-only-committed]: an index that has read more still answers correctly for a shorter journal', async () => {
     const store = await openMemoryStore({ disk: new MemoryDisk(), random: () => '00' })
     const journal = await store.createLog()
     const log = makeLog({ n: 0 })
@@ -381,7 +386,7 @@ describe('actor log', () => {
     expect(await neededIn(index, 3)).toBe(undefined)
   })
 
-  test('A3: the first record in another journal is a snapshot of everything; chains end before they get long', () => {
+  test('[snapshot-first]: the first record in another journal is a snapshot of everything; chains end before they get long', () => {
     const log = makeLog(initial())
     void log.writeSnapshot()
     expect(log.take(J).map((record) => record.head.kind)).toEqual(['snapshot'])

@@ -1,27 +1,29 @@
 // One actor's state and its records: what has changed, what is written, and what is acknowledged.
 //
-//  A1 State, version, call table, keys, agenda and sequence change together, in one synchronous step. So a snapshot
-//     always has the state after exactly the calls in its table.
-//  A2 The state in memory equals the result of a replay: patches are applied as decoded from their own bytes.
-//  A3 The first record in a journal is a snapshot of everything.
-//  A4 A log is whole if its newest record is an acknowledged snapshot with everything in it, including the floors of
-//     callers. Then the log can leave memory, and return from this one record. The record of a call never counts as
-//     whole, so that the next home can tell whether the actor had an object. A whole record says until when the actor
-//     sleeps. After any other, the next home starts it at once.
-//  A5 A change can be put off: it is written with the next one that is not, or when somebody wants it durable. So
-//     nobody waits for a record that is never written.
-//  A6 A snapshot that is made in slices also shows one moment: changes that come meanwhile follow it as deltas.
-//  A7 A release is the last record, from which the next home continues. If somebody asks for a snapshot after it, that
-//     is the release: a record with a higher number would get a number that the next home gives again.
-//     A release that is written again ends only with its last copy, for the same reason.
-//  A8 A record has the key that is in use when it goes into a journal. A snapshot that was begun in slices under another
-//     key is made again.
-//  A9 Nobody waits for a rolled journal, whose keepers may be gone. If records there are not acknowledged yet, everything
-//     is written into the next one at once. The first acknowledgement counts.
+// - [atomic-log-step] State, version, call table, keys, task queue and sequence change together, in one synchronous step.
+//   So a snapshot always has the state after exactly the calls in its table.
+// - [memory-equals-replay] The state in memory equals the result of a replay: patches are applied as decoded from their
+//   own bytes. Otherwise the next host has another state.
+// - [snapshot-first] The first record in a journal is a snapshot of everything. Otherwise a change refers to a journal
+//   that is gone.
+// - [self-contained-snapshot] A log is whole if its newest record is an acknowledged snapshot with everything in it,
+//   including the low-water marks of callers. Then the log can leave memory, and return from this one record. The
+//   record of a call never counts as whole, so that the next owner can tell whether the actor had an object. A whole
+//   record says until when the actor sleeps. After any other, the next owner starts it at once.
+// - [deferred-gets-written] A change can be deferred: it is written with the next one that is not, or when somebody
+//   wants it durable. So nobody waits for a record that is never written.
+// - [consistent-sliced-snapshot] A snapshot that is made in slices also shows one moment: changes that come meanwhile
+//   follow it as deltas. Otherwise they are lost, or applied twice.
+// - [release-is-last] A release is the last record, from which the next owner continues. If somebody asks for a snapshot
+//   after it, that is the release: a record with a higher number would get a number that the next owner gives again. A
+//   release that is written again ends only with its last copy, for the same reason.
+// - [record-uses-current-key] A record has the key that is in use when it goes into a journal. A snapshot that was
+//   begun in slices under another key is made again.
+// - [rewrite-after-roll] Nobody waits for a rolled journal, whose replicas may be gone. If records there are not
+//   acknowledged yet, everything is written into the next one at once. The first acknowledgement counts.
 
 import { invariant, type Stoppable } from '../../mesh/invariant.ts'
 import type { CallerId, LogKey, Tally } from '../mesh-types.ts'
-import { Agenda, type AgendaChange } from './agenda.ts'
 import type { RecordSource } from './batcher.ts'
 import type { CallTable, SettledCall } from './call-table.ts'
 import { Chain } from './chain.ts'
@@ -47,6 +49,7 @@ import type { MakeRef } from './reference.ts'
 import type { StoredState } from './replay.ts'
 import { inSlices, type Sliced } from './slices.ts'
 import { StateCopies, type StateCopy } from './state-copies.ts'
+import { TaskQueue, type TaskQueueChange } from './task-queue.ts'
 
 /** The number of changes that a snapshot lists. After a jam it may contain many more. */
 const MAX_FOLDED = 100
@@ -74,9 +77,9 @@ interface Pending {
 
 interface Change {
   readonly patches: Uint8Array
-  /** Undefined if nobody called: the actor ran an alarm, or its agenda changed. */
+  /** Undefined if nobody called: the actor ran an alarm, or its task queue changed. */
   readonly call: SettledCall | undefined
-  readonly agenda: readonly AgendaChange[]
+  readonly taskQueue: readonly TaskQueueChange[]
   /** The method that made the change; empty if nobody called one. */
   readonly method: string
   readonly key: SettledKey | undefined
@@ -92,7 +95,7 @@ export interface Slicing {
   readonly pause: () => Promise<void>
 }
 
-/** The moment that a snapshot shows (A1, A6). */
+/** The moment that a snapshot shows [atomic-log-step], [consistent-sliced-snapshot]. */
 interface Snapshot {
   readonly head: RecordHead
   /** The number of changes of the call tables that it contains. */
@@ -136,7 +139,7 @@ export interface ActorLogOptions extends Pick<Tags, 'absence' | 'endedAt'> {
   /** Defined if it sleeps. */
   readonly wakeAt?: number | undefined
   /** Default: an empty one. */
-  readonly agenda?: Agenda
+  readonly taskQueue?: TaskQueue
   /** Sequence of the record from which the state was restored; 0 for a new actor, whose state is not written yet. */
   readonly sequence: number
   /** The snapshot from which it was restored, if that is a record of this very life. Then the next record may be a delta. */
@@ -158,7 +161,7 @@ export interface ActorLogOptions extends Pick<Tags, 'absence' | 'endedAt'> {
   readonly mark: (source: RecordSource) => void
 }
 
-/** Hears of each change before it is written. `method` is empty if only the agenda changes. */
+/** Hears of each change before it is written. `method` is empty if only the task queue changes. */
 export type OnChange = (
   actor: ActorLife['actor'],
   change: Change,
@@ -169,13 +172,13 @@ const NOTHING = new Uint8Array()
 
 export class ActorLog implements RecordSource {
   readonly calls: CallTable
-  readonly agenda: Agenda
+  readonly taskQueue: TaskQueue
   /** Answers of calls that changed nothing. They are no part of the state, and are written only while it sleeps. */
   unrecorded: CallTable | undefined
   /** Undefined until it is needed: most actors never get a call with a key. */
   keys: KeyTable | undefined
   readonly init: Uint8Array | undefined
-  /** Set by its owner when the actor falls asleep, and cleared when it wakes up or changes (A4). */
+  /** Set by its user when the actor falls asleep, and cleared when it wakes up or changes [self-contained-snapshot]. */
   wakeAt: number | undefined
   /** Of a tombstone. */
   readonly endedAt: number | undefined
@@ -199,7 +202,7 @@ export class ActorLog implements RecordSource {
   #pending: Pending[] = []
   /** Size of the pending changes. */
   #pendingBytes = 0
-  /** The batcher has been asked to write the records up to this one (A5). */
+  /** The batcher has been asked to write the records up to this one [deferred-gets-written]. */
   #asked: number
   /** For each batch of records that is not acknowledged yet, its last one, and perhaps the state after it. Oldest first. */
   #unacknowledged: { readonly sequence: number; readonly copy: StateCopy | undefined }[] = []
@@ -226,7 +229,7 @@ export class ActorLog implements RecordSource {
       version = 0,
       fields = [],
       calls,
-      agenda,
+      taskQueue,
       sequence,
       unrecorded,
       keys,
@@ -240,7 +243,7 @@ export class ActorLog implements RecordSource {
     } = options
     this.#options = rest // without the first state, which would stay in memory
     this.calls = calls
-    this.agenda = agenda ?? new Agenda()
+    this.taskQueue = taskQueue ?? new TaskQueue()
     this.unrecorded = unrecorded
     this.keys = keys
     this.init = init
@@ -316,7 +319,7 @@ export class ActorLog implements RecordSource {
     return this.#position
   }
 
-  /** The one record from which this log can be restored (A4); undefined if there is none. */
+  /** The one record from which this log can be restored [self-contained-snapshot]; undefined if there is none. */
   get whole(): WrittenSnapshot | undefined {
     const isWritten = this.#durable === this.#sequence && this.#position?.journal === this.#journal
     if (this.#position === undefined || !isWritten || !this.#chain.isEmpty) return undefined
@@ -345,33 +348,33 @@ export class ActorLog implements RecordSource {
     this.#tally = { tally, sequence: this.#sequence + 1 }
   }
 
-  /** Applies a call's change (A1, A2). `putOff`: see A5. */
+  /** Applies a call's change [atomic-log-step], [memory-equals-replay]. `deferred`: see [deferred-gets-written]. */
   commit(
     patches: Uint8Array | undefined,
     call: SettledCall | undefined,
-    agenda: readonly AgendaChange[] = [],
-    putOff = false,
+    taskQueue: readonly TaskQueueChange[] = [],
+    deferred = false,
     method = '',
     key?: SettledKey,
   ): void {
-    const change = { patches: patches ?? NO_PATCH, call, agenda, method, key }
-    this.wakeAt = undefined // A4
+    const change = { patches: patches ?? NO_PATCH, call, taskQueue, method, key }
+    this.wakeAt = undefined // [self-contained-snapshot]
     this.#copies.apply(change.patches, this.#options.makeRef, this.#stateBytes)
     this.#stateBytes += change.patches.length
     this.#options.onChange?.(this.#options.life.actor, change, (resolve) =>
       this.#waiters.push({ sequence: this.#sequence + 1, resolve, reject: () => {} }),
     )
     const ending = this.#absence === 'provisional' ? 'discarding' : 'deleting'
-    for (const [kind, keepsName] of agenda)
+    for (const [kind, keepsName] of taskQueue)
       if (kind === 'deleted') this.#setAbsence(keepsName ? 'stopping' : ending)
-    this.#push({ sequence: this.#sequence + 1, change, kind: 'delta', tags: this.#tags(undefined) }, putOff)
+    this.#push({ sequence: this.#sequence + 1, change, kind: 'delta', tags: this.#tags(undefined) }, deferred)
     this.#changed = this.#sequence
     if (call !== undefined) this.calls.settle(call, this.#sequence)
     if (key !== undefined) {
       this.keys ??= new KeyTable()
       this.keys.settle(key, this.#sequence)
     }
-    for (const each of agenda) this.agenda.apply(each)
+    for (const each of taskQueue) this.taskQueue.apply(each)
   }
 
   /** Replaces the state by its migrated form, in a record of its own that contains everything. */
@@ -384,26 +387,29 @@ export class ActorLog implements RecordSource {
     this.#changed = this.#sequence
   }
 
-  /** Changes the agenda without a call. Resolves when that is durable, like {@link whenDurable}. */
-  commitAgenda(changes: readonly AgendaChange[]): Promise<void> {
+  /** Changes the task queue without a call. Resolves when that is durable, like {@link whenDurable}. */
+  commitTaskQueue(changes: readonly TaskQueueChange[]): Promise<void> {
     this.commit(undefined, undefined, changes)
     return this.whenDurable(this.#sequence)
   }
 
   /** Writes everything into the present journal. Resolves when that is durable, like {@link whenDurable}. */
   writeSnapshot(): Promise<void> {
-    if (!this.#released) this.#push({ sequence: this.#sequence + 1, kind: 'snapshot' }) // A7
+    if (!this.#released) this.#push({ sequence: this.#sequence + 1, kind: 'snapshot' }) // [release-is-last]
     return this.whenDurable(this.#sequence)
   }
 
-  /** Writes the last record of this life. Resolves with its place once no copy of it is on its way (A7). */
+  /** Writes the last record of this life. Resolves with its place once no copy of it is on its way [release-is-last]. */
   async release(): Promise<Position> {
     this.#push({ sequence: this.#sequence + 1, kind: 'release' })
     while (this.#durable < this.#sequence) await this.whenDurable(this.#sequence)
     return this.#position!
   }
 
-  /** A9. Pending changes and an unfinished snapshot do that anyway, because they go into the next journal (A3). */
+  /**
+   * [rewrite-after-roll]. Pending changes and an unfinished snapshot do that anyway, because they go into the next
+   * journal [snapshot-first].
+   */
   rolled(journal: LogKey): void {
     if (this.#journal !== journal || this.#unacknowledged.length === 0) return
     if (this.#failure !== undefined || this.#making !== undefined) return
@@ -411,7 +417,10 @@ export class ActorLog implements RecordSource {
     else this.#push({ sequence: this.#sequence + 1, kind: this.#released ? 'release' : 'snapshot' })
   }
 
-  /** Resolves when all records up to `sequence` are acknowledged, or replaced by an acknowledged snapshot (A5). */
+  /**
+   * Resolves when all records up to `sequence` are acknowledged, or replaced by an acknowledged snapshot
+   * [deferred-gets-written].
+   */
   whenDurable(sequence: number): Promise<void> {
     return new Promise((resolve, reject) => this.onceDurable(sequence, resolve, reject))
   }
@@ -438,7 +447,7 @@ export class ActorLog implements RecordSource {
 
   take(journal: LogKey): readonly EncodedRecord[] {
     if (this.#failure !== undefined) return []
-    if (this.#making !== undefined && this.#making.keyId !== this.#options.cipher?.keyId) this.cutOff() // A8
+    if (this.#making !== undefined && this.#making.keyId !== this.#options.cipher?.keyId) this.cutOff() // [record-uses-current-key]
     const making = this.#making
     if (making !== undefined)
       return making.parts === undefined ? [] : this.#takeMade(making.snapshot, making.parts, journal)
@@ -448,7 +457,7 @@ export class ActorLog implements RecordSource {
     this.#taken(last.sequence)
     const first = this.#first
     this.#first = undefined
-    const deltas = this.#journal === journal ? this.#deltas(pending) : undefined // A3
+    const deltas = this.#journal === journal ? this.#deltas(pending) : undefined // [snapshot-first]
     const records = deltas ?? (first && this.#fromFirst(first, pending, journal))
     first?.copy.release()
     if (records !== undefined) return records
@@ -472,7 +481,7 @@ export class ActorLog implements RecordSource {
     const tables = {
       calls,
       keys,
-      agenda: new Agenda().toData(),
+      taskQueue: new TaskQueue().toData(),
       unrecorded: undefined,
       version,
       fields,
@@ -494,8 +503,8 @@ export class ActorLog implements RecordSource {
   }
 
   /**
-   * Makes a snapshot of the present moment (A1). If the state is large, it only begins, and the snapshot is taken when
-   * it is ready.
+   * Makes a snapshot of the present moment [atomic-log-step]. If the state is large, it only begins, and the snapshot
+   * is taken when it is ready.
    */
   #takeSnapshot(head: RecordHead, pending: readonly Pending[], journal: LogKey): readonly EncodedRecord[] {
     this.calls.forget(this.#options.isGone)
@@ -510,13 +519,13 @@ export class ActorLog implements RecordSource {
       head,
       calls: this.calls.changes,
       unrecorded: this.unrecorded?.changes ?? 0,
-      // Keepers of encrypted records must not learn which methods were called.
+      // Replicas of encrypted records must not learn which methods were called.
       folded: cipher === undefined ? foldedOf(pending) : [],
       tags: this.#tags(this.wakeAt),
     }
     const tables = {
       calls: this.calls.toData(),
-      agenda: this.agenda.toData(),
+      taskQueue: this.taskQueue.toData(),
       unrecorded,
       version: this.#version,
       fields: this.#fields,
@@ -524,7 +533,7 @@ export class ActorLog implements RecordSource {
       init: this.init,
     }
     if (slicing !== undefined && this.#stateBytes >= slicing.largeBytes) {
-      const copy = this.copy.hold() // A6
+      const copy = this.copy.hold() // [consistent-sliced-snapshot]
       void this.#make(snapshot, { state: copy.state, ...tables }, slicing).finally(() => copy.release())
       return []
     }
@@ -556,7 +565,10 @@ export class ActorLog implements RecordSource {
     return parts
   }
 
-  /** The finished snapshot, and the changes that came while it was made (A6), unless they need another snapshot. */
+  /**
+   * The finished snapshot, and the changes that came while it was made [consistent-sliced-snapshot], unless they need
+   * another snapshot.
+   */
   #takeMade(snapshot: Snapshot, parts: readonly Uint8Array[], journal: LogKey): readonly EncodedRecord[] {
     this.#making = undefined
     const bytes = parts.reduce((sum, { length }) => sum + length, 0)
@@ -577,7 +589,7 @@ export class ActorLog implements RecordSource {
     const { absence, endedAt } = this
     const tally = this.#tally && this.#durable < this.#tally.sequence ? this.#tally.tally : undefined
     if ((wakeAt ?? tally ?? absence) === undefined) return undefined
-    const hasWorkflows = wakeAt !== undefined && this.agenda.workflows.openNames().length > 0
+    const hasWorkflows = wakeAt !== undefined && this.taskQueue.workflows.openNames().length > 0
     return { wakeAt, tally, absence, endedAt, ...(hasWorkflows && { hasWorkflows }) }
   }
 
@@ -616,7 +628,7 @@ export class ActorLog implements RecordSource {
     this.#pendingBytes = 0
   }
 
-  #push(item: Pending, putOff = false): void {
+  #push(item: Pending, deferred = false): void {
     if (this.#failure !== undefined) throw this.#failure.error
     invariant(!this.#released || item.kind === 'release', 'no commit after a release', this.#options.peer)
     if (item.kind === 'release') this.#released = true
@@ -631,7 +643,7 @@ export class ActorLog implements RecordSource {
         tags: this.#tags(undefined),
       }
     this.#pending.push(item)
-    if (!putOff) return this.#ask()
+    if (!deferred) return this.#ask()
     this.#pendingBytes += sizeOf(item)
     // So many changes will be written as one snapshot. Until then, the last of them stands for all.
     if (!this.#chain.isTooLongWith(this.#pending.length, this.#pendingBytes)) return
@@ -656,9 +668,9 @@ export class ActorLog implements RecordSource {
     let bytes = 0
     for (const { change, sequence, kind, tags } of pending) {
       if (change === undefined) return undefined
-      const { patches, call, agenda, method, key } = change
+      const { patches, call, taskQueue, method, key } = change
       const head: RecordHead = { actor, incarnation, epoch, sequence, kind }
-      const text = encodeDelta({ patches, calls: call === undefined ? [] : [call], agenda, key })
+      const text = encodeDelta({ patches, calls: call === undefined ? [] : [call], taskQueue, key })
       const body = this.#encrypted(head, text)
       const isNoted = method !== '' && this.#options.cipher === undefined
       records.push({ head, body, note: isNoted ? method : undefined, tags })

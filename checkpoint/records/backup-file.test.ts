@@ -30,7 +30,7 @@ function read(parts: readonly Buffer[], keys = [key]): Promise<void> {
   return readBackup(file, { head() {}, peer() {}, piece() {} }, keys)
 }
 
-test('backup-file B1: no frame can be changed, dropped, repeated, moved or exchanged', async () => {
+test('[chained-backup-tags]: no frame can be changed, dropped, repeated, moved or exchanged', async () => {
   const [real, older, foreign] = [await partsOf(2, key), await partsOf(1, key), await partsOf(2, otherKey)]
   await read(real, [otherKey, key])
   const forgeries = [foreign.with(1, real[1]!)]
@@ -52,7 +52,7 @@ test('backup-file B1: no frame can be changed, dropped, repeated, moved or excha
   for (const forgery of forgeries) await expect(read(forgery)).rejects.toThrow(BackupUnreadable)
 })
 
-test('backup-file B2: the tags cannot be left out', async () => {
+test('[keys-require-tags]: the tags cannot be left out', async () => {
   const [real, plain] = [await partsOf(1, key), await partsOf(1)]
   await read(plain, [])
   await expect(read(plain)).rejects.toThrow('not made with an encryption key')

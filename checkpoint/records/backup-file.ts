@@ -8,15 +8,15 @@
 // Anybody can compute a checksum. So a backup with a key begins with the
 // key's ID, and each later frame ends with a tag.
 //
-//  B1 A tag covers its frame and the tag before it. So no frame can be changed, dropped, moved, or taken from another
-//     backup. Nothing of a frame is used before its tag is checked.
-//  B2 A reader with keys takes only a backup with tags, because a forger can leave them out.
+// - [chained-backup-tags] A tag covers its frame and the tag before it. So no frame can be changed, dropped, moved, or
+//   taken from another backup. Nothing of a frame is used before its tag is checked.
+// - [keys-require-tags] A reader with keys takes only a backup with tags, because a forger can leave them out.
 
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { type FileHandle, open, realpath, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { crc32 } from 'node:zlib'
-import type { LogKey, Pointer, StoreFacts } from '../mesh-types.ts'
+import type { LogKey, Pointer, StoreHardState } from '../mesh-types.ts'
 import { bytes, count, list, number, object, optional, text, tryRead, tuple, where } from '../shapes.ts'
 import { codeOf, reasonOf } from '../store/errors.ts'
 import { openFile, syncDirectory } from '../store/files.ts'
@@ -46,7 +46,7 @@ export interface PeerHead {
   /** ID of the mesh's encryption key, if it has one. */
   readonly keyId: string | undefined
   readonly pointer: Pointer
-  readonly peers: StoreFacts['peers']
+  readonly peers: StoreHardState['peers']
 }
 
 /** Some blocks of a log. The blocks of one log follow each other. */
@@ -146,7 +146,7 @@ const frameIn = (payload: Uint8Array): Frame | undefined =>
 
 function keyFor(file: string, first: Frame, keys: readonly Cipher[]): Cipher | undefined {
   if (!('taggedBy' in first) || Object.keys(first).length > 1) {
-    if (keys.length === 0) return undefined // B2
+    if (keys.length === 0) return undefined // [keys-require-tags]
     const advice = 'If it should be encrypted, do not trust it. If not, restore it without a key'
     throw new BackupUnreadable(file, 'it was not made with an encryption key', undefined, advice)
   }
@@ -198,7 +198,7 @@ export async function readBackup(
       if (key) {
         tag = key.backupTag(tag, content)
         if (content.length === 0 || !timingSafeEqual(tag, payload.subarray(-TAG_BYTES)))
-          throw new BackupUnreadable(file, 'somebody without its key has changed it') // B1
+          throw new BackupUnreadable(file, 'somebody without its key has changed it') // [chained-backup-tags]
       }
       const value = frameIn(content)
       if (value === undefined) throw new BackupUnreadable(file, 'it is damaged')

@@ -90,7 +90,7 @@ describe('batcher', () => {
     })
 
   test.each([10, 300_000])(
-    'batcher B5: copies of large states take turns with changes of %i bytes',
+    '[large-copies-yield]: copies of large states take turns with changes of %i bytes',
     async (bytes) => {
       const journal = new FakeJournal('j')
       const batcher = make([journal])
@@ -122,7 +122,7 @@ describe('batcher', () => {
     return { batcher, clock, change, sizes: () => journal.blocks.map((block) => names(block).length) }
   }
 
-  test('B4: after a crowded block, the next one waits until most of its callers are back', async () => {
+  test('[linger-after-full-batch]: after a crowded block, the next one waits until most of its callers are back', async () => {
     const { clock, change, sizes } = await afterBlock(20, 4)
     change(14)
     await clock.pass(1)
@@ -137,7 +137,7 @@ describe('batcher', () => {
     { tripMs: 4, delayMs: 4 },
     { tripMs: 500, delayMs: 10 },
   ])(
-    'B4: after a trip of $tripMs ms, callers that stay away cost $delayMs ms',
+    '[linger-after-full-batch]: after a trip of $tripMs ms, callers that stay away cost $delayMs ms',
     async ({ tripMs, delayMs }) => {
       const { clock, sizes } = await afterBlock(20, tripMs)
       await clock.pass(delayMs - 1)
@@ -151,12 +151,15 @@ describe('batcher', () => {
     { what: 'few changes', changes: 7, tripMs: 4, bytes: 10 },
     { what: 'a trip that is shorter than any timer', changes: 20, tripMs: 0.5, bytes: 10 },
     { what: 'many bytes', changes: 20, tripMs: 4, bytes: 10_000 },
-  ])('B4: nothing waits after a block with $what', async ({ changes, tripMs, bytes }) => {
-    const { sizes } = await afterBlock(changes, tripMs, bytes)
-    expect(sizes()).toEqual([changes, 1])
-  })
+  ])(
+    '[linger-after-full-batch]: nothing waits after a block with $what',
+    async ({ changes, tripMs, bytes }) => {
+      const { sizes } = await afterBlock(changes, tripMs, bytes)
+      expect(sizes()).toEqual([changes, 1])
+    },
+  )
 
-  test('B4: a batcher that has stopped leaves no timer', async () => {
+  test('[linger-after-full-batch]: a batcher that has stopped leaves no timer', async () => {
     const { batcher, clock } = await afterBlock(20, 4)
     batcher.stop()
     expect(clock.timers.size).toBe(0)
@@ -181,7 +184,7 @@ describe('batcher', () => {
     expect(batcher.backlogBytes).toBe(0)
   })
 
-  test('B2: a large record is split, its parts stay together and in order, and others follow', async () => {
+  test('[records-in-sequence]: a large record is split, its parts stay together and in order, and others follow', async () => {
     const journal = new FakeJournal('J')
     const batcher = make([journal])
     const [large, small] = [new Source('l').add(2.5 * PART_BYTES), new Source('s').add(10)]
@@ -220,25 +223,28 @@ describe('batcher', () => {
     { bytes: 10, blocks: 1 },
     { bytes: 1.5 * PART_BYTES, blocks: 2 },
     { bytes: 2.5 * PART_BYTES, blocks: 2 },
-  ])('B3: after a failed append nothing more is written or acknowledged', async ({ bytes, blocks }) => {
-    const journal = new FakeJournal('J')
-    const failed: unknown[] = []
-    const batcher = make([journal], failed)
-    const source = new Source('a').add(bytes)
-    batcher.mark(source)
-    await settle()
-    expect(journal.blocks).toHaveLength(blocks)
-    journal.fail()
-    await settle()
-    for (let turn = 0; turn < 3; turn++) {
-      batcher.mark(source.add(10))
-      journal.acknowledge()
+  ])(
+    '[stop-after-failed-append]: after a failed append nothing more is written or acknowledged',
+    async ({ bytes, blocks }) => {
+      const journal = new FakeJournal('J')
+      const failed: unknown[] = []
+      const batcher = make([journal], failed)
+      const source = new Source('a').add(bytes)
+      batcher.mark(source)
       await settle()
-    }
-    expect({ blocks: journal.blocks.length, failed: failed.length, acks: source.acks }).toEqual({
-      blocks,
-      failed: 1,
-      acks: [],
-    })
-  })
+      expect(journal.blocks).toHaveLength(blocks)
+      journal.fail()
+      await settle()
+      for (let turn = 0; turn < 3; turn++) {
+        batcher.mark(source.add(10))
+        journal.acknowledge()
+        await settle()
+      }
+      expect({ blocks: journal.blocks.length, failed: failed.length, acks: source.acks }).toEqual({
+        blocks,
+        failed: 1,
+        acks: [],
+      })
+    },
+  )
 })

@@ -2,16 +2,16 @@
 // batches grow with the load, and a single record never waits for others. A second block on its way would hide the trip
 // but make both smaller, and most of a block's cost does not depend on its size.
 //
-//  B1 Records are taken from an actor only when their block is formed, for the journal of that block. An actor's first
-//     record in a journal must be a snapshot, and the journal may have rolled since the change was made.
-//  B2 The records of one actor are in one journal in the order of their sequence, and the parts of a record are next to
-//     each other.
-//  B3 After a failed append nothing more is written: nobody knows what became of the blocks on their way, and later
-//     records depend on them.
-//  B4 After a crowded block, the next one waits a moment for the callers that were just answered. Otherwise callers
-//     would split into two groups that take turns, with twice as many blocks.
-//  B5 Copies of large states take turns with all other records. After a loss there can be hundreds of megabytes of them,
-//     and a call would time out behind those.
+// - [take-records-late] Records are taken from an actor only when their block is formed, for the journal of that block.
+//   An actor's first record in a journal must be a snapshot, and the journal may have rolled since the change was made.
+// - [records-in-sequence] The records of one actor are in one journal in the order of their sequence, and the parts of
+//   a record are next to each other. Otherwise a large state is put together wrongly.
+// - [stop-after-failed-append] After a failed append nothing more is written: nobody knows what became of the blocks on
+//   their way, and later records depend on them. Otherwise a record builds on one that may be lost.
+// - [linger-after-full-batch] After a crowded block, the next one waits a moment for the callers that were just
+//   answered. Otherwise callers would split into two groups that take turns, with twice as many blocks.
+// - [large-copies-yield] Copies of large states take turns with all other records. After a loss there can be hundreds
+//   of megabytes of them, and a call would time out behind those.
 
 import type { LogKey } from '../mesh-types.ts'
 import { cut, type EncodedRecord, encodeBlock, PART_BYTES, type RecordPart } from './records.ts'
@@ -27,9 +27,12 @@ export interface BlockLog {
 export interface RecordSource {
   /** Its records belong to so many bytes that have to be in one journal. */
   readonly room?: number
-  /** It has a large state to write, and no change (B5). */
+  /** It has a large state to write, and no change [large-copies-yield]. */
   readonly isLargeCopy?: boolean
-  /** Returns all pending changes as records for this journal (B1). They go into the block that is being formed. */
+  /**
+   * Returns all pending changes as records for this journal [take-records-late]. They go into the block that is being
+   * formed.
+   */
   take(journal: LogKey): readonly EncodedRecord[]
   /** All records up to this sequence are acknowledged. The last one is in block `index`, which has that size. */
   acknowledged(sequence: number, journal: LogKey, index: number, blockBytes: number): void
@@ -40,7 +43,7 @@ export interface RecordSource {
 export interface BatcherOptions {
   /** Resolves with the present journal. Waits and retries if necessary, and rejects only if this boot may not write any more. */
   readonly journal: () => Promise<BlockLog>
-  /** Writing has ended for good (B3). Called once. */
+  /** Writing has ended for good [stop-after-failed-append]. Called once. */
   readonly failed: (cause: unknown) => void
   /** A block is closed beyond this size, which limits what a restore of one small actor has to fetch. */
   readonly blockBytes?: number
@@ -54,7 +57,7 @@ export interface BatcherOptions {
 
 /** Blocks on their way at a time, if they are full anyway: two hide the trip. */
 const MOST_FULL_BLOCKS = 2
-/** A block with this many changes is crowded (B4). */
+/** A block with this many changes is crowded [linger-after-full-batch]. */
 const CROWD = 8
 /** The next block waits until this share of them has come again… */
 const AWAITED_SHARE = 0.75
@@ -86,9 +89,9 @@ export class Batcher {
   #backlog = 0
   /** Changes since the last block was formed. */
   #changes = 0
-  /** The last source was no large copy (B5). */
+  /** The last source was no large copy [large-copies-yield]. */
   #isCopyDue = false
-  /** The next block waits until there are that many (B4). */
+  /** The next block waits until there are that many [linger-after-full-batch]. */
   #delay: { readonly changes: number; readonly timer: { cancel(): void } } | undefined
 
   constructor(options: BatcherOptions) {
@@ -129,7 +132,7 @@ export class Batcher {
     void this.#form()
   }
 
-  /** B4. A timer cannot wait for less than a millisecond. */
+  /** [linger-after-full-batch]. A timer cannot wait for less than a millisecond. */
   #awaitCallers(answered: number, tripMs: number): void {
     if (answered < CROWD || tripMs < 1 || this.#delay !== undefined) return
     const timer = this.#options.clock.setTimer(Math.min(tripMs, MOST_DELAY_MS), () => {
@@ -161,7 +164,7 @@ export class Batcher {
 
   /**
    * The journal rolled in the middle of a record, which therefore does not count. Its actor writes a snapshot into the
-   * next journal (B2).
+   * next journal [records-in-sequence].
    */
   #cutOff(): void {
     const journal = this.#restJournal!.key
@@ -238,7 +241,10 @@ export class Batcher {
     return pieces
   }
 
-  /** B5. Otherwise they come in the order of their requests. Each is removed before the next one is chosen. */
+  /**
+   * [large-copies-yield]. Otherwise they come in the order of their requests. Each is removed before the next one is
+   * chosen.
+   */
   *#inTurn(): Iterable<RecordSource> {
     const [oldest] = this.#dirty
     if (this.#isCopyDue && oldest !== undefined) yield oldest
@@ -248,7 +254,7 @@ export class Batcher {
 
   #fail(cause: unknown): void {
     if (this.#dead) return
-    this.stop() // B3
+    this.stop() // [stop-after-failed-append]
     this.#options.failed(cause)
   }
 }

@@ -8,12 +8,12 @@ const call = (n: number, own: number, all: number, path = ''): SettledCall => ({
   caller,
   n,
   path,
-  floors: { own, all },
+  lowWaterMarks: { own, all },
   result,
 })
 
 describe('call table', () => {
-  test('T1, T2: an entry goes when its floor passes, and is refused from then on', () => {
+  test('[keep-result-until-confirmed], [expired-never-runs]: an entry goes when its low-water mark passes, and is refused from then on', () => {
     const table = new CallTable()
     table.settle(call(5, 5, 3), 1)
     expect(table.lookup(call(5, 0, 0))).toEqual({ kind: 'settled', result, sequence: 1 })
@@ -24,7 +24,7 @@ describe('call table', () => {
     expect(table.size).toBe(0)
   })
 
-  test('a nested call has its own entry, and follows the floor over all actors', () => {
+  test('a nested call has its own entry, and follows the low-water mark over all actors', () => {
     const table = new CallTable()
     table.settle(call(5, 0, 5, 'x.0'), 1)
     table.settle(call(5, 0, 5, 'x.1'), 2)
@@ -35,7 +35,7 @@ describe('call table', () => {
     expect(table.lookup(call(5, 0, 0, 'x.1')).kind).toBe('expired')
   })
 
-  test('T3: a snapshot contains the whole table', () => {
+  test('[call-table-replays]: a snapshot contains the whole table', () => {
     const table = new CallTable()
     table.settle(call(5, 2, 1), 1)
     table.settle(call(6, 2, 1, 'x.0'), 2)
@@ -44,7 +44,7 @@ describe('call table', () => {
     expect(copy.lookup(call(1, 0, 0)).kind).toBe('expired')
   })
 
-  test('callers that are refused for ever are removed, and floors never decrease', () => {
+  test('callers that are refused for ever are removed, and low-water marks never decrease', () => {
     const table = new CallTable()
     table.settle(call(5, 5, 5), 1)
     table.raise(caller, { own: 2, all: 2 })

@@ -1,15 +1,16 @@
-// The calls that an actor's state already contains, with their results. They make retries harmless (guarantees G3).
+// The calls that an actor's state already contains, with their results. They make retries harmless [exactly-once-in-state].
 //
-//  T1 An entry is removed only if its caller has confirmed the result (its floor is above it), or if the committed
-//     registry says that the caller (a boot, or an actor's incarnation) is over, and so refused for ever. Time never
-//     removes an entry.
-//  T2 A number below a stored floor that is not in the table was answered and forgotten. It has expired, and is never
-//     executed again.
-//  T3 The table is part of the state: a `replay` of the records rebuilds the table that the live actor had.
+// - [keep-result-until-confirmed] An entry is removed only if its caller has confirmed the result (its low-water mark
+//   is above it), or if the committed registry says that the caller (a boot, or an actor's incarnation) is over, and so
+//   refused for ever. Time never removes an entry.
+// - [expired-never-runs] A number below a stored low-water mark that is not in the table was answered and forgotten. It has
+//   expired, and is never executed again.
+// - [call-table-replays] The table is part of the state: a `replay` of the records rebuilds the table that the live
+//   actor had. Otherwise the next host does not know which calls the state has.
 //
-// A caller numbers its calls across all actors. Direct calls to this actor (`path` is empty) have a floor of their own,
-// which follows closely. Nested calls have the number of their root call, and share the floor of everything that the
-// root caller has open.
+// A caller numbers its calls across all actors. Direct calls to this actor (`path` is empty) have a low-water mark of
+// their own, which follows closely. Nested calls have the number of their root call, and share the low-water mark of
+// everything that the root caller has open.
 
 import type { CallerId } from '../mesh-types.ts'
 import { bytes, count, list, number, object, text, tuple } from '../shapes.ts'
@@ -17,7 +18,7 @@ import { erased } from './erased.ts'
 import { kept } from './kept.ts'
 
 export interface CallId {
-  /** The boot that made the root call, or the actor whose agenda contained it; and the number of the call there. */
+  /** The boot that made the root call, or the actor whose task queue contained it; and the number of the call there. */
   readonly caller: CallerId
   readonly n: number
   /** Empty for the root call itself; otherwise identifies the nested call within it. */
@@ -26,7 +27,7 @@ export interface CallId {
 
 export const callId = object<CallId>({ caller: text<CallerId>(), n: count, path: text() })
 
-export interface CallFloors {
+export interface CallLowWaterMarks {
   /** The caller's lowest unanswered number among direct calls to this actor; 0 in nested calls, which do not know it. */
   readonly own: number
   /** The caller's lowest unanswered number across all actors. */
@@ -35,7 +36,7 @@ export interface CallFloors {
 
 /** A call as it is in a record. */
 export interface SettledCall extends CallId {
-  readonly floors: CallFloors
+  readonly lowWaterMarks: CallLowWaterMarks
   /** The encoded result. */
   readonly result: Uint8Array
 }
@@ -63,7 +64,7 @@ interface Caller {
   readonly entries: Map<number | string, Entry>
 }
 
-/** Callers with their floors and entries, as a snapshot stores them. */
+/** Callers with their low-water marks and entries, as a snapshot stores them. */
 export type CallTableData = readonly (readonly [
   caller: CallerId,
   own: number,
@@ -128,7 +129,7 @@ export class CallTable {
     return size
   }
 
-  /** The number of callers with floors or entries. */
+  /** The number of callers with low-water marks or entries. */
   get callers(): number {
     return this.#callers.size
   }
@@ -139,36 +140,36 @@ export class CallTable {
     const entry = caller.entries.get(entryKey(id))
     if (entry !== undefined)
       return { kind: 'settled', result: bytesOf(entry.result), sequence: entry.sequence }
-    return { kind: id.n < (id.path === '' ? caller.own : caller.all) ? 'expired' : 'new' } // T2
+    return { kind: id.n < (id.path === '' ? caller.own : caller.all) ? 'expired' : 'new' } // [expired-never-runs]
   }
 
   settle(call: Omit<SettledCall, 'result'> & { readonly result: Result }, sequence: number): void {
-    this.raise(call.caller, call.floors)
+    this.raise(call.caller, call.lowWaterMarks)
     const { n, path } = call
     const result = typeof call.result === 'function' ? call.result : kept(call.result)
     this.#caller(call.caller).entries.set(entryKey(call), { n, path, result, sequence })
     this.#changes++
   }
 
-  /** Removes results that the caller has received (T1). */
-  raise(id: CallerId, floors: CallFloors): void {
+  /** Removes results that the caller has received [keep-result-until-confirmed]. */
+  raise(id: CallerId, lowWaterMarks: CallLowWaterMarks): void {
     const known = this.#callers.get(id)
-    if (known !== undefined && floors.own <= known.own && floors.all <= known.all) return
+    if (known !== undefined && lowWaterMarks.own <= known.own && lowWaterMarks.all <= known.all) return
     const caller = this.#caller(id)
     this.#changes++
-    caller.own = Math.max(caller.own, floors.own)
-    caller.all = Math.max(caller.all, floors.all)
+    caller.own = Math.max(caller.own, lowWaterMarks.own)
+    caller.all = Math.max(caller.all, lowWaterMarks.all)
     for (const [key, entry] of caller.entries) {
       if (entry.n < (entry.path === '' ? caller.own : caller.all)) caller.entries.delete(key)
     }
   }
 
-  /** The same for a table that is no part of a state, where floors of unknown callers need not be kept. */
-  raiseKnown(id: CallerId, floors: CallFloors): void {
-    if (this.#callers.has(id)) this.raise(id, floors)
+  /** The same for a table that is no part of a state, where low-water marks of unknown callers need not be kept. */
+  raiseKnown(id: CallerId, lowWaterMarks: CallLowWaterMarks): void {
+    if (this.#callers.has(id)) this.raise(id, lowWaterMarks)
   }
 
-  /** Removes callers that are over according to the committed registry (T1). */
+  /** Removes callers that are over according to the committed registry [keep-result-until-confirmed]. */
   forget(isGone: (caller: CallerId) => boolean): void {
     for (const caller of this.#callers.keys())
       if (isGone(caller) && this.#callers.delete(caller)) this.#changes++

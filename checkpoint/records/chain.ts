@@ -15,7 +15,7 @@ const FREE_BLOCKS = 1024
 const BYTES_PER_BLOCK = 1024
 /** Reading blocks of this total size takes about as long. */
 const FREE_BLOCK_BYTES = 4 * 1024 * 1024
-/** Skipping this many bytes of other actors costs about as much as encoding one byte, and storing it at three keepers. */
+/** Skipping this many bytes of other actors costs about as much as encoding one byte, and storing it at three replicas. */
 const SKIPPED_PER_BYTE = 32
 
 export class Chain {

@@ -17,7 +17,7 @@ const record = (change: object = {}): CipherPlace => ({
 })
 const text = (words: string): Uint8Array => Buffer.from(words)
 
-test('E1 a text can be decrypted at its own place, and at no other', () => {
+test('[ciphertext-bound-to-place] a text can be decrypted at its own place, and at no other', () => {
   const places = fc.record({
     actor: fc.constantFrom('A/a', 'A/b', 'B/a', 'A/a"'),
     incarnation: fc.integer({ min: 0, max: 2 }),
@@ -38,7 +38,7 @@ test('E1 a text can be decrypted at its own place, and at no other', () => {
   expect(() => cipher.decrypt(record(), cipher.encrypt(sent, text('x')))).toThrow(/belongs somewhere else/)
 })
 
-test('E3 a text with one changed bit, or another length, is refused', () => {
+test('[tampering-throws] a text with one changed bit, or another length, is refused', () => {
   const encrypted = cipher.encrypt(record(), text('a state of some length'))
   for (let bit = 0; bit < encrypted.length * 8; bit++) {
     const changed = Uint8Array.from(encrypted)
@@ -62,14 +62,14 @@ test('another key decrypts nothing and has another ID, which does not contain th
   expect(() => new Cipher(new Uint8Array(31))).toThrow(/32 bytes/)
 })
 
-test('E2 the same text at the same place always gives different bytes', () => {
+test('[no-nonce-reuse] the same text at the same place always gives different bytes', () => {
   const all = Array.from({ length: 1000 }, () => cipher.encrypt(record(), text('same')))
   expect(new Set(all.map((bytes) => Buffer.from(bytes).toString('hex'))).size).toBe(1000)
   const nonces = all.map((bytes) => Buffer.from(bytes.subarray(1, 25)).toString('hex'))
   expect(new Set(nonces).size).toBe(1000)
 })
 
-test('E2 both halves of the nonce change the result', () => {
+test('[no-nonce-reuse] both halves of the nonce change the result', () => {
   const fixed = (halves: readonly [number, number]) =>
     new Cipher(key(1), () => Buffer.concat(halves.map((fill) => Buffer.alloc(12, fill))))
   const body = (halves: readonly [number, number]) =>

@@ -1,14 +1,14 @@
-// Encrypts the data of users, with a key that keepers need not have. A peer without the key can keep journals and the
+// Encrypts the data of users, with a key that replicas need not have. A peer without the key can keep journals and the
 // registry, but not read that data.
 //
-//  E1 An encrypted text is bound to its place: an actor's record of one epoch, sequence and kind, one of the parts of
-//     such a record, or a state that is being sent. Nobody can read it in another place, so somebody with access to a
-//     disk cannot exchange two of them.
-//  E2 No key is used for two texts with one nonce. Each text gets 24 random bytes: 12 derive its own key from the mesh's
-//     key (HMAC-SHA256), and 12 are the AES-GCM nonce under that key. With random nonces alone, one key would be good
-//     for 2^32 texts, which a busy mesh writes in days. A counter would have to survive every crash and every copied
-//     process. With both halves, a collision has a chance of 2^-32 after 2^80 texts.
-//  E3 A text that was changed, cut or moved throws. It never decrypts to something else.
+// - [ciphertext-bound-to-place] An encrypted text is bound to its place: an actor's record of one epoch, sequence and
+//   kind, one of the parts of such a record, or a state that is being sent. Nobody can read it in another place, so
+//   somebody with access to a disk cannot exchange two of them.
+// - [no-nonce-reuse] No key is used for two texts with one nonce. Each text gets 24 random bytes: 12 derive its own key
+//   from the mesh's key (HMAC-SHA256), and 12 are the AES-GCM nonce under that key. With random nonces alone, one key
+//   would be good for 2^32 texts, which a busy mesh writes in days. A counter would have to survive every crash and
+//   every copied process. With both halves, a collision has a chance of 2^-32 after 2^80 texts.
+// - [tampering-throws] A text that was changed, cut or moved throws. It never decrypts to something else.
 
 import {
   createCipheriv,
@@ -32,7 +32,7 @@ const TAG_BYTES = 16
 /** How many bytes longer an encrypted text is. */
 export const CIPHER_OVERHEAD_BYTES = 1 + NONCE_BYTES + TAG_BYTES
 
-/** The place of an encrypted text (E1). */
+/** The place of an encrypted text [ciphertext-bound-to-place]. */
 export type CipherPlace =
   | ({ readonly what: 'record' } & RecordHead)
   | ({ readonly what: 'part'; readonly part: number; readonly parts: number } & RecordHead)
@@ -58,16 +58,16 @@ export class Cipher {
     this.keyId = this.#derive('key id', new Uint8Array()).toString('hex').slice(0, 32)
   }
 
-  /** `replaced`: the same text in the same place, under any key. Its random bytes are used again (E2). */
+  /** `replaced`: the same text in the same place, under any key. Its random bytes are used again [no-nonce-reuse]. */
   encrypt(place: CipherPlace, text: Uint8Array, replaced?: Uint8Array): Uint8Array {
     const nonce = replaced?.subarray(1, 1 + NONCE_BYTES) ?? this.#random(NONCE_BYTES)
-    const gcm = createCipheriv('aes-256-gcm', this.#keyOf(nonce), nonce.subarray(HALF_BYTES)) // E2
-    gcm.setAAD(bytesOf(place)) // E1
+    const gcm = createCipheriv('aes-256-gcm', this.#keyOf(nonce), nonce.subarray(HALF_BYTES)) // [no-nonce-reuse]
+    gcm.setAAD(bytesOf(place)) // [ciphertext-bound-to-place]
     const body = gcm.update(text)
     return Buffer.concat([Uint8Array.of(versionOf(place)), nonce, body, gcm.final(), gcm.getAuthTag()])
   }
 
-  /** Throws {@link UndecipherableText} (E3). */
+  /** Throws {@link UndecipherableText} [tampering-throws]. */
   decrypt(place: CipherPlace, bytes: Uint8Array): Uint8Array {
     if (bytes[0] !== versionOf(place) || bytes.length < CIPHER_OVERHEAD_BYTES)
       throw new UndecipherableText(`${textOf(place)} is not encrypted as it should be`)

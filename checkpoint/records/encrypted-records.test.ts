@@ -34,9 +34,9 @@ function records(of = life(), key: Cipher | null = cipher): EncodedRecord[] {
   const taken = [...log.take(J)]
   for (const n of [1, 2, 3]) {
     const patches = encode([KEYS, [], 'n', [VALUE, n]])
-    const floors = { own: 0, all: 0 }
+    const lowWaterMarks = { own: 0, all: 0 }
     const result = encode(SECRET)
-    log.commit(patches, { caller: bootId(peerId('p'), 'b'), n, path: '', floors, result })
+    log.commit(patches, { caller: bootId(peerId('p'), 'b'), n, path: '', lowWaterMarks, result })
     taken.push(...log.take(J))
   }
   return taken
@@ -107,7 +107,7 @@ async function largeRecord(letter: string, of = life()): Promise<EncodedRecord> 
   return log.take(J)[0]!
 }
 
-test('cipher E1: separately encrypted parts cannot be exchanged, left out, or moved to another record', async () => {
+test('[ciphertext-bound-to-place]: separately encrypted parts cannot be exchanged, left out, or moved to another record', async () => {
   const [record, other, elsewhere] = await Promise.all([
     largeRecord('a'),
     largeRecord('b', { ...life(), epoch: 2 }),
@@ -132,7 +132,7 @@ test('cipher E1: separately encrypted parts cannot be exchanged, left out, or mo
 
 const newer = new Cipher(new Uint8Array(32).fill(2))
 
-test('actor-log A8: a snapshot that was begun in slices before the key changed is made again', async () => {
+test('[record-uses-current-key]: a snapshot that was begun in slices before the key changed is made again', async () => {
   let used = cipher.keyId
   const log = new ActorLog({
     life: life(),

@@ -1,9 +1,9 @@
 // Reads one actor's history from a journal, newest record first. It reads backwards, block by block, from a length that
-// the caller guarantees. In an archive it reads only the blocks that the index names.
+// the caller guarantees. In a cold segment it reads only the blocks that the index names.
 //
 // A journal can also carry copies of an actor's older records, from other journals.
 //
-//  R10 An answer never contains anything at or beyond the requested length.
+// An answer never contains anything at or beyond the requested length [read-only-committed].
 
 import type { ActorKey, CallerId, LogKey } from '../mesh-types.ts'
 import type { LogStore } from '../store/port.ts'
@@ -16,8 +16,8 @@ import {
   readHeader,
 } from './records.ts'
 
-/** Asks for the records of one incarnation, through all its homes. */
-export interface HistoryQuestion {
+/** Asks for the records of one incarnation, through all its owners. */
+export interface HistoryRequest {
   readonly actor: ActorKey
   readonly incarnation: number
   /** Committed length of the journal, in blocks. */
@@ -57,10 +57,10 @@ interface Parts {
 export async function historyOf(
   store: LogStore,
   journal: LogKey,
-  question: HistoryQuestion,
+  request: HistoryRequest,
   only?: readonly number[],
 ): Promise<readonly HistoryLine[] | undefined> {
-  const { actor, incarnation, length, before, limit } = question
+  const { actor, incarnation, length, before, limit } = request
   if ((await store.length(journal)) < length) return undefined
   const lines: HistoryLine[] = []
   const carried: HistoryLine[] = []
@@ -81,7 +81,7 @@ export async function historyOf(
   for await (const [, block] of newestFirst(store, journal, length, only)) {
     if (block === undefined) return undefined
     look(block, lines)
-    for (const older of carriedIn([block], question).toReversed()) look(older, carried)
+    for (const older of carriedIn([block], request).toReversed()) look(older, carried)
     if (lines.length >= limit) break
   }
   return [...lines, ...carried].sort((a, b) => b.sequence - a.sequence).slice(0, limit)
@@ -102,7 +102,7 @@ async function* newestFirst(
   }
 }
 
-/** The last few blocks below `to` (R10); none if the log was deleted meanwhile. */
+/** The last few blocks below `to` [read-only-committed]; none if the log was deleted meanwhile. */
 async function pageBefore(store: LogStore, journal: LogKey, to: number): Promise<Uint8Array[]> {
   const from = Math.max(0, to - READ_BLOCKS)
   const blocks: Uint8Array[] = []

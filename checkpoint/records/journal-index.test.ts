@@ -41,15 +41,15 @@ function needed(blocks: readonly (readonly RecordPart[])[], name: number): reado
   return [...new Set(since.map(({ at }) => at))]
 }
 
-test('guarantees R10: wherever an index begins, and in whatever order it is asked, it finds the blocks of a state', async () => {
+test('[read-only-committed]: wherever an index begins, and in whatever order it is asked, it finds the blocks of a state', async () => {
   const name = fc.oneof({ weight: 20, arbitrary: fc.nat(1) }, fc.nat(3))
   const records = fc.array(fc.tuple(name, fc.constantFrom(0, 0, 0, 0, 0, 0, 1, 2, 40)), {
     maxLength: 80,
     size: 'max',
   })
-  const questions = fc.array(fc.tuple(fc.nat(3), fc.nat(1000)), { size: 'medium' })
+  const requests = fc.array(fc.tuple(fc.nat(3), fc.nat(1000)), { size: 'medium' })
   await fc.assert(
-    fc.asyncProperty(records, fc.integer({ min: 1, max: 3 }), questions, async (written, perBlock, asked) => {
+    fc.asyncProperty(records, fc.integer({ min: 1, max: 3 }), requests, async (written, perBlock, asked) => {
       const parts = written.flatMap(partsOf)
       const blocks = [...Map.groupBy(parts, (_, n) => Math.floor(n / perBlock)).values()]
       const { find } = await indexOf(blocks)

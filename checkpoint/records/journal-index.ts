@@ -1,8 +1,8 @@
 // The index of a recent journal, in memory: where the records of each name are. Most of a journal is history, so the index
 // begins at its end, and reads back only as far as somebody needs. It reads each block's header once. Journals that stay
-// get an index on disk instead (archive-index.ts).
+// get an index on disk instead (cold-segment-index.ts).
 //
-//  R10 A question names the journal's committed length. An answer never contains anything at or beyond it.
+// A request names the journal's committed length. An answer never contains anything at or beyond it [read-only-committed].
 
 import type { ActorKey, LogKey, RecordedLife, Tally } from '../mesh-types.ts'
 import type { LogStore } from '../store/port.ts'
@@ -15,7 +15,7 @@ import {
   UnreadableBlock,
 } from './records.ts'
 
-/** One life of an actor at one home. */
+/** One life of an actor at one owner. */
 export interface ActorLife {
   readonly actor: ActorKey
   readonly incarnation: number
@@ -130,7 +130,7 @@ export class JournalIndex {
     let last: Mark | undefined
     let blocks: number[] | undefined
     for (const mark of this.#marks.get(actor) ?? []) {
-      if (mark.block >= length || mark.kind === 'carried') continue // R10
+      if (mark.block >= length || mark.kind === 'carried') continue // [read-only-committed]
       if (last === undefined || !isSameLife(last, mark)) {
         if (mark.part < mark.parts - 1) continue
         last = mark
@@ -157,7 +157,7 @@ export class JournalIndex {
   /** The blocks with any record of the name, its own or carried, ascending. */
   blocks(actor: ActorKey, length: number): readonly number[] {
     const all = new Set(this.#marks.get(actor)?.map(({ block }) => block))
-    return [...all].filter((block) => block < length).reverse() // R10
+    return [...all].filter((block) => block < length).reverse() // [read-only-committed]
   }
 
   tallies(actor: ActorKey, length: number): readonly Tally[] {

@@ -13,7 +13,7 @@ const line = (name: string, more: Partial<SettledKey> = {}): SettledKey & CallKe
   ...more,
 })
 
-test('key-table K3: a session keeps one line, with the answers from its floor on', () => {
+test('[session-confirms-answers]: a session keeps one line, with the answers from its low-water mark on', () => {
   const table = new KeyTable()
   for (let n = 1; n <= 100; n++) table.settle(line('s', { n, floor: n - 1, isError: n === 100 }), n)
   const copy = KeyTable.from(table.toData()!)
@@ -22,7 +22,7 @@ test('key-table K3: a session keeps one line, with the answers from its floor on
   expect(found).toMatchObject(['expired', { sequence: 99, isError: false }, { isError: true }, 'new'])
 })
 
-test('key-table K2: each call of a session lets it last longer, and a clock that is behind does not shorten that', () => {
+test('[key-expires-by-time]: each call of a session lets it last longer, and a clock that is behind does not shorten that', () => {
   const table = new KeyTable()
   for (const [n, until] of [1e6, 3e6, 2e6].entries()) table.settle(line('s', { n, until }), n)
   table.forget(2.5e6)
@@ -31,7 +31,7 @@ test('key-table K2: each call of a session lets it last longer, and a clock that
   expect(table.toData()).toBeUndefined()
 })
 
-test('key-table K2: large results fill the table, until they expire', () => {
+test('[key-expires-by-time]: large results fill the table, until they expire', () => {
   const table = new KeyTable()
   table.settle(line('large', { result: new Uint8Array(MAX_ANSWER_BYTES) }), 1)
   expect(table.hasRoom(line('next'), 0)).toBe(false)
@@ -39,7 +39,7 @@ test('key-table K2: large results fill the table, until they expire', () => {
   expect([0, MAX_LINES].map((reserved) => table.hasRoom(line('next'), reserved))).toEqual([true, false])
 })
 
-test('key-table K2: a session that confirms nothing is refused, until it does', () => {
+test('[key-expires-by-time]: a session that confirms nothing is refused, until it does', () => {
   const table = new KeyTable()
   for (let n = 0; n < MAX_LINES; n++) table.settle(line('s', { n }), n)
   const hasRoom = (name: string, floor: number) => table.hasRoom(line(name, { n: MAX_LINES, floor }), 0)

@@ -1,10 +1,12 @@
 // The idempotency keys and sessions that an actor knows, with the answers of their calls (docs/adr/0038). Their names
 // are chosen outside the mesh, so no registry can say when they are over. A key is a session with the one number 0.
 //
-//  K1 A call's line is in the record with its change, and in every snapshot. So a state has the change if, and only if,
-//     it has the line.
-//  K2 A line is removed by time alone, and never before its `until`. A full table refuses what is new.
-//  K3 An answer is removed before that only if its session's floor is above it. Such a number is never executed again.
+// - [key-commits-with-change] A call's line is in the record with its change, and in every snapshot. So a state has the
+//   change if, and only if, it has the line.
+// - [key-expires-by-time] A line is removed by time alone, and never before its `until`. A full table refuses what is
+//   new.
+// - [session-confirms-answers] An answer is removed before that only if its session's low-water mark is above it. Such
+//   a number is never executed again.
 
 import { bytes, flag, list, number, object, text, tuple } from '../shapes.ts'
 import { erased } from './erased.ts'
@@ -112,10 +114,13 @@ export class KeyTable {
   lookup({ name, n }: Pick<CallKey, 'name' | 'n'>): KeptAnswer | 'new' | 'expired' {
     const line = this.#lines.get(name)
     if (line === undefined) return 'new'
-    return line.answers.get(n) ?? (n < line.floor ? 'expired' : 'new') // K3
+    return line.answers.get(n) ?? (n < line.floor ? 'expired' : 'new') // [session-confirms-answers]
   }
 
-  /** K2. A call that confirms an earlier answer takes its room. `reserved`: lines that are promised to other calls. */
+  /**
+   * [key-expires-by-time]. A call that confirms an earlier answer takes its room. `reserved`: lines that are promised
+   * to other calls.
+   */
   hasRoom({ name, floor }: CallKey, reserved: number): boolean {
     const answers = this.#lines.get(name)?.answers
     if ((answers?.keys().next().value ?? floor) < floor) return true
@@ -132,7 +137,7 @@ export class KeyTable {
     this.#bytes += ANSWER_BYTES + result.length
   }
 
-  /** Removes the lines whose time is over (K2). `wall`: milliseconds. */
+  /** Removes the lines whose time is over [key-expires-by-time]. `wall`: milliseconds. */
   forget(wall: number): void {
     if (Math.abs(wall - this.#sweptAt) < SWEEP_MS) return
     this.#sweptAt = wall
@@ -154,7 +159,7 @@ export class KeyTable {
       }
   }
 
-  /** K3. An answer that came out of turn goes with those before it. */
+  /** [session-confirms-answers]. An answer that came out of turn goes with those before it. */
   #raise(line: Line, floor: number): void {
     line.floor = floor
     for (const n of line.answers.keys()) {

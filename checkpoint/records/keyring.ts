@@ -1,5 +1,5 @@
 // The keys of one peer. It encrypts with the one that the mesh uses at that moment, and decrypts with any of them. A
-// text does not name its key: with a wrong one, its tag does not match (cipher E3).
+// text does not name its key: with a wrong one, its tag does not match [tampering-throws].
 
 import type { Cipher, CipherPlace } from './cipher.ts'
 

@@ -49,7 +49,7 @@ describe('large snapshots', () => {
           const whole = {
             state: { state },
             calls,
-            agenda: undefined,
+            taskQueue: undefined,
             unrecorded: undefined,
             version: 3,
             fields: ['state'],
@@ -72,7 +72,7 @@ describe('large snapshots', () => {
         (_, n) => new Reference({ type: 'T', name: `${n}`, init: new Uint8Array() }),
       ),
     }
-    const whole = { state, calls, agenda: undefined, unrecorded: undefined, version: 3 }
+    const whole = { state, calls, taskQueue: undefined, unrecorded: undefined, version: 3 }
     const back = atOnce(decodeLarge(atOnce(encodeLarge(whole, 10)), ({ name }) => name))
     expect(back.state).toEqual({ all: ['0', '1', '2', '3', '4', '5', '6', '7', '8'] })
   })
@@ -116,7 +116,7 @@ describe('large snapshots', () => {
     const whole = {
       state: { a: 'x'.repeat(100) },
       calls,
-      agenda: undefined,
+      taskQueue: undefined,
       unrecorded: undefined,
       version: 3,
     }

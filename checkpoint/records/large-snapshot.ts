@@ -19,14 +19,14 @@ export type LargeSnapshot = Omit<SnapshotBody, 'state'> & { readonly state: obje
 
 /** Each step is a slice of work; returns the parts. */
 export function* encodeLarge(
-  { state, calls, agenda, unrecorded, version, fields = [], keys, init }: LargeSnapshot,
+  { state, calls, taskQueue, unrecorded, version, fields = [], keys, init }: LargeSnapshot,
   pieceBytes = PIECE_BYTES,
   partBytes = PART_BYTES,
 ): Generator<undefined, readonly Uint8Array[]> {
   const writer = new PartWriter(partBytes)
   writer.write(Uint8Array.of(FORMAT))
   writer.frame(
-    encode([calls, agenda ?? null, unrecorded ?? null, version, fields, keys ?? null, init ?? null]),
+    encode([calls, taskQueue ?? null, unrecorded ?? null, version, fields, keys ?? null, init ?? null]),
   )
   yield undefined
   for (const piece of encodePieces(state, pieceBytes)) {

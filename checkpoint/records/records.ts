@@ -26,10 +26,10 @@ import {
   where,
 } from '../shapes.ts'
 import { reasonOf } from '../store/errors.ts'
-import { type AgendaChange, type AgendaData, agendaChange, agendaData } from './agenda.ts'
 import { type CallTableData, callTableData, type SettledCall } from './call-table.ts'
 import { decode, encode } from './codec.ts'
 import { type KeyTableData, keyTableData, type SettledKey } from './key-table.ts'
+import { type TaskQueueChange, type TaskQueueData, taskQueueChange, taskQueueData } from './task-queue.ts'
 
 const VERSION = 4
 const PREFIX_BYTES = 5
@@ -65,7 +65,7 @@ export const isEnding = (of: Tagged): boolean =>
 export const isTaken = (of: Tagged): boolean =>
   of !== undefined && (of.absence === undefined || of.absence === 'stopping' || of.absence === 'stopped')
 
-/** What an index needs to know of a record. It is in the header, because keepers need not have the key. */
+/** What an index needs to know of a record. It is in the header, because replicas need not have the key. */
 export interface Tags {
   /** The actor sleeps, and has to be awake at this time of the wall clock. */
   readonly wakeAt?: number | undefined
@@ -87,7 +87,7 @@ export interface RecordHead {
   readonly kind: RecordKind
 }
 
-/** An incarnation of an actor, through all its homes. */
+/** An incarnation of an actor, through all its owners. */
 export type ActorIdentity = Pick<RecordHead, 'actor' | 'incarnation'>
 
 /** Everything about an actor: its state, the calls that the state contains, and its pending work. */
@@ -95,7 +95,7 @@ export interface SnapshotBody {
   readonly state: Uint8Array
   readonly calls: CallTableData
   /** Undefined if it was never used. */
-  readonly agenda: AgendaData | undefined
+  readonly taskQueue: TaskQueueData | undefined
   /** Answers of calls that changed nothing; only in the record of a passivated actor. */
   readonly unrecorded: CallTableData | undefined
   /** Version of the class that the state, and the deltas to it, belong to. 0 if the class has none. */
@@ -108,11 +108,11 @@ export interface SnapshotBody {
   readonly init?: Uint8Array | undefined
 }
 
-/** A call with its change, or a change of the agenda without a call. */
+/** A call with its change, or a change of the task queue without a call. */
 export interface DeltaBody {
   readonly patches: Uint8Array
   readonly calls: readonly SettledCall[]
-  readonly agenda: readonly AgendaChange[]
+  readonly taskQueue: readonly TaskQueueChange[]
   /** If the call has a key or a session. */
   readonly key?: SettledKey | undefined
 }
@@ -170,7 +170,7 @@ const KINDS: readonly EncodedRecord['head']['kind'][] = ['snapshot', 'delta', 'r
 export function encodeSnapshot({
   state,
   calls,
-  agenda,
+  taskQueue,
   unrecorded,
   version,
   fields,
@@ -178,7 +178,7 @@ export function encodeSnapshot({
   init,
 }: SnapshotBody): Uint8Array {
   const rest = [
-    agenda ?? null,
+    taskQueue ?? null,
     unrecorded ?? null,
     version === 0 ? null : version,
     fields?.length ? fields : null,
@@ -192,7 +192,7 @@ export function encodeSnapshot({
 /** What a snapshot has besides its state. */
 export type Besides = [
   CallTableData,
-  (AgendaData | null)?,
+  (TaskQueueData | null)?,
   (CallTableData | null)?,
   (number | null)?,
   (readonly string[] | null)?,
@@ -201,7 +201,7 @@ export type Besides = [
 ]
 export const BESIDES = [
   callTableData,
-  optional(nullable(agendaData)),
+  optional(nullable(taskQueueData)),
   optional(nullable(callTableData)),
   optional(nullable(number)),
   optional(nullable(list(text()))),
@@ -218,12 +218,12 @@ export function decodeSnapshot(bytes: Uint8Array): SnapshotBody {
 
 export function snapshotOf<State>(
   state: State,
-  [calls, agenda, unrecorded, version, fields, keys, init]: Besides,
+  [calls, taskQueue, unrecorded, version, fields, keys, init]: Besides,
 ) {
   return {
     state,
     calls,
-    agenda: agenda ?? undefined,
+    taskQueue: taskQueue ?? undefined,
     unrecorded: unrecorded ?? undefined,
     version: version ?? 0,
     fields: fields ?? undefined,
@@ -232,13 +232,13 @@ export function snapshotOf<State>(
   }
 }
 
-export function encodeDelta({ patches, calls, agenda, key }: DeltaBody): Uint8Array {
+export function encodeDelta({ patches, calls, taskQueue, key }: DeltaBody): Uint8Array {
   const lines = calls.map((call) => [
     call.caller,
     call.n,
     call.path,
-    call.floors.own,
-    call.floors.all,
+    call.lowWaterMarks.own,
+    call.lowWaterMarks.all,
     call.result,
   ])
   if (key !== undefined) {
@@ -252,35 +252,35 @@ export function encodeDelta({ patches, calls, agenda, key }: DeltaBody): Uint8Ar
       result === calls[0]?.result ? null : result,
       isError,
     ]
-    return encode([patches, lines, agenda, line], patches.length)
+    return encode([patches, lines, taskQueue, line], patches.length)
   }
-  return encode(agenda.length === 0 ? [patches, lines] : [patches, lines, agenda], patches.length)
+  return encode(taskQueue.length === 0 ? [patches, lines] : [patches, lines, taskQueue], patches.length)
 }
 
 type CallLine = [SettledCall['caller'], number, string, number, number, Uint8Array]
 /** Without a result, it has that of the call. */
 type KeyLine = [string, number, number, string, number, Uint8Array | null, boolean]
-const deltaFields = tuple<[Uint8Array, CallLine[], (readonly AgendaChange[])?, KeyLine?]>(
+const deltaFields = tuple<[Uint8Array, CallLine[], (readonly TaskQueueChange[])?, KeyLine?]>(
   bytes,
   list(tuple(text(), number, text(), number, number, bytes)),
-  optional(list(agendaChange)),
+  optional(list(taskQueueChange)),
   optional(tuple(text(), number, number, text(), number, nullable(bytes), flag)),
 )
 
 /** Throws on other bytes. */
 export function decodeDelta(body: Uint8Array): DeltaBody {
-  const [patches, lines, agenda = [], keyLine] = deltaFields(decode(body))
+  const [patches, lines, taskQueue = [], keyLine] = deltaFields(decode(body))
   const calls = lines.map(([caller, n, path, own, all, result]) => ({
     caller,
     n,
     path,
-    floors: { own, all },
+    lowWaterMarks: { own, all },
     result,
   }))
-  if (keyLine === undefined) return { patches, calls, agenda }
+  if (keyLine === undefined) return { patches, calls, taskQueue }
   const [name, n, floor, digest, until, own, isError] = keyLine
   const key = { name, n, floor, digest, until, result: bytes(own ?? calls[0]?.result), isError }
-  return { patches, calls, agenda, key }
+  return { patches, calls, taskQueue, key }
 }
 
 /** Splits a record into the parts that blocks contain. */

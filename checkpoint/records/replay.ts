@@ -1,7 +1,6 @@
 // Rebuilds an actor from blocks: the last complete snapshot and the deltas after it. The result equals the live actor's
 // state after the last of these records, value for value, because a live actor applies its own decoded patches too.
 
-import { Agenda } from './agenda.ts'
 import { CallTable } from './call-table.ts'
 import { isEncryptedPart } from './cipher.ts'
 import { decodePatch, decodeUser } from './codec.ts'
@@ -15,6 +14,7 @@ import { PIECE_BYTES } from './pieces.ts'
 import { type BlockEntry, decodeDelta, decodeSnapshot, type RecordKind, type Tags } from './records.ts'
 import type { MakeRef } from './reference.ts'
 import { atOnce, type Sliced } from './slices.ts'
+import { TaskQueue } from './task-queue.ts'
 
 /** A state, with what a class needs to know to use it. */
 export interface StoredState {
@@ -27,7 +27,7 @@ export interface StoredState {
 
 export interface Replayed extends StoredState, Pick<Tags, 'absence' | 'endedAt'> {
   readonly calls: CallTable
-  readonly agenda: Agenda
+  readonly taskQueue: TaskQueue
   /** Undefined if it has no idempotency keys or sessions. */
   readonly keys?: KeyTable | undefined
   /** Answers of calls that changed nothing, if a record has them. */
@@ -39,7 +39,10 @@ export interface Replayed extends StoredState, Pick<Tags, 'absence' | 'endedAt'>
   readonly init?: Uint8Array | undefined
   /** Defined if it sleeps; see {@link Tags.wakeAt}. */
   readonly wakeAt?: number | undefined
-  /** The last record has the change of a call, as far as it tells. So the actor had an object then (actor-log A4). */
+  /**
+   * The last record has the change of a call, as far as it tells. So the actor had an object then
+   * [self-contained-snapshot].
+   */
   readonly endsWithCall: boolean
   /** Approximate size of the encoded state. */
   readonly bytes: number
@@ -83,7 +86,7 @@ export function* replaying(
   let bytes = parts.reduce((sum, { length }) => sum + length, 0)
   let work = 0
   const calls = CallTable.from(snapshot.calls)
-  const agenda = Agenda.from(snapshot.agenda)
+  const taskQueue = TaskQueue.from(snapshot.taskQueue)
   let keys = snapshot.keys && KeyTable.from(snapshot.keys)
   let last = first.entry
   let endsWithCall = isWrittenForCall(last)
@@ -108,7 +111,7 @@ export function* replaying(
       keys ??= new KeyTable()
       keys.settle(delta.key, entry.sequence)
     }
-    for (const change of delta.agenda) agenda.apply(change) // agenda Q1: the live actor has made the same steps
+    for (const change of delta.taskQueue) taskQueue.apply(change) // [task-queue-replays]: the live actor has made the same steps
     last = entry
     endsWithCall = delta.calls.length > 0
   }
@@ -117,7 +120,7 @@ export function* replaying(
   return {
     state,
     calls,
-    agenda,
+    taskQueue,
     keys,
     ...unrecorded,
     version: snapshot.version,

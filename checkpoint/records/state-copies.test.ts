@@ -11,7 +11,7 @@ const LARGE = 1e6
 const setting = (n: number) => encode([KEYS, [], 'map', [KEYS, [], n, [VALUE, n]]])
 const mapOf = ({ state }: StateCopy) => (state as State).map
 
-test('state-copies P1: readers that keep overlapping with writes each see their state, and need no new copies', () => {
+test('[held-copy-is-immutable]: readers that keep overlapping with writes each see their state, and need no new copies', () => {
   const copies = new StateCopies({ map: new Map(), other: {} })
   const { other } = copies.newest.state as State
   const readers: StateCopy[] = []
@@ -27,7 +27,7 @@ test('state-copies P1: readers that keep overlapping with writes each see their 
   expect((copies.newest.state as State).other).toBe(other)
 })
 
-test('state-copies P2: a state that replaces another does not change the parts that it has taken from a held one', () => {
+test('[copy-on-write]: a state that replaces another does not change the parts that it has taken from a held one', () => {
   const copies = new StateCopies({ map: new Map(), other: {} })
   const held = copies.newest.hold()
   copies.replace({ ...held.state, added: 1 })
@@ -35,7 +35,7 @@ test('state-copies P2: a state that replaces another does not change the parts t
   expect([mapOf(held).size, mapOf(copies.newest).size]).toEqual([0, 2])
 })
 
-test('state-copies P2: a copy that catches up does not change what it has shared with a held one', () => {
+test('[copy-on-write]: a copy that catches up does not change what it has shared with a held one', () => {
   const copies = new StateCopies({ map: new Map(), other: {} })
   copies.newest.hold()
   copies.apply(setting(1), undefined, LARGE)
@@ -48,7 +48,7 @@ test('state-copies P2: a copy that catches up does not change what it has shared
   expect([mapOf(held).size, mapOf(copies.newest).size]).toEqual([1, 2])
 })
 
-test('state-copies P2: a fork that lags behind has its own state, and neither of them keeps copying', () => {
+test('[copy-on-write]: a fork that lags behind has its own state, and neither of them keeps copying', () => {
   const copies = new StateCopies({ map: new Map(), other: {} })
   const fork = copies.fork()
   const maps = new Set<object>()

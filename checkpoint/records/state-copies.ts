@@ -1,8 +1,9 @@
 // An actor's state in memory. A record changes it in place, so that its cost does not depend on the size of the state.
 // Whoever reads the state for longer than a moment holds it, and the changes then go to another copy.
 //
-//  P1 A copy that somebody holds never changes.
-//  P2 Copies share the containers in which they agree. Each changes only those that it owns, and nobody else has these.
+// - [held-copy-is-immutable] A copy that somebody holds never changes.
+// - [copy-on-write] Copies share the containers in which they agree. Each changes only those that it owns, and nobody
+//   else has these.
 //
 // A new copy owns nothing, so its first change of a large Map copies the Map. Reads beside writes would pay that again
 // and again. So a copy that is free again catches up with the changes that it has missed, and becomes the newest.
@@ -69,7 +70,7 @@ export class StateCopies {
   apply(bytes: Uint8Array, makeRef: MakeRef | undefined, stateBytes: number): void {
     const patch = decodePatch(bytes, makeRef)
     if (patch === undefined) return
-    if (this.#newest.holders > 0) this.#succeed(this.#takeFree() ?? this.#share(this.#newest.state)) // P1
+    if (this.#newest.holders > 0) this.#succeed(this.#takeFree() ?? this.#share(this.#newest.state)) // [held-copy-is-immutable]
     this.#newest.apply(patch)
     if (this.#older === undefined) return
     for (const copy of this.#older) {
@@ -98,7 +99,7 @@ export class StateCopies {
     for (const copy of this.#older ?? []) copy.missed = undefined
   }
 
-  /** P2 */
+  /** [copy-on-write] */
   #share(state: object): Copy {
     const copy = new Copy(state)
     copy.owned = new WeakSet()

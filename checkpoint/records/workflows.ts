@@ -1,4 +1,4 @@
-// The workflows in an actor's agenda: what each was started with, and how far each of its names has got.
+// The workflows in an actor's task queue: what each was started with, and how far each of its names has got.
 
 import { bytes, count, flag, list, number, object, oneOf, optional, record, text } from '../shapes.ts'
 import { kept } from './kept.ts'
@@ -48,7 +48,7 @@ export interface StepEntry {
   readonly tick: number
   /** Those that have begun. */
   readonly attempts: number
-  /** The number for its calls to actors (agenda Q2). 0 while it can make none. */
+  /** The number for its calls to actors [task-numbers-increase]. 0 while it can make none. */
   readonly n: number
   /** The number that it had when it was given up after an interruption. The retry of its workflow takes that again. */
   readonly interruptedN?: number | undefined

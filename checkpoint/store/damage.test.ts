@@ -15,7 +15,7 @@ import {
 import { join } from 'node:path'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import type { LogKey } from '../mesh-types.ts'
-import { FactsJournal } from './facts-journal.ts'
+import { HardStateJournal } from './hard-state-journal.ts'
 import { HypercoreLogs } from './hypercore-logs.ts'
 import { type HypercoreStoreOptions, openHypercoreStore } from './hypercore-store.ts'
 import { LengthsFile, readPromised } from './lengths-file.ts'
@@ -25,7 +25,7 @@ import { afterKill, WatchedDisk } from './test-support/watched-disk.ts'
 
 const open = (directory: string, options: Partial<HypercoreStoreOptions> = {}) =>
   openHypercoreStore({ directory, random: () => randomBytes(16).toString('hex'), ...options })
-const factsOf = (key: LogKey) => ({ key, class: 'journal', order: 1 }) as const
+const hardStateOf = (key: LogKey) => ({ key, class: 'journal', order: 1 }) as const
 const DAMAGED = { code: 'STORE_DAMAGED' }
 
 afterEach(() => void vi.restoreAllMocks())
@@ -57,7 +57,7 @@ type Proofs = Map<LogKey, Uint8Array[]>
 
 async function newLog(store: LogStore, proofs: Proofs): Promise<LogKey> {
   const log = await store.createLog()
-  await store.persist({ logs: { [log]: factsOf(log) } })
+  await store.persist({ logs: { [log]: hardStateOf(log) } })
   proofs.set(log, [])
   return log
 }
@@ -75,19 +75,19 @@ async function busyStore() {
     const [one, other] = [await newLog(store, proofs), await newLog(store, proofs)]
     await append(store, proofs, one, ...Array(40).fill(900), 20_000, 20_000, 900)
     await append(store, proofs, other, 100, 200_000, 100, 140_000)
-    await store.persist({ journalFloor: proofs.size })
+    await store.persist({ journalLowWaterMark: proofs.size })
     if (isLast) return { directory, store, proofs, one }
     await store.close()
   }
   return expect.unreachable()
 }
 
-/** Fetches what the store lacks, as a keeper does, and compares all blocks. Returns the logs that needed it. */
+/** Fetches what the store lacks, as a replica does, and compares all blocks. Returns the logs that needed it. */
 async function repair(store: LogStore, proofs: Proofs): Promise<LogKey[]> {
   const repaired: LogKey[] = []
   for (const [log, all] of proofs) {
     const length = await store.length(log)
-    expect(store.facts.logs[log]?.owed).toBe(length < all.length ? all.length : undefined)
+    expect(store.hardState.logs[log]?.owed).toBe(length < all.length ? all.length : undefined)
     const isReadable = await store.prove(log, 0, length).then(
       () => true,
       (error: unknown) => void expect(error).toMatchObject({ code: 'COPY_DAMAGED', log }),
@@ -101,7 +101,7 @@ async function repair(store: LogStore, proofs: Proofs): Promise<LogKey[]> {
 }
 
 describe.each(['a kill', 'a close'])('one damaged file after %s', (end) => {
-  const HARMLESS = ['facts', 'facts.copy', 'lengths', 'place.json']
+  const HARMLESS = ['hard-state', 'hard-state.copy', 'lengths', 'place.json']
   const ROCKSDB = ['CURRENT', 'IDENTITY', 'OPTIONS']
   const WITH_BLOCKS = ['write-ahead', '\\.log', '\\.sst', '\\.blob', 'MANIFEST']
   it.each([...HARMLESS, ...ROCKSDB, ...WITH_BLOCKS])('%s', async (kind) => {
@@ -113,8 +113,8 @@ describe.each(['a kill', 'a close'])('one damaged file after %s', (end) => {
       const copy = await afterKill(original)
       await damage(await fileOf(copy, kind))
       const damaged = await open(copy)
-      expect(damaged.facts.journalFloor, name).toBe(proofs.size)
-      if (kind.startsWith('facts') || kind === 'lengths')
+      expect(damaged.hardState.journalLowWaterMark, name).toBe(proofs.size)
+      if (kind.startsWith('hard-state') || kind === 'lengths')
         expect(damaged.mended, name).toEqual([expect.stringContaining(join(copy, kind))])
       const repaired = await repair(damaged, proofs)
       if (!WITH_BLOCKS.includes(kind)) expect(repaired, name).toEqual([])
@@ -143,7 +143,7 @@ async function stateOf(directory: string, log: LogKey) {
   const store = await open(directory)
   const length = await store.length(log)
   await store.close()
-  return [length, store.facts.logs[log]?.owed]
+  return [length, store.hardState.logs[log]?.owed]
 }
 
 /** A killed store whose only copy of four large blocks is in rocksdb's WAL, which has a wrong bit in the third. */
@@ -157,7 +157,7 @@ async function flippedWal() {
 }
 
 describe('what a store owes', () => {
-  it('lengths-file L1: blocks as soon as they are synced, and no others', async () => {
+  it('[length-before-ack]: blocks as soon as they are synced, and no others', async () => {
     const { directory, store, log, proofs } = await oneLog([])
     const empty = await afterKill(directory)
     await append(store, proofs, log, 100, 100, 100)
@@ -170,7 +170,7 @@ describe('what a store owes', () => {
     await store.close()
   })
 
-  it('lengths-file L2: the blocks that a finished sync has covered', async () => {
+  it('[length-after-sync]: the blocks that a finished sync has covered', async () => {
     const walDisk = new WatchedDisk()
     const { directory, store, log, proofs } = await oneLog([100, 100], { walDisk })
     const owed = async () => (await readPromised(join(directory, 'lengths'))).lengths.get(log)
@@ -187,7 +187,7 @@ describe('what a store owes', () => {
     await store.close()
   })
 
-  it('lengths-file L2, L3: the lengths are synced soon after the blocks, and before a log is deleted', async () => {
+  it('[length-after-sync], [drop-length-first]: the lengths are synced soon after the blocks, and before a log is deleted', async () => {
     const { directory, store, log } = await oneLog([100])
     const probe = await openFile(join(directory, 'lengths'))
     const { ino } = await probe.stat()
@@ -201,7 +201,7 @@ describe('what a store owes', () => {
       if ((await this.stat()).ino === ino) durable.push(lengths.get(log))
     } as never)
     await probe.close()
-    await new Promise((resolve) => setTimeout(resolve, 150)) // The facts have asked for a sync, too.
+    await new Promise((resolve) => setTimeout(resolve, 150)) // The hard state has asked for a sync, too.
     await store.sync()
     await vi.waitFor(() => expect(durable.at(-1)).toBe(1), 10_000)
     const { remove } = HypercoreLogs.prototype
@@ -214,7 +214,7 @@ describe('what a store owes', () => {
     expect(await stateOf(directory, log)).toEqual([0, undefined])
   })
 
-  it('lengths-file L4: a file that has lost whole records is not taken for complete', async () => {
+  it('[length-damage-detected]: a file that has lost whole records is not taken for complete', async () => {
     const { directory, store } = await oneLog([100])
     await store.close()
     const path = join(directory, 'lengths')
@@ -227,12 +227,12 @@ describe('what a store owes', () => {
   it('the blocks that its seal counts, unless the log is retired', async () => {
     const { directory, store, log } = await oneLog([100, 100])
     await store.persist({
-      logs: { [log]: { ...factsOf(log), seal: { length: 3, hash: 'ff' } } },
+      logs: { [log]: { ...hardStateOf(log), seal: { length: 3, hash: 'ff' } } },
     })
     await store.close()
     expect(await stateOf(directory, log)).toEqual([2, 3])
     const again = await open(directory)
-    await again.persist({ logs: { [log]: { ...factsOf(log), retired: true } } })
+    await again.persist({ logs: { [log]: { ...hardStateOf(log), retired: true } } })
     await again.close()
     await rm(join(directory, 'logs'), { recursive: true })
     expect(await stateOf(directory, log)).toEqual([0, undefined])
@@ -245,12 +245,12 @@ describe('what a store owes', () => {
     expect(await stateOf(directory, log)).toEqual([0, 2])
   })
 
-  it('opening O1, salvage V2: the same, wherever an opening was interrupted', async () => {
+  it('[record-owed-blocks], [salvage-restarts]: the same, wherever an opening was interrupted', async () => {
     const { killed, log } = await flippedWal()
     const stop = () => Promise.reject(new Error('interrupted'))
     for (const interrupt of [
       () => vi.spyOn(HypercoreLogs.prototype, 'copyFrom').mockImplementationOnce(stop),
-      () => vi.spyOn(FactsJournal.prototype, 'append').mockImplementationOnce(stop),
+      () => vi.spyOn(HardStateJournal.prototype, 'append').mockImplementationOnce(stop),
       () => vi.spyOn(LengthsFile, 'create').mockImplementationOnce(stop),
     ]) {
       const copy = await afterKill(killed)
@@ -261,7 +261,7 @@ describe('what a store owes', () => {
     }
   })
 
-  it('opening O2: nobody knows if the lengths are damaged too, so it does not open', async () => {
+  it('[open-despite-one-damage]: nobody knows if the lengths are damaged too, so it does not open', async () => {
     for (const other of ['write-ahead', 'CURRENT']) {
       const { directory, store } = await oneLog([100])
       await store.close()
@@ -271,17 +271,17 @@ describe('what a store owes', () => {
     }
   })
 
-  it('facts-journal F2: does not open if both files of facts have lost their end', async () => {
+  it('[newer-file-wins]: does not open if both files of hard state have lost their end', async () => {
     const { directory, store } = await oneLog([100])
     await store.close()
-    for (const name of ['facts', 'facts.copy'])
+    for (const name of ['hard-state', 'hard-state.copy'])
       await change(join(directory, name), (bytes) => bytes.subarray(0, -1))
     await expect(open(directory)).rejects.toMatchObject(DAMAGED)
   })
 })
 
 describe('a damaged corestore', () => {
-  it('salvage V1: is kept while blocks are missing, also through further damage', async () => {
+  it('[keep-damaged-corestore]: is kept while blocks are missing, also through further damage', async () => {
     const { killed, log } = await flippedWal()
     const store = await open(killed)
     expect(store.mended).toEqual([expect.stringContaining(join(killed, 'logs.damaged-1'))])
@@ -312,7 +312,7 @@ describe('a damaged corestore', () => {
     })
   })
 
-  it('place C4: is not taken for a copy because of a damaged file', async () => {
+  it('[damage-is-no-copy]: is not taken for a copy because of a damaged file', async () => {
     const { directory, store } = await oneLog([100])
     await store.persist({ peers: { ['other' as never]: ['address'] } })
     await store.close()
@@ -320,7 +320,7 @@ describe('a damaged corestore', () => {
     const copied = async () => {
       const again = await open(directory)
       await again.close()
-      return again.facts.copied
+      return again.hardState.copied
     }
     const inTheInode = (path: string) => flipAt(path, (bytes) => bytes.indexOf('inode=') + 6)
     for (const damage of [...Object.values(DAMAGES), inTheInode]) {
@@ -391,7 +391,7 @@ describe('damage while the store is open', () => {
   })
 
   it.each(['sst', 'blob'])(
-    'hypercore-logs H5: in a %s that stops a compaction costs no more than that',
+    '[salvage-keeps-length]: in a %s that stops a compaction costs no more than that',
     async (kind) => {
       const { directory, store, proofs, log } = await rotten(kind)
       const heard = vi.fn()

@@ -1,6 +1,6 @@
 // The directory of a store: its files, whether it can be used, and what an error at the opening means.
 //
-//     facts, facts.copy   the facts, twice (facts-journal.ts)
+//     hard-state(.copy)   the hard state, twice (hard-state-journal.ts)
 //     logs/               the corestore
 //     write-ahead         the newest blocks, until the corestore has them (write-ahead-file.ts)
 //     lengths             how many blocks each log must have (lengths-file.ts)
@@ -29,7 +29,7 @@ import { syncDirectory, syncFile } from './files.ts'
 
 export interface StoreDirectory {
   readonly path: string
-  readonly facts: readonly string[]
+  readonly hardState: readonly string[]
   readonly logs: string
   readonly ahead: string
   readonly lengths: string
@@ -41,7 +41,7 @@ export interface StoreDirectory {
 export async function prepareDirectory(path: string): Promise<StoreDirectory> {
   const directory = {
     path,
-    facts: [join(path, 'facts'), join(path, 'facts.copy')],
+    hardState: [join(path, 'hard-state'), join(path, 'hard-state.copy')],
     logs: join(path, 'logs'),
     ahead: join(path, 'write-ahead'),
     lengths: join(path, 'lengths'),

@@ -1,14 +1,16 @@
 // One corestore. All calls to it and to its hypercores are in this file. Callers make sure that the calls for one log
 // do not overlap.
 //
-// H1 corestore stores the secret of any key pair that it gets, so it never gets ours: a log is opened by key and
-//    manifest, and blocks are signed here.
-// H2 blocks are only added at the end of their log, in one write together with the signature of the last one. So the
-//    tree is never longer than the blocks, which hypercore's applyProof would allow.
-// H3 no core here replicates: it downloads and uploads nothing, and never runs the code that prints conflicts.
-// H4 a log has every block below its length. A block that damage has taken still counts: only its readers notice.
-// H5 a log keeps its length when it is copied from a damaged corestore. Unreadable blocks are left out, because the
-//    others may be the only copy.
+// - [writer-key-never-stored] corestore stores the secret of any key pair that it gets, so it never gets ours: a log is
+//   opened by key and manifest, and blocks are signed here.
+// - [append-with-signature] Blocks are only added at the end of their log, in one write together with the signature of
+//   the last one. So the tree is never longer than the blocks, which hypercore's applyProof would allow.
+// - [no-hypercore-replication] No core here replicates: it downloads and uploads nothing, and never runs the code that
+//   prints conflicts.
+// - [log-has-no-holes] A log has every block below its length. A block that damage has taken still counts: only its
+//   readers notice.
+// - [salvage-keeps-length] A log keeps its length when it is copied from a damaged corestore. Unreadable blocks are
+//   left out, because the others may be the only copy.
 
 import { generateKeyPairSync } from 'node:crypto'
 import { readdir, rm } from 'node:fs/promises'
@@ -50,7 +52,7 @@ type Options = Readonly<Record<string, unknown>>
 export type Unreadable = ReadonlyMap<LogKey, number>
 
 /** What an open log needs of its corestore. */
-interface Home {
+interface Shared {
   readonly gate: RepairGate
   readonly opened: Set<OpenLog>
 }
@@ -58,7 +60,7 @@ interface Home {
 export class HypercoreLogs {
   /** All that touches the corestore passes it. */
   readonly gate = new RepairGate()
-  readonly #home: Home = { gate: this.gate, opened: new Set() }
+  readonly #shared: Shared = { gate: this.gate, opened: new Set() }
   readonly #directory: string
   readonly #options: Options
   #store: Corestore
@@ -93,7 +95,7 @@ export class HypercoreLogs {
     return true
   }
 
-  /** All key pairs in the store. There must be none (H1). */
+  /** All key pairs in the store. There must be none [writer-key-never-stored]. */
   async storedKeyPairs(): Promise<unknown[]> {
     const pairs: unknown[] = []
     for await (const discoveryKey of this.#store.storage.createDiscoveryKeyStream()) {
@@ -113,7 +115,7 @@ export class HypercoreLogs {
   /** Makes the log, to which this object can append from now on. */
   create({ key, keyPair }: NewLog): Promise<OpenLog> {
     return this.gate.pass(
-      async () => new OpenLog(await this.#core(key, keyPair.publicKey), this.#home, keyPair),
+      async () => new OpenLog(await this.#core(key, keyPair.publicKey), this.#shared, keyPair),
     )
   }
 
@@ -121,7 +123,7 @@ export class HypercoreLogs {
   find(key: Buffer): Promise<OpenLog | undefined> {
     return this.gate.pass(async () => {
       const core = await this.#coreIfThere(key)
-      return core && new OpenLog(core, this.#home)
+      return core && new OpenLog(core, this.#shared)
     })
   }
 
@@ -130,7 +132,7 @@ export class HypercoreLogs {
     // This check comes first, or a peer could fill the disk with logs that do not exist.
     verifyProofs(key, [proof])
     return this.gate.pass(
-      async () => new OpenLog(await this.#core(key, Buffer.from(proof.publicKey)), this.#home),
+      async () => new OpenLog(await this.#core(key, Buffer.from(proof.publicKey)), this.#shared),
     )
   }
 
@@ -147,7 +149,7 @@ export class HypercoreLogs {
     })
   }
 
-  /** Copies those of the logs that the damaged corestore can open (H5). */
+  /** Copies those of the logs that the damaged corestore can open [salvage-keeps-length]. */
   async copyFrom(damaged: HypercoreLogs, logs: Iterable<LogKey>): Promise<Unreadable> {
     const cores = []
     for (const log of logs)
@@ -160,14 +162,14 @@ export class HypercoreLogs {
    * has put it in the place of this one. Only for the repair of {@link gate}. Throws if a log cannot be opened.
    */
   async moveAll(logs: Iterable<LogKey>, scratch: string, swap: () => Promise<void>): Promise<Unreadable> {
-    const cores = new Map(Array.from(this.#home.opened, ({ core }) => [nameOf(core), core]))
+    const cores = new Map(Array.from(this.#shared.opened, ({ core }) => [nameOf(core), core]))
     for (const log of logs) if (!cores.has(log)) cores.set(log, await this.#core(Buffer.from(log, 'hex')))
     const next = await HypercoreLogs.open(scratch, { ...this.#options, createIfMissing: true })
     const unreadable = await next.#copy(cores.values()).finally(() => next.close())
     await closeCorestore(this.#store)
     await swap()
     this.#store = await openCorestore(this.#directory, this.#options)
-    for (const log of this.#home.opened) log.core = await this.#core(log.core.key)
+    for (const log of this.#shared.opened) log.core = await this.#core(log.core.key)
     return unreadable
   }
 
@@ -202,7 +204,7 @@ export class HypercoreLogs {
     // The name goes first. A crash in between then leaves bytes without a name, never a log without its blocks.
     await this.#store.storage.deleteCore(storage.core)
     await writer.flush()
-    this.#home.opened.delete(log)
+    this.#shared.opened.delete(log)
     await forget(log.core)
   }
 
@@ -218,7 +220,7 @@ export class HypercoreLogs {
       key,
       active: false,
       ...(manifest ? { manifest } : { createIfMissing: false }),
-    }) // H1, H3
+    }) // [writer-key-never-stored], [no-hypercore-replication]
     await core.ready()
     const hasRoots = core.length === 0 || core.core.state.roots.length > 0
     if (core.manifest === null || !hasRoots || core.contiguousLength !== core.length) {
@@ -258,7 +260,10 @@ async function forget(core: Hypercore): Promise<void> {
 const nameOf = (core: Hypercore): LogKey => core.key.toString('hex') as LogKey
 const writerOf = (core: Hypercore): Buffer => core.manifest!.signers[0]!.publicKey
 
-/** Writes what the appends have written, as far as it can be read (H5). Returns the first index that could not. */
+/**
+ * Writes what the appends have written, as far as it can be read [salvage-keeps-length]. Returns the first index that
+ * could not.
+ */
 async function copyCore(source: Hypercore, target: Hypercore): Promise<number | undefined> {
   const { length, byteLength, roots, signature, storage } = source.core.state
   const tree = treeOf(roots, length)
@@ -290,7 +295,7 @@ async function copyCore(source: Hypercore, target: Hypercore): Promise<number | 
   const writer = target.core.state.storage.write()
   for (const root of roots) writer.putTreeNode(root)
   for (let page = 0; page * Bitfield.BITS_PER_PAGE < length; page++)
-    writer.putBitfieldPage(page, storedPage(page, length)) // H4
+    writer.putBitfieldPage(page, storedPage(page, length)) // [log-has-no-holes]
   writer.setHints({ contiguousLength: length })
   writer.setHead({ fork: 0, length, rootHash: tree.hash(), signature })
   await writer.flush()
@@ -319,7 +324,7 @@ interface Head {
 export class OpenLog {
   /** Changes when the corestore is replaced. */
   core: Hypercore
-  readonly #home: Home
+  readonly #shared: Shared
   readonly #keyPair: KeyPair | undefined
   readonly #publicKey: Buffer
   readonly #verifier: Verifier
@@ -328,10 +333,10 @@ export class OpenLog {
   /** Blocks that hypercore does not have yet, in its format. */
   readonly #waiting: Buffer[] = []
 
-  constructor(core: Hypercore, home: Home, keyPair?: KeyPair) {
+  constructor(core: Hypercore, shared: Shared, keyPair?: KeyPair) {
     this.core = core
-    this.#home = home
-    home.opened.add(this)
+    this.#shared = shared
+    shared.opened.add(this)
     this.#publicKey = writerOf(core)
     this.#keyPair = keyPair
     this.#verifier = Verifier.fromManifest(manifestOf(this.#publicKey))
@@ -414,7 +419,7 @@ export class OpenLog {
       const signature = next === undefined ? this.#head.signature : seamOf(this.length, next)
       if (signature === null) throw new Error('a log with blocks has no signature')
       const end = this.length - this.#waiting.length + count
-      await this.#home.gate.pass(async () => {
+      await this.#shared.gate.pass(async () => {
         // hypercore writes the blocks, and then a note about them. If only the note failed, the blocks are there.
         if (this.core.length < end) await this.core.append(run, { signature: Buffer.from(signature) })
       })
@@ -471,8 +476,8 @@ export class OpenLog {
   }
 
   async close(): Promise<void> {
-    await this.#home.gate.pass(() => {
-      this.#home.opened.delete(this)
+    await this.#shared.gate.pass(() => {
+      this.#shared.opened.delete(this)
       return this.core.close()
     })
   }
@@ -480,7 +485,7 @@ export class OpenLog {
   /** The roots of the tree of that many blocks. */
   async #rootsAt(length: number): Promise<readonly TreeNode[]> {
     if (length === this.length) return this.#head.roots
-    return this.#home.gate.pass(() =>
+    return this.#shared.gate.pass(() =>
       MerkleTree.getRoots(this.core.core.state, length).catch((error: unknown) => {
         throw this.#unreadable(0, error)
       }),
@@ -494,13 +499,13 @@ export class OpenLog {
 
   /**
    * A block after `last` is read only for its seam. If it is damaged, `last` is reported, which has lost its proof. Otherwise
-   * the keeper would offer a length that nobody can ever fetch.
+   * the replica would offer a length that nobody can ever fetch.
    */
   async *#stored(from: number, to: number, last = to - 1): AsyncGenerator<[number, Buffer]> {
     let window = windowFor(this.byteLength / Math.max(1, this.length), FIRST_WINDOW)
     for (let start = from; start < to; ) {
       const end = Math.min(to, start + window)
-      const reads = await this.#home.gate.pass(() => {
+      const reads = await this.#shared.gate.pass(() => {
         const reader = this.core.core.state.storage.read()
         const blocks = Array.from({ length: end - start }, (_, i) => reader.getBlock(start + i))
         reader.tryFlush()

@@ -13,7 +13,7 @@ const WORKER = fileURLToPath(new URL('./test-support/store-worker.ts', import.me
 const random = () => randomBytes(16).toString('hex')
 
 type Line =
-  | { readonly kind: 'open'; readonly writer: string; readonly keeper: string }
+  | { readonly kind: 'open'; readonly writer: string; readonly replica: string }
   | { readonly kind: 'append' | 'ingest'; readonly log: LogKey; readonly length: number }
   | { readonly kind: 'persist'; readonly n: number }
 
@@ -40,7 +40,7 @@ async function runUntil(acknowledgements: number, directories: readonly string[]
 
 it('keeps all acknowledged blocks through kills, and lets nobody append afterwards', async () => {
   const parent = await temporaryDirectory()
-  const directories = [join(parent, 'writer'), join(parent, 'keeper')] as const
+  const directories = [join(parent, 'writer'), join(parent, 'replica')] as const
   const appended = new Map<LogKey, number>()
   const ingested = new Map<LogKey, number>()
   let storeIds = ''
@@ -51,30 +51,30 @@ it('keeps all acknowledged blocks through kills, and lets nobody append afterwar
       if (line.kind === 'ingest') ingested.set(line.log, line.length)
       if (line.kind === 'persist') persisted = line.n
       if (line.kind !== 'open') continue
-      expect(storeIds === '' || storeIds === line.writer + line.keeper).toBe(true)
-      storeIds = line.writer + line.keeper
+      expect(storeIds === '' || storeIds === line.writer + line.replica).toBe(true)
+      storeIds = line.writer + line.replica
     }
     const writer = await openHypercoreStore({ directory: directories[0], random })
-    const keeper = await openHypercoreStore({ directory: directories[1], random })
+    const replica = await openHypercoreStore({ directory: directories[1], random })
     for (const [log, length] of appended) {
       expect(await writer.length(log)).toBeGreaterThanOrEqual(length)
       await expect(writer.append(log, Buffer.from('x'))).rejects.toMatchObject({ code: 'NOT_WRITABLE' })
     }
     for (const [log, length] of ingested) {
-      const held = await keeper.length(log)
+      const held = await replica.length(log)
       expect(held).toBeGreaterThanOrEqual(length)
-      expect(await keeper.hash(log, held)).toBe(await writer.hash(log, held))
-      const blocks = await keeper.read(log, 0, held)
+      expect(await replica.hash(log, held)).toBe(await writer.hash(log, held))
+      const blocks = await replica.read(log, 0, held)
       expect(
         blocks.every((block, n) => Buffer.from(block).toString() === `${n} `.repeat(1 + (n % 400))),
       ).toBe(true)
       // Missing blocks can still be copied from the other store.
-      expect(await keeper.ingest(log, await writer.prove(log, held, held + 10))).toBeGreaterThanOrEqual(held)
+      expect(await replica.ingest(log, await writer.prove(log, held, held + 10))).toBeGreaterThanOrEqual(held)
     }
     if (persisted !== undefined) {
-      expect(Number(Object.values(keeper.facts.peers)[0]?.[0])).toBeGreaterThanOrEqual(persisted)
+      expect(Number(Object.values(replica.hardState.peers)[0]?.[0])).toBeGreaterThanOrEqual(persisted)
     }
-    await Promise.all([writer.close(), keeper.close()])
+    await Promise.all([writer.close(), replica.close()])
   }
   expect(appended.size).toBeGreaterThan(4)
 })

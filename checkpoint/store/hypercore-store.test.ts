@@ -66,7 +66,7 @@ describe('hypercore store: keys and hypercore itself', () => {
     expect(secrets).toEqual([null])
   })
 
-  it('hypercore-logs H4: a copy of a log has every block below its length, and takes more', async () => {
+  it('[log-has-no-holes]: a copy of a log has every block below its length, and takes more', async () => {
     const directory = await temporaryDirectory()
     const { key, keyPair } = newLog()
     const source = await HypercoreLogs.open(await temporaryDirectory(), {})
@@ -194,7 +194,7 @@ describe('hypercore store: the directory', () => {
     const directory = join(await temporaryDirectory(), 'a', 'b')
     await (await open(directory)).close()
     expect((await stat(directory)).mode & 0o777).toBe(0o700)
-    expect((await stat(join(directory, 'facts'))).mode & 0o777).toBe(0o600)
+    expect((await stat(join(directory, 'hard-state'))).mode & 0o777).toBe(0o600)
   })
 
   it('refuses a directory that is no store', async () => {
@@ -209,7 +209,7 @@ describe('hypercore store: the directory', () => {
     const strays = async () => {
       for (const at of ['.', 'logs', 'logs/db']) {
         await mkdir(join(directory, at, 'lost+found'), { recursive: true })
-        for (const name of ['.DS_Store', 'facts.next', 'notes.txt~', '.CORESTORE.swp', 'core.1234'])
+        for (const name of ['.DS_Store', 'hard-state.next', 'notes.txt~', '.CORESTORE.swp', 'core.1234'])
           await writeFile(join(directory, at, name), 'stray')
       }
     }
@@ -255,10 +255,10 @@ describe('hypercore store: the directory', () => {
     const opened = async (directory: string, options: { moved?: boolean } = {}) => {
       const store = await open(directory, options)
       await store.close()
-      return store.facts.copied
+      return store.hardState.copied
     }
 
-    it('place C1: is refused while its original is there: two disks would keep one promise each', async () => {
+    it('[no-copy-beside-original]: is refused while its original is there: two disks would keep one promise each', async () => {
       const { directory, copy } = await copied()
       await expect(open(copy)).rejects.toMatchObject({
         code: 'STORE_COPIED',
@@ -269,7 +269,7 @@ describe('hypercore store: the directory', () => {
       expect(await opened(copy, { moved: true })).toBeUndefined()
     })
 
-    it('place C2: continues if it was alone, and counts as a copy in a larger mesh until that has admitted it', async () => {
+    it('[copied-store-is-marked]: continues if it was alone, and counts as a copy in a larger mesh until that has admitted it', async () => {
       for (const [how, is] of [
         [{ alone: true }, undefined],
         [{ alone: true, running: true }, undefined],
@@ -288,7 +288,7 @@ describe('hypercore store: the directory', () => {
       }
     })
 
-    it('place C3: copies of copies, and of stores that ran again since, are recognised', async () => {
+    it('[stopped-means-complete]: copies of copies, and of stores that ran again since, are recognised', async () => {
       const { directory, copy } = await copied()
       await rename(directory, `${directory}-away`)
       const store = await open(copy)
@@ -319,11 +319,11 @@ describe('hypercore store: the directory', () => {
     const directory = await temporaryDirectory()
     const lose = (...names: string[]) => Promise.all(names.map((name) => rm(join(directory, name))))
     await (await open(directory)).close()
-    await lose('facts', 'facts.copy')
+    await lose('hard-state', 'hard-state.copy')
     const store = await open(directory)
     await store.append(await store.createLog(), bytes('x'))
     await store.close()
-    await lose('facts', 'facts.copy')
+    await lose('hard-state', 'hard-state.copy')
     await expect(open(directory)).rejects.toMatchObject({ code: 'STORE_DAMAGED' })
     await lose('lengths')
     await expect(open(directory)).rejects.toMatchObject({ code: 'STORE_DAMAGED' })
@@ -347,7 +347,7 @@ async function afterPowerFailure(directory: string, { safe }: WatchedDisk): Prom
 }
 
 describe('hypercore store: syncing', () => {
-  it('survives a power failure up to the last sync, through rotations of the WAL (wal-sync W1)', async () => {
+  it('survives a power failure up to the last sync, through rotations of the WAL [sync-every-wal]', async () => {
     const directory = await temporaryDirectory()
     const walDisk = new WatchedDisk()
     const store = await open(directory, { walDisk, writeBufferBytes: 64 * 1024, maxAheadBytes: 20_000 })
@@ -366,7 +366,7 @@ describe('hypercore store: syncing', () => {
     await store.close()
   })
 
-  it('wal-rotation-before-sync: leaves no WAL behind unsynced when it rotates under load (wal-sync W1)', async () => {
+  it('wal-rotation-before-sync: leaves no WAL behind unsynced when it rotates under load [sync-every-wal]', async () => {
     const directory = await temporaryDirectory()
     const walDisk = new WatchedDisk()
     const store = await open(directory, { walDisk, writeBufferBytes: 1024 * 1024, maxAheadBytes: 1000 })
@@ -406,7 +406,7 @@ describe('hypercore store: syncing', () => {
     await store.close()
   })
 
-  it('syncs the blocks before the facts that count them (S2)', async () => {
+  it('syncs the blocks before the hard state that counts them [blocks-before-hard-state]', async () => {
     const directory = await temporaryDirectory()
     const walDisk = new WatchedDisk()
     const store = await open(directory, { walDisk })
@@ -434,7 +434,7 @@ describe('hypercore store: syncing', () => {
     await store.close()
   })
 
-  it('fails for good after a failed sync (S3)', async () => {
+  it('fails for good after a failed sync [store-fails-for-good]', async () => {
     const walDisk = new WatchedDisk()
     const store = await open(await temporaryDirectory(), { walDisk })
     const log = await store.createLog()
@@ -458,7 +458,7 @@ describe('hypercore store: the write-ahead file', () => {
     return length
   }
 
-  it('write-ahead-file A1: has all answered blocks, and hypercore gets them after a pause, a read or a stop', async () => {
+  it('[ack-from-write-ahead]: has all answered blocks, and hypercore gets them after a pause, a read or a stop', async () => {
     const directory = await temporaryDirectory()
     const { store, log } = await filled(directory, 3)
     const killed = await afterKill(directory)
@@ -474,7 +474,7 @@ describe('hypercore store: the write-ahead file', () => {
     expect(await inHypercore(directory, log)).toBe(5)
   })
 
-  it('write-ahead-file A2: the writes of a killed process are synced with the others', async () => {
+  it('[truncate-after-sync]: the writes of a killed process are synced with the others', async () => {
     const directory = await temporaryDirectory()
     const { store, log } = await filled(directory, 0)
     const killed = await afterKill(directory)
@@ -488,7 +488,7 @@ describe('hypercore store: the write-ahead file', () => {
     await Promise.all([store.close(), next.close(), after.close()])
   })
 
-  it('write-ahead-file A4: knows that a log was dropped if hypercore has dropped it, even after a power failure', async () => {
+  it('[log-drop-before-delete]: knows that a log was dropped if hypercore has dropped it, even after a power failure', async () => {
     const source = await filled(await temporaryDirectory(), 4)
     const { log } = source
     const directory = await temporaryDirectory()
@@ -514,7 +514,7 @@ describe('hypercore store: the write-ahead file', () => {
     await Promise.all([store.close(), source.store.close()])
   })
 
-  it('write-ahead-file A4: does not bring a dropped log back', async () => {
+  it('[log-drop-before-delete]: does not bring a dropped log back', async () => {
     const directory = await temporaryDirectory()
     const walDisk = new WatchedDisk()
     const store = await open(directory, { walDisk })
@@ -535,7 +535,7 @@ describe('hypercore store: the write-ahead file', () => {
     await Promise.all([store.close(), again.close()])
   })
 
-  it('write-ahead-file A4: keeps a drop in mind if it begins anew while the log is being removed', async () => {
+  it('[log-drop-before-delete]: keeps a drop in mind if it begins anew while the log is being removed', async () => {
     const directory = await temporaryDirectory()
     const walDisk = new WatchedDisk()
     // So small that a few dropped logs fill the file.
@@ -549,7 +549,7 @@ describe('hypercore store: the write-ahead file', () => {
     await Promise.all([store.close(), after.close()])
   })
 
-  it('write-ahead-file A4: says that a log is dropped until a sync has covered its removal', async () => {
+  it('[log-drop-before-delete]: says that a log is dropped until a sync has covered its removal', async () => {
     const directory = await temporaryDirectory()
     const removing = Promise.withResolvers<void>()
     const synced = Promise.withResolvers<void>()
@@ -588,7 +588,7 @@ describe('hypercore store: the write-ahead file', () => {
     await Promise.all([store.close(), after.close()])
   })
 
-  it('write-ahead-file A4: keeps large blocks of a log that came back after it was dropped', async () => {
+  it('[log-drop-before-delete]: keeps large blocks of a log that came back after it was dropped', async () => {
     const { store: source, log } = await filled(await temporaryDirectory(), 0)
     const { proof } = await source.append(log, randomBytes(300_000))
     const directory = await temporaryDirectory()
@@ -601,7 +601,7 @@ describe('hypercore store: the write-ahead file', () => {
     await Promise.all([source, store, after].map((each) => each.close()))
   })
 
-  it('hypercore-store S3: does not begin anew after a sync of hypercore failed, even if the next one succeeds', async () => {
+  it('[store-fails-for-good]: does not begin anew after a sync of hypercore failed, even if the next one succeeds', async () => {
     const directory = await temporaryDirectory()
     const walDisk = new WatchedDisk()
     const store = await open(directory, { walDisk, maxAheadBytes: 10_000 })
@@ -652,7 +652,7 @@ describe('hypercore store: the write-ahead file', () => {
     }
   })
 
-  it('write-ahead-file A1: large blocks go directly to hypercore, and are synced with the others', async () => {
+  it('[ack-from-write-ahead]: large blocks go directly to hypercore, and are synced with the others', async () => {
     const directory = await temporaryDirectory()
     const walDisk = new WatchedDisk()
     const { store, log } = await filled(directory, 0, { walDisk })

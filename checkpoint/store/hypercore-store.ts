@@ -1,15 +1,18 @@
 // The LogStore on a real disk: one corestore with the logs, a file with their newest blocks (write-ahead-file.ts), one
-// with their lengths (lengths-file.ts), and a journal with the facts. opening.ts compares them.
+// with their lengths (lengths-file.ts), and a journal with the hard state. opening.ts compares them.
 //
-// S1 operations on one log take turns (turns.ts). Every promise about a log depends on this.
-// S2 facts are written after the logs are synced, so a seal becomes durable together with the blocks that it counts.
-// S3 after a failed write or sync, the content of the disk is uncertain and the store answers nothing more.
-// S4 only this object can append to a log, and only if it created the log.
-// S5 a new log is in no corestore before its first block. If the process ends before it has written facts about the
-//    log, nothing of the log is left.
+// - [serial-log-operations] Operations on one log take turns (turns.ts). Every promise about a log depends on this.
+// - [blocks-before-hard-state] Hard state is written after the logs are synced, so a seal becomes durable together with the
+//   blocks that it counts.
+// - [store-fails-for-good] After a failed write or sync, the content of the disk is uncertain and the store answers
+//   nothing more. Otherwise it promises what its disk may not have.
+// - [only-creator-appends] Only this object can append to a log, and only if it created the log. Otherwise a restarted
+//   peer writes a second history.
+// - [log-created-lazily] A new log is in no corestore before its first block. If the process ends before it has written
+//   hard state for the log, nothing of the log is left.
 
 import { logKey } from '../../mesh/ids.ts'
-import type { FactsPatch, LogKey, StoreFacts } from '../mesh-types.ts'
+import type { HardStatePatch, LogKey, StoreHardState } from '../mesh-types.ts'
 import {
   BlockTooLargeError,
   DamagedCopyError,
@@ -20,7 +23,7 @@ import {
   StoreError,
   StoreFailedError,
 } from './errors.ts'
-import type { FactsJournal } from './facts-journal.ts'
+import type { HardStateJournal } from './hard-state-journal.ts'
 import {
   type HypercoreLogs,
   isLogKey,
@@ -60,11 +63,11 @@ export async function openHypercoreStore(options: HypercoreStoreOptions): Promis
 }
 
 class HypercoreStore implements LogStore {
-  readonly facts: StoreFacts
+  readonly hardState: StoreHardState
   readonly mended: readonly string[]
   readonly #files: OpenFiles
   readonly #logs: HypercoreLogs
-  readonly #journal: FactsJournal
+  readonly #journal: HardStateJournal
   readonly #ahead: WriteAhead
   readonly #lengths: LengthsFile
   readonly #maxOpenLogs: number
@@ -72,15 +75,15 @@ class HypercoreStore implements LogStore {
   readonly #turns = new Turns<LogKey>()
   /** Least recently used first. */
   readonly #open = new Map<LogKey, OpenLog>()
-  /** New logs without a block (S5). */
+  /** New logs without a block [log-created-lazily]. */
   readonly #new = new Map<LogKey, NewLog>()
   readonly #syncing = new SharedRun(() =>
     this.#guard('A sync failed', () => this.#lengths.covering(() => this.#ahead.sync())),
   )
   readonly #persisting = new SharedRun(() =>
-    this.#guard('Writing facts failed', () => this.#persistPending()),
+    this.#guard('Writing hard state failed', () => this.#persistPending()),
   )
-  #pending: FactsPatch[] = []
+  #pending: HardStatePatch[] = []
   #droppedBytes = 0
   #compacting: Promise<void> = Promise.resolve()
   #damaged: (log: LogKey, index: number) => void = () => {}
@@ -96,7 +99,7 @@ class HypercoreStore implements LogStore {
     this.#files = files
     this.#maxOpenLogs = options.maxOpenLogs ?? MAX_OPEN_LOGS
     this.#compactAfterBytes = options.compactAfterBytes ?? COMPACT_AFTER_BYTES
-    this.facts = files.journal.table.snapshot()
+    this.hardState = files.journal.table.snapshot()
     this.#logs.gate.repair = () => this.#replaceCorestore()
   }
 
@@ -104,7 +107,7 @@ class HypercoreStore implements LogStore {
     this.#assertOpen()
     const created = newLog()
     const name = logKey(created.key.toString('hex'))
-    this.#new.set(name, created) // S5
+    this.#new.set(name, created) // [log-created-lazily]
     return name
   }
 
@@ -112,7 +115,7 @@ class HypercoreStore implements LogStore {
     return this.#inTurn(log, async () => {
       if (block.byteLength > MAX_BLOCK_BYTES) throw new BlockTooLargeError(block.byteLength, MAX_BLOCK_BYTES)
       const open = this.#open.get(log) ?? (await this.#begin(log))
-      if (!open?.writable) throw new NotWritableError(log) // S4
+      if (!open?.writable) throw new NotWritableError(log) // [only-creator-appends]
       while (this.#ahead.isFull) await this.#syncing.request()
       const proof = open.append(block)
       await this.#write(log, open, [proof])
@@ -193,7 +196,7 @@ class HypercoreStore implements LogStore {
     await this.#syncing.request()
   }
 
-  async persist(patch: FactsPatch): Promise<void> {
+  async persist(patch: HardStatePatch): Promise<void> {
     this.#assertOpen()
     this.#pending.push(patch)
     await this.#persisting.request()
@@ -207,7 +210,7 @@ class HypercoreStore implements LogStore {
       if (open === undefined) return
       while (this.#ahead.isFull) await this.#syncing.request()
       this.#ahead.drop(log, open)
-      await this.#syncing.request() // write-ahead-file A4: or the next start would bring the blocks back
+      await this.#syncing.request() // [log-drop-before-delete]: or the next start would bring the blocks back
       this.#open.delete(log)
       this.#droppedBytes += open.byteLength
       await this.#logs.remove(open)
@@ -253,7 +256,7 @@ class HypercoreStore implements LogStore {
   }
 
   async #write(log: LogKey, open: OpenLog, proofs: readonly Uint8Array[]): Promise<void> {
-    if (this.#ahead.isSyncDue) this.#syncing.request().catch(() => {}) // the next operation reports it (S3)
+    if (this.#ahead.isSyncDue) this.#syncing.request().catch(() => {}) // the next operation reports it [store-fails-for-good]
     await this.#ahead.write(log, open, proofs)
     this.#lengths.written(log, open.length)
   }
@@ -262,15 +265,15 @@ class HypercoreStore implements LogStore {
     const patches = this.#pending
     this.#pending = []
     if (patches.length === 0) return
-    await this.#syncing.request() // S2
+    await this.#syncing.request() // [blocks-before-hard-state]
     await this.#journal.append(patches)
-    this.#lengths.factsSynced(this.#journal.version)
+    this.#lengths.hardStateSynced(this.#journal.version)
   }
 
   async #replaceCorestore(): Promise<void> {
     const { directory, wal } = this.#files
     this.#report(await replaceInUse(directory, this.#logs, wal, this.#lengths.logs))
-    // So that damage is not taken for a copy later (place C4).
+    // So that damage is not taken for a copy later [damage-is-no-copy].
     await writePlace(directory.path, this.#journal.table.storeId, false)
   }
 
@@ -286,13 +289,13 @@ class HypercoreStore implements LogStore {
     return compacted
   }
 
-  /** S1, S3. */
+  /** [serial-log-operations], [store-fails-for-good]. */
   async #inTurn<Result>(log: LogKey, work: () => Promise<Result>): Promise<Result> {
     this.#assertOpen()
     return this.#turns.take(log, () => this.#guard('The disk failed', work))
   }
 
-  /** S3: refusals go to the caller. Any other error means that the disk failed. */
+  /** [store-fails-for-good]: refusals go to the caller. Any other error means that the disk failed. */
   async #guard<Result>(what: string, work: () => Promise<Result>): Promise<Result> {
     if (this.#failure !== undefined) throw this.#failure
     try {

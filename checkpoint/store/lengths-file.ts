@@ -1,16 +1,18 @@
 // How many blocks each log must have. The numbers are kept apart from the blocks, so that the store notices when a
 // damaged file has lost some: rocksdb and the write-ahead file both take damage for their end.
 //
-// L1 a length is with the operating system before its blocks are acknowledged.
-// L2 a length is written after a sync has covered that many blocks. This file is synced shortly after, so that no call
-//    waits for a second sync.
-// L3 a log's length is durably removed before its blocks are.
-// L4 damage to this file is noticed. Records are changed in place, and none crosses a sector, so a crash tears none.
-//    The header counts only records that were synced.
+// - [length-before-ack] A length is with the operating system before its blocks are acknowledged. Otherwise a killed
+//   peer with a damaged file forgets blocks unnoticed.
+// - [length-after-sync] A length is written after a sync has covered that many blocks. This file is synced shortly
+//   after, so that no call waits for a second sync.
+// - [drop-length-first] A log's length is durably removed before its blocks are. Otherwise a dropped log looks like a
+//   lost one.
+// - [length-damage-detected] Damage to this file is noticed. Records are changed in place, and none crosses a sector,
+//   so a crash tears none. The header counts only records that were synced.
 //
 // A record has 64 bytes: a log's key (32), a number (6, big endian), zeros, and a CRC-32 (4). The number is the log's
 // length. A free record has zeros for both. The first record has no key, and two numbers: that of the records, and the
-// version of the facts.
+// version of the hard state.
 
 import { writeSync } from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
@@ -30,7 +32,7 @@ const SYNC_AFTER_MS = 100
 /** What a store must have when it opens. */
 export interface Promised {
   readonly lengths: ReadonlyMap<LogKey, number>
-  readonly factsVersion: number
+  readonly hardStateVersion: number
   /** False if the file is damaged or missing. Then the store may have promised more. */
   readonly isComplete: boolean
 }
@@ -49,33 +51,33 @@ export class LengthsFile {
   readonly #syncing = new SharedRun(() => this.#sync())
   #records: number
   #syncedRecords: number
-  #factsVersion: number
+  #hardStateVersion: number
   #timer: NodeJS.Timeout | undefined
   /** A sync failed. The operating system reports that only once. */
   #failure: unknown
 
-  private constructor(file: FileHandle, slots: Map<LogKey, Slot>, factsVersion: number) {
+  private constructor(file: FileHandle, slots: Map<LogKey, Slot>, hardStateVersion: number) {
     this.#file = file
     this.#slots = slots
     this.#records = slots.size + 1
     this.#syncedRecords = this.#records
-    this.#factsVersion = factsVersion
+    this.#hardStateVersion = hardStateVersion
   }
 
-  /** Replaces the file. These blocks and this version of the facts must be synced. */
+  /** Replaces the file. These blocks and this version of the hard state must be synced. */
   static async create(
     path: string,
     lengths: ReadonlyMap<LogKey, number>,
-    factsVersion: number,
+    hardStateVersion: number,
   ): Promise<LengthsFile> {
     const slots = new Map<LogKey, Slot>()
-    const records = [record(NO_KEY, lengths.size + 1, factsVersion)]
+    const records = [record(NO_KEY, lengths.size + 1, hardStateVersion)]
     for (const [log, length] of lengths) {
       const key = Buffer.from(log, 'hex')
       slots.set(log, { position: records.length, key, written: length })
       records.push(record(key, length))
     }
-    return new LengthsFile(await replaceFile(path, Buffer.concat(records)), slots, factsVersion)
+    return new LengthsFile(await replaceFile(path, Buffer.concat(records)), slots, hardStateVersion)
   }
 
   /** All logs that have blocks. */
@@ -90,7 +92,10 @@ export class LengthsFile {
     this.#unsynced.add(slot)
   }
 
-  /** Runs a sync of the blocks, and then records what it has covered (L1, L2). One call at a time. */
+  /**
+   * Runs a sync of the blocks, and then records what it has covered [length-before-ack], [length-after-sync]. One call
+   * at a time.
+   */
   async covering(sync: () => Promise<void>): Promise<void> {
     const covered = Array.from(this.#unsynced, (slot) => ({ slot, length: slot.written }))
     await sync()
@@ -102,14 +107,14 @@ export class LengthsFile {
     }
   }
 
-  /** This version of the facts is synced. */
-  factsSynced(version: number): void {
-    this.#factsVersion = version
+  /** This version of the hard state is synced. */
+  hardStateSynced(version: number): void {
+    this.#hardStateVersion = version
     this.#writeHeader()
     this.#syncSoon()
   }
 
-  /** Resolves when the blocks of the log may be deleted (L3). */
+  /** Resolves when the blocks of the log may be deleted [drop-length-first]. */
   async remove(log: LogKey): Promise<void> {
     const slot = this.#slots.get(log)
     if (slot === undefined) return
@@ -117,7 +122,7 @@ export class LengthsFile {
     this.#unsynced.delete(slot)
     this.#write(slot.position, record(NO_KEY, 0))
     this.#free.push(slot.position)
-    await this.#syncing.request() // L3
+    await this.#syncing.request() // [drop-length-first]
   }
 
   async close(): Promise<void> {
@@ -130,7 +135,7 @@ export class LengthsFile {
     const position = this.#free.pop() ?? this.#records++
     const slot = { position, key: Buffer.from(log, 'hex'), written: 0 }
     this.#slots.set(log, slot)
-    this.#write(position, record(slot.key, 0)) // L4: the header counts it after the next sync of this file
+    this.#write(position, record(slot.key, 0)) // [length-damage-detected]: the header counts it after the next sync of this file
     return slot
   }
 
@@ -148,12 +153,12 @@ export class LengthsFile {
     })
     if (this.#failure !== undefined) throw this.#failure
     if (records === this.#syncedRecords) return
-    this.#syncedRecords = records // L4
+    this.#syncedRecords = records // [length-damage-detected]
     this.#writeHeader()
   }
 
   #writeHeader(): void {
-    this.#write(0, record(NO_KEY, this.#syncedRecords, this.#factsVersion))
+    this.#write(0, record(NO_KEY, this.#syncedRecords, this.#hardStateVersion))
   }
 
   #write(position: number, bytes: Buffer): void {
@@ -167,15 +172,15 @@ export class LengthsFile {
 export async function readPromised(path: string): Promise<Promised> {
   const bytes = (await readIfThere(path)) ?? Buffer.alloc(0)
   const header = recordAt(bytes, 0)
-  const [records, factsVersion] = header?.numbers ?? [1, 0]
+  const [records, hardStateVersion] = header?.numbers ?? [1, 0]
   const lengths = new Map<LogKey, number>()
-  let isComplete = header !== undefined && bytes.byteLength >= records * RECORD_BYTES // L4
+  let isComplete = header !== undefined && bytes.byteLength >= records * RECORD_BYTES // [length-damage-detected]
   for (let position = 1; position * RECORD_BYTES < bytes.byteLength; position++) {
     const found = recordAt(bytes, position)
     if (found === undefined) isComplete &&= position >= records
     else if (!found.name.equals(NO_KEY)) lengths.set(found.name.toString('hex') as LogKey, found.numbers[0])
   }
-  return { lengths, factsVersion, isComplete }
+  return { lengths, hardStateVersion, isComplete }
 }
 
 function record(name: Buffer, first: number, second = 0): Buffer {

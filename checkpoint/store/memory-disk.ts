@@ -3,8 +3,8 @@
 // platters (`durable`). A kill of the process loses the first. A power failure also loses the newest writes of the
 // second.
 
-import type { FactsPatch, LogFacts, LogKey, StoreFacts } from '../mesh-types.ts'
-import { FactsTable } from './facts.ts'
+import type { HardStatePatch, LogHardState, LogKey, StoreHardState } from '../mesh-types.ts'
+import { HardStateTable } from './hard-state.ts'
 
 /** One block of a log, with the hash (hex) of the log including this block. */
 export interface MemoryBlock {
@@ -40,14 +40,14 @@ export interface DiskImage {
   readonly written: ReadonlyMap<LogKey, readonly MemoryBlock[]>
   readonly durable: ReadonlyMap<LogKey, readonly MemoryBlock[]>
   readonly unsynced: readonly MemoryWrite[]
-  readonly facts: StoreFacts | undefined
+  readonly hardState: StoreHardState | undefined
 }
 
 export class MemoryDisk {
   #written: Logs = new Map()
   #durable: Logs = new Map()
   #unsynced: MemoryWrite[] = []
-  #facts: FactsTable | undefined
+  #hardState: HardStateTable | undefined
   /** Blocks whose bits have flipped. */
   readonly #rotten = new Set<MemoryBlock>()
   /** The store that has the disk open. */
@@ -71,7 +71,7 @@ export class MemoryDisk {
     this.#written = new Map()
     this.#durable = new Map()
     this.#unsynced = []
-    this.#facts = undefined
+    this.#hardState = undefined
     this.#rotten.clear()
   }
 
@@ -81,7 +81,7 @@ export class MemoryDisk {
       written: copyOf(this.#written),
       durable: copyOf(this.#durable),
       unsynced: [...this.#unsynced],
-      facts: this.#facts?.snapshot(),
+      hardState: this.#hardState?.snapshot(),
     }
   }
 
@@ -91,7 +91,7 @@ export class MemoryDisk {
     this.#written = copyOf(image.written)
     this.#durable = copyOf(image.durable)
     this.#unsynced = [...image.unsynced]
-    this.#facts = image.facts && new FactsTable(image.facts)
+    this.#hardState = image.hardState && new HardStateTable(image.hardState)
   }
 
   /** Flips bits of a block. Nobody notices that before the block is read. */
@@ -105,12 +105,12 @@ export class MemoryDisk {
    * Call it only after the process has ended.
    */
   shorten(log: LogKey, length: number): void {
-    const [facts, had] = [this.#facts?.log(log), this.#written.get(log)?.length ?? 0]
-    if (!facts || had <= length) return
+    const [hardState, had] = [this.#hardState?.log(log), this.#written.get(log)?.length ?? 0]
+    if (!hardState || had <= length) return
     // The opening syncs what it finds.
     this.sync(this.unsynced())
     for (const logs of [this.#written, this.#durable]) logs.get(log)?.splice(length)
-    this.#facts?.apply({ logs: { [log]: { ...facts, owed: Math.max(had, facts.owed ?? 0) } } })
+    this.#hardState?.apply({ logs: { [log]: { ...hardState, owed: Math.max(had, hardState.owed ?? 0) } } })
   }
 
   /** The first block from `from` up to `to` that cannot be read, if there is one. */
@@ -123,7 +123,7 @@ export class MemoryDisk {
 
   /** Whether the copy has less than it had, within its first `length` blocks. For checkers. */
   isDamaged(log: LogKey, length = Number.POSITIVE_INFINITY): boolean {
-    const owed = Math.min(length, this.#facts?.log(log)?.owed ?? 0)
+    const owed = Math.min(length, this.#hardState?.log(log)?.owed ?? 0)
     return (this.#written.get(log)?.length ?? 0) < owed || this.firstRotten(log, 0, length) !== undefined
   }
 
@@ -141,21 +141,21 @@ export class MemoryDisk {
     return this.#written
   }
 
-  get durableFacts(): StoreFacts | undefined {
-    return this.#facts?.snapshot()
+  get durableHardState(): StoreHardState | undefined {
+    return this.#hardState?.snapshot()
   }
   /** A single fact, without a copy of all others. */
-  get durablePointer(): StoreFacts['pointer'] {
-    return this.#facts?.pointer
+  get durablePointer(): StoreHardState['pointer'] {
+    return this.#hardState?.pointer
   }
-  get durableJournalFloor(): StoreFacts['journalFloor'] {
-    return this.#facts?.journalFloor
+  get durableJournalLowWaterMark(): StoreHardState['journalLowWaterMark'] {
+    return this.#hardState?.journalLowWaterMark
   }
-  get storeId(): StoreFacts['storeId'] | undefined {
-    return this.#facts?.storeId
+  get storeId(): StoreHardState['storeId'] | undefined {
+    return this.#hardState?.storeId
   }
-  durableLog(log: LogKey): LogFacts | undefined {
-    return this.#facts?.log(log)
+  durableLog(log: LogKey): LogHardState | undefined {
+    return this.#hardState?.log(log)
   }
 
   /** Blocks that the open store is appending to that log, and that are not written yet. */
@@ -177,9 +177,9 @@ export class MemoryDisk {
     if (this.#owner === owner) this.#owner = undefined
   }
 
-  loadFacts(made: () => StoreFacts): StoreFacts {
-    this.#facts ??= new FactsTable(made())
-    return this.#facts.snapshot()
+  loadHardState(made: () => StoreHardState): StoreHardState {
+    this.#hardState ??= new HardStateTable(made())
+    return this.#hardState.snapshot()
   }
 
   write(write: MemoryWrite): void {
@@ -198,15 +198,15 @@ export class MemoryDisk {
     for (const write of this.#unsynced.splice(0, covered)) apply(this.#durable, write)
   }
 
-  persist(patches: readonly FactsPatch[]): void {
+  persist(patches: readonly HardStatePatch[]): void {
     if (this.#fault === 'sync') throw new Error('input/output error')
-    for (const patch of patches) this.#facts?.apply(plainCopy(patch))
+    for (const patch of patches) this.#hardState?.apply(plainCopy(patch))
   }
 }
 
 /**
- * A copy for the disk, which must share nothing with the process. Facts are objects, arrays and simple values, for
- * which structuredClone takes twenty times as long.
+ * A copy for the disk, which must share nothing with the process. Hard state consists of objects, arrays and simple
+ * values, for which structuredClone takes twenty times as long.
  */
 function plainCopy<Value>(value: Value): Value {
   if (typeof value !== 'object' || value === null) return value

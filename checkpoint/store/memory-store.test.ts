@@ -84,7 +84,7 @@ describe('memory disk: crashes', () => {
     expect(await (await openMemoryStore({ disk, random })).length(log)).toBe(2)
   })
 
-  it('makes facts durable together with all earlier blocks', async () => {
+  it('makes hard state durable together with all earlier blocks', async () => {
     const disk = new MemoryDisk()
     const store = await openMemoryStore({ disk, random })
     const log = await store.createLog()
@@ -168,7 +168,7 @@ describe('memory disk: crashes', () => {
     await store.append(log, bytes('x'))
     disk.wipe()
     const next = await openMemoryStore({ disk, random })
-    expect(next.facts.storeId).not.toBe(store.facts.storeId)
+    expect(next.hardState.storeId).not.toBe(store.hardState.storeId)
     expect(await next.length(log)).toBe(0)
   })
 })

@@ -1,9 +1,9 @@
 // The store in memory, for the simulator and for tests. It has the same contract as the hypercore store, but no disk,
-// and nothing happens by itself: its owner decides when each operation ends.
+// and nothing happens by itself: its user decides when each operation ends.
 
 import { createHash } from 'node:crypto'
 import { logKey, storeId } from '../../mesh/ids.ts'
-import type { FactsPatch, LogKey, StoreFacts } from '../mesh-types.ts'
+import type { HardStatePatch, LogKey, StoreHardState } from '../mesh-types.ts'
 import {
   BlockTooLargeError,
   DamagedCopyError,
@@ -42,7 +42,7 @@ export async function openMemoryStore(options: MemoryStoreOptions): Promise<LogS
 }
 
 class MemoryStore implements LogStore {
-  readonly facts: StoreFacts
+  readonly hardState: StoreHardState
   readonly #disk: MemoryDisk
   readonly #random: () => string
   readonly #schedule: (operation: MemoryOperation, done: () => void) => void
@@ -52,8 +52,8 @@ class MemoryStore implements LogStore {
   readonly inFlight = new Set<MemoryWrite>()
   readonly #syncing = new SharedRun(() => this.#guard(() => this.#syncDisk()))
   readonly #persisting = new SharedRun(() => this.#guard(() => this.#persistPending()))
-  #pending: FactsPatch[] = []
-  #persistingNow: readonly FactsPatch[] = []
+  #pending: HardStatePatch[] = []
+  #persistingNow: readonly HardStatePatch[] = []
   #damaged: (log: LogKey, index: number) => void = () => {}
   #failure: StoreFailedError | undefined
   #closing: Promise<void> | undefined
@@ -64,7 +64,12 @@ class MemoryStore implements LogStore {
     this.#disk = disk
     this.#random = random
     this.#schedule = schedule
-    this.facts = disk.loadFacts(() => ({ storeId: storeId(random()), boots: [], logs: {}, peers: {} }))
+    this.hardState = disk.loadHardState(() => ({
+      storeId: storeId(random()),
+      boots: [],
+      logs: {},
+      peers: {},
+    }))
   }
 
   opened(): Promise<void> {
@@ -182,7 +187,7 @@ class MemoryStore implements LogStore {
     return this.sync()
   }
 
-  async persist(patch: FactsPatch): Promise<void> {
+  async persist(patch: HardStatePatch): Promise<void> {
     this.#assertOpen()
     this.#pending.push(patch)
     await this.#persisting.request()

@@ -1,14 +1,14 @@
 // Opens the files of a store, compares them with what the store has promised, and mends what it can.
 //
-// O1 a log that is shorter than promised is `owed` in the facts before the promise is forgotten. Otherwise the store
-//    would vote as if it had never had more.
-// O2 one damaged file never keeps a store shut. But if the lengths are damaged together with blocks, nobody can tell
-//    what is missing, and the store does not open.
+// - [record-owed-blocks] A log that is shorter than promised is `owed` in the hard state before the promise is forgotten.
+//   Otherwise the store would vote as if it had never had more.
+// - [open-despite-one-damage] One damaged file never keeps a store shut. But if the lengths are damaged together with
+//   blocks, nobody can tell what is missing, and the store does not open.
 
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { storeId } from '../../mesh/ids.ts'
-import type { LogFacts, LogKey, StoreFacts } from '../mesh-types.ts'
+import type { LogHardState, LogKey, StoreHardState } from '../mesh-types.ts'
 import {
   exists,
   forgetPlace,
@@ -20,8 +20,8 @@ import {
   syncCorestore,
 } from './directory.ts'
 import { reasonOf, StoreDamagedError } from './errors.ts'
-import { FactsJournal, type FoundFacts, readFacts } from './facts-journal.ts'
 import { replaceFile } from './files.ts'
+import { type FoundHardState, HardStateJournal, readHardState } from './hard-state-journal.ts'
 import { HypercoreLogs, isLogKey, type Unreadable } from './hypercore-logs.ts'
 import { LengthsFile, type Promised, readPromised } from './lengths-file.ts'
 import { isMarkerDamaged, judgeCopy, writePlace } from './place.ts'
@@ -45,7 +45,7 @@ export interface OpeningOptions extends WriteAheadOptions {
 export interface OpenFiles {
   readonly directory: StoreDirectory
   readonly logs: HypercoreLogs
-  readonly journal: FactsJournal
+  readonly journal: HardStateJournal
   readonly lengths: LengthsFile
   readonly wal: WalSync
   readonly ahead: WriteAhead
@@ -95,12 +95,12 @@ class Opening {
     const directory = this.#directory
     const { moved = false, walDisk } = this.#options
     const lock = this.#keep(await lockDirectory(directory))
-    if (!(await Promise.all(directory.facts.map(exists))).includes(true)) await this.#create()
+    if (!(await Promise.all(directory.hardState.map(exists))).includes(true)) await this.#create()
 
     await rm(directory.scratch, { recursive: true, force: true })
 
     const promised = await readPromised(directory.lengths)
-    const found = await readFacts(directory.facts, promised.factsVersion)
+    const found = await readHardState(directory.hardState, promised.hardStateVersion)
     const { blocks, flaw } = await readAhead(directory.ahead)
     const damaged = [...found.damaged]
     // A power failure may leave a bad end. Only the lengths tell whether synced blocks were in it.
@@ -111,9 +111,9 @@ class Opening {
     if (!promised.isComplete) damaged.push(directory.lengths)
     const mended = damaged.map((path) => `${path} was damaged or missing, and was written anew.`)
 
-    const journal = this.#keep(await FactsJournal.create(directory.facts, await this.#located(found)))
+    const journal = this.#keep(await HardStateJournal.create(directory.hardState, await this.#located(found)))
     if (moved && journal.table.copied) await journal.append([{ copied: null }])
-    const needed = neededLogs(found.facts, promised)
+    const needed = neededLogs(found.hardState, promised)
     const usable = await this.#loadIfSound(needed, blocks)
     if (typeof usable === 'string') this.#assertKnown(promised, directory.logs)
     const {
@@ -123,11 +123,11 @@ class Opening {
     } = typeof usable === 'string' ? await this.#rebuild(needed, blocks) : usable
 
     const wal = this.#keep(new WalSync(logs.walDirectory, () => logs.currentWal(), walDisk))
-    await wal.sync() // write-ahead-file A2: the file begins anew only when hypercore has synced its blocks
-    const owing = debts(found.facts, needed, held)
-    const news = owing.filter(({ key, owed }) => owed !== found.facts.logs[key]?.owed)
+    await wal.sync() // [truncate-after-sync]: the file begins anew only when hypercore has synced its blocks
+    const owing = debts(found.hardState, needed, held)
+    const news = owing.filter(({ key, owed }) => owed !== found.hardState.logs[key]?.owed)
     if (news.length > 0)
-      await journal.append([{ logs: Object.fromEntries(news.map((log) => [log.key, log])) }]) // O1
+      await journal.append([{ logs: Object.fromEntries(news.map((log) => [log.key, log])) }]) // [record-owed-blocks]
     const lengths = this.#keep(await LengthsFile.create(directory.lengths, held, journal.version))
     if (typeof usable === 'string') {
       const kept = await endSalvage(directory)
@@ -140,8 +140,8 @@ class Opening {
           : `Blocks of ${lacking} of them must come from other peers.${where}`
       mended.push(`The logs in ${directory.logs} were damaged (${usable}), and were copied anew. ${outcome}`)
     }
-    if (owing.length === 0) await removeDamaged(directory) // salvage V1: until then, it may have the only copy of a block
-    await writePlace(directory.path, found.facts.storeId, false)
+    if (owing.length === 0) await removeDamaged(directory) // [keep-damaged-corestore]: until then, it may have the only copy of a block
+    await writePlace(directory.path, found.hardState.storeId, false)
     const ahead = await WriteAhead.begin(
       directory.ahead,
       () => logs.gate.pass(() => wal.sync()),
@@ -150,20 +150,20 @@ class Opening {
     return { directory, logs, journal, lengths, wal, ahead, lock, mended, unreadable }
   }
 
-  /** Makes the files of a new store, or finishes that. The facts come last: without them, nothing was ever promised. */
+  /** Makes the files of a new store, or finishes that. The hard state comes last: without it, nothing was ever promised. */
   async #create(): Promise<void> {
     const directory = this.#directory
-    const { lengths, factsVersion } = await readPromised(directory.lengths)
-    const gone = new StoreDamagedError(`The facts of the store in ${directory.path} are gone`)
-    if (lengths.size > 0 || factsVersion > 0) throw gone
+    const { lengths, hardStateVersion } = await readPromised(directory.lengths)
+    const gone = new StoreDamagedError(`The hard state of the store in ${directory.path} are gone`)
+    if (lengths.size > 0 || hardStateVersion > 0) throw gone
     await forgetPlace(directory)
     const logs = await this.#openLogs(true)
     if (!(await logs.isEmpty().finally(() => logs.close()))) throw gone
     await syncCorestore(directory)
     await (await LengthsFile.create(directory.lengths, lengths, 0)).close()
     await (await replaceFile(directory.ahead, Buffer.alloc(0))).close()
-    const facts = { storeId: storeId(this.#options.random()), boots: [], logs: {}, peers: {} }
-    await (await FactsJournal.create(directory.facts, { facts, version: 0 })).close()
+    const hardState = { storeId: storeId(this.#options.random()), boots: [], logs: {}, peers: {} }
+    await (await HardStateJournal.create(directory.hardState, { hardState, version: 0 })).close()
   }
 
   /** The corestore, or the reason why it must be replaced. */
@@ -172,7 +172,7 @@ class Opening {
     blocks: readonly Ahead[],
   ): Promise<Loaded | string> {
     const directory = this.#directory
-    // A salvage that was interrupted counts for nothing (salvage V2).
+    // A salvage that was interrupted counts for nothing [salvage-restarts].
     if (await exists(directory.salvage)) return 'an earlier start has found that'
     if (await exists(join(directory.logs, 'db', 'RECOVERING')))
       return 'hypercore has deleted their last writes'
@@ -198,17 +198,20 @@ class Opening {
     return { logs, unreadable, held: await load(logs, needed, blocks) }
   }
 
-  /** Makes a copy the store of its new place, or throws {@link StoreCopiedError}. Its facts first record that it is a copy. */
-  async #located(found: FoundFacts): Promise<FoundFacts> {
+  /**
+   * Makes a copy the store of its new place, or throws {@link StoreCopiedError}. Its hard state first records that it
+   * is a copy.
+   */
+  async #located(found: FoundHardState): Promise<FoundHardState> {
     const directory = this.#directory
     if (await HypercoreLogs.isInPlace(directory.logs)) return found
     if (!this.#options.moved && !(await isMarkerDamaged(directory.path))) {
-      const copied = await judgeCopy(directory.path, found.facts)
-      const journal = await FactsJournal.create(directory.facts, found)
+      const copied = await judgeCopy(directory.path, found.hardState)
+      const journal = await HardStateJournal.create(directory.hardState, found)
       await journal.append([{ copied: copied ?? null }]).finally(() => journal.close())
     }
     await forgetPlace(directory)
-    return readFacts(directory.facts, found.version)
+    return readHardState(directory.hardState, found.version)
   }
 
   /** rocksdb would take a database whose file `CURRENT` is lost for a new one, and delete its data. */
@@ -217,7 +220,7 @@ class Opening {
     return HypercoreLogs.open(this.#directory.logs, { writeBufferSize, createIfMissing })
   }
 
-  /** O2. */
+  /** [open-despite-one-damage]. */
   #assertKnown({ isComplete }: Promised, damaged: string): void {
     if (!isComplete) throw new StoreDamagedError(`Both ${this.#directory.lengths} and ${damaged} are damaged`)
   }
@@ -229,7 +232,7 @@ class Opening {
 }
 
 /** The logs that are not retired, each with the length that was recorded for it. */
-function neededLogs({ logs }: StoreFacts, { lengths }: Promised): Map<LogKey, number> {
+function neededLogs({ logs }: StoreHardState, { lengths }: Promised): Map<LogKey, number> {
   const keys = [...Object.keys(logs).filter(isLogKey), ...lengths.keys()]
   return new Map(keys.filter((log) => !logs[log]?.retired).map((log) => [log, lengths.get(log) ?? 0]))
 }
@@ -250,16 +253,16 @@ async function load(
   return held
 }
 
-/** The facts of all logs that are shorter than they once were, with `owed`. */
+/** The hard state of all logs that are shorter than they once were, with `owed`. */
 function debts(
-  { logs }: StoreFacts,
+  { logs }: StoreHardState,
   needed: ReadonlyMap<LogKey, number>,
   held: ReadonlyMap<LogKey, number>,
-): LogFacts[] {
+): LogHardState[] {
   return [...needed].flatMap(([log, length]) => {
-    const facts = logs[log]
-    if (facts === undefined) return []
-    const owed = Math.max(length, facts.seal?.length ?? 0, facts.owed ?? 0)
-    return (held.get(log) ?? 0) < owed ? [{ ...facts, owed }] : []
+    const hardState = logs[log]
+    if (hardState === undefined) return []
+    const owed = Math.max(length, hardState.seal?.length ?? 0, hardState.owed ?? 0)
+    return (held.get(log) ?? 0) < owed ? [{ ...hardState, owed }] : []
   })
 }

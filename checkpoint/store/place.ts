@@ -1,18 +1,21 @@
 // The file that records where a store is and how it was last closed, so that a copy of the directory is recognised.
 // Original and copy together could break each other's promises.
 //
-// C1 a copy is not opened while its original is still in its place.
-// C2 if its peer was alone in its mesh, a copy counts as the store itself, because nobody else has a promise of it. In
-//    a larger mesh, its votes are marked as those of a copy until the registry has admitted it (keeper K10).
-// C3 `stopped` is on the disk only while the store is closed and has written everything that it promised. A copy made
-//    then is complete.
-// C4 corestore takes a directory for a copy if its file `CORESTORE` does not describe itself. But a copy has the same
-//    content as before. If the content has changed, the file is damaged, and the store is still the original.
+// - [no-copy-beside-original] A copy is not opened while its original is still in its place. Otherwise two disks each
+//   keep a part of one promise.
+// - [copied-store-is-marked] If its peer was alone in its mesh, a copy counts as the store itself, because nobody else
+//   has a promise of it. In a larger mesh, its votes are marked as those of a copy until the registry has admitted it
+//   [copied-store-needs-all].
+// - [stopped-means-complete] `stopped` is on the disk only while the store is closed and has written everything that it
+//   promised. A copy made then is complete.
+// - [damage-is-no-copy] corestore takes a directory for a copy if its file `CORESTORE` does not describe itself. But a
+//   copy has the same content as before. If the content has changed, the file is damaged, and the store is still the
+//   original.
 
 import { readFile, realpath } from 'node:fs/promises'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import type { Copied, StoreFacts } from '../mesh-types.ts'
+import type { Copied, StoreHardState } from '../mesh-types.ts'
 import { anything, object, text } from '../shapes.ts'
 import { StoreCopiedError } from './errors.ts'
 import { readIfThere, replaceFile } from './files.ts'
@@ -21,12 +24,12 @@ interface Place {
   readonly store: string
   readonly path: string
   readonly stopped: boolean
-  /** The CRC-32 of `CORESTORE` (C4). */
+  /** The CRC-32 of `CORESTORE` [damage-is-no-copy]. */
   readonly marker: unknown
 }
 
 const FILE = 'place.json'
-/** C1 holds whatever is said about a stop. */
+/** [no-copy-beside-original] holds whatever is said about a stop. */
 const content = object<Omit<Place, 'stopped'> & { readonly stopped: unknown }>({
   store: text(),
   path: text(),
@@ -39,7 +42,7 @@ export async function writePlace(directory: string, store: string, stopped: bool
   await (await replaceFile(join(directory, FILE), Buffer.from(`${JSON.stringify(place)}\n`))).close()
 }
 
-/** C4. */
+/** [damage-is-no-copy]. */
 export async function isMarkerDamaged(directory: string): Promise<boolean> {
   const place = await readPlace(directory)
   if (typeof place?.marker !== 'number' || place.path !== (await realpath(directory))) return false
@@ -50,15 +53,18 @@ async function markerIn(directory: string): Promise<number> {
   return crc32((await readIfThere(join(directory, 'logs', 'CORESTORE'))) ?? '')
 }
 
-/** Decides by C1 and C2 what a store in `directory` is. Throws {@link StoreCopiedError} while its original is there. */
-export async function judgeCopy(directory: string, facts: StoreFacts): Promise<Copied | undefined> {
+/**
+ * Decides by [no-copy-beside-original] and [copied-store-is-marked] what a store in `directory` is. Throws
+ * {@link StoreCopiedError} while its original is there.
+ */
+export async function judgeCopy(directory: string, hardState: StoreHardState): Promise<Copied | undefined> {
   const place = await readPlace(directory)
   if (place && place.path !== (await realpath(directory))) {
     const original = await readPlace(place.path)
-    if (original?.store === facts.storeId) throw new StoreCopiedError(directory, place.path)
+    if (original?.store === hardState.storeId) throw new StoreCopiedError(directory, place.path)
   }
-  if (isAlone(facts)) return undefined
-  return place?.stopped === true && facts.copied !== 'torn' ? 'whole' : 'torn'
+  if (isAlone(hardState)) return undefined
+  return place?.stopped === true && hardState.copied !== 'torn' ? 'whole' : 'torn'
 }
 
 /** Undefined if there is no readable file. */
@@ -72,7 +78,7 @@ async function readPlace(directory: string): Promise<Place | undefined> {
 }
 
 /** True if the store knows of no other peer in its mesh. */
-function isAlone({ pointer, peers, storeId }: StoreFacts): boolean {
-  const isOwn = pointer?.keepers.every(({ store }) => store === storeId) ?? true
+function isAlone({ pointer, peers, storeId }: StoreHardState): boolean {
+  const isOwn = pointer?.replicas.every(({ store }) => store === storeId) ?? true
   return isOwn && Object.values(peers).every((addresses) => addresses.length === 0)
 }

@@ -1,4 +1,4 @@
-// The port between the protocol and a disk. One LogStore is one keeper's disk: its replicated logs and its facts.
+// The port between the protocol and a disk. One LogStore is one replica's disk: its replicated logs and its hard state.
 //
 // The contract, which the acceptance suite (conformance.ts) checks for each implementation:
 //  - Operations on one log take effect in the order of their calls. Operations on different logs may overlap.
@@ -11,15 +11,15 @@
 //    it changes nothing and resolves with the present length. For a wrong proof, it changes nothing and rejects with
 //    InvalidProof.
 //  - Writer keys exist in memory only. After `close` or a crash, nobody can append to a log, only `ingest`.
-//  - A new log is not on the disk before its first block. Meanwhile its owner stores facts about it, so the disk never
-//    has a log without facts, whenever the process ends.
-//  - A log that has fewer blocks at the opening than were synced has `owed` in its facts.
+//  - A new log is not on the disk before its first block. Meanwhile its user stores hard state for it, so the disk never
+//    has a log without hard state, whenever the process ends.
+//  - A log that has fewer blocks at the opening than were synced has `owed` in its hard state.
 //  - `read`, `prove` and `hash` reject with DamagedCopy if they meet a block that cannot be read. The store goes on, and
 //    deletes nothing: it may have the only copy. After `drop`, the log can be ingested again.
 //  - The proof of a block needs the next block, if there is one. If only that is damaged, `prove` names the block itself.
 //  - No bytes from a peer can make a method throw synchronously.
 
-import type { FactsPatch, LogKey, StoreFacts } from '../mesh-types.ts'
+import type { HardStatePatch, LogKey, StoreHardState } from '../mesh-types.ts'
 
 export interface VerifiedBlock {
   readonly index: number
@@ -27,8 +27,8 @@ export interface VerifiedBlock {
 }
 
 export interface LogStore {
-  /** The facts at the opening. The owner keeps its own copy up to date with what it persists. */
-  readonly facts: StoreFacts
+  /** The hard state at the opening. The user keeps its own copy up to date with what it persists. */
+  readonly hardState: StoreHardState
   /** Damage that the opening has found and dealt with, as sentences for a person. */
   readonly mended?: readonly string[]
 
@@ -52,8 +52,8 @@ export interface LogStore {
   verify(log: LogKey, proofs: readonly Uint8Array[]): Promise<readonly VerifiedBlock[]>
 
   sync(): Promise<void>
-  /** Changes the facts atomically and syncs. */
-  persist(patch: FactsPatch): Promise<void>
+  /** Changes the hard state atomically and syncs. */
+  persist(patch: HardStatePatch): Promise<void>
   /** Deletes all blocks of a log here, for good. */
   drop(log: LogKey): Promise<void>
   /** Resolves when no file has bytes of the logs that were dropped before. It rewrites all other logs, which stay usable. */

@@ -1,8 +1,10 @@
 // Replaces a corestore that has lost something, or that rocksdb can no longer write to. It is never used again, not even if it opens: rocksdb may have kept new
 // data and forgotten older data, such as which of its key ranges are taken.
 //
-// V1 the damaged corestore is only read, and it is kept as long as a log lacks blocks. It may have their only copy.
-// V2 while it has the name `logs.salvage`, the new one counts for nothing. After a crash, the work begins again.
+// - [keep-damaged-corestore] The damaged corestore is only read, and it is kept as long as a log lacks blocks. It may
+//   have their only copy.
+// - [salvage-restarts] While it has the name `logs.salvage`, the new one counts for nothing. After a crash, the work
+//   begins again.
 
 import { readdir, rename, rm, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
@@ -35,7 +37,7 @@ export async function replaceInUse(
 /** Makes room for a new corestore. */
 export async function setAside(directory: StoreDirectory): Promise<void> {
   if (await exists(directory.salvage))
-    await rm(directory.logs, { recursive: true, force: true }) // V2
+    await rm(directory.logs, { recursive: true, force: true }) // [salvage-restarts]
   else await rename(directory.logs, directory.salvage)
   await syncDirectory(directory.path)
 }
@@ -50,7 +52,7 @@ export async function salvage(
   return damaged === undefined ? new Map() : into.copyFrom(damaged, wanted).finally(() => damaged.close())
 }
 
-/** Call it when the new corestore is synced, and the facts say what it lacks (V2). */
+/** Call it when the new corestore is synced, and the hard state says what it lacks [salvage-restarts]. */
 export async function endSalvage(directory: StoreDirectory): Promise<string> {
   const numbers = (await keptIn(directory)).map((path) => Number(basename(path).slice(KEPT.length)) || 0)
   const kept = join(directory.path, `${KEPT}${Math.max(0, ...numbers) + 1}`)
@@ -59,7 +61,7 @@ export async function endSalvage(directory: StoreDirectory): Promise<string> {
   return kept
 }
 
-/** Call it only if no log lacks a block (V1). */
+/** Call it only if no log lacks a block [keep-damaged-corestore]. */
 export async function removeDamaged(directory: StoreDirectory): Promise<void> {
   for (const path of await keptIn(directory)) await rm(path, { recursive: true, force: true })
 }

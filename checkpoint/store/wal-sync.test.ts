@@ -25,7 +25,7 @@ function setUp(files: readonly string[], current: number) {
 }
 
 describe('syncing the WAL', () => {
-  it('the first sync covers all files, oldest first, and the directory (W1, W2)', async () => {
+  it('the first sync covers all files, oldest first, and the directory [sync-every-wal], [sync-wal-directory]', async () => {
     const { disk, wal } = setUp(['000010.log', '000004.log', '1000000.log', '000009.log'], 10)
     await wal.sync()
     expect(disk.done).toEqual(['db/000004.log', 'db/000009.log', 'db/000010.log', 'directory'])
@@ -39,7 +39,7 @@ describe('syncing the WAL', () => {
     expect(disk.done).toEqual(['db/000004.log'])
   })
 
-  it('syncs the former current file again, because it may have grown before it rotated (W1)', async () => {
+  it('syncs the former current file again, because it may have grown before it rotated [sync-every-wal]', async () => {
     const { disk, wal, state } = setUp(['000004.log'], 4)
     await wal.sync()
     disk.done = []
@@ -49,7 +49,7 @@ describe('syncing the WAL', () => {
     expect(disk.done).toEqual(['db/000004.log', 'db/000008.log', 'db/000011.log', 'directory'])
   })
 
-  it('considers a missing WAL flushed, but never the current one (W3)', async () => {
+  it('considers a missing WAL flushed, but never the current one [current-wal-exists]', async () => {
     const { disk, wal, state } = setUp(['000004.log'], 4)
     await wal.sync()
     disk.files = new Set(['000011.log'])

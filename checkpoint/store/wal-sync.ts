@@ -1,10 +1,12 @@
 // Makes the writes of rocksdb survive a power failure. rocksdb writes to a log file (WAL) without syncing it, and
 // begins a new one at any time, so the bytes of one write can be in any file since the last sync.
 //
-// W1 every WAL is synced, from the highest fully synced one up to the current one, oldest first.
-// W2 the directory is synced when it has a new WAL, because a file without its name is lost.
-// W3 a missing WAL was flushed: rocksdb syncs the tables and its manifest before it deletes one. But the current WAL
-//    always exists. If it seems to be missing, we look in the wrong place and must not report a sync.
+// - [sync-every-wal] Every WAL is synced, from the highest fully synced one up to the current one, oldest first.
+//   Otherwise what was written before a rotation is lost.
+// - [sync-wal-directory] The directory is synced when it has a new WAL, because a file without its name is lost.
+// - [current-wal-exists] A missing WAL was flushed: rocksdb syncs the tables and its manifest before it deletes one.
+//   But the current WAL always exists. If it seems to be missing, we look in the wrong place and must not report a
+//   sync.
 
 import { type FileHandle, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -38,16 +40,16 @@ export class WalSync {
     const current = await this.#currentWal()
     if (current !== this.#from) await this.#syncOlder(current)
     if (!(await this.#disk.sync(this.#path(current))) && (await this.#currentWal()) === current) {
-      throw new Error(`rocksdb writes to ${this.#path(current)}, which does not exist`) // W3
+      throw new Error(`rocksdb writes to ${this.#path(current)}, which does not exist`) // [current-wal-exists]
     }
     if (current !== this.#from) {
-      await this.#disk.syncDirectory(this.#directory) // W2
+      await this.#disk.syncDirectory(this.#directory) // [sync-wal-directory]
       if (this.#from >= 0) await this.#disk.release(this.#path(this.#from))
       this.#from = current
     }
   }
 
-  /** Syncs the files before the current one (W1). */
+  /** Syncs the files before the current one [sync-every-wal]. */
   async #syncOlder(current: number): Promise<void> {
     const numbers = (await this.#disk.list(this.#directory))
       .map(walNumber)

@@ -46,7 +46,7 @@ async function written() {
 const found = async (path: string) => (await readAhead(path)).blocks.map(({ proof }) => proof?.toString())
 const first = (count: number) => proofs.slice(0, count).map((proof) => proof.toString())
 
-it('write-ahead-file A3: all entries before an incomplete one are kept', async () => {
+it('[read-past-bad-entry]: all entries before an incomplete one are kept', async () => {
   const { path, ends, whole } = await written()
   for (let size = 0; size <= whole.byteLength; size += 1) {
     await writeFile(path, whole.subarray(0, size))
@@ -55,7 +55,7 @@ it('write-ahead-file A3: all entries before an incomplete one are kept', async (
   }
 })
 
-it('write-ahead-file A3: a changed byte costs one entry, and is noticed', async () => {
+it('[read-past-bad-entry]: a changed byte costs one entry, and is noticed', async () => {
   const { path, ends, whole, damagedAt } = await written()
   for (let at = 0; at < whole.byteLength; at += 1) {
     expect(await damagedAt(at)).toEqual(first(4).toSpliced(ends.findIndex((end) => at < end) - 1, 1))
@@ -63,7 +63,7 @@ it('write-ahead-file A3: a changed byte costs one entry, and is noticed', async 
   }
 })
 
-it('write-ahead-file A3: stays readable after the disk was full, whatever is written then', async () => {
+it('[read-past-bad-entry]: stays readable after the disk was full, whatever is written then', async () => {
   const path = join(await temporaryDirectory(), 'write-ahead')
   const file = await WriteAheadFile.create(path, new WatchedDisk())
   file.write(LOG, [proofs[0]!])
@@ -75,7 +75,7 @@ it('write-ahead-file A3: stays readable after the disk was full, whatever is wri
   await file.close()
 })
 
-it('write-ahead-file A2: begins anew in a new file, so that a power failure leaves no mixture with the old one', async () => {
+it('[truncate-after-sync]: begins anew in a new file, so that a power failure leaves no mixture with the old one', async () => {
   const path = join(await temporaryDirectory(), 'write-ahead')
   const file = await WriteAheadFile.create(path, new WatchedDisk())
   file.write(LOG, proofs)

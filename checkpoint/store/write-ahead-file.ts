@@ -1,12 +1,14 @@
 // The newest blocks of all logs of a store, in one file, until hypercore has them. After a crash they are put into
 // hypercore before anything is read (replay.ts).
 //
-// A1 a block is acknowledged when it is in the file. Large blocks go directly to hypercore, and are acknowledged there.
-// A2 the file begins anew only when hypercore has all its blocks and has synced them.
-// A3 all readable entries count, also those behind an unreadable one. The file alone cannot tell a torn end from a
-//    damaged one: lengths-file.ts knows whether acknowledged blocks are missing.
-// A4 when a log is dropped, the file says so, and is synced, before the blocks are deleted. Otherwise the next start
-//    would bring them back.
+// - [ack-from-write-ahead] A block is acknowledged when it is in the file. Large blocks go directly to hypercore, and
+//   are acknowledged there.
+// - [truncate-after-sync] The file begins anew only when hypercore has all its blocks and has synced them. Otherwise a
+//   power failure loses synced blocks.
+// - [read-past-bad-entry] All readable entries count, also those behind an unreadable one. The file alone cannot tell a
+//   torn end from a damaged one: lengths-file.ts knows whether acknowledged blocks are missing.
+// - [log-drop-before-delete] When a log is dropped, the file says so, and is synced, before the blocks are deleted.
+//   Otherwise the next start would bring them back.
 
 import { writevSync } from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
@@ -42,7 +44,7 @@ export class WriteAheadFile {
     this.#synced = size
   }
 
-  /** Replaces the file by an empty one (A2). */
+  /** Replaces the file by an empty one [truncate-after-sync]. */
   static async create(path: string, disk: WalDisk): Promise<WriteAheadFile> {
     const bytes = beginning([])
     return new WriteAheadFile(path, disk, await replaceFile(path, bytes), bytes.byteLength)
@@ -78,9 +80,9 @@ export class WriteAheadFile {
   }
 
   /**
-   * The caller has ensured A2. Starts a new file, which only lists the logs that are being dropped. A power failure
-   * leaves either the new file or the old one. A file that is truncated and written again could come back as a mixture
-   * of both.
+   * The caller has ensured [truncate-after-sync]. Starts a new file, which only lists the logs that are being dropped.
+   * A power failure leaves either the new file or the old one. A file that is truncated and written again could come
+   * back as a mixture of both.
    */
   async beginAnew(dropping: Iterable<LogKey>): Promise<void> {
     const bytes = beginning(dropping)

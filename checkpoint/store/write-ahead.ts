@@ -69,7 +69,7 @@ export class WriteAhead {
     return this.#unsyncedBytes >= MOST_UNSYNCED_BYTES
   }
 
-  /** Resolves when the blocks that the log has just taken may be acknowledged (write-ahead-file A1). */
+  /** Resolves when the blocks that the log has just taken may be acknowledged [ack-from-write-ahead]. */
   async write(log: LogKey, open: OpenLog, proofs: readonly Uint8Array[]): Promise<void> {
     const bytes = proofs.reduce((sum, { byteLength }) => sum + byteLength, 0)
     this.#unsyncedBytes += bytes
@@ -88,7 +88,7 @@ export class WriteAhead {
     }, SETTLE_AFTER_MS)
   }
 
-  /** Records that the log is about to be removed. Durable after a sync (write-ahead-file A4). */
+  /** Records that the log is about to be removed. Durable after a sync [log-drop-before-delete]. */
   drop(log: LogKey, open: OpenLog): void {
     this.#write(log, [])
     this.#dropping.add(log)
@@ -132,7 +132,7 @@ export class WriteAhead {
     await this.#file.close()
   }
 
-  /** All writes to the file go through here (write-ahead-file A2). */
+  /** All writes to the file go through here [truncate-after-sync]. */
   #write(log: LogKey, proofs: readonly Uint8Array[]): void {
     if (this.isFull) throw new Error('a block was written while the write-ahead file begins anew')
     this.#file.write(log, proofs)
@@ -148,7 +148,7 @@ export class WriteAhead {
     }
   }
 
-  /** Nothing writes to the file meanwhile, because it is full or the store closes (write-ahead-file A2). */
+  /** Nothing writes to the file meanwhile, because it is full or the store closes [truncate-after-sync]. */
   async #beginAnew(): Promise<void> {
     await this.#preparing
     await this.#settle()

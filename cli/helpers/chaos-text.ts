@@ -1,7 +1,7 @@
 // The summary of a chaos run for people.
 
-import { FIGURES, type Figure, type Figures, figuresOf } from '../../testnet/chaos/figures.ts'
 import type { Spread } from '../../testnet/chaos/measure.ts'
+import { METRICS, type Metric, type Metrics, metricsOf } from '../../testnet/chaos/metrics.ts'
 import type { ChaosSummary, Growth } from '../../testnet/chaos/summary.ts'
 import { count, table } from './output.ts'
 
@@ -23,7 +23,7 @@ export function chaosText(summary: ChaosSummary): string {
     faultTable(summary),
     ...availabilityText(summary),
     typeTable(summary),
-    figures(summary),
+    metrics(summary),
     verdict,
     '',
   ].join('\n')
@@ -43,7 +43,7 @@ const faultTable = ({ faults }: ChaosSummary): string =>
     { title: 'max', value: ({ recoveryMs }) => ms(recoveryMs?.max), align: 'right' },
   ])
 
-const TITLES: Readonly<Record<(typeof FIGURES)[number], string>> = {
+const TITLES: Readonly<Record<(typeof METRICS)[number], string>> = {
   othersMs: 'others waited',
   hitMs: 'for actors that were hit',
   servedAgainMs: 'served again after',
@@ -52,20 +52,20 @@ const TITLES: Readonly<Record<(typeof FIGURES)[number], string>> = {
 }
 
 /** A Markdown table of median / maximum ≤ bound, in milliseconds. */
-export function availabilityTable(title: string, rows: Readonly<Record<string, Figures>>): string {
-  const cellOf = (figure: Figure | undefined): string => {
-    if (figure === undefined) return ''
-    const { median, max, bound } = figure
+export function availabilityTable(title: string, rows: Readonly<Record<string, Metrics>>): string {
+  const cellOf = (metric: Metric | undefined): string => {
+    if (metric === undefined) return ''
+    const { median, max, bound } = metric
     return `${median} / ${max}${bound === undefined ? '' : ` ≤ ${bound}`}`
   }
   const lines = [
-    [title, 'times', 'false losses', ...FIGURES.map((key) => TITLES[key])],
-    [title, 'times', 'false losses', ...FIGURES].map(() => '---'),
-    ...Object.entries(rows).map(([name, figures]) => [
+    [title, 'times', 'false losses', ...METRICS.map((key) => TITLES[key])],
+    [title, 'times', 'false losses', ...METRICS].map(() => '---'),
+    ...Object.entries(rows).map(([name, metrics]) => [
       name,
-      figures.times,
-      figures.falseLosses,
-      ...FIGURES.map((key) => cellOf(figures[key])),
+      metrics.times,
+      metrics.falseLosses,
+      ...METRICS.map((key) => cellOf(metrics[key])),
     ]),
   ]
   return lines.map((cells) => `| ${cells.join(' | ')} |\n`).join('')
@@ -78,7 +78,7 @@ function availabilityText({ availability, longestWaits }: ChaosSummary): readonl
     return longest.slice(0, MOST_NAMED).map(([name, waited]) => `${name} ${ms(waited)}`)
   })
   const kinds = Map.groupBy(availability, ({ kind }) => kind)
-  const byKind = Object.fromEntries([...kinds].map(([kind, faults]) => [kind, figuresOf(faults)]))
+  const byKind = Object.fromEntries([...kinds].map(([kind, faults]) => [kind, metricsOf(faults)]))
   const unjudged = availability.flatMap(({ isBusy, slowdown, breaches }) =>
     (isBusy ? breaches : []).map(
       (text) => `  ${text}, while the peers took ${slowdown} times as long for everything\n`,
@@ -107,7 +107,7 @@ const typeTable = ({ types, endedByActors }: ChaosSummary): string =>
     { title: 'max', value: ({ latencyMs }) => ms(latencyMs?.max), align: 'right' },
   ])}${endedByActors > 0 ? `\n${count(endedByActors, 'time')} a peer was ended by an actor\n` : ''}`
 
-function figures(summary: ChaosSummary): string {
+function metrics(summary: ChaosSummary): string {
   const { calls, unavailableMs, heapBytes, rssBytes, descriptors, diskBytes, packets } = summary
   const spreads: readonly (readonly [string, Spread | undefined])[] = [
     ['latency of a call', calls.latencyMs],

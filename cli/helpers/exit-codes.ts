@@ -66,7 +66,7 @@ const BY_ERROR_CODE: ReadonlyMap<string, ExitCode> = new Map(
     MAILBOX_FULL: EXIT.unavailable,
     TOO_MANY_KEYS: EXIT.unavailable,
     OVERLOADED: EXIT.unavailable,
-    SET_ASIDE: EXIT.unavailable,
+    QUARANTINED: EXIT.unavailable,
   }),
 )
 

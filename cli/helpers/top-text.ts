@@ -1,16 +1,16 @@
 // What `mesh top` shows: methods, busy actors and peers, as three tables.
 
 import { withNames } from '../../mesh/peer-names.ts'
-import type { BusyActor, MeasuredPeer, MethodFigures, PeerFigures } from '../../node/api/figures.ts'
+import type { BusyActor, MeasuredPeer, MethodMetrics, PeerMetrics } from '../../node/api/metrics.ts'
 import { errorsOf, measuredPeers, methodsOf, quantileMs } from '../../node/ops/observe/summary.ts'
 import { type Column, count, duration, megabytes, table, wrap } from './output.ts'
 import type { NameOf } from './peers.ts'
 
-/** The figures at one moment. */
+/** The metrics at one moment. */
 export interface Sample {
   /** Monotonic milliseconds. */
   readonly at: number
-  readonly peers: readonly PeerFigures[]
+  readonly peers: readonly PeerMetrics[]
 }
 
 export const ORDERS = ['time', 'p99', 'errors', 'rate'] as const
@@ -28,7 +28,7 @@ const MOST_ROWS = 10
 const MOST_ERRORS = 3
 const NAME_WIDTH = 36
 
-interface Method extends MethodFigures {
+interface Method extends MethodMetrics {
   readonly failed: number
   /** Runs per second since the sample before. */
   readonly rate: number
@@ -152,15 +152,15 @@ function runs({ running, isStarting, saving }: BusyActor): string {
   if (running !== undefined)
     return clipped(running.awaits === undefined ? running.method : `${running.method} → ${running.awaits}`)
   if (isStarting === true) return '(is being loaded)'
-  return saving > 0 ? `(${count(saving, 'change')} on the way to keepers)` : ''
+  return saving > 0 ? `(${count(saving, 'change')} on the way to replicas)` : ''
 }
 
 const ofMeasured =
   (value: (peer: MeasuredPeer) => string) =>
-  (peer: PeerFigures): string =>
+  (peer: PeerMetrics): string =>
     peer.missing === undefined ? value(peer) : ''
 
-const peerColumns = (nameOf: NameOf): readonly Column<PeerFigures>[] => [
+const peerColumns = (nameOf: NameOf): readonly Column<PeerMetrics>[] => [
   { title: 'peer', value: ({ peer }) => nameOf(peer.peerId) },
   { title: 'cores', value: ofMeasured(({ processor }) => processor.toFixed(2)), align: 'right' },
   { title: 'late by', value: ofMeasured(({ eventLoop }) => time(eventLoop.p99Ms)), align: 'right' },

@@ -1,5 +1,5 @@
 // Forgets peers that are gone for good, as when an autoscaler has ended their machines. The head takes the two steps of
-// a planned stop for them, but the second only once others have replaced all their copies. So a keeper is never
+// a planned stop for them, but the second only once others have replaced all their copies. So a replica is never
 // forgotten. One that returns after all is admitted like any peer that has left.
 
 import type { BootId } from '../ids.ts'

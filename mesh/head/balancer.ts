@@ -1,11 +1,10 @@
 // Moves shards to peers that fit better, a few at a time. This is the head's least urgent work. rebalance.ts chooses
 // the shards; this file decides when they move.
 //
-// B4 Nothing moves while a lost boot has to be recovered: its shards come first, and their new homes change the
-//    balance.
-// B5 No caller waits for the sake of a better fit. The head only suggests a move, and the host carries it out when no
-//    long call is running in the shard. Only shards that must follow the head are moved at
-//    once.
+// - [recover-before-balancing] Nothing moves while a lost boot has to be recovered: its shards come first, and their
+//   new owners change the balance.
+// - [moves-are-suggestions] No caller waits for the sake of a better fit. The head only suggests a move, and the host
+//   carries it out when no long call is running in the shard. Only shards that must follow the head are moved at once.
 
 import { type ActorKey, type BootId, peerOfBoot } from '../ids.ts'
 import type { Parts } from '../parts.ts'
@@ -13,7 +12,7 @@ import type { Places } from '../placement/hosts.ts'
 import { chooseMoves } from '../placement/rebalance.ts'
 import type { MoveCommand, RegistryState, ShardEntry } from '../registry/types.ts'
 import type { Head } from './head.ts'
-import { hostedShardOf } from './home-plan.ts'
+import { hostedShardOf } from './owner-plan.ts'
 
 export interface BalancerParts extends Parts {
   readonly head: Head
@@ -32,7 +31,7 @@ interface Suggestion {
 const isBound = ({ options }: ShardEntry): boolean => options.placement?.peer !== undefined
 
 /** Its type requires it to live on the head. */
-export const hasToFollow = ({ placement }: ShardEntry['options']): boolean => placement?.home === 'head'
+export const hasToFollow = ({ placement }: ShardEntry['options']): boolean => placement?.owner === 'head'
 
 export class Balancer {
   readonly #parts: BalancerParts
@@ -48,20 +47,20 @@ export class Balancer {
     const { env, head, plan } = this.#parts
     const { rebalanceMoves, rebalanceEveryMs } = env.settings
     if (env.now - Math.max(this.#lookedAt, head.startedAt) < rebalanceEveryMs) return []
-    if ([...state.boots.values()].some((boot) => this.#isToRecover(boot.boot, state))) return [] // B4
+    if ([...state.boots.values()].some((boot) => this.#isToRecover(boot.boot, state))) return [] // [recover-before-balancing]
     this.#lookedAt = env.now
     const moving = state.shards.unusual().filter(({ status }) => status.kind === 'moving').length
     // Shards that must follow the head do so in any case, one by one.
-    const { places } = plan.homes(state)
+    const { places } = plan.owners(state)
     const most = Math.max(1, rebalanceMoves) - moving - this.#countSuggested(state, places)
     if (most <= 0) return []
     const shards = [...state.shards.values()].flatMap((entry) =>
       (rebalanceMoves > 0 || hasToFollow(entry.options)) &&
-      entry.home !== null &&
+      entry.owner !== null &&
       entry.status.kind === 'running' &&
       !isBound(entry) &&
       !this.#suggested.has(entry.key)
-        ? { shard: hostedShardOf(entry), home: entry.home }
+        ? { shard: hostedShardOf(entry), owner: entry.owner }
         : [],
     )
     const moves = chooseMoves({
@@ -84,10 +83,10 @@ export class Balancer {
     let count = 0
     for (const [shard, { epoch, to, at }] of this.#suggested) {
       const entry = state.shards.get(shard)
-      const isOpen = entry?.epoch === epoch && entry.status.kind === 'running' && entry.home !== null
+      const isOpen = entry?.epoch === epoch && entry.status.kind === 'running' && entry.owner !== null
       if (!isOpen || now - at >= SUGGEST_AGAIN_MS) this.#suggested.delete(shard)
       else if (now - at < settings.headTimeoutMs) {
-        places.send(hostedShardOf(entry), entry.home, to)
+        places.send(hostedShardOf(entry), entry.owner, to)
         count++
       }
     }

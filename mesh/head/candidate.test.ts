@@ -8,8 +8,8 @@ import { emptyRegistry } from '../registry/state.ts'
 import { Bench, boot, peer, pointerOf, store } from '../test-support/role.ts'
 import { Candidate } from './candidate.ts'
 
-const KEEPERS = ['a', 'b', 'c', 'd', 'e']
-const pointer = pointerOf('a', KEEPERS)
+const REPLICAS = ['a', 'b', 'c', 'd', 'e']
+const pointer = pointerOf('a', REPLICAS)
 
 /** A candidate on a peer that keeps nothing, if it is not named: every answer comes from the test. */
 class Campaign {
@@ -22,7 +22,7 @@ class Campaign {
   readonly #candidate: Candidate
 
   constructor(nonce = '1', self = 'z') {
-    this.bench = new Bench(self, KEEPERS, nonce)
+    this.bench = new Bench(self, REPLICAS, nonce)
     const { env } = this.bench
     // A copy of the log's snapshot is at hand, as on any peer that once kept it.
     const blocks = snapshotBlocks(emptyRegistry(pointer.meshId), env.codec)
@@ -33,13 +33,13 @@ class Campaign {
     this.#candidate = new Candidate(env, new PointerStore(env, pointer, () => {}), follower, {
       isGone: (id) => this.gone.includes(id),
       isWellLinked: () => this.isWellLinked,
-      chooseKeepers: () => [{ peer: peer('e'), store: store('e') }],
+      chooseReplicas: () => [{ peer: peer('e'), store: store('e') }],
       holds: (_log, _term, then) => then(),
       chosen: ({ key }) => this.chosen.push(key),
     })
   }
 
-  /** A keeper says that another candidate has its promise. */
+  /** A replica says that another candidate has its promise. */
   rivalled(by: string, n: number): void {
     this.#candidate.rivalled({ n, boot: boot(by) })
   }
@@ -66,7 +66,7 @@ class Campaign {
     this.#candidate.handle(peer(from), { kind: 'sealed', ...answer, ...rest })
     this.bench.settle(({ kind }) => this.own.push(kind))
   }
-  /** The keeper that was asked for blocks cannot read them. */
+  /** The replica that was asked for blocks cannot read them. */
   fetchedNothing(from: string, { n }: Ballot): void {
     this.#candidate.handle(peer(from), { kind: 'fetched', log: pointer.key, from: 1, id: n, proofs: [] })
   }
@@ -78,7 +78,7 @@ class Campaign {
     this.#candidate.handle(peer(from), { kind: 'accepted', log: pointer.key, store: store(from), ballot })
     this.bench.settle()
   }
-  /** The keeper of the next term says that it holds so much of this log. */
+  /** The replica of the next term says that it holds so much of this log. */
   acknowledged(log: string, length: number): void {
     this.#candidate.handle(peer('e'), {
       kind: 'ack',
@@ -115,7 +115,7 @@ class Campaign {
 
 const successor = (key: string): Successor => ({ ...pointer, term: 4, key: logKey(key) })
 
-describe('C2: what was accepted is adopted', () => {
+describe('[adopt-highest-accepted]: what was accepted is adopted', () => {
   const low = { ballot: { n: 1, boot: boot('b') }, successor: successor('low') }
   const high = { ballot: { n: 2, boot: boot('c') }, successor: successor('high') }
   for (const order of [
@@ -132,7 +132,7 @@ describe('C2: what was accepted is adopted', () => {
     })
 })
 
-test('C8 an attempt ends at once if the longest copy turns out to be damaged', () => {
+test('[longest-copy-needs-proof] an attempt ends at once if the longest copy turns out to be damaged', () => {
   const campaign = new Campaign()
   const ballot = campaign.begin()
   for (const from of ['a', 'b', 'c']) campaign.sealed(from, ballot, from === 'b' ? 9 : 3)
@@ -163,7 +163,7 @@ test('shortestLog: the next term begins from the longest of the copies that were
   ]) {
     const campaign = new Campaign()
     const ballot = campaign.begin()
-    for (const [i, length] of lengths.entries()) campaign.sealed(KEEPERS[i]!, ballot, length)
+    for (const [i, length] of lengths.entries()) campaign.sealed(REPLICAS[i]!, ballot, length)
     expect(campaign.bench.take('fetch')[0]?.upTo).toBe(5)
   }
 })
@@ -182,7 +182,7 @@ test('minorityAccept: a successor is chosen once a majority accepted it under th
   expect(campaign.chosen).toEqual(['x'])
 })
 
-test('guarantees R7 unknownVotesForATerm: a keeper that knows nothing of the log is no vote', () => {
+test('[lost-data-never-votes] unknownVotesForATerm: a replica that knows nothing of the log is no vote', () => {
   const campaign = new Campaign()
   const ballot = campaign.begin()
   campaign.sealed('a', ballot, 2)
@@ -191,18 +191,18 @@ test('guarantees R7 unknownVotesForATerm: a keeper that knows nothing of the log
   expect(campaign.isReading).toBe(false)
 })
 
-test('C1 ballotReuse: an attempt that was given up is followed by one with a higher ballot', () => {
+test('[one-successor-per-ballot] ballotReuse: an attempt that was given up is followed by one with a higher ballot', () => {
   const campaign = new Campaign()
   const first = campaign.begin()
   campaign.wait()
   expect(campaign.begin().n).toBeGreaterThan(first.n)
 })
 
-test('C4 ballotOfThePeer: the next process of a peer has ballots of its own', () => {
+test('[new-boot-new-ballot] ballotOfThePeer: the next process of a peer has ballots of its own', () => {
   expect(new Campaign('1').begin()).not.toEqual(new Campaign('2').begin())
 })
 
-test('C3 identifyByTerm: a keeper’s word for the log of an earlier attempt is none for this one', () => {
+test('[snapshot-before-proposal] identifyByTerm: a replica’s word for the log of an earlier attempt is none for this one', () => {
   const campaign = new Campaign()
   const attempt = () => {
     const ballot = campaign.begin()
@@ -230,7 +230,7 @@ describe('another candidate gets the time to finish', () => {
     expect(waited).toBeLessThanOrEqual(2 * campaign.bench.env.settings.stepTimeoutMs)
   })
 
-  test('rivals Q1 not after it has fallen silent', () => {
+  test('[highest-ballot-goes-first] not after it has fallen silent', () => {
     const campaign = new Campaign()
     campaign.rivalled('b', 2)
     campaign.bench.env.now += campaign.bench.env.settings.headTimeoutMs
@@ -246,7 +246,7 @@ describe('another candidate gets the time to finish', () => {
   })
 })
 
-test('C5 sealOwnFirst: it seals its own copy once that decides, so who is cut off and does not know it seals none', () => {
+test('[seal-own-copy-last] sealOwnFirst: it seals its own copy once that decides, so who is cut off and does not know it seals none', () => {
   const campaign = new Campaign('1', 'e')
   const ballot = campaign.begin()
   campaign.sealed('b', ballot, 2)
@@ -255,14 +255,14 @@ test('C5 sealOwnFirst: it seals its own copy once that decides, so who is cut of
   expect(campaign.own).toEqual(['seal'])
 })
 
-test('C6 a candidate with bad links tries in the end, if nobody else has taken over', () => {
+test('[no-seal-over-bad-links] a candidate with bad links tries in the end, if nobody else has taken over', () => {
   const campaign = new Campaign()
   campaign.isWellLinked = false
   campaign.wait()
   expect(campaign.tries).toBe(true)
 })
 
-test('C6 sealForNothing: a candidate without links to other keepers seals nothing, so others can take over', () => {
+test('[no-seal-over-bad-links] sealForNothing: a candidate without links to other replicas seals nothing, so others can take over', () => {
   const campaign = new Campaign()
   campaign.isWellLinked = false
   expect(campaign.tries).toBe(false)
@@ -270,16 +270,16 @@ test('C6 sealForNothing: a candidate without links to other keepers seals nothin
   expect(campaign.tries).toBe(true)
 })
 
-describe('C7: a slow step', () => {
-  test('keepers that are there are waited for, and everybody hears of it', () => {
+describe('[slow-step-continues]: a slow step', () => {
+  test('replicas that are there are waited for, and everybody hears of it', () => {
     const campaign = new Campaign()
     const ballot = campaign.begin()
     expect(campaign.lasts(10_000)).toBe(true)
-    expect(campaign.bench.take('campaigning')).toMatchObject(KEEPERS.map(() => ({ ballot })))
+    expect(campaign.bench.take('campaigning')).toMatchObject(REPLICAS.map(() => ({ ballot })))
     expect(campaign.lasts(30_000)).toBe(false)
   })
 
-  test('not if most keepers are gone or refuse', () => {
+  test('not if most replicas are gone or refuse', () => {
     const campaign = new Campaign()
     campaign.begin()
     campaign.gone.push(peer('a'), peer('b'))
@@ -290,7 +290,7 @@ describe('C7: a slow step', () => {
   })
 })
 
-test('next-log C3: a successor is proposed only when its keepers have its snapshot', () => {
+test('[snapshot-before-proposal]: a successor is proposed only when its replicas have its snapshot', () => {
   const campaign = new Campaign()
   const ballot = campaign.begin()
   const { length } = campaign.bench.blocks.get(pointer.key)!

@@ -1,30 +1,36 @@
-// Taking over the registry: the keepers K(t) of the present log choose its one successor with single-decree Paxos
+// Taking over the registry: the replicas K(t) of the present log choose its one successor with single-decree Paxos
 // (docs/internals/protocol/registry.md). The states follow each other:
 //
 //     idle → sealing → reading → writing → accepting → idle        (a nack or a time-out leads back to idle)
 //                  └────────── adopting ──────┘
 //
-// C1 (guarantees R3) one successor per ballot: a ballot that reached `accepting` is never used with another successor.
-// C2 if a majority's answers contain an accepted successor, the candidate adopts the one with the highest ballot.
-// C3 (protocol I5) the snapshot is on a majority of the listed keepers before the successor is proposed.
-// C4 a candidate is one boot: a new boot starts with a new ballot, above everything it has seen.
-// C5 the candidate seals its own copy last, when that vote decides. So a peer that is partitioned without knowing it seals
-//    nothing, and is still a usable replica when it returns.
-// C6 a peer with bad links to most keepers seals nothing: it would stop the head, and hold up the candidates that can
-//    succeed. It tries only when nobody else has succeeded for a while.
-// C7 a slow step goes on while the peers that it waits for are there and cannot be replaced. A new attempt would only
-//    give their disks the same work again. Meanwhile the candidate tells everybody that it is at work (rivals Q1).
-// C8 (guarantees R7) it continues the longest copy only if no longer one can have been committed. A damaged copy is no
-//    witness for that, so the candidate then waits for more answers, or for the repair of that copy.
+// - [one-successor-per-ballot] One successor per ballot: a ballot that reached `accepting` is never used with another
+//   successor. Otherwise two halves of the replicas accept two logs under one ballot. Part of [one-successor].
+// - [adopt-highest-accepted] If a majority's answers contain an accepted successor, the candidate adopts the one with
+//   the highest ballot. Otherwise it replaces a log that may be chosen already.
+// - [new-boot-new-ballot] A candidate is one boot: a new boot starts with a new ballot, above everything it has seen.
+//   Otherwise a restarted peer uses an old ballot again, for something else.
+// - [seal-own-copy-last] The candidate seals its own copy last, when that vote decides. So a peer that is partitioned
+//   without knowing it seals nothing, and is still a usable replica when it returns.
+// - [no-seal-over-bad-links] A peer with bad links to most replicas seals nothing: it would stop the head, and hold up
+//   the candidates that can succeed. It tries only when nobody else has succeeded for a while.
+// - [slow-step-continues] A slow step goes on while the peers that it waits for are there and cannot be replaced. A new
+//   attempt would only give their disks the same work again. Meanwhile the candidate tells everybody that it is at work
+//   [highest-ballot-goes-first].
+// - [longest-copy-needs-proof] It continues the longest copy only if no longer one can have been committed. A damaged
+//   copy is no witness for that, so the candidate then waits for more answers, or for the repair of that copy. Part of
+//   [lost-data-never-votes].
+// - [one-successor] A registry log has one successor. The first three rules are those of a Paxos proposer, and ensure
+//   that.
 
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId, StoreId } from '../ids.ts'
 import { lineageAfter } from '../lineage.ts'
-import type { Ballot, ChosenLog, Keeper, Pointer, Successor } from '../log-types.ts'
+import type { Ballot, ChosenLog, Pointer, Replica, Successor } from '../log-types.ts'
 import { compareBallots } from '../logs/ballot.ts'
 import { LogReading } from '../logs/log-reading.ts'
 import type { Force, LogMessage, SealedMessage } from '../messages.ts'
-import { areSameKeepers } from '../placement/candidates.ts'
+import { areSameReplicas } from '../placement/candidates.ts'
 import type { PointerStore } from '../pointer.ts'
 import { coversAcknowledged, decides, majority } from '../quorum.ts'
 import { isExpelled } from '../registry/access.ts'
@@ -57,7 +63,7 @@ type State =
       readonly kind: 'writing'
       readonly ballot: Ballot
       readonly next: NextLog
-      readonly keepers: readonly Keeper[]
+      readonly replicas: readonly Replica[]
       readonly table: RegistryTable
     }
   | {
@@ -67,15 +73,15 @@ type State =
       readonly answers: Map<StoreId, Accepted>
     }
 
-export interface CandidateOwner {
-  /** Chooses keepers for the next term without those in `avoid` if possible. */
-  chooseKeepers(table: RegistryTable, avoid: ReadonlySet<StoreId>): readonly Keeper[]
+export interface CandidateDelegate {
+  /** Chooses replicas for the next term without those in `avoid` if possible. */
+  chooseReplicas(table: RegistryTable, avoid: ReadonlySet<StoreId>): readonly Replica[]
   /** It has good links to a majority of those. */
   isWellLinked(state: RegistryState): boolean
   /** The link to it is down. Only waiting depends on this, never safety. */
   isGone(peer: PeerId): boolean
   /**
-   * Blocks of that registry log are about to come into this store, whether it is a keeper or not. Calls `then` once
+   * Blocks of that registry log are about to come into this store, whether it is a replica or not. Calls `then` once
    * that is on disk.
    */
   holds(log: LogKey, term: number, then: () => void): void
@@ -85,14 +91,14 @@ export interface CandidateOwner {
 
 /** Under heavy overload, a step gets up to eight times its time-out. */
 const MAX_DOUBLINGS = 3
-/** After so many time-outs of the head, the peers with good links have had their turn (C6). */
+/** After so many time-outs of the head, the peers with good links have had their turn [no-seal-over-bad-links]. */
 const OVERDUE_TIMEOUTS = 3
 
 export class Candidate {
   readonly #env: Env
   readonly #pointers: PointerStore
   readonly #follower: Follower
-  readonly #owner: CandidateOwner
+  readonly #delegate: CandidateDelegate
   #state: State = { kind: 'idle' }
   #startedAt = 0
   #askedAt = 0
@@ -101,7 +107,7 @@ export class Candidate {
   #announcedAt = 0
   #cutOffAt = Number.NEGATIVE_INFINITY
   readonly #rivals: Rivals
-  /** Keepers that have answered this attempt without a vote. */
+  /** Replicas that have answered this attempt without a vote. */
   readonly #refusing = new Set<StoreId>()
   /** Failed attempts in a row: the time-outs were too short for this machine, or there were too many rivals. */
   #failures = 0
@@ -109,11 +115,11 @@ export class Candidate {
   readonly #written = new Map<LogKey, number>()
   readonly #slow = new Set<StoreId>()
 
-  constructor(env: Env, pointers: PointerStore, follower: Follower, owner: CandidateOwner) {
+  constructor(env: Env, pointers: PointerStore, follower: Follower, delegate: CandidateDelegate) {
     this.#env = env
     this.#pointers = pointers
     this.#follower = follower
-    this.#owner = owner
+    this.#delegate = delegate
     this.#rivals = new Rivals(env)
   }
 
@@ -132,8 +138,8 @@ export class Candidate {
     if (this.#pointers.isMoving) return
     if (!pointer || this.active || this.#env.now < this.#waitUntil || this.#isRivalled()) return
     // A seal stops the head for good, so this peer seals nothing unless it can reach a majority.
-    const reached = pointer.keepers.filter(({ peer }) => this.#env.reaches(peer)).length
-    if (reached < majority(pointer.keepers.length)) {
+    const reached = pointer.replicas.filter(({ peer }) => this.#env.reaches(peer)).length
+    if (reached < majority(pointer.replicas.length)) {
       this.#cutOffAt = this.#env.now
       return
     }
@@ -141,7 +147,7 @@ export class Candidate {
     if (force === 'none' && this.#env.now - this.#cutOffAt < this.#env.settings.heartbeatMs) return
     const { state, progressAt } = this.#follower
     const isOverdue = this.#env.now - progressAt >= OVERDUE_TIMEOUTS * this.#env.settings.headTimeoutMs
-    if (state && !isOverdue && !this.#owner.isWellLinked(state)) return // C6
+    if (state && !isOverdue && !this.#delegate.isWellLinked(state)) return // [no-seal-over-bad-links]
     const ballot = { n: ++this.#highest, boot: this.#env.boot }
     this.#refusing.clear()
     this.#announcedAt = this.#env.now
@@ -161,7 +167,7 @@ export class Candidate {
   }
 
   #isThere(peer: PeerId): boolean {
-    return this.#env.reaches(peer) && !this.#owner.isGone(peer)
+    return this.#env.reaches(peer) && !this.#delegate.isGone(peer)
   }
 
   /** A step that was too slow for its time-out would be too slow again, so the time doubles. */
@@ -192,7 +198,7 @@ export class Candidate {
       case 'busy':
       case 'unknown':
         this.#refusing.add(message.store)
-        // A keeper that was away when the term began votes once it has the pointer (promises K9).
+        // A replica that was away when the term began votes once it has the pointer [no-vote-on-forgotten-log].
         if (message.kind === 'unknown' && this.active) this.#pointers.sendTo(from)
         return
       case 'fetched':
@@ -217,21 +223,24 @@ export class Candidate {
     if (now - this.#askedAt >= settings.resendMs) this.#ask()
   }
 
-  /** C7 */
+  /** [slow-step-continues] */
   #isWorthWaiting(state: State): boolean {
     const { now, settings } = this.#env
     if (now - this.#startedAt >= SLOWEST_STEP * settings.stepTimeoutMs || !this.#hasMajority()) return false
     if (state.kind === 'reading') return this.#isThere(state.holder)
     if (state.kind !== 'writing' || !state.next.hasStragglers) return true
-    const others = this.#owner.chooseKeepers(state.table, new Set([...this.#slow, ...state.next.missing()]))
-    return areSameKeepers(others, state.keepers)
+    const others = this.#delegate.chooseReplicas(
+      state.table,
+      new Set([...this.#slow, ...state.next.missing()]),
+    )
+    return areSameReplicas(others, state.replicas)
   }
 
-  /** Enough keepers are there that may vote for this attempt. */
+  /** Enough replicas are there that may vote for this attempt. */
   #hasMajority(): boolean {
-    const keepers = this.#pointers.current?.keepers ?? []
-    const willing = keepers.filter(({ peer, store }) => this.#isThere(peer) && !this.#refusing.has(store))
-    return willing.length >= majority(keepers.length)
+    const replicas = this.#pointers.current?.replicas ?? []
+    const willing = replicas.filter(({ peer, store }) => this.#isThere(peer) && !this.#refusing.has(store))
+    return willing.length >= majority(replicas.length)
   }
 
   #announce(ballot: Ballot): void {
@@ -261,11 +270,11 @@ export class Candidate {
     const state = this.#state
     const log = pointer.key
     if (state.kind === 'sealing') {
-      for (const keeper of pointer.keepers) this.#askToSeal(keeper, state, pointer)
+      for (const replica of pointer.replicas) this.#askToSeal(replica, state, pointer)
     } else if (state.kind === 'reading') {
       state.reading.ask()
     } else if (state.kind === 'accepting') {
-      for (const { peer, store } of pointer.keepers)
+      for (const { peer, store } of pointer.replicas)
         if (!state.answers.has(store))
           this.#env.send(peer, {
             kind: 'accept',
@@ -277,11 +286,11 @@ export class Candidate {
     }
   }
 
-  #askToSeal({ peer, store }: Keeper, { answers, ballot, force }: Sealing, pointer: Pointer): void {
+  #askToSeal({ peer, store }: Replica, { answers, ballot, force }: Sealing, pointer: Pointer): void {
     const { key: log, term: order } = pointer
-    const isDeciding = decides([...answers.values(), {}], pointer.keepers.length)
-    const isFinal = answers.has(store) && answers.get(store)?.owed === undefined // C8
-    if (isFinal || (peer === this.#env.self && !isDeciding)) return // C5
+    const isDeciding = decides([...answers.values(), {}], pointer.replicas.length)
+    const isFinal = answers.has(store) && answers.get(store)?.owed === undefined // [longest-copy-needs-proof]
+    if (isFinal || (peer === this.#env.self && !isDeciding)) return // [seal-own-copy-last]
     this.#env.send(peer, { kind: 'seal', log, store, order, ballot, registry: true, force })
   }
 
@@ -289,20 +298,20 @@ export class Candidate {
     const state = this.#state
     const pointer = this.#pointers.current
     if (state.kind !== 'sealing' || !pointer || compareBallots(message.ballot, state.ballot) !== 0) return
-    if (!this.#isKeeper(pointer, from, message.store)) return
+    if (!this.#isReplica(pointer, from, message.store)) return
     this.#refusing.delete(message.store)
     state.answers.set(message.store, message)
     const answers = [...state.answers.values()]
-    const own = pointer.keepers.find(({ peer }) => peer === this.#env.self)
+    const own = pointer.replicas.find(({ peer }) => peer === this.#env.self)
     if (own && !state.answers.has(own.store)) this.#askToSeal(own, state, pointer)
-    if (!decides(answers, pointer.keepers.length)) return
+    if (!decides(answers, pointer.replicas.length)) return
     const accepted = answers
       .flatMap((answer) => (answer.accepted ? [answer.accepted] : []))
       .sort((a, b) => compareBallots(b.ballot, a.ballot))[0]
     if (accepted) return this.#propose(state.ballot, accepted.successor)
-    if (!coversAcknowledged(answers, pointer.keepers.length)) return // C8
+    if (!coversAcknowledged(answers, pointer.replicas.length)) return // [longest-copy-needs-proof]
     const best = answers.reduce((longest, answer) => (answer.length > longest.length ? answer : longest))
-    const holder = pointer.keepers.find((keeper) => keeper.store === best.store)?.peer ?? from
+    const holder = pointer.replicas.find((replica) => replica.store === best.store)?.peer ?? from
     const { ballot } = state
     const reading = new LogReading(this.#env, {
       log: pointer.key,
@@ -319,19 +328,22 @@ export class Candidate {
     this.#become({ kind: 'reading', ballot, reading, holder })
   }
 
-  /** Writes the table as the first record of a new log, and waits until most keepers of the next term have it (C3). */
+  /**
+   * Writes the table as the first record of a new log, and waits until most replicas of the next term have it
+   * [snapshot-before-proposal].
+   */
   #write(ballot: Ballot, best: SealedMessage, pointer: Pointer, table: RegistryTable | undefined): void {
-    const keepers = table ? this.#owner.chooseKeepers(table, this.#slow) : []
-    if (!table || keepers.length === 0) return this.#backOff()
-    // Those who know of the expulsion would refuse the term (apart A2).
+    const replicas = table ? this.#delegate.chooseReplicas(table, this.#slow) : []
+    if (!table || replicas.length === 0) return this.#backOff()
+    // Those who know of the expulsion would refuse the term [no-expelled-history].
     if (isExpelled(table, this.#env.self)) return this.#backOff()
     const next = new NextLog(this.#env, {
       table,
       term: pointer.term + 1,
-      keepers,
+      replicas,
       parent: { key: pointer.key, length: best.length, hash: best.hash },
       lineage: lineageAfter(pointer, best.length),
-      holds: (log, term, then) => this.#owner.holds(log, term, then),
+      holds: (log, term, then) => this.#delegate.holds(log, term, then),
       ready: (successor, length) => {
         this.#written.set(successor.key, length)
         this.#propose(ballot, successor)
@@ -341,7 +353,7 @@ export class Candidate {
         this.#backOff()
       },
     })
-    this.#become({ kind: 'writing', ballot, next, keepers, table })
+    this.#become({ kind: 'writing', ballot, next, replicas, table })
   }
 
   #propose(ballot: Ballot, successor: Successor): void {
@@ -353,13 +365,13 @@ export class Candidate {
     const state = this.#state
     const pointer = this.#pointers.current
     if (state.kind !== 'accepting' || !pointer || compareBallots(message.ballot, state.ballot) !== 0) return
-    if (!pointer.keepers.some((keeper) => keeper.store === message.store)) return
+    if (!pointer.replicas.some((replica) => replica.store === message.store)) return
     state.answers.set(message.store, message)
-    if (!decides([...state.answers.values()], pointer.keepers.length)) return
+    if (!decides([...state.answers.values()], pointer.replicas.length)) return
     const { successor } = state
     this.reset()
     const { meshId, rescues } = pointer
-    this.#owner.chosen({ ...successor, meshId, rescues }, this.#written.get(successor.key))
+    this.#delegate.chosen({ ...successor, meshId, rescues }, this.#written.get(successor.key))
   }
 
   #nack(message: LogMessage & { kind: 'nack' }): void {
@@ -383,7 +395,7 @@ export class Candidate {
     this.#state = { kind: 'idle' }
   }
 
-  #isKeeper(pointer: Pointer, peer: PeerId, store: StoreId): boolean {
-    return pointer.keepers.some((keeper) => keeper.store === store && keeper.peer === peer)
+  #isReplica(pointer: Pointer, peer: PeerId, store: StoreId): boolean {
+    return pointer.replicas.some((replica) => replica.store === store && replica.peer === peer)
   }
 }

@@ -7,16 +7,16 @@ import { CutOffHosts } from './cut-off.ts'
 /** Whether the head recovers a host that has lacked links to some of its replicas `a` and `b` for `ms`. */
 function isRecovered(unreached: string[], verdicts: Record<string, Partial<Verdict>>, ms = 1000): boolean {
   const boot = bootId(peerId('host'), '1')
-  const keepers = [{ peer: 'host', unreached }, { peer: 'a' }, { peer: 'b' }]
+  const replicas = [{ peer: 'host', unreached }, { peer: 'a' }, { peer: 'b' }]
   const env = { now: 0 }
   const membership = {
-    reach: () => new Reach(keepers as never),
+    reach: () => new Reach(replicas as never),
     verdict: (peer: string) => ({ peer: 'good', link: 'good', isStable: true, ...verdicts[peer] }),
   }
-  const plan = { homes: () => ({ betterFor: () => 'a' }) }
+  const plan = { owners: () => ({ betterFor: () => 'a' }) }
   const state = {
-    journals: new Map([['journal', { boot, keepers, status: { kind: 'open' } }]]),
-    shards: new Map([['Counter/x', { home: boot }]]),
+    journals: new Map([['journal', { boot, replicas, status: { kind: 'open' } }]]),
+    shards: new Map([['Counter/x', { owner: boot }]]),
   }
   const hosts = new CutOffHosts({ env, membership, plan } as never)
   hosts.has(state as never, boot)
@@ -24,7 +24,7 @@ function isRecovered(unreached: string[], verdicts: Record<string, Partial<Verdi
   return hosts.has(state as never, boot)
 }
 
-test('a host without links to its suspect keepers is cut off only if they answer the head', () => {
+test('a host without links to its suspect replicas is cut off only if they answer the head', () => {
   const answering = { isStable: false }
   const silent = { isStable: false, link: 'degraded' } as const
   expect(isRecovered(['a', 'b'], { a: answering, b: answering })).toBe(true)

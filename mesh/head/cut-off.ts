@@ -32,27 +32,27 @@ export class CutOffHosts {
     const since = this.#since.get(boot) ?? env.now
     this.#since.set(boot, since)
     if (env.now - since < PATIENCE_MS) return false
-    const homes = plan.homes(state)
+    const owners = plan.owners(state)
     return [...state.shards.values()].some(
-      (shard) => shard.home === boot && homes.betterFor(shard) !== undefined,
+      (shard) => shard.owner === boot && owners.betterFor(shard) !== undefined,
     )
   }
 
   /** The host cannot write this journal, and the head could seal it. */
-  #lacksQuorum(host: PeerId, { keepers, status }: JournalEntry): boolean {
+  #lacksQuorum(host: PeerId, { replicas, status }: JournalEntry): boolean {
     const { membership } = this.#parts
     const reach = membership.reach()
     if (status.kind !== 'open' || !reach.isAnybodyApart) return false
-    const needed = majority(keepers.length)
-    const replicas = keepers.map(({ peer: id }) => ({ id, ...membership.verdict(id) }))
+    const needed = majority(replicas.length)
+    const verdicts = replicas.map(({ peer: id }) => ({ id, ...membership.verdict(id) }))
     // A partitioned host suspects its replicas, so those that answer the head count although they are not stable.
-    const up = replicas.filter(({ isStable, link }) => isStable || link === 'good')
+    const up = verdicts.filter(({ isStable, link }) => isStable || link === 'good')
     const direct = up.filter(({ link }) => link !== 'down')
     // A degraded host normally hands its shards over. If probes over its last links fail too, that may never finish.
     const owner = membership.verdict(host)
     if (owner.peer === 'degraded' && owner.link === 'down' && !owner.isStable && direct.length >= needed)
       return true
-    const lost = replicas.filter(({ id, peer }) => peer === 'down' || reach.areApart(host, id))
-    return replicas.length - lost.length < needed && up.length >= needed && direct.length > 0
+    const lost = verdicts.filter(({ id, peer }) => peer === 'down' || reach.areApart(host, id))
+    return verdicts.length - lost.length < needed && up.length >= needed && direct.length > 0
   }
 }

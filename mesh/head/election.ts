@@ -1,5 +1,5 @@
 // When this peer tries to become head: the present one is gone or makes no progress, and peers try in the order of their IDs
-// (docs/internals/protocol/registry.md). This is only an opinion. The keepers decide what a candidate may do.
+// (docs/internals/protocol/registry.md). This is only an opinion. The replicas decide what a candidate may do.
 
 import { type BootId, compareIds, peerOfBoot } from '../ids.ts'
 import type { PeerDescription } from '../membership/types.ts'

@@ -7,11 +7,11 @@ import { emptyRegistry } from '../registry/state.ts'
 import { Bench, boot, peer, pointerOf } from '../test-support/role.ts'
 import { Head } from './head.ts'
 
-test('H1 answerBeforeEstablished: nothing is answered out of the table of the term before', () => {
+test('[head-acts-after-commit] answerBeforeEstablished: nothing is answered out of the table of the term before', () => {
   const bench = new Bench('z', ['a', 'b', 'c'])
   const follower = new Follower(bench.env)
   const before = pointerOf('a', ['a', 'b', 'c'])
-  const issued = { boot: boot('a'), n: 1, floor: 1, command: { kind: 'noop' } } as const
+  const issued = { boot: boot('a'), n: 1, lowWaterMark: 1, command: { kind: 'noop' } } as const
   const table = emptyRegistry(before.meshId)
   applyIssued(table, issued)
   const blocks = snapshotBlocks(table, bench.env.codec)

@@ -1,17 +1,21 @@
 // The head: the writer of the present registry log. It batches commands into blocks, answers them once they are
 // committed, sends the committed blocks to everybody, and keeps proving that it still has its majority.
 //
-// H1 (protocol I11) the head applies, answers and sends a command only after a majority of the keepers has acknowledged
-//    it. In a new term, a majority must also have stored the pointer first, which the first `append` carries.
-// H2 a command is accepted only from the boot that issued it: a late command of an older boot is dropped.
-// H3 the head chooses keepers and homes when it appends, never when it applies.
-// H4 an unlogged `noop` is answered once a majority of the keepers has confirmed, after its arrival, that the log is not
-//    sealed. Then no later head has committed anything that the answer would miss. It costs no disk.
+// - [head-acts-after-commit] The head applies, answers and sends a command only after a majority of the replicas has
+//   acknowledged it. In a new term, a majority must also have stored the pointer first, which the first `append`
+//   carries. Part of [apply-only-committed].
+// - [command-from-its-boot] A command is accepted only from the boot that issued it: a late command of an older boot is
+//   dropped. Otherwise a late command of a dead process is carried out.
+// - [choose-at-append] The head chooses replicas and owners when it appends, never when it applies. Otherwise peers end
+//   up with different tables.
+// - [noop-confirms-head] An unlogged `noop` is answered once a majority of the replicas has confirmed, after its
+//   arrival, that the log is not sealed. Then no later head has committed anything that the answer would miss. It costs
+//   no disk.
 
 import type { Env } from '../env.ts'
 import { type BootId, type LogKey, type PeerId, peerOfBoot } from '../ids.ts'
 import { invariant } from '../invariant.ts'
-import type { Keeper, Pointer } from '../log-types.ts'
+import type { Pointer, Replica } from '../log-types.ts'
 import { LogWriter } from '../logs/writer.ts'
 import type { LogMessage } from '../messages.ts'
 import type { Applied, Follower } from '../registry/follower.ts'
@@ -20,7 +24,7 @@ import { MAX_COMMAND_BYTES, sizeOrRefusal } from '../registry/storable.ts'
 import type { Command, IssuedCommand } from '../registry/types.ts'
 import { SLOWEST_STEP } from '../settings.ts'
 
-export interface HeadOwner {
+export interface HeadDelegate {
   /** Whether the head knows enough to decide about the command. */
   canDecide(command: Command): boolean
   /** Fills in the parts of commands that the head decides. */
@@ -50,15 +54,15 @@ interface Term {
 export class Head {
   readonly #env: Env
   readonly #follower: Follower
-  readonly #owner: HeadOwner
+  readonly #delegate: HeadDelegate
   #term: Term | undefined
   #queue: IssuedCommand[] = []
   readonly #queued = new Set<string>()
 
-  constructor(env: Env, follower: Follower, owner: HeadOwner) {
+  constructor(env: Env, follower: Follower, delegate: HeadDelegate) {
     this.#env = env
     this.#follower = follower
-    this.#owner = owner
+    this.#delegate = delegate
   }
 
   /** Writes the present registry log, established or not. */
@@ -83,11 +87,11 @@ export class Head {
   get behind(): LogWriter['behind'] {
     return this.#term?.writer.behind ?? []
   }
-  get keepers(): readonly Keeper[] {
-    return this.#term?.pointer.keepers ?? []
+  get replicas(): readonly Replica[] {
+    return this.#term?.pointer.replicas ?? []
   }
 
-  /** The successor that this peer wrote was chosen: `snapshot` blocks of it are on a majority of its keepers. */
+  /** The successor that this peer wrote was chosen: `snapshot` blocks of it are on a majority of its replicas. */
   begin(pointer: Pointer, snapshot: number): void {
     this.resign()
     const env = this.#env
@@ -97,7 +101,7 @@ export class Head {
         key: pointer.key,
         class: 'registry',
         order: pointer.term,
-        keepers: pointer.keepers,
+        replicas: pointer.replicas,
         length: snapshot,
         pointer,
       },
@@ -106,7 +110,7 @@ export class Head {
         sealed: () => {
           if (this.#term?.writer !== writer) return
           this.#term.sealed = true
-          this.#owner.sealed()
+          this.#delegate.sealed()
         },
       },
     )
@@ -152,12 +156,12 @@ export class Head {
     const term = this.#term
     if (!term || issued.boot !== boot || peerOfBoot(boot) !== from) return
     const known = this.#follower.state?.issued.get(issued.boot)?.results.get(issued.n)
-    // H1: until then the table is that of the term before, so no position in this log can be named.
+    // [head-acts-after-commit]: until then the table is that of the term before, so no position in this log can be named.
     if (known) return term.established ? this.#answer(issued, known, this.#follower.applied - 1) : undefined
     const { command } = issued
     if (command.kind === 'noop' && command.unlogged && this.established) return this.#confirm(term, issued)
     const name = `${issued.boot}#${issued.n}`
-    if (this.#queued.has(name) || !this.#owner.canDecide(issued.command)) return
+    if (this.#queued.has(name) || !this.#delegate.canDecide(issued.command)) return
     this.#queued.add(name)
     this.#queue.push(issued)
   }
@@ -170,7 +174,7 @@ export class Head {
     return false
   }
 
-  /** H4 */
+  /** [noop-confirms-head] */
   #confirm(term: Term, issued: IssuedCommand): void {
     term.writer.confirm(() => {
       if (this.#term === term) this.#answer(issued, { ok: true }, term.writer.committed - 1)
@@ -182,7 +186,7 @@ export class Head {
     if (!term || term.sealed) return
     term.writer.tick()
     const { now, settings } = this.#env
-    if (!term.established && !this.#waitsForKeepers(term)) return
+    if (!term.established && !this.#waitsForReplicas(term)) return
     if (term.confirming || now - term.heartbeatAt < settings.heartbeatMs) return
     term.heartbeatAt = now
     // One round at a time, so that none pile up while the majority is away.
@@ -197,10 +201,10 @@ export class Head {
   }
 
   /**
-   * A new term that waits for slow keepers has heartbeats, or faster peers would end it before it has begun. It has none
+   * A new term that waits for slow replicas has heartbeats, or faster peers would end it before it has begun. It has none
    * until this peer has read its snapshot: its own disk may hang.
    */
-  #waitsForKeepers({ blocks, startedAt }: Term): boolean {
+  #waitsForReplicas({ blocks, startedAt }: Term): boolean {
     const { now, settings } = this.#env
     const age = now - startedAt
     return blocks.size > 0 && age >= settings.heartbeatMs && age < SLOWEST_STEP * settings.stepTimeoutMs
@@ -216,7 +220,7 @@ export class Head {
       .splice(0, this.#env.settings.commandsPerBlock)
       .filter((each) => this.#isAllowed(each))
     if (batch.length === 0) return
-    const decided = this.#owner.decide(batch.map(({ command }) => command))
+    const decided = this.#delegate.decide(batch.map(({ command }) => command))
     const commands = this.#storable(batch, decided)
     if (commands.length === 0) return
     const block = this.#env.codec.encode({ kind: 'commands', commands })
@@ -235,7 +239,7 @@ export class Head {
       const size = sizeOrRefusal(this.#env.codec, issued)
       if (typeof size !== 'number') this.#refuse(issued, size)
       else if (size <= room) {
-        room -= size // storable Q2: the store takes no larger block
+        room -= size // [command-fits-block]: the store takes no larger block
         commands.push(issued)
       } else {
         this.#queue.unshift(...batch.slice(index))
@@ -286,7 +290,7 @@ export class Head {
       this.#queued.delete(`${issued.boot}#${issued.n}`)
       this.#answer(issued, result, term.applied - 1)
     }
-    this.#owner.applied(applied)
+    this.#delegate.applied(applied)
     this.flush()
   }
 

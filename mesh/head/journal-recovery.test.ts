@@ -5,19 +5,19 @@ import type { JournalEntry } from '../registry/types.ts'
 import { Bench, boot, peer, store } from '../test-support/role.ts'
 import { JournalRecovery } from './journal-recovery.ts'
 
-const KEEPERS = ['a', 'b', 'c']
+const REPLICAS = ['a', 'b', 'c']
 const journal: JournalEntry = {
   key: logKey('journal'),
   boot: boot('a'),
-  class: { keepers: 3 },
-  keepers: KEEPERS.map((name) => ({ peer: peer(name), store: store(name) })),
+  class: { replicas: 3 },
+  replicas: REPLICAS.map((name) => ({ peer: peer(name), store: store(name) })),
   order: 1,
   status: { kind: 'sealed', length: 5, hash: 'hash-5' },
 }
 
 /** The recovery of a journal on peer `z`. */
 function recoveryOf(entry: JournalEntry, lossAccepted: boolean) {
-  const { env } = new Bench('z', KEEPERS)
+  const { env } = new Bench('z', REPLICAS)
   const recovery = new JournalRecovery(env, entry, lossAccepted)
   return {
     answer: (from: string, rest: Pick<SealedMessage, 'length'> & Partial<SealedMessage>) =>
@@ -46,7 +46,7 @@ function recoveryOf(entry: JournalEntry, lossAccepted: boolean) {
 /** What is missing is given up. */
 const givenUp = (entry: JournalEntry) => recoveryOf(entry, true)
 
-test('V1 a journal ends at the longest seal of a majority, once two of three keepers hold that much', () => {
+test('[end-covers-acked] a journal ends at the longest seal of a majority, once two of three replicas hold that much', () => {
   const { answer, end } = recoveryOf({ ...journal, status: { kind: 'open' } }, false)
   answer('a', { length: 3 })
   expect(end()).toBeUndefined()
@@ -56,25 +56,25 @@ test('V1 a journal ends at the longest seal of a majority, once two of three kee
   expect(end()).toEqual({ length: 5, hash: 'hash-5' })
 })
 
-test('promises K4: a journal that was recovered whole is not cut where its last copy was when it was sealed', () => {
+test('[seal-reply-is-stable]: a journal that was recovered whole is not cut where its last copy was when it was sealed', () => {
   const { answer, end } = givenUp(journal)
   answer('c', { length: 3, filled: { length: 5, hash: 'hash-5' } })
   expect(end()).toEqual({ length: 5, hash: '' })
 })
 
-test('promises K4: of copies that are there the longest counts, whether it was so at its seal or was repaired since', () => {
+test('[seal-reply-is-stable]: of copies that are there the longest counts, whether it was so at its seal or was repaired since', () => {
   const { answer, end } = givenUp({ ...journal, status: { kind: 'open' } })
   answer('b', { length: 4 })
   answer('c', { length: 3, filled: { length: 6, hash: 'hash-6' } })
   expect(end()).toMatchObject({ length: 6, hash: 'hash-6' })
 })
 
-test('V4 without any copy it ends at nothing, and says that nobody answered', () => {
+test('[loss-needs-consent] without any copy it ends at nothing, and says that nobody answered', () => {
   const { end } = givenUp({ ...journal, status: { kind: 'open' } })
-  expect(end()).toEqual({ length: 0, hash: '', loss: { answered: 0, keepers: 3 } })
+  expect(end()).toEqual({ length: 0, hash: '', loss: { answered: 0, replicas: 3 } })
 })
 
-test('V4 who comes back with more before the loss is committed is heard', () => {
+test('[loss-needs-consent] who comes back with more before the loss is committed is heard', () => {
   const { answer, wait, end } = givenUp({ ...journal, status: { kind: 'open' } })
   answer('c', { length: 3 })
   wait()

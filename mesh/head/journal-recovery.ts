@@ -1,23 +1,26 @@
-// Recovers one journal of a lost boot: seals it at its keepers, and repairs it until a majority has all of it.
+// Recovers one journal of a lost boot: seals it at its replicas, and repairs it until a majority has all of it.
 //
-// V1 (guarantees R4, protocol I7) the journal's end is committed only once a majority has everything up to it, and it
-//    includes everything that was acknowledged. Half of the keepers will do if the others are missing: no record was
-//    acknowledged without one of them, and none will be.
-// V2 (guarantees R7) only `sealed` answers of the listed stores count; `unknown` never does.
-// V4 V1 is given up only if somebody accepted the loss, and only after the present keepers had time to answer. The
-//    committed end says so. If a keeper brings more before the commit, that still counts.
-// V5 (guarantees R7) a damaged copy is no witness that the blocks which it owes were never acknowledged. The recovery
-//    waits until another keeper has them, or enough sound keepers lack them.
+// - [end-covers-acked] The journal's end is committed only once a majority has everything up to it, and it includes
+//   everything that was acknowledged. Half of the replicas will do if the others are missing: no record was acknowledged
+//   without one of them, and none will be. Part of [seal-or-release].
+// - [only-sealed-replies-count] Only `sealed` answers of the listed stores count; `unknown` never does. Otherwise an
+//   empty disk ends the journal at length 0. Part of [lost-data-never-votes].
+// - [loss-needs-consent] [end-covers-acked] is given up only if somebody accepted the loss, and only after the present
+//   replicas had time to answer. The committed end says so. If a replica brings more before the commit, that still
+//   counts.
+// - [damaged-copy-proves-nothing] A damaged copy is no witness that the blocks which it owes were never acknowledged.
+//   The recovery waits until another replica has them, or enough sound replicas lack them. Part of
+//   [lost-data-never-votes].
 
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId, StoreId } from '../ids.ts'
-import type { Keeper } from '../log-types.ts'
+import type { Replica } from '../log-types.ts'
 import type { Force, LogMessage, SealedMessage } from '../messages.ts'
 import { coversAcknowledged, majority, meetsEveryMajority, owing } from '../quorum.ts'
 import type { JournalEnd, JournalEntry } from '../registry/types.ts'
 
 interface Goal extends JournalEnd {
-  /** The keeper with that length. */
+  /** The replica with that length. */
   readonly source: PeerId | undefined
   readonly since: number
 }
@@ -26,7 +29,7 @@ export class JournalRecovery {
   readonly key: LogKey
   readonly #env: Env
   readonly #order: number
-  readonly #keepers: readonly Keeper[]
+  readonly #replicas: readonly Replica[]
   /** The end of the journal, if it was closed or sealed before. */
   readonly #known: number | undefined
   readonly #lossAccepted: boolean
@@ -34,19 +37,19 @@ export class JournalRecovery {
   readonly #answers = new Map<StoreId, SealedMessage>()
   readonly #heardAt = new Map<StoreId, number>()
   readonly #holders = new Set<StoreId>()
-  /** The length to repair to, known once enough keepers have sealed. It changes only if nobody present has all of it. */
+  /** The length to repair to, known once enough replicas have sealed. It changes only if nobody present has all of it. */
   #goal: Goal | undefined
   /** Counts requests, so that each asks another holder: the last one may be dead, or out of reach of the receiver. */
   #asked = 0
-  /** When the keepers that have answered were last asked. */
+  /** When the replicas that have answered were last asked. */
   #sealedAt: number
 
-  /** When this peer began to wait for its keepers, perhaps as the head of an earlier term. */
+  /** When this peer began to wait for its replicas, perhaps as the head of an earlier term. */
   readonly #waitingSince: number
 
   constructor(
     env: Env,
-    { key, order, keepers, status }: JournalEntry,
+    { key, order, replicas, status }: JournalEntry,
     lossAccepted: boolean,
     waitingSince = env.now,
   ) {
@@ -54,7 +57,7 @@ export class JournalRecovery {
     this.#env = env
     this.key = key
     this.#order = order
-    this.#keepers = keepers
+    this.#replicas = replicas
     this.#known = status.kind === 'open' ? undefined : status.length
     this.#lossAccepted = lossAccepted
     this.#began = env.now
@@ -71,12 +74,12 @@ export class JournalRecovery {
   /** What the recovery waits for, in words; empty if nothing is missing. */
   get waitingFor(): string {
     const need = this.#enough()
-    const silent = this.#keepers.filter(({ store }) => !this.#answers.has(store)).map(({ peer }) => peer)
+    const silent = this.#replicas.filter(({ store }) => !this.#answers.has(store)).map(({ peer }) => peer)
     const damaged = owing([...this.#answers.values()]).map(({ store }) => this.#peerOf(store))
     if (!this.#goal && damaged.length > 0)
-      return `its journal is damaged at ${damaged.join(', ')}, and no keeper that has answered has the lost records${silent.length > 0 ? `; missing: ${silent.join(', ')}` : ''}`
+      return `its journal is damaged at ${damaged.join(', ')}, and no replica that has answered has the lost records${silent.length > 0 ? `; missing: ${silent.join(', ')}` : ''}`
     if (!this.#goal)
-      return `${Math.max(need, this.#answers.size + 1)} of ${this.#keepers.length} keepers of its journal must answer; missing: ${silent.join(', ')}`
+      return `${Math.max(need, this.#answers.size + 1)} of ${this.#replicas.length} replicas of its journal must answer; missing: ${silent.join(', ')}`
     if (this.#isRepaired(this.#goal)) return ''
     return `its journal is being repaired; ${this.#holders.size} of ${need} copies are complete`
   }
@@ -85,12 +88,12 @@ export class JournalRecovery {
     return this.#goal !== undefined
   }
 
-  /** Some missing keepers must return, or somebody must accept the loss. */
-  get lacksKeepers(): boolean {
+  /** Some missing replicas must return, or somebody must accept the loss. */
+  get lacksReplicas(): boolean {
     return this.#goal === undefined && this.#env.now - this.#waitingSince >= this.#env.settings.stepTimeoutMs
   }
 
-  /** Sends (again) what the keepers have not answered. */
+  /** Sends (again) what the replicas have not answered. */
   ask(term: number, force: Force): void {
     if (this.end) return
     this.#asked++
@@ -98,7 +101,7 @@ export class JournalRecovery {
     const source = this.#source()
     const asksAll = this.#mayHaveChanged()
     if (asksAll) this.#sealedAt = this.#env.now
-    for (const { peer, store } of this.#keepers) {
+    for (const { peer, store } of this.#replicas) {
       if (asksAll || !this.#answers.has(store))
         this.#env.send(peer, {
           kind: 'seal',
@@ -127,15 +130,15 @@ export class JournalRecovery {
     return this.#goal !== undefined || owing([...this.#answers.values()]).length > 0
   }
 
-  /** Returns whether the answer was one that counts (V2). */
+  /** Returns whether the answer was one that counts [only-sealed-replies-count]. */
   sealed(from: PeerId, message: SealedMessage): boolean {
-    if (!this.#isKeeper(from, message.store)) return false
+    if (!this.#isReplica(from, message.store)) return false
     const { filled } = message
-    // A seal's answer never changes, so repaired blocks come beside it (promises K4).
+    // A seal's answer never changes, so repaired blocks come beside it [seal-reply-is-stable].
     const answer = filled && filled.length > message.length ? { ...message, ...filled } : message
     this.#answers.set(message.store, answer)
     this.#heardAt.set(message.store, this.#env.now)
-    if (this.#goal?.loss && answer.length > this.#goal.length) this.#forgetGoal() // V4
+    if (this.#goal?.loss && answer.length > this.#goal.length) this.#forgetGoal() // [loss-needs-consent]
     if (this.#goal && answer.length < this.#goal.length && this.#holders.has(message.store))
       this.#forgetGoal()
     this.#setGoal()
@@ -144,7 +147,7 @@ export class JournalRecovery {
   }
 
   held(from: PeerId, message: LogMessage & { kind: 'held' }): void {
-    if (!this.#isKeeper(from, message.store)) return
+    if (!this.#isReplica(from, message.store)) return
     this.#heardAt.set(message.store, this.#env.now)
     if (this.#goal && message.length >= this.#goal.length) this.#holders.add(message.store)
   }
@@ -166,9 +169,9 @@ export class JournalRecovery {
     for (const answer of answers) if (answer.length >= goal.length) this.#holders.add(answer.store)
   }
 
-  /** V1, V5. */
+  /** [end-covers-acked], [damaged-copy-proves-nothing]. */
   #endOfOpen(answers: readonly SealedMessage[], best: SealedMessage | undefined): JournalEnd | undefined {
-    if (best && answers.length >= this.#enough() && coversAcknowledged(answers, this.#keepers.length))
+    if (best && answers.length >= this.#enough() && coversAcknowledged(answers, this.#replicas.length))
       return { length: best.length, hash: best.hash }
     return this.#endWithLoss(best)
   }
@@ -179,22 +182,25 @@ export class JournalRecovery {
     return this.#endWithLoss(best)
   }
 
-  /** V4. */
+  /** [loss-needs-consent]. */
   #endWithLoss(best: SealedMessage | undefined): JournalEnd | undefined {
     const { now, settings } = this.#env
     if (!this.#lossAccepted || now - this.#began < settings.absentPeerGraceMs) return undefined
-    const loss = { answered: this.#answers.size, keepers: this.#keepers.length }
+    const loss = { answered: this.#answers.size, replicas: this.#replicas.length }
     return { length: best?.length ?? 0, hash: best?.hash ?? '', loss }
   }
 
   /**
    * If no present peer has all of it, nobody can repair the others. A majority lacks the rest, so that was never
-   * acknowledged. The goal is then chosen again from the keepers that are here, or that come back (V1, guarantees G7).
+   * acknowledged. The goal is then chosen again from the replicas that are here, or that come back [end-covers-acked],
+   * [available-with-a-majority].
    */
   #forgetLostTail(): void {
-    const canRepair = this.#keepers.some((keeper) => this.#isHere(keeper) && this.#holders.has(keeper.store))
+    const canRepair = this.#replicas.some(
+      (replica) => this.#isHere(replica) && this.#holders.has(replica.store),
+    )
     if (!this.#goal || canRepair || this.#lossAccepted) return
-    for (const keeper of this.#keepers) if (!this.#isHere(keeper)) this.#answers.delete(keeper.store)
+    for (const replica of this.#replicas) if (!this.#isHere(replica)) this.#answers.delete(replica.store)
     this.#forgetGoal()
     this.#setGoal()
   }
@@ -209,34 +215,34 @@ export class JournalRecovery {
     const need = this.#known === undefined ? this.#enough() : 1
     if (this.#holders.size >= need) return true
     const waited = this.#env.now - since >= this.#env.settings.stepTimeoutMs
-    return this.#lossAccepted && waited && (this.#holders.size > 0 || length === 0) // V4
+    return this.#lossAccepted && waited && (this.#holders.size > 0 || length === 0) // [loss-needs-consent]
   }
 
-  /** V1. A majority is better, because records that were not acknowledged yet then have more copies. */
+  /** [end-covers-acked]. A majority is better, because records that were not acknowledged yet then have more copies. */
   #enough(): number {
-    const { length } = this.#keepers
-    const here = this.#keepers.filter((keeper) => this.#isHere(keeper))
+    const { length } = this.#replicas
+    const here = this.#replicas.filter((replica) => this.#isHere(replica))
     const isLate = this.#env.now - this.#began >= this.#env.settings.stepTimeoutMs
     return here.length < majority(length) || isLate ? meetsEveryMajority(length) : majority(length)
   }
 
   #source(): PeerId | undefined {
-    const able = this.#keepers.filter((keeper) => this.#holders.has(keeper.store) && this.#isHere(keeper))
+    const able = this.#replicas.filter((replica) => this.#holders.has(replica.store) && this.#isHere(replica))
     return able[this.#asked % Math.max(1, able.length)]?.peer ?? this.#goal?.source
   }
 
   /** It has a link, or has just answered through another peer. */
-  #isHere({ peer, store }: Keeper): boolean {
+  #isHere({ peer, store }: Replica): boolean {
     const { now, settings } = this.#env
     const heardAt = this.#heardAt.get(store) ?? Number.NEGATIVE_INFINITY
     return this.#env.reaches(peer) || now - heardAt < settings.stepTimeoutMs
   }
 
   #peerOf(store: StoreId): PeerId | undefined {
-    return this.#keepers.find((keeper) => keeper.store === store)?.peer
+    return this.#replicas.find((replica) => replica.store === store)?.peer
   }
 
-  #isKeeper(peer: PeerId, store: StoreId): boolean {
-    return this.#keepers.some((keeper) => keeper.store === store && keeper.peer === peer)
+  #isReplica(peer: PeerId, store: StoreId): boolean {
+    return this.#replicas.some((replica) => replica.store === store && replica.peer === peer)
   }
 }

@@ -3,7 +3,7 @@
 
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId } from '../ids.ts'
-import type { Keeper } from '../log-types.ts'
+import type { Replica } from '../log-types.ts'
 import { LogReading } from '../logs/log-reading.ts'
 import type { JournalCopy, LogMessage } from '../messages.ts'
 import type { FoundJournal } from '../registry/found-journals.ts'
@@ -11,14 +11,14 @@ import type { RegistryState } from '../registry/types.ts'
 
 export interface SearchInit {
   readonly registry: RegistryState
-  readonly disks: readonly (Keeper & { readonly journals: readonly JournalCopy[] })[]
+  readonly disks: readonly (Replica & { readonly journals: readonly JournalCopy[] })[]
   /** See {@link LogReading}. */
   readonly id: number
   readonly progressed: () => void
   readonly done: (found: readonly FoundJournal[]) => void
 }
 
-type Copy = JournalCopy & Keeper
+type Copy = JournalCopy & Replica
 
 export class JournalSearch {
   readonly #env: Env

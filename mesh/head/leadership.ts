@@ -8,17 +8,17 @@ import type { Ballot, ChosenLog, Pointer } from '../log-types.ts'
 import type { LogMessage, RegistryMessage } from '../messages.ts'
 import type { Parts } from '../parts.ts'
 import type { RegistryState } from '../registry/types.ts'
-import { Candidate, type CandidateOwner } from './candidate.ts'
+import { Candidate, type CandidateDelegate } from './candidate.ts'
 import { Election } from './election.ts'
 import { Head } from './head.ts'
+import { Reconciler } from './reconciler.ts'
 import type { WaitingRecovery } from './recovery.ts'
-import { Rescue, type RescueOwner } from './rescue.ts'
-import { Steward } from './steward.ts'
+import { Rescue, type RescueDelegate } from './rescue.ts'
 
-export interface LeadershipOwner {
+export interface LeadershipDelegate {
   /** A peer that leaves does not become head. */
   isLeaving(): boolean
-  /** Another history claims to have replaced this term (apart A3). */
+  /** Another history claims to have replaced this term [head-outranks-rescue]. */
   isContested(): boolean
   /** This peer has just started, and listens for a head before it follows such a claim. */
   isListening(): boolean
@@ -30,46 +30,46 @@ export interface LeadershipOwner {
 
 export class Leadership {
   readonly #parts: Parts
-  readonly #owner: LeadershipOwner
+  readonly #delegate: LeadershipDelegate
   readonly #candidate: Candidate
   readonly #rescue: Rescue
   readonly #election: Election
   readonly #head: Head
-  readonly #steward: Steward
+  readonly #reconciler: Reconciler
   /** The log whose head was reported last. */
   #reported: LogKey | undefined
 
-  constructor(parts: Parts, owner: LeadershipOwner) {
+  constructor(parts: Parts, delegate: LeadershipDelegate) {
     const { env, membership, pointers, follower, logs, plan } = parts
     this.#parts = parts
-    this.#owner = owner
-    const candidateOwner: CandidateOwner & RescueOwner = {
-      chooseKeepers: (table, avoid) => {
-        const keepers = plan.registryKeepers(table, pointers.current?.keepers ?? [], avoid)
+    this.#delegate = delegate
+    const candidateDelegate: CandidateDelegate & RescueDelegate = {
+      chooseReplicas: (table, avoid) => {
+        const replicas = plan.registryReplicas(table, pointers.current?.replicas ?? [], avoid)
         // If the registry has one copy and no member can store it, the candidate stores it itself.
-        return keepers.length > 0 ? keepers : [{ peer: env.self, store: env.store }]
+        return replicas.length > 0 ? replicas : [{ peer: env.self, store: env.store }]
       },
-      isWellLinked: (state) => plan.isWellLinked(state, pointers.current?.keepers ?? []),
+      isWellLinked: (state) => plan.isWellLinked(state, pointers.current?.replicas ?? []),
       isGone: (peer) => membership.verdict(peer).link === 'down',
       hearsHead: () => this.hearsHead,
       holds: (log, term, then) => logs.hold(log, 'registry', term, then),
       chosen: (log, length) => this.#chosen(log, length),
-      fence: () => owner.fence(),
+      fence: () => delegate.fence(),
     }
-    this.#candidate = new Candidate(env, pointers, follower, candidateOwner)
-    this.#rescue = new Rescue(env, parts, candidateOwner)
+    this.#candidate = new Candidate(env, pointers, follower, candidateDelegate)
+    this.#rescue = new Rescue(env, parts, candidateDelegate)
     this.#head = new Head(env, follower, {
-      canDecide: (command) => this.#steward.canDecide(command),
-      decide: (commands) => (follower.state ? this.#steward.decide(follower.state, commands) : commands),
-      applied: () => owner.applied(),
-      sealed: () => this.#steward.reset(),
+      canDecide: (command) => this.#reconciler.canDecide(command),
+      decide: (commands) => (follower.state ? this.#reconciler.decide(follower.state, commands) : commands),
+      applied: () => delegate.applied(),
+      sealed: () => this.#reconciler.reset(),
     })
     const roles = { ...parts, head: this.#head, candidate: this.#candidate }
-    this.#steward = new Steward(roles)
+    this.#reconciler = new Reconciler(roles)
     this.#election = new Election(roles)
   }
 
-  /** It is the head: its log is the newest, and a majority of the keepers has stored that. */
+  /** It is the head: its log is the newest, and a majority of the replicas has stored that. */
   get isHead(): boolean {
     return this.#head.established
   }
@@ -92,11 +92,11 @@ export class Leadership {
   }
   /** Why shards of lost boots are not back yet. Only the head knows. */
   recoveries(): ReadonlyMap<BootId, WaitingRecovery> {
-    return this.#steward.waiting()
+    return this.#reconciler.waiting()
   }
   /** Why the loss of a boot's data cannot be accepted; see loss.ts. */
   lossRefusal(state: RegistryState, boot: BootId): string | null | undefined {
-    return this.#steward.lossRefusal(state, boot)
+    return this.#reconciler.lossRefusal(state, boot)
   }
 
   /** Makes this peer the head of a new mesh. */
@@ -111,8 +111,8 @@ export class Leadership {
   rescue(order: Parameters<Rescue['begin']>[0]): void {
     this.#rescue.begin(order)
   }
-  keepJournals(reader: Parameters<Steward['keepJournals']>[0]): void {
-    this.#steward.keepJournals(reader)
+  keepJournals(reader: Parameters<Reconciler['keepJournals']>[0]): void {
+    this.#reconciler.keepJournals(reader)
   }
 
   /** This store gave its promise to a candidate, or a candidate says that it is at work. */
@@ -133,7 +133,7 @@ export class Leadership {
         return this.#candidate.handle(from, message)
       case 'sealed':
       case 'held':
-        this.#steward.handle(from, message)
+        this.#reconciler.handle(from, message)
         return this.#candidate.handle(from, message)
       case 'nack':
       case 'accepted':
@@ -164,14 +164,14 @@ export class Leadership {
   #offered(log: LogKey): void {
     const { pointers, follower, plan } = this.#parts
     const pointer = pointers.current
-    if (log !== pointer?.key || !follower.state || this.#owner.isLeaving()) return
-    if (plan.isTermPossible(follower.state, pointer.keepers)) this.#candidate.campaign('consent')
+    if (log !== pointer?.key || !follower.state || this.#delegate.isLeaving()) return
+    if (plan.isTermPossible(follower.state, pointer.replicas)) this.#candidate.campaign('consent')
   }
 
   #chosen(log: ChosenLog, length: number | undefined): void {
     const { env, membership, pointers } = this.#parts
     const addresses: Record<PeerId, readonly string[]> = {}
-    for (const peer of [env.self, ...log.keepers.map((keeper) => keeper.peer)])
+    for (const peer of [env.self, ...log.replicas.map((replica) => replica.peer)])
       addresses[peer] = membership.get(peer)?.description.addresses ?? pointers.current?.addresses[peer] ?? []
     const pointer = { ...log, addresses }
     pointers.adopt(pointer, () => {
@@ -187,7 +187,7 @@ export class Leadership {
     if (length === undefined || pointer?.key !== log || pointer.writer !== env.boot) return
     if (this.#head.writing) return
     this.#head.begin(pointer, length)
-    this.#steward.reset()
+    this.#reconciler.reset()
   }
 
   /** A newer registry log was chosen. Ends all work of the previous term. */
@@ -199,7 +199,7 @@ export class Leadership {
     this.#election.reset()
     if (!before || generationOf(before.term) === generationOf(pointer.term)) return
     // A boot ends with its generation, except the one that carried out the rescue and writes the new registry.
-    if (pointer.writer !== env.boot) this.#owner.fence()
+    if (pointer.writer !== env.boot) this.#delegate.fence()
     for (const peer of env.connected.keys()) pointers.sendTo(peer)
   }
 
@@ -207,12 +207,12 @@ export class Leadership {
   reset(): void {
     this.#candidate.reset()
     this.#head.resign()
-    this.#steward.reset()
+    this.#reconciler.reset()
   }
 
   /** The registry or the view has changed, so the head looks for work. */
   touch(): void {
-    this.#steward.touch()
+    this.#reconciler.touch()
   }
 
   reconnected(peer: PeerId): void {
@@ -220,8 +220,8 @@ export class Leadership {
     this.#candidate.reconnected(peer)
     this.#rescue.reconnected(peer)
     this.#parts.issuer.reconnected(peer)
-    this.#steward.reconnected()
-    this.#steward.touch()
+    this.#reconciler.reconnected()
+    this.#reconciler.touch()
   }
 
   /** `stalled`: this peer's event loop was blocked, so missing heartbeats say nothing about the head. */
@@ -230,16 +230,16 @@ export class Leadership {
     this.#rescue.tick()
     this.#head.tick()
     if (stalled) this.#election.reset()
-    const isContested = this.#owner.isContested()
+    const isContested = this.#delegate.isContested()
     if (isContested && this.isHead) this.renew()
     // An election among peers that return would fork a mesh that was rightly rescued.
-    if (isContested && this.#owner.isListening()) return
-    if (!this.#owner.isLeaving()) this.#election.tick()
+    if (isContested && this.#delegate.isListening()) return
+    if (!this.#delegate.isLeaving()) this.#election.tick()
   }
 
   /** Does the head's work after each step. */
   work(): void {
-    this.#steward.tick()
+    this.#reconciler.tick()
     this.#head.flush()
     const { env, pointers, follower } = this.#parts
     const pointer = pointers.current

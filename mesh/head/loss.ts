@@ -2,7 +2,7 @@
 
 import type { Env } from '../env.ts'
 import { type BootId, peerOfBoot } from '../ids.ts'
-import type { Keeper } from '../log-types.ts'
+import type { Replica } from '../log-types.ts'
 import type { Membership } from '../membership/membership.ts'
 import { majority } from '../quorum.ts'
 import { journalsOf } from '../registry/recover.ts'
@@ -17,7 +17,7 @@ export interface LossParts {
 
 /**
  * Why loss cannot be accepted for this boot, in words; null if it can. The registry itself refuses unknown boots.
- * Undefined for the few seconds in which nobody can know: the keepers, or the peer itself, may be about to answer a new
+ * Undefined for the few seconds in which nobody can know: the replicas, or the peer itself, may be about to answer a new
  * head.
  */
 export function lossRefusal(state: RegistryState, boot: BootId, parts: LossParts): string | null | undefined {
@@ -25,7 +25,7 @@ export function lossRefusal(state: RegistryState, boot: BootId, parts: LossParts
   if (!entry) return null
   const { env, membership, recovery } = parts
   if (recovery) {
-    if (recovery.lacksKeepers) return null
+    if (recovery.lacksReplicas) return null
     if (!recovery.isSealed) return undefined
     return 'it is being recovered without loss at this moment. Run "mesh reports" in a few seconds'
   }
@@ -35,17 +35,17 @@ export function lossRefusal(state: RegistryState, boot: BootId, parts: LossParts
     return isHere ? 'it is not lost. Its peer is here, and needs no recovery' : undefined
   }
   const journals = journalsOf(state, boot)
-  // A majority has all of each journal (journal-recovery V1). If a majority is here, one of them has everything, so it
+  // A majority has all of each journal [end-covers-acked]. If a majority is here, one of them has everything, so it
   // is enough to wait for its answer. If fewer are here, the journal ends with the longest copy among them.
-  const isWhole = ({ keepers }: JournalEntry): boolean =>
-    keepers.filter((keeper) => isHere(keeper, parts)).length >= majority(keepers.length)
+  const isWhole = ({ replicas }: JournalEntry): boolean =>
+    replicas.filter((replica) => isHere(replica, parts)).length >= majority(replicas.length)
   if (!journals.every(isWhole)) return null
   return journals.length === 0
     ? 'it was recovered, and its journals are not needed any more'
-    : `it was recovered, and each of its ${journals.length} journals that are still needed has a majority of its keepers connected to ${env.self}`
+    : `it was recovered, and each of its ${journals.length} journals that are still needed has a majority of its replicas connected to ${env.self}`
 }
 
-function isHere({ peer, store }: Keeper, { env, membership }: LossParts): boolean {
+function isHere({ peer, store }: Replica, { env, membership }: LossParts): boolean {
   const description = membership.get(peer)?.description
   return env.reaches(peer) && description?.store === store && description.damaged !== true
 }

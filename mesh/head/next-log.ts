@@ -1,30 +1,33 @@
 // Prepares the registry's next log: a new log whose first records are a snapshot of the table.
 //
-// C3 (protocol I5) the snapshot is on a majority of the listed keepers before the log is proposed or named to anybody.
-//    So every majority that seals it later has a copy.
+// - [snapshot-before-proposal] The snapshot is on a majority of the listed replicas before the log is proposed or named
+//   to anybody. So every majority that seals it later has a copy.
 
 import { signed } from '../door.ts'
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId, StoreId } from '../ids.ts'
-import type { Keeper, Successor } from '../log-types.ts'
+import type { Replica, Successor } from '../log-types.ts'
 import { LogWriter } from '../logs/writer.ts'
 import type { LogMessage } from '../messages.ts'
 import { majority } from '../quorum.ts'
 import { snapshotBlocks } from '../registry/blocks.ts'
-import { withKeepers } from '../registry/copies.ts'
+import { withReplicas } from '../registry/copies.ts'
 import type { RegistryTable } from '../registry/state.ts'
 
 export interface NextLogInit {
   readonly table: RegistryTable
   readonly term: number
-  readonly keepers: readonly Keeper[]
+  readonly replicas: readonly Replica[]
   readonly parent: Successor['parent']
   readonly lineage: Successor['lineage']
-  /** Blocks of that log are about to come into this store, whether it is a keeper or not. Calls `then` once that is on disk. */
+  /**
+   * Blocks of that log are about to come into this store, whether it is a replica or not. Calls `then` once that is on
+   * disk.
+   */
   readonly holds: (log: LogKey, term: number, then: () => void) => void
   /** A majority has the snapshot, of `length` blocks. */
   readonly ready: (successor: Successor, length: number) => void
-  /** The snapshot cannot be written to these keepers in time. */
+  /** The snapshot cannot be written to these replicas in time. */
   readonly failed: (slow: readonly StoreId[]) => void
 }
 
@@ -34,7 +37,7 @@ export class NextLog {
   #key: LogKey | undefined
   #writer: LogWriter | undefined
   readonly #startedAt: number
-  /** How long the fastest keeper took for the snapshot. */
+  /** How long the fastest replica took for the snapshot. */
   #fastestMs = Number.POSITIVE_INFINITY
   #blocks = 0
   #stopped = false
@@ -61,27 +64,27 @@ export class NextLog {
       this.#fastestMs = Math.min(this.#fastestMs, this.#env.now - this.#startedAt)
     if (this.#stopped || writer.committed < this.#blocks) return
     this.stop()
-    const { term, keepers, parent, lineage, ready } = this.#init
+    const { term, replicas, parent, lineage, ready } = this.#init
     const { door, boot } = this.#env
-    ready(signed(door, { term, writer: boot, key: this.#key, keepers, parent, lineage }), this.#blocks)
+    ready(signed(door, { term, writer: boot, key: this.#key, replicas, parent, lineage }), this.#blocks)
   }
 
   tick(): void {
     this.#writer?.tick()
-    const { keepers } = this.#init
+    const { replicas } = this.#init
     const gone = (this.#writer?.missing() ?? []).filter(({ peer }) => !this.#env.reaches(peer))
-    if (keepers.length - gone.length < majority(keepers.length)) this.#fail(gone.map(({ store }) => store))
+    if (replicas.length - gone.length < majority(replicas.length)) this.#fail(gone.map(({ store }) => store))
   }
   reconnected(peer: PeerId): void {
     this.#writer?.reconnected(peer)
   }
 
-  /** Keepers that do not have the snapshot yet. */
+  /** Replicas that do not have the snapshot yet. */
   missing(): readonly StoreId[] {
     return (this.#writer?.missing() ?? []).map(({ store }) => store)
   }
 
-  /** The missing keepers take more than twice as long as the fastest one, so others may do better. */
+  /** The missing replicas take more than twice as long as the fastest one, so others may do better. */
   get hasStragglers(): boolean {
     return this.#env.now - this.#startedAt > 2 * this.#fastestMs
   }
@@ -98,13 +101,13 @@ export class NextLog {
   }
 
   #begin(key: LogKey): void {
-    const { table, term, keepers, holds } = this.#init
+    const { table, term, replicas, holds } = this.#init
     this.#key = key
-    const blocks = snapshotBlocks(withKeepers(table, keepers), this.#env.codec)
+    const blocks = snapshotBlocks(withReplicas(table, replicas), this.#env.codec)
     this.#blocks = blocks.length
     this.#writer = new LogWriter(
       this.#env,
-      { key, class: 'registry', order: term, keepers, length: 0 },
+      { key, class: 'registry', order: term, replicas, length: 0 },
       { committed: () => {}, sealed: () => this.#fail([]) },
     )
     const writer = this.#writer

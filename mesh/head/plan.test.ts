@@ -35,7 +35,7 @@ function planWith({
       canKeep: true,
     }
     const command = { kind: 'admit', entry, previous: [] } as const
-    applyIssued(table, { boot: boot(head), n: index + 1, floor: index + 1, command })
+    applyIssued(table, { boot: boot(head), n: index + 1, lowWaterMark: index + 1, command })
   }
   const members = peers.map((peer) => ({
     peer,
@@ -70,33 +70,33 @@ function planWith({
 }
 
 test('a store keeps nothing new while the link to its peer is that of an unknown boot', () => {
-  const keepers = ({ table, plan }: ReturnType<typeof planWith>) =>
-    plan.journalKeepers(table, boot(head), { keepers: 3 }, 'seed').map(({ peer }) => peer)
-  expect(keepers(planWith({}))).toContain(far)
-  expect(keepers(planWith({ link: bootId(far, '2') }))).toEqual([head, near])
+  const replicas = ({ table, plan }: ReturnType<typeof planWith>) =>
+    plan.journalReplicas(table, boot(head), { replicas: 3 }, 'seed').map(({ peer }) => peer)
+  expect(replicas(planWith({}))).toContain(far)
+  expect(replicas(planWith({ link: bootId(far, '2') }))).toEqual([head, near])
 })
 
-test('a shard gets no home without a working link to the head, although the connection still looks open', () => {
+test('a shard gets no owner without a working link to the head, although the connection still looks open', () => {
   const { table, plan } = planWith({ unreached: [head] })
   table.shards.types.set('Counter', { layout: 'dedicated', options: PLAIN })
   const shards = Array.from({ length: 12 }, (_, n) => freshShard(table, actorKey('Counter', `${n}`))!)
-  const homes = new Set(plan.homes(table).place(shards).values())
-  expect([...homes].sort()).toEqual([boot(head), boot(near)])
+  const owners = new Set(plan.owners(table).place(shards).values())
+  expect([...owners].sort()).toEqual([boot(head), boot(near)])
 })
 
-test('an archive does not wait for the first copy of a second peer that is gone', () => {
+test('a cold segment does not wait for the first copy of a second peer that is gone', () => {
   const { table, plan } = planWith({ down: [near, far] })
   const own = { peer: head, store: storeId(head) }
-  const keepers = [own, { peer: near, store: storeId(near) }]
-  const key = logKey('archive')
-  const archive = { wanted: keepers, whole: [own.store] }
-  table.journals.set(key, { key, class: { keepers: 3 }, keepers, archive } as never)
+  const replicas = [own, { peer: near, store: storeId(near) }]
+  const key = logKey('coldSegment')
+  const coldSegment = { wanted: replicas, whole: [own.store] }
+  table.journals.set(key, { key, class: { replicas: 3 }, replicas, coldSegment } as never)
   expect([...plan.rekeeping(table, [own])]).toEqual([[key, [own]]])
 })
 
 test('the registry takes no new replica that has a degraded link or a torn copy', () => {
   const replicas = ({ table, plan }: ReturnType<typeof planWith>) =>
-    plan.registryKeepers(table, [{ peer: head, store: storeId(head) }]).map(({ peer }) => peer)
+    plan.registryReplicas(table, [{ peer: head, store: storeId(head) }]).map(({ peer }) => peer)
   expect(replicas(planWith({}))).toContain(far)
   expect(replicas(planWith({ health: 'degraded' }))).not.toContain(far)
   expect(replicas(planWith({ torn: true }))).not.toContain(far)
@@ -104,12 +104,12 @@ test('the registry takes no new replica that has a degraded link or a torn copy'
 
 test('a new journal in a mesh of three copies lists a replica that is down', () => {
   const { table, plan } = planWith({ down: [far] })
-  const whole = { ...table, copies: 3, keepers: peers.map((peer) => ({ peer, store: storeId(peer) })) }
-  expect(plan.journalKeepers(whole, boot(head), { keepers: 3 }, 'seed')).toHaveLength(3)
+  const whole = { ...table, copies: 3, replicas: peers.map((peer) => ({ peer, store: storeId(peer) })) }
+  expect(plan.journalReplicas(whole, boot(head), { replicas: 3 }, 'seed')).toHaveLength(3)
 })
 
 test('a journal gets a replica behind a bad link if the only good one leads to a client', () => {
   const { table, plan } = planWith({ unreached: [head] })
   table.peers.set(near, { ...table.peers.get(near)!, canKeep: false })
-  expect(plan.journalKeepers(table, boot(head), { keepers: 3 }, 'seed')).toHaveLength(2)
+  expect(plan.journalReplicas(table, boot(head), { replicas: 3 }, 'seed')).toHaveLength(2)
 })

@@ -1,26 +1,26 @@
-// Derives the candidates for keepers.ts and hosts.ts from the registry and the health verdicts. Only the head plans, and a plan
-// counts only once it is committed.
+// Derives the candidates for replicas.ts and hosts.ts from the registry and the health verdicts. Only the head plans,
+// and a plan counts only once it is committed.
 
-import { hasMethod, versionAt } from '../abilities.ts'
+import { hasMethod, versionAt } from '../capabilities.ts'
 import type { Env } from '../env.ts'
 import { type ActorKey, type BootId, type LogKey, type PeerId, type StoreId, typeOfActor } from '../ids.ts'
-import type { JournalClass, Keeper } from '../log-types.ts'
+import type { JournalClass, Replica } from '../log-types.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { Verdict } from '../membership/verdict.ts'
 import { namesOf } from '../peer-names.ts'
-import { areSameKeepers, canKeepNow, isAmong, keyIdsOf, withAbsent } from '../placement/candidates.ts'
+import { areSameReplicas, canKeepNow, isAmong, keyIdsOf, withAbsent } from '../placement/candidates.ts'
 import { isOpen, suits } from '../placement/fit.ts'
+import { chooseRegistryReplicas } from '../placement/registry-replicas.ts'
 import {
-  archiveKeepers,
-  chooseKeepers,
+  chooseReplicas,
+  coldSegmentReplicas,
   goesOnAlone,
   type HostCandidate,
-  type KeeperCandidate,
-  keepersNeedChange,
   mayKeep,
-} from '../placement/keepers.ts'
-import { chooseRegistryKeepers } from '../placement/registry-keepers.ts'
-import { whyNoHome } from '../placement/why.ts'
+  type ReplicaCandidate,
+  replicasNeedChange,
+} from '../placement/replicas.ts'
+import { whyNoOwner } from '../placement/why.ts'
 import { majority, tolerance } from '../quorum.ts'
 import { roleIn } from '../registry/access.ts'
 import { sameClass } from '../registry/class.ts'
@@ -28,7 +28,7 @@ import { isBeforeErasure } from '../registry/erasure.ts'
 import type { Follower } from '../registry/follower.ts'
 import { journalsOf } from '../registry/recover.ts'
 import type { JournalEntry, PeerEntry, RegistryState, ShardEntry } from '../registry/types.ts'
-import { HomePlan, hostedShardOf } from './home-plan.ts'
+import { hostedShardOf, OwnerPlan } from './owner-plan.ts'
 
 /** A peer that only stops keeps its copies, unless the mesh has no quorum to protect (docs/adr/0046). */
 const givesUpCopies = (state: RegistryState, { peer, leaving, removed }: PeerEntry): boolean =>
@@ -46,10 +46,10 @@ export class Plan {
   }
 
   /** A peer that has been away for less than `patienceMs` still counts as present, because it may be restarting. */
-  #keeperCandidates(state: RegistryState, patienceMs: number): KeeperCandidate[] {
+  #replicaCandidates(state: RegistryState, patienceMs: number): ReplicaCandidate[] {
     const kept = new Map<string, number>()
-    for (const { keepers } of state.journals.values())
-      for (const { store } of keepers) kept.set(store, (kept.get(store) ?? 0) + 1)
+    for (const { replicas } of state.journals.values())
+      for (const { store } of replicas) kept.set(store, (kept.get(store) ?? 0) + 1)
     return [...state.peers.values()].map((entry) => ({
       peer: entry.peer,
       store: entry.store,
@@ -67,7 +67,7 @@ export class Plan {
   #presence(
     { peer, store, leaving }: PeerEntry,
     patienceMs: number,
-  ): Pick<KeeperCandidate, 'live' | 'away' | 'stopping'> {
+  ): Pick<ReplicaCandidate, 'live' | 'away' | 'stopping'> {
     const verdict = this.#membership.verdict(peer)
     const isUp = verdict.peer !== 'down'
     // A bad link will do, because a slow copy is better than none. A link to another boot says nothing about this disk.
@@ -89,46 +89,51 @@ export class Plan {
     return description?.store === store && description.torn !== true
   }
 
-  journalKeepers(state: RegistryState, boot: BootId, wanted: JournalClass, seed: string): readonly Keeper[] {
+  journalReplicas(
+    state: RegistryState,
+    boot: BootId,
+    wanted: JournalClass,
+    seed: string,
+  ): readonly Replica[] {
     const entry = [...state.peers.values()].find((peer) => peer.boot === boot)
     if (!entry) return []
     const host = { peer: entry.peer, store: entry.store }
-    const all = this.#keeperCandidates(state, 0)
-    const choose = (candidates: readonly KeeperCandidate[]): readonly Keeper[] =>
-      chooseKeepers({ candidates, spec: wanted, host, head: this.#env.self, seed })
+    const all = this.#replicaCandidates(state, 0)
+    const choose = (candidates: readonly ReplicaCandidate[]): readonly Replica[] =>
+      chooseReplicas({ candidates, spec: wanted, host, head: this.#env.self, seed })
     const reached = choose(this.#reachedBy(entry.peer, all))
     // A minority may be out of the host's reach. Writes do not wait for them, and they get their copies once they have a link.
-    const others = choose(all).filter(({ peer }) => !reached.some((keeper) => keeper.peer === peer))
-    const spare = Math.max(0, Math.min(wanted.keepers - reached.length, reached.length - 1))
+    const others = choose(all).filter(({ peer }) => !reached.some((replica) => replica.peer === peer))
+    const spare = Math.max(0, Math.min(wanted.replicas - reached.length, reached.length - 1))
     const present = [...reached, ...others.slice(0, spare)]
     const allowed = all.filter((each) => mayKeep({ ...each, canKeep: true }, wanted))
-    const keepers = withAbsent(present, allowed, state.keepers, Math.min(wanted.keepers, state.copies))
-    return all.some((each) => (each.live || each.stopping) && isAmong(each, keepers)) ? keepers : []
+    const replicas = withAbsent(present, allowed, state.replicas, Math.min(wanted.replicas, state.copies))
+    return all.some((each) => (each.live || each.stopping) && isAmong(each, replicas)) ? replicas : []
   }
 
   /**
-   * Leaves out keepers without a working link to the host, and marks those with a relayed one.
+   * Leaves out replicas without a working link to the host, and marks those with a relayed one.
    * The host reaches itself, even if the head does not reach it.
-   * If only one keeper is left, all stay: it is better that writes wait than that they are on one disk only.
+   * If only one replica is left, all stay: it is better that writes wait than that they are on one disk only.
    */
   #reachedBy(
     host: PeerId,
-    all: readonly KeeperCandidate[],
+    all: readonly ReplicaCandidate[],
     isLinked = (peer: PeerId): boolean => !this.#membership.reach().areApart(host, peer),
-  ): readonly KeeperCandidate[] {
+  ): readonly ReplicaCandidate[] {
     const reach = this.#membership.reach()
     const candidates = all.map((each) =>
       reach.relayBetween(host, each.peer) ? { ...each, relayed: true } : each,
     )
     if (!reach.isAnybodyApart) return candidates
-    const isLive = ({ peer, live, store, stopping }: KeeperCandidate): boolean =>
+    const isLive = ({ peer, live, store, stopping }: ReplicaCandidate): boolean =>
       peer === host ? !stopping && this.#hasStore(peer, store) : live && isLinked(peer)
     const reached = candidates.map((candidate) => ({ ...candidate, live: isLive(candidate) }))
     return reached.filter(({ live, canKeep }) => live && canKeep).length > 1 ? reached : candidates
   }
 
   /** Candidates for the registry. Unlike a journal, it uses a link that is reported as slow if the verdict allows that. */
-  #usable(candidates: readonly KeeperCandidate[]): readonly KeeperCandidate[] {
+  #usable(candidates: readonly ReplicaCandidate[]): readonly ReplicaCandidate[] {
     const { self } = this.#env
     const reach = this.#membership.reach()
     return this.#reachedBy(
@@ -143,78 +148,80 @@ export class Plan {
   }
 
   /** For each journal: why it should continue in a new one, or false. */
-  rolling(state: RegistryState, ofRegistry: readonly Keeper[]): (journal: JournalEntry) => false | string {
-    let candidates: KeeperCandidate[] | undefined
+  rolling(state: RegistryState, ofRegistry: readonly Replica[]): (journal: JournalEntry) => false | string {
+    let candidates: ReplicaCandidate[] | undefined
     return (journal) => {
-      candidates ??= this.#keeperCandidates(state, this.#env.settings.keeperLostAfterMs)
-      return this.#needsRoll(state, journal, candidates, goesOnAlone(journal.keepers, ofRegistry))
+      candidates ??= this.#replicaCandidates(state, this.#env.settings.replicaLostAfterMs)
+      return this.#needsRoll(state, journal, candidates, goesOnAlone(journal.replicas, ofRegistry))
     }
   }
 
-  /** Each archive that needs other replicas, with its new replica set. */
+  /** Each cold segment that needs other replicas, with its new replica set. */
   *rekeeping(
     state: RegistryState,
-    ofRegistry: readonly Keeper[],
-  ): Iterable<readonly [LogKey, readonly Keeper[]]> {
-    let candidates: KeeperCandidate[] | undefined
-    for (const { key, class: spec, keepers, archive } of state.journals.values()) {
-      if (archive === undefined) continue
-      candidates ??= this.#keeperCandidates(state, this.#env.settings.keeperLostAfterMs)
+    ofRegistry: readonly Replica[],
+  ): Iterable<readonly [LogKey, readonly Replica[]]> {
+    let candidates: ReplicaCandidate[] | undefined
+    for (const { key, class: spec, replicas, coldSegment } of state.journals.values()) {
+      if (coldSegment === undefined) continue
+      candidates ??= this.#replicaCandidates(state, this.#env.settings.replicaLostAfterMs)
       // A second peer that has no whole copy yet keeps its place only while it is here.
-      const alone = goesOnAlone(archive.wanted, ofRegistry)
-      const isOnlyCopy = alone !== undefined && archive.whole.length === 1 && archive.whole[0] === alone.store
-      const chosen = archiveKeepers(candidates, spec, isOnlyCopy ? [alone] : archive.wanted, key)
-      // A removed keeper goes only when all wanted ones are whole (archived Z1), which an absent one may never be.
-      const isAwaited = candidates.some((each) => each.leaving && isAmong(each, keepers))
-      const able = candidates.filter(({ live, store }) => live || archive.whole.includes(store))
+      const alone = goesOnAlone(coldSegment.wanted, ofRegistry)
+      const isOnlyCopy =
+        alone !== undefined && coldSegment.whole.length === 1 && coldSegment.whole[0] === alone.store
+      const chosen = coldSegmentReplicas(candidates, spec, isOnlyCopy ? [alone] : coldSegment.wanted, key)
+      // A removed replica goes only when all wanted ones are whole [copy-before-replica-swap], which an absent one may
+      // never be.
+      const isAwaited = candidates.some((each) => each.leaving && isAmong(each, replicas))
+      const able = candidates.filter(({ live, store }) => live || coldSegment.whole.includes(store))
       const prompt = chosen.filter((each) => isAmong(each, able))
-      const isEnough = prompt.length >= majority(Math.min(spec.keepers, state.copies))
+      const isEnough = prompt.length >= majority(Math.min(spec.replicas, state.copies))
       const next = isAwaited && isEnough ? prompt : chosen
-      if (!areSameKeepers(next, archive.wanted)) yield [key, next]
+      if (!areSameReplicas(next, coldSegment.wanted)) yield [key, next]
     }
   }
 
   /**
-   * Ended journals that need other keepers, and from which no host copies the actors: their shards have no home. As archives,
-   * they get new copies by themselves.
+   * Ended journals that need other replicas, and from which no host copies the actors: their shards have no owner. As
+   * cold segments, they get new copies by themselves.
    */
   stranded(state: RegistryState): readonly LogKey[] {
-    const homeless = state.shards.unusual().filter(({ home }) => home === null)
-    if (homeless.length === 0) return []
-    const candidates = this.#keeperCandidates(state, this.#env.settings.keeperLostAfterMs)
-    const sources = new Set(homeless.flatMap((group) => group.sources.map(({ journal }) => journal)))
-    return [...sources].filter((key) => {
-      const { status, archive, keepers, class: spec } = state.journals.get(key)!
-      if (status.kind === 'open' || archive) return false
-      return !areSameKeepers(archiveKeepers(candidates, spec, keepers, key), keepers)
+    const unassigned = state.shards.unusual().filter(({ owner }) => owner === null)
+    if (unassigned.length === 0) return []
+    const candidates = this.#replicaCandidates(state, this.#env.settings.replicaLostAfterMs)
+    const segments = new Set(unassigned.flatMap((group) => group.segments.map(({ journal }) => journal)))
+    return [...segments].filter((key) => {
+      const { status, coldSegment, replicas, class: spec } = state.journals.get(key)!
+      if (status.kind === 'open' || coldSegment) return false
+      return !areSameReplicas(coldSegmentReplicas(candidates, spec, replicas, key), replicas)
     })
   }
 
   /** Whether this peer, which is stopping, still has a copy that others are taking over, and cannot do without. */
   awaitsSuccessor(state: RegistryState): boolean {
-    const all = this.#keeperCandidates(state, 0)
+    const all = this.#replicaCandidates(state, 0)
     const own = all.find(({ peer }) => peer === this.#env.self)!
     const staying = all.filter(canKeepNow)
-    return [{ keepers: state.keepers, class: {} }, ...state.journals.values()].some((log) => {
-      if (!isAmong(own, log.keepers)) return false
+    return [{ replicas: state.replicas, class: {} }, ...state.journals.values()].some((log) => {
+      if (!isAmong(own, log.replicas)) return false
       const able = staying.filter((each) => mayKeep(each, log.class))
       if (own.leaving) return able.length > 0
-      const needed = majority(log.keepers.length)
-      return staying.filter((each) => isAmong(each, log.keepers)).length < needed && able.length >= needed
+      const needed = majority(log.replicas.length)
+      return staying.filter((each) => isAmong(each, log.replicas)).length < needed && able.length >= needed
     })
   }
 
   #needsRoll(
     state: RegistryState,
     journal: JournalEntry,
-    all: readonly KeeperCandidate[],
-    alone: Keeper | undefined,
+    all: readonly ReplicaCandidate[],
+    alone: Replica | undefined,
   ): false | string {
     const entry = [...state.peers.values()].find((peer) => peer.boot === journal.boot)
     if (!entry) return false
     const candidates = this.#reachedBy(entry.peer, all)
-    const reason = keepersNeedChange({
-      keepers: journal.keepers,
+    const reason = replicasNeedChange({
+      replicas: journal.replicas,
       alone,
       spec: journal.class,
       candidates,
@@ -224,52 +231,52 @@ export class Plan {
     const hasToGo = isBeforeErasure(state, journal)
     if (reason === false && !hasToGo) return false
     // A set that survives fewer losses than the present one is no improvement, so wait until somebody can take the
-    // place. A keeper that is leaving does not count as a copy any more, and waits for this.
-    const next = this.journalKeepers(state, journal.boot, journal.class, journal.boot)
-    const losses = (keepers: readonly Keeper[]): number =>
+    // place. A replica that is leaving does not count as a copy any more, and waits for this.
+    const next = this.journalReplicas(state, journal.boot, journal.class, journal.boot)
+    const losses = (replicas: readonly Replica[]): number =>
       tolerance(
-        keepers.length,
-        candidates.filter((each) => each.live && !each.leaving && isAmong(each, keepers)).length,
+        replicas.length,
+        candidates.filter((each) => each.live && !each.leaving && isAmong(each, replicas)).length,
       )
-    const worse = losses(next) < losses(journal.keepers)
-    const same = areSameKeepers(next, journal.keepers)
+    const worse = losses(next) < losses(journal.replicas)
+    const same = areSameReplicas(next, journal.replicas)
     if (hasToGo && next.length > 0 && !worse) return 'an erasure has begun'
     return next.length === 0 || worse || same ? false : reason
   }
 
   /** The replicas of the next term. It prefers peers with good links whose stores are not in `avoid`. */
-  registryKeepers(
+  registryReplicas(
     state: RegistryState,
-    current: readonly Keeper[],
+    current: readonly Replica[],
     avoid: ReadonlySet<string> = new Set(),
-  ): readonly Keeper[] {
-    const candidates = this.#usable(this.#keeperCandidates(state, 0)).map((candidate) =>
+  ): readonly Replica[] {
+    const candidates = this.#usable(this.#replicaCandidates(state, 0)).map((candidate) =>
       avoid.has(candidate.store) || this.#link(candidate.peer) !== 'good'
         ? { ...candidate, live: false }
         : candidate,
     )
-    return chooseRegistryKeepers({ ...this.#sizes(state), candidates, current, head: this.#env.self })
+    return chooseRegistryReplicas({ ...this.#sizes(state), candidates, current, head: this.#env.self })
   }
 
   #sizes({ copies, journals }: RegistryState): { copies: number; most: number } {
-    const asked = journals.values().reduce((most, journal) => Math.max(most, journal.class.keepers), 3)
+    const asked = journals.values().reduce((most, journal) => Math.max(most, journal.class.replicas), 3)
     return { copies, most: Math.max(asked, this.#env.settings.maxCopies) }
   }
 
-  /** A keeper that is away counts as present for a while, because it may return before a new copy is made. */
-  registryNeedsChange(state: RegistryState, current: readonly Keeper[]): boolean {
-    const all = this.#keeperCandidates(state, this.#env.settings.keeperLostAfterMs)
+  /** A replica that is away counts as present for a while, because it may return before a new copy is made. */
+  registryNeedsChange(state: RegistryState, current: readonly Replica[]): boolean {
+    const all = this.#replicaCandidates(state, this.#env.settings.replicaLostAfterMs)
     if (!this.#needsChange(state, this.#usable(all), current)) return false
     // A term with the same replicas would change nothing.
-    return !areSameKeepers(this.registryKeepers(state, current), current)
+    return !areSameReplicas(this.registryReplicas(state, current), current)
   }
 
   /**
-   * No other keepers would let the registry survive more losses. A peer without a link may have just ended, or may not
+   * No other replicas would let the registry survive more losses. A peer without a link may have just ended, or may not
    * have met this one yet. The answer holds in both cases.
    */
-  isRegistrySafe(state: RegistryState, current: readonly Keeper[]): boolean {
-    const linked = this.#keeperCandidates(state, 0)
+  isRegistrySafe(state: RegistryState, current: readonly Replica[]): boolean {
+    const linked = this.#replicaCandidates(state, 0)
     const admitted = linked.map((each) => ({ ...each, live: this.#mayBeRunning(state, each.peer) }))
     return [linked, admitted].every(
       (candidates) => !this.#needsChange(state, this.#usable(candidates), current),
@@ -285,75 +292,75 @@ export class Plan {
 
   #needsChange(
     state: RegistryState,
-    candidates: readonly KeeperCandidate[],
-    current: readonly Keeper[],
+    candidates: readonly ReplicaCandidate[],
+    current: readonly Replica[],
   ): boolean {
-    const next = chooseRegistryKeepers({ ...this.#sizes(state), candidates, current })
-    return next.length > 0 && !areSameKeepers(next, current)
+    const next = chooseRegistryReplicas({ ...this.#sizes(state), candidates, current })
+    return next.length > 0 && !areSameReplicas(next, current)
   }
 
   /**
    * Whether this peer has good links to a majority of the next term's replicas, or to all if their number grows.
    * Nothing commits until they have the snapshot, so a working head does not risk a term without that.
    */
-  isTermPossible(state: RegistryState, current: readonly Keeper[]): boolean {
-    const next = this.registryKeepers(state, current)
+  isTermPossible(state: RegistryState, current: readonly Replica[]): boolean {
+    const next = this.registryReplicas(state, current)
     const needed = next.length > current.length ? next.length : majority(next.length)
     return next.filter(({ peer }) => this.#link(peer) === 'good').length >= needed
   }
 
-  /** Whether this peer has working links to a majority of the next term's keepers (candidate C6). */
-  isWellLinked(state: RegistryState, current: readonly Keeper[]): boolean {
-    const next = this.registryKeepers(state, current)
+  /** Whether this peer has working links to a majority of the next term's replicas [no-seal-over-bad-links]. */
+  isWellLinked(state: RegistryState, current: readonly Replica[]): boolean {
+    const next = this.registryReplicas(state, current)
     const linked = next.filter(({ peer }) => this.#link(peer) !== 'down')
     return next.length <= 1 || linked.length >= majority(next.length)
   }
 
   /**
-   * The possible homes of shards, with the resources that are left. A batch of commands is decided before any of it is
-   * applied, so each planned home counts for the next command.
+   * The possible owners of shards, with the resources that are left. A batch of commands is decided before any of it is
+   * applied, so each planned owner counts for the next command.
    */
-  homes(state: RegistryState): HomePlan {
+  owners(state: RegistryState): OwnerPlan {
     const journals = new Map<BootId, readonly JournalEntry[]>()
-    const journalsAt = (home: BootId): readonly JournalEntry[] =>
-      journals.get(home) ?? journals.set(home, journalsOf(state, home)).get(home)!
-    return new HomePlan(
+    const journalsAt = (owner: BootId): readonly JournalEntry[] =>
+      journals.get(owner) ?? journals.set(owner, journalsOf(state, owner)).get(owner)!
+    return new OwnerPlan(
       state,
       () => this.#hostCandidates(state),
-      (shard) => this.#holders(state, shard, shard.home === null ? [] : journalsAt(shard.home)),
+      (shard) => this.#holders(state, shard, shard.owner === null ? [] : journalsAt(shard.owner)),
     )
   }
 
-  /** Why the shard has no home, in words; empty if it has one, or is about to get one. */
-  whyNoHome(key: ActorKey): string {
+  /** Why the shard has no owner, in words; empty if it has one, or is about to get one. */
+  whyNoOwner(key: ActorKey): string {
     const { state } = this.#follower
     const shard = state?.shards.of(key)
-    if (!state || shard?.home !== null || shard.status.kind !== 'running') return ''
-    return whyNoHome(hostedShardOf(shard), this.#hostCandidates(state), namesOf(state.peers.values()))
+    if (!state || shard?.owner !== null || shard.status.kind !== 'running') return ''
+    return whyNoOwner(hostedShardOf(shard), this.#hostCandidates(state), namesOf(state.peers.values()))
   }
 
   /** Another peer that can run the shard and has the method; undefined if there is none. */
-  homeWith(key: ActorKey, method: string): PeerId | undefined {
+  ownerWith(key: ActorKey, method: string): PeerId | undefined {
     const { state } = this.#follower
     const shard = state?.shards.of(key)
     if (!state || !shard) return undefined
     const able = this.#hostCandidates(state).filter((peer) => hasMethod(peer, typeOfActor(key), method))
     if (able.length === 0) return undefined
-    return new HomePlan(
+    return new OwnerPlan(
       state,
       () => able,
       () => [],
     ).betterFor(shard)
   }
 
-  /** If no other home can read the shard's state: the newest version of its class among them. */
-  olderHome(key: ActorKey): number | undefined {
+  /** If no other owner can read the shard's state: the newest version of its class among them. */
+  olderOwner(key: ActorKey): number | undefined {
     const { state } = this.#follower
     const shard = state?.shards.of(key)
     if (!state || !shard) return undefined
     const asked = hostedShardOf(shard)
     const others = this.#hostCandidates(state).filter(
-      (candidate) => isOpen(candidate) && candidate.boot !== shard.home,
+      (candidate) => isOpen(candidate) && candidate.boot !== shard.owner,
     )
     if (others.some((candidate) => suits(candidate, asked))) return undefined
     const older = others.filter((candidate) => suits(candidate, { ...asked, version: 0 }))
@@ -366,7 +373,7 @@ export class Plan {
       peer: entry.peer,
       labels: entry.labels,
       types: entry.types,
-      ...(entry.abilities && { abilities: entry.abilities }),
+      ...(entry.capabilities && { capabilities: entry.capabilities }),
       ...(entry.resources ? { resources: entry.resources } : {}),
       ...keyIdsOf(entry),
       canHost: entry.canHost,
@@ -387,10 +394,10 @@ export class Plan {
   }
 
   /** Peers that keep the newest journal with the shard's state, and can load it without a transfer. */
-  #holders(state: RegistryState, shard: ShardEntry, ofHome: readonly JournalEntry[]): readonly PeerId[] {
-    const own = ofHome.findLast(({ class: of }) => sameClass(of, shard.options.class))
-    const newest = shard.sources[0]
+  #holders(state: RegistryState, shard: ShardEntry, ofOwner: readonly JournalEntry[]): readonly PeerId[] {
+    const own = ofOwner.findLast(({ class: of }) => sameClass(of, shard.options.class))
+    const newest = shard.segments[0]
     const journal = own ?? (newest ? state.journals.get(newest.journal) : undefined)
-    return journal ? journal.keepers.map(({ peer }) => peer) : []
+    return journal ? journal.replicas.map(({ peer }) => peer) : []
   }
 }

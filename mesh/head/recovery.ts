@@ -1,5 +1,5 @@
 // Recovery of one lost boot by the head (docs/internals/protocol/recovery.md). It seals each open journal of the boot at a
-// majority of the keepers, repairs them up to the longest sealed length, and then commits the result as one registry
+// majority of the replicas, repairs them up to the longest sealed length, and then commits the result as one registry
 // command. journal-recovery.ts does this for one journal.
 
 import type { Env } from '../env.ts'
@@ -12,8 +12,8 @@ import { JournalRecovery } from './journal-recovery.ts'
 export interface WaitingRecovery {
   /** In words; empty if it waits for nothing. */
   readonly waitingFor: string
-  /** Some keepers have been missing for a while. They must return, or somebody must accept the loss. */
-  readonly lacksKeepers: boolean
+  /** Some replicas have been missing for a while. They must return, or somebody must accept the loss. */
+  readonly lacksReplicas: boolean
 }
 
 export class Recovery implements WaitingRecovery {
@@ -79,14 +79,14 @@ export class Recovery implements WaitingRecovery {
     return [...this.#journals.values()].flatMap(({ waitingFor }) => waitingFor || []).join('; ')
   }
 
-  /** Enough keepers of every journal have answered, so no acknowledged record is lost. */
+  /** Enough replicas of every journal have answered, so no acknowledged record is lost. */
   get isSealed(): boolean {
     return [...this.#journals.values()].every(({ isSealed }) => isSealed)
   }
 
-  /** Some keepers have been missing for a while. */
-  get lacksKeepers(): boolean {
-    return [...this.#journals.values()].some(({ lacksKeepers }) => lacksKeepers)
+  /** Some replicas have been missing for a while. */
+  get lacksReplicas(): boolean {
+    return [...this.#journals.values()].some(({ lacksReplicas }) => lacksReplicas)
   }
 
   handle(from: PeerId, message: LogMessage): void {

@@ -8,7 +8,7 @@ export interface RescueAccount {
   readonly records: number
   /** The peer that has the copy. */
   readonly holder: PeerId
-  readonly keepers: readonly PeerId[]
+  readonly replicas: readonly PeerId[]
   readonly missing: readonly PeerId[]
 }
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { logKey } from '../ids.ts'
-import type { LogFacts } from '../log-types.ts'
+import type { LogHardState } from '../log-types.ts'
 import { KeptLogs } from '../logs/kept-logs.ts'
 import type { RegistryCopy } from '../messages.ts'
 import { PointerStore } from '../pointer.ts'
@@ -22,12 +22,12 @@ class Attempt {
 
   constructor(own: number, copies: readonly RegistryCopy[], acceptLoss = false) {
     const { env } = this.bench
-    const facts: LogFacts = {
+    const hardState: LogHardState = {
       key: pointer.key,
       class: 'registry',
       order: pointer.term,
     }
-    const stored = { storeId: env.store, boots: [], logs: { [pointer.key]: facts }, peers: {} }
+    const stored = { storeId: env.store, boots: [], logs: { [pointer.key]: hardState }, peers: {} }
     const parts = {
       pointers: new PointerStore(env, pointer, () => {}),
       follower: new Follower(env),
@@ -35,7 +35,7 @@ class Attempt {
     }
     this.#rescue = new Rescue(env, parts, {
       fence: () => void this.fenced++,
-      chooseKeepers: () => [],
+      chooseReplicas: () => [],
       hearsHead: () => false,
       holds: (_log, _term, then) => then(),
       chosen: () => {},
@@ -75,19 +75,19 @@ test('the longest copy of the chosen log is taken', () => {
   expect(new Attempt(6, [{ ...chosen, length: 6 }]).account).toMatchObject({ holder: peer('d'), records: 6 })
 })
 
-test('X5 a log of the same term that was not chosen does not count, however long it is', () => {
+test('[rescue-from-complete-copy] a log of the same term that was not chosen does not count, however long it is', () => {
   for (const length of [4, 9]) {
     const { account } = new Attempt(4, [{ ...overtaken, length }])
     expect(account).toMatchObject({ holder: peer('d'), records: 4 })
   }
 })
 
-test('X5 what a candidate for the next term wrote has all that was committed in this one', () => {
+test('[rescue-from-complete-copy] what a candidate for the next term wrote has all that was committed in this one', () => {
   const { account } = new Attempt(4, [{ ...next, length: 1 }])
   expect(account).toMatchObject({ holder: peer('e'), term: next.term })
 })
 
-test('X5 a copy that turns out to be a part of one is passed over', () => {
+test('[rescue-from-complete-copy] a copy that turns out to be a part of one is passed over', () => {
   const attempt = new Attempt(1, [{ ...next, length: 1 }], true)
   const { blocks, env } = attempt.bench
   const part: RegistryBlock = { kind: 'snapshot', part: 0, parts: 2, data: new Uint8Array(1) }

@@ -1,24 +1,27 @@
 // The rescue of a registry whose majority is lost for good, on one peer and only because somebody decided so (ADR
 // 0009). This peer asks every connected peer what it knows, makes the longest copy the first log of a new generation,
-// and stores it at a set of keepers. The states follow each other:
+// and stores it at a set of replicas. The states follow each other:
 //
 //     idle → asking → reading → writing → storing → idle    (before writing, a refusal leads back to idle at any point)
 //
-// X1 never while a majority of the registry's keepers may be there. One that answers, or one peer that hears a head, is
-//    enough for a refusal.
-// X2 one rescue at a time among connected peers: of two, the one on the peer with the higher ID gives up.
-// X3 nothing is sealed or voted on: peers that return later follow, unless they have more, or a head (apart A1, A3).
-// X4 (guarantees R2) it is done, and reported as done, once its pointer is on this disk. Until then, the end of this
-//    process undoes it.
-// X5 a copy counts only if it may have everything that was committed. For the term of the pointer, only the log that
-//    the pointer names counts, because a candidate that lost that term wrote an older table. If a copy turns out to be
-//    incomplete, the next one is tried.
+// - [no-rescue-with-majority] Never while a majority of the registry's replicas may be there. One that answers, or one
+//   peer that hears a head, is enough for a refusal.
+// - [one-rescue-at-a-time] One rescue at a time among connected peers: of two, the one on the peer with the higher ID
+//   gives up. Otherwise there are two meshes at once.
+// - [rescue-seals-nothing] Nothing is sealed or voted on: peers that return later follow, unless they have more, or a
+//   head [follow-own-history], [head-outranks-rescue]. Otherwise a rescue that fails half-way has spoilt a registry
+//   whose majority may return.
+// - [rescue-done-when-synced] It is done, and reported as done, once its pointer is on this disk. Until then, the end
+//   of this process undoes it. Part of [sync-before-reply].
+// - [rescue-from-complete-copy] A copy counts only if it may have everything that was committed. For the term of the
+//   pointer, only the log that the pointer names counts, because a candidate that lost that term wrote an older table.
+//   If a copy turns out to be incomplete, the next one is tried.
 
 import type { Env } from '../env.ts'
 import { firstOf } from '../generation.ts'
 import { compareIds, type LogKey, type PeerId, type StoreId } from '../ids.ts'
 import { lineageAfter } from '../lineage.ts'
-import type { ChosenLog, Keeper, Pointer, Successor } from '../log-types.ts'
+import type { ChosenLog, Pointer, Replica, Successor } from '../log-types.ts'
 import { formerLength, type KeptLogs, soundLength } from '../logs/kept-logs.ts'
 import { LogReading } from '../logs/log-reading.ts'
 import type { JournalCopy, LogMessage, RegistryCopy, RegistryMessage } from '../messages.ts'
@@ -66,10 +69,10 @@ type State =
     }
   | { readonly kind: 'storing'; readonly order: Order; readonly account: RescueAccount; readonly log: LogKey }
 
-export interface RescueOwner {
+export interface RescueDelegate {
   /** This peer continues as a new boot, because no boot survives a rescue. */
   fence(): void
-  chooseKeepers(table: RegistryTable, avoid: ReadonlySet<StoreId>): readonly Keeper[]
+  chooseReplicas(table: RegistryTable, avoid: ReadonlySet<StoreId>): readonly Replica[]
   /** The head had its majority a moment ago, and its process has not ended since. */
   hearsHead(): boolean
   holds(log: LogKey, term: number, then: () => void): void
@@ -81,27 +84,27 @@ export class Rescue {
   readonly #pointers: PointerStore
   readonly #follower: Follower
   readonly #logs: KeptLogs
-  readonly #owner: RescueOwner
+  readonly #delegate: RescueDelegate
   #state: State = { kind: 'idle' }
   #since = 0
   #askedAt = 0
   #id = 0
-  /** The most blocks of the pointer's log that anybody has offered. Who has more, was not asked (apart A1). */
+  /** The most blocks of the pointer's log that anybody has offered. Who has more, was not asked [follow-own-history]. */
   #longest = 0
   readonly #slow = new Set<StoreId>()
-  /** Copies that turned out to be incomplete, by holder and log (X5). */
+  /** Copies that turned out to be incomplete, by holder and log [rescue-from-complete-copy]. */
   readonly #parts = new Set<string>()
 
   constructor(
     env: Env,
     parts: { pointers: PointerStore; follower: Follower; logs: KeptLogs },
-    owner: RescueOwner,
+    delegate: RescueDelegate,
   ) {
     this.#env = env
     this.#pointers = parts.pointers
     this.#follower = parts.follower
     this.#logs = parts.logs
-    this.#owner = owner
+    this.#delegate = delegate
   }
 
   get active(): boolean {
@@ -122,7 +125,7 @@ export class Rescue {
         why: 'nothing-found',
         detail: 'this peer has never been in a mesh, so there is nothing to rescue',
       })
-    // Such a store would never acknowledge the new log (keeper K10).
+    // Such a store would never acknowledge the new log [copied-store-needs-all].
     if (this.#env.copied === 'torn')
       return this.#answer(order, {
         ok: false,
@@ -143,7 +146,7 @@ export class Rescue {
     if (state.kind === 'idle') return
     if (state.kind === 'storing' && this.#pointers.current?.key === state.log) {
       this.#state = { kind: 'idle' }
-      return this.#answer(state.order, { ok: true, done: true, account: state.account }) // X4
+      return this.#answer(state.order, { ok: true, done: true, account: state.account }) // [rescue-done-when-synced]
     }
     this.#refuse('not-needed', 'the registry has a new head')
   }
@@ -156,7 +159,7 @@ export class Rescue {
       id,
       store: this.#env.store,
       term: pointer?.term ?? -1,
-      hearsHead: this.#owner.hearsHead(),
+      hearsHead: this.#delegate.hearsHead(),
       rescuing: this.#state.kind !== 'idle' && this.#state.order.acceptLoss,
       damaged: this.#isDamaged(),
       copies: this.#stored(),
@@ -212,7 +215,7 @@ export class Rescue {
     for (const peer of this.#env.connected.keys()) this.#env.send(peer, { kind: 'survey', id: this.#id })
   }
 
-  /** It had heard the head, perhaps before the question, and has not answered again since. So the head may be gone. */
+  /** It had heard the head, perhaps before the request, and has not answered again since. So the head may be gone. */
   #isOldNews({ hearsHead, at }: Survey): boolean {
     return hearsHead && at - this.#since < this.#env.settings.headTimeoutMs
   }
@@ -239,15 +242,15 @@ export class Rescue {
       term: found.term,
       records: found.length,
       holder: found.holder,
-      keepers: pointer.keepers.map(({ peer }) => peer),
-      missing: pointer.keepers.filter(({ store }) => !present.has(store)).map(({ peer }) => peer),
+      replicas: pointer.replicas.map(({ peer }) => peer),
+      missing: pointer.replicas.filter(({ store }) => !present.has(store)).map(({ peer }) => peer),
     }
     if (order.acceptLoss) return this.#read(order, answers, account, found)
     this.#answer(order, { ok: true, done: false, account })
     this.#state = { kind: 'idle' }
   }
 
-  /** X1, X2. */
+  /** [no-rescue-with-majority], [one-rescue-at-a-time]. */
   #refusal(
     { answers }: State & { kind: 'asking' },
     pointer: Pointer,
@@ -260,7 +263,9 @@ export class Rescue {
         detail: `${ahead} knows of a newer head. Run "mesh status" in a moment`,
       }
     const hearing = [...answers].filter(([, { hearsHead }]) => hearsHead)
-    const hears = this.#owner.hearsHead() ? self : hearing.find(([, answer]) => !this.#isOldNews(answer))?.[0]
+    const hears = this.#delegate.hearsHead()
+      ? self
+      : hearing.find(([, answer]) => !this.#isOldNews(answer))?.[0]
     const silent = hearing[0]?.[0]
     if (!hears && silent)
       return {
@@ -273,20 +278,20 @@ export class Rescue {
         detail: `${hears} hears the head, so the registry has its majority and needs no rescue`,
       }
     const present = this.#present(answers, pointer)
-    if (present.size >= majority(pointer.keepers.length))
+    if (present.size >= majority(pointer.replicas.length))
       return {
         why: 'not-needed',
-        detail: `${present.size} of the registry's ${pointer.keepers.length} keepers are here, which is a majority. They will continue by themselves`,
+        detail: `${present.size} of the registry's ${pointer.replicas.length} replicas are here, which is a majority. They will continue by themselves`,
       }
     const other = [...answers].find(([peer, { rescuing }]) => rescuing && compareIds(peer, self) < 0)?.[0]
     return other && { why: 'busy', detail: `${other} is already carrying out a rescue. One is enough` }
   }
 
-  /** The keepers that can take part in a new term. A damaged copy would be mended by now if another one had its blocks. */
+  /** The replicas that can take part in a new term. A damaged copy would be mended by now if another one had its blocks. */
   #present(answers: ReadonlyMap<PeerId, Survey>, pointer: Pointer): ReadonlySet<StoreId> {
     const all = [{ store: this.#env.store, damaged: this.#isDamaged() }, ...answers.values()]
     const here = new Set(all.flatMap(({ store, damaged }) => (damaged ? [] : store)))
-    return new Set(pointer.keepers.flatMap(({ store }) => (here.has(store) ? store : [])))
+    return new Set(pointer.replicas.flatMap(({ store }) => (here.has(store) ? store : [])))
   }
 
   #isDamaged(): boolean {
@@ -308,7 +313,7 @@ export class Rescue {
     )
     const newer = (a: Found, b: Found) => a.term - b.term || a.length - b.length
     const counts = ({ holder, log, term }: Found) =>
-      (term !== pointer.term || log === pointer.key) && !this.#parts.has(`${holder} ${log}`) // X5
+      (term !== pointer.term || log === pointer.key) && !this.#parts.has(`${holder} ${log}`) // [rescue-from-complete-copy]
     return [...own, ...others]
       .filter(counts)
       .reduce<Found | undefined>((best, copy) => (best && newer(best, copy) >= 0 ? best : copy), undefined)
@@ -318,15 +323,15 @@ export class Rescue {
   #stored(): readonly RegistryCopy[] {
     return this.#logs
       .held()
-      .filter((log) => log.facts.class === 'registry' && log.facts.order >= 0 && soundLength(log) > 0)
-      .map((log) => ({ log: log.facts.key, term: log.facts.order, length: soundLength(log) }))
+      .filter((log) => log.hardState.class === 'registry' && log.hardState.order >= 0 && soundLength(log) > 0)
+      .map((log) => ({ log: log.hardState.key, term: log.hardState.order, length: soundLength(log) }))
   }
 
   #journals(): readonly JournalCopy[] {
     return this.#logs
       .held()
-      .filter((log) => log.facts.class !== 'registry' && log.facts.order > 0 && soundLength(log) > 0)
-      .map((log) => ({ log: log.facts.key, order: log.facts.order, length: soundLength(log) }))
+      .filter((log) => log.hardState.class !== 'registry' && log.hardState.order > 0 && soundLength(log) > 0)
+      .map((log) => ({ log: log.hardState.key, order: log.hardState.order, length: soundLength(log) }))
   }
 
   #read(
@@ -336,7 +341,7 @@ export class Rescue {
     { log, length, holder, follower }: Found,
   ): void {
     const failed = () => {
-      this.#parts.add(`${holder} ${log}`) // X5
+      this.#parts.add(`${holder} ${log}`) // [rescue-from-complete-copy]
       const state = this.#state
       if (state.kind === 'reading') this.#choose(state)
     }
@@ -383,10 +388,10 @@ export class Rescue {
   #rescue(order: Order, account: RescueAccount, table: RegistryTable, found: readonly FoundJournal[]): void {
     const env = this.#env
     const pointer = this.#pointers.current!
-    const cause = `the registry lost the majority of its keepers. It was rescued from the copy of ${account.holder}, up to record ${account.records} of term ${account.term}. Later changes are lost, unless a remaining journal has them`
+    const cause = `the registry lost the majority of its replicas. It was rescued from the copy of ${account.holder}, up to record ${account.records} of term ${account.term}. Later changes are lost, unless a remaining journal has them`
     env.event({ kind: 'warning', code: 'RESCUE', text: cause })
     addFoundJournals(table, found, env.boot) // this boot ends now
-    this.#owner.fence()
+    this.#delegate.fence()
     rescueRegistry(table, { generation: this.#generation(pointer), boot: env.boot, at: env.wall, cause })
     this.#write(order, account, table)
   }
@@ -404,17 +409,17 @@ export class Rescue {
     const next = new NextLog(this.#env, {
       table,
       term: firstOf(this.#generation(pointer)),
-      keepers: this.#owner.chooseKeepers(table, this.#slow),
+      replicas: this.#delegate.chooseReplicas(table, this.#slow),
       parent: null,
       lineage: lineageAfter(pointer, this.#longest),
-      holds: (log, term, then) => this.#owner.holds(log, term, then),
+      holds: (log, term, then) => this.#delegate.holds(log, term, then),
       ready: (successor, length) => this.#done(order, account, successor, length),
       failed: again,
     })
     this.#become({ kind: 'writing', order, account, table, next })
   }
 
-  /** Leaves out keepers that do not answer. This peer's own store always answers. */
+  /** Leaves out replicas that do not answer. This peer's own store always answers. */
   #writeAgain({ order, account, table, next }: State & { kind: 'writing' }, slow: readonly StoreId[]): void {
     next.stop()
     for (const store of slow) if (store !== this.#env.store) this.#slow.add(store)
@@ -424,7 +429,7 @@ export class Rescue {
   #done(order: Order, account: RescueAccount, successor: Successor, length: number): void {
     const { meshId, rescues } = this.#pointers.current!
     this.#become({ kind: 'storing', order, account, log: successor.key })
-    this.#owner.chosen({ ...successor, meshId, rescues: [...rescues, successor.key] }, length)
+    this.#delegate.chosen({ ...successor, meshId, rescues: [...rescues, successor.key] }, length)
   }
 
   #refuse(why: 'not-needed' | 'busy' | 'nothing-found' | 'failed', detail: string): void {

@@ -1,9 +1,10 @@
 // When a candidate lets another one finish first. Two that overtake each other get nowhere. This is only an opinion: it
-// delays an attempt, and the keepers decide.
+// delays an attempt, and the replicas decide.
 //
-// Q1 only the highest ballot has precedence, and only while its candidate is heard. Nobody waits for one that gave up.
-// Q2 precedence ends, because that candidate may be the slowest peer. It grows whenever a candidate at work is
-//    overtaken, so one of them gets enough time however slow the disks are.
+// - [highest-ballot-goes-first] Only the highest ballot has precedence, and only while its candidate is heard. Nobody
+//   waits for one that gave up.
+// - [precedence-expires] Precedence ends, because that candidate may be the slowest peer. It grows whenever a candidate
+//   at work is overtaken, so one of them gets enough time however slow the disks are.
 
 import type { Env } from '../env.ts'
 import { type PeerId, peerOfBoot } from '../ids.ts'
@@ -29,16 +30,16 @@ export class Rivals {
   /** The other peer that has precedence now. */
   get ahead(): PeerId | undefined {
     const { now, settings } = this.#env
-    if (!this.#highest || now >= this.#until) return undefined // Q2
-    if (now - this.#heardAt >= settings.headTimeoutMs) return undefined // Q1
+    if (!this.#highest || now >= this.#until) return undefined // [precedence-expires]
+    if (now - this.#heardAt >= settings.headTimeoutMs) return undefined // [highest-ballot-goes-first]
     return peerOfBoot(this.#highest.boot)
   }
 
-  /** A keeper has given its promise to this ballot, or its candidate says that it is at work. */
+  /** A replica has given its promise to this ballot, or its candidate says that it is at work. */
   heard(ballot: Ballot): void {
     const { now, settings, random, self } = this.#env
     const before = this.#highest
-    if (before && compareBallots(ballot, before) < 0) return // Q1
+    if (before && compareBallots(ballot, before) < 0) return // [highest-ballot-goes-first]
     const silentMs = now - this.#heardAt
     this.#highest = ballot
     this.#heardAt = now

@@ -1,20 +1,20 @@
 // Copies that have less than they had: the store found them short at its opening, or met a block that it cannot read.
-// The keeper says so in its answers (promises K13), and this file has them fetched again (repairs.ts). A log has one
-// writer and signed blocks, so any other copy is as good as the lost one. See ADR 0033.
+// The replica says so in its answers [seal-counts-owed-blocks], and this file has them fetched again (repairs.ts). A
+// log has one writer and signed blocks, so any other copy is as good as the lost one. See ADR 0033.
 //
-// M1 a copy is mended only as far as somebody needs it. A journal may have ended before the last blocks of this copy,
-//    and then perhaps nobody else has them.
-// M2 a log that this boot writes is not fetched again, because the store could not append to the new copy. The writer
-//    continues in a new log instead.
+// - [repair-only-needed] A copy is mended only as far as somebody needs it. A journal may have ended before the last
+//   blocks of this copy, and then perhaps nobody else has them.
+// - [damaged-writer-rolls] A log that this boot writes is not fetched again, because the store could not append to the
+//   new copy. The writer continues in a new log instead.
 
 import { type BootId, type LogKey, peerOfBoot } from '../ids.ts'
-import type { DamagedCopy, Keeper } from '../log-types.ts'
+import type { DamagedCopy, Replica } from '../log-types.ts'
 import type { Parts } from '../parts.ts'
 import { formerLength, type KeptLog, soundLength } from './kept-logs.ts'
 import type { Repairs } from './repairs.ts'
 
-export interface DamageOwner {
-  /** M2. Called again and again until the log has ended. */
+export interface DamageDelegate {
+  /** [damaged-writer-rolls]. Called again and again until the log has ended. */
   replace(log: LogKey): void
   /** The first copy is damaged, or the last one whole again. */
   changed(): void
@@ -23,14 +23,14 @@ export interface DamageOwner {
 export class Damage {
   readonly #parts: Parts
   readonly #repairs: Repairs
-  readonly #owner: DamageOwner
+  readonly #delegate: DamageDelegate
   #copies: readonly DamagedCopy[] = []
   #checkedAt = Number.NEGATIVE_INFINITY
 
-  constructor(parts: Parts, repairs: Repairs, owner: DamageOwner) {
+  constructor(parts: Parts, repairs: Repairs, delegate: DamageDelegate) {
     this.#parts = parts
     this.#repairs = repairs
-    this.#owner = owner
+    this.#delegate = delegate
   }
 
   get copies(): readonly DamagedCopy[] {
@@ -40,9 +40,10 @@ export class Damage {
   /** The store cannot read that block. */
   found(key: LogKey, index: number): void {
     const log = this.#parts.logs.get(key)
-    if (!log || log.facts.retired === true || index >= (log.unreadable ?? Number.POSITIVE_INFINITY)) return
+    if (!log || log.hardState.retired === true || index >= (log.unreadable ?? Number.POSITIVE_INFINITY))
+      return
     log.unreadable = index
-    // Only a keeper counts its blocks. A writer that is no keeper has a copy, too.
+    // Only a replica counts its blocks. A writer that is no replica has a copy, too.
     log.length = Math.max(log.length, index + 1)
     this.#check()
   }
@@ -58,37 +59,44 @@ export class Damage {
     this.#checkedAt = env.now
     this.#copies = logs.held().flatMap((log) => this.#judge(log) ?? [])
     if (before.length === 0 && this.#copies.length === 0) return
-    if (before.length === 0 || this.#copies.length === 0) this.#owner.changed()
+    if (before.length === 0 || this.#copies.length === 0) this.#delegate.changed()
     for (const copy of this.#copies) {
       if (!before.some(({ log }) => log === copy.log))
         env.event({ kind: 'warning', code: 'COPY_DAMAGED', text: describeDamage(copy) })
       const here = copy.holders.filter((peer) => env.reaches(peer))
       const holders = here.length > 0 ? here : copy.holders // which may answer through a relay
-      if (this.#isWrittenHere(copy)) this.#owner.replace(copy.log)
+      if (this.#isWrittenHere(copy)) this.#delegate.replace(copy.log)
       else this.#repairs.mend(copy.log, copy.needed, holders)
     }
   }
 
   #judge(log: KeptLog): DamagedCopy | undefined {
     const sound = soundLength(log)
-    const use = sound < formerLength(log) ? this.#useOf(log.facts.key) : undefined
+    const use = sound < formerLength(log) ? this.#useOf(log.hardState.key) : undefined
     if (!use) return undefined
-    const { writer, keepers, end } = use
-    const needed = Math.min(formerLength(log), end) // M1
+    const { writer, replicas, end } = use
+    const needed = Math.min(formerLength(log), end) // [repair-only-needed]
     if (sound >= needed) return undefined
-    const holders = new Set([...keepers.map(({ peer }) => peer), peerOfBoot(writer)])
+    const holders = new Set([...replicas.map(({ peer }) => peer), peerOfBoot(writer)])
     holders.delete(this.#parts.env.self)
-    return { log: log.facts.key, class: log.facts.class, writer, sound, needed, holders: [...holders] }
+    return {
+      log: log.hardState.key,
+      class: log.hardState.class,
+      writer,
+      sound,
+      needed,
+      holders: [...holders],
+    }
   }
 
   /** Undefined if the mesh does not need the log, as far as this peer knows. */
-  #useOf(key: LogKey): { writer: BootId; keepers: readonly Keeper[]; end: number } | undefined {
+  #useOf(key: LogKey): { writer: BootId; replicas: readonly Replica[]; end: number } | undefined {
     const pointer = this.#parts.pointers.current
     if (key === pointer?.key) return { ...pointer, end: Number.POSITIVE_INFINITY }
     const journal = this.#parts.follower.state?.journals.get(key)
     if (!journal) return undefined
-    const { boot: writer, keepers, status } = journal
-    return { writer, keepers, end: status.kind === 'open' ? Number.POSITIVE_INFINITY : status.length }
+    const { boot: writer, replicas, status } = journal
+    return { writer, replicas, end: status.kind === 'open' ? Number.POSITIVE_INFINITY : status.length }
   }
 
   #isWrittenHere({ log, writer }: DamagedCopy): boolean {

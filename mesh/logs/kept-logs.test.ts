@@ -5,24 +5,24 @@ import { expect, test } from 'vitest'
 import { doorWithoutKeys } from '../door.ts'
 import { Env } from '../env.ts'
 import { bootId, type LogKey, logKey, peerId, storeId } from '../ids.ts'
-import type { LogFacts } from '../log-types.ts'
+import type { LogHardState } from '../log-types.ts'
 import { defaultMeshSettings } from '../settings.ts'
 import { Bench, noOpinions } from '../test-support/role.ts'
 import { KeptLogs } from './kept-logs.ts'
 
 const key = (name: string): LogKey => logKey(name.repeat(32))
-const journal = (name: string, order: number): LogFacts => ({
+const journal = (name: string, order: number): LogHardState => ({
   key: key(name),
   class: 'journal',
   order,
 })
-const gone = (name: string, order: number): LogFacts => ({
+const gone = (name: string, order: number): LogHardState => ({
   ...journal(name, order),
   retired: true,
   dropped: true,
 })
 
-function started(logs: readonly LogFacts[], journalFloor: number) {
+function started(logs: readonly LogHardState[], journalLowWaterMark: number) {
   const env = new Env({
     self: peerId('a'),
     boot: bootId(peerId('a'), '1'),
@@ -38,31 +38,31 @@ function started(logs: readonly LogFacts[], journalFloor: number) {
     door: doorWithoutKeys(() => undefined),
     opinions: noOpinions,
   })
-  const facts = {
+  const hardState = {
     storeId: storeId('1'),
     boots: [],
     peers: {},
-    journalFloor,
+    journalLowWaterMark,
     logs: Object.fromEntries(logs.map((each) => [each.key, each])),
   }
-  const kept = new KeptLogs(env, facts, new Map())
+  const kept = new KeptLogs(env, hardState, new Map())
   const isForgotten = (name: string, order: number) =>
     kept.isForgotten(key(name), 'journal', order, undefined)
   return { env, kept, isForgotten }
 }
 
-test('K9 a name is kept until the floor is above its order', () => {
+test('[forget-only-below-mark] a name is kept until the low-water mark is above its order', () => {
   const { env, kept, isForgotten } = started([gone('aa', 3), gone('bb', 7)], 0)
   kept.forgetRetired(5, () => [])
   expect(kept.get(key('aa'))).toBeUndefined()
   expect(isForgotten('aa', 3)).toBe(true)
-  expect(kept.get(key('bb'))?.facts.retired).toBe(true)
+  expect(kept.get(key('bb'))?.hardState.retired).toBe(true)
   expect(env.takeEffects()).toMatchObject([
-    { type: 'persist', patch: { journalFloor: 5, logs: { [key('aa')]: null } } },
+    { type: 'persist', patch: { journalLowWaterMark: 5, logs: { [key('aa')]: null } } },
   ])
 })
 
-test('K9 a journal that was forgotten is not taken up again because an older registry has it', () => {
+test('[forget-only-below-mark] a journal that was forgotten is not taken up again because an older registry has it', () => {
   const { kept, isForgotten } = started([gone('aa', 3)], 9)
   kept.forgetRetired(5, () => [journal('bb', 4)])
   expect(kept.get(key('bb'))).toBeUndefined()
@@ -71,40 +71,40 @@ test('K9 a journal that was forgotten is not taken up again because an older reg
   expect(isForgotten('cc', 9)).toBe(false)
 })
 
-test('K9 what this store keeps and never heard of is on its disk before the floor is', () => {
+test('[forget-only-below-mark] what this store keeps and never heard of is on its disk before the low-water mark is', () => {
   const { env, kept, isForgotten } = started([gone('aa', 3)], 0)
   kept.forgetRetired(5, () => [journal('bb', 4)])
   expect(isForgotten('bb', 4)).toBe(false)
   expect(env.takeEffects()).toMatchObject([
     { patch: { logs: { [key('bb')]: journal('bb', 4) } } },
-    { patch: { journalFloor: 5 } },
+    { patch: { journalLowWaterMark: 5 } },
   ])
 })
 
-test('K9 a journal that was made here has its order on the disk before the floor is above it, and keeps it', () => {
+test('[forget-only-below-mark] a journal that was made here has its order on the disk before the low-water mark is above it, and keeps it', () => {
   const { env, kept, isForgotten } = started([gone('aa', 3), journal('bb', -1)], 0)
   kept.forgetRetired(5, () => [journal('bb', 4)])
   expect(env.takeEffects()).toMatchObject([
     { patch: { logs: { [key('bb')]: journal('bb', 4) } } },
-    { patch: { journalFloor: 5 } },
+    { patch: { journalLowWaterMark: 5 } },
   ])
   kept.hold(key('bb'), 'journal', -1)
   kept.forgo(key('bb'))
-  expect(kept.get(key('bb'))?.facts.order).toBe(4)
+  expect(kept.get(key('bb'))?.hardState.order).toBe(4)
   expect(isForgotten('bb', 4)).toBe(false)
 })
 
-test('K9 a journal that is just being written down for the first time has its order on the disk with the floor', () => {
+test('[forget-only-below-mark] a journal that is just being written down for the first time has its order on the disk with the low-water mark', () => {
   const { env, kept } = started([gone('aa', 3)], 0)
   kept.hold(key('bb'), 'journal', -1)
   kept.forgetRetired(5, () => [journal('bb', 4)])
   expect(env.takeEffects()).toMatchObject([
     { patch: { logs: { [key('bb')]: journal('bb', -1) } } },
-    { patch: { journalFloor: 5, logs: { [key('bb')]: journal('bb', 4) } } },
+    { patch: { journalLowWaterMark: 5, logs: { [key('bb')]: journal('bb', 4) } } },
   ])
 })
 
-test('promises K2: a seal that comes while a log is being given up is not lost with it', () => {
+test('[sync-before-reply]: a seal that comes while a log is being given up is not lost with it', () => {
   const { env, kept } = started([journal('bb', -1)], 0)
   kept.forgo(key('bb'))
   const [dropping] = env.takeEffects()
@@ -123,7 +123,7 @@ test('an order that arrives while a journal is being recorded is on disk before 
   )
   const onDisk: unknown[] = []
   kept.hold(key('aa'), 'journal', -1)
-  kept.hold(key('aa'), 'journal', 7, () => onDisk.push(bench.facts.get(key('aa'))?.order))
+  kept.hold(key('aa'), 'journal', 7, () => onDisk.push(bench.hardState.get(key('aa'))?.order))
   bench.settle()
   expect(onDisk).toEqual([7])
 })

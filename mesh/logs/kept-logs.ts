@@ -1,20 +1,20 @@
-// The logs of this store, each from the first message about it until nothing of it is left: the facts on disk, and the
-// operations that are running. keeper.ts, promises.ts and repairs.ts decide who may do what to a log.
+// The logs of this store, each from the first message about it until nothing of it is left: the hard state on disk, and the
+// operations that are running. replica.ts, promises.ts and repairs.ts decide who may do what to a log.
 //
-// K9 (guarantees R7) the name of a retired log is forgotten only when its number alone says for ever that it was
-//    retired. For a registry log, the pointer is ahead of it. For a journal, the floor is above its order, and the
-//    floor is on disk first. Every journal below the floor that the registry still has and this store keeps has facts
-//    on disk, so all others below it are retired.
+// - [forget-only-below-mark] The name of a retired log is forgotten only when its number alone says for ever that it
+//   was retired. For a registry log, the pointer is ahead of it. For a journal, the low-water mark is above its order,
+//   and the low-water mark is on disk first. Every journal below the low-water mark that the registry still has and
+//   this store keeps has hard state on disk, so all others below it are retired. Part of [lost-data-never-votes].
 
 import type { Env } from '../env.ts'
 import { generationOf } from '../generation.ts'
 import type { LogKey, PeerId } from '../ids.ts'
 import { invariant } from '../invariant.ts'
-import type { LogClass, LogFacts, Pointer, StoreFacts } from '../log-types.ts'
+import type { LogClass, LogHardState, Pointer, StoreHardState } from '../log-types.ts'
 
 export interface KeptLog {
-  facts: LogFacts
-  /** True once `facts` are on disk, so no log is kept without its class. */
+  hardState: LogHardState
+  /** True once `hardState` is on disk, so no log is kept without its class. */
   stored: boolean
   storing: (() => void)[]
   /** Contiguous blocks written here. */
@@ -26,7 +26,7 @@ export interface KeptLog {
   /** The seal flag in memory. It is set before the seal is on disk, and never cleared. */
   sealing: boolean
   /** The newest promise or acceptance, until it is on disk. */
-  promising: LogFacts | undefined
+  promising: LogHardState | undefined
   writesInFlight: number
   drained: (() => void)[]
   heardAt: number
@@ -37,14 +37,19 @@ export interface KeptLog {
 export class KeptLogs {
   readonly #env: Env
   readonly #logs = new Map<LogKey, KeptLog>()
-  #journalFloor: number
+  #journalLowWaterMark: number
 
-  constructor(env: Env, stored: StoreFacts, lengths: ReadonlyMap<LogKey, number>) {
+  constructor(env: Env, stored: StoreHardState, lengths: ReadonlyMap<LogKey, number>) {
     this.#env = env
-    this.#journalFloor = stored.journalFloor ?? 0
-    for (const facts of Object.values(stored.logs)) {
-      const length = lengths.get(facts.key) ?? 0
-      this.#logs.set(facts.key, { ...fresh(facts), stored: true, length, sealing: facts.seal !== undefined })
+    this.#journalLowWaterMark = stored.journalLowWaterMark ?? 0
+    for (const hardState of Object.values(stored.logs)) {
+      const length = lengths.get(hardState.key) ?? 0
+      this.#logs.set(hardState.key, {
+        ...fresh(hardState),
+        stored: true,
+        length,
+        sealing: hardState.seal !== undefined,
+      })
     }
   }
 
@@ -63,25 +68,28 @@ export class KeptLogs {
 
   /** All logs in this store, to be compared with the registry. */
   held(): readonly KeptLog[] {
-    return [...this.#logs.values()].filter(({ facts }) => facts.retired !== true)
+    return [...this.#logs.values()].filter(({ hardState }) => hardState.retired !== true)
   }
 
   /** The same with the retired logs whose blocks are not deleted yet. */
-  onDisk(): readonly LogFacts[] {
-    return [...this.#logs.values()].flatMap(({ facts }) => (facts.dropped === true ? [] : facts))
+  onDisk(): readonly LogHardState[] {
+    return [...this.#logs.values()].flatMap(({ hardState }) => (hardState.dropped === true ? [] : hardState))
   }
 
-  /** This store has no facts about the log, but may have had it, dropped it, and forgotten it (K9). */
+  /**
+   * This store has no hard state for the log, but may have had it, dropped it, and forgotten it
+   * [forget-only-below-mark].
+   */
   isForgotten(key: LogKey, logClass: LogClass, order: number, pointer: Pointer | undefined): boolean {
     if (this.#logs.has(key)) return false
     return logClass === 'registry'
       ? pointer !== undefined && order < pointer.term
-      : order < this.#journalFloor
+      : order < this.#journalLowWaterMark
   }
 
-  /** A registry log from before a rescue that this store follows (keeper K7). */
-  isOutdated({ facts }: KeptLog, pointer: Pointer | undefined): boolean {
-    const { class: logClass, order } = facts
+  /** A registry log from before a rescue that this store follows [refuse-old-generation]. */
+  isOutdated({ hardState }: KeptLog, pointer: Pointer | undefined): boolean {
+    const { class: logClass, order } = hardState
     if (logClass !== 'registry' || order < 0 || !pointer) return false
     return generationOf(order) < generationOf(pointer.term)
   }
@@ -92,8 +100,8 @@ export class KeptLogs {
    */
   hold(key: LogKey, logClass: LogClass, order: number, then: () => void = () => {}): void {
     const log = this.open(key, logClass, order)
-    if (order >= 0 && log.facts.order !== order && log.facts.retired !== true) {
-      log.facts = { ...log.facts, order }
+    if (order >= 0 && log.hardState.order !== order && log.hardState.retired !== true) {
+      log.hardState = { ...log.hardState, order }
       log.stored = false
     }
     this.whenStored(log, then)
@@ -107,9 +115,9 @@ export class KeptLogs {
   }
 
   #store(log: KeptLog): void {
-    const { facts } = log
-    this.#env.persist({ logs: { [facts.key]: facts } }, () => {
-      if (log.facts.order !== facts.order) return this.#store(log)
+    const { hardState } = log
+    this.#env.persist({ logs: { [hardState.key]: hardState } }, () => {
+      if (log.hardState.order !== hardState.order) return this.#store(log)
       log.stored = true
       const waiting = log.storing
       log.storing = []
@@ -125,75 +133,78 @@ export class KeptLogs {
 
   /** Finishes work that a stop has interrupted: deletes blocks of retired logs, and logs to which nothing was ever appended. */
   tidy(): void {
-    for (const { facts } of this.#logs.values()) {
-      if (facts.retired === true && facts.dropped !== true) this.#dropBlocks(facts)
-      else if (facts.order < 0 && !facts.promised) this.forgo(facts.key)
+    for (const { hardState } of this.#logs.values()) {
+      if (hardState.retired === true && hardState.dropped !== true) this.#dropBlocks(hardState)
+      else if (hardState.order < 0 && !hardState.promised) this.forgo(hardState.key)
     }
   }
 
   /** Forgets a log that was made here and never used. */
   forgo(key: LogKey): void {
     const log = this.#logs.get(key)
-    // A seal that somebody requested meanwhile is a promise (promises K2), and a log with an order is known to the
-    // registry (K9). Both are retired like all others.
-    if (!log || log.sealing || log.facts.order >= 0) return
+    // A seal that somebody requested meanwhile is a promise [sync-before-reply], and a log with an order is known to the
+    // registry [forget-only-below-mark]. Both are retired like all others.
+    if (!log || log.sealing || log.hardState.order >= 0) return
     this.#logs.delete(key)
-    // The blocks go first: after a crash, nobody would know of blocks without facts.
+    // The blocks go first: after a crash, nobody would know of blocks without hard state.
     this.#env.drop(key, () => {
       if (!this.#logs.has(key)) this.#env.persist({ logs: { [key]: null } }, () => {})
     })
   }
 
   /**
-   * Retires a log: deletes its blocks, but remembers its name for a while, so that questions are answered `unknown`
-   * (K9, keeper K3).
+   * Retires a log: deletes its blocks, but remembers its name for a while, so that requests are answered `unknown`
+   * [forget-only-below-mark], [unknown-is-no-vote].
    */
   retire(key: LogKey): void {
     const log = this.#logs.get(key)
-    if (!log || log.facts.retired === true) return
+    if (!log || log.hardState.retired === true) return
     log.sealing = true
-    const { key: logKey, class: logClass, order } = log.facts
-    log.facts = { key: logKey, class: logClass, order, retired: true }
+    const { key: logKey, class: logClass, order } = log.hardState
+    log.hardState = { key: logKey, class: logClass, order, retired: true }
     log.repair = undefined
-    this.#env.persist({ logs: { [key]: log.facts } }, () => this.#dropBlocks(log.facts))
+    this.#env.persist({ logs: { [key]: log.hardState } }, () => this.#dropBlocks(log.hardState))
   }
 
   /**
-   * Forgets the names of logs that are gone from this disk, several at once. `floor` is the order of the next journal
-   * in a committed registry. `kept` returns the journals of the registry that this store keeps (K9). After a start, the
-   * registry here may be older than the store's own disk.
+   * Forgets the names of logs that are gone from this disk, several at once. `lowWaterMark` is the order of the next
+   * journal in a committed registry. `kept` returns the journals of the registry that this store keeps
+   * [forget-only-below-mark]. After a start, the registry here may be older than the store's own disk.
    */
-  forgetRetired(floor: number, kept: () => readonly Pick<LogFacts, 'key' | 'class' | 'order'>[]): void {
-    const before = this.#journalFloor
-    const after = Math.max(before, floor)
+  forgetRetired(
+    lowWaterMark: number,
+    kept: () => readonly Pick<LogHardState, 'key' | 'class' | 'order'>[],
+  ): void {
+    const before = this.#journalLowWaterMark
+    const after = Math.max(before, lowWaterMark)
     const gone = [...this.#logs.values()].filter(
-      ({ facts: { class: logClass, order, dropped } }) =>
+      ({ hardState: { class: logClass, order, dropped } }) =>
         dropped === true && (logClass === 'registry' || (order >= 0 && order < after)),
     )
     if (gone.length < this.#env.settings.retiredNames) return
-    const logs: Record<LogKey, LogFacts | null> = {}
+    const logs: Record<LogKey, LogHardState | null> = {}
     for (const { key, class: logClass, order } of kept()) {
       if (order < before) continue
       this.hold(key, logClass, order)
-      // If the log is just being stored for the first time, its order could reach the disk after the floor.
+      // If the log is just being stored for the first time, its order could reach the disk after the low-water mark.
       const log = this.open(key, logClass, order)
-      if (!log.stored) logs[key] = log.facts
+      if (!log.stored) logs[key] = log.hardState
     }
-    for (const { facts } of gone) {
-      this.#logs.delete(facts.key)
-      logs[facts.key] = null
+    for (const { hardState } of gone) {
+      this.#logs.delete(hardState.key)
+      logs[hardState.key] = null
     }
-    this.#journalFloor = after
-    this.#env.persist({ journalFloor: after, logs }, () => {})
+    this.#journalLowWaterMark = after
+    this.#env.persist({ journalLowWaterMark: after, logs }, () => {})
   }
 
-  #dropBlocks(facts: LogFacts): void {
-    invariant(facts.retired === true, 'a log is retired before its blocks are deleted')
-    this.#env.drop(facts.key, () => {
-      const dropped = { ...facts, dropped: true }
-      const log = this.#logs.get(facts.key)
-      if (log) log.facts = dropped
-      this.#env.persist({ logs: { [facts.key]: dropped } }, () => {})
+  #dropBlocks(hardState: LogHardState): void {
+    invariant(hardState.retired === true, 'a log is retired before its blocks are deleted')
+    this.#env.drop(hardState.key, () => {
+      const dropped = { ...hardState, dropped: true }
+      const log = this.#logs.get(hardState.key)
+      if (log) log.hardState = dropped
+      this.#env.persist({ logs: { [hardState.key]: dropped } }, () => {})
     })
   }
 }
@@ -202,8 +213,8 @@ export class KeptLogs {
 export const soundLength = ({ length, unreadable }: KeptLog): number => Math.min(length, unreadable ?? length)
 
 /** The most blocks that the copy ever had. If that is more than its sound length, it is damaged. */
-export const formerLength = ({ length, facts }: KeptLog): number =>
-  Math.max(length, facts.owed ?? 0, facts.seal?.length ?? 0)
+export const formerLength = ({ length, hardState }: KeptLog): number =>
+  Math.max(length, hardState.owed ?? 0, hardState.seal?.length ?? 0)
 
 /** Runs `then` once no write to the log is running. */
 export function whenDrained(log: KeptLog, then: () => void): void {
@@ -220,9 +231,9 @@ export function drain(log: KeptLog): void {
   for (const next of waiting) next()
 }
 
-function fresh(facts: LogFacts): KeptLog {
+function fresh(hardState: LogHardState): KeptLog {
   return {
-    facts,
+    hardState,
     stored: false,
     storing: [],
     length: 0,

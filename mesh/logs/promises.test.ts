@@ -1,43 +1,46 @@
 import { describe, expect, test } from 'vitest'
 import { type LogKey, logKey } from '../ids.ts'
-import type { Ballot, LogFacts, Successor } from '../log-types.ts'
+import type { Ballot, LogHardState, Successor } from '../log-types.ts'
 import type { Force } from '../messages.ts'
 import { PointerStore } from '../pointer.ts'
 import { Bench, boot, peer, pointerOf, store } from '../test-support/role.ts'
-import { LogKeeper } from './keeper.ts'
 import { KeptLogs } from './kept-logs.ts'
 import { Repairs } from './repairs.ts'
+import { LogReplica } from './replica.ts'
 
-const KEEPERS = ['a', 'b', 'c']
-const pointer = pointerOf('a', KEEPERS)
+const REPLICAS = ['a', 'b', 'c']
+const pointer = pointerOf('a', REPLICAS)
 const log = pointer.key
 
-/** The keeper of `c`; with what an earlier one left on its disk, it is the next process there. */
+/** The replica of `c`; with what an earlier one left on its disk, it is the next process there. */
 class Process {
   readonly bench = new Bench('c', ['a', 'b', 'd'])
   readonly logs: KeptLogs
-  readonly #keeper: LogKeeper
+  readonly #replica: LogReplica
   readonly #repairs: Repairs
   /** Whether the writer of the log answers this peer. */
   reachesWriter = true
 
   constructor(before?: Process) {
     const { env } = this.bench
-    // A keeper has the log on its disk before its term is chosen (candidate C3).
-    const held: LogFacts = { key: log, class: 'registry', order: pointer.term }
-    const facts: Record<LogKey, LogFacts> = { [log]: held, ...Object.fromEntries(before?.bench.facts ?? []) }
-    const stored = { storeId: env.store, boots: [], logs: facts, peers: {} }
+    // A replica has the log on its disk before its term is chosen [snapshot-before-proposal].
+    const held: LogHardState = { key: log, class: 'registry', order: pointer.term }
+    const hardState: Record<LogKey, LogHardState> = {
+      [log]: held,
+      ...Object.fromEntries(before?.bench.hardState ?? []),
+    }
+    const stored = { storeId: env.store, boots: [], logs: hardState, peers: {} }
     const logs = new KeptLogs(env, stored, new Map())
     this.logs = logs
     this.#repairs = new Repairs(env, logs)
-    this.#keeper = new LogKeeper(env, new PointerStore(env, pointer, () => {}), logs, this.#repairs, {
+    this.#replica = new LogReplica(env, new PointerStore(env, pointer, () => {}), logs, this.#repairs, {
       promised: () => {},
       reachesWriter: () => this.reachesWriter,
     })
   }
 
   seal(ballot: Ballot, of = store('c'), force: Force = 'consent') {
-    this.#keeper.handle(peer('a'), {
+    this.#replica.handle(peer('a'), {
       kind: 'seal',
       log,
       store: of,
@@ -50,17 +53,17 @@ class Process {
   }
   accept(ballot: Ballot, key: string) {
     const successor: Successor = { ...pointer, term: 4, key: logKey(key) }
-    this.#keeper.handle(peer('a'), { kind: 'accept', log, store: store('c'), ballot, successor })
+    this.#replica.handle(peer('a'), { kind: 'accept', log, store: store('c'), ballot, successor })
     return this.#answer()
   }
   confirm() {
-    this.#keeper.handle(peer('a'), { kind: 'confirm', log, store: store('c'), round: 1 })
+    this.#replica.handle(peer('a'), { kind: 'confirm', log, store: store('c'), round: 1 })
     return this.#answer()
   }
   /** The writer asks what is held here. */
   hear(): void {
     const nothing = { class: 'registry', order: 3, from: 0, proofs: [], length: 0, commit: 0 } as const
-    this.#keeper.handle(peer('a'), { kind: 'append', log, store: store('c'), ...nothing })
+    this.#replica.handle(peer('a'), { kind: 'append', log, store: store('c'), ...nothing })
     this.#answer()
   }
   /** A block of a journal, before and after the registry knows this process. */
@@ -73,10 +76,10 @@ class Process {
       length: 1,
       commit: 0,
     } as const
-    this.#keeper.handle(peer('a'), { kind: 'append', log: logKey('journal'), store: store('c'), ...block })
+    this.#replica.handle(peer('a'), { kind: 'append', log: logKey('journal'), store: store('c'), ...block })
     this.bench.settle()
     const before = this.bench.sent.length
-    this.#keeper.admitted()
+    this.#replica.admitted()
     this.bench.settle()
     return [before, this.bench.take('ack')]
   }
@@ -91,9 +94,9 @@ class Process {
       commit: 0,
     } as const
     this.bench.slow = 'ingest'
-    this.#keeper.handle(peer('a'), { kind: 'append', log, store: store('c'), ...block })
+    this.#replica.handle(peer('a'), { kind: 'append', log, store: store('c'), ...block })
     this.bench.settle()
-    this.#keeper.handle(peer('a'), {
+    this.#replica.handle(peer('a'), {
       kind: 'seal',
       log,
       store: store('c'),
@@ -108,12 +111,12 @@ class Process {
     this.bench.settle()
     return [during, this.bench.sent.map(({ message }) => message.kind)]
   }
-  /** A seal without a proof, and then a block, of a journal that this keeper has not heard of. */
+  /** A seal without a proof, and then a block, of a journal that this replica has not heard of. */
   sealBeforeFirstBlock() {
     const about = { log: logKey('journal'), store: store('c'), order: 1 }
     const block = { class: 'journal', from: 0, proofs: [new Uint8Array(1)], length: 1, commit: 0 } as const
-    this.#keeper.admitted()
-    this.#keeper.handle(peer('a'), {
+    this.#replica.admitted()
+    this.#replica.handle(peer('a'), {
       kind: 'seal',
       ...about,
       ballot: ballot(1),
@@ -121,14 +124,14 @@ class Process {
       force: 'none',
     })
     const toSeal = this.#answer()
-    this.#keeper.handle(peer('b'), { kind: 'append', ...about, ...block })
+    this.#replica.handle(peer('b'), { kind: 'append', ...about, ...block })
     return [toSeal, this.#answer()]
   }
   /** The answers to two seals of an empty journal, which gets a block by a repair in between. */
   sealAroundARepair() {
     const about = { log: logKey('journal'), store: store('c') }
     const seal = (n: number) => {
-      this.#keeper.handle(peer('a'), {
+      this.#replica.handle(peer('a'), {
         kind: 'seal',
         ...about,
         order: 1,
@@ -138,7 +141,7 @@ class Process {
       })
       return this.#answer()
     }
-    this.#keeper.admitted()
+    this.#replica.admitted()
     const first = seal(1)
     this.#repairs.fill(peer('a'), { kind: 'fill', ...about, upTo: 1, hash: '', source: peer('b') })
     this.#repairs.fetched({ kind: 'fetched', log: about.log, from: 0, id: 0, proofs: [Uint8Array.of(1)] })
@@ -153,7 +156,7 @@ class Process {
 
 const ballot = (n: number, of = 'a'): Ballot => ({ n, boot: boot(of) })
 
-describe('guarantees R3: a promise binds', () => {
+describe('[one-successor]: a promise binds', () => {
   for (const restarts of [false, true])
     test(restarts ? 'forgetPromise: after a restart, too' : 'as long as the process lives', () => {
       const first = new Process()
@@ -166,65 +169,65 @@ describe('guarantees R3: a promise binds', () => {
     })
 
   test('between ballots of one number the boot decides, and never both', () => {
-    const keeper = new Process()
-    expect(keeper.seal(ballot(1, 'b'))).toMatchObject({ kind: 'sealed' })
-    expect(keeper.seal(ballot(1, 'd'))).toMatchObject({ kind: 'nack' })
-    expect(keeper.seal(ballot(1, 'a'))).toMatchObject({ kind: 'sealed' })
-    expect(keeper.accept(ballot(1, 'b'), 'x')).toMatchObject({ kind: 'nack' })
+    const replica = new Process()
+    expect(replica.seal(ballot(1, 'b'))).toMatchObject({ kind: 'sealed' })
+    expect(replica.seal(ballot(1, 'd'))).toMatchObject({ kind: 'nack' })
+    expect(replica.seal(ballot(1, 'a'))).toMatchObject({ kind: 'sealed' })
+    expect(replica.accept(ballot(1, 'b'), 'x')).toMatchObject({ kind: 'nack' })
   })
 })
 
 test('a seal that is the first message about a journal keeps blocks out, unless it is refused', () => {
-  const keeper = new Process()
-  expect(keeper.sealBeforeFirstBlock()).toMatchObject([{ kind: 'busy' }, { kind: 'ack', length: 1 }])
-  expect(keeper.bench.facts.get(logKey('journal'))).toMatchObject({ class: 'journal' })
+  const replica = new Process()
+  expect(replica.sealBeforeFirstBlock()).toMatchObject([{ kind: 'busy' }, { kind: 'ack', length: 1 }])
+  expect(replica.bench.hardState.get(logKey('journal'))).toMatchObject({ class: 'journal' })
 
   const sealing = new Process()
   sealing.reachesWriter = false
   expect(sealing.sealBeforeFirstBlock()).toMatchObject([{ kind: 'sealed', length: 0 }, { kind: 'logSealed' }])
 })
 
-test('K11 a seal without a proof is refused while the writer answers, and given when it does not', () => {
-  const keeper = new Process()
-  keeper.hear()
-  expect(keeper.seal(ballot(1), store('c'), 'none')).toMatchObject({ kind: 'busy' })
-  keeper.reachesWriter = false // it is still heard
-  expect(keeper.seal(ballot(1), store('c'), 'none')).toMatchObject({ kind: 'sealed' })
+test('[live-writer-blocks-seal] a seal without a proof is refused while the writer answers, and given when it does not', () => {
+  const replica = new Process()
+  replica.hear()
+  expect(replica.seal(ballot(1), store('c'), 'none')).toMatchObject({ kind: 'busy' })
+  replica.reachesWriter = false // it is still heard
+  expect(replica.seal(ballot(1), store('c'), 'none')).toMatchObject({ kind: 'sealed' })
 })
 
-test('guarantees R7: the store that was on this peer before is answered for by nobody', () => {
+test('[lost-data-never-votes]: the store that was on this peer before is answered for by nobody', () => {
   expect(new Process().seal(ballot(1), store('wiped'))).toMatchObject({
     kind: 'unknown',
     store: store('wiped'),
   })
 })
 
-test('keeper K1 sealWithoutDrain: a seal waits for the write under way, and counts it', () => {
-  const keeper = new Process()
-  const [during, after] = keeper.sealDuringAWrite()
+test('[no-ack-after-seal] sealWithoutDrain: a seal waits for the write under way, and counts it', () => {
+  const replica = new Process()
+  const [during, after] = replica.sealDuringAWrite()
   expect(during).toEqual([])
   expect(after).toEqual(['logSealed', 'sealed'])
-  expect(keeper.bench.facts.get(log)?.seal?.length).toBe(1)
+  expect(replica.bench.hardState.get(log)?.seal?.length).toBe(1)
 })
 
-test('keeper K8: of what comes before the process is admitted the question is kept, and not the blocks', () => {
+test('[admitted-before-voting]: of what comes before the process is admitted the request is kept, and not the blocks', () => {
   const [before, answers] = new Process().appBeforeAdmission()
   expect(before).toBe(0)
   expect(answers).toMatchObject([{ length: 0 }])
 })
 
-test('K4 a repair does not change the answer to a seal: its blocks are reported beside it', () => {
+test('[seal-reply-is-stable] a repair does not change the answer to a seal: its blocks are reported beside it', () => {
   expect(new Process().sealAroundARepair()).toMatchObject([
     { length: 0 },
     { length: 0, filled: { length: 1 } },
   ])
 })
 
-test('keeper K1: the writer of a sealed log gets no confirmation, also after a restart of the keeper', () => {
-  const keeper = new Process()
-  expect(keeper.confirm()).toMatchObject({ kind: 'confirmed' })
-  keeper.seal(ballot(1))
-  for (const each of [keeper, new Process(keeper)])
+test('[no-ack-after-seal]: the writer of a sealed log gets no confirmation, also after a restart of the replica', () => {
+  const replica = new Process()
+  expect(replica.confirm()).toMatchObject({ kind: 'confirmed' })
+  replica.seal(ballot(1))
+  for (const each of [replica, new Process(replica)])
     expect(each.confirm()).toMatchObject({ kind: 'logSealed' })
 })
 

@@ -9,7 +9,7 @@ const FETCHED = { kind: 'fetched', log, from: 0, id: 0, proofs: [Uint8Array.of(1
 const fill = (source: string) =>
   ({ kind: 'fill', log, store: store('c'), upTo: 1, hash: '', source: peer(source) }) as const
 
-function keeper(): { bench: Bench; repairs: Repairs } {
+function replica(): { bench: Bench; repairs: Repairs } {
   const bench = new Bench('c', ['a', 'b'])
   const { env } = bench
   const logs = new KeptLogs(env, { storeId: env.store, boots: [], logs: {}, peers: {} }, new Map())
@@ -17,8 +17,8 @@ function keeper(): { bench: Bench; repairs: Repairs } {
   return { bench, repairs: new Repairs(env, logs) }
 }
 
-test('journal-recovery V1: a keeper says that it holds a repaired log only after a sync', () => {
-  const { bench, repairs } = keeper()
+test('[end-covers-acked]: a replica says that it holds a repaired log only after a sync', () => {
+  const { bench, repairs } = replica()
   bench.slow = 'sync'
   repairs.fill(peer('a'), fill('b'))
   repairs.fetched(FETCHED)
@@ -30,7 +30,7 @@ test('journal-recovery V1: a keeper says that it holds a repaired log only after
 })
 
 test('a repair takes the late answer of a holder, although the head has named another one meanwhile', () => {
-  const { bench, repairs } = keeper()
+  const { bench, repairs } = replica()
   repairs.fill(peer('a'), fill('b'))
   repairs.fill(peer('a'), fill('a'))
   repairs.fetched(FETCHED)

@@ -1,9 +1,10 @@
-// Repair: a keeper gets missing blocks from another holder. The head asks for that in a recovery, and hears when it is
-// done. A keeper with a damaged copy asks for it by itself (damage.ts).
+// Repair: a replica gets missing blocks from another holder. The head asks for that in a recovery, and hears when it is
+// done. A replica with a damaged copy asks for it by itself (damage.ts).
 //
-// K5 a repair may still add blocks below the seal; nothing else is written to a sealed log.
-// K14 a copy with an unreadable block is dropped only after another holder has shown the last block that is wanted. Until
-//     then it may be the only one. What it owes is on disk before it is dropped.
+// - [repair-below-seal] A repair may still add blocks below the seal; nothing else is written to a sealed log.
+//   Otherwise nothing can be repaired.
+// - [keep-last-damaged-copy] A copy with an unreadable block is dropped only after another holder has shown the last
+//   block that is wanted. Until then it may be the only one. What it owes is on disk before it is dropped.
 
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId } from '../ids.ts'
@@ -23,7 +24,7 @@ export class Repairs {
   fill(from: PeerId, message: LogMessage & { kind: 'fill' }): void {
     const env = this.#env
     const log = this.#logs.get(message.log)
-    if (message.store !== env.store || log?.facts.retired === true)
+    if (message.store !== env.store || log?.hardState.retired === true)
       return env.send(from, { kind: 'unknown', log: message.log, store: message.store })
     if (!log) return
     if (soundLength(log) >= message.upTo) return this.#report(log, from)
@@ -51,7 +52,7 @@ export class Repairs {
     const repair = log?.repair
     if (!log || !repair || message.id !== 0 || message.proofs.length === 0) return
     if (log.unreadable !== undefined) {
-      if (message.from + message.proofs.length >= repair.upTo) this.#drop(log) // K14
+      if (message.from + message.proofs.length >= repair.upTo) this.#drop(log) // [keep-last-damaged-copy]
       return
     }
     if (message.from === log.length) repair.asked = this.#env.now // a slow disk is no reason to ask again
@@ -59,7 +60,7 @@ export class Repairs {
       const before = log.length
       if (length !== null) log.length = Math.max(log.length, length)
       if (log.repair !== repair || length === null) return
-      // If a second copy of an answer led to a question too, every repeat would stay until the end, and cause more.
+      // If a second copy of an answer led to a request too, every repeat would stay until the end, and cause more.
       if (soundLength(log) < repair.upTo) return length > before ? this.#ask(log) : undefined
       log.repair = undefined
       for (const to of repair.waiting) this.#report(log, to)
@@ -75,9 +76,9 @@ export class Repairs {
     const { repair } = log
     if (!repair) return
     const { source, upTo } = repair
-    const from = log.unreadable === undefined ? log.length : upTo - 1 // K14
+    const from = log.unreadable === undefined ? log.length : upTo - 1 // [keep-last-damaged-copy]
     repair.asked = this.#env.now
-    this.#env.send(source, { kind: 'fetch', log: log.facts.key, from, upTo, id: 0 })
+    this.#env.send(source, { kind: 'fetch', log: log.hardState.key, from, upTo, id: 0 })
   }
 
   /** Only synced blocks count. */
@@ -86,20 +87,20 @@ export class Repairs {
     const synced = soundLength(log)
     env.sync(() => {
       const length = Math.min(synced, soundLength(log))
-      env.send(to, { kind: 'held', log: log.facts.key, store: env.store, length })
+      env.send(to, { kind: 'held', log: log.hardState.key, store: env.store, length })
     })
   }
 
-  /** K14. The copy takes no blocks while it has an unreadable one, so its writes come to an end. */
+  /** [keep-last-damaged-copy]. The copy takes no blocks while it has an unreadable one, so its writes come to an end. */
   #drop(log: KeptLog): void {
     if (this.#dropping.has(log)) return
     this.#dropping.add(log)
     const env = this.#env
-    const { key } = log.facts
+    const { key } = log.hardState
     whenDrained(log, () => {
-      if (log.facts.retired === true) return void this.#dropping.delete(log)
-      log.facts = { ...log.facts, owed: formerLength(log) }
-      env.persist({ logs: { [key]: log.facts } }, () =>
+      if (log.hardState.retired === true) return void this.#dropping.delete(log)
+      log.hardState = { ...log.hardState, owed: formerLength(log) }
+      env.persist({ logs: { [key]: log.hardState } }, () =>
         env.drop(key, () => {
           this.#dropping.delete(log)
           log.length = 0

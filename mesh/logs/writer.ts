@@ -1,38 +1,43 @@
-// The writer of one log: appends blocks, collects the keepers' acknowledgements, and asks the keepers to confirm that
+// The writer of one log: appends blocks, collects the replicas' acknowledgements, and asks the replicas to confirm that
 // it may still write.
 //
-// W1 (guarantees R5) committed = acknowledged by a majority of the keepers. The writer's own store counts only if it is
-//    a keeper.
-// W2 a confirmation counts only answers to its own round, which started after the question.
-// W3 `logSealed` from any keeper ends the writer: it acknowledges nothing more.
-// W4 while there is a pointer to spread, a keeper's acknowledgement counts only once the keeper has shown that the
-//    pointer is on its disk. Without that, it may be a late answer to an `append` that the candidate sent before there was
-//    a pointer.
-// W6 a keeper that missed a block gets it again, however busy the log is. Such a keeper answers later blocks without
-//    taking them. A keeper that is only slow is silent meanwhile, and gets nothing twice while the log is busy.
+// - [commit-by-majority] Committed = acknowledged by a majority of the replicas. The writer's own store counts only if
+//   it is a replica.
+// - [confirm-in-fresh-round] A confirmation counts only answers to its own round, which started after the request.
+//   Otherwise a host that was replaced meanwhile answers a read from an old state.
+// - [seal-ends-writer] `logSealed` from any replica ends the writer: it acknowledges nothing more. Otherwise a replica
+//   that sealed the log may count as one that has all of it.
+// - [ack-needs-pointer] While there is a pointer to spread, a replica's acknowledgement counts only once the replica has
+//   shown that the pointer is on its disk. Without that, it may be a late answer to an `append` that the candidate sent
+//   before there was a pointer.
+// - [resend-missed-blocks] A replica that missed a block gets it again, however busy the log is. Such a replica answers
+//   later blocks without taking them. A replica that is only slow is silent meanwhile, and gets nothing twice while the
+//   log is busy.
+// - [fixed-replica-set] The replicas of a log never change while it can grow: new replicas get a new log. Only a cold
+//   segment gets other replicas [copy-before-replica-swap].
 
 import type { Env } from '../env.ts'
 import type { LogKey, StoreId } from '../ids.ts'
 import { invariant } from '../invariant.ts'
 import { areLarge } from '../large-messages.ts'
-import type { Keeper, LogClass, LogCopy, Pointer } from '../log-types.ts'
+import type { LogClass, LogCopy, Pointer, Replica } from '../log-types.ts'
 import type { LogMessage } from '../messages.ts'
 import { decides, majorityLength } from '../quorum.ts'
 
-/** A keeper that lacks a block after this time is behind. A busy one needs a second or two. */
+/** A replica that lacks a block after this time is behind. A busy one needs a second or two. */
 const BEHIND_AFTER_MS = 5000
 
-export interface WriterOwner {
+export interface WriterDelegate {
   /** A majority has everything below `length`. */
   committed(length: number): void
-  /** A keeper has sealed the log, which ends this writer. */
+  /** A replica has sealed the log, which ends this writer. */
   sealed(): void
-  /** A keeper does not know the log any more, and will never acknowledge again. */
-  keeperLost?(keeper: Keeper): void
+  /** A replica does not know the log any more, and will never acknowledge again. */
+  replicaLost?(replica: Replica): void
 }
 
-interface Replica {
-  readonly keeper: Keeper
+interface Progress {
+  readonly replica: Replica
   /** Acknowledged length; -1 before the first answer. */
   acknowledged: number
   /** Length sent so far; blocks beyond it are fetched from the store when it catches up. */
@@ -41,14 +46,17 @@ interface Replica {
   relinkedAt: number
   /** Time of the last message that needs an answer. */
   askedAt: number
-  /** Its answers in this time had no new block, although more were sent. An answer with a new block ends the stall (W6). */
+  /**
+   * Its answers in this time had no new block, although more were sent. An answer with a new block ends the stall
+   * [resend-missed-blocks].
+   */
   stall?: { readonly from: number; readonly to: number } | undefined
   proving: boolean
   confirmedRound: number
   lost: boolean
-  /** Its last answer came from a copied store (keeper K10). */
+  /** Its last answer came from a copied store [copied-store-needs-all]. */
   copied?: true
-  /** True when there is no pointer to spread, or the keeper has stored it (W4). */
+  /** True when there is no pointer to spread, or the replica has stored it [ack-needs-pointer]. */
   informed: boolean
 }
 
@@ -57,15 +65,15 @@ export class LogWriter {
   readonly class: LogClass
   readonly order: number
   readonly #env: Env
-  readonly #owner: WriterOwner
+  readonly #delegate: WriterDelegate
   readonly #pointer: Pointer | undefined
-  readonly #replicas: Replica[]
+  readonly #progress: Progress[]
   #length: number
   #appending = 0
   #bytes = 0
   #committed = 0
   #done = false
-  /** The log's length when the keepers were last compared with it. */
+  /** The log's length when the replicas were last compared with it. */
   #compared = { at: Number.NEGATIVE_INFINITY, length: 0 }
   #behind: readonly LogCopy[] = []
   #round = 0
@@ -79,11 +87,11 @@ export class LogWriter {
       key: LogKey
       class: LogClass
       order: number
-      keepers: readonly Keeper[]
+      replicas: readonly Replica[]
       length: number
       pointer?: Pointer
     },
-    owner: WriterOwner,
+    delegate: WriterDelegate,
   ) {
     this.#env = env
     this.key = init.key
@@ -91,9 +99,9 @@ export class LogWriter {
     this.order = init.order
     this.#length = init.length
     this.#pointer = init.pointer
-    this.#owner = owner
-    this.#replicas = init.keepers.map((keeper) => ({
-      keeper,
+    this.#delegate = delegate
+    this.#progress = init.replicas.map((replica) => ({
+      replica,
       acknowledged: -1,
       sent: init.length,
       relinkedAt: 0,
@@ -101,9 +109,9 @@ export class LogWriter {
       proving: false,
       confirmedRound: 0,
       lost: false,
-      informed: init.pointer === undefined || keeper.store === env.store,
+      informed: init.pointer === undefined || replica.store === env.store,
     }))
-    for (const replica of this.#replicas) this.#ask(replica)
+    for (const progress of this.#progress) this.#ask(progress)
   }
 
   /** Blocks appended here, acknowledged or not. */
@@ -122,8 +130,8 @@ export class LogWriter {
   get done(): boolean {
     return this.#done
   }
-  get keepers(): readonly Keeper[] {
-    return this.#replicas.map((replica) => replica.keeper)
+  get replicas(): readonly Replica[] {
+    return this.#progress.map((progress) => progress.replica)
   }
 
   /** The copies that have lacked a block for some seconds. */
@@ -141,10 +149,10 @@ export class LogWriter {
       invariant(length === this.#length + 1, 'a log has one writer, whose blocks are written in order')
       this.#length = length
       then(length - 1)
-      for (const replica of this.#replicas) {
-        const own = replica.keeper.store === this.#env.store
-        if (own || (replica.sent === length - 1 && this.#env.reaches(replica.keeper.peer)))
-          this.#send(replica, length - 1, own ? [] : [proof])
+      for (const progress of this.#progress) {
+        const own = progress.replica.store === this.#env.store
+        if (own || (progress.sent === length - 1 && this.#env.reaches(progress.replica.peer)))
+          this.#send(progress, length - 1, own ? [] : [proof])
       }
     })
   }
@@ -159,9 +167,9 @@ export class LogWriter {
     this.#startRound()
   }
 
-  /** Keepers that acknowledged everything below `length`. */
-  holders(length: number): readonly Keeper[] {
-    return this.#replicas.filter((each) => each.acknowledged >= length).map(({ keeper }) => keeper)
+  /** Replicas that acknowledged everything below `length`. */
+  holders(length: number): readonly Replica[] {
+    return this.#progress.filter((each) => each.acknowledged >= length).map(({ replica }) => replica)
   }
 
   /** True when everything appended is acknowledged. */
@@ -175,43 +183,43 @@ export class LogWriter {
 
   handle(message: LogMessage): void {
     if (this.#done || !('store' in message)) return
-    const replica = this.#replica(message.store)
-    if (!replica) return
+    const progress = this.#progressOf(message.store)
+    if (!progress) return
     if (message.kind === 'ack' || message.kind === 'confirmed') {
-      if (message.copied) replica.copied = true
-      else delete replica.copied
+      if (message.copied) progress.copied = true
+      else delete progress.copied
     }
-    if (message.kind === 'ack') this.#acknowledged(replica, message.length)
-    else if (message.kind === 'confirmed') this.#confirmed(replica, message.round)
+    if (message.kind === 'ack') this.#acknowledged(progress, message.length)
+    else if (message.kind === 'confirmed') this.#confirmed(progress, message.round)
     else if (message.kind === 'logSealed') {
       this.#done = true
-      this.#owner.sealed()
-    } else if (message.kind === 'unknown' && !replica.lost) {
-      replica.lost = true
-      this.#owner.keeperLost?.(replica.keeper)
+      this.#delegate.sealed()
+    } else if (message.kind === 'unknown' && !progress.lost) {
+      progress.lost = true
+      this.#delegate.replicaLost?.(progress.replica)
     }
   }
 
   /**
-   * A new connection to that peer. Messages on the old one may be lost, and the keeper may have started with a
+   * A new connection to that peer. Messages on the old one may be lost, and the replica may have started with a
    * damaged copy. So it is asked again how much it has.
    */
   reconnected(peer: string): void {
-    for (const replica of this.#replicas)
-      if (replica.keeper.peer === peer && replica.keeper.store !== this.#env.store) {
-        replica.acknowledged = -1
-        replica.sent = replica.relinkedAt = this.#length
-        this.#ask(replica)
+    for (const progress of this.#progress)
+      if (progress.replica.peer === peer && progress.replica.store !== this.#env.store) {
+        progress.acknowledged = -1
+        progress.sent = progress.relinkedAt = this.#length
+        this.#ask(progress)
         if (this.#roundWaiting.length > 0 && !this.#done) this.#sendRound()
       }
   }
 
-  /** The peer has shown that its pointer, with that log, is on its disk (W4). */
+  /** The peer has shown that its pointer, with that log, is on its disk [ack-needs-pointer]. */
   pointerStored(peer: string, log: LogKey): void {
     if (this.#done || log !== this.key) return
-    for (const replica of this.#replicas)
-      if (replica.keeper.peer === peer && !replica.informed) {
-        replica.informed = true
+    for (const progress of this.#progress)
+      if (progress.replica.peer === peer && !progress.informed) {
+        progress.informed = true
         this.#count()
       }
   }
@@ -220,56 +228,59 @@ export class LogWriter {
     if (this.#done) return
     const { now, settings } = this.#env
     if (now - this.#compared.at >= BEHIND_AFTER_MS) {
-      const lacks = ({ lost, acknowledged }: Replica) =>
+      const lacks = ({ lost, acknowledged }: Progress) =>
         lost || Math.max(0, acknowledged) < this.#compared.length
-      this.#behind = this.#replicas.filter(lacks).map(({ keeper }) => ({ log: this.key, peer: keeper.peer }))
+      this.#behind = this.#progress
+        .filter(lacks)
+        .map(({ replica }) => ({ log: this.key, peer: replica.peer }))
       this.#compared = { at: now, length: this.#length }
     }
-    for (const replica of this.#replicas) {
-      const behind = replica.acknowledged < this.#length || !replica.informed
-      const stalledMs = replica.stall ? replica.stall.to - replica.stall.from : 0 // W6
-      if (!behind || replica.lost || Math.max(now - replica.askedAt, stalledMs) < settings.resendMs) continue
-      if (this.#env.large.isUnderWay(replica.keeper.peer, this.key)) continue
-      replica.sent = Math.max(0, replica.acknowledged)
-      replica.stall = undefined
-      this.#ask(replica)
+    for (const progress of this.#progress) {
+      const behind = progress.acknowledged < this.#length || !progress.informed
+      const stalledMs = progress.stall ? progress.stall.to - progress.stall.from : 0 // [resend-missed-blocks]
+      if (!behind || progress.lost || Math.max(now - progress.askedAt, stalledMs) < settings.resendMs)
+        continue
+      if (this.#env.large.isUnderWay(progress.replica.peer, this.key)) continue
+      progress.sent = Math.max(0, progress.acknowledged)
+      progress.stall = undefined
+      this.#ask(progress)
     }
     if (this.#roundWaiting.length > 0 && now - this.#roundStartedAt >= settings.resendMs) this.#sendRound()
   }
 
-  /** Keepers that have not acknowledged everything appended. */
-  missing(): readonly Keeper[] {
-    return this.#replicas
-      .filter((replica) => replica.acknowledged < this.#length)
-      .map((replica) => replica.keeper)
+  /** Replicas that have not acknowledged everything appended. */
+  missing(): readonly Replica[] {
+    return this.#progress
+      .filter((progress) => progress.acknowledged < this.#length)
+      .map((progress) => progress.replica)
   }
 
-  /** Sends the keeper its missing blocks, or asks for its length if none is known to be missing. */
-  #ask(replica: Replica): void {
-    if (this.#done || replica.lost || !this.#env.reaches(replica.keeper.peer)) return
-    const own = replica.keeper.store === this.#env.store
-    if (own || replica.acknowledged < 0 || replica.sent >= this.#length)
-      return this.#send(replica, this.#length, [])
-    if (replica.proving) return
-    replica.proving = true
-    replica.askedAt = this.#env.now
-    const from = replica.sent
+  /** Sends the replica its missing blocks, or asks for its length if none is known to be missing. */
+  #ask(progress: Progress): void {
+    if (this.#done || progress.lost || !this.#env.reaches(progress.replica.peer)) return
+    const own = progress.replica.store === this.#env.store
+    if (own || progress.acknowledged < 0 || progress.sent >= this.#length)
+      return this.#send(progress, this.#length, [])
+    if (progress.proving) return
+    progress.proving = true
+    progress.askedAt = this.#env.now
+    const from = progress.sent
     this.#env.prove(this.key, from, this.#length, (proofs) => {
-      replica.proving = false
-      if (this.#done || replica.sent !== from || proofs.length === 0) return
-      if (areLarge(proofs)) this.#env.large.sent(replica.keeper.peer, this.key)
-      this.#send(replica, from, proofs)
+      progress.proving = false
+      if (this.#done || progress.sent !== from || proofs.length === 0) return
+      if (areLarge(proofs)) this.#env.large.sent(progress.replica.peer, this.key)
+      this.#send(progress, from, proofs)
     })
   }
 
-  #send(replica: Replica, from: number, proofs: readonly Uint8Array[]): void {
-    replica.askedAt = this.#env.now
-    replica.sent = Math.max(replica.sent, from + proofs.length)
-    const pointer = this.#pointer && !replica.informed ? { pointer: this.#pointer } : {}
-    this.#env.send(replica.keeper.peer, {
+  #send(progress: Progress, from: number, proofs: readonly Uint8Array[]): void {
+    progress.askedAt = this.#env.now
+    progress.sent = Math.max(progress.sent, from + proofs.length)
+    const pointer = this.#pointer && !progress.informed ? { pointer: this.#pointer } : {}
+    this.#env.send(progress.replica.peer, {
       kind: 'append',
       log: this.key,
-      store: replica.keeper.store,
+      store: progress.replica.store,
       class: this.class,
       order: this.order,
       from,
@@ -280,33 +291,33 @@ export class LogWriter {
     })
   }
 
-  #acknowledged(replica: Replica, length: number): void {
+  #acknowledged(progress: Progress, length: number): void {
     const { now } = this.#env
-    const isStalled = length <= replica.acknowledged && replica.acknowledged < replica.sent
-    replica.stall = isStalled ? { from: replica.stall?.from ?? now, to: now } : undefined
+    const isStalled = length <= progress.acknowledged && progress.acknowledged < progress.sent
+    progress.stall = isStalled ? { from: progress.stall?.from ?? now, to: now } : undefined
 
-    // A keeper cannot have more than was appended, and a late answer with a smaller length changes nothing.
-    replica.acknowledged = Math.max(replica.acknowledged, Math.min(length, this.#length))
-    if (replica.acknowledged < replica.relinkedAt) replica.sent = replica.acknowledged
-    replica.relinkedAt = 0
-    if (replica.acknowledged >= replica.sent) this.#env.large.arrived(replica.keeper.peer, this.key)
-    if (replica.acknowledged >= replica.sent && replica.sent < this.#length) {
-      replica.sent = replica.acknowledged
-      this.#ask(replica)
+    // A replica cannot have more than was appended, and a late answer with a smaller length changes nothing.
+    progress.acknowledged = Math.max(progress.acknowledged, Math.min(length, this.#length))
+    if (progress.acknowledged < progress.relinkedAt) progress.sent = progress.acknowledged
+    progress.relinkedAt = 0
+    if (progress.acknowledged >= progress.sent) this.#env.large.arrived(progress.replica.peer, this.key)
+    if (progress.acknowledged >= progress.sent && progress.sent < this.#length) {
+      progress.sent = progress.acknowledged
+      this.#ask(progress)
     }
     this.#count()
   }
 
   #count(): void {
-    const counted = this.#replicas.map(({ acknowledged, informed }) => (informed ? acknowledged : -1))
-    const sure = counted.map((length, i) => (this.#replicas[i]?.copied ? -1 : length))
+    const counted = this.#progress.map(({ acknowledged, informed }) => (informed ? acknowledged : -1))
+    const sure = counted.map((length, i) => (this.#progress[i]?.copied ? -1 : length))
     const committed = Math.max(majorityLength(sure), Math.min(...counted))
     if (committed > this.#committed) {
       invariant(!this.#done, 'no commit after the end of a writer')
       invariant(committed <= this.#length, 'only written blocks are committed')
-      invariant(2 * this.holders(committed).length > this.#replicas.length, 'a commit has a majority')
+      invariant(2 * this.holders(committed).length > this.#progress.length, 'a commit has a majority')
       this.#committed = committed
-      this.#owner.committed(committed)
+      this.#delegate.committed(committed)
     }
   }
 
@@ -317,21 +328,21 @@ export class LogWriter {
 
   #sendRound(): void {
     this.#roundStartedAt = this.#env.now
-    for (const { keeper, confirmedRound, lost } of this.#replicas)
+    for (const { replica, confirmedRound, lost } of this.#progress)
       if (confirmedRound < this.#round && !lost)
-        this.#env.send(keeper.peer, {
+        this.#env.send(replica.peer, {
           kind: 'confirm',
           log: this.key,
-          store: keeper.store,
+          store: replica.store,
           round: this.#round,
         })
   }
 
-  #confirmed(replica: Replica, round: number): void {
-    replica.confirmedRound = Math.max(replica.confirmedRound, round)
+  #confirmed(progress: Progress, round: number): void {
+    progress.confirmedRound = Math.max(progress.confirmedRound, round)
     if (this.#roundWaiting.length === 0) return
-    const answers = this.#replicas.filter((each) => each.confirmedRound >= this.#round)
-    if (!decides(answers, this.#replicas.length)) return
+    const answers = this.#progress.filter((each) => each.confirmedRound >= this.#round)
+    if (!decides(answers, this.#progress.length)) return
     const waiting = this.#roundWaiting
     this.#roundWaiting = this.#nextRoundWaiting
     this.#nextRoundWaiting = []
@@ -339,7 +350,7 @@ export class LogWriter {
     for (const then of waiting) then()
   }
 
-  #replica(store: StoreId): Replica | undefined {
-    return this.#replicas.find((replica) => replica.keeper.store === store)
+  #progressOf(store: StoreId): Progress | undefined {
+    return this.#progress.find((progress) => progress.replica.store === store)
   }
 }

@@ -1,14 +1,16 @@
-// Compares this machine's wall clock with those of the other hosts and keepers (docs/adr/0050). Their readings come
+// Compares this machine's wall clock with those of the other hosts and replicas (docs/adr/0050). Their readings come
 // with the first view on each link, and with pongs. Each is kept as an offset from this peer's monotonic time.
 //
-// W1 The mesh's time is that of the clock with which most clocks agree. In a tie, a clock that is in use wins over a new
-//    one, and that over one that was found wrong. Then the earlier one wins: a late alarm does less harm than an early one.
-// W2 A peer whose clock is far from that time says so, and uses the mesh's time instead. It still does when the others
-//    have gone.
-// W3 A clock that was set has no vote at other peers until it has settled. Its own peer asks the others again, because
-//    a machine that has slept sees the same step, and then its clock is right and its offsets are wrong.
-// W4 Actors follow a new setting only when it has settled, or another clock confirms it. So a clock that is wrong for a
-//    moment changes nothing, and one that stays wrong is found out first.
+// - [majority-sets-time] The mesh's time is that of the clock with which most clocks agree. In a tie, a clock that is
+//   in use wins over a new one, and that over one that was found wrong. Then the earlier one wins: a late alarm does
+//   less harm than an early one.
+// - [wrong-clock-defers] A peer whose clock is far from that time says so, and uses the mesh's time instead. It still
+//   does when the others have gone.
+// - [stepped-clock-has-no-vote] A clock that was set has no vote at other peers until it has settled. Its own peer asks
+//   the others again, because a machine that has slept sees the same step, and then its clock is right and its offsets
+//   are wrong.
+// - [follow-settled-time] Actors follow a new setting only when it has settled, or another clock confirms it. So a
+//   clock that is wrong for a moment changes nothing, and one that stays wrong is found out first.
 
 import type { PeerId } from '../ids.ts'
 import { isLive } from './facts.ts'
@@ -37,7 +39,7 @@ const isStep = (a: number, b: number): boolean => Math.abs(a - b) >= STEP_MS
 const supportOf = ({ offset }: Vote, votes: readonly Vote[], toleranceMs: number): number =>
   votes.filter((other) => Math.abs(other.offset - offset) < toleranceMs).length
 
-/** W1. The offset of the mesh's time; undefined if the own clock agrees with it. */
+/** [majority-sets-time]. The offset of the mesh's time; undefined if the own clock agrees with it. */
 function outvoted(own: Vote, others: readonly Vote[]): number | undefined {
   const votes = [own, ...others]
   const toleranceMs = own.standing === 'wrong' ? TOLERANCE_MS / 2 : TOLERANCE_MS
@@ -51,7 +53,7 @@ function outvoted(own: Vote, others: readonly Vote[]): number | undefined {
 export class Clocks {
   readonly #membership: Pick<Membership, 'get' | 'asks'>
   readonly #changed: () => void
-  /** `stale`: from before this machine's clock was set (W3). */
+  /** `stale`: from before this machine's clock was set [stepped-clock-has-no-vote]. */
   readonly #votes = new Map<PeerId, Vote | 'stale'>()
   /** The message of each peer whose reading will count: its first view, or the answer to a ping. */
   readonly #views = new Set<PeerId>()
@@ -59,7 +61,7 @@ export class Clocks {
   #now = 0
   /** NaN before the first reading, which is no step. */
   #offset = Number.NaN
-  /** The offset that actors go by (W4). */
+  /** The offset that actors go by [follow-settled-time]. */
   #settledOffset = Number.NaN
   #setAt = Number.NEGATIVE_INFINITY
   #reviewedAt = Number.NEGATIVE_INFINITY
@@ -76,12 +78,12 @@ export class Clocks {
     return this.#wrong?.aheadMs
   }
 
-  /** The mesh's time at this monotonic time. Undefined unless this machine's clock is wrong (W2). */
+  /** The mesh's time at this monotonic time. Undefined unless this machine's clock is wrong [wrong-clock-defers]. */
   corrected(now: number): number | undefined {
     return this.#wrong && Math.round(now + this.#wrong.meshOffset)
   }
 
-  /** The time for actors, given both clocks of this machine (W2, W4). */
+  /** The time for actors, given both clocks of this machine [wrong-clock-defers], [follow-settled-time]. */
   settled(now: number, wall: number): number {
     return isStep(wall - now, this.#settledOffset) ? now + this.#settledOffset : wall
   }
@@ -99,7 +101,7 @@ export class Clocks {
     this.#isUsed = false
     this.#views.clear()
     this.#pings.clear()
-    for (const peer of this.#votes.keys()) this.#votes.set(peer, 'stale') // W3
+    for (const peer of this.#votes.keys()) this.#votes.set(peer, 'stale') // [stepped-clock-has-no-vote]
   }
 
   connected(peer: PeerId): void {
@@ -115,7 +117,7 @@ export class Clocks {
   sending(to: PeerId, message: MembershipMessage): MembershipMessage {
     if (message.kind === 'ping' && this.#awaitedPong(to) === undefined)
       this.#pings.set(to, { seq: message.seq, at: this.#now })
-    if ((message.kind !== 'view' && message.kind !== 'pong') || !this.#isSettled) return message // W3
+    if ((message.kind !== 'view' && message.kind !== 'pong') || !this.#isSettled) return message // [stepped-clock-has-no-vote]
     return { ...message, clock: { wall: Math.round(this.#now + this.#offset), standing: this.#standing } }
   }
 
@@ -143,21 +145,21 @@ export class Clocks {
 
   #judge(): void {
     const others = [...this.#votes.values()].filter((vote) => vote !== 'stale')
-    // Without a witness the verdict stays (W2), unless the clock was set and there is nobody to ask.
+    // Without a witness the verdict stays [wrong-clock-defers], unless the clock was set and there is nobody to ask.
     if (others.length === 0 && (this.#isSettled || this.#votes.size > 0)) return
     const own = { offset: this.#offset, standing: this.#standing }
     const meshOffset = outvoted(own, others)
     const before = this.#wrong
     if (meshOffset === undefined) {
       this.#wrong = undefined
-      if (supportOf(own, others, TOLERANCE_MS) > 0) this.#settledOffset = own.offset // W4
+      if (supportOf(own, others, TOLERANCE_MS) > 0) this.#settledOffset = own.offset // [follow-settled-time]
     } else {
       const aheadMs = Math.round(this.#offset - meshOffset)
       const isSame = (a: number, b: number): boolean => Math.abs(a - b) < ROUND_TRIP_MS
       // Readings vary with their delay, which must not make the time go back and forth.
       if (before && isSame(before.meshOffset, meshOffset) && isSame(before.aheadMs, aheadMs)) return
       this.#wrong = { meshOffset, aheadMs }
-      this.#settledOffset = meshOffset // W2
+      this.#settledOffset = meshOffset // [wrong-clock-defers]
     }
     if (this.#wrong !== before) this.#changed()
   }

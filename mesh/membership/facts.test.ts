@@ -27,8 +27,8 @@ test.each([
   ['suspect over alive', fact(1, '1', 1, 'suspect'), fact(1, '1', 1, 'alive')],
   ['dead over suspect', fact(1, '1', 1, 'dead'), fact(1, '1', 1, 'suspect')],
   ['left over dead', fact(1, '1', 1, 'left'), fact(1, '1', 1, 'dead')],
-  ['F3 left is final within a boot', fact(1, '1', 1, 'left'), fact(1, '1', 7, 'alive')],
-])('F1 %s supersedes', (_, newer, older) => {
+  ['[left-is-final] left is final within a boot', fact(1, '1', 1, 'left'), fact(1, '1', 7, 'alive')],
+])('[facts-totally-ordered] %s supersedes', (_, newer, older) => {
   expect(compareFacts(newer, older)).toBeGreaterThan(0)
   expect(compareFacts(older, newer)).toBeLessThan(0)
 })
@@ -42,7 +42,7 @@ const facts = fc
   )
   .map((parts) => fact(...parts))
 
-test('F1 views that saw the same facts in any order, any number of times, are equal', () => {
+test('[facts-totally-ordered] views that saw the same facts in any order, any number of times, are equal', () => {
   const merge = (seen: readonly Fact[]) =>
     seen.reduce((best, next) => (compareFacts(next, best) > 0 ? next : best))
   fc.assert(
@@ -108,7 +108,7 @@ test('absurd facts are dropped', () => {
     { load: Number.NaN },
     { load: Number.POSITIVE_INFINITY },
     { boot: bootId(peerId('b'), '1') },
-    { liveness: 'left', by: peerId('b') }, // F2
+    { liveness: 'left', by: peerId('b') }, // [only-self-refutes]
   ]
   for (const change of bad) expect(isSane({ ...good, ...change })).toBe(false)
   expect(isSane({ ...good, liveness: 'left', by: a })).toBe(true)

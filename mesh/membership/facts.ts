@@ -1,11 +1,12 @@
 // The order of facts about one peer, and what a peer does about a fact on itself.
 //
-// F1 Facts about one peer are totally ordered by (startedAt, boot, left, incarnation, liveness); a view keeps the
-//    greatest it has seen. So views that saw the same facts in any order, any number of times, are equal.
-// F2 Only the peer itself makes facts with a new boot, a higher incarnation or `left`. Others can only lower its
-//    liveness within an incarnation. So only the peer itself can come back to life. For an expelled peer, everybody
-//    else makes the `left`.
-// F3 Within one boot `left` is final.
+// - [facts-totally-ordered] Facts about one peer are totally ordered by (startedAt, boot, left, incarnation, liveness);
+//   a view keeps the greatest it has seen. So views that saw the same facts in any order, any number of times, are
+//   equal.
+// - [only-self-refutes] Only the peer itself makes facts with a new boot, a higher incarnation or `left`. Others can
+//   only lower its liveness within an incarnation. So only the peer itself can come back to life. For an expelled peer,
+//   everybody else makes the `left`.
+// - [left-is-final] Within one boot `left` is final. Otherwise a late fact brings back a peer that has gone.
 
 import { type BootId, compareIds, type PeerId, peerOfBoot } from '../ids.ts'
 import type { Fact, Liveness, PeerDescription } from './types.ts'
@@ -24,7 +25,7 @@ export const initialFact = (
   description: PeerDescription,
 ): Fact => ({ peer, boot, startedAt, incarnation: 0, liveness: 'alive', by: peer, description, load: 0 })
 
-/** Positive when `a` supersedes `b` (F1). Both are about the same peer. */
+/** Positive when `a` supersedes `b` [facts-totally-ordered]. Both are about the same peer. */
 export const compareFacts = (a: Fact, b: Fact): number =>
   a.startedAt - b.startedAt ||
   compareIds(a.boot, b.boot) ||
@@ -47,7 +48,7 @@ export const isSane = (fact: Fact): boolean =>
   fact.startedAt <= MAX_STARTED_AT &&
   fact.load >= 0 &&
   Number.isFinite(fact.load) &&
-  (fact.liveness !== 'left' || fact.by === fact.peer) // F2
+  (fact.liveness !== 'left' || fact.by === fact.peer) // [only-self-refutes]
 
 /**
  * This peer's next fact about itself, if somebody has one that would replace it; undefined if there is no need. A

@@ -2,7 +2,7 @@
 // trouble: its event loop was blocked, and the missing answers lie unread in its sockets. So a peer doubts itself
 // first:
 //  - after a late step, everything that waits may take longer, by the time during which nobody listened;
-//  - after a long stall, all open questions are void, and asked again;
+//  - after a long stall, all open requests are void, and asked again;
 //  - every sign of trouble makes the time-outs of probes longer, every answer makes them shorter again;
 //  - false suspicions all over the mesh mean overload, and keep the time-outs at their longest for a while. Each
 //    suspicion causes gossip and probes, which make more answers late. Without a pause, that never ends.
@@ -12,7 +12,7 @@ import type { PeerId } from '../ids.ts'
 /** Lateness that counts, in ms. Above eight 25 ms ticks, below the probe time-out that it would otherwise eat. */
 export const LATE_MS = 200
 /**
- * After a longer stall, the others may have moved on, so open questions are void. Shorter than the time after which
+ * After a longer stall, the others may have moved on, so open requests are void. Shorter than the time after which
  * others suspect this peer.
  */
 export const STALL_MS = 1000

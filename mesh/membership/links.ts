@@ -2,8 +2,8 @@
 // its other end again at once, because a ping or two get lost. Live peers without a working link are reported, so that
 // everybody can take that into account (reach.ts).
 //
-// L1 A link is not blamed for the silence of a busy peer. It is not reported while the peer may be busy, and its late pings
-//    are forgotten when the peer says that it was.
+// - [busy-is-no-link-fault] A link is not blamed for the silence of a busy peer. It is not reported while the peer may
+//   be busy, and its late pings are forgotten when the peer says that it was.
 
 import type { BootId, PeerId } from '../ids.ts'
 import type { MembershipEnv } from './env.ts'
@@ -12,7 +12,7 @@ import { DEAD_LINK_MS, MAX_UNREACHED, NEVER_REACHED_MS, UNREACHED_MS } from './s
 import type { Table } from './table.ts'
 import type { Fact, RelayedPeer } from './types.ts'
 
-export interface LinksOwner {
+export interface LinksDelegate {
   /** Pings the peer if it is live. */
   ask(peer: PeerId): void
   /** It is silent, but its process is there. */
@@ -24,7 +24,7 @@ export interface LinksOwner {
 export class Links {
   readonly #env: MembershipEnv
   readonly #table: Table
-  readonly #owner: LinksOwner
+  readonly #delegate: LinksDelegate
   /** The quality of each link that has missed a ping recently. */
   readonly #doubtful = new Map<PeerId, LinkQuality>()
   /** The last link to each peer, and when it was made. */
@@ -40,10 +40,10 @@ export class Links {
   /** For each live peer with a missing or bad link: the time from which it is reported as unreached. */
   #unreached: ReadonlyMap<PeerId, number> = new Map()
 
-  constructor(env: MembershipEnv, table: Table, owner: LinksOwner) {
+  constructor(env: MembershipEnv, table: Table, delegate: LinksDelegate) {
     this.#env = env
     this.#table = table
-    this.#owner = owner
+    this.#delegate = delegate
   }
 
   connected(peer: PeerId, boot: BootId, relay?: PeerId): void {
@@ -66,7 +66,7 @@ export class Links {
     if (this.#relays.get(to) === through) return
     if (through === undefined) this.#relays.delete(to)
     else this.#relays.set(to, through)
-    this.#owner.relayed([...this.#relays].map(([peer, relay]) => ({ peer, relay })))
+    this.#delegate.relayed([...this.#relays].map(([peer, relay]) => ({ peer, relay })))
   }
 
   has(peer: PeerId): boolean {
@@ -112,7 +112,7 @@ export class Links {
     if (quality.isBad) this.#badAt.set(peer, this.#env.now)
   }
 
-  /** The peer answers, and says that its event loop was blocked (L1). */
+  /** The peer answers, and says that its event loop was blocked [busy-is-no-link-fault]. */
   excused(peer: PeerId): void {
     this.#badAt.delete(peer)
     if (this.#doubtful.delete(peer)) this.check()
@@ -126,11 +126,11 @@ export class Links {
     if (quality.isClear) {
       this.#doubtful.delete(peer)
       this.check()
-    } else if (inTime) this.#owner.ask(peer)
+    } else if (inTime) this.#delegate.ask(peer)
   }
 
   /** Others reach the peer, so it lives, and the link to it may not. */
-  detoured(peer: PeerId): void {
+  forwarded(peer: PeerId): void {
     if (!this.has(peer)) return
     this.#renewIfSilent(peer)
     this.askIfDoubtful(peer)
@@ -159,16 +159,16 @@ export class Links {
   }
 
   askIfDoubtful(peer: PeerId): void {
-    if (this.#doubtful.has(peer)) this.#owner.ask(peer)
+    if (this.#doubtful.has(peer)) this.#delegate.ask(peer)
   }
 
   /** Finds out which live peers this one does not reach. */
   check(): void {
     const { now, health } = this.#env
     const unreached = new Map<PeerId, number>()
-    for (const peer of this.#doubtful.keys()) if (this.#owner.isThere(peer)) this.#busyAt.set(peer, now)
+    for (const peer of this.#doubtful.keys()) if (this.#delegate.isThere(peer)) this.#busyAt.set(peer, now)
     for (const { peer, boot, connected } of this.#table.live()) {
-      if (connected && this.#mayBeBusy(peer)) continue // L1
+      if (connected && this.#mayBeBusy(peer)) continue // [busy-is-no-link-fault]
       const patienceMs =
         this.#linked.get(peer)?.boot === boot ? UNREACHED_MS * health.multiplier : NEVER_REACHED_MS
       // A bad link stays reported while it is closed and redialled.
@@ -177,7 +177,7 @@ export class Links {
     }
     this.#unreached = unreached
     const peers = [...unreached].flatMap(([peer, at]) => (at <= now ? peer : []))
-    this.#owner.unreached(peers.slice(0, MAX_UNREACHED))
+    this.#delegate.unreached(peers.slice(0, MAX_UNREACHED))
   }
 
   /** Its pong may come a moment after its refutation. A link that was reported before stays so. */

@@ -121,7 +121,7 @@ describe('views', () => {
   })
 })
 
-describe('view M2: this peer', () => {
+describe('[self-is-alive]: this peer', () => {
   test('refutes suspicion and death of its boot with one incarnation more, and publishes it', () => {
     const bench = connectedTo('b')
     bench.now = 1000
@@ -204,7 +204,7 @@ describe('view M2: this peer', () => {
   })
 })
 
-describe('view M3: the dead', () => {
+describe('[dead-stays-dead]: the dead', () => {
   test('stay dead but for a higher incarnation or a new boot; those who left, but for a new boot', () => {
     const bench = new Bench()
     bench.hear(fact('b'), fact('b', { liveness: 'dead', by: c }))
@@ -245,7 +245,7 @@ describe('view M3: the dead', () => {
   })
 })
 
-describe('view M6: what others say of a peer', () => {
+describe('[own-link-beats-gossip]: what others say of a peer', () => {
   const dead = fact('b', { liveness: 'dead', by: c })
 
   test('is an accusation: the peer itself is asked, told of it, and is not dead as long as it answers', () => {
@@ -319,7 +319,7 @@ describe('a link that carries nothing', () => {
   const relinked = (effects: readonly MembershipEffect[]) => effects.filter(({ type }) => type === 'relink')
 
   /** What is done while nothing comes from b, and c reaches it. */
-  const detoured = (bench: Bench): readonly MembershipEffect[] => {
+  const forwarded = (bench: Bench): readonly MembershipEffect[] => {
     const effects: MembershipEffect[] = []
     for (const end = bench.now + 2000; bench.now < end && relinked(effects).length === 0; )
       for (const e of bench.run(25, ['c'])) {
@@ -332,7 +332,7 @@ describe('a link that carries nothing', () => {
 
   test('is made anew in about a second where others reach the peer', () => {
     const bench = connectedTo('b', 'c')
-    expect(relinked(detoured(bench))).toEqual([{ type: 'relink', peer: b, boot: bBoot }])
+    expect(relinked(forwarded(bench))).toEqual([{ type: 'relink', peer: b, boot: bBoot }])
     expect(bench.liveness('b')).toBe('alive')
   })
 
@@ -348,7 +348,7 @@ describe('a link that carries nothing', () => {
 
   test('stays degraded for the hold-down time after it works again', () => {
     const bench = connectedTo('b', 'c')
-    detoured(bench)
+    forwarded(bench)
     bench.run(2000, ['b', 'c'])
     expect([bench.machine.verdict(b).link, bench.machine.verdict(c).link]).toEqual(['degraded', 'good'])
     bench.run(2000, ['b', 'c'])
@@ -357,7 +357,7 @@ describe('a link that carries nothing', () => {
 
   test('counts as missing also while there is no other one yet', () => {
     const bench = connectedTo('b', 'c')
-    detoured(bench)
+    forwarded(bench)
     bench.step({ type: 'disconnected', peer: b, boot: bBoot, refused: false })
     bench.run(1.5 * settings.probeIntervalMs, ['c'])
     expect(bench.machine.self.unreached).toEqual(['b'])
@@ -434,7 +434,7 @@ describe('connections', () => {
     expect(published(bench.run(450, ['c']))).toMatchObject([{ peer: 'b', liveness: 'dead', by: 'a' }])
   })
 
-  test('guarantees R6: refused for a boot that is history changes nothing', () => {
+  test('[fence-late-messages]: refused for a boot that is history changes nothing', () => {
     const bench = connectedTo('b')
     bench.hear(fact('b', { boot: bootId(b, '2'), startedAt: 2000 }))
     expect(bench.step({ type: 'disconnected', peer: b, boot: bBoot, refused: true })).toEqual([])
@@ -556,7 +556,7 @@ describe('probes', () => {
   })
 })
 
-describe('M5 anything from peers', () => {
+describe('[membership-never-throws] anything from peers', () => {
   const wild = fc.record({
     peer: fc.constantFrom('a', 'b', 'c', 'd', '', '__proto__').map(peerId),
     boot: fc

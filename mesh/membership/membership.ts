@@ -1,15 +1,15 @@
 // The failure detector of one peer (SWIM with Lifeguard). Gossip spreads changes, probes find silent peers, and an exchange
 // of views repairs what gossip has lost. This file schedules those parts; verdict.ts sums up what they find.
-// Safety never depends on any of it (guarantees R8).
+// Safety never depends on any of it [safe-without-clocks].
 //
-// M4 What a step sends is bounded by a constant, whatever the mesh's size; only views are as long as the table.
-// M5 No input can make a step throw.
+// - [bounded-gossip] What a step sends is bounded by a constant, whatever the mesh's size; only views are as long as
+//   the table. Otherwise a death in a large mesh floods it.
+// - [membership-never-throws] No input can make a step throw. Otherwise a message from one peer can crash another.
 
 import { type BootId, type PeerId, peerOfBoot } from '../ids.ts'
 import { MembershipEnv } from './env.ts'
 import { isLive, isLost, isSane } from './facts.ts'
 import { GRACE_MS } from './health.ts'
-import { Knocks } from './knocks.ts'
 import { Links } from './links.ts'
 import { OwnFact } from './own-fact.ts'
 import { Prober, Rotation } from './probe.ts'
@@ -25,6 +25,7 @@ import {
   SWEEP_MS,
 } from './settings.ts'
 import type { Table } from './table.ts'
+import { TcpProbes } from './tcp-probes.ts'
 import type {
   Fact,
   Member,
@@ -56,7 +57,7 @@ export class Membership {
   readonly #view: View
   readonly #own: OwnFact
   readonly #links: Links
-  readonly #knocks: Knocks
+  readonly #tcpProbes: TcpProbes
   readonly #exchange: ViewExchange
   readonly #rotation: Rotation
   readonly #prober: Prober
@@ -84,8 +85,8 @@ export class Membership {
       answers: (fact: Fact) => this.#links.answers(fact) || this.#links.wasReset(fact.peer),
       ask: (fact: Fact) => this.#prober.start(fact),
     }
-    this.#knocks = new Knocks(env, busyTimeoutMs, () => this.#table.liveCount)
-    this.#view = new View(self, env, port, this.#knocks, table)
+    this.#tcpProbes = new TcpProbes(env, busyTimeoutMs, () => this.#table.liveCount)
+    this.#view = new View(self, env, port, this.#tcpProbes, table)
     this.#table = this.#view.table
     this.#own = new OwnFact(env, this.#view)
     this.#exchange = new ViewExchange(env, this.#table)
@@ -94,7 +95,7 @@ export class Membership {
         const fact = this.#table.fact(peer)
         if (fact !== undefined && isLive(fact.liveness)) this.#prober.start(fact)
       },
-      isThere: (peer) => this.#knocks.isThere(peer),
+      isThere: (peer) => this.#tcpProbes.isThere(peer),
       unreached: (peers) => this.#own.unreached(peers),
       relayed: (links) => this.#own.relayed(links),
     })
@@ -142,7 +143,7 @@ export class Membership {
     return true
   }
 
-  /** That boot says that its wall clock is wrong (clocks W2). */
+  /** That boot says that its wall clock is wrong [wrong-clock-defers]. */
   hasWrongClock(boot: BootId): boolean {
     const fact = this.#table.fact(peerOfBoot(boot))
     return fact?.boot === boot && fact.description.clockAheadMs !== undefined
@@ -193,7 +194,7 @@ export class Membership {
     const lateness = health.notice(now, Math.max(this.nextTickAt(), this.#lateAt))
     if (lateness.kind === 'none') return
     this.#lateAt = now
-    this.#knocks.extend(lateness.ms)
+    this.#tcpProbes.extend(lateness.ms)
     if (lateness.kind === 'stalled') {
       this.#prober.clear()
       this.#view.restartSuspicions()
@@ -219,7 +220,7 @@ export class Membership {
           ? undefined
           : this.#disconnected(input.peer, input.boot, input.refused)
       case 'accepted':
-        return this.#knocks.accepted(peerOfBoot(input.boot), input.boot)
+        return this.#tcpProbes.accepted(peerOfBoot(input.boot), input.boot)
       case 'describe':
         return this.#own.describe(input.description)
       case 'behind':
@@ -260,7 +261,7 @@ export class Membership {
     this.#links.disconnected(peer, boot)
     this.#exchange.forget(peer)
     const known = this.#table.fact(peer)
-    if (known?.boot !== boot || isLost(known.liveness)) return // guarantees R6: about a boot that is history
+    if (known?.boot !== boot || isLost(known.liveness)) return // [fence-late-messages]: about a boot that is history
     if (refused) this.#view.declareEnded(known)
     else if (isLive(known.liveness)) this.#prober.start(known)
   }
@@ -318,7 +319,7 @@ export class Membership {
   #tick(): void {
     const { now, random, settings } = this.#env
     this.#prober.tick()
-    this.#knocks.tick()
+    this.#tcpProbes.tick()
     this.#view.tick()
     this.#own.tick()
     if (this.#nextProbeAt <= now) {

@@ -70,7 +70,7 @@ export class OwnFact {
     if (isSane(fact)) this.#change(fact)
   }
 
-  /** Refutes what is said of this peer, if it must be (view M2). */
+  /** Refutes what is said of this peer, if it must be [self-is-alive]. */
   refute(fact: Fact): void {
     const own = this.#view.self
     const answer = this.hasLeft ? undefined : outrank(own, fact)

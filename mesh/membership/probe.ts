@@ -7,7 +7,7 @@
 //
 // Data needs a link that works in both directions. So links.ts hears of a direct time-out even if others reach the target.
 //
-// A probe belongs to one boot, and only answers of that boot count (guarantees R6).
+// A probe belongs to one boot, and only answers of that boot count [fence-late-messages].
 
 import type { BootId, PeerId } from '../ids.ts'
 import type { MembershipEnv } from './env.ts'
@@ -148,7 +148,7 @@ export class Prober {
       return
     }
     this.#probes.delete(target)
-    this.#links.detoured(target)
+    this.#links.forwarded(target)
   }
 
   /** Another peer cannot reach `target`, and asks this one to try. */

@@ -70,16 +70,16 @@ export class Reach {
   }
 
   /**
-   * Of the peers that can keep, none has working links to two others, as three keepers would need. Nor is there one pair
+   * Of the peers that can keep, none has working links to two others, as three replicas would need. Nor is there one pair
    * that could go on without the rest, because those are isolated.
    */
   get lacksLinks(): boolean {
     if (!this.isAnybodyApart) return false
-    const keepers = this.#live.flatMap(({ peer, description }) => (description.canKeep ? peer : []))
+    const replicas = this.#live.flatMap(({ peer, description }) => (description.canKeep ? peer : []))
     const links = (peer: PeerId): number =>
-      keepers.filter((other) => other !== peer && !this.areApart(peer, other)).length
-    if (keepers.some((peer) => links(peer) >= 2)) return false
-    const linked = keepers.filter((peer) => !this.isIsolated(peer))
+      replicas.filter((other) => other !== peer && !this.areApart(peer, other)).length
+    if (replicas.some((peer) => links(peer) >= 2)) return false
+    const linked = replicas.filter((peer) => !this.isIsolated(peer))
     return linked.length !== 2 || linked.some((peer) => links(peer) === 0)
   }
 

@@ -1,11 +1,11 @@
 // The membership's time-outs and limits, each with its unit and its reason. None of them can make anything unsafe
-// (guarantees R8): they trade detection time against false alarms, traffic and memory.
+// [safe-without-clocks]: they trade detection time against false alarms, traffic and memory.
 
 import type { MembershipSettings } from './types.ts'
 
 /**
- * How long until a peer that fell silent (cable pulled) is dead, or busy (knocks.ts), in everybody's view, with n peers, T =
- * probeIntervalMs, P = probeTimeoutMs:
+ * How long until a peer that fell silent (cable pulled) is dead, or busy (tcp-probes.ts), in everybody's view, with n
+ * peers, T = probeIntervalMs, P = probeTimeoutMs:
  *
  *   first probe   everybody probes one member per T in a shuffled round, so a member is probed once per T on average.
  *                 99 % of silences are met by a probe within (n-1)·T·(1 - 0.01^(1/(n-1))): 2.7 T with n = 5, 4.1 T with
@@ -39,12 +39,12 @@ export const INDIRECT_WAIT = 1.5
 /** Confirmations of a suspicion that bring it to its minimum: two others, with their own paths, failed as well. */
 export const CONFIRMATIONS = 2
 
-/** The shortest time between two knocks at the port of a silent peer. */
-export const KNOCK_EVERY_MS = 250
-/** A knock may take this many probe time-outs. It needs one round trip, as a ping does. */
-export const KNOCK_WAIT = 2
-/** Knocks of all peers during one silence. A listening socket queues 128 connections on macOS, and 511 on Linux. */
-export const MOST_KNOCKS = 100
+/** The shortest time between two TCP probes of the port of a silent peer. */
+export const TCP_PROBE_EVERY_MS = 250
+/** A TCP probe may take this many probe time-outs. It needs one round trip, as a ping does. */
+export const TCP_PROBE_WAIT = 2
+/** TCP probes of all peers during one silence. A listening socket queues 128 connections on macOS, and 511 on Linux. */
+export const MOST_TCP_PROBES = 100
 
 /** For this long after its event loop was blocked, a peer says so in its pongs. The pings that waited are read by then. */
 export const EXCUSE_MS = 500

@@ -22,7 +22,10 @@ function falseDeaths(network: TestNetwork, except: readonly Process[] = []): { c
   return result
 }
 
-/** From now on, who saw a boot dead or gone sees it live again only by that boot's own later word (view M3, facts F2). */
+/**
+ * From now on, who saw a boot dead or gone sees it live again only by that boot's own later word [dead-stays-dead],
+ * [only-self-refutes].
+ */
 function expectNoRevival(network: TestNetwork, seed: number): void {
   network.onEffect = (process, effect) => {
     if (effect.type !== 'changed' || (effect.after !== 'alive' && effect.after !== 'suspect')) return

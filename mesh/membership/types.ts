@@ -1,5 +1,5 @@
 // The facts that peers exchange about each other: opinions about liveness, and each peer's description of itself. They
-// make nothing safe (guarantees R8), and only trigger work.
+// make nothing safe [safe-without-clocks], and only trigger work.
 
 import type { BootId, PeerId, StoreId } from '../ids.ts'
 import type { LogCopy } from '../log-types.ts'
@@ -24,9 +24,12 @@ export interface PeerDescription {
   readonly canKeep: boolean
   /** Its store has a damaged copy that the mesh needs; left out if it has none. */
   readonly damaged?: boolean
-  /** Its store is a copy that answers nothing before it is admitted (keeper K10); left out otherwise. */
+  /** Its store is a copy that answers nothing before it is admitted [copied-store-needs-all]; left out otherwise. */
   readonly torn?: boolean
-  /** Its wall clock is wrong: so far ahead of the mesh's time, or behind if negative (clocks W2). Left out otherwise. */
+  /**
+   * Its wall clock is wrong: so far ahead of the mesh's time, or behind if negative [wrong-clock-defers]. Left out
+   * otherwise.
+   */
   readonly clockAheadMs?: number
 }
 
@@ -39,7 +42,7 @@ export interface RelayedPeer {
   readonly relay: PeerId
 }
 
-/** One fact about one boot of a peer. facts F1 says which of two facts counts. */
+/** One fact about one boot of a peer. [facts-totally-ordered] says which of two facts counts. */
 export interface Fact {
   readonly peer: PeerId
   readonly boot: BootId
@@ -68,7 +71,7 @@ export interface Member extends Fact {
   readonly connected: boolean
 }
 
-/** The clock of the sender's machine, uncorrected. Left out while that has not settled (clocks W3). */
+/** The clock of the sender's machine, uncorrected. Left out while that has not settled [stepped-clock-has-no-vote]. */
 export interface ClockReading {
   /** Milliseconds since 1970. */
   readonly wall: number
@@ -125,7 +128,7 @@ export type MembershipInput =
     }
   /** `refused`: the connection closed, and the address then refused a new one, so the process is gone. */
   | { readonly type: 'disconnected'; readonly peer: PeerId; readonly boot: BootId; readonly refused: boolean }
-  /** The port of that boot has accepted a knock. */
+  /** The port of that boot has accepted a TCP probe. */
   | { readonly type: 'accepted'; readonly boot: BootId }
   | { readonly type: 'describe'; readonly description: PeerDescription }
   | { readonly type: 'load'; readonly load: number }
@@ -140,7 +143,7 @@ export type MembershipEffect =
   /** The link to that boot carries nothing, so it must be closed and replaced. */
   | { readonly type: 'relink'; readonly peer: PeerId; readonly boot: BootId }
   /** Find out whether the port of that boot accepts a connection. If so, the input `accepted` follows. */
-  | { readonly type: 'knock'; readonly boot: BootId; readonly addresses: readonly string[] }
+  | { readonly type: 'tcpProbe'; readonly boot: BootId; readonly addresses: readonly string[] }
   | { readonly type: 'send'; readonly to: PeerId; readonly message: MembershipMessage }
   /** A member's liveness, boot or description changed in this peer's view. */
   | {

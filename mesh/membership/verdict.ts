@@ -1,5 +1,5 @@
 // The health of a peer, and of this peer's link to it, in one verdict (docs/adr/0053). Elections, placement and recovery
-// read this, and never the failure detector's own state. A wrong verdict costs time, never safety (guarantees R8).
+// read this, and never the failure detector's own state. A wrong verdict costs time, never safety [safe-without-clocks].
 
 import type { BootId, PeerId } from '../ids.ts'
 import type { MembershipEnv } from './env.ts'

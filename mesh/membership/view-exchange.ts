@@ -2,7 +2,8 @@
 // other answers with what was missing or older there.
 //
 // A long view takes several messages. The last one asks for the answer, and the parts before it are kept until then, or the
-// answer would repeat them. If the last one never comes, that does no harm: the facts of a view stay true (view M1).
+// answer would repeat them. If the last one never comes, that does no harm: the facts of a view stay true
+// [adopt-only-newer].
 
 import type { PeerId } from '../ids.ts'
 import type { MembershipEnv } from './env.ts'

@@ -1,26 +1,29 @@
 // One peer's opinion about the others: it learns facts, runs suspicions, and declares and announces deaths.
 //
-// M1 The table changes only through #adopt, and only towards a fact that supersedes the known one (facts F1).
-// M2 In its own table, this peer is always alive until it leaves. Facts about itself go to its owner, which replaces
-//    wrong ones by newer facts.
-// M6 If others call a peer dead, that is only an accusation. While the peer answers over its own link, it is at most
-//    suspect, and it is asked. So a peer that was cut off, and returns with the opinion that everybody is dead, changes
-//    nothing.
-// M7 The same holds without a link if the verdict's author is dead, or has only just returned. It was cut off itself, so
-//    its verdict says nothing about the accused.
-// M8 A silent peer whose process is there is at most busy, whatever others say (knocks.ts).
-// M3 Only the peer itself can revive a dead boot (facts F2). The dead are forgotten only after forgetAfterMs, when no
-//    old message about them can still be on its way. If a peer is unknown, its death or departure is not entered.
+// - [adopt-only-newer] The table changes only through #adopt, and only towards a fact that supersedes the known one
+//   [facts-totally-ordered]. Otherwise old gossip undoes news.
+// - [self-is-alive] In its own table, this peer is always alive until it leaves. Facts about itself go to its user,
+//   which replaces wrong ones by newer facts.
+// - [own-link-beats-gossip] If others call a peer dead, that is only an accusation. While the peer answers over its own
+//   link, it is at most suspect, and it is asked. So a peer that was cut off, and returns with the opinion that
+//   everybody is dead, changes nothing.
+// - [ignore-cut-off-accuser] The same holds without a link if the verdict's author is dead, or has only just returned.
+//   It was cut off itself, so its verdict says nothing about the accused.
+// - [busy-is-not-dead] A silent peer whose process is there is at most busy, whatever others say (tcp-probes.ts). Otherwise
+//   one peer that cannot reach a busy one has it recovered.
+// - [dead-stays-dead] Only the peer itself can revive a dead boot [only-self-refutes]. The dead are forgotten only
+//   after forgetAfterMs, when no old message about them can still be on its way. If a peer is unknown, its death or
+//   departure is not entered.
 
 import { type BootId, type PeerId, peerOfBoot } from '../ids.ts'
 import { Announcements, announceDelayMs } from './announcements.ts'
 import type { MembershipEnv } from './env.ts'
 import { compareFacts, isLive, isLost, isSane, sameDescription } from './facts.ts'
-import type { Knocks } from './knocks.ts'
 import { Rumours } from './rumours.ts'
 import { CONFIRMATIONS, LOOK_AGAIN_MS } from './settings.ts'
 import { Suspicion } from './suspicion.ts'
 import { MemberTable, type Table } from './table.ts'
+import type { TcpProbes } from './tcp-probes.ts'
 import type { Fact } from './types.ts'
 
 /** Where a fact came from, and whether it is news that should be passed on. */
@@ -47,7 +50,7 @@ export class View {
   readonly #self: PeerId
   readonly #env: MembershipEnv
   readonly #port: ViewPort
-  readonly #knocks: Knocks
+  readonly #tcpProbes: TcpProbes
   readonly #busy = new Set<PeerId>()
   /** One per suspect member, and only for them. */
   readonly #suspicions = new Map<PeerId, Suspicion>()
@@ -60,8 +63,8 @@ export class View {
   /** When a dead peer was last found alive. */
   readonly #returnedAt = new Map<PeerId, number>()
 
-  constructor(self: Fact, env: MembershipEnv, port: ViewPort, knocks: Knocks, table?: Table) {
-    this.#knocks = knocks
+  constructor(self: Fact, env: MembershipEnv, port: ViewPort, tcpProbes: TcpProbes, table?: Table) {
+    this.#tcpProbes = tcpProbes
     this.#self = self.peer
     this.#env = env
     this.#port = port
@@ -81,12 +84,12 @@ export class View {
   learn(fact: Fact, origin: Origin): void {
     if (!isSane(fact)) return
     if (fact.peer === this.#self) {
-      this.#port.learnedOfSelf(fact) // M2
+      this.#port.learnedOfSelf(fact) // [self-is-alive]
       return
     }
     const known = this.table.fact(fact.peer)
     if (known === undefined) {
-      if (!isLost(fact.liveness) && !this.table.full) this.#adopt(fact, origin) // M3
+      if (!isLost(fact.liveness) && !this.table.full) this.#adopt(fact, origin) // [dead-stays-dead]
       return
     }
     const order = compareFacts(fact, known)
@@ -94,9 +97,9 @@ export class View {
     else if (order === 0) this.#hearAgain(fact, known, origin)
   }
 
-  /** M6, M7, M8 */
+  /** [own-link-beats-gossip], [ignore-cut-off-accuser], [busy-is-not-dead] */
   #believe(said: Fact, known: Fact, origin: Origin): void {
-    const isThere = said.liveness === 'dead' && said.boot === known.boot && this.#knocks.isThere(said.peer)
+    const isThere = said.liveness === 'dead' && said.boot === known.boot && this.#tcpProbes.isThere(said.peer)
     const fact: Fact = isThere ? { ...said, liveness: 'busy' } : said
     if (compareFacts(fact, known) <= 0) return
     const isSilent = fact.liveness === 'dead' || fact.liveness === 'busy'
@@ -118,7 +121,7 @@ export class View {
   /** A probe of that boot failed: begins a suspicion, or confirms one. */
   doubt(peer: PeerId, boot: BootId): void {
     const known = this.table.fact(peer)
-    // The probe may be older than the peer's present start, or its loss (guarantees R6).
+    // The probe may be older than the peer's present start, or its loss [fence-late-messages].
     if (known === undefined || known.boot !== boot || !isLive(known.liveness)) return
     const opinion: Fact = { ...known, liveness: 'suspect', by: this.#self }
     if (known.liveness === 'alive') {
@@ -171,14 +174,14 @@ export class View {
       const known = this.table.fact(peer)
       if (suspicion.deadline > now || known === undefined) continue
       if (this.#port.answers(known) && suspicion.extend(settings.probeTimeoutMs))
-        this.#port.ask(known) // M6
-      else this.#declare(known, this.#knocks.isThere(peer) ? 'busy' : 'dead') // M8
+        this.#port.ask(known) // [own-link-beats-gossip]
+      else this.#declare(known, this.#tcpProbes.isThere(peer) ? 'busy' : 'dead') // [busy-is-not-dead]
     }
     for (const peer of this.#busy)
-      if (!this.#knocks.waitsFor(peer)) this.#declare(this.table.fact(peer)!, 'dead')
+      if (!this.#tcpProbes.waitsFor(peer)) this.#declare(this.table.fact(peer)!, 'dead')
     const due = this.#announcements.take(now).filter((fact) => {
       const known = this.table.fact(fact.peer)
-      // It may have been refuted meanwhile (guarantees R6).
+      // It may have been refuted meanwhile [fence-late-messages].
       return known !== undefined && compareFacts(known, fact) === 0
     })
     if (due.length > 0) this.#env.emit({ type: 'publish', facts: due })
@@ -199,7 +202,7 @@ export class View {
     for (const suspicion of this.#suspicions.values()) suspicion.restart(this.#env.now)
   }
 
-  /** Forgets members that have been gone for long enough (M3). */
+  /** Forgets members that have been gone for long enough [dead-stays-dead]. */
   sweep(): void {
     const { settings, now } = this.#env
     for (const member of this.table.members()) {
@@ -213,7 +216,7 @@ export class View {
     for (const [peer, boot] of this.#ended) if (this.table.fact(peer)?.boot !== boot) this.#ended.delete(peer)
   }
 
-  /** The one place where the table changes (M1). */
+  /** The one place where the table changes [adopt-only-newer]. */
   #adopt(fact: Fact, origin: Origin): void {
     const { peer } = fact
     const before = this.table.fact(peer)
@@ -243,8 +246,8 @@ export class View {
     else this.#busy.delete(peer)
     const goesOn =
       before?.liveness === 'suspect' && before.boot === fact.boot && before.incarnation === fact.incarnation
-    if (liveness === 'alive' || isLost(liveness)) this.#knocks.end(peer)
-    else if (!goesOn) this.#knocks.begin(fact)
+    if (liveness === 'alive' || isLost(liveness)) this.#tcpProbes.end(peer)
+    else if (!goesOn) this.#tcpProbes.begin(fact)
   }
 
   /** A boot that was considered dead is alive. */

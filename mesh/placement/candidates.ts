@@ -1,10 +1,10 @@
-// The common parts of all choices of keepers: which stores can be one, in which order, and spread over zones.
+// The common parts of all choices of replicas: which stores can be one, in which order, and spread over zones.
 
 import { compareIds, type PeerId, type StoreId } from '../ids.ts'
-import type { Keeper } from '../log-types.ts'
+import type { Replica } from '../log-types.ts'
 import { rendezvousScore } from './hash.ts'
 
-export interface KeeperCandidate {
+export interface ReplicaCandidate {
   readonly peer: PeerId
   readonly store: StoreId
   readonly name: string
@@ -12,11 +12,11 @@ export interface KeeperCandidate {
   readonly canKeep: boolean
   /** Its role never lets it be head. */
   readonly onlyKeeps?: boolean
-  /** Present, or expected back. A keeper that is not live is replaced as soon as somebody can take its place. */
+  /** Present, or expected back. A replica that is not live is replaced as soon as somebody can take its place. */
   readonly live: boolean
   /**
    * It counts as live only because it may be restarting. It keeps its logs, but gets no new ones, and cannot replace
-   * another keeper. So a choice, and the later question whether it needs a change, give the same answer.
+   * another replica. So a choice, and the later question whether it needs a change, give the same answer.
    */
   readonly away?: boolean
   /** Its link to the writer of the log passes through a relay. That is slower, and ends with the relay. */
@@ -58,39 +58,39 @@ export const hasLabels = (
     ([label, value]) => Object.hasOwn(labels, label) && labels[label] === value,
   )
 
-/** Whether it can become a keeper of any log. */
-export const canKeepNow = (candidate: KeeperCandidate): boolean =>
+/** Whether it can become a replica of any log. */
+export const canKeepNow = (candidate: ReplicaCandidate): boolean =>
   candidate.canKeep && candidate.live && candidate.away !== true && !candidate.leaving
 
-export const asKeeper = ({ peer, store }: Keeper): Keeper => ({ peer, store })
+export const asReplica = ({ peer, store }: Replica): Replica => ({ peer, store })
 
-export const isAmong = ({ store }: Keeper, keepers: readonly Keeper[]): boolean =>
-  keepers.some((keeper) => keeper.store === store)
+export const isAmong = ({ store }: Replica, replicas: readonly Replica[]): boolean =>
+  replicas.some((replica) => replica.store === store)
 
-export const areSameKeepers = (some: readonly Keeper[], others: readonly Keeper[]): boolean =>
-  some.length === others.length && some.every((keeper) => isAmong(keeper, others))
+export const areSameReplicas = (some: readonly Replica[], others: readonly Replica[]): boolean =>
+  some.length === others.length && some.every((replica) => isAmong(replica, others))
 
 /**
  * Fills a set up to `count` with peers that cannot take a copy now, so that its quorum stays the same. Those that still
  * answer come first, then the peers of `ofRegistry`. These keep their places even if they no longer offer to keep.
  */
 export function withAbsent(
-  chosen: readonly Keeper[],
-  candidates: readonly KeeperCandidate[],
-  ofRegistry: readonly Keeper[],
+  chosen: readonly Replica[],
+  candidates: readonly ReplicaCandidate[],
+  ofRegistry: readonly Replica[],
   count: number,
-): readonly Keeper[] {
-  const has = (keepers: readonly Keeper[], { peer }: Keeper) => keepers.some((each) => each.peer === peer)
-  const rank = (each: KeeperCandidate): number =>
+): readonly Replica[] {
+  const has = (replicas: readonly Replica[], { peer }: Replica) => replicas.some((each) => each.peer === peer)
+  const rank = (each: ReplicaCandidate): number =>
     (each.live || each.stopping ? 0 : 2) + (has(ofRegistry, each) ? 0 : 1)
   const others = candidates
     .filter((each) => !each.leaving && !has(chosen, each) && (each.canKeep || has(ofRegistry, each)))
     .sort((a, b) => rank(a) - rank(b) || compareIds(a.store, b.store))
-  return [...chosen, ...others.slice(0, Math.max(0, count - chosen.length))].map(asKeeper)
+  return [...chosen, ...others.slice(0, Math.max(0, count - chosen.length))].map(asReplica)
 }
 
 /** Orders candidates for a key: those with direct links first, then the highest score, ties by store. */
-export function byScore<T extends Pick<KeeperCandidate, 'store' | 'load' | 'relayed'>>(
+export function byScore<T extends Pick<ReplicaCandidate, 'store' | 'load' | 'relayed'>>(
   key: string,
   candidates: readonly T[],
 ): T[] {
@@ -108,9 +108,9 @@ export function byScore<T extends Pick<KeeperCandidate, 'store' | 'load' | 'rela
 
 /**
  * Takes candidates, given in order of preference, until `count` are chosen: first from zones not used yet, then from
- * unknown ones, then from used ones. Never a second store of one peer (keepers P2).
+ * unknown ones, then from used ones. Never a second store of one peer [one-replica-per-peer].
  */
-export function takeSpread<T extends Pick<KeeperCandidate, 'peer' | 'labels'>>(
+export function takeSpread<T extends Pick<ReplicaCandidate, 'peer' | 'labels'>>(
   chosen: readonly T[],
   preferred: readonly T[],
   count: number,

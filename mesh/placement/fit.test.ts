@@ -3,71 +3,71 @@ import { expect, test } from 'vitest'
 import { actorKey, bootId, peerId, peerOfBoot } from '../ids.ts'
 import { withClasses } from '../test-support/classes.ts'
 import { rendezvousScore } from './hash.ts'
-import type { HostCandidate, HostedShard } from './keepers.ts'
 import { Occupancy } from './occupancy.ts'
+import type { HostCandidate, HostedShard } from './replicas.ts'
 import {
   anyPeers,
   anyShards,
-  assignHomes,
+  assignOwners,
   candidatesOf,
   crowd,
-  type Homes,
   loadOf,
   missed,
+  type Owners,
   objection,
   type Peer,
 } from './test-support/hosts.ts'
-import { whyNoHome } from './why.ts'
+import { whyNoOwner } from './why.ts'
 
 /** By the first numbers that differ. */
 const compare = (a: readonly number[], b: readonly number[]): number =>
   a.reduce((order, mine, i) => order || mine - b[i]!, 0)
 
 /** One shard after the other, each to the best of all peers that nothing speaks against. */
-function dumbly(shards: readonly HostedShard[], peers: readonly Peer[]): Homes {
-  const homes: Homes = new Map()
+function dumbly(shards: readonly HostedShard[], peers: readonly Peer[]): Owners {
+  const owners: Owners = new Map()
   for (const shard of shards) {
-    const able = peers.filter((peer) => objection(shard, peer, peers, homes) === '')
-    const wishes = (peer: Peer) => [missed(shard, peer), crowd(shard, peer, peers, homes)]
+    const able = peers.filter((peer) => objection(shard, peer, peers, owners) === '')
+    const wishes = (peer: Peer) => [missed(shard, peer), crowd(shard, peer, peers, owners)]
     const tied = able.filter((peer) => !able.some((other) => compare(wishes(other), wishes(peer)) < 0))
-    const mean = tied.reduce((sum, peer) => sum + loadOf(peer, homes), 0) / tied.length
-    const version = (peer: Peer) => peer.abilities?.[shard.type]?.version ?? 0
+    const mean = tied.reduce((sum, peer) => sum + loadOf(peer, owners), 0) / tied.length
+    const version = (peer: Peer) => peer.capabilities?.[shard.type]?.version ?? 0
     const isSpared = (peer: Peer): boolean =>
-      version(peer) === Math.min(...tied.map(version)) && loadOf(peer, homes) <= 1.5 * mean + 4
+      version(peer) === Math.min(...tied.map(version)) && loadOf(peer, owners) <= 1.5 * mean + 4
     const rank = (peer: Peer) => [
       isSpared(peer) ? 0 : 1,
-      loadOf(peer, homes),
+      loadOf(peer, owners),
       -rendezvousScore(shard.key, peer.boot),
     ]
     const [best] = tied.sort((a, b) => compare(rank(a), rank(b)))
-    if (best) homes.set(shard.key, { shard, home: best.boot })
+    if (best) owners.set(shard.key, { shard, owner: best.boot })
   }
-  return homes
+  return owners
 }
 
-test('P3, hosts P4: any batch of any shards: the homes are those of the rules in words', () => {
+test('[owner-meets-constraints], [owner-preference-order]: any batch of any shards: the owners are those of the rules in words', () => {
   fc.assert(
     fc.property(anyPeers(), anyShards(), (peers, shards) => {
-      const expected = new Map([...dumbly(shards, peers)].map(([key, { home }]) => [key, home]))
-      expect(assignHomes(shards, candidatesOf(peers, new Map()))).toEqual(expected)
+      const expected = new Map([...dumbly(shards, peers)].map(([key, { owner }]) => [key, owner]))
+      expect(assignOwners(shards, candidatesOf(peers, new Map()))).toEqual(expected)
     }),
     { numRuns: 500 },
   )
 })
 
-test('P3 on peers that have shards already, nothing is overcommitted, and who is left out has a cause', () => {
+test('[owner-meets-constraints] on peers that have shards already, nothing is overcommitted, and who is left out has a cause', () => {
   fc.assert(
     fc.property(anyPeers(), anyShards(), anyShards(), (peers, early, late) => {
-      const homes = dumbly(early, peers)
+      const owners = dumbly(early, peers)
       const renamed = late.map((shard) => ({ ...shard, key: actorKey(shard.type, `late ${shard.key}`) }))
-      for (const [key, home] of assignHomes(renamed, candidatesOf(peers, homes)))
-        homes.set(key, { shard: renamed.find((shard) => shard.key === key)!, home })
-      for (const { shard, home } of homes.values())
-        expect(objection(shard, peers.find(({ boot }) => boot === home)!, peers, homes)).toBe('')
+      for (const [key, owner] of assignOwners(renamed, candidatesOf(peers, owners)))
+        owners.set(key, { shard: renamed.find((shard) => shard.key === key)!, owner })
+      for (const { shard, owner } of owners.values())
+        expect(objection(shard, peers.find(({ boot }) => boot === owner)!, peers, owners)).toBe('')
       for (const shard of renamed) {
-        const able = peers.some((peer) => objection(shard, peer, peers, homes) === '')
-        const why = whyNoHome(shard, candidatesOf(peers, homes), String)
-        if (!homes.has(shard.key)) expect([able, why === '']).toEqual([false, false])
+        const able = peers.some((peer) => objection(shard, peer, peers, owners) === '')
+        const why = whyNoOwner(shard, candidatesOf(peers, owners), String)
+        if (!owners.has(shard.key)) expect([able, why === '']).toEqual([false, false])
       }
     }),
     { numRuns: 300 },
@@ -148,14 +148,14 @@ test.each<[string, HostedShard, HostCandidate[], string]>([
   ],
   [
     'the head is none for it',
-    one('Trainer', { home: 'head' }),
+    one('Trainer', { owner: 'head' }),
     [host('atlas'), host('borea', { head: true, types: [] })],
     'it may run only on the head, and the head cannot run it',
   ],
   ['somebody can', gpu, [full, host('borea', { resources: { gpu: 1 } })], ''],
 ])('why it waits: %s', (_, shard, candidates, expected) => {
-  expect(whyNoHome(shard, candidates, String)).toBe(expected)
-  expect(assignHomes([shard], candidates).size).toBe(expected === '' ? 1 : 0)
+  expect(whyNoOwner(shard, candidates, String)).toBe(expected)
+  expect(assignOwners([shard], candidates).size).toBe(expected === '' ? 1 : 0)
 })
 
 test('three times 0.1 is 0.3, and a name of Object is a name like any other', () => {
@@ -164,12 +164,12 @@ test('three times 0.1 is 0.3, and a name of Object is a name like any other', ()
     key: actorKey('Trainer', name),
   })
   const shards = ['1', '2', '3', '4'].map(third)
-  expect(assignHomes(shards, [host('a', { resources: { slots: 0.3 } })]).size).toBe(3)
+  expect(assignOwners(shards, [host('a', { resources: { slots: 0.3 } })]).size).toBe(3)
   const odd = one('Trainer', { resources: { constructor: 1, toString: 1 } })
-  expect(whyNoHome(odd, [host('a')], String)).toContain('needs constructor=1: a offers none')
+  expect(whyNoOwner(odd, [host('a')], String)).toContain('needs constructor=1: a offers none')
 })
 
-test('hosts P4 noSpread: what is spread lives where fewest of its kind do, however busy it is there', () => {
+test('[owner-preference-order] noSpread: what is spread lives where fewest of its kind do, however busy it is there', () => {
   const spread = (name: string): HostedShard => ({
     ...one('Trainer', { spread: 'zone' }),
     key: actorKey('Trainer', name),
@@ -180,7 +180,7 @@ test('hosts P4 noSpread: what is spread lives where fewest of its kind do, howev
     host('c', { labels: { zone: 'south' } }, [one('Index'), one('Index'), one('Index')]),
   ]
   const shard = spread('2')
-  expect(peerOfBoot(assignHomes([shard], peers).get(shard.key)!)).toBe('c')
+  expect(peerOfBoot(assignOwners([shard], peers).get(shard.key)!)).toBe('c')
 })
 
 test('a wish comes before the holder of the journal, and the holder before the least busy', () => {
@@ -190,7 +190,7 @@ test('a wish comes before the holder of the journal, and the holder before the l
     host('c'),
   ]
   const prefer = [peerId('b')]
-  const at = (shard: HostedShard) => peerOfBoot(assignHomes([{ ...shard, prefer }], peers).get(shard.key)!)
+  const at = (shard: HostedShard) => peerOfBoot(assignOwners([{ ...shard, prefer }], peers).get(shard.key)!)
   expect(at(one('Trainer'))).toBe('b')
   expect(at(one('Trainer', { preferLabels: { disk: 'ssd' } }))).toBe('a')
 })

@@ -1,11 +1,11 @@
-// The demands of a shard on its home, and whether a boot fulfils them. Pure functions about one shard and one
+// The demands of a shard on its owner, and whether a boot fulfils them. Pure functions about one shard and one
 // candidate.
 //
-// P3 A home has everything that its shards need: a version of their type that can read their states, their labels,
-//    their key, and enough resources. No shard there must stay apart from them. If a shard is pinned to the head or to
-//    a peer, its home is that one. why.ts says what a shard is waiting for.
+// - [owner-meets-constraints] An owner has everything that its shards need: a version of their type that can read their
+//   states, their labels, their key, and enough resources. No shard there must stay apart from them. If a shard is
+//   pinned to the head or to a peer, its owner is that one. why.ts says what a shard is waiting for.
 
-import { type Abilities, versionAt } from '../abilities.ts'
+import { type Capabilities, versionAt } from '../capabilities.ts'
 import type { ActorKey, BootId, PeerId } from '../ids.ts'
 import { amountOf, type Resources, thousandths } from '../resources.ts'
 import { hasKey, hasLabels, type KeyIds } from './candidates.ts'
@@ -23,7 +23,7 @@ export interface HostCandidate extends KeyIds {
   readonly canHost: boolean
   readonly labels: Readonly<Record<string, string>>
   readonly types: readonly string[]
-  readonly abilities?: Abilities
+  readonly capabilities?: Capabilities
   readonly resources?: Resources
   /** The peer is the head. */
   readonly head: boolean
@@ -44,7 +44,7 @@ export interface HostedShard extends Occupant {
 /** Whether the peer is present and takes shards. */
 export const isOpen = ({ live, leaving, canHost }: HostCandidate): boolean => live && !leaving && canHost
 
-/** The part of P3 that does not depend on other shards. */
+/** The part of [owner-meets-constraints] that does not depend on other shards. */
 export const suits = (
   candidate: HostCandidate,
   { type, labels, placement, keyId, version = 0 }: Omit<HostedShard, 'key'>,
@@ -53,10 +53,13 @@ export const suits = (
   versionAt(candidate, type) >= version &&
   hasKey(candidate, keyId) &&
   hasLabels(candidate.labels, labels) &&
-  (placement?.home !== 'head' || candidate.head) &&
+  (placement?.owner !== 'head' || candidate.head) &&
   (placement?.peer === undefined || placement.peer === candidate.peer)
 
-/** The rest of P3: there are enough resources left, and no shard there must stay apart from this one. */
+/**
+ * The rest of [owner-meets-constraints]: there are enough resources left, and no shard there must stay apart from this
+ * one.
+ */
 export function hasRoom(
   { type, placement, isVacant }: Occupant,
   offered: Resources | undefined,

@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { actorKey, bootId, peerId, peerOfBoot } from '../ids.ts'
-import type { HostCandidate, HostedShard } from './keepers.ts'
 import { Occupancy } from './occupancy.ts'
-import { assignHomes } from './test-support/hosts.ts'
+import type { HostCandidate, HostedShard } from './replicas.ts'
+import { assignOwners } from './test-support/hosts.ts'
 
 const busyWith = (shards: number): Occupancy => {
   const occupancy = new Occupancy()
@@ -32,7 +32,7 @@ const shard = (name: string, change: Partial<HostedShard> = {}): HostedShard => 
   ...change,
 })
 const choose = (candidates: HostCandidate[], prefer: string[] = [], asked = shard('x')) => {
-  const boot = assignHomes([{ ...asked, prefer: prefer.map(peerId) }], candidates).get(asked.key)
+  const boot = assignOwners([{ ...asked, prefer: prefer.map(peerId) }], candidates).get(asked.key)
   return boot === undefined ? undefined : peerOfBoot(boot)
 }
 
@@ -69,15 +69,15 @@ test('a holder of the journal wins until it is twice as busy as the mean and a f
   expect(choose(mesh(20), ['gone'])).not.toBe('a')
 })
 
-test('any batch: able homes, nothing left out that has one, evenly spread over equal hosts', () => {
+test('any batch: able owners, nothing left out that has one, evenly spread over equal hosts', () => {
   const hosts = fc.uniqueArray(fc.constantFrom(...'abcdefgh'), { minLength: 1, maxLength: 8 })
   fc.assert(
     fc.property(hosts, fc.nat(80), fc.nat(20), (peers, count, already) => {
       const candidates = peers.map((peer) => host(peer, { shards: already }))
       const shards = Array.from({ length: count }, (_, i) => shard(`${i}`))
-      const homes = assignHomes(shards, candidates)
-      expect(homes.size).toBe(count)
-      const loads = candidates.map((c) => [...homes.values()].filter((boot) => boot === c.boot).length)
+      const owners = assignOwners(shards, candidates)
+      expect(owners.size).toBe(count)
+      const loads = candidates.map((c) => [...owners.values()].filter((boot) => boot === c.boot).length)
       expect(Math.max(...loads) - Math.min(...loads)).toBeLessThanOrEqual(1)
     }),
     { numRuns: 300 },
@@ -94,12 +94,12 @@ test('any batch with holders: the busiest stays within the holders’ margin', (
       (loads, count, at) => {
         const candidates = loads.map((shards, i) => host(`p${i}`, { shards }))
         const prefer = [peerId(`p${at % loads.length}`)]
-        const homes = assignHomes(
+        const owners = assignOwners(
           Array.from({ length: count }, (_, i) => ({ ...shard(`${i}`), prefer })),
           candidates,
         )
         const after = candidates.map(
-          (c) => c.occupancy.load + [...homes.values()].filter((boot) => boot === c.boot).length,
+          (c) => c.occupancy.load + [...owners.values()].filter((boot) => boot === c.boot).length,
         )
         const mean = after.reduce((sum, n) => sum + n, 0) / after.length
         candidates.forEach((c, i) => {
@@ -113,11 +113,11 @@ test('any batch with holders: the busiest stays within the holders’ margin', (
 
 test('a mixed batch: each shard where its type runs, the rest missing', () => {
   const candidates = [host('a', { types: ['Counter'] }), host('b', { types: ['Clock'] })]
-  const homes = assignHomes(
+  const owners = assignOwners(
     [shard('1'), shard('2', { type: 'Clock' }), shard('3', { type: 'None' })],
     candidates,
   )
-  expect([...homes.values()].map(peerOfBoot)).toEqual(['a', 'b'])
+  expect([...owners.values()].map(peerOfBoot)).toEqual(['a', 'b'])
 })
 
 test('10,000 shards over 50 hosts take well under a second', () => {
@@ -126,5 +126,5 @@ test('10,000 shards over 50 hosts take well under a second', () => {
     ...shard(`${i}`),
     prefer: [peerId(`p${i % 50}`)],
   }))
-  expect(assignHomes(shards, candidates).size).toBe(10_000)
+  expect(assignOwners(shards, candidates).size).toBe(10_000)
 })

@@ -1,12 +1,14 @@
-// Chooses the boot that runs a shard. Pure and deterministic, like keepers.ts. fit P3 says what a home must have.
+// Chooses the boot that runs a shard. Pure and deterministic, like replicas.ts. [owner-meets-constraints] says what an
+// owner must have.
 //
-// P4 Among the possible homes, these decide, in this order: most of the preferred labels, fewest shards of the same
-//    kind if the type is spread, the oldest class that can read the state, a steady link, a peer with the shard's
-//    journal, the least busy peer, and the hash. rebalance.ts relies on the first two. The oldest class comes first
-//    because a migrated state cannot go back. So while only few peers are upgraded, few states are migrated, and the
-//    upgrade can be undone. Before all of that, a peer with a wrong clock gets only what no other can run.
+// - [owner-preference-order] Among the possible owners, these decide, in this order: most of the preferred labels,
+//   fewest shards of the same kind if the type is spread, the oldest class that can read the state, a steady link, a
+//   peer with the shard's journal, the least busy peer, and the hash. rebalance.ts relies on the first two. The oldest
+//   class comes first because a migrated state cannot go back. So while only few peers are upgraded, few states are
+//   migrated, and the upgrade can be undone. Before all of that, a peer with a wrong clock gets only what no other can
+//   run.
 
-import { versionAt } from '../abilities.ts'
+import { versionAt } from '../capabilities.ts'
 import type { ActorKey, BootId, PeerId } from '../ids.ts'
 import { type HostCandidate, type HostedShard, hasRoom, isOpen, spreadValue, suits, unmet } from './fit.ts'
 import { rendezvousScore } from './hash.ts'
@@ -94,24 +96,24 @@ export class Places {
   }
 
   /** The shard moves to another boot: it will burden only that one, but needs room at both. */
-  send(shard: Occupant, home: BootId, to: BootId): void {
-    this.#byBoot.get(home)?.occupancy.count(shard, { load: -1, room: 0 })
+  send(shard: Occupant, owner: BootId, to: BootId): void {
+    this.#byBoot.get(owner)?.occupancy.count(shard, { load: -1, room: 0 })
     this.#byBoot.get(to)?.occupancy.count(shard, WHOLE)
   }
   /** Undoes {@link send}. */
-  callBack(shard: Occupant, home: BootId, to: BootId): void {
-    this.#byBoot.get(home)?.occupancy.count(shard, { load: 1, room: 0 })
+  callBack(shard: Occupant, owner: BootId, to: BootId): void {
+    this.#byBoot.get(owner)?.occupancy.count(shard, { load: 1, room: 0 })
     this.#byBoot.get(to)?.occupancy.count(shard, GONE)
   }
-  /** The shard has left that home. */
-  withdraw(shard: Occupant, home: BootId): void {
-    this.#byBoot.get(home)?.occupancy.count(shard, GONE)
+  /** The shard has left that owner. */
+  withdraw(shard: Occupant, owner: BootId): void {
+    this.#byBoot.get(owner)?.occupancy.count(shard, GONE)
   }
-  settle(shard: Occupant, home: BootId): void {
-    this.#byBoot.get(home)?.occupancy.count(shard, WHOLE)
+  settle(shard: Occupant, owner: BootId): void {
+    this.#byBoot.get(owner)?.occupancy.count(shard, WHOLE)
   }
 
-  /** Whether the boot fulfils the shard's demands (fit P3), present or not. */
+  /** Whether the boot fulfils the shard's demands [owner-meets-constraints], present or not. */
   allows(shard: HostedShard, boot: BootId): boolean {
     const place = this.#byBoot.get(boot)
     return place !== undefined && suits(place.candidate, shard) && this.#hasRoom(place, shard)
@@ -125,7 +127,10 @@ export class Places {
     return alike
   }
 
-  /** The best home for a shard (P4, fit P3). The shard must not be counted at any place that `may` be chosen. */
+  /**
+   * The best owner for a shard [owner-preference-order], [owner-meets-constraints]. The shard must not be counted at
+   * any place that `may` be chosen.
+   */
   choose(
     shard: HostedShard,
     prefer: readonly PeerId[] = [],
@@ -147,9 +152,9 @@ export class Places {
   }
 
   #suitableFor(shard: HostedShard): readonly Place[] {
-    const { home, peer } = shard.placement ?? {}
+    const { owner, peer } = shard.placement ?? {}
     const { type, labels, keyId, version } = shard
-    const needs = JSON.stringify([type, Object.entries(labels), keyId, version, home, peer])
+    const needs = JSON.stringify([type, Object.entries(labels), keyId, version, owner, peer])
     let suitable = this.#suitable.get(needs)
     if (suitable === undefined) {
       suitable = this.open.filter(({ candidate }) => suits(candidate, shard))

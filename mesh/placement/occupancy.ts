@@ -1,15 +1,15 @@
 // The resources and neighbours of the shards on one boot, as sums that are updated when shards come and go.
 //
 // There are two halves: load (the number of shards, and of each kind that is spread) and room (the resources that they
-// use, and the types that they keep away). A moving shard counts differently: it burdens only its next home, but needs
+// use, and the types that they keep away). A moving shard counts differently: it burdens only its next owner, but needs
 // room at both.
 
 import type { PeerId } from '../ids.ts'
 import { fromThousandths, type Resources, thousandths } from '../resources.ts'
 
-/** The demands of a shard's type on its home, except for required labels. */
+/** The demands of a shard's type on its owner, except for required labels. */
 export interface Placement {
-  /** Amounts that it needs. All shards of a home together never need more than it offers. */
+  /** Amounts that it needs. All shards of an owner together never need more than it offers. */
   readonly resources?: Resources
   /** Prefers peers with more of these labels. */
   readonly preferLabels?: Readonly<Record<string, string>>
@@ -18,7 +18,7 @@ export interface Placement {
   /** Types that never share a peer with this one, in both directions. */
   readonly apartFrom?: readonly string[]
   /** Lives on the head. */
-  readonly home?: 'head'
+  readonly owner?: 'head'
   /** Lives only on this peer. */
   readonly peer?: PeerId
 }

@@ -1,25 +1,25 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { actorKey, bootId, peerId, peerOfBoot } from '../ids.ts'
-import { type HostedShard, Places } from './keepers.ts'
 import { chooseMoves, type Move } from './rebalance.ts'
+import { type HostedShard, Places } from './replicas.ts'
 import {
   anyPeer,
   anyShards,
-  assignHomes,
+  assignOwners,
   candidatesOf,
   crowd,
-  type Homes,
   loadOf,
   missed,
+  type Owners,
   objection,
   type Peer,
 } from './test-support/hosts.ts'
 
-/** Peers that come and go, with shards that get a home as soon as there is one for them. */
+/** Peers that come and go, with shards that get an owner as soon as there is one for them. */
 class Town {
   peers: Peer[] = []
-  readonly homes: Homes = new Map()
+  readonly owners: Owners = new Map()
   readonly #shards: readonly HostedShard[]
 
   constructor(shards: readonly HostedShard[]) {
@@ -35,40 +35,40 @@ class Town {
   }
   leave(name: string): void {
     this.peers = this.peers.filter(({ peer }) => peer !== name)
-    for (const [key, { home }] of this.homes) if (peerOfBoot(home) === name) this.homes.delete(key)
+    for (const [key, { owner }] of this.owners) if (peerOfBoot(owner) === name) this.owners.delete(key)
     this.settle()
   }
   settle(): void {
-    const waiting = this.#shards.filter(({ key }) => !this.homes.has(key))
-    for (const [key, home] of assignHomes(waiting, candidatesOf(this.peers, this.homes)))
-      this.homes.set(key, { shard: this.#shards.find((shard) => shard.key === key)!, home })
+    const waiting = this.#shards.filter(({ key }) => !this.owners.has(key))
+    for (const [key, owner] of assignOwners(waiting, candidatesOf(this.peers, this.owners)))
+      this.owners.set(key, { shard: this.#shards.find((shard) => shard.key === key)!, owner })
   }
   propose(most: number, pinnedOnly = false): Move[] {
     return chooseMoves({
-      places: new Places(candidatesOf(this.peers, this.homes)),
-      shards: [...this.homes.values()],
+      places: new Places(candidatesOf(this.peers, this.owners)),
+      shards: [...this.owners.values()],
       steady: new Set(this.peers.map(({ boot }) => boot)),
       most,
       pinnedOnly,
     })
   }
   carryOut({ shard: key, to }: Move): void {
-    const { shard } = this.homes.get(key)!
-    this.homes.delete(key)
-    this.homes.set(key, { shard, home: to })
+    const { shard } = this.owners.get(key)!
+    this.owners.delete(key)
+    this.owners.set(key, { shard, owner: to })
   }
 
-  /** B2, counted out. */
+  /** [moves-converge], counted out. */
   potential(): number[] {
-    const all = [...this.homes.values()]
-    const peerOf = (home: string): Peer => this.peers.find(({ boot }) => boot === home)!
+    const all = [...this.owners.values()]
+    const peerOf = (owner: string): Peer => this.peers.find(({ boot }) => boot === owner)!
     const head = this.peers.find(({ live }) => live)
     return [
-      all.filter(({ shard, home }) => shard.placement?.home === 'head' && home !== head?.boot).length,
-      all.reduce((sum, { shard, home }) => sum + missed(shard, peerOf(home)), 0),
+      all.filter(({ shard, owner }) => shard.placement?.owner === 'head' && owner !== head?.boot).length,
+      all.reduce((sum, { shard, owner }) => sum + missed(shard, peerOf(owner)), 0),
       // A shard and each of its kind at its value: with a of them, a (a - 1), which shrinks as a² does.
-      all.reduce((sum, { shard, home }) => sum + crowd(shard, peerOf(home), this.peers, this.homes), 0),
-      this.peers.reduce((sum, peer) => sum + loadOf(peer, this.homes) ** 2, 0),
+      all.reduce((sum, { shard, owner }) => sum + crowd(shard, peerOf(owner), this.peers, this.owners), 0),
+      this.peers.reduce((sum, peer) => sum + loadOf(peer, this.owners) ** 2, 0),
     ]
   }
 }
@@ -88,7 +88,7 @@ const change = fc
     ),
   )
 
-test('B1 B2 B3 after any joins and leaves there is an end to moves, each is for the better, and none breaks a rule', () => {
+test('[move-needs-reason] [moves-converge] [moves-keep-constraints] after any joins and leaves there is an end to moves, each is for the better, and none breaks a rule', () => {
   fc.assert(
     fc.property(
       anyShards(30),
@@ -112,12 +112,12 @@ test('B1 B2 B3 after any joins and leaves there is an end to moves, each is for 
               town.carryOut(move)
               expect(smaller(town.potential(), before)).toBe(true)
             }
-            for (const { shard, home } of town.homes.values()) {
+            for (const { shard, owner } of town.owners.values()) {
               const problem = objection(
                 shard,
-                town.peers.find(({ boot }) => boot === home)!,
+                town.peers.find(({ boot }) => boot === owner)!,
                 town.peers,
-                town.homes,
+                town.owners,
               )
               // What is pinned stays at a former head where the present one cannot run it, or has no room.
               if (problem !== 'not the head') expect(problem).toBe('')
@@ -149,7 +149,7 @@ const counters = (count: number, placement: HostedShard['placement'] = {}): Host
     labels: {},
     placement: placement ?? {},
   }))
-const loads = ({ peers, homes }: Town): number[] => peers.map((peer) => loadOf(peer, homes))
+const loads = ({ peers, owners }: Town): number[] => peers.map((peer) => loadOf(peer, owners))
 function balance(town: Town, pinnedOnly = false): number {
   for (let count = 0; ; count++) {
     const [move] = town.propose(1, pinnedOnly)
@@ -193,7 +193,7 @@ test('a preferred label and an even spread are had as soon as there is a peer fo
   expect(loads(spread)[2]).toBe(3)
 })
 
-test('B2 loadBeforeWishes: a preferred label is worth more than an even load', () => {
+test('[moves-converge] loadBeforeWishes: a preferred label is worth more than an even load', () => {
   const town = new Town(counters(20, { preferLabels: { disk: 'ssd' } }))
   town.join(plain('a', { labels: { disk: 'ssd' } }))
   town.join(plain('b'))
@@ -201,7 +201,7 @@ test('B2 loadBeforeWishes: a preferred label is worth more than an even load', (
 })
 
 test('what is pinned follows the head, also where nothing else moves, and stays where the head has no room', () => {
-  const town = new Town([...counters(1, { home: 'head', resources: { slots: 1 } })])
+  const town = new Town([...counters(1, { owner: 'head', resources: { slots: 1 } })])
   town.join(plain('b', { resources: { slots: 1 } }))
   town.join(plain('a'))
   expect(balance(town, true)).toBe(0)
@@ -213,7 +213,7 @@ test('what is pinned follows the head, also where nothing else moves, and stays 
   expect(balance(others, true)).toBe(0)
 })
 
-test('B3 two moves do not count on the same room', () => {
+test('[moves-keep-constraints] two moves do not count on the same room', () => {
   const town = new Town(counters(2, { preferLabels: { disk: 'ssd' }, resources: { slots: 1 } }))
   town.join(plain('a', { resources: { slots: 2 } }))
   town.join(plain('b', { labels: { disk: 'ssd' }, resources: { slots: 1 } }))
@@ -224,10 +224,8 @@ test('nothing is sent to a peer that has just come', () => {
   const town = new Town(counters(20))
   town.join(plain('a'))
   town.join(plain('b'))
-  const question = { shards: [...town.homes.values()], most: 3, pinnedOnly: false }
-  const places = () => new Places(candidatesOf(town.peers, town.homes))
-  expect(chooseMoves({ ...question, places: places(), steady: new Set([town.peers[0]!.boot]) })).toEqual([])
-  expect(chooseMoves({ ...question, places: places(), steady: new Set([town.peers[1]!.boot]) }).length).toBe(
-    3,
-  )
+  const request = { shards: [...town.owners.values()], most: 3, pinnedOnly: false }
+  const places = () => new Places(candidatesOf(town.peers, town.owners))
+  expect(chooseMoves({ ...request, places: places(), steady: new Set([town.peers[0]!.boot]) })).toEqual([])
+  expect(chooseMoves({ ...request, places: places(), steady: new Set([town.peers[1]!.boot]) }).length).toBe(3)
 })

@@ -1,26 +1,30 @@
-// Which shards should move although nothing happened to their homes: a peer joined, the head changed, or a home fits
+// Which shards should move although nothing happened to their owners: a peer joined, the head changed, or an owner fits
 // better now. Pure; the head asks (head/balancer.ts) and moves them one by one.
 //
-// B1 A move is proposed only for one of these reasons, tried in this order, and never against one before it:
-//     1. the shard is pinned to the head and lives elsewhere;
-//     2. it would get more of the labels it prefers;
-//     3. its kind would be spread more evenly: two more of them live at its label's value than at the other one;
-//     4. its home is busier than the other place by more than the margin; than all others, where its state would be migrated.
-// B2 No flapping: with the same peers there is an end to moves, whoever is asked and however often. Take the four numbers
-//    (pinned shards off the head; labels missed; the squares of how many of a kind share a value, summed; the squares of
-//    how many shards share a peer, summed). A move for reason n makes the n-th smaller and none before it larger: for 3,
-//    a² + b² shrinks when one goes from a to b ≤ a - 2, and for 4 the same with a - b > margin ≥ 1. Whole numbers of at
-//    least 0 in dictionary order can't shrink for ever. A placement chooses by 2 and 3 as well, so it begins no circle.
-// B3 No move breaks a rule of placement (fit P3): resources and neighbours are counted at both homes while one is under way.
+// - [move-needs-reason] A move is proposed only for one of these reasons, tried in this order, and never against one
+//   before it:
+//   1. the shard is pinned to the head and lives elsewhere;
+//   2. it would get more of the labels it prefers;
+//   3. its kind would be spread more evenly: two more of them live at its label's value than at the other one;
+//   4. its owner is busier than the other place by more than the margin; than all others, where its state would be
+//      migrated.
+// - [moves-converge] No flapping: with the same peers there is an end to moves, whoever is asked and however often.
+//   Take the four numbers (pinned shards off the head; labels missed; the squares of how many of a kind share a value,
+//   summed; the squares of how many shards share a peer, summed). A move for reason n makes the n-th smaller and none
+//   before it larger: for 3, a² + b² shrinks when one goes from a to b ≤ a - 2, and for 4 the same with a - b > margin
+//   ≥ 1. Whole numbers of at least 0 in dictionary order can't shrink for ever. A placement chooses by 2 and 3 as well,
+//   so it begins no circle.
+// - [moves-keep-constraints] No move breaks a rule of placement [owner-meets-constraints]: resources and neighbours are
+//   counted at both owners while one is under way. Otherwise two moves overload one host.
 
-import { versionAt } from '../abilities.ts'
+import { versionAt } from '../capabilities.ts'
 import type { ActorKey, BootId } from '../ids.ts'
 import { type HostedShard, spreadValue, unmet } from './fit.ts'
 import { rendezvousScore } from './hash.ts'
 import { busiestPreferred, type Place, type Places } from './hosts.ts'
 
 /**
- * A home that has this many shards more than another one is no reason to move any: a move costs its callers a pause, and
+ * An owner that has this many shards more than another one is no reason to move any: a move costs its callers a pause, and
  * a few more are within what a placement that prefers the holders of journals does anyway.
  */
 const MARGIN_SHARDS = 4
@@ -30,7 +34,7 @@ const MARGIN_SHARE = 0.2
 /** A shard that runs, and is not about to move or to end. */
 export interface Settled {
   readonly shard: HostedShard
-  readonly home: BootId
+  readonly owner: BootId
 }
 
 export interface Move {
@@ -38,7 +42,7 @@ export interface Move {
   readonly to: BootId
 }
 
-export interface RebalanceQuestion {
+export interface RebalanceRequest {
   /** Planned on: each move that is proposed is counted in it. */
   readonly places: Places
   readonly shards: readonly Settled[]
@@ -49,17 +53,17 @@ export interface RebalanceQuestion {
   readonly pinnedOnly: boolean
 }
 
-export function chooseMoves(question: RebalanceQuestion): Move[] {
-  const { places, most, pinnedOnly } = question
+export function chooseMoves(request: RebalanceRequest): Move[] {
+  const { places, most, pinnedOnly } = request
   const moves: Move[] = []
   const moved = new Set<ActorKey>()
   while (moves.length < most) {
-    const shards = question.shards.filter(({ shard, home }) => !moved.has(shard.key) && places.at(home))
+    const shards = request.shards.filter(({ shard, owner }) => !moved.has(shard.key) && places.at(owner))
     const found =
-      misplaced({ ...question, shards }) ?? (pinnedOnly ? undefined : overload({ ...question, shards }))
+      misplaced({ ...request, shards }) ?? (pinnedOnly ? undefined : overload({ ...request, shards }))
     if (!found) break
-    const { shard, home, to } = found
-    places.send(shard, home, to)
+    const { shard, owner, to } = found
+    places.send(shard, owner, to)
     moved.add(shard.key)
     moves.push({ shard: shard.key, to })
   }
@@ -69,21 +73,21 @@ export function chooseMoves(question: RebalanceQuestion): Move[] {
 type Found = (Settled & { readonly to: BootId }) | undefined
 
 /** Reasons 1 to 3. */
-function misplaced({ places, shards, steady, pinnedOnly }: RebalanceQuestion): Found {
-  for (const { shard, home } of shards) {
+function misplaced({ places, shards, steady, pinnedOnly }: RebalanceRequest): Found {
+  for (const { shard, owner } of shards) {
     const { placement } = shard
-    const pinned = placement?.home === 'head'
+    const pinned = placement?.owner === 'head'
     if (pinnedOnly ? !pinned : !pinned && !placement?.preferLabels && !placement?.spread) continue
-    const from = places.at(home)!
+    const from = places.at(owner)!
     if (pinned && from.candidate.head) continue
     const to = places.choose(shard, [], (place) => place !== from && steady.has(place.candidate.boot))
-    if (to && isBetter(shard, from, to, places)) return { shard, home, to: to.candidate.boot }
+    if (to && isBetter(shard, from, to, places)) return { shard, owner, to: to.candidate.boot }
   }
   return undefined
 }
 
 function isBetter(shard: HostedShard, from: Place, to: Place, places: Places): boolean {
-  if (shard.placement?.home === 'head') return to.candidate.head
+  if (shard.placement?.owner === 'head') return to.candidate.head
   if (to.candidate.hasWrongClock) return false
   const fewer = unmet(shard, from.candidate) - unmet(shard, to.candidate)
   return fewer > 0 || (fewer === 0 && crowding(shard, from, to, places) >= 2)
@@ -96,7 +100,7 @@ function crowding(shard: HostedShard, from: Place, to: Place, places: Places): n
 }
 
 /** Reason 4: from the busiest to the least busy, where anything can be moved between the two. */
-function overload({ places, shards, steady }: RebalanceQuestion): Found {
+function overload({ places, shards, steady }: RebalanceRequest): Found {
   const open = places.open.filter(({ candidate }) => !candidate.hasWrongClock)
   const total = open.reduce((sum, { occupancy }) => sum + occupancy.load, 0)
   const margin = Math.max(MARGIN_SHARDS, (MARGIN_SHARE * total) / Math.max(1, open.length))
@@ -109,8 +113,8 @@ function overload({ places, shards, steady }: RebalanceQuestion): Found {
       const { boot } = from.candidate
       const found = nearest(
         shards.filter(
-          ({ shard, home }) =>
-            home === boot &&
+          ({ shard, owner }) =>
+            owner === boot &&
             mayGo(shard, from, to, places) &&
             (from.occupancy.load > busiest || !isMigrated(shard, from, to)),
         ),
@@ -121,13 +125,13 @@ function overload({ places, shards, steady }: RebalanceQuestion): Found {
   return undefined
 }
 
-/** The way back would be barred (hosts P4). */
+/** The way back would be barred [owner-preference-order]. */
 const isMigrated = ({ type }: HostedShard, from: Place, to: Place): boolean =>
   versionAt(to.candidate, type) > versionAt(from.candidate, type)
 
 /** Nothing that comes first gets worse. */
 function mayGo(shard: HostedShard, from: Place, to: Place, places: Places): boolean {
-  if (shard.placement?.home === 'head' || !places.allows(shard, to.candidate.boot)) return false
+  if (shard.placement?.owner === 'head' || !places.allows(shard, to.candidate.boot)) return false
   if (unmet(shard, to.candidate) > unmet(shard, from.candidate)) return false
   const isSame = spreadValue(shard, from.candidate) === spreadValue(shard, to.candidate)
   return isSame || crowding(shard, from, to, places) >= 1

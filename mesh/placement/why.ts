@@ -1,7 +1,7 @@
-// Explains to people why a shard has no home: each demand (fit P3) that no peer fulfils, with the peers that come
-// closest. Every peer can do this from its own copy of the registry and its own view.
+// Explains to people why a shard has no owner: each demand [owner-meets-constraints] that no peer fulfils, with the
+// peers that come closest. Every peer can do this from its own copy of the registry and its own view.
 
-import { versionAt } from '../abilities.ts'
+import { versionAt } from '../capabilities.ts'
 import type { PeerId } from '../ids.ts'
 import { amountOf, fromThousandths, thousandths } from '../resources.ts'
 import { hasKey, hasLabels } from './candidates.ts'
@@ -15,8 +15,8 @@ const list = (items: readonly string[]): string => {
   return [...items.slice(0, MAX_NAMED), ...(more > 0 ? [`${more} more alike`] : [])].join(', ')
 }
 
-/** Empty if some peer can run it, so that it will get a home soon. */
-export function whyNoHome(
+/** Empty if some peer can run it, so that it will get an owner soon. */
+export function whyNoOwner(
   shard: HostedShard,
   candidates: readonly HostCandidate[],
   nameOf: (peer: PeerId) => string,
@@ -36,7 +36,7 @@ export function whyNoHome(
   if (keyed.length === 0)
     return `no connected peer that can run ${shard.type} has its encryption key (id ${shard.keyId})`
   const labelled = keyed.filter(({ labels }) => hasLabels(labels, shard.labels))
-  const pinned = shard.placement?.home === 'head'
+  const pinned = shard.placement?.owner === 'head'
   const allowed = labelled.filter(
     ({ head, peer }) => (head || !pinned) && (bound === undefined || bound === peer),
   )

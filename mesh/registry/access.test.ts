@@ -13,7 +13,7 @@ function meshWith(roles: Record<string, Role> = {}) {
   const table = emptyRegistry(logKey('log-0'))
   let n = 0
   const apply = (by: string, command: Command): string => {
-    const result = applyValidated(table, { boot: boot(by), n: ++n, floor: n, command })
+    const result = applyValidated(table, { boot: boot(by), n: ++n, lowWaterMark: n, command })
     return result.ok ? 'ok' : result.why
   }
   const admit = (name: string, by = name, more = {}): string => {
@@ -34,7 +34,7 @@ function meshWith(roles: Record<string, Role> = {}) {
   return { table, apply, admit, invite, redeem, leave, roleOf: (name: string) => roleIn(table, peer(name)) }
 }
 
-test('X1 an invite admits as many peers as it has uses, each once, until it ends', () => {
+test('[invite-has-limits] an invite admits as many peers as it has uses, each once, until it ends', () => {
   const { table, apply, invite, redeem, roleOf } = meshWith()
   invite('two', 2, 'keep')
   invite('late')
@@ -52,14 +52,14 @@ test('X1 an invite admits as many peers as it has uses, each once, until it ends
   expect(decodeRegistry(encodeRegistry(table)).access).toEqual(table.access)
 })
 
-test('X2 an expelled peer is not admitted again, and its commands are refused', () => {
+test('[expulsion-is-final] an expelled peer is not admitted again, and its commands are refused', () => {
   const { table, apply, admit, redeem } = meshWith({ b: 'host' })
   apply('a', { kind: 'expel', peer: peer('b'), at: 1 })
   expect([table.peers.has(peer('b')), table.boots.get(boot('b'))?.status]).toEqual([false, 'superseded'])
   expect([admit('b'), apply('b', { kind: 'noop' }), redeem('secret', 'b')]).toEqual(Array(3).fill('expelled'))
 })
 
-test('X3 whoever loses rights cannot get them back with what it has', () => {
+test('[demotion-revokes-credentials] whoever loses rights cannot get them back with what it has', () => {
   for (const loss of [
     { kind: 'expel', at: 1 },
     { kind: 'role', role: 'call' },
@@ -78,14 +78,14 @@ test('X3 whoever loses rights cannot get them back with what it has', () => {
   }
 })
 
-test('X4 once the mesh has a secret, an unlisted key can do nothing', () => {
+test('[first-admin-sets-secret] once the mesh has a secret, an unlisted key can do nothing', () => {
   const { apply, admit } = meshWith()
   expect([admit('x'), admit('x', 'a'), apply('x', { kind: 'rotate', key: 'own' })]).toEqual(
     Array(3).fill('not-allowed'),
   )
 })
 
-test('X5 most of the hosts make an admin, but only while none runs', () => {
+test('[hosts-can-appoint-admin] most of the hosts make an admin, but only while none runs', () => {
   const { table, apply, admit, leave, roleOf } = meshWith({ b: 'host', c: 'host', d: 'host', k: 'keep' })
   const nominate = (by: string) => apply(by, { kind: 'nominate', peer: peer('b') })
   expect(nominate('b')).toBe('not-allowed')
@@ -103,7 +103,7 @@ test('a rescuer that its copy does not list is a host', () => {
   expect(admit('b')).toBe('ok')
 })
 
-test('permissions O2 a peer speaks only for itself, and offers only what its role allows', () => {
+test('[issuer-speaks-for-itself] a peer speaks only for itself, and offers only what its role allows', () => {
   const { table, apply, admit } = meshWith({ b: 'host', k: 'keep', c: 'call' })
   expect([
     admit('b', 'c'),
@@ -136,7 +136,7 @@ test('ended invites and peers that have left do not pile up', () => {
 test('a host lets a dead peer leave, which stays listed only if it was invited', () => {
   const { apply, roleOf } = meshWith({ b: 'host', c: 'host', d: 'host', e: 'host' })
   for (const name of 'ae') {
-    apply('b', { kind: 'recover', boot: boot(name), journals: {}, cause: '', at: 0, homes: {} })
+    apply('b', { kind: 'recover', boot: boot(name), journals: {}, cause: '', at: 0, owners: {} })
     for (const kind of ['leaving', 'left'] as const)
       expect(apply('b', { kind, peer: peer(name), boot: boot(name) })).toBe('ok')
   }

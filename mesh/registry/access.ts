@@ -1,13 +1,16 @@
 // Who belongs to the mesh, and in which role (docs/adr/0044). The registry has neither the secret nor an invite, only
 // their public keys. node/net/trust/ turns this table into decisions about links.
 //
-// X1 An invite admits as many peers as it has uses, in its role, and none after its end. A repeated attempt of a peer
-//    counts once. The present secret admits any number of admins.
-// X2 An expulsion is for ever. The peer's commands are refused, it is not admitted again, and its boots are recovered.
-// X3 Whoever loses rights loses the means to get them back: all invites end, and for an admin the secret, too.
-// X4 A mesh has no secret until its first admin has named it, and one in a single process never has. Meanwhile every
-//    peer is an admin.
-// X5 While no admin runs, most of the running hosts can make one.
+// - [invite-has-limits] An invite admits as many peers as it has uses, in its role, and none after its end. A repeated
+//   attempt of a peer counts once. The present secret admits any number of admins.
+// - [expulsion-is-final] An expulsion is for ever. The peer's commands are refused, it is not admitted again, and its
+//   boots are recovered.
+// - [demotion-revokes-credentials] Whoever loses rights loses the means to get them back: all invites end, and for an
+//   admin the secret, too. Otherwise it returns under a new key.
+// - [first-admin-sets-secret] A mesh has no secret until its first admin has named it, and one in a single process
+//   never has. Meanwhile every peer is an admin.
+// - [hosts-can-appoint-admin] While no admin runs, most of the running hosts can make one. Otherwise a mesh that has
+//   lost its founder and its secret could never grow again.
 
 import { type BootId, type PeerId, peerOfBoot } from '../ids.ts'
 import { majority, tolerance } from '../quorum.ts'
@@ -55,7 +58,7 @@ export const isExpelled = ({ access }: Table, peer: PeerId): boolean =>
   access.expelled.some((each) => each.peer === peer)
 
 export const roleIn = (state: Table, peer: PeerId): Role | undefined =>
-  memberOf(state, peer)?.role ?? (hasSecret(state) || isExpelled(state, peer) ? undefined : 'admin') // X4
+  memberOf(state, peer)?.role ?? (hasSecret(state) || isExpelled(state, peer) ? undefined : 'admin') // [first-admin-sets-secret]
 
 /** It was recovered. The registry forgets the oldest of such boots. */
 export const isGone = ({ boots }: RegistryState, boot: BootId): boolean =>
@@ -136,13 +139,13 @@ export function invite(
 
 /** A member can use it too, for a higher role. */
 export function redeem(table: RegistryTable, { key, peer, name, at }: Of<'redeem'>): CommandResult {
-  if (isExpelled(table, peer)) return reject('expelled', 'this peer was expelled') // X2
+  if (isExpelled(table, peer)) return reject('expelled', 'this peer was expelled') // [expulsion-is-final]
   const { invites, secrets } = table.access
   const member = memberOf(table, peer)
   if (key === secrets[0]) return member?.role === 'admin' ? done : enter(table, { peer, name, role: 'admin' })
   const found = invites.find((each) => each.key === key)
   if (found === undefined) return reject('unknown-invite', 'the invite was withdrawn')
-  if (allows(member?.role, found.role)) return done // X1
+  if (allows(member?.role, found.role)) return done // [invite-has-limits]
   if (found.usedBy.length >= found.uses) return reject('invite-used', 'the invite is used up')
   if (at >= found.endsAt) return reject('invite-expired', 'the invite has expired')
   const used = { ...found, usedBy: [...found.usedBy, peer] }
@@ -168,7 +171,7 @@ export function expel(table: RegistryTable, by: PeerId, { peer, at, key }: Of<'e
   if (!result.ok) return result
   table.peers.delete(peer)
   lowerCopies(table)
-  endBoots(table, peer) // X2
+  endBoots(table, peer) // [expulsion-is-final]
   const { members, expelled } = table.access
   return change(table, {
     members: members.filter((each) => each.peer !== peer),
@@ -189,7 +192,7 @@ export function setRole(table: RegistryTable, by: PeerId, { peer, role, key }: O
   return enter(table, { ...member, role })
 }
 
-/** X3 */
+/** [demotion-revokes-credentials] */
 function takeRights(
   table: RegistryTable,
   by: PeerId,
@@ -212,7 +215,7 @@ function endBoots({ boots }: RegistryTable, peer: PeerId): void {
       boots.set(entry.boot, { ...entry, status: 'superseded' })
 }
 
-/** X5 */
+/** [hosts-can-appoint-admin] */
 export function nominate(table: RegistryTable, by: PeerId, { peer }: Of<'nominate'>): CommandResult {
   const [admin] = runningAs(table, 'admin')
   if (admin) return reject('not-allowed', `only an admin changes roles. Run the command on ${admin.name}`)

@@ -9,7 +9,7 @@ import { neededJournals } from './apply.ts'
 import { decodeRegistry, emptyRegistry, encodeRegistry, type RegistryTable } from './state.ts'
 import type { Command, CommandResult } from './types.ts'
 
-const plain: JournalClass = { keepers: 3 }
+const plain: JournalClass = { replicas: 3 }
 const key = actorKey('Counter', 'a')
 
 /** A mesh of peers `a`, `b`, … with one admitted boot each, and a way to apply commands as any boot. */
@@ -20,7 +20,7 @@ class Table {
 
   apply(boot: string, command: Command): CommandResult {
     const n = this.#n++
-    return applyValidated(this.table, { boot: this.boot(boot), n, floor: n, command })
+    return applyValidated(this.table, { boot: this.boot(boot), n, lowWaterMark: n, command })
   }
   boot = (text: string) => bootId(peerId(text.slice(0, 1)), text.slice(1) || '1')
   admit(
@@ -52,19 +52,19 @@ class Table {
     return this.apply(boot, { kind: 'left', peer: peerId(boot.slice(0, 1)), boot: this.boot(boot) })
   }
   open(boot: string, journal: string): CommandResult {
-    const keepers = ['a', 'b', 'c'].map((peer) => ({ peer: peerId(peer), store: storeId(peer) }))
+    const replicas = ['a', 'b', 'c'].map((peer) => ({ peer: peerId(peer), store: storeId(peer) }))
     return this.apply(boot, {
       kind: 'open',
       journal: logKey(journal),
       boot: this.boot(boot),
       class: plain,
-      keepers,
+      replicas,
     })
   }
-  create(home: string | null, actor = key): CommandResult {
-    return this.apply('a', { kind: 'shard', actor, home: home === null ? null : this.boot(home) })
+  create(owner: string | null, actor = key): CommandResult {
+    return this.apply('a', { kind: 'shard', actor, owner: owner === null ? null : this.boot(owner) })
   }
-  recover(boot: string, journals: Record<string, number>, home?: string): CommandResult {
+  recover(boot: string, journals: Record<string, number>, owner?: string): CommandResult {
     return this.apply('a', {
       kind: 'recover',
       boot: this.boot(boot),
@@ -73,7 +73,7 @@ class Table {
       ),
       cause: 'its peer is dead',
       at: 0,
-      homes: home === undefined ? {} : { [key]: this.boot(home) },
+      owners: owner === undefined ? {} : { [key]: this.boot(owner) },
     })
   }
   trim(boot: string, journal: string, epoch: number, upTo = epoch): CommandResult {
@@ -87,8 +87,8 @@ class Table {
   get shard() {
     return this.table.shards.get(key)!
   }
-  sources(): string[] {
-    return this.shard.sources.map(({ journal, length, epoch }) => `${journal}<${length}@${epoch}`)
+  segments(): string[] {
+    return this.shard.segments.map(({ journal, length, epoch }) => `${journal}<${length}@${epoch}`)
   }
 }
 
@@ -98,25 +98,25 @@ function mesh(): Table {
   return table
 }
 
-describe('the end of an assignment (A1, A2, guarantees R4)', () => {
-  test('recover gives a new epoch, the sealed journals as sources, and a home', () => {
+describe('the end of an assignment [seal-or-release], [new-owner-new-epoch]', () => {
+  test('recover gives a new epoch, the sealed journals as segments, and an owner', () => {
     const table = mesh()
     table.open('b', 'J')
     table.create('b')
-    expect(table.shard).toMatchObject({ epoch: 1, home: table.boot('b') })
+    expect(table.shard).toMatchObject({ epoch: 1, owner: table.boot('b') })
     expect(table.recover('b', { J: 7 }, 'c').ok).toBe(true)
-    expect(table.shard).toMatchObject({ epoch: 2, home: table.boot('c'), restarts: 1 })
-    expect(table.sources()).toEqual(['J<7@1'])
+    expect(table.shard).toMatchObject({ epoch: 2, owner: table.boot('c'), restarts: 1 })
+    expect(table.segments()).toEqual(['J<7@1'])
     expect(table.table.reports[0]?.shards).toEqual([
       { shard: key, count: 1, outcome: 'recovered', detail: expect.stringContaining('J') },
     ])
   })
 
-  test('a shard with a home is not assigned another one', () => {
+  test('a shard with an owner is not assigned another one', () => {
     const table = mesh()
     table.create('b')
-    table.apply('a', { kind: 'assign', shards: [{ shard: key, epoch: 1, home: table.boot('c') }] })
-    expect(table.shard.home).toBe(table.boot('b'))
+    table.apply('a', { kind: 'assign', shards: [{ shard: key, epoch: 1, owner: table.boot('c') }] })
+    expect(table.shard.owner).toBe(table.boot('b'))
   })
 
   test('an assignment made for an older epoch does nothing', () => {
@@ -124,14 +124,14 @@ describe('the end of an assignment (A1, A2, guarantees R4)', () => {
     table.open('b', 'J')
     table.create('b')
     table.recover('b', { J: 1 })
-    expect(table.shard.home).toBeNull()
-    table.apply('a', { kind: 'assign', shards: [{ shard: key, epoch: 1, home: table.boot('c') }] })
-    expect(table.shard.home).toBeNull()
-    table.apply('a', { kind: 'assign', shards: [{ shard: key, epoch: 2, home: table.boot('c') }] })
-    expect(table.shard).toMatchObject({ home: table.boot('c'), epoch: 2 })
+    expect(table.shard.owner).toBeNull()
+    table.apply('a', { kind: 'assign', shards: [{ shard: key, epoch: 1, owner: table.boot('c') }] })
+    expect(table.shard.owner).toBeNull()
+    table.apply('a', { kind: 'assign', shards: [{ shard: key, epoch: 2, owner: table.boot('c') }] })
+    expect(table.shard).toMatchObject({ owner: table.boot('c'), epoch: 2 })
   })
 
-  test('a release counts only from the home, in its journal, under its epoch', () => {
+  test('a release counts only from the owner, in its journal, under its epoch', () => {
     const table = mesh()
     table.open('b', 'J')
     table.open('c', 'K')
@@ -143,28 +143,28 @@ describe('the end of an assignment (A1, A2, guarantees R4)', () => {
         boot: table.boot(boot),
         journal: logKey(journal),
         length: 4,
-        shards: [{ shard: key, epoch, home: table.boot('c') }],
+        shards: [{ shard: key, epoch, owner: table.boot('c') }],
       })
     release('c', 'K', 1)
     release('b', 'J', 9)
     expect(release('b', 'K', 1).ok).toBe(false)
-    expect(table.shard.home).toBe(table.boot('b'))
+    expect(table.shard.owner).toBe(table.boot('b'))
     release('b', 'J', 1)
-    expect(table.shard).toMatchObject({ home: table.boot('c'), epoch: 2, status: { kind: 'running' } })
-    expect(table.sources()).toEqual(['J<4@1'])
+    expect(table.shard).toMatchObject({ owner: table.boot('c'), epoch: 2, status: { kind: 'running' } })
+    expect(table.segments()).toEqual(['J<4@1'])
   })
 
-  test('a recovered boot is no home for its own shards', () => {
+  test('a recovered boot is no owner for its own shards', () => {
     const table = new Table()
     for (const boot of ['a', 'b']) table.admit(boot)
     table.create('b')
     table.recover('b', {}, 'b')
-    expect(table.table.shards.get(key)).toMatchObject({ home: null, status: { kind: 'running' } })
+    expect(table.table.shards.get(key)).toMatchObject({ owner: null, status: { kind: 'running' } })
     expect(table.table.reports.at(-1)?.shards).toMatchObject([{ shard: key, outcome: 'waiting' }])
   })
 })
 
-describe('recover names exactly the open journals of the boot (A3)', () => {
+describe('recover names exactly the open journals of the boot [recover-names-all-journals]', () => {
   test('one journal missing, or one too many, is rejected', () => {
     const table = mesh()
     table.open('b', 'J')
@@ -180,12 +180,12 @@ describe('recover names exactly the open journals of the boot (A3)', () => {
     expect(table.open('b', 'J')).toMatchObject({ ok: false, why: 'boot-dead' })
     expect(table.admit('b', 'b', ['b'])).toMatchObject({ ok: false, why: 'boot-dead' })
     table.create('b')
-    expect(table.shard.home).toBeNull()
+    expect(table.shard.owner).toBeNull()
   })
 })
 
-describe('journals are retired only when nothing may be read from them (A4)', () => {
-  test('an open journal, and a source, are needed; after the trim they are not', () => {
+describe('journals are retired only when nothing may be read from them [retire-only-unneeded]', () => {
+  test('an open journal, and a segment, are needed; after the trim they are not', () => {
     const table = mesh()
     table.open('b', 'J')
     table.create('b')
@@ -202,14 +202,14 @@ describe('journals are retired only when nothing may be read from them (A4)', ()
     table.trim('b', 'J', 2)
     table.trim('c', 'J', 2, 0)
     table.trim('c', 'J', 1)
-    expect(table.sources()).toEqual(['J<5@1'])
+    expect(table.segments()).toEqual(['J<5@1'])
     table.trim('c', 'J', 2)
-    expect(table.sources()).toEqual([])
+    expect(table.segments()).toEqual([])
     expect([...neededJournals(table.table)]).toEqual(['K'])
     expect(table.apply('a', { kind: 'retire', journals: [logKey('J')] }).ok).toBe(true)
   })
 
-  test('older sources of a shard outlive its move, and no trim comes between', () => {
+  test('older segments of a shard outlive its move, and no trim comes between', () => {
     const table = mesh()
     table.open('b', 'J')
     table.create('b')
@@ -221,32 +221,32 @@ describe('journals are retired only when nothing may be read from them (A4)', ()
         boot: table.boot('c'),
         journal: logKey('K'),
         length: 3,
-        shards: [{ shard: key, epoch: table.shard.epoch, home: null }],
+        shards: [{ shard: key, epoch: table.shard.epoch, owner: null }],
       })
     const move = () =>
       table.apply('a', { kind: 'move', shard: key, epoch: table.shard.epoch, to: peerId('a') })
     move()
     // The copy that this tells of may lie beyond what the release names.
     table.trim('c', 'J', 2)
-    expect(table.sources()).toEqual(['J<5@1'])
+    expect(table.segments()).toEqual(['J<5@1'])
     release()
-    expect(table.sources()).toEqual(['K<3@2', 'J<5@1'])
-    const shards = [{ shard: key, epoch: 3, home: table.boot('c') }]
+    expect(table.segments()).toEqual(['K<3@2', 'J<5@1'])
+    const shards = [{ shard: key, epoch: 3, owner: table.boot('c') }]
     table.apply('a', { kind: 'assign', shards })
     move()
     release()
-    expect(table.sources()).toEqual(['K<3@3', 'K<3@2', 'J<5@1'])
+    expect(table.segments()).toEqual(['K<3@3', 'K<3@2', 'J<5@1'])
   })
 
-  test('a closed journal stays a source of those that have not written in a newer one', () => {
+  test('a closed journal stays a segment of those that have not written in a newer one', () => {
     const table = mesh()
     table.open('b', 'J')
     table.create('b')
     table.open('b', 'K')
     table.apply('b', { kind: 'close', journal: logKey('J'), length: 9 })
-    expect(table.sources()).toEqual(['J<9@1'])
+    expect(table.segments()).toEqual(['J<9@1'])
     table.recover('b', { K: 2 }, 'c')
-    expect(table.sources()).toEqual(['K<2@1', 'J<9@1'])
+    expect(table.segments()).toEqual(['K<2@1', 'J<9@1'])
   })
 
   test('a recovery does not bring back a closed journal that was trimmed', () => {
@@ -256,9 +256,9 @@ describe('journals are retired only when nothing may be read from them (A4)', ()
     table.open('b', 'K')
     table.apply('b', { kind: 'close', journal: logKey('J'), length: 9 })
     table.trim('b', 'J', 1)
-    expect(table.sources()).toEqual([])
+    expect(table.segments()).toEqual([])
     table.recover('b', { K: 2 }, 'c')
-    expect(table.sources()).toEqual(['K<2@1'])
+    expect(table.segments()).toEqual(['K<2@1'])
   })
 })
 
@@ -291,8 +291,8 @@ describe('who is who', () => {
   })
 })
 
-describe('who leaves (leaving L1)', () => {
-  test('leaveUnannounced: nobody leaves who may still be made a home, and a keeper keeps its entry', () => {
+describe('who leaves [commit-before-departure]', () => {
+  test('leaveUnannounced: nobody leaves who may still be made an owner, and a replica keeps its entry', () => {
     const table = mesh()
     expect(table.left('c')).toMatchObject({ why: 'not-leaving' })
     table.open('b', 'J')
@@ -305,13 +305,14 @@ describe('who leaves (leaving L1)', () => {
   })
 })
 
-describe('commands are applied once (A5)', () => {
-  test('the same number gives the first result; below the floor it is refused', () => {
+describe('commands are applied once [command-applies-once]', () => {
+  test('the same number gives the first result; below the low-water mark it is refused', () => {
     const table = mesh()
     const boot = table.boot('a')
     table.create(null)
     const command: Command = { kind: 'occupy', shard: key, epoch: 1, by: 'nothing' }
-    const drop = (n: number, floor: number) => applyValidated(table.table, { boot, n, floor, command })
+    const drop = (n: number, lowWaterMark: number) =>
+      applyValidated(table.table, { boot, n, lowWaterMark, command })
     expect(drop(100, 100)).toEqual({ ok: true })
     expect(drop(100, 100)).toEqual({ ok: true })
     expect(drop(101, 101)).toMatchObject({ why: 'stale-epoch' })
@@ -320,8 +321,9 @@ describe('commands are applied once (A5)', () => {
 
   test('what a dead boot asks for again is not done again, although its numbers are forgotten', () => {
     const table = mesh()
-    const command: Command = { kind: 'shard', actor: key, home: null }
-    const create = () => applyValidated(table.table, { boot: table.boot('b'), n: 100, floor: 100, command })
+    const command: Command = { kind: 'shard', actor: key, owner: null }
+    const create = () =>
+      applyValidated(table.table, { boot: table.boot('b'), n: 100, lowWaterMark: 100, command })
     expect(create()).toEqual({ ok: true })
     table.recover('b', {})
     table.apply('a', { kind: 'occupy', shard: key, epoch: 1, by: 'nothing' })
@@ -345,7 +347,7 @@ describe('commands are applied once (A5)', () => {
       expect(table.leaving(boot)).toEqual({ ok: true })
       const command: Command = { kind: 'left', peer: peerId('d'), boot: table.boot(boot) }
       const left = () =>
-        applyValidated(table.table, { boot: table.boot(boot), n: 10_000, floor: 10_000, command })
+        applyValidated(table.table, { boot: table.boot(boot), n: 10_000, lowWaterMark: 10_000, command })
       expect(left()).toEqual({ ok: true })
       expect(left()).toMatchObject({ why: 'boot-dead' })
     }
@@ -362,7 +364,7 @@ test('a snapshot holds everything', () => {
   expect(decodeRegistry(structuredClone(encodeRegistry(table.table)))).toEqual(table.table)
 })
 
-describe('A6 a home has room', () => {
+describe('[registry-checks-placement] an owner has room', () => {
   const [first, second] = [actorKey('First', 'x'), actorKey('Second', 'x')]
   const town = (ofFirst: Placement, ofSecond = ofFirst) => {
     const table = new Table()
@@ -373,65 +375,65 @@ describe('A6 a home has room', () => {
     for (const boot of ['a', 'b']) table.admit(boot, boot, [], { slots: 1 })
     return table
   }
-  const homes = ({ table }: Table) => [first, second].map((key) => table.shards.get(key)?.home ?? null)
+  const owners = ({ table }: Table) => [first, second].map((key) => table.shards.get(key)?.owner ?? null)
 
   test('for resources: whatever the head decided, the second one waits, and is given what the first one frees', () => {
     const table = town({ resources: { slots: 0.7 } })
     for (const shard of [first, second]) table.create('a', shard)
-    expect(homes(table)).toEqual([table.boot('a'), null])
+    expect(owners(table)).toEqual([table.boot('a'), null])
     const assign = () =>
-      table.apply('a', { kind: 'assign', shards: [{ shard: second, epoch: 1, home: table.boot('a') }] })
+      table.apply('a', { kind: 'assign', shards: [{ shard: second, epoch: 1, owner: table.boot('a') }] })
     assign()
-    expect(homes(table)[1]).toBe(null)
+    expect(owners(table)[1]).toBe(null)
     table.apply('a', { kind: 'occupy', shard: first, epoch: 1, by: 'tombstone' })
     assign()
-    expect(homes(table)[1]).toBe(table.boot('a'))
+    expect(owners(table)[1]).toBe(table.boot('a'))
   })
 
   test('beside nobody it keeps apart from, nor who keeps apart from it', () => {
     const table = town({ apartFrom: ['Second'] }, {})
     table.create('a', first)
     table.create('a', second)
-    expect(homes(table)).toEqual([table.boot('a'), null])
+    expect(owners(table)).toEqual([table.boot('a'), null])
   })
 
-  test('at the end of a move, too, where its own place at home counts no more', () => {
+  test('at the end of a move, too, where its own place at its owner counts no more', () => {
     const table = town({ resources: { slots: 1 } })
     table.open('a', 'J')
     table.create('a', first)
     table.create('b', second)
-    const release = (epoch: number, home: string) => {
-      table.apply('a', { kind: 'move', shard: first, epoch, to: peerId(home) })
-      const shards = [{ shard: first, epoch, home: table.boot(home) }]
+    const release = (epoch: number, owner: string) => {
+      table.apply('a', { kind: 'move', shard: first, epoch, to: peerId(owner) })
+      const shards = [{ shard: first, epoch, owner: table.boot(owner) }]
       table.apply('a', { kind: 'released', boot: table.boot('a'), journal: logKey('J'), length: 1, shards })
     }
     release(1, 'a')
-    expect(homes(table)).toEqual([table.boot('a'), table.boot('b')])
+    expect(owners(table)).toEqual([table.boot('a'), table.boot('b')])
     release(2, 'b')
-    expect(homes(table)).toEqual([null, table.boot('b')])
+    expect(owners(table)).toEqual([null, table.boot('b')])
   })
 
   test('after a recovery', () => {
     const table = town({ resources: { slots: 1 } })
-    for (const [shard, home] of [
+    for (const [shard, owner] of [
       [first, 'a'],
       [second, 'b'],
     ] as const)
-      table.create(home, shard)
+      table.create(owner, shard)
     table.apply('b', {
       kind: 'recover',
       boot: table.boot('a'),
       journals: {},
       cause: 'its peer is dead',
       at: 0,
-      homes: { [first]: table.boot('b') },
+      owners: { [first]: table.boot('b') },
     })
-    expect(homes(table)).toEqual([null, table.boot('b')])
+    expect(owners(table)).toEqual([null, table.boot('b')])
     expect(table.table.reports[0]?.shards).toMatchObject([{ shard: first, outcome: 'waiting' }])
   })
 })
 
-test('A10 a feature waits for all members, and after its use no peer without it is admitted', () => {
+test('[feature-needs-all-members] a feature waits for all members, and after its use no peer without it is admitted', () => {
   const table = mesh()
   const { features, leaving, ...entry } = table.table.peers.get(peerId('b'))!
   const admitOld = (boot: string) =>

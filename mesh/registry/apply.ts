@@ -1,36 +1,38 @@
 // The only way to change the registry: `applyCommand` applies one committed command to the table and returns the
 // result. It is deterministic and never throws, so every peer that applies the same log has the same table.
 //
-// A1 an assignment ends only by `recover` (its boot's journals are sealed) or `released` (its release is acknowledged)
-//    (guarantees R4).
-// A2 a shard gets a home only if it has none; every end of an assignment raises its epoch.
-// A3 `recover` names exactly the boot's unretired journals, each sealed or closed. After it, no record of that boot is
-//    accepted.
-// A4 a journal is retired only if no shard may need it as a source.
-// A5 a command's number is applied once per boot. Below the floor it is refused, and so is every command of a dead
-//    boot.
-// A6 a boot offers the resources that all shards at home there need together. No two of them must stay apart, none is
-//    pinned to another peer, and the boot has their key. This is checked here, whatever the head planned, because here
-//    everything before is applied.
-// A8 a mesh has one key or none: at first that of the first peer with a key that joins while there is no shard. After
-//    that, no peer with only other keys is admitted, and no shard is created without the key. keys.ts changes it.
-// A9 a shard's home has a version of its class that can read its state. The registry knows a version before any record
-//    has it.
-// A10 a feature is used only if every member has it, and after that no peer without it is admitted. So all peers compute
-//    the same table.
+// - [seal-or-release] An assignment ends only by `recover` (its boot's journals are sealed) or `released` (its release
+//   is acknowledged). Otherwise it lives twice, and calls answered at one owner are missing at the other.
+// - [new-owner-new-epoch] A shard gets an owner only if it has none; every end of an assignment raises its epoch.
+// - [recover-names-all-journals] `recover` names exactly the boot's unretired journals, each sealed or closed. After
+//   it, no record of that boot is accepted.
+// - [retire-only-unneeded] A journal is retired only if no shard may need it as a segment.
+// - [command-applies-once] A command's number is applied once per boot. Below the low-water mark it is refused, and so
+//   is every command of a dead boot.
+// - [registry-checks-placement] A boot offers the resources that all shards hosted there need together. No two of them
+//   must stay apart, none is pinned to another peer, and the boot has their key. This is checked here, whatever the
+//   head planned, because here everything before is applied.
+// - [one-mesh-key] A mesh has one key or none: at first that of the first peer with a key that joins while there is no
+//   shard. After that, no peer with only other keys is admitted, and no shard is created without the key. keys.ts
+//   changes it.
+// - [owner-can-read-state] A shard's owner has a version of its class that can read its state. The registry knows a
+//   version before any record has it.
+// - [feature-needs-all-members] A feature is used only if every member has it, and after that no peer without it is
+//   admitted. So all peers compute the same table.
 
 import { whoLacks, whyTooOld } from '../features.ts'
 import { type ActorKey, type BootId, peerOfBoot, type StoreId } from '../ids.ts'
 import { arrive, expel, invite, nominate, redeem, roleIn, rotate, setRole, withdraw } from './access.ts'
-import { archive, rekeep, stored, woken } from './archived.ts'
 import { sameClass } from './class.ts'
+import { markCold, rekeep, stored, woken } from './cold-segments.ts'
 import { raiseCopies } from './copies.ts'
 import { leaving, left, remove, stopping } from './departures.ts'
 import { ended } from './ended-senders.ts'
 import { compacted, erase, purged } from './erasure.ts'
-import { movedIn, needsHome } from './homes.ts'
 import { dropKey, useKey, whyKeysAreWrong } from './keys.ts'
+import { movedIn, needsOwner } from './owners.ts'
 import { refusalOf } from './permissions.ts'
+import { tried, trying } from './poison-checks.ts'
 import { giveUp, settleRecovery } from './recover.ts'
 import { withinRole } from './roles.ts'
 import {
@@ -44,7 +46,6 @@ import {
   whyClassesConflict,
 } from './shards.ts'
 import type { RegistryTable } from './state.ts'
-import { tried, trying } from './trials.ts'
 import type {
   Command,
   CommandResult,
@@ -52,24 +53,27 @@ import type {
   JournalEntry,
   PeerEntry,
   RejectReason,
+  Segment,
   ShardEntry,
-  Source,
 } from './types.ts'
 
 const done: CommandResult = { ok: true }
 const reject = (why: RejectReason, detail: string): CommandResult => ({ ok: false, why, detail })
 
-export function applyIssued(table: RegistryTable, { boot, n, floor, command }: IssuedCommand): CommandResult {
-  // The floor of its commands is gone with it, so this command may have been applied before.
+export function applyIssued(
+  table: RegistryTable,
+  { boot, n, lowWaterMark, command }: IssuedCommand,
+): CommandResult {
+  // The low-water mark of its commands is gone with it, so this command may have been applied before.
   if (table.boots.get(boot)?.status === 'dead')
     return reject('boot-dead', 'the mesh replaced this boot, and ignores its commands')
-  const issued = table.issued.get(boot) ?? { floor: 0, results: new Map() }
+  const issued = table.issued.get(boot) ?? { lowWaterMark: 0, results: new Map() }
   const before = issued.results.get(n)
   if (before) return before
-  if (n < issued.floor) return reject('expired', `command ${n} was answered long ago`)
+  if (n < issued.lowWaterMark) return reject('expired', `command ${n} was answered long ago`)
   const result = refusalOf(table, peerOfBoot(boot), command) ?? applyCommand(table, boot, command)
-  issued.floor = Math.max(issued.floor, floor)
-  for (const old of issued.results.keys()) if (old < issued.floor) issued.results.delete(old)
+  issued.lowWaterMark = Math.max(issued.lowWaterMark, lowWaterMark)
+  for (const old of issued.results.keys()) if (old < issued.lowWaterMark) issued.results.delete(old)
   issued.results.set(n, result)
   if (table.boots.get(boot)?.status !== 'dead') table.issued.set(boot, issued)
   forgetStrangers(table)
@@ -128,8 +132,8 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
       return retire(table, command)
     case 'trim':
       return trim(table, command)
-    case 'archive':
-      return archive(table, command)
+    case 'markCold':
+      return markCold(table, command)
     case 'rekeep':
       return rekeep(table, command)
     case 'stored':
@@ -178,7 +182,7 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
 }
 
 function use(table: RegistryTable, { feature }: Command & { kind: 'use' }): CommandResult {
-  const lacking = whoLacks(table, feature) // A10
+  const lacking = whoLacks(table, feature) // [feature-needs-all-members]
   if (lacking !== undefined) return reject('needs-upgrade', lacking)
   if (!table.usedFeatures.includes(feature)) table.usedFeatures = [...table.usedFeatures, feature]
   return done
@@ -197,9 +201,9 @@ function admit(
     'this data directory is a copy of, or older than, the one this mesh knows',
   )
   if (isElsewhere(table, entry)) return foreign
-  const tooOld = whyTooOld(entry, table.usedFeatures) // A10
+  const tooOld = whyTooOld(entry, table.usedFeatures) // [feature-needs-all-members]
   if (tooOld !== undefined) return reject('needs-upgrade', tooOld)
-  const wrongKey = whyKeysAreWrong(table, entry) // A8
+  const wrongKey = whyKeysAreWrong(table, entry) // [one-mesh-key]
   if (wrongKey !== undefined) return reject('wrong-key', wrongKey)
   const conflict = entry.canHost ? whyClassesConflict(table, entry) : undefined
   if (conflict !== undefined) return reject('class-conflict', conflict)
@@ -219,13 +223,13 @@ function admit(
   table.peers.set(entry.peer, { ...entry, leaving: leavingStill, ...(known?.removed && { removed: true }) })
   table.boots.set(entry.boot, { ...own, boot: entry.boot, store: entry.store, status: 'live' })
   followClasses(table)
-  raiseCopies(table) // A keeper may have got its role back before any term began without it.
+  raiseCopies(table) // A replica may have got its role back before any term began without it.
   return done
 }
 
-/** Another peer has exactly this store, or had it when it became a keeper. */
+/** Another peer has exactly this store, or had it when it became a replica. */
 const isElsewhere = (table: RegistryTable, { peer, store }: Pick<PeerEntry, 'peer' | 'store'>): boolean =>
-  [...table.peers.values(), ...[...table.journals.values()].flatMap(({ keepers }) => keepers)].some(
+  [...table.peers.values(), ...[...table.journals.values()].flatMap(({ replicas }) => replicas)].some(
     (other) => other.store === store && other.peer !== peer,
   )
 
@@ -250,15 +254,15 @@ function acceptLoss(
 function open(table: RegistryTable, command: Command & { kind: 'open' }): CommandResult {
   const boot = table.boots.get(command.boot)
   if (boot?.status !== 'live') return reject('boot-dead', 'this boot may not open journals any more')
-  if (command.keepers.length === 0)
-    return reject('no-keepers', 'no connected peer can keep copies of such shards')
+  if (command.replicas.length === 0)
+    return reject('no-replicas', 'no connected peer can keep copies of such shards')
   if (table.journals.has(command.journal)) return done
-  const { journal: key, boot: owner, class: journalClass, keepers } = command
+  const { journal: key, boot: owner, class: journalClass, replicas } = command
   table.journals.set(key, {
     key,
     boot: owner,
     class: journalClass,
-    keepers,
+    replicas,
     order: table.nextOrder++,
     status: { kind: 'open' },
   })
@@ -272,19 +276,19 @@ function close(
 ): CommandResult {
   const journal = table.journals.get(key)
   if (!journal) return reject('unknown-journal', 'not in the registry')
-  if (journal.boot !== issuer) return reject('not-home', 'only its writer closes a journal')
+  if (journal.boot !== issuer) return reject('not-owner', 'only its writer closes a journal')
   if (journal.status.kind !== 'open') return done
   table.journals.set(key, { ...journal, status: { kind: 'closed', length } })
   for (const shard of table.shards.values())
-    if (shard.home === journal.boot && length > 0 && sameClass(shard.options.class, journal.class))
+    if (shard.owner === journal.boot && length > 0 && sameClass(shard.options.class, journal.class))
       table.shards.set(shard.key, {
         ...shard,
-        sources: [sourceIn(journal, length, shard.epoch), ...shard.sources],
+        segments: [segmentIn(journal, length, shard.epoch), ...shard.segments],
       })
   return done
 }
 
-function sourceIn(journal: JournalEntry, length: number, epoch: number): Source {
+function segmentIn(journal: JournalEntry, length: number, epoch: number): Segment {
   return { journal: journal.key, length, epoch, order: journal.order }
 }
 
@@ -298,7 +302,7 @@ function retire(table: RegistryTable, { journals }: Command & { kind: 'retire' }
   return done
 }
 
-/** Journals that a recovery may read: open ones, and those that a shard names as a source (A4). */
+/** Journals that a recovery may read: open ones, and those that a shard names as a segment [retire-only-unneeded]. */
 export function neededJournals(table: {
   journals: ReadonlyMap<string, JournalEntry>
   shards: ReadonlyMap<ActorKey, ShardEntry>
@@ -307,7 +311,7 @@ export function neededJournals(table: {
   for (const journal of table.journals.values()) if (journal.status.kind === 'open') needed.add(journal.key)
   for (const shard of table.shards.values()) {
     if (needed.size === table.journals.size) break // usually at once
-    for (const { journal } of shard.sources) if (table.journals.has(journal)) needed.add(journal)
+    for (const { journal } of shard.segments) if (table.journals.has(journal)) needed.add(journal)
   }
   return needed
 }
@@ -315,11 +319,11 @@ export function neededJournals(table: {
 function trim(table: RegistryTable, { journal, boot, shards }: Command & { kind: 'trim' }): CommandResult {
   for (const { shard: key, epoch, upTo } of shards) {
     const shard = table.shards.get(key)
-    if (!shard || shard.home !== boot || shard.epoch !== epoch) continue
+    if (!shard || shard.owner !== boot || shard.epoch !== epoch) continue
     // Its release is on the way, and may name an earlier part of the present journal than what was copied there.
     if (shard.status.kind !== 'running') continue
-    const sources = shard.sources.filter((source) => source.journal !== journal || source.epoch > upTo)
-    table.shards.set(key, { ...shard, sources })
+    const segments = shard.segments.filter((segment) => segment.journal !== journal || segment.epoch > upTo)
+    table.shards.set(key, { ...shard, segments })
   }
   return done
 }
@@ -337,10 +341,10 @@ function migrating(
 }
 
 function assign(table: RegistryTable, { shards }: Command & { kind: 'assign' }): CommandResult {
-  for (const { shard: key, epoch, home } of shards) {
+  for (const { shard: key, epoch, owner } of shards) {
     const shard = table.shards.get(key)
-    if (shard?.epoch !== epoch || !needsHome(shard)) continue
-    table.shards.set(key, movedIn(table, shard, home))
+    if (shard?.epoch !== epoch || !needsOwner(shard)) continue
+    table.shards.set(key, movedIn(table, shard, owner))
   }
   return done
 }
@@ -348,7 +352,8 @@ function assign(table: RegistryTable, { shards }: Command & { kind: 'assign' }):
 function move(table: RegistryTable, { shard: key, epoch, to }: Command & { kind: 'move' }): CommandResult {
   const shard = table.shards.get(key)
   if (!shard) return reject('unknown-actor', `${key} does not exist`)
-  if (shard.epoch !== epoch || shard.home === null) return reject('stale-epoch', `${key} has moved meanwhile`)
+  if (shard.epoch !== epoch || shard.owner === null)
+    return reject('stale-epoch', `${key} has moved meanwhile`)
   if (shard.status.kind === 'running')
     table.shards.set(key, { ...shard, status: { kind: 'moving', ...(to ? { to } : {}) } })
   return done
@@ -358,16 +363,18 @@ function released(table: RegistryTable, command: Command & { kind: 'released' })
   const journal = table.journals.get(command.journal)
   if (!journal || journal.boot !== command.boot)
     return reject('unknown-journal', 'the release is in no journal of this boot')
-  for (const { shard: key, epoch, home, version } of command.shards) {
+  for (const { shard: key, epoch, owner, version } of command.shards) {
     const shard = table.shards.get(key)
-    if (shard?.home !== command.boot || shard.epoch !== epoch || shard.status.kind !== 'moving') continue
-    const older = shard.sources.filter((source) => source.journal !== journal.key || source.epoch !== epoch)
+    if (shard?.owner !== command.boot || shard.epoch !== epoch || shard.status.kind !== 'moving') continue
+    const older = shard.segments.filter(
+      (segment) => segment.journal !== journal.key || segment.epoch !== epoch,
+    )
     const next: ShardEntry = {
-      ...disowned(table, shard, [sourceIn(journal, command.length, epoch), ...older]),
+      ...disowned(table, shard, [segmentIn(journal, command.length, epoch), ...older]),
       ...(version !== undefined && { version }),
     }
     table.shards.set(key, next) // Its resources are free first, because it may stay on this boot.
-    table.shards.set(key, movedIn(table, next, home))
+    table.shards.set(key, movedIn(table, next, owner))
   }
   return done
 }

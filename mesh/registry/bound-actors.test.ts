@@ -1,4 +1,5 @@
-// Shards that may not be just anywhere: those bound to a peer (apply A6) and those that need the mesh's key (apply A6, A8).
+// Shards that may not be just anywhere: those bound to a peer [registry-checks-placement] and those that need the
+// mesh's key [registry-checks-placement], [one-mesh-key].
 
 import { expect, test } from 'vitest'
 import { actorKey, type BootId, bootId, logKey, peerId, storeId } from '../ids.ts'
@@ -16,7 +17,7 @@ class Table {
   boot = (peer: string): BootId => bootId(peerId(peer), '1')
   apply(command: Command): CommandResult {
     const n = this.#n++
-    return applyValidated(this.table, { boot: this.boot('a'), n, floor: n, command })
+    return applyValidated(this.table, { boot: this.boot('a'), n, lowWaterMark: n, command })
   }
   admit(name: string, keyId?: string, layout: 'dedicated' | 'daemon' = 'dedicated'): CommandResult {
     const peer = peerId(name)
@@ -34,37 +35,37 @@ class Table {
     }
     return this.apply({ kind: 'admit', entry, previous: [] })
   }
-  create(home: string): CommandResult {
-    return this.apply({ kind: 'shard', actor: shard, home: this.boot(home) })
+  create(owner: string): CommandResult {
+    return this.apply({ kind: 'shard', actor: shard, owner: this.boot(owner) })
   }
-  assign(home: string): BootId | null {
+  assign(owner: string): BootId | null {
     const { epoch } = this.table.shards.get(shard)!
-    this.apply({ kind: 'assign', shards: [{ shard, epoch, home: this.boot(home) }] })
-    return this.table.shards.get(shard)!.home
+    this.apply({ kind: 'assign', shards: [{ shard, epoch, owner: this.boot(owner) }] })
+    return this.table.shards.get(shard)!.owner
   }
 }
 const why = (result: CommandResult): string => (result.ok ? 'ok' : result.why)
 
-test('apply A6: a shard that is bound to a peer has no home but there, whatever the head wants', () => {
+test('[registry-checks-placement]: a shard that is bound to a peer has no owner but there, whatever the head wants', () => {
   const at = new Table()
   for (const name of ['a', 'b']) at.admit(name, undefined, 'daemon')
   expect(why(at.create('a'))).toBe('ok')
-  expect(at.table.shards.get(shard)!.home).toBeNull()
+  expect(at.table.shards.get(shard)!.owner).toBeNull()
   expect(at.assign('a')).toBeNull()
   expect(at.assign('b')).toBe(at.boot('b'))
 })
 
-test('apply A6: an encrypted shard has no home without its key', () => {
+test('[registry-checks-placement]: an encrypted shard has no owner without its key', () => {
   const at = new Table()
   at.admit('a', 'k1')
   at.admit('b')
   expect(why(at.create('b'))).toBe('ok')
-  expect(at.table.shards.get(shard)!.home).toBeNull()
+  expect(at.table.shards.get(shard)!.owner).toBeNull()
   expect(at.assign('b')).toBeNull()
   expect(at.assign('a')).toBe(at.boot('a'))
 })
 
-test('apply A8: the first peer with a key decides on it while there is no shard; others have that one, or none', () => {
+test('[one-mesh-key]: the first peer with a key decides on it while there is no shard; others have that one, or none', () => {
   const at = new Table()
   expect([at.admit('a'), at.admit('b', 'k1'), at.admit('c', 'k2'), at.admit('d', 'k1')].map(why)).toEqual([
     'ok',
@@ -79,7 +80,7 @@ test('apply A8: the first peer with a key decides on it while there is no shard;
   expect(why(at.admit('e', 'k2'))).toBe('wrong-key')
 })
 
-test('apply A8: a mesh with a shard that is not encrypted takes no peer with a key', () => {
+test('[one-mesh-key]: a mesh with a shard that is not encrypted takes no peer with a key', () => {
   const at = new Table()
   at.admit('a')
   at.create('a')

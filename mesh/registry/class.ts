@@ -7,11 +7,11 @@ import type { JournalClass } from '../log-types.ts'
 export function classKey(wanted: JournalClass): string {
   const labels = Object.entries(wanted.labels ?? {}).sort(([a], [b]) => compareIds(a, b))
   const peers = [...(wanted.peers ?? [])].sort(compareIds)
-  return JSON.stringify([wanted.keepers, labels, peers])
+  return JSON.stringify([wanted.replicas, labels, peers])
 }
 
 /** A recovery asks this for each actor, so usual classes need no key. */
 export function sameClass(a: JournalClass, b: JournalClass): boolean {
-  if (a.keepers !== b.keepers) return false
+  if (a.replicas !== b.replicas) return false
   return a === b || (a.labels ?? a.peers ?? b.labels ?? b.peers) === undefined || classKey(a) === classKey(b)
 }

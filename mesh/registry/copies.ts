@@ -1,8 +1,8 @@
-// The number of copies that the mesh keeps: 1, 3 or 5 (docs/adr/0047). It grows with a term that has more keepers, and
+// The number of copies that the mesh keeps: 1, 3 or 5 (docs/adr/0047). It grows with a term that has more replicas, and
 // only a person's command lowers it. If it followed the peers that are present, each deployment would leave one copy.
 
 import type { StoreId } from '../ids.ts'
-import type { Keeper } from '../log-types.ts'
+import type { Replica } from '../log-types.ts'
 import { isAmong } from '../placement/candidates.ts'
 import { copiesFor } from '../quorum.ts'
 import type { RegistryTable } from './state.ts'
@@ -12,16 +12,16 @@ import type { PeerEntry, RegistryState } from './types.ts'
 export const stayingPeers = ({ peers }: RegistryState): readonly PeerEntry[] =>
   [...peers.values()].filter(({ canKeep, removed }) => canKeep && !removed)
 
-/** The table with which a term of these keepers begins. */
-export function withKeepers(table: RegistryTable, keepers: readonly Keeper[]): RegistryTable {
-  const next = { ...table, keepers }
+/** The table with which a term of these replicas begins. */
+export function withReplicas(table: RegistryTable, replicas: readonly Replica[]): RegistryTable {
+  const next = { ...table, replicas }
   raiseCopies(next)
   return next
 }
 
-/** Only the keepers that stay count, because a removal may still be under way. */
+/** Only the replicas that stay count, because a removal may still be under way. */
 export function raiseCopies(table: RegistryTable): void {
-  const keeping = stayingPeers(table).filter((each) => isAmong(each, table.keepers))
+  const keeping = stayingPeers(table).filter((each) => isAmong(each, table.replicas))
   table.copies = Math.max(table.copies, copiesFor(keeping.length))
 }
 
@@ -31,11 +31,13 @@ export function lowerCopies(table: RegistryTable): void {
 }
 
 /** After a rescue or a restore, the mesh grows again from the peers that run. */
-export function resetCopies(table: RegistryTable, keepers: readonly Keeper[] = []): void {
+export function resetCopies(table: RegistryTable, replicas: readonly Replica[] = []): void {
   table.copies = 1
-  table.keepers = keepers
+  table.replicas = replicas
 }
 
-/** Whether the store is a keeper of the registry, or of any journal. */
+/** Whether the store is a replica of the registry, or of any journal. */
 export const keepsAnything = (state: RegistryState, store: StoreId): boolean =>
-  [state, ...state.journals.values()].some(({ keepers }) => keepers.some((keeper) => keeper.store === store))
+  [state, ...state.journals.values()].some(({ replicas }) =>
+    replicas.some((replica) => replica.store === store),
+  )

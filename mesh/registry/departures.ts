@@ -2,7 +2,7 @@
 // for as long as its store keeps anything. `remove` is a person's word that it should keep nothing any more.
 
 import type { BootId } from '../ids.ts'
-import { mayKeep } from '../placement/keepers.ts'
+import { mayKeep } from '../placement/replicas.ts'
 import { copiesFor, majority } from '../quorum.ts'
 import { isGone, mayReturn, notMissed } from './access.ts'
 import { keepsAnything, lowerCopies, stayingPeers } from './copies.ts'
@@ -16,7 +16,7 @@ const reject = (why: RejectReason, detail: string): CommandResult => ({ ok: fals
 
 type Of<Kind extends Command['kind']> = Command & { kind: Kind }
 
-/** The end of this boot is planned (recover E2). */
+/** The end of this boot is planned [only-crashes-count]. */
 export function stopping(table: RegistryTable, key: BootId): CommandResult {
   const boot = table.boots.get(key)
   if (boot !== undefined && boot.status !== 'dead') table.boots.set(key, { ...boot, planned: true })
@@ -29,7 +29,7 @@ export function leaving(table: RegistryTable, { peer, boot }: Of<'leaving'>): Co
   table.peers.set(peer, { ...entry, leaving: true })
   stopping(table, boot)
   for (const shard of table.shards.values())
-    if (shard.home === boot && shard.status.kind === 'running')
+    if (shard.owner === boot && shard.status.kind === 'running')
       table.shards.set(shard.key, { ...shard, status: { kind: 'moving' } })
   return done
 }
@@ -38,9 +38,9 @@ export function leaving(table: RegistryTable, { peer, boot }: Of<'leaving'>): Co
 export function left(table: RegistryTable, { peer, boot }: Of<'left'>): CommandResult {
   const entry = table.peers.get(peer)
   if (entry?.boot !== boot) return reject('boot-dead', 'not the admitted boot of this peer')
-  if (!entry.leaving) return reject('not-leaving', 'it may still be made a home') // leaving L1
+  if (!entry.leaving) return reject('not-leaving', 'it may still be made an owner') // [commit-before-departure]
   for (const shard of table.shards.values())
-    if (shard.home === boot) return reject('not-home', `${shard.key} is still hosted here`)
+    if (shard.owner === boot) return reject('not-owner', `${shard.key} is still hosted here`)
   if (journalsOf(table, boot).some(({ status }) => status.kind === 'open'))
     return reject('journal-in-use', 'a journal of this boot is still open')
   if (!isGone(table, boot)) table.boots.set(boot, { boot, store: entry.store, status: 'dead', planned: true })
@@ -63,7 +63,7 @@ export function remove(table: RegistryTable, { peer }: Of<'remove'>): CommandRes
   const entry = table.peers.get(peer)
   if (entry === undefined) return notMissed(table, peer)
   const refusal = whyIrreplaceable(table, entry)
-  if (refusal !== undefined) return reject('no-keepers', refusal)
+  if (refusal !== undefined) return reject('no-replicas', refusal)
   table.peers.set(peer, { ...entry, removed: true })
   lowerCopies(table)
   return done
@@ -73,19 +73,19 @@ export function remove(table: RegistryTable, { peer }: Of<'remove'>): CommandRes
 function whyIrreplaceable(table: RegistryTable, { peer, boot, name }: PeerEntry): string | undefined {
   const others = stayingPeers(table).filter((each) => each.peer !== peer)
   const copies = Math.min(table.copies, copiesFor(others.length))
-  const registry: Pick<JournalEntry, 'keepers' | 'class'> = {
-    keepers: table.keepers,
-    class: { keepers: copies },
+  const registry: Pick<JournalEntry, 'replicas' | 'class'> = {
+    replicas: table.replicas,
+    class: { replicas: copies },
   }
   for (const log of [registry, ...table.journals.values()]) {
-    if (!log.keepers.some((each) => each.peer === peer)) continue
+    if (!log.replicas.some((each) => each.peer === peer)) continue
     const allowed = others.filter((each) => mayKeep(each, log.class))
     const absent = allowed.filter((each) => isGone(table, each.boot)).map((each) => each.name)
     const running = allowed.length - absent.length
     if (running === 0)
       return `no running peer may take all copies of ${name}. Start one first, with the labels that their classes ask for`
-    if (!isGone(table, boot) && running < majority(Math.min(log.class.keepers, copies, allowed.length)))
-      return `without ${name}, some logs would lack a majority of their keepers. Start or remove ${absent.join(', ')} first`
+    if (!isGone(table, boot) && running < majority(Math.min(log.class.replicas, copies, allowed.length)))
+      return `without ${name}, some logs would lack a majority of their replicas. Start or remove ${absent.join(', ')} first`
   }
   return undefined
 }

@@ -23,7 +23,7 @@ export const isBeforeErasure = ({ erasure }: RegistryState, { order }: { order: 
 
 /** The shards that still have segments from before the erasure. */
 export const uncompactedShards = (state: RegistryState): readonly ShardEntry[] =>
-  [...state.shards.values()].filter(({ sources }) => sources.some((each) => isBeforeErasure(state, each)))
+  [...state.shards.values()].filter(({ segments }) => segments.some((each) => isBeforeErasure(state, each)))
 
 const oldJournals = (state: RegistryState) =>
   [...state.journals.values()].filter((journal) => isBeforeErasure(state, journal))
@@ -33,8 +33,8 @@ export function isCompacted(state: RegistryState): boolean {
   const old = oldJournals(state)
   if (old.length === state.erasure.left) return false
   const shards = uncompactedShards(state)
-  if (shards.some(({ home }) => home !== null)) return false
-  const stuck = new Set(shards.flatMap(({ sources }) => sources.map(({ journal }) => journal)))
+  if (shards.some(({ owner }) => owner !== null)) return false
+  const stuck = new Set(shards.flatMap(({ segments }) => segments.map(({ journal }) => journal)))
   return old.every(({ key, status }) => status.kind !== 'open' && stuck.has(key))
 }
 

@@ -5,7 +5,7 @@ import { snapshotBlocks } from './blocks.ts'
 import { Follower } from './follower.ts'
 import { emptyRegistry, encodeRegistry } from './state.ts'
 
-test('F2 applyForeignRecords: blocks of the term before are no part of this one', () => {
+test('[follow-only-pointer] applyForeignRecords: blocks of the term before are no part of this one', () => {
   const { env } = new Bench('z', ['a'])
   const follower = new Follower(env)
   const before = pointerOf('a', ['a'])
@@ -34,7 +34,7 @@ test('a block stays in memory without the frame that brought it', () => {
   expect(follower.blocks[0]?.buffer.byteLength).toBe(snapshot!.length)
 })
 
-test('F3 who catches up asks once at a time, however much is pushed to it and comes twice meanwhile', () => {
+test('[one-follow-request] who catches up asks once at a time, however much is pushed to it and comes twice meanwhile', () => {
   const bench = new Bench('z', ['a'])
   const { env } = bench
   const follower = new Follower(env)
@@ -91,7 +91,7 @@ test('who was cut off learns what was decided meanwhile from the first peer that
   expect(asked()).toBe(1)
 })
 
-test('F4 what others tell the head of its own rounds is no news', () => {
+test('[round-proves-head] what others tell the head of its own rounds is no news', () => {
   const { env } = new Bench('a', ['a'])
   const follower = new Follower(env)
   const pointer = pointerOf('a', ['a'])
@@ -131,7 +131,7 @@ function following(applied: number) {
   const pointer = pointerOf('a', ['a'])
   const endings = [1, 2, 3].map((n) => {
     const command = { kind: 'ended', senders: [`T/${n}`] }
-    return env.codec.encode({ kind: 'commands', commands: [{ boot: env.boot, n, floor: 1, command }] })
+    return env.codec.encode({ kind: 'commands', commands: [{ boot: env.boot, n, lowWaterMark: 1, command }] })
   })
   const blocks = [...snapshotBlocks(emptyRegistry(logKey('log-0')), env.codec), ...endings]
   const follower = new Follower(env)

@@ -1,17 +1,18 @@
 // A follower's copy of the registry: it applies the committed blocks of the newest term in order. Every peer is a
 // follower.
 //
-// F1 (guarantees R9, protocol I11) a block is applied only once it is committed: `records` contain only committed
-//    blocks, and the writer applies its own when they are committed.
-// F2 blocks of any log but the pointer's are ignored.
-// F3 a follower asks for the next blocks after a message that brought new ones. After any other message, it asks only
-//    if an answer is overdue. Otherwise every pushed block and every repeated message would start another round of
-//    questions.
-// F4 the number of the head's last round proves that the head has its majority, whichever peer reports it. Only a
-//    higher number than before counts. So a peer without a link to the head knows that it works, and old news cannot
-//    keep a lost head alive.
-// F5 blocks count only from the log's writer, or with its signature. A peer that was away takes an expelled host for a
-//    member, and would pass its blocks on, or begin a term with them.
+// - [apply-only-committed] A block is applied only once it is committed: `records` contain only committed blocks, and
+//   the writer applies its own when they are committed. Otherwise it acts on blocks that only a lost head had.
+// - [follow-only-pointer] Blocks of any log but the pointer's are ignored. Otherwise a late block of the last term
+//   changes the table of this one.
+// - [one-follow-request] A follower asks for the next blocks after a message that brought new ones. After any other
+//   message, it asks only if an answer is overdue. Otherwise every pushed block and every repeated message would start
+//   another round of requests.
+// - [round-proves-head] The number of the head's last round proves that the head has its majority, whichever peer
+//   reports it. Only a higher number than before counts. So a peer without a link to the head knows that it works, and
+//   old news cannot keep a lost head alive.
+// - [blocks-from-writer] Blocks count only from the log's writer, or with its signature. A peer that was away takes an
+//   expelled host for a member, and would pass its blocks on, or begin a term with them.
 
 import type { Env } from '../env.ts'
 import type { BootId, LogKey, PeerId } from '../ids.ts'
@@ -46,7 +47,10 @@ export class Follower {
   /** Reads a new snapshot, while the table of the former term is still in use. */
   #reader: BlockReader
   #blocks: Uint8Array[] = []
-  /** For each length of the log, a hash of its key and its blocks. The writer has signed some of them (F5). */
+  /**
+   * For each length of the log, a hash of its key and its blocks. The writer has signed some of them
+   * [blocks-from-writer].
+   */
   #digests: string[] = []
   readonly #signatures = new Map<number, string>()
   #bytes = 0
@@ -162,13 +166,13 @@ export class Follower {
     const { signature = '' } = message
     const fresh = length < message.from ? [] : message.blocks.slice(length - message.from)
     const writer = peerOfBoot(pointer.writer)
-    if (fresh.length > 0 && from !== writer && !this.#areSignedBy(writer, fresh, signature)) return [] // F5
+    if (fresh.length > 0 && from !== writer && !this.#areSignedBy(writer, fresh, signature)) return [] // [blocks-from-writer]
     this.#knownCommit = Math.max(this.#knownCommit, message.commit)
-    if (message.round !== undefined && message.round > this.#round) this.confirmed(message.round) // F4
+    if (message.round !== undefined && message.round > this.#round) this.confirmed(message.round) // [round-proves-head]
     const applied = fresh.flatMap((block) => this.apply(block))
     if (fresh.length > 0) this.#signatures.set(this.applied, signature)
     const missing = this.#blocks.length < this.#knownCommit
-    if (missing && (this.#blocks.length > length || this.#overdue)) this.#askFrom(from) // F3
+    if (missing && (this.#blocks.length > length || this.#overdue)) this.#askFrom(from) // [one-follow-request]
     return applied
   }
 
@@ -215,7 +219,7 @@ export class Follower {
     const { access } = table
     const isNews = table.boots.has(this.#env.boot) && hasSecret(table)
     // An owner drops only an empty shard. One without an owner goes with its actors.
-    const isDiscard = command.kind === 'occupy' && table.shards.get(command.shard)?.home === null
+    const isDiscard = command.kind === 'occupy' && table.shards.get(command.shard)?.owner === null
     const result = applyIssued(table, issued)
     // All peers compute the same table, so one check is enough.
     if (this.#validates && this.writer === this.#env.boot) validateRegistry(table)
@@ -227,7 +231,7 @@ export class Follower {
   /**
    * A separate table from all blocks of a registry log, committed or not, for a candidate to propose. Undefined while
    * the snapshot at the beginning is incomplete. It begins with a copy of this peer's table if that is from the same log
-   * (F1), because the whole mesh waits for the next term.
+   * [apply-only-committed], because the whole mesh waits for the next term.
    */
   replay(log: LogKey, blocks: readonly Uint8Array[]): RegistryTable | undefined {
     const reader = new BlockReader(this.#env.codec)
@@ -247,7 +251,8 @@ export class Follower {
       if (this.#pointer) this.#env.send(to, { kind: 'pointer', pointer: this.#pointer })
       return
     }
-    // A peer that begins may know the log but not its keepers and term, because the pointer that it got on connecting was lost.
+    // A peer that begins may know the log but not its replicas and term, because the pointer that it got on connecting
+    // was lost.
     if (message.from === 0) this.#env.send(to, { kind: 'pointer', pointer: this.#pointer })
     const name = `${message.log} ${message.from}`
     if (this.#env.large.isUnderWay(to, name)) return

@@ -2,16 +2,16 @@
 // have been opened, and actors created or moved. The epochs in their records say which are the newest.
 
 import { type BootId, type LogKey, typeOfActor } from '../ids.ts'
-import { DEFAULT_KEEPERS, type Keeper, type RecordedLife } from '../log-types.ts'
+import { DEFAULT_REPLICAS, type RecordedLife, type Replica } from '../log-types.ts'
 import { UNKNOWN_END } from './recover.ts'
 import { freshShard } from './shards.ts'
 import type { RegistryTable } from './state.ts'
-import type { ShardEntry, Source } from './types.ts'
+import type { Segment, ShardEntry } from './types.ts'
 
 export interface FoundJournal {
   readonly key: LogKey
   readonly order: number
-  readonly copies: readonly (Keeper & { readonly length: number })[]
+  readonly copies: readonly (Replica & { readonly length: number })[]
   /** The blocks that were read, and whose records they have. None if the registry knows all about the journal. */
   readonly length: number
   readonly lives: readonly RecordedLife[]
@@ -19,7 +19,7 @@ export interface FoundJournal {
 
 type FoundLife = RecordedLife & { readonly journal: FoundJournal }
 
-/** `standIn`, a boot that ends, takes the place of unknown writers and homes. Its recovery reports their actors. */
+/** `standIn`, a boot that ends, takes the place of unknown writers and owners. Its recovery reports their actors. */
 export function addFoundJournals(
   table: RegistryTable,
   found: readonly FoundJournal[],
@@ -39,18 +39,18 @@ export function addFoundJournals(
       const { key, order, length } = journal
       if (journals.has(key)) continue
       const status = { kind: 'closed', length } as const
-      journals.set(key, { key, order, boot: standIn, class: shard.options.class, keepers: [], status })
+      journals.set(key, { key, order, boot: standIn, class: shard.options.class, replicas: [], status })
     }
     const epoch = own.reduce((newest, life) => Math.max(newest, life.epoch), 0)
-    const sources = [...sourcesOf(table, own), ...shard.sources]
-    shards.set(shard.key, { ...shard, epoch, home: shard.home ?? standIn, sources })
+    const segments = [...segmentsOf(table, own), ...shard.segments]
+    shards.set(shard.key, { ...shard, epoch, owner: shard.owner ?? standIn, segments })
   }
-  for (const journal of found) addKeepers(table, journal)
+  for (const journal of found) addReplicas(table, journal)
 }
 
-/** A recovery of the shard's home would not find that life, or would use its epoch again. */
+/** A recovery of the shard's owner would not find that life, or would use its epoch again. */
 function isNews(table: RegistryTable, shard: ShardEntry, { journal, epoch }: FoundLife): boolean {
-  return !table.journals.has(journal.key) || shard.home === null || epoch > shard.epoch
+  return !table.journals.has(journal.key) || shard.owner === null || epoch > shard.epoch
 }
 
 /** No record has options, so an unknown type gets the defaults until one of its hosts is admitted. */
@@ -60,33 +60,33 @@ function addShards(table: RegistryTable, lives: readonly FoundLife[]): void {
     if (!shards.types.has(type))
       shards.types.set(type, {
         layout: own.some(({ isHashed }) => isHashed) ? 'hashed' : 'dedicated',
-        options: { class: { keepers: DEFAULT_KEEPERS }, labels: {} },
+        options: { class: { replicas: DEFAULT_REPLICAS }, labels: {} },
       })
     for (const { actor } of own)
       if (!shards.of(actor)) shards.set(shards.keyOf(actor), freshShard(table, actor)!)
   }
 }
 
-/** One for each epoch in each journal. Then the first source that has a name has its newest life. */
-function sourcesOf({ journals }: RegistryTable, lives: readonly FoundLife[]): readonly Source[] {
-  const sources = new Map<string, Source>()
+/** One for each epoch in each journal. Then the first segment that has a name has its newest life. */
+function segmentsOf({ journals }: RegistryTable, lives: readonly FoundLife[]): readonly Segment[] {
+  const segments = new Map<string, Segment>()
   for (const { journal, epoch } of lives) {
     const { key, order, status } = journals.get(journal.key)!
     const length = status.kind === 'open' ? UNKNOWN_END : status.length
-    sources.set(`${key} ${epoch}`, { journal: key, order, epoch, length })
+    segments.set(`${key} ${epoch}`, { journal: key, order, epoch, length })
   }
-  return [...sources.values()].sort((a, b) => b.epoch - a.epoch || b.order - a.order)
+  return [...segments.values()].sort((a, b) => b.epoch - a.epoch || b.order - a.order)
 }
 
-/** A journal that has ended may have been copied to other stores since. The keepers of an open one never change. */
-function addKeepers({ journals }: RegistryTable, { key, copies }: FoundJournal): void {
+/** A journal that has ended may have been copied to other stores since. The replicas of an open one never change. */
+function addReplicas({ journals }: RegistryTable, { key, copies }: FoundJournal): void {
   const entry = journals.get(key)
   if (entry === undefined || entry.status.kind === 'open') return
-  const isKeeper = ({ store }: Keeper): boolean => entry.keepers.some((keeper) => keeper.store === store)
+  const isReplica = ({ store }: Replica): boolean => entry.replicas.some((replica) => replica.store === store)
   const most = Math.min(entry.status.length, Math.max(...copies.map(({ length }) => length)))
-  const more = copies.filter((copy) => copy.length >= most && !isKeeper(copy))
+  const more = copies.filter((copy) => copy.length >= most && !isReplica(copy))
   journals.set(key, {
     ...entry,
-    keepers: [...entry.keepers, ...more.map(({ peer, store }) => ({ peer, store }))],
+    replicas: [...entry.replicas, ...more.map(({ peer, store }) => ({ peer, store }))],
   })
 }

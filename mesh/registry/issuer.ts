@@ -57,8 +57,8 @@ export class Issuer {
 
   issue(command: Command, then: (result: CommandResult) => void, token?: number): void {
     const n = this.#next++
-    // The head would drop a bad command without an answer (storable Q1).
-    const size = sizeOrRefusal(this.#env.codec, { boot: this.#env.boot, n, floor: n, command })
+    // The head would drop a bad command without an answer [append-only-valid-commands].
+    const size = sizeOrRefusal(this.#env.codec, { boot: this.#env.boot, n, lowWaterMark: n, command })
     if (typeof size !== 'number') return void this.#refusals.push(() => then(size))
     const waiting: Waiting = {
       n,
@@ -137,10 +137,10 @@ export class Issuer {
     const name = actorsIn(waiting.command) >= MANY_ACTORS && `${pointer.key} ${this.#env.boot} ${waiting.n}`
     if (name && this.#env.large.isUnderWay(to, name)) return
     // Insertion order is number order, so the first key is the lowest number without an answer.
-    const floor = this.#waiting.keys().next().value ?? waiting.n
+    const lowWaterMark = this.#waiting.keys().next().value ?? waiting.n
     const sent = this.#env.trySend(to, {
       kind: 'cmd',
-      issued: { boot: this.#env.boot, n: waiting.n, floor, command: waiting.command },
+      issued: { boot: this.#env.boot, n: waiting.n, lowWaterMark, command: waiting.command },
     })
     if (!sent) return
     if (name) this.#env.large.sent(to, name)

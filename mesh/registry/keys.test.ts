@@ -14,7 +14,7 @@ function mesh() {
   const table = emptyRegistry(logKey('log-0'))
   let n = 0
   const apply = (command: Command) =>
-    applyValidated(table, { boot: bootId(peerId('a'), '1'), n: ++n, floor: n, command })
+    applyValidated(table, { boot: bootId(peerId('a'), '1'), n: ++n, lowWaterMark: n, command })
   const admit = (name: string, [keyId, ...previousKeyIds]: [string, ...string[]]) => {
     const peer = peerId(name)
     const fixed = { addresses: [], labels: {}, ...withClasses({ T: {} }), canHost: true, canKeep: true }
@@ -31,13 +31,13 @@ function mesh() {
   }
   admit('a', ['old'])
   admit('b', ['old'])
-  apply({ kind: 'shard', actor, home: null })
-  const keepers = [{ peer: peerId('a'), store: storeId('a') }]
-  apply({ kind: 'open', journal, boot: bootId(peerId('a'), '1'), class: PLAIN.class, keepers })
+  apply({ kind: 'shard', actor, owner: null })
+  const replicas = [{ peer: peerId('a'), store: storeId('a') }]
+  apply({ kind: 'open', journal, boot: bootId(peerId('a'), '1'), class: PLAIN.class, replicas })
   return { table, apply, admit }
 }
 
-test('keys Y2, keys Y3: commands that come at the wrong time change nothing', () => {
+test('[key-change-needs-all], [old-key-until-retired]: commands that come at the wrong time change nothing', () => {
   const { table, apply, admit } = mesh()
   admit('a', ['new', 'old'])
   apply({ kind: 'useKey', keyId: 'new' })

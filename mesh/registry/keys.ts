@@ -1,9 +1,11 @@
 // The encryption key of a mesh, and its change (ADR 0027). The registry knows keys only by their IDs.
 //
-// Y1 a peer that has keys has all that are in use: the mesh's key, and during a change the old one. Any other is not
-//    admitted. So an actor's home can read all that it needs.
-// Y2 the mesh takes another key only when every peer with keys names it first, and no other change is running.
-// Y3 the old key is in use until every journal from before the change is retired. An erasure sees to that.
+// - [peer-has-all-keys] A peer that has keys has all that are in use: the mesh's key, and during a change the old one.
+//   Any other is not admitted. So an actor's owner can read all that it needs.
+// - [key-change-needs-all] The mesh takes another key only when every peer with keys names it first, and no other
+//   change is running. Otherwise a peer that is admitted lacks the mesh's key.
+// - [old-key-until-retired] The old key is in use until every journal from before the change is retired. An erasure
+//   sees to that.
 
 import { hasKey } from '../placement/candidates.ts'
 import { sameClass } from './class.ts'
@@ -18,7 +20,7 @@ type Of<Kind extends Command['kind']> = Command & { kind: Kind }
 export const keysInUse = ({ keyId, keyChange }: RegistryState): readonly string[] =>
   [keyId, keyChange?.from].filter((id) => id !== undefined)
 
-/** Why a peer with these keys cannot be admitted; undefined if it can (Y1, apply A8). */
+/** Why a peer with these keys cannot be admitted; undefined if it can [peer-has-all-keys], [one-mesh-key]. */
 export function whyKeysAreWrong(
   state: RegistryState,
   peer: Pick<PeerEntry, 'keyId' | 'previousKeyIds'>,
@@ -39,7 +41,7 @@ export function whyKeysAreWrong(
 export const peersWithKeys = ({ peers }: RegistryState): readonly PeerEntry[] =>
   [...peers.values()].filter(({ keyId }) => keyId !== undefined)
 
-/** The key that the mesh takes now, if there is one (Y2). */
+/** The key that the mesh takes now, if there is one [key-change-needs-all]. */
 export function nextKey(state: RegistryState): string | undefined {
   if (state.keyId === undefined || state.keyChange !== undefined) return undefined
   const [wanted, ...others] = new Set(peersWithKeys(state).map(({ keyId }) => keyId))
@@ -50,7 +52,7 @@ export function nextKey(state: RegistryState): string | undefined {
 export const isBeforeChange = ({ keyChange }: RegistryState, { order }: { order: number }): boolean =>
   order < (keyChange?.order ?? 0)
 
-/** A change is running, and nothing that the registry names has the old key any more (Y3). */
+/** A change is running, and nothing that the registry names has the old key any more [old-key-until-retired]. */
 export const isRewritten = (state: RegistryState): boolean =>
   state.keyChange !== undefined &&
   ![...state.journals.values()].some((journal) => isBeforeChange(state, journal))
@@ -62,20 +64,20 @@ export function actorsWithOldKey(state: RegistryState): readonly ShardEntry[] {
   )
   return [...state.shards.values()].filter(
     (shard) =>
-      shard.sources.some((source) => isBeforeChange(state, source)) ||
-      open.some((journal) => journal.boot === shard.home && sameClass(journal.class, shard.options.class)),
+      shard.segments.some((segment) => isBeforeChange(state, segment)) ||
+      open.some((journal) => journal.boot === shard.owner && sameClass(journal.class, shard.options.class)),
   )
 }
 
 export function useKey(table: RegistryTable, { keyId }: Of<'useKey'>): CommandResult {
-  if (keyId !== nextKey(table)) return done // Y2
+  if (keyId !== nextKey(table)) return done // [key-change-needs-all]
   table.keyChange = { from: table.keyId!, order: table.nextOrder }
   table.keyId = keyId
-  return erase(table, { at: table.erasure.at }) // Y3
+  return erase(table, { at: table.erasure.at }) // [old-key-until-retired]
 }
 
 export function dropKey(table: RegistryTable, { keyId: old }: Of<'dropKey'>): CommandResult {
-  if (old !== table.keyChange?.from || !isRewritten(table)) return done // Y3
+  if (old !== table.keyChange?.from || !isRewritten(table)) return done // [old-key-until-retired]
   table.keyChange = undefined
   for (const shard of table.shards.values())
     if (shard.options.keyId === old)

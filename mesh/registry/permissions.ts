@@ -1,10 +1,15 @@
 // Who may give which command.
 //
-// O1 A command needs the role that the table names, at the moment when it is applied.
-// O2 Below an admin, an issuer speaks only for its own peer, boots and store. A host may also let a dead boot leave.
-// O3 The head's own decisions come only from the head, or from an admin.
-// O4 The head checks the proof of a new member. The member that passes it on may be stale, or hostile.
-// O5 A boot gives no orders before it is admitted. The head does: its admission may have to wait for them.
+// - [command-needs-role] A command needs the role that the table names, at the moment when it is applied. Otherwise a
+//   caller deletes actors, and a host expels an admin.
+// - [issuer-speaks-for-itself] Below an admin, an issuer speaks only for its own peer, boots and store. A host may also
+//   let a dead boot leave.
+// - [head-only-commands] The head's own decisions come only from the head, or from an admin. Otherwise any host
+//   declares others dead.
+// - [head-checks-join-proof] The head checks the proof of a new member. The member that passes it on may be stale, or
+//   hostile.
+// - [admitted-before-commands] A boot gives no orders before it is admitted. The head does: its admission may have to
+//   wait for them.
 
 import type { Env } from '../env.ts'
 import { type PeerId, peerOfBoot } from '../ids.ts'
@@ -12,7 +17,7 @@ import { hasSecret, isExpelled, isGone, memberOf, roleIn } from './access.ts'
 import { allows, type Role, whyNotAllowed } from './roles.ts'
 import type { Command, CommandResult, IssuedCommand, RegistryState } from './types.ts'
 
-/** `proof`: whoever has one (O4). */
+/** `proof`: whoever has one [head-checks-join-proof]. */
 export const COMMAND_ROLES: Readonly<Record<Command['kind'], Role | 'head' | 'proof'>> = {
   redeem: 'proof',
 
@@ -31,7 +36,7 @@ export const COMMAND_ROLES: Readonly<Record<Command['kind'], Role | 'head' | 'pr
   open: 'host',
   close: 'host',
   trim: 'host',
-  archive: 'host',
+  markCold: 'host',
   woken: 'host',
   occupy: 'host',
   audit: 'host',
@@ -65,9 +70,9 @@ export const COMMAND_ROLES: Readonly<Record<Command['kind'], Role | 'head' | 'pr
 
 const refused = (detail: string): CommandResult => ({ ok: false, why: 'not-allowed', detail })
 
-/** O1, O2 */
+/** [command-needs-role], [issuer-speaks-for-itself] */
 export function refusalOf(state: RegistryState, peer: PeerId, command: Command): CommandResult | undefined {
-  if (isExpelled(state, peer)) return { ok: false, why: 'expelled', detail: 'this peer was expelled' } // access X2
+  if (isExpelled(state, peer)) return { ok: false, why: 'expelled', detail: 'this peer was expelled' } // [expulsion-is-final]
   const [role, needed] = [roleIn(state, peer), COMMAND_ROLES[command.kind]]
   if (role === 'admin' || needed === 'proof') return undefined
   const least = needed === 'head' ? 'host' : needed
@@ -98,10 +103,10 @@ export function refusalAtHead(
 ): CommandResult | 'later' | undefined {
   const peer = peerOfBoot(boot)
   if (command.kind === 'redeem')
-    return door.isProof(command.proof, command.key, command.peer) ? undefined : refused('the proof is wrong') // O4
+    return door.isProof(command.proof, command.key, command.peer) ? undefined : refused('the proof is wrong') // [head-checks-join-proof]
   if (peer === self) return undefined
   const needed = COMMAND_ROLES[command.kind]
-  if (needed === 'head' && roleIn(state, peer) !== 'admin') return refused('only the head decides that') // O3
-  const isEarly = needed !== 'call' && hasSecret(state) && !state.boots.has(boot) // O5
+  if (needed === 'head' && roleIn(state, peer) !== 'admin') return refused('only the head decides that') // [head-only-commands]
+  const isEarly = needed !== 'call' && hasSecret(state) && !state.boots.has(boot) // [admitted-before-commands]
   return refusalOf(state, peer, command) ?? (isEarly ? 'later' : undefined)
 }

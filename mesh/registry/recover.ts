@@ -1,21 +1,21 @@
 // The `recover` command: the end of a boot. It closes every journal of the boot at its sealed length, gives each shard
-// a new epoch with those journals as sources, and reports the outcome for each (guarantees G6).
+// a new epoch with those journals as segments, and reports the outcome for each [nothing-silent].
 //
-// E1 a journal ends shorter than its known length only if somebody accepted the loss for its boot. Then the report
-//    names every shard that has it as a source.
-// E2 only a crash counts against the shards of a boot. A boot whose end was planned says so in the registry. If it had no
-//    majority for that, its disk says so when its peer is admitted again.
-// E3 a shard is called recovered only if it has all answered calls. After a rescue of the registry, nothing proves that:
-//    it may have gone on in a journal that no remaining disk has.
+// - [truncation-is-reported] A journal ends shorter than its known length only if somebody accepted the loss for its
+//   boot. Then the report names every shard that has it as a segment.
+// - [only-crashes-count] Only a crash counts against the shards of a boot. A boot whose end was planned says so in the
+//   registry. If it had no majority for that, its disk says so when its peer is admitted again.
+// - [recovered-means-complete] A shard is called recovered only if it has all answered calls. After a rescue of the
+//   registry, nothing proves that: it may have gone on in a journal that no remaining disk has.
 
 import { type ActorKey, type BootId, peerOfBoot } from '../ids.ts'
 import { sameClass } from './class.ts'
-import { movedIn } from './homes.ts'
+import { movedIn } from './owners.ts'
+import { blamed } from './poison-checks.ts'
 import { addReport, type Outcome } from './reports.ts'
 import { sizeOf } from './shard-table.ts'
 import { disowned, followClasses } from './shards.ts'
 import type { RegistryTable } from './state.ts'
-import { blamed } from './trials.ts'
 import type {
   BootEntry,
   Command,
@@ -23,15 +23,18 @@ import type {
   JournalEnd,
   JournalEntry,
   RegistryState,
+  Segment,
   ShardEntry,
   ShardReport,
-  Source,
 } from './types.ts'
 
 /** How many journals that ended with loss are remembered, so that longer copies of them are kept: the newest. */
 const MAX_CUT_JOURNALS = 4096
 
-/** The length of a source in a journal that a rescue has found open. Its recovery shortens the source (E1). */
+/**
+ * The length of a segment in a journal that a rescue has found open. Its recovery shortens the segment
+ * [truncation-is-reported].
+ */
 export const UNKNOWN_END = Number.MAX_SAFE_INTEGER
 
 const AFTER_RESCUE =
@@ -45,8 +48,8 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
     return { ok: false, why: 'journals-changed', detail: 'the boot opened or closed a journal meanwhile' }
   const wereOpen = new Set(due.flatMap(({ key, status }) => (status.kind === 'open' ? key : [])))
   for (const journal of due) endJournal(table, journal, command.journals[journal.key]!)
-  const cut = boot.lossAccepted ? cutSources(table) : new Map<ActorKey, readonly JournalEntry[]>()
-  // This comes before its shards get homes, because the head may have chosen this very boot as their home.
+  const cut = boot.lossAccepted ? cutSegments(table) : new Map<ActorKey, readonly JournalEntry[]>()
+  // This comes before its shards get owners, because the head may have chosen this very boot as their owner.
   const { lossAccepted, planned, ...ended } = boot
   table.boots.set(command.boot, { ...ended, status: 'dead' })
   const reports: Outcome[] = []
@@ -54,17 +57,17 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
     .filter(({ key }) => wereOpen.has(key))
     .reverse()
   const mayLose = journals.filter(({ status }) => status.kind === 'sealed' && status.loss)
-  const doubt = lossAccepted && boot.store === null ? AFTER_RESCUE : '' // E3
-  const isCrash = !planned && !command.noCrash // E2
+  const doubt = lossAccepted && boot.store === null ? AFTER_RESCUE : '' // [recovered-means-complete]
+  const isCrash = !planned && !command.noCrash // [only-crashes-count]
   const counted = (shard: ShardEntry): ShardEntry =>
     isCrash ? crashed(shard, command.hostLives ? undefined : command.at) : shard
   for (const shard of table.shards.values()) {
-    const isLost = shard.home === command.boot
+    const isLost = shard.owner === command.boot
     if (!isLost && !cut.has(shard.key)) continue
     const loss = lossOf(shard, mayLose, cut.get(shard.key) ?? []) || doubt
     const marked = loss === '' ? shard : withLoss(shard)
     if (!isLost) table.shards.set(shard.key, marked)
-    const next = isLost ? withoutHome(table, counted(marked), journals, command.homes[shard.key]) : marked
+    const next = isLost ? withoutOwner(table, counted(marked), journals, command.owners[shard.key]) : marked
     reports.push({
       shard: shard.key,
       count: sizeOf(shard),
@@ -79,7 +82,7 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
   return { ok: true }
 }
 
-/** Accepts the loss for a boot: its journals end with the records that their present keepers have. */
+/** Accepts the loss for a boot: its journals end with the records that their present replicas have. */
 export function giveUp(boot: BootEntry): BootEntry {
   return { ...boot, status: boot.status === 'dead' ? 'dead' : 'superseded', lossAccepted: true }
 }
@@ -88,7 +91,10 @@ export function giveUp(boot: BootEntry): BootEntry {
 export const needsRecovery = (boot: BootEntry): boolean =>
   boot.status !== 'dead' || boot.lossAccepted === true
 
-/** The journals that a recovery of the boot names: the open ones, or all if somebody accepted the loss (E1). */
+/**
+ * The journals that a recovery of the boot names: the open ones, or all if somebody accepted the loss
+ * [truncation-is-reported].
+ */
 export function journalsToEnd(state: RegistryState, boot: BootEntry): readonly JournalEntry[] {
   const journals = journalsOf(state, boot.boot)
   return boot.lossAccepted ? journals : journals.filter(({ status }) => status.kind === 'open')
@@ -115,19 +121,23 @@ function endJournal(table: RegistryTable, journal: JournalEntry, end: JournalEnd
   }
 }
 
-/** Shortens sources to the ends of their journals (E1). Returns the journals from which each shard lost records. */
-function cutSources(table: RegistryTable): ReadonlyMap<ActorKey, readonly JournalEntry[]> {
+/**
+ * Shortens segments to the ends of their journals [truncation-is-reported]. Returns the journals from which each shard
+ * lost records.
+ */
+function cutSegments(table: RegistryTable): ReadonlyMap<ActorKey, readonly JournalEntry[]> {
   const cut = new Map<ActorKey, JournalEntry[]>()
   for (const shard of table.shards.values()) {
     const lost: JournalEntry[] = []
-    const sources = shard.sources.flatMap((source) => {
-      const journal = table.journals.get(source.journal)
-      if (!journal || journal.status.kind === 'open' || journal.status.length >= source.length) return source
+    const segments = shard.segments.flatMap((segment) => {
+      const journal = table.journals.get(segment.journal)
+      if (!journal || journal.status.kind === 'open' || journal.status.length >= segment.length)
+        return segment
       lost.push(journal)
-      return journal.status.length === 0 ? [] : { ...source, length: journal.status.length }
+      return journal.status.length === 0 ? [] : { ...segment, length: journal.status.length }
     })
     if (lost.length === 0) continue
-    table.shards.set(shard.key, { ...shard, sources })
+    table.shards.set(shard.key, { ...shard, segments })
     cut.set(shard.key, lost)
   }
   return cut
@@ -137,7 +147,7 @@ function cutSources(table: RegistryTable): ReadonlyMap<ActorKey, readonly Journa
 const withLoss = (shard: ShardEntry): ShardEntry => ({
   ...shard,
   losses: (shard.losses ?? 0) + 1,
-  sources: shard.sources.map(({ dueFrom: _, ...source }) => source),
+  segments: shard.segments.map(({ dueFrom: _, ...segment }) => segment),
 })
 
 /** `lostAt`: when its host was lost, together with the work that was running there. */
@@ -146,33 +156,36 @@ function crashed(shard: ShardEntry, lostAt: number | undefined): ShardEntry {
   return { ...next, restarts: shard.restarts + 1, crashes: (shard.crashes ?? 0) + 1 }
 }
 
-function withoutHome(
+function withoutOwner(
   table: RegistryTable,
   shard: ShardEntry,
   journals: readonly JournalEntry[],
-  home: BootId | undefined,
+  owner: BootId | undefined,
 ): ShardEntry {
-  const next = movedIn(table, leftBehind(table, shard, journals), home)
+  const next = movedIn(table, leftBehind(table, shard, journals), owner)
   table.shards.set(shard.key, next)
   return next
 }
 
-/** The shard after the end of its home. `journals` were open until then, newest first; closed ones are sources already. */
+/**
+ * The shard after the end of its owner. `journals` were open until then, newest first; closed ones are segments
+ * already.
+ */
 export function leftBehind(
   state: RegistryState,
   shard: ShardEntry,
   journals: readonly JournalEntry[],
 ): ShardEntry {
-  const sources: Source[] = []
+  const segments: Segment[] = []
   for (const journal of journals) {
     const { key, status, order } = journal
     if (status.kind === 'open' || status.length === 0 || !mayHold(journal, shard)) continue
-    sources.push({ journal: key, length: status.length, epoch: shard.epoch, order })
+    segments.push({ journal: key, length: status.length, epoch: shard.epoch, order })
   }
-  return disowned(state, shard, [...sources, ...shard.sources])
+  return disowned(state, shard, [...segments, ...shard.segments])
 }
 
-/** Whether this journal of the shard's home may have records that its recovery needs. */
+/** Whether this journal of the shard's owner may have records that its recovery needs. */
 const mayHold = (journal: JournalEntry, shard: ShardEntry): boolean =>
   sameClass(journal.class, shard.options.class)
 
@@ -183,29 +196,29 @@ function lossOf(shard: ShardEntry, own: readonly JournalEntry[], cut: readonly J
     .flatMap(({ status }) => (status.kind === 'sealed' && status.loss ? [status] : []))
     .map(
       ({ length, loss }) =>
-        `; possible loss: ${loss?.answered} of ${loss?.keepers} keepers of its journal were there, and what it held beyond record ${length} is gone`,
+        `; possible loss: ${loss?.answered} of ${loss?.replicas} replicas of its journal were there, and what it held beyond record ${length} is gone`,
     )
     .join('')
 }
 
 function outcomeOf(shard: ShardEntry, loss: string, mayHaveMore: boolean): ShardReport['outcome'] {
-  if (loss !== '') return shard.sources.length > 0 || mayHaveMore ? 'uncertain' : 'lost' // E3
-  return shard.home === null ? 'waiting' : 'recovered'
+  if (loss !== '') return shard.segments.length > 0 || mayHaveMore ? 'uncertain' : 'lost' // [recovered-means-complete]
+  return shard.owner === null ? 'waiting' : 'recovered'
 }
 
-/** An open journal of its home is no source yet. */
+/** An open journal of its owner is no segment yet. */
 const mayHaveWritten = (state: RegistryState, shard: ShardEntry): boolean =>
-  shard.home !== null &&
-  journalsOf(state, shard.home).some((journal) => journal.status.kind === 'open' && mayHold(journal, shard))
+  shard.owner !== null &&
+  journalsOf(state, shard.owner).some((journal) => journal.status.kind === 'open' && mayHold(journal, shard))
 
 function describe(shard: ShardEntry, loss: string): string {
-  const { sources, home, options } = shard
-  const newest = sources[0]
+  const { segments, owner, options } = shard
+  const newest = segments[0]
   const state = newest
     ? `from journal ${newest.journal.slice(0, 8)} up to ${newest.length === UNKNOWN_END ? 'its end' : `record ${newest.length}`}`
     : 'empty, because it had no record yet'
   const from = loss && !newest ? `empty${loss}` : `${state}${loss}`
-  if (home !== null) return `${from}, on ${peerOfBoot(home)}`
+  if (owner !== null) return `${from}, on ${peerOfBoot(owner)}`
   const who = options.placement?.peer === undefined ? 'a peer that can host it' : 'its peer'
   return `for ${who}; it will start ${from}`
 }

@@ -1,4 +1,4 @@
-// Incident reports: a bounded list in the registry, so that every peer can say what became of each shard (guarantees G6).
+// Incident reports: a bounded list in the registry, so that every peer can say what became of each shard [nothing-silent].
 
 import type { RegistryTable } from './state.ts'
 import type { Report, ShardReport } from './types.ts'

@@ -1,5 +1,5 @@
 // Turns the longest copy of a registry whose majority is lost into a new registry (ADR 0009). The copy may be older
-// than the boots' last actions, so no boot is trusted any more. Each is recovered with the keepers that answer, and
+// than the boots' last actions, so no boot is trusted any more. Each is recovered with the replicas that answer, and
 // every peer is admitted again.
 
 import { firstOf, generationOf } from '../generation.ts'

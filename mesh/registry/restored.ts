@@ -1,10 +1,13 @@
-// Makes the registry in a backup, and from that the first one of a new mesh. Every shard is as it was, but has no home yet.
+// Makes the registry in a backup, and from that the first one of a new mesh. Every shard is as it was, but has no owner
+// yet.
 //
-// N1 every boot of the old mesh is dead: its calls are over, and its journals have ended.
-// N2 every shard continues, under a new epoch, from the records that its home had written at the moment of the backup.
+// - [restore-ends-old-boots] Every boot of the old mesh is dead: its calls are over, and its journals have ended.
+//   Otherwise calls of the old mesh are mistaken for new ones.
+// - [restore-from-cut] Every shard continues, under a new epoch, from the records that its owner had written at the
+//   consistent cut of the backup.
 
 import type { LogKey } from '../ids.ts'
-import type { Keeper } from '../log-types.ts'
+import type { Replica } from '../log-types.ts'
 import { resetCopies } from './copies.ts'
 import { erase } from './erasure.ts'
 import { journalsOf, leftBehind } from './recover.ts'
@@ -12,8 +15,8 @@ import { NO_ACCESS, noErasure, type RegistryTable } from './state.ts'
 
 export interface Restoration {
   readonly meshId: LogKey
-  /** The keeper of all copies. */
-  readonly keeper: Keeper
+  /** The replica of all copies. */
+  readonly replica: Replica
   /** For each journal in the backup, the new log with its blocks. */
   readonly logs: ReadonlyMap<LogKey, { readonly key: LogKey; readonly length: number; readonly hash: string }>
 }
@@ -29,16 +32,16 @@ export function cutRegistry(table: RegistryTable, lengths: ReadonlyMap<LogKey, n
     else table.journals.delete(journal.key)
   }
   for (const shard of [...table.shards.values()]) {
-    if (shard.home === null) continue
-    const journals = journalsOf(table, shard.home)
+    if (shard.owner === null) continue
+    const journals = journalsOf(table, shard.owner)
       .filter(({ key }) => wereOpen.has(key))
       .reverse()
-    table.shards.set(shard.key, leftBehind(table, shard, journals)) // N2
+    table.shards.set(shard.key, leftBehind(table, shard, journals)) // [restore-from-cut]
   }
   const writers = new Set([...table.journals.values()].map(({ boot }) => boot))
   for (const { boot } of [...table.boots.values()]) {
     if (writers.has(boot))
-      table.boots.set(boot, { boot, store: null, status: 'dead' }) // N1
+      table.boots.set(boot, { boot, store: null, status: 'dead' }) // [restore-ends-old-boots]
     else table.boots.delete(boot)
   }
   table.access = NO_ACCESS
@@ -49,7 +52,7 @@ export function cutRegistry(table: RegistryTable, lengths: ReadonlyMap<LogKey, n
 }
 
 /** Edits the table of a backup in place. */
-export function restoreRegistry(table: RegistryTable, { meshId, keeper, logs }: Restoration): void {
+export function restoreRegistry(table: RegistryTable, { meshId, replica, logs }: Restoration): void {
   table.meshId = meshId
   const journals = [...table.journals.values()]
   table.journals.clear()
@@ -58,19 +61,19 @@ export function restoreRegistry(table: RegistryTable, { meshId, keeper, logs }: 
     table.journals.set(key, {
       ...journal,
       key,
-      keepers: [keeper],
-      ...(journal.archive && { archive: { ...journal.archive, wanted: [keeper], whole: [] } }),
+      replicas: [replica],
+      ...(journal.coldSegment && { coldSegment: { ...journal.coldSegment, wanted: [replica], whole: [] } }),
       status: { kind: 'sealed', ...end },
     })
   }
   for (const shard of [...table.shards.values()]) {
     // A backup has no empty journals.
-    const sources = shard.sources
+    const segments = shard.segments
       .filter(({ length }) => length > 0)
       .map((each) => ({ ...each, journal: logs.get(each.journal)!.key }))
-    table.shards.set(shard.key, { ...shard, sources })
+    table.shards.set(shard.key, { ...shard, segments })
   }
-  resetCopies(table, [keeper])
+  resetCopies(table, [replica])
   // The terms begin anew, and only a change of the key has to be finished.
   table.erasure = noErasure(table.erasure.at)
   if (table.keyChange) erase(table, table.erasure)

@@ -20,7 +20,7 @@ interface Offer {
   readonly canHost: boolean
   readonly canKeep: boolean
   readonly types: readonly string[]
-  readonly abilities?: object
+  readonly capabilities?: object
   readonly keyId?: string
   readonly previousKeyIds?: readonly string[]
 }
@@ -28,6 +28,6 @@ interface Offer {
 /** What a peer offers, as far as its role allows. Classes and keys of a peer that may not host must influence nothing. */
 export function withinRole<Given extends Offer>(offer: Given, role: Role): Given {
   if (allows(role, 'host')) return offer
-  const { abilities: _, keyId: __, previousKeyIds: ___, ...rest } = offer
+  const { capabilities: _, keyId: __, previousKeyIds: ___, ...rest } = offer
   return { ...rest, types: [], canHost: false, canKeep: offer.canKeep && role === 'keep' } as Offer as Given
 }

@@ -8,21 +8,21 @@ const boots = ['a', 'b', 'c'].map((peer) => bootId(peerId(peer), '1'))
 const entry = fc
   .record({
     name: fc.integer({ min: 0, max: 5 }),
-    home: fc.option(fc.constantFrom(...boots)),
+    owner: fc.option(fc.constantFrom(...boots)),
     slots: fc.constantFrom(0.1, 0.2, 1),
     apart: fc.boolean(),
   })
   .map(
-    ({ name, home, slots, apart }): ShardEntry => ({
+    ({ name, owner, slots, apart }): ShardEntry => ({
       key: actorKey('Counter', `${name}`),
       options: {
-        class: { keepers: 3 },
+        class: { replicas: 3 },
         labels: {},
         placement: { resources: { slots }, ...(apart && { apartFrom: ['Clock'] }) },
       },
       epoch: 1,
-      home,
-      sources: [],
+      owner,
+      segments: [],
       restarts: 0,
       status: { kind: 'running' },
     }),
@@ -30,7 +30,7 @@ const entry = fc
 
 /** As the sums are, counted again. */
 function counted(entries: readonly ShardEntry[], boot: BootId) {
-  const there = entries.filter(({ home }) => home === boot)
+  const there = entries.filter(({ owner }) => owner === boot)
   const slots = there.reduce((sum, { options }) => sum + options.placement!.resources!['slots']!, 0)
   return {
     load: there.length,
@@ -56,7 +56,7 @@ test('after any changes the sums are those of the entries, and of a copy made of
               counted(entries, boot),
             )
           }
-        expect(new Set(table.unusual())).toEqual(new Set(entries.filter(({ home }) => home === null)))
+        expect(new Set(table.unusual())).toEqual(new Set(entries.filter(({ owner }) => owner === null)))
         table.clear()
         expect(table.unusual()).toEqual([])
         expect(boots.map((boot) => table.at(boot).load)).toEqual([0, 0, 0])

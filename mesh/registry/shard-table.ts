@@ -2,7 +2,7 @@
 // a command that gives a shard an owner knows what is left there, however large the mesh is. So is the list of the few
 // shards that regular checks have to look at.
 
-import type { TypeEntry } from '../abilities.ts'
+import type { TypeEntry } from '../capabilities.ts'
 import { type ActorKey, type BootId, isHashed, shardKey, typeOfActor } from '../ids.ts'
 import { hash53 } from '../placement/hash.ts'
 import { Occupancy, type Occupant } from '../placement/occupancy.ts'
@@ -28,12 +28,12 @@ export function livingIn(shards: Iterable<ShardEntry>): number {
 }
 
 /** See {@link Shards.unusual}. */
-const isUnusual = ({ status, home, version = 0, notices, trials }: ShardEntry): boolean =>
+const isUnusual = ({ status, owner, version = 0, notices, poisonChecks }: ShardEntry): boolean =>
   status.kind === 'moving' ||
-  home === null ||
+  owner === null ||
   version > 0 ||
   notices !== undefined ||
-  !!trials?.some(({ lost }) => lost > 0)
+  !!poisonChecks?.some(({ lost }) => lost > 0)
 
 export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
   readonly #boots = new Map<BootId, Occupancy>()
@@ -65,7 +65,7 @@ export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
 
   servedBy(boot: BootId, actor: ActorKey, epoch: number): ShardEntry | undefined {
     const shard = this.of(actor)
-    return shard?.home === boot && shard.epoch === epoch ? shard : undefined
+    return shard?.owner === boot && shard.epoch === epoch ? shard : undefined
   }
 
   at(boot: BootId): Occupancy {
@@ -84,7 +84,7 @@ export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
     const before = this.get(key)
     if (
       !before ||
-      before.home !== entry.home ||
+      before.owner !== entry.owner ||
       before.options !== entry.options ||
       before.version !== entry.version ||
       before.vacancy !== entry.vacancy ||
@@ -113,7 +113,7 @@ export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
   }
 
   #count(entry: ShardEntry, by: 1 | -1): void {
-    const boot = entry.home
+    const boot = entry.owner
     if (boot === null) return
     const occupancy = this.at(boot)
     const occupant = occupantOf(entry)

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
-import type { Ability } from '../abilities.ts'
+import type { Capability } from '../capabilities.ts'
 import { actorKey, type BootId, bootId, logKey, peerId, peerOfBoot, storeId } from '../ids.ts'
 import { applyValidated } from '../test-support/apply-validated.ts'
 import { PLAIN, withClasses } from '../test-support/classes.ts'
-import { isOnDisks, wholeKeepers } from './archived.ts'
+import { isOnDisks, wholeReplicas } from './cold-segments.ts'
 import { MAX_ENDED_SENDERS } from './ended-senders.ts'
 import { sizeOf } from './shard-table.ts'
 import { decodeRegistry, emptyRegistry, encodeRegistry } from './state.ts'
@@ -11,12 +11,12 @@ import type { Command, Notice, Tally } from './types.ts'
 
 const [a, b, c] = [bootId(peerId('a'), '1'), bootId(peerId('b'), '1'), bootId(peerId('c'), '1')]
 const [x, y] = [actorKey('T', 'x'), actorKey('T', 'y')]
-const keepersOf = (peers: string) => [...peers].map((peer) => ({ peer: peerId(peer), store: storeId(peer) }))
+const replicasOf = (peers: string) => [...peers].map((peer) => ({ peer: peerId(peer), store: storeId(peer) }))
 const journalOf = (boot: BootId) => logKey(`of ${boot}`)
 const journal = journalOf(a)
 const HUGE = Number.MAX_SAFE_INTEGER
 
-type Class = Partial<Ability>
+type Class = Partial<Capability>
 const HASHED: Class = { layout: 'hashed' }
 const WITH_GPU: Class = { options: { ...PLAIN, placement: { resources: { gpu: 1 } } } }
 
@@ -25,7 +25,7 @@ function stage(first = HASHED) {
   const table = emptyRegistry(logKey('mesh'), 1)
   let n = 0
   const apply = (command: Command, boot = a) => {
-    const result = applyValidated(table, { boot, n: ++n, floor: n, command })
+    const result = applyValidated(table, { boot, n: ++n, lowWaterMark: n, command })
     const restored = decodeRegistry(structuredClone(encodeRegistry(table)))
     expect(encodeRegistry(restored)).toEqual(encodeRegistry(table))
     return result.ok ? 'ok' : result.why
@@ -46,21 +46,24 @@ function stage(first = HASHED) {
   for (const boot of [a, b]) {
     admit(boot, first)
     apply(
-      { kind: 'open', journal: journalOf(boot), boot, class: PLAIN.class, keepers: keepersOf('abc') },
+      { kind: 'open', journal: journalOf(boot), boot, class: PLAIN.class, replicas: replicasOf('abc') },
       boot,
     )
   }
-  const use = (home: BootId | null = a, actor = x) => apply({ kind: 'shard', actor, home })
+  const use = (owner: BootId | null = a, actor = x) => apply({ kind: 'shard', actor, owner })
   const shard = (actor = x) => table.shards.of(actor)!
   const now = () => ({ shard: shard().key, epoch: shard().epoch })
-  const move = (home: BootId) => {
-    const boot = shard().home!
+  const move = (owner: BootId) => {
+    const boot = shard().owner!
     apply({ kind: 'move', ...now() })
-    apply({ kind: 'released', boot, journal: journalOf(boot), length: 1, shards: [{ ...now(), home }] }, boot)
+    apply(
+      { kind: 'released', boot, journal: journalOf(boot), length: 1, shards: [{ ...now(), owner }] },
+      boot,
+    )
   }
   const crashB = () => {
     const journals = { [journalOf(b)]: { length: 1, hash: '' } }
-    apply({ kind: 'recover', boot: b, journals, cause: '', at: 0, homes: { [shard().key]: a } })
+    apply({ kind: 'recover', boot: b, journals, cause: '', at: 0, owners: { [shard().key]: a } })
   }
   return { table, apply, admit, use, shard, now, move, crashB }
 }
@@ -84,10 +87,10 @@ describe('shard', () => {
     [a, a],
     [c, null],
     [null, null],
-  ])('a first use for %s gives the owner %s, and a second one changes nothing', (asked, home) => {
+  ])('a first use for %s gives the owner %s, and a second one changes nothing', (asked, owner) => {
     const { use, shard } = stage()
     expect([use(asked), use(b, y)]).toEqual(['ok', 'ok'])
-    expect(shard()).toMatchObject({ home, epoch: 1 })
+    expect(shard()).toMatchObject({ owner, epoch: 1 })
   })
 })
 
@@ -100,9 +103,9 @@ describe('occupy', () => {
     ['of a hashed shard', HASHED, a, a, {}],
     ['of a hashed shard without an owner', HASHED, null, a, {}],
     ['of a name in a hashed shard', HASHED, null, a, { shard: x }],
-  ])('%s is refused', (_, type, home, issuer, change) => {
+  ])('%s is refused', (_, type, owner, issuer, change) => {
     const { table, apply, use, shard, now } = stage(type)
-    use(home)
+    use(owner)
     const before = shard()
     for (const by of ['actor', 'tombstone', 'nothing'] as const)
       expect(apply({ kind: 'occupy', ...now(), ...change, by }, issuer)).toBe('stale-epoch')
@@ -126,7 +129,7 @@ describe('occupy', () => {
     apply({ kind: 'occupy', ...now(), by: 'nothing' })
     apply({ kind: 'occupy', shard: y, epoch: 1, by: 'nothing' })
     use()
-    expect(shard()).toMatchObject({ epoch: 3, home: a, sources: [] })
+    expect(shard()).toMatchObject({ epoch: 3, owner: a, segments: [] })
   })
 
   test('[vacant-shard-holds-nothing]: it takes its resources back if they are free, and moves otherwise', () => {
@@ -144,11 +147,11 @@ describe('occupy', () => {
     ])
     use(a, y)
     move(a)
-    expect([shard().home, shard(y).home, sizeOf(shard())]).toEqual([a, a, 0])
+    expect([shard().owner, shard(y).owner, sizeOf(shard())]).toEqual([a, a, 0])
     holds('actor')
     expect(shard()).toMatchObject({ vacancy: 'wanted', status: { kind: 'moving' } })
     move(a)
-    expect([shard().home, shard().vacancy]).toEqual([null, undefined])
+    expect([shard().owner, shard().vacancy]).toEqual([null, undefined])
   })
 })
 
@@ -245,7 +248,7 @@ test.each([
 })
 
 describe('[options-follow-class]', () => {
-  const options = { ...PLAIN, class: { keepers: 5 } }
+  const options = { ...PLAIN, class: { replicas: 5 } }
   const NEWER = { ...HASHED, options }
 
   test.each(['is upgraded', 'crashes', 'leaves'])(
@@ -313,15 +316,15 @@ describe('[shard-never-changes]', () => {
   })
 })
 
-test('archived Z1: a store keeps an archive once it has all of it, and none is dropped before all wanted ones have', () => {
+test('[copy-before-replica-swap]: a store keeps a cold segment once it has all of it, and none is dropped before all wanted ones have', () => {
   const { table, apply } = stage()
   const entry = () => table.journals.get(journal)!
   const stored = (store: string) => {
     apply({ kind: 'stored', journal, store: storeId(store) })
-    const sets = [entry().keepers, wholeKeepers(entry())]
+    const sets = [entry().replicas, wholeReplicas(entry())]
     return [
-      ...sets.map((keepers) =>
-        keepers
+      ...sets.map((replicas) =>
+        replicas
           .map(({ peer }) => peer)
           .sort()
           .join(''),
@@ -329,16 +332,16 @@ test('archived Z1: a store keeps an archive once it has all of it, and none is d
       isOnDisks(entry()),
     ]
   }
-  apply({ kind: 'archive', journal, bytes: 9 })
-  expect(entry().archive).toBeUndefined()
+  apply({ kind: 'markCold', journal, bytes: 9 })
+  expect(entry().coldSegment).toBeUndefined()
   apply({ kind: 'close', journal, length: 5 })
-  apply({ kind: 'archive', journal, bytes: 9 })
+  apply({ kind: 'markCold', journal, bytes: 9 })
   expect([...'aad'].map(stored).at(-1)).toEqual(['abc', 'a', false])
   expect(stored('b')).toEqual(['abc', 'ab', true])
-  for (const peers of ['ade', '']) apply({ kind: 'rekeep', journal, keepers: keepersOf(peers) })
+  for (const peers of ['ade', '']) apply({ kind: 'rekeep', journal, replicas: replicasOf(peers) })
   expect(stored('d')).toEqual(['abcd', 'abd', true])
   expect(stored('e')).toEqual(['ade', 'ade', true])
-  // A former keeper may have deleted its copy.
-  apply({ kind: 'rekeep', journal, keepers: keepersOf('abd') })
+  // A former replica may have deleted its copy.
+  apply({ kind: 'rekeep', journal, replicas: replicasOf('abd') })
   expect(stored('a')).toEqual(['ade', 'ade', true])
 })

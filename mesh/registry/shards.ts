@@ -10,7 +10,7 @@
 // - [vacant-shard-holds-nothing] A dedicated shard without an actor holds no resources. It reserves them again before an
 //   actor starts in it.
 
-import { abilityAt, type TypeEntry } from '../abilities.ts'
+import { capabilityAt, type TypeEntry } from '../capabilities.ts'
 import {
   type ActorKey,
   type BootId,
@@ -21,7 +21,7 @@ import {
   peerOfBoot,
   typeOfActor,
 } from '../ids.ts'
-import { canMoveIn, movedIn } from './homes.ts'
+import { canMoveIn, movedIn } from './owners.ts'
 import type { RegistryTable } from './state.ts'
 import type { Command, CommandResult, PeerEntry, RegistryState, ShardEntry, ShardOptions } from './types.ts'
 
@@ -47,9 +47,9 @@ const shardsOfType = ({ shards }: RegistryState, type: string): readonly ShardEn
 /** Why a peer with these classes cannot be admitted; undefined if it can ([shard-never-changes]). */
 export function whyClassesConflict(
   state: RegistryState,
-  { abilities = {} }: Pick<PeerEntry, 'abilities'>,
+  { capabilities = {} }: Pick<PeerEntry, 'capabilities'>,
 ): string | undefined {
-  for (const [type, { layout }] of Object.entries(abilities))
+  for (const [type, { layout }] of Object.entries(capabilities))
     if (shardsOfType(state, type).some((shard) => !fitsLayout(state, shard, layout)))
       return `the actors of the type ${type} have their shards in this mesh, so a class that adds resources, spread, apartFrom or daemon needs another actorName`
   return undefined
@@ -70,8 +70,8 @@ export function followClasses(table: RegistryTable): void {
   const hosts = [...table.peers.values()].filter(
     ({ canHost, boot }) => canHost && table.boots.get(boot)?.status === 'live',
   )
-  for (const type of new Set(hosts.flatMap(({ abilities = {} }) => Object.keys(abilities)))) {
-    const classes = hosts.flatMap((host) => abilityAt(host, type) ?? [])
+  for (const type of new Set(hosts.flatMap(({ capabilities = {} }) => Object.keys(capabilities)))) {
+    const classes = hosts.flatMap((host) => capabilityAt(host, type) ?? [])
     const { layout, options } = classes.find((each) => each.layout !== 'hashed') ?? classes[0]!
     const known = types.get(type)
     const used = shardsOfType(table, type)
@@ -84,9 +84,9 @@ export function followClasses(table: RegistryTable): void {
     if (canonical(known) === canonical(next) || !(isAgreed || isFirst)) continue
     types.set(type, next)
     for (const shard of used) {
-      if (shard.home === null) table.shards.set(shard.key, asPlacedNext(table, shard))
+      if (shard.owner === null) table.shards.set(shard.key, asPlacedNext(table, shard))
       else if (shard.status.kind === 'running')
-        table.shards.set(shard.key, { ...shard, status: { kind: 'moving', to: peerOfBoot(shard.home) } })
+        table.shards.set(shard.key, { ...shard, status: { kind: 'moving', to: peerOfBoot(shard.owner) } })
     }
   }
 }
@@ -106,11 +106,11 @@ export function asPlacedNext(state: RegistryState, { vacancy, ...shard }: ShardE
   return { ...shard, options, ...(vacancy === 'vacant' && { vacancy }) }
 }
 
-/** The shard after its owner has released it or was lost. `sources` has the owner's records, too. */
+/** The shard after its owner has released it or was lost. `segments` has the owner's records, too. */
 export function disowned(
   state: RegistryState,
   shard: ShardEntry,
-  sources: ShardEntry['sources'],
+  segments: ShardEntry['segments'],
 ): ShardEntry {
   const { notices = [], ...next } = asPlacedNext(state, shard)
   // The next owner may run a repaired class.
@@ -118,9 +118,9 @@ export function disowned(
   return {
     ...next,
     ...(lasting.length > 0 && { notices: lasting }),
-    home: null,
+    owner: null,
     epoch: shard.epoch + 1,
-    sources,
+    segments,
     status: { kind: 'running' },
   }
 }
@@ -133,27 +133,27 @@ export function freshShard(state: RegistryState, actor: ActorKey): ShardEntry | 
     key,
     epoch: state.droppedEpoch + 1, // [epoch-never-repeats]
     options: optionsOf(state, key, state.keyId),
-    home: null,
-    sources: [],
+    owner: null,
+    segments: [],
     restarts: 0,
     status: { kind: 'running' },
   }
 }
 
-export function useShard(table: RegistryTable, { actor, home }: Of<'shard'>): CommandResult {
+export function useShard(table: RegistryTable, { actor, owner }: Of<'shard'>): CommandResult {
   const shard = freshShard(table, actor)
   if (shard === undefined) return { ok: false, why: 'unknown-type', detail: 'no host has had its class' }
   if (table.shards.has(shard.key)) return done
   const peer = shard.options.placement?.peer
   if (peer !== undefined && !table.peers.has(peer))
     return { ok: false, why: 'unknown-actor', detail: 'its name is not the ID of a peer in this mesh' }
-  table.shards.set(shard.key, movedIn(table, shard, home))
+  table.shards.set(shard.key, movedIn(table, shard, owner))
   return done
 }
 
 /** The names of the hosts with the class, also of those that are away. */
 export const hostsOf = ({ peers }: RegistryState, type: string): readonly string[] =>
-  [...peers.values()].flatMap((peer) => (peer.canHost && abilityAt(peer, type) ? peer.name : []))
+  [...peers.values()].flatMap((peer) => (peer.canHost && capabilityAt(peer, type) ? peer.name : []))
 
 /**
  * [vacant-shard-holds-nothing]. Without an owner, a shard can only be dropped, and its actors with it. A hashed one stays
@@ -167,8 +167,8 @@ export function occupy(
   const shard = table.shards.get(key)
   if (
     shard?.epoch !== epoch ||
-    (isHashed(key) && (shard.home !== null || hostsOf(table, typeOfActor(key)).length > 0)) ||
-    (shard.home === null ? by !== 'nothing' : shard.home !== issuer)
+    (isHashed(key) && (shard.owner !== null || hostsOf(table, typeOfActor(key)).length > 0)) ||
+    (shard.owner === null ? by !== 'nothing' : shard.owner !== issuer)
   )
     return { ok: false, why: 'stale-epoch', detail: `${key} has moved meanwhile` }
   const { vacancy, ...occupied } = shard
@@ -176,7 +176,7 @@ export function occupy(
     table.shards.delete(key)
     table.droppedEpoch = Math.max(table.droppedEpoch, epoch) // [epoch-never-repeats]
   } else if (by === 'tombstone') table.shards.set(key, { ...shard, vacancy: 'vacant' })
-  else if (vacancy === undefined || canMoveIn(table, shard.home!, occupied)) table.shards.set(key, occupied)
+  else if (vacancy === undefined || canMoveIn(table, shard.owner!, occupied)) table.shards.set(key, occupied)
   else table.shards.set(key, { ...shard, vacancy: 'wanted', status: { kind: 'moving' } })
   return done
 }
@@ -185,7 +185,7 @@ export function occupy(
 export function counted(table: RegistryTable, { shards }: Of<'counted'>): CommandResult {
   for (const { shard: key, tally } of shards) {
     const shard = table.shards.get(key)
-    const epochs = new Set(shard && [shard, ...shard.sources].map((each) => each.epoch))
+    const epochs = new Set(shard && [shard, ...shard.segments].map((each) => each.epoch))
     const [epoch] = tally
     if (shard === undefined || !epochs.has(epoch)) continue
     const { count = 0, tallies = [] } = shard.census ?? {}
@@ -219,7 +219,7 @@ export function notice(table: RegistryTable, { boot, notices }: Of<'notice'>): C
 export function steady(table: RegistryTable, { boot, shards }: Of<'steady'>): CommandResult {
   for (const { shard: key, epoch } of shards) {
     const shard = table.shards.get(key)
-    if (shard?.home !== boot || shard.epoch !== epoch) continue
+    if (shard?.owner !== boot || shard.epoch !== epoch) continue
     const { crashes: _, ...rest } = shard
     table.shards.set(key, rest)
   }

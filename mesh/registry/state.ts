@@ -1,9 +1,9 @@
 // The registry's table as apply.ts edits it, and its form inside a snapshot. Only `apply` and `decodeRegistry` make
 // one; everybody else reads it as a RegistryState.
 
-import type { TypeEntry } from '../abilities.ts'
+import type { TypeEntry } from '../capabilities.ts'
 import type { BootId, LogKey, PeerId } from '../ids.ts'
-import type { Keeper } from '../log-types.ts'
+import type { Replica } from '../log-types.ts'
 import { defaultMeshSettings } from '../settings.ts'
 import { ShardTable } from './shard-table.ts'
 import type {
@@ -20,7 +20,7 @@ import type {
 } from './types.ts'
 
 export interface Issued {
-  floor: number
+  lowWaterMark: number
   results: Map<number, CommandResult>
 }
 
@@ -32,7 +32,7 @@ export interface RegistryTable extends RegistryState {
   usedFeatures: readonly string[]
   access: Access
   copies: number
-  keepers: readonly Keeper[]
+  replicas: readonly Replica[]
   peers: Map<PeerId, PeerEntry>
   boots: Map<BootId, BootEntry>
   journals: Map<LogKey, JournalEntry>
@@ -61,7 +61,7 @@ export function emptyRegistry(meshId: LogKey, shards = defaultMeshSettings.shard
     usedFeatures: [],
     access: NO_ACCESS,
     copies: 1,
-    keepers: [],
+    replicas: [],
     peers: new Map(),
     boots: new Map(),
     journals: new Map(),
@@ -87,7 +87,7 @@ export function encodeRegistry(table: RegistryTable): unknown {
     ...(table.access !== NO_ACCESS && { access: table.access }),
     erasure: table.erasure,
     copies: table.copies,
-    keepers: table.keepers,
+    replicas: table.replicas,
     peers: [...table.peers.values()],
     boots: [...table.boots.values()],
     journals: [...table.journals.values()],
@@ -103,7 +103,7 @@ export function encodeRegistry(table: RegistryTable): unknown {
     cutJournals: [...table.cutJournals],
     issued: [...table.issued].map(([boot, issued]) => ({
       boot,
-      floor: issued.floor,
+      lowWaterMark: issued.lowWaterMark,
       results: [...issued.results],
     })),
   }
@@ -117,7 +117,7 @@ type Encoded = {
   usedFeatures?: string[]
   access?: Access
   copies: number
-  keepers: Keeper[]
+  replicas: Replica[]
   peers: PeerEntry[]
   boots: BootEntry[]
   journals: JournalEntry[]
@@ -131,7 +131,7 @@ type Encoded = {
   nextReport: number
   lostOrders: number[]
   cutJournals: [LogKey, number][]
-  issued: { boot: BootId; floor: number; results: [number, CommandResult][] }[]
+  issued: { boot: BootId; lowWaterMark: number; results: [number, CommandResult][] }[]
 }
 
 /** The inverse of {@link encodeRegistry}. The value comes from a log that this mesh wrote, not from another peer's message. */
@@ -145,7 +145,7 @@ export function decodeRegistry(value: unknown): RegistryTable {
     usedFeatures: encoded.usedFeatures ?? [],
     access: encoded.access ?? NO_ACCESS,
     copies: encoded.copies,
-    keepers: encoded.keepers,
+    replicas: encoded.replicas,
     peers: new Map(encoded.peers.map((entry) => [entry.peer, entry])),
     boots: new Map(encoded.boots.map((entry) => [entry.boot, entry])),
     journals: new Map(encoded.journals.map((entry) => [entry.key, entry])),
@@ -158,7 +158,10 @@ export function decodeRegistry(value: unknown): RegistryTable {
     lostOrders: [...encoded.lostOrders],
     cutJournals: new Map(encoded.cutJournals),
     issued: new Map(
-      encoded.issued.map(({ boot, floor, results }) => [boot, { floor, results: new Map(results) }]),
+      encoded.issued.map(({ boot, lowWaterMark, results }) => [
+        boot,
+        { lowWaterMark, results: new Map(results) },
+      ]),
     ),
   }
 }

@@ -1,9 +1,11 @@
 // What the registry may store. Its values come back in later commands, in messages and in files. One that a reader
 // refuses there would stop the mesh for good, because the log keeps it through every restart.
 //
-// Q1 A command is appended only if a peer would accept it from the wire, with all that the head has filled in. That holds
-//    for the head's own commands, too. Its issuer checks first, because a peer drops such a message without an answer.
-// Q2 A command fits into a block, and a block into the store.
+// - [append-only-valid-commands] A command is appended only if a peer would accept it from the wire, with all that the
+//   head has filled in. That holds for the head's own commands, too. Its issuer checks first, because a peer drops such
+//   a message without an answer.
+// - [command-fits-block] A command fits into a block, and a block into the store. Otherwise the store refuses the
+//   block, which stops one head after the other.
 
 import type { Codec } from '../env.ts'
 import type { ActorKey } from '../ids.ts'
@@ -19,20 +21,23 @@ export function sizeOrRefusal(codec: Codec, issued: IssuedCommand): number | Com
     why: 'not-storable',
     detail: `the registry cannot store that: ${why}`,
   })
-  const why = codec.whyUnreadable(issued) // Q1
+  const why = codec.whyUnreadable(issued) // [append-only-valid-commands]
   if (why !== undefined) return refusal(why)
   const size = codec.encode(issued).byteLength
-  return size <= MAX_COMMAND_BYTES ? size : refusal(`it has ${size} bytes, and may have ${MAX_COMMAND_BYTES}`) // Q2
+  return size <= MAX_COMMAND_BYTES ? size : refusal(`it has ${size} bytes, and may have ${MAX_COMMAND_BYTES}`) // [command-fits-block]
 }
 
-/** As many of these homes as surely fit into a command, which is tens of thousands. The rest wait for the next (Q2). */
-export function fittingHomes<Home extends string>(
-  homes: ReadonlyMap<ActorKey, Home>,
-): ReadonlyMap<ActorKey, Home> {
+/**
+ * As many of these owners as surely fit into a command, which is tens of thousands. The rest wait for the next
+ * [command-fits-block].
+ */
+export function fittingOwners<Owner extends string>(
+  owners: ReadonlyMap<ActorKey, Owner>,
+): ReadonlyMap<ActorKey, Owner> {
   let left = 0.9 * MAX_COMMAND_BYTES
   return new Map(
-    homes.entries().filter(([shard, home]) => {
-      left -= 3 * shard.length + home.length + 40 // UTF-8, and the other fields
+    owners.entries().filter(([shard, owner]) => {
+      left -= 3 * shard.length + owner.length + 40 // UTF-8, and the other fields
       return left >= 0
     }),
   )

@@ -1,9 +1,9 @@
 // The registry: the mesh's own replicated table of peers, boots, journals and shards, and the commands that change
 // it. `apply` (apply.ts) is the only code that changes a RegistryState, and it is a pure function of state and command.
 
-import type { Abilities, ClassOptions, TypeEntry } from '../abilities.ts'
+import type { Capabilities, ClassOptions, TypeEntry } from '../capabilities.ts'
 import type { ActorKey, BootId, LogKey, PeerId, StoreId } from '../ids.ts'
-import type { JournalClass, Keeper } from '../log-types.ts'
+import type { JournalClass, Replica } from '../log-types.ts'
 import type { Occupancy } from '../placement/occupancy.ts'
 import type { Resources } from '../resources.ts'
 import type { Role } from './roles.ts'
@@ -17,8 +17,8 @@ export interface PeerEntry {
   readonly addresses: readonly string[]
   readonly labels: Readonly<Record<string, string>>
   readonly types: readonly string[]
-  /** The abilities of its classes, which stay the same for a boot's whole life. */
-  readonly abilities?: Abilities
+  /** The capabilities of its classes, which stay the same for a boot's whole life. */
+  readonly capabilities?: Capabilities
   /** What its release can do: features.ts. It may name features that this release does not know. */
   readonly features?: readonly string[]
   /** The resources that its actors share; left out if there are none. They stay the same for a boot's whole life. */
@@ -48,9 +48,9 @@ export interface BootEntry {
   readonly store: StoreId | null
   /** `superseded`: a newer boot of the same peer was admitted; this one waits to be recovered. */
   readonly status: 'live' | 'superseded' | 'dead'
-  /** Somebody accepted the loss: its journals are recovered from the keepers that answer. Removed when that is done. */
+  /** Somebody accepted the loss: its journals are recovered from the replicas that answer. Removed when that is done. */
   readonly lossAccepted?: true
-  /** It is being stopped on purpose, or was, so its end is no crash (recover E2). */
+  /** It is being stopped on purpose, or was, so its end is no crash [only-crashes-count]. */
   readonly planned?: true
 }
 
@@ -58,7 +58,7 @@ export interface JournalEntry {
   readonly key: LogKey
   readonly boot: BootId
   readonly class: JournalClass
-  readonly keepers: readonly Keeper[]
+  readonly replicas: readonly Replica[]
   /** Opening order over the whole mesh, from 1. */
   readonly order: number
   readonly status:
@@ -67,16 +67,16 @@ export interface JournalEntry {
     | { readonly kind: 'closed'; readonly length: number }
     /** Sealed by recovery at `length` blocks with tree hash `hash`. */
     | ({ readonly kind: 'sealed' } & JournalEnd)
-  /** It has ended, and stays because actors sleep in it (mesh/archives.ts). */
-  readonly archive?: Archive
+  /** It has ended, and stays because actors sleep in it (mesh/cold-segments.ts). */
+  readonly coldSegment?: ColdSegment
 }
 
-export interface Archive {
+export interface ColdSegment {
   /** The size of its blocks. */
   readonly bytes: number
-  /** The keepers that it should have. */
-  readonly wanted: readonly Keeper[]
-  /** The keepers that have all of it on their disks. */
+  /** The replicas that it should have. */
+  readonly wanted: readonly Replica[]
+  /** The replicas that have all of it on their disks. */
   readonly whole: readonly StoreId[]
 }
 
@@ -84,17 +84,17 @@ export interface Archive {
 export interface JournalEnd {
   readonly length: number
   readonly hash: string
-  /** Set if so few keepers answered that acknowledged records beyond `length` may be lost. */
-  readonly loss?: { readonly answered: number; readonly keepers: number }
+  /** Set if so few replicas answered that acknowledged records beyond `length` may be lost. */
+  readonly loss?: { readonly answered: number; readonly replicas: number }
 }
 
 /** A place with records of a shard: blocks below `length` of a journal, written under `epoch`. */
-export interface Source {
+export interface Segment {
   readonly journal: LogKey
   readonly length: number
   readonly epoch: number
   readonly order: number
-  /** Of an archive: all its actors that were due before this time have newer records elsewhere. */
+  /** Of a cold segment: all its actors that were due before this time have newer records elsewhere. */
   readonly dueFrom?: number | undefined
 }
 
@@ -109,8 +109,8 @@ export interface ShardEntry {
   readonly options: ShardOptions
   /** Higher after every change of owner. */
   readonly epoch: number
-  readonly home: BootId | null
-  readonly sources: readonly Source[]
+  readonly owner: BootId | null
+  readonly segments: readonly Segment[]
   /** Of a hashed shard. It is only for people, and lags behind the log. */
   readonly census?: Census
   /** Of a dedicated shard that has only a tombstone. `wanted`: it moves to find resources for its next actor. */
@@ -121,10 +121,10 @@ export interface ShardEntry {
   readonly crashes?: number
   /** How many recoveries may have lost some of its records; 0 if left out. Its watches then begin anew. */
   readonly losses?: number
-  /** The newest version of its class that its records may have (apply A9); 0 if left out. */
+  /** The newest version of its class that its records may have [owner-can-read-state]; 0 if left out. */
   readonly version?: number
-  /** Work that is retried because a host was lost with it, or that is set aside: trials.ts. */
-  readonly trials?: readonly Trial[] | undefined
+  /** Work that is retried because a host was lost with it, or that is quarantined: poison-checks.ts. */
+  readonly poisonChecks?: readonly PoisonCheck[] | undefined
   /** The newest few. They are only for people: the log decides. */
   readonly notices?: readonly Notice[]
   /** `moving`: its owner ends its actors and reports that. Then it gets a new one. */
@@ -169,7 +169,7 @@ export interface Work {
   readonly args: string
 }
 
-export interface Trial extends Work {
+export interface PoisonCheck extends Work {
   readonly actor: ActorKey
   /** Hosts that were lost while it was on record. */
   readonly lost: number
@@ -185,7 +185,7 @@ export interface ActorWork extends Work {
   readonly epoch: number
 }
 
-/** The outcome for one shard of a lost boot (guarantees G6). */
+/** The outcome for one shard of a lost boot [nothing-silent]. */
 export interface ShardReport {
   /** `<type> shard <n>`, or `<type>/<name>` for an actor with a dedicated shard. */
   readonly shard: ActorKey
@@ -211,7 +211,7 @@ export interface Report {
   readonly more: number
 }
 
-/** Actors of one type that ask the same of their home and their keepers. */
+/** Actors of one type that ask the same of their owner and their replicas. */
 export interface AlikeActors {
   readonly type: string
   readonly options: ShardOptions
@@ -287,7 +287,7 @@ export interface MemberEntry {
   readonly invitedBy?: PeerId
   /** `kept`: it could keep copies when it left, so the others miss it. */
   readonly left?: { readonly kept: boolean; readonly addresses: readonly string[] }
-  /** The member that this host wants as an admin (access X5). */
+  /** The member that this host wants as an admin [hosts-can-appoint-admin]. */
   readonly votesFor?: PeerId
 }
 
@@ -304,17 +304,17 @@ export interface Access {
 
 export interface RegistryState {
   readonly meshId: LogKey
-  /** ID of the key that encrypts every actor's data; undefined if nothing is encrypted (apply A8). */
+  /** ID of the key that encrypts every actor's data; undefined if nothing is encrypted [one-mesh-key]. */
   readonly keyId: string | undefined
   readonly keyChange: KeyChange | undefined
   readonly erasure: Erasure
-  /** Features that are in use. A peer that lacks one is not admitted (apply A10). */
+  /** Features that are in use. A peer that lacks one is not admitted [feature-needs-all-members]. */
   readonly usedFeatures: readonly string[]
   readonly access: Access
-  /** No new log has fewer keepers, unless its class says so: copies.ts. */
+  /** No new log has fewer replicas, unless its class says so: copies.ts. */
   readonly copies: number
-  /** The keepers of the registry in this term. */
-  readonly keepers: readonly Keeper[]
+  /** The replicas of the registry in this term. */
+  readonly replicas: readonly Replica[]
   readonly peers: ReadonlyMap<PeerId, PeerEntry>
   readonly boots: ReadonlyMap<BootId, BootEntry>
   readonly journals: ReadonlyMap<LogKey, JournalEntry>
@@ -328,22 +328,25 @@ export interface RegistryState {
   readonly nextReport: number
   /** For each generation that ended in a rescue: the first opening order that the registry does not know. */
   readonly lostOrders: readonly number[]
-  /** Journals that ended with possible loss, and at which length. Longer copies are kept aside for people, and never deleted. */
+  /**
+   * Journals that ended with possible loss, and at which length. Longer copies are retained for people, and never
+   * deleted.
+   */
   readonly cutJournals: ReadonlyMap<LogKey, number>
   /** For each issuer: results that it has not acknowledged yet, so that each command is applied exactly once. */
   readonly issued: ReadonlyMap<
     BootId,
-    { readonly floor: number; readonly results: ReadonlyMap<number, CommandResult> }
+    { readonly lowWaterMark: number; readonly results: ReadonlyMap<number, CommandResult> }
   >
 }
 
 export type Command =
   /**
    * Changes nothing. Its result shows that everything committed before it is applied here. `unlogged`: the head may
-   * answer without writing it (head H4).
+   * answer without writing it [noop-confirms-head].
    */
   | { readonly kind: 'noop'; readonly unlogged?: true }
-  /** Comes before anything that needs a feature, which older peers would misread (apply A10). */
+  /** Comes before anything that needs a feature, which older peers would misread [feature-needs-all-members]. */
   | { readonly kind: 'use'; readonly feature: string }
   | {
       readonly kind: 'admit'
@@ -386,28 +389,28 @@ export type Command =
   | { readonly kind: 'role'; readonly peer: PeerId; readonly role: Role; readonly key?: string }
   /** A host wants that member as an admin, because none runs. */
   | { readonly kind: 'nominate'; readonly peer: PeerId }
-  /** The head chooses the keepers when it appends the command; issuers leave them empty. */
+  /** The head chooses the replicas when it appends the command; issuers leave them empty. */
   | {
       readonly kind: 'open'
       readonly journal: LogKey
       readonly boot: BootId
       readonly class: JournalClass
-      readonly keepers: readonly Keeper[]
+      readonly replicas: readonly Replica[]
     }
   | { readonly kind: 'close'; readonly journal: LogKey; readonly length: number }
   | { readonly kind: 'retire'; readonly journals: readonly LogKey[] }
-  /** These shards do not need their sources in `journal` any more, up to those of the epoch `upTo`. */
+  /** These shards do not need their segments in `journal` any more, up to those of the epoch `upTo`. */
   | {
       readonly kind: 'trim'
       readonly journal: LogKey
       readonly boot: BootId
       readonly shards: readonly (ShardEpoch & { readonly upTo: number })[]
     }
-  | { readonly kind: 'archive'; readonly journal: LogKey; readonly bytes: number }
-  /** The head has chosen these keepers for an archive. `stored`: one of them has all of it on its disk. */
-  | { readonly kind: 'rekeep'; readonly journal: LogKey; readonly keepers: readonly Keeper[] }
+  | { readonly kind: 'markCold'; readonly journal: LogKey; readonly bytes: number }
+  /** The head has chosen these replicas for a cold segment. `stored`: one of them has all of it on its disk. */
+  | { readonly kind: 'rekeep'; readonly journal: LogKey; readonly replicas: readonly Replica[] }
   | { readonly kind: 'stored'; readonly journal: LogKey; readonly store: StoreId }
-  /** Raises {@link Source.dueFrom}. */
+  /** Raises {@link Segment.dueFrom}. */
   | {
       readonly kind: 'woken'
       readonly journal: LogKey
@@ -415,7 +418,7 @@ export type Command =
       readonly shards: readonly ShardEpoch[]
     }
   /** The shard of that name is needed for the first time. The head chooses its owner. */
-  | { readonly kind: 'shard'; readonly actor: ActorKey; readonly home: BootId | null }
+  | { readonly kind: 'shard'; readonly actor: ActorKey; readonly owner: BootId | null }
   /** What a dedicated shard has from now on. With `nothing`, it is dropped. */
   | ({ readonly kind: 'occupy'; readonly by: 'actor' | 'tombstone' | 'nothing' } & ShardEpoch)
   | {
@@ -436,12 +439,12 @@ export type Command =
       readonly hostLives?: true
       /** The head has no reason to believe that the host crashed. */
       readonly noCrash?: true
-      /** New homes for the boot's shards, chosen by the head. Those that are not named wait without a home. */
-      readonly homes: Readonly<Record<ActorKey, BootId>>
+      /** New owners for the boot's shards, chosen by the head. Those that are not named wait without an owner. */
+      readonly owners: Readonly<Record<ActorKey, BootId>>
     }
   /** Accepts the loss of a boot's missing data. The head adds a refusal if the boot can be recovered without loss. */
   | { readonly kind: 'acceptLoss'; readonly boot: BootId; readonly refusal: string | null }
-  | { readonly kind: 'assign'; readonly shards: readonly (ShardEpoch & { readonly home: BootId })[] }
+  | { readonly kind: 'assign'; readonly shards: readonly (ShardEpoch & { readonly owner: BootId })[] }
   | ({ readonly kind: 'move'; readonly to?: PeerId } & ShardEpoch)
   /** The owner has ended the actors of these shards. Their last records are acknowledged below `length` of `journal`. */
   | {
@@ -450,7 +453,7 @@ export type Command =
       readonly journal: LogKey
       readonly length: number
       readonly shards: readonly (ShardEpoch & {
-        readonly home: BootId | null
+        readonly owner: BootId | null
         /** The owner has converted its states to this older version. */
         readonly version?: number
       })[]
@@ -487,11 +490,11 @@ export type Command =
   | { readonly kind: 'useKey'; readonly keyId: string }
   | { readonly kind: 'dropKey'; readonly keyId: string }
 
-/** A command with its issuer's number. `floor` is the issuer's lowest number without an answer. */
+/** A command with its issuer's number. `lowWaterMark` is the issuer's lowest number without an answer. */
 export interface IssuedCommand {
   readonly boot: BootId
   readonly n: number
-  readonly floor: number
+  readonly lowWaterMark: number
   readonly command: Command
 }
 
@@ -514,9 +517,9 @@ export type RejectReason =
   | 'recoverable'
   | 'journal-in-use'
   | 'journals-changed'
-  | 'not-home'
+  | 'not-owner'
   | 'not-leaving'
-  | 'no-keepers'
+  | 'no-replicas'
   | 'not-storable'
   | 'needs-upgrade'
   | 'expelled'

@@ -23,30 +23,30 @@ export function validateRegistry(state: RegistryState): void {
 
 function validateJournal(
   { boots, nextOrder }: RegistryState,
-  { boot, keepers, order, status, archive }: JournalEntry,
+  { boot, replicas, order, status, coldSegment }: JournalEntry,
 ): void {
   invariant(order < nextOrder, 'the next order is unused')
-  invariant(keepers.length > 0, 'a journal has keepers')
-  invariant(new Set(keepers.map(({ store }) => store)).size === keepers.length, 'no store votes twice')
+  invariant(replicas.length > 0, 'a journal has replicas')
+  invariant(new Set(replicas.map(({ store }) => store)).size === replicas.length, 'no store votes twice')
   if (status.kind !== 'open') return
   invariant((boots.get(boot)?.status ?? 'dead') !== 'dead', 'a dead boot has no open journal')
-  invariant(archive === undefined, 'an archive has ended')
+  invariant(coldSegment === undefined, 'a cold segment has ended')
 }
 
 function validateShard({ boots, journals, shards }: RegistryState, shard: ShardEntry): void {
-  const { key, home, epoch, sources, status } = shard
+  const { key, owner, epoch, segments, status } = shard
   const layout = shards.types.get(typeOfActor(key))?.layout
   invariant(layout !== undefined && isHashed(key) === (layout === 'hashed'), '[shard-never-changes]')
-  invariant(home === null || (boots.get(home)?.status ?? 'dead') !== 'dead', 'a dead boot is no home')
-  invariant(home !== null || status.kind !== 'moving', 'a shard that moves has a home to release it')
-  for (const source of sources) {
-    const journal = journals.get(source.journal)
-    invariant(journal !== undefined, 'no source is retired')
-    invariant(source.order === journal.order, "a source has its journal's order")
-    invariant(source.epoch <= epoch, 'no source is from a later epoch')
+  invariant(owner === null || (boots.get(owner)?.status ?? 'dead') !== 'dead', 'a dead boot is no owner')
+  invariant(owner !== null || status.kind !== 'moving', 'a shard that moves has an owner to release it')
+  for (const segment of segments) {
+    const journal = journals.get(segment.journal)
+    invariant(journal !== undefined, 'no segment is retired')
+    invariant(segment.order === journal.order, "a segment has its journal's order")
+    invariant(segment.epoch <= epoch, 'no segment is from a later epoch')
     invariant(
-      journal.status.kind === 'open' || source.length <= journal.status.length,
-      'a source ends within its journal',
+      journal.status.kind === 'open' || segment.length <= journal.status.length,
+      'a segment ends within its journal',
     )
   }
 }

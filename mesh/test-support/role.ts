@@ -6,7 +6,7 @@ import type { StoreEffect, StoreResults } from '../effect.ts'
 import { type Codec, Env } from '../env.ts'
 import { bootId, type LogKey, logKey, type PeerId, peerId, type StoreId, storeId } from '../ids.ts'
 import { lineageAfter } from '../lineage.ts'
-import type { LogFacts, Pointer } from '../log-types.ts'
+import type { LogHardState, Pointer } from '../log-types.ts'
 import type { MeshMessage } from '../messages.ts'
 import type { PeerOpinions } from '../relays.ts'
 import { defaultMeshSettings } from '../settings.ts'
@@ -37,7 +37,7 @@ export class Bench {
   readonly env: Env
   readonly sent: { readonly to: PeerId; readonly message: MeshMessage }[] = []
   /** What is on disk about logs. */
-  readonly facts = new Map<LogKey, LogFacts>()
+  readonly hardState = new Map<LogKey, LogHardState>()
   readonly blocks = new Map<LogKey, Uint8Array[]>()
   /** Operations of this type stay open until it is changed. */
   slow: StoreEffect['type'] | undefined
@@ -87,8 +87,8 @@ export class Bench {
     if (effect.type === 'hash') return `hash-${effect.length}`
     if (effect.type === 'sync') return undefined
     if (effect.type === 'persist') {
-      for (const [key, facts] of Object.entries(effect.patch.logs ?? {}))
-        if (facts) this.facts.set(logKey(key), facts)
+      for (const [key, hardState] of Object.entries(effect.patch.logs ?? {}))
+        if (hardState) this.hardState.set(logKey(key), hardState)
       return undefined
     }
     const blocks = this.blocks.get(effect.log) ?? []
@@ -103,12 +103,12 @@ export class Bench {
 }
 
 /** A pointer for term 3, written by `head`. */
-export function pointerOf(head: string, keepers: readonly string[]): Pointer {
+export function pointerOf(head: string, replicas: readonly string[]): Pointer {
   return {
     term: 3,
     writer: boot(head),
     key: logKey('log-3'),
-    keepers: keepers.map((name) => ({ peer: peer(name), store: store(name) })),
+    replicas: replicas.map((name) => ({ peer: peer(name), store: store(name) })),
     parent: { key: logKey('log-2'), length: 1, hash: '' },
     lineage: { depth: 3, ancestors: [['log-2', 1]], authors: [] },
     meshId: logKey('log-0'),

@@ -82,7 +82,7 @@ async function stage() {
 }
 
 describe.each(['a', 'bare'])('from the peer %s', (from) => {
-  test('[only-creators-create], stand-ins N1, N2: reads see the state from the constructor, run no hook, and leave nothing', async () => {
+  test('[only-creators-create], [stand-in-only-reads], [stand-in-expires]: reads see the state from the constructor, run no hook, and leave nothing', async () => {
     const { mesh, blocks, on } = await stage()
     const shelf = (...books: string[]) => on(from).ref('Shelf', 'new', ...books)
     const reads = [shelf().list!(), shelf('x').list!(), shelf('y', 'z').later!()]
@@ -116,7 +116,7 @@ describe.each(['a', 'bare'])('from the peer %s', (from) => {
     }
   })
 
-  test('stand-ins N3: a read that waits for a change starts again at the actor, and its calls take effect once', async () => {
+  test('[stand-in-yields-to-actor]: a read that waits for a change starts again at the actor, and its calls take effect once', async () => {
     const { mesh, on } = await stage()
     const shelf = on(from).ref('Shelf', 'new')
     const waiting = Promise.all([shelf.first!(), shelf.visit!()])
@@ -154,7 +154,7 @@ test('a read goes on after the loss of one stand-in, but does not visit every pe
 test('sends of reads create nothing, and hold up no later send', async () => {
   const { mesh, listed, on } = await stage()
   await mesh.await(on('a').ref(Shelf, 'sender').tell('new'))
-  await mesh.untilTrue(() => on('a').agenda.sends + on('b').agenda.sends === 0)
+  await mesh.untilTrue(() => on('a').taskQueue.sends + on('b').taskQueue.sends === 0)
   expect(await mesh.await(on('a').ref(Shelf, 'new').list())).toEqual(['sent'])
   expect(await listed()).toEqual(['Shelf/new', 'Shelf/sender'])
 })

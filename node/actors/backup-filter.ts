@@ -21,8 +21,8 @@ import { tryRead } from '../../checkpoint/shapes.ts'
 import { type ActorKey, isBoot, type LogKey } from '../../mesh/ids.ts'
 import { counted } from '../../mesh/registry/shards.ts'
 import type { RegistryTable } from '../../mesh/registry/state.ts'
-import { DEAD_LETTERS } from './agenda/failed-work.ts'
 import { isExpired } from './journal/passive.ts'
+import { DEAD_LETTERS } from './task-queue/failed-work.ts'
 
 export interface PlacedBlock {
   readonly log: LogKey
@@ -57,7 +57,7 @@ export class BackupFilter {
     for (const { actor, incarnation, epoch, sequence, kind, part, parts, tags } of entriesOf(block)) {
       if (kind === 'carried' || part < parts - 1 || (kind === 'delta' && !tags?.tally)) continue
       const shard = this.#table.shards.of(actor)
-      if (!shard?.sources.some((each) => each.journal === log && index < each.length && epoch >= each.epoch))
+      if (!shard?.segments.some((each) => each.journal === log && index < each.length && epoch >= each.epoch))
         continue
       // The record may be left out, and its owner may not have reported the tally yet.
       if (tags?.tally)
@@ -112,7 +112,7 @@ export class BackupFilter {
     const text = encodeSnapshot({
       state: encode({}),
       ...tables,
-      agenda: undefined,
+      taskQueue: undefined,
       unrecorded: undefined,
       version: 0,
     })

@@ -1,5 +1,5 @@
-// Writes a backup of the whole mesh. It finds a moment (moment.ts), and then copies all journals up to that moment
-// while calls continue, without the deleted actors (backup-filter.ts).
+// Writes a backup of the whole mesh. It finds a consistent cut (consistent-cut.ts), and then copies all journals up to
+// that moment while calls continue, without the deleted actors (backup-filter.ts).
 
 import type { BackupHead, BackupPiece } from '../../checkpoint/records/backup-file.ts'
 import { BackupUnreadable, readBackup, writeBackup } from '../../checkpoint/records/backup-file.ts'
@@ -22,21 +22,21 @@ import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { BackupOutcome } from '../api/node.ts'
 import { checkHost } from '../driver/rights.ts'
 import { toSend, wrapped } from './activation/system-calls.ts'
-import { setTo } from './agenda/alarms.ts'
 import { BackupFilter } from './backup-filter.ts'
 import type { Client } from './call/client.ts'
 import type { Target } from './call/target.ts'
+import { ConsistentCuts, type ConsistentCutsInit, KEEP_MS } from './consistent-cut.ts'
 import type { Directory } from './directory.ts'
 import type { JournalReader } from './journal/journal-reader.ts'
 import { newestFirst } from './journal/restore.ts'
 import { cipherFor } from './messages/encryption.ts'
 import { textOf } from './messages/remote-error.ts'
-import { KEEP_MS, Moments, type MomentsInit } from './moment.ts'
+import { setTo } from './task-queue/alarms.ts'
 import type { ActorEntry } from './type/actor-entry.ts'
 import { entryIn } from './type/actor-entry.ts'
 import { RESTORE } from './type/reserved.ts'
 
-export interface BackupsInit extends MomentsInit {
+export interface BackupsInit extends ConsistentCutsInit {
   readonly reader: JournalReader
   readonly directory: Directory
   readonly client: () => Client
@@ -50,11 +50,11 @@ export interface BackupsInit extends MomentsInit {
 
 export class Backups {
   readonly #init: BackupsInit
-  readonly moments: Moments
+  readonly consistentCuts: ConsistentCuts
 
   constructor(init: BackupsInit) {
     this.#init = init
-    this.moments = new Moments(init)
+    this.consistentCuts = new ConsistentCuts(init)
   }
 
   /** The key that authenticates what this peer writes. */
@@ -67,12 +67,12 @@ export class Backups {
     try {
       return await this.#write(file)
     } finally {
-      this.moments.done()
+      this.consistentCuts.done()
     }
   }
 
   async #write(file: string): Promise<BackupOutcome> {
-    const { at, registry, lengths, busy } = await this.moments.take()
+    const { at, registry, lengths, busy } = await this.consistentCuts.take()
     const table = decodeRegistry(registry)
     if (table.keyId !== undefined && this.key === undefined)
       throw new BadInputError(
@@ -113,19 +113,19 @@ export class Backups {
     )
   }
 
-  /** Gives the actor its state from the moment of the backup. If it was deleted since, it also gets its alarms. */
+  /** Gives the actor its state from the consistent cut of the backup. If it was deleted since, it also gets its alarms. */
   async restoreActor(file: string, type: string, name: string): Promise<void> {
     const { mesh, client, directory, cipher } = this.#init
     checkHost(mesh, 'restoring an actor')
     const target = this.#init.target(type, name)
-    const { entry, agenda, ...stored } = await this.#stateIn(file, target.key)
+    const { entry, taskQueue, ...stored } = await this.#stateIn(file, target.key)
     await mesh.catchUp()
     const now = (await directory.has(target.key)) ? await directory.entryOf(target.key) : undefined
     const isOver = now === undefined || now.isStopped
     // Its sends stay out: they were delivered since, and their targets would take them for new ones.
-    const alarms = [...agenda.alarms()].map((alarm) => setTo(alarm, alarm.plannedAt ?? alarm.at))
+    const alarms = [...taskQueue.alarms()].map((alarm) => setTo(alarm, alarm.plannedAt ?? alarm.at))
     // The numbers of steps belong to the former life. A failed workflow fails again, and so gets a new dead letter.
-    for (const { head, steps } of agenda.workflows.all()) {
+    for (const { head, steps } of taskQueue.workflows.all()) {
       alarms.push(['finished', head.id], ['workflow', { ...head, failure: undefined }])
       for (const step of steps.values()) alarms.push(['step', head.id, { ...step, n: 0 }])
     }
@@ -150,7 +150,7 @@ export class Backups {
         },
         head: ({ registry }) => {
           backedUp = decodeRegistry(registry)
-          for (const { journal } of backedUp.shards.of(actor)?.sources ?? []) blocks.set(journal, [])
+          for (const { journal } of backedUp.shards.of(actor)?.segments ?? []) blocks.set(journal, [])
         },
         piece: ({ log, blocks: next }) => {
           const from = lengths.get(log) ?? 0
@@ -173,7 +173,7 @@ export class Backups {
         `${file} is encrypted with a key that this peer lacks (id ${missing}). Start the peer with that key as a previous one`,
       )
     try {
-      for (const { journal, epoch, length } of newestFirst(shard.sources)) {
+      for (const { journal, epoch, length } of newestFirst(shard.segments)) {
         const own = blocks.get(journal)!.flatMap(({ index, block }) => (index < length ? [block] : []))
         const last = own
           .flatMap(readEntries)
@@ -210,7 +210,7 @@ export class Backups {
     for (const [log, length] of logs)
       for (let from = 0; from < length; ) {
         if (clock.now() - keptAt > KEEP_MS / 3) {
-          this.moments.keepJournals()
+          this.consistentCuts.keepJournals()
           keptAt = clock.now()
         }
         const blocks = await reader.scan(log, from, length)

@@ -56,7 +56,7 @@ test.each(['pay', 'payThrough'] as const)(
   },
 )
 
-test('alarms M5: the retry of an alarm that failed is a new call, with another ID', async () => {
+test('[alarm-retry-is-new-call]: the retry of an alarm that failed is a new call, with another ID', async () => {
   const mesh = await start()
   await mesh.await(mesh.node('app').runtime.ref(Payment, 'x').payLater())
   await mesh.untilTrue(() => seen.length === 2)

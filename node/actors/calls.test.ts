@@ -57,7 +57,7 @@ describe('calls', () => {
     )
   })
 
-  test('guarantees G4: a method that throws leaves the state as it was, and its error arrives with class, code, data and stack', async () => {
+  test('[atomic-calls]: a method that throws leaves the state as it was, and its error arrives with class, code, data and stack', async () => {
     const mesh = await threePeers()
     const counter = mesh.node('a').runtime.ref(Counter, 'x')
     const error = (await mesh.await(failure(counter.failAfter(5)))) as ActorError

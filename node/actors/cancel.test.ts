@@ -137,7 +137,7 @@ describe('cancelled calls', () => {
     expect(runtime.pending).toBe(0)
   })
 
-  test('live-actor L5: a call that waits in the mailbox is dropped there and never runs, and rejects at once', async () => {
+  test('[cancel-when-nobody-waits]: a call that waits in the mailbox is dropped there and never runs, and rejects at once', async () => {
     const mesh = await threePeers()
     const x = mesh.node('a').runtime.ref(Worker, 'x')
     await mesh.await(x.read())
@@ -184,13 +184,13 @@ describe('cancelled calls', () => {
     expect(await mesh.await(runtime.ref(Worker, 'y').read())).toEqual(['durable job'])
   })
 
-  test('guarantees G3: a late copy of a cancelled call is not run, whether it waited or ran', async () => {
+  test('[exactly-once-in-state]: a late copy of a cancelled call is not run, whether it waited or ran', async () => {
     const mesh = await threePeers()
     await mesh.await(mesh.node('a').runtime.ref(Worker, 'x').read())
     const caller = callerOf(mesh)
     const { runtime, peer } = mesh.node(caller)
     const x = runtime.ref(Worker, 'x')
-    const blocking = x.step('first', 'first') // an older unanswered number keeps the floor low
+    const blocking = x.step('first', 'first') // an older unanswered number keeps the low-water mark low
     await mesh.clock.run(50)
     const sent = tap(mesh, caller)
     const giveUp = new AbortController()
@@ -232,7 +232,7 @@ describe('cancelled calls', () => {
     expect(await mesh.await(x.read())).toEqual(['first'])
   })
 
-  test('the number of a cancelled call is closed, so floors rise and results are removed', async () => {
+  test('the number of a cancelled call is closed, so low-water marks rise and results are removed', async () => {
     const mesh = await threePeers()
     await mesh.await(mesh.node('a').runtime.ref(Worker, 'x').read())
     const caller = callerOf(mesh)
@@ -244,8 +244,11 @@ describe('cancelled calls', () => {
     await mesh.await(call)
     const sent = tap(mesh, caller)
     await mesh.await(x.step('two'))
-    const { id, floors } = sent[0]!.frame.body as { id: { n: number }; floors: { own: number; all: number } }
-    expect(floors).toEqual({ own: id.n, all: id.n })
+    const { id, lowWaterMarks } = sent[0]!.frame.body as {
+      id: { n: number }
+      lowWaterMarks: { own: number; all: number }
+    }
+    expect(lowWaterMarks).toEqual({ own: id.n, all: id.n })
   })
 
   test('a call that waits for its actor to be restored is dropped there', async () => {

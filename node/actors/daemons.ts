@@ -1,8 +1,9 @@
 // Daemons: actors of which every able peer has its own. A daemon's name is the peer's ID, and it lives only there.
 //
-//  D1 A daemon's options in the registry pin it to the peer in its name. While that peer is away, the daemon waits.
-//  D2 Once a boot is admitted, it creates the missing daemons of its peer. A stopped daemon stays stopped. A deleted one is
-//     created again.
+// - [daemon-is-pinned] A daemon's options in the registry pin it to the peer in its name. While that peer is away, the
+//   daemon waits.
+// - [boot-creates-daemons] Once a boot is admitted, it creates the missing daemons of its peer. A stopped daemon stays
+//   stopped. A deleted one is created again.
 
 import { type BootId, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
 import { hasKey, hasLabels } from '../../mesh/placement/candidates.ts'
@@ -66,7 +67,7 @@ export class Daemons {
     }
   }
 
-  /** D2 */
+  /** [boot-creates-daemons] */
   #isWanted({ options }: TypeInfo): boolean {
     const { mesh } = this.#init
     const self = mesh.registry?.peers.get(mesh.self)

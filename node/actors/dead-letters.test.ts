@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import { runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../api/actor.ts'
-import { DEAD_LETTERS } from './agenda/failed-work.ts'
+import { DEAD_LETTERS } from './task-queue/failed-work.ts'
 
 class Mailer extends Actor {
   static readonly options = { retry: { attempts: 1 } }

@@ -6,12 +6,18 @@
 
 import { decodeUser, encode } from '../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
-import { hasMethod } from '../../mesh/abilities.ts'
+import { hasMethod } from '../../mesh/capabilities.ts'
 import { type ActorKey, type BootId, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
 import { Actor, type ActorClass } from '../api/actor.ts'
 import type { ActorOptions } from '../api/actor-options.ts'
 import type { DeadLetter, DeadLetterQuery } from '../api/dead-letters.ts'
-import { ActorError, AgendaFullError, BadInputError, CallCancelledError, MeshError } from '../api/errors.ts'
+import {
+  ActorError,
+  BadInputError,
+  CallCancelledError,
+  MeshError,
+  TaskQueueFullError,
+} from '../api/errors.ts'
 import { checkNames } from '../api/option-names.ts'
 import { outside } from '../api/running-call.ts'
 import { snapshot } from '../api/snapshot.ts'
@@ -21,11 +27,11 @@ import { checkHost, isHost } from '../driver/rights.ts'
 import type { Clock } from '../ports.ts'
 import { type RuntimeEvents, type RuntimeLogger, reportSend } from '../runtime-events.ts'
 import { Debounce, NO_LIMIT_MS, within } from '../timing.ts'
-import type { AgendaDraft } from './agenda/agenda-draft.ts'
-import { causeOf, DEAD_LETTERS, type FailedWork, retryInMs } from './agenda/failed-work.ts'
-import { MAX_SEND_BYTES, MAX_SENDS } from './agenda/limits.ts'
 import { currentScope } from './call/scope.ts'
 import type { Target } from './call/target.ts'
+import { causeOf, DEAD_LETTERS, type FailedWork, retryInMs } from './task-queue/failed-work.ts'
+import { MAX_SEND_BYTES, MAX_SENDS } from './task-queue/limits.ts'
+import type { TaskQueueDraft } from './task-queue/task-queue-draft.ts'
 import { BUILT_IN, type BuiltInActor, CHANGED, DEAD_LETTERS_TYPE, RESOLVE_WORKFLOW } from './type/reserved.ts'
 import { DEFAULT_RETRY } from './type/retry-policy.ts'
 
@@ -83,7 +89,10 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     outside(() => this.#publishing.ask())
   }
 
-  /** It holds as many as can be retried at once. Beyond that it throws, and the letter stays in the agenda of its sender. */
+  /**
+   * It holds as many as can be retried at once. Beyond that it throws, and the letter stays in the task queue of its
+   * sender.
+   */
   keep(work: FailedWork): void {
     if (work.method === RESOLVE_WORKFLOW) return // The workflow has ended with its actor.
     const { state } = this
@@ -91,7 +100,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
       work.origin.alarm === undefined ? undefined : this.#all().find((each) => isSameAlarm(each, work))
     if (before !== undefined) this.#remove(before)
     if (state.letters.size >= MAX_SENDS || state.bytes + sizeOf(work) > MAX_SEND_BYTES)
-      throw new AgendaFullError(
+      throw new TaskQueueFullError(
         `the mesh keeps at most ${MAX_SENDS} dead letters with ${MAX_SEND_BYTES} bytes of arguments. Retry or drop some: see "mesh dead-letters"`,
       )
     const id = before?.id ?? ++state.lastId
@@ -100,7 +109,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     this.#note()
   }
 
-  /** Makes the further attempts of a send of the app, which has no agenda of its own. */
+  /** Makes the further attempts of a send of the app, which has no task queue of its own. */
   adopt(work: FailedWork, pauseMs: number): void {
     if (!this.#trySend(work, { failures: work.attempts, retryAt: this.#around.clock.wall() + pauseMs }))
       this.keep(work)
@@ -183,21 +192,21 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
 
   #send({ origin, target, incarnation, method, args, init }: FailedWork, later = {}, how = 'retry'): void {
     // This class never runs in a worker, so it has the draft itself.
-    const agenda = currentScope()!.changing('send') as AgendaDraft
+    const taskQueue = currentScope()!.changing('send') as TaskQueueDraft
     const life = incarnation ?? 0
     const call = origin.workflow
       ? { method: RESOLVE_WORKFLOW, args: encode([how, ...origin.workflow]) }
       : { method, args }
-    agenda.add({ origin: snapshot(origin), target, incarnation: life, ...call, init, ...later })
+    taskQueue.add({ origin: snapshot(origin), target, incarnation: life, ...call, init, ...later })
   }
 
-  /** False if the agenda is full. */
+  /** False if the task queue is full. */
   #trySend(work: FailedWork, later = {}): boolean {
     try {
       this.#send(work, later)
       return true
     } catch (error) {
-      if (error instanceof AgendaFullError) return false
+      if (error instanceof TaskQueueFullError) return false
       throw error
     }
   }
@@ -282,7 +291,7 @@ export class DeadLetters {
     checkNames(query, { actor: true, limit: true }, 'query')
     if (query.limit !== undefined && !(query.limit >= 1))
       throw new BadInputError(`limit is ${query.limit}: give a number of at least 1`)
-    // A question must not create the actor.
+    // A request must not create the actor.
     if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) await mesh.catchUp(timeoutMs)
     if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) return []
     const letters = (await call('list', [query], timeoutMs)) as readonly Letter[]

@@ -1,7 +1,7 @@
 // Which actors exist, as any peer can find out. The owner of a shard knows for sure. The indexes of its journals know all but
 // the last moment, also while the owner is away.
 
-import type { Extent, NameRange, PlacedTrace } from '../../checkpoint/records/archive-index.ts'
+import type { Extent, NameRange, PlacedTrace } from '../../checkpoint/records/cold-segment-index.ts'
 import { isTaken } from '../../checkpoint/records/records.ts'
 import { reasonOf } from '../../checkpoint/store/errors.ts'
 import {
@@ -12,23 +12,23 @@ import {
   peerOfBoot,
   typeOfActor,
 } from '../../mesh/ids.ts'
-import type { JournalEntry, RegistryState, ShardEntry, Source } from '../../mesh/registry/types.ts'
+import type { JournalEntry, RegistryState, Segment, ShardEntry } from '../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../api/errors.ts'
 import type { MeshHandle } from '../driver/mesh-handle.ts'
 import type { Clock } from '../ports.ts'
 import { Backoff, sleep } from '../timing.ts'
 import { noSuchActor } from './call/call-errors.ts'
 import type { JournalReader } from './journal/journal-reader.ts'
-import { newestFirst, newestOf, openSources, traceIn } from './journal/restore.ts'
-import { RANGE, type Rows } from './messages/journal-questions.ts'
-import { MEMBER, type Member } from './messages/member-questions.ts'
+import { newestFirst, newestOf, openSegments, traceIn } from './journal/restore.ts'
+import { RANGE, type Rows } from './messages/journal-requests.ts'
+import { MEMBER, type Member } from './messages/member-requests.ts'
 import type { ActorEntry } from './type/actor-entry.ts'
 import { entryIn } from './type/actor-entry.ts'
 
-/** If a home is lost meanwhile, that is noticed, and its shards are recovered, within this time. */
+/** If an owner is lost meanwhile, that is noticed, and its shards are recovered, within this time. */
 const TIMEOUT_MS = 30_000
 const ANSWER_MS = 3000
-/** Who only looks waits no longer for a home or the head, and then reads what there is. */
+/** Who only looks waits no longer for an owner or the head, and then reads what there is. */
 const GLANCE_MS = 1000
 const PAUSE_FIRST_MS = 10
 const PAUSE_MOST_MS = 500
@@ -69,7 +69,7 @@ export class Directory {
     return (await this.#patiently(actor, TIMEOUT_MS, () => this.#find(actor, ANSWER_MS))) !== undefined
   }
 
-  /** For looking at an actor, also at one whose home is away. Rejects with BAD_INPUT or MESH_UNAVAILABLE. */
+  /** For looking at an actor, also at one whose owner is away. Rejects with BAD_INPUT or MESH_UNAVAILABLE. */
   async entryOf(actor: ActorKey): Promise<FoundActor> {
     const found = await this.#find(actor, GLANCE_MS).catch(async (error: unknown) => {
       const {
@@ -117,13 +117,13 @@ export class Directory {
   async #find(actor: ActorKey, timeoutMs: number): Promise<FoundActor | undefined> {
     const { mesh, reader } = this.#init
     const failed = (error: unknown): never => notNow(reasonOf(error))
-    if (!mesh.registry?.shards.of(actor)?.home) await mesh.catchUp(timeoutMs).catch(failed)
+    if (!mesh.registry?.shards.of(actor)?.owner) await mesh.catchUp(timeoutMs).catch(failed)
     const shard = mesh.registry?.shards.of(actor)
     if (shard === undefined) return undefined
-    if (shard.home === null)
-      return foundIn(shard, actor, await newestOf(reader, actor, shard.sources).catch(failed))
+    if (shard.owner === null)
+      return foundIn(shard, actor, await newestOf(reader, actor, shard.segments).catch(failed))
     const member = await mesh
-      .ask(peerOfBoot(shard.home), MEMBER, { actor, epoch: shard.epoch }, timeoutMs)
+      .ask(peerOfBoot(shard.owner), MEMBER, { actor, epoch: shard.epoch }, timeoutMs)
       .catch((error: unknown) => notNow(`its host ${reasonOf(error)}`))
     return foundIn(shard, actor, member ?? undefined)
   }
@@ -155,20 +155,20 @@ export class Directory {
     const all = new Map(registry.shards)
     const type = range.prefix.split('/')[0]
     const shards = [...all.values()].filter(({ key }) => !type || typeOfActor(key) === type)
-    const sources = new Map(
-      shards.map((shard) => [shard.key, newestFirst([...openSources(registry, shard), ...shard.sources])]),
+    const segments = new Map(
+      shards.map((shard) => [shard.key, newestFirst([...openSegments(registry, shard), ...shard.segments])]),
     )
-    const { traces, unreadable, last } = await this.#read(registry, [...sources.values()].flat(), range)
+    const { traces, unreadable, last } = await this.#read(registry, [...segments.values()].flat(), range)
 
     const found: FoundActor[] = []
     for (const [actor, own] of traces) {
       const shard = all.get(registry.shards.keyOf(actor))
       const newest =
         shard &&
-        sources
+        segments
           .get(shard.key)
           ?.values()
-          .map((source) => traceIn(own, source))
+          .map((segment) => traceIn(own, segment))
           .find(Boolean)
       const entry = shard && foundIn(shard, actor, newest)
       if (entry) found.push(entry)
@@ -183,7 +183,7 @@ export class Directory {
     }
   }
 
-  async #read(registry: RegistryState, sources: readonly Source[], range: NameRange) {
+  async #read(registry: RegistryState, segments: readonly Segment[], range: NameRange) {
     const traces = new Map<ActorKey, PlacedTrace[]>()
     const unreadable = new Map<LogKey, string>()
     const read = new Set<number>()
@@ -205,10 +205,10 @@ export class Directory {
         unreadable.set(journal, reasonOf(error))
       }
     }
-    const journals = [...new Set(sources.map(({ journal }) => registry.journals.get(journal)!))]
-    const recent = Promise.all(journals.filter(({ archive }) => !archive).map(add))
-    // One after the other, because a keeper answers for all its archives at once.
-    for (const journal of journals) if (journal.archive) await add(journal)
+    const journals = [...new Set(segments.map(({ journal }) => registry.journals.get(journal)!))]
+    const recent = Promise.all(journals.filter(({ coldSegment }) => !coldSegment).map(add))
+    // One after the other, because a replica answers for all its cold segments at once.
+    for (const journal of journals) if (journal.coldSegment) await add(journal)
     await recent
     return { traces, unreadable, last }
   }

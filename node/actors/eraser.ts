@@ -6,7 +6,7 @@
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import { generationOf } from '../../mesh/generation.ts'
 import type { PeerId } from '../../mesh/ids.ts'
-import type { LogFacts } from '../../mesh/log-types.ts'
+import type { LogHardState } from '../../mesh/log-types.ts'
 import { knownNames } from '../../mesh/peer-names.ts'
 import { TERMS_KEPT, uncompactedShards, unpurgedPeers } from '../../mesh/registry/erasure.ts'
 import type { Erasure } from '../../mesh/registry/types.ts'
@@ -80,7 +80,7 @@ export class Eraser {
     const { erasure, journals } = registry
     const term = mesh.pointer!.term
     const old = mesh.logsOnDisk.filter((log) => isBefore(erasure, log) && !journals.has(log.key))
-    const isAboutToGo = ({ retired, class: logClass, order }: LogFacts): boolean =>
+    const isAboutToGo = ({ retired, class: logClass, order }: LogHardState): boolean =>
       retired === true || (logClass === 'registry' && generationOf(order) === generationOf(term))
     if (old.some(isAboutToGo))
       this.#look.ask() // [purge-after-drop]
@@ -130,5 +130,5 @@ export class Eraser {
   }
 }
 
-const isBefore = (erasure: Erasure, { class: logClass, order }: LogFacts): boolean =>
+const isBefore = (erasure: Erasure, { class: logClass, order }: LogHardState): boolean =>
   order >= 0 && (logClass === 'registry' ? order <= erasure.term - TERMS_KEPT : order < erasure.order)

@@ -153,7 +153,7 @@ async function run(seed: number): Promise<void> {
 describe('exactly once', () => {
   const seeds = Number(process.env['SEEDS'] ?? 40)
   const first = Number(process.env['SEED'] ?? 1)
-  test(`guarantees G1, G3, G4: random calls under random trouble, ${seeds} seeds`, async () => {
+  test(`[no-acknowledged-call-is-lost], [exactly-once-in-state], [atomic-calls]: random calls under random trouble, ${seeds} seeds`, async () => {
     for (let seed = first; seed < first + seeds; seed++)
       await run(seed).catch((e: Error) => {
         throw new Error(`seed ${seed}: ${e.message}`, { cause: e })

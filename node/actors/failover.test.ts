@@ -28,7 +28,7 @@ const failure = (promise: Promise<unknown>): Promise<unknown> =>
   )
 
 describe('failover', () => {
-  test('guarantees G1: a host crashes; every acknowledged call is there, and the next call says restored', async () => {
+  test('[no-acknowledged-call-is-lost]: a host crashes; every acknowledged call is there, and the next call says restored', async () => {
     const recovered: object[] = []
     const mesh = await peers('abcd', 1, { events: { recovered: (event) => recovered.push(event) } })
     const call = (name: string) => mesh.node(name).runtime.ref(Counter, 'x', 100)
@@ -55,14 +55,14 @@ describe('failover', () => {
     await mesh.clock.run(5000)
     const { shards, journals, boots } = mesh.registry
     for (const entry of shards.values())
-      expect({ key: entry.key, sources: entry.sources }).toEqual({ key: entry.key, sources: [] })
+      expect({ key: entry.key, segments: entry.segments }).toEqual({ key: entry.key, segments: [] })
     for (const journal of journals.values()) expect(boots.get(journal.boot)?.status).toBe('live')
     for (let index = 0; index < 30; index++) {
       expect(await mesh.await(mesh.node('c').runtime.ref(Counter, `n${index}`).get())).toBe(index + 1)
     }
   })
 
-  test('guarantees G3: a call whose answer was lost with its host returns its first result and has one effect', async () => {
+  test('[exactly-once-in-state]: a call whose answer was lost with its host returns its first result and has one effect', async () => {
     for (let seed = 1; seed < 20; seed++) {
       const mesh = await peers('abcd', seed)
       const { runtime } = mesh.node('a')
@@ -77,7 +77,7 @@ describe('failover', () => {
     }
   })
 
-  test('guarantees G2: a host that is cut off answers neither writes nor reads nor errors, and its successor continues', async () => {
+  test('[one-writer]: a host that is cut off answers neither writes nor reads nor errors, and its successor continues', async () => {
     const mesh = await peers('abcd')
     await mesh.await(mesh.node('a').runtime.ref(Counter, 'x').increment(1))
     const host = mesh.hostOf('Counter/x')
@@ -104,7 +104,7 @@ describe('failover', () => {
     expect(await mesh.await(mesh.node(host).runtime.ref(Counter, 'x').get())).toBe(2)
   })
 
-  test('guarantees G5: nothing of an unacknowledged change is seen: not by a reader, a thrower or another actor', async () => {
+  test('[output-gate]: nothing of an unacknowledged change is seen: not by a reader, a thrower or another actor', async () => {
     const mesh = await peers('abc')
     const { runtime } = mesh.node('a')
     await mesh.await(runtime.ref(Counter, 'x').increment(1))
@@ -192,7 +192,7 @@ describe('failover', () => {
     expect(error.executed).toBe('unknown')
   })
 
-  test('live-actor L3, L4: a repeated call does not start again, neither while it runs nor after it threw', async () => {
+  test('[retry-joins-call], [cache-unwritten-answers]: a repeated call does not start again, neither while it runs nor after it threw', async () => {
     let runs = 0
     let lasts = Promise.resolve()
     class Once extends Actor<{ runs: number }> {
@@ -249,10 +249,10 @@ describe('failover', () => {
     await mesh.await(runtime.ref(Store, 's').put('small', 'after'))
     for (let round = 0; round < 4; round++) {
       const { key: actor, epoch } = mesh.registry.shards.of('Store/s' as ActorKey)!
-      const keepers = new Set(
-        [...mesh.registry.journals.values()].flatMap((log) => log.keepers.map((keeper) => keeper.peer)),
+      const replicas = new Set(
+        [...mesh.registry.journals.values()].flatMap((log) => log.replicas.map((replica) => replica.peer)),
       )
-      const to = [...mesh.nodes.keys()].find((name) => !keepers.has(name)) ?? mesh.node('b').peer.self
+      const to = [...mesh.nodes.keys()].find((name) => !replicas.has(name)) ?? mesh.node('b').peer.self
       await mesh.await(mesh.node('a').peer.command({ kind: 'move', shard: actor, epoch, to }))
       await mesh.untilTrue(() => mesh.hostOf('Store/s') === to || round > 2)
       const back = await mesh.await(runtime.ref(Store, 's').get('big'))
@@ -272,7 +272,7 @@ test.each([0, 50])(
     const { key, epoch } = [...mesh.registry.shards.values()][0]!
     await mesh.await(peer.command({ kind: 'move', shard: key, epoch, to: peer.self }))
     await mesh.clock.run(5000)
-    expect(mesh.registry.shards.get(key)).toMatchObject({ epoch: epoch + 1, sources: [] })
+    expect(mesh.registry.shards.get(key)).toMatchObject({ epoch: epoch + 1, segments: [] })
     expect(await mesh.await(runtime.ref(Counter, 'x').get())).toBe(7)
   },
 )

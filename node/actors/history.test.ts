@@ -83,7 +83,7 @@ describe('history', () => {
       expect({ missing, unreadable }).toEqual({ missing: [], unreadable: [] })
       expect(records.map(({ record, kind, method, caller }) => [record, kind, method, caller])).toEqual([
         [5, 'alarm', 'write', undefined],
-        [4, 'agenda', undefined, undefined],
+        [4, 'taskQueue', undefined, undefined],
         [3, 'call', 'arm', 'b'],
         [2, 'call', 'write', 'a'],
         [1, 'snapshot', undefined, undefined],
@@ -119,15 +119,15 @@ describe('history', () => {
     expect(snapshots).toBeGreaterThan(1)
   })
 
-  test('guarantees R10: a host that is cut off lists only acknowledged records', async () => {
+  test('[read-only-committed]: a host that is cut off lists only acknowledged records', async () => {
     const mesh = await peers('abcd')
     await mesh.await(diary(mesh, 'a').write('one'))
-    const home = host(mesh)
-    mesh.lose(['append'], home)
-    const lost = diary(mesh, home).write('lost')
+    const owner = host(mesh)
+    mesh.lose(['append'], owner)
+    const lost = diary(mesh, owner).write('lost')
     lost.catch(() => {})
     await mesh.clock.run(200)
-    const { records } = await mesh.await(diary(mesh, home).history())
+    const { records } = await mesh.await(diary(mesh, owner).history())
     expect(records.map(({ record }) => record)).toEqual([2, 1])
   })
 
@@ -150,7 +150,7 @@ describe('history', () => {
     // Its state is copied, so nobody needs the journal of the lost host any more.
     await mesh.untilTrue(() => {
       const { shards, journals } = mesh.node(at!).peer.registry!
-      const isCopied = shards.of(actorKey('Diary', 'x'))!.sources.length === 0
+      const isCopied = shards.of(actorKey('Diary', 'x'))!.segments.length === 0
       return isCopied && [...journals.values()].every(({ status }) => status.kind === 'open')
     })
     const later = await mesh.await(diary(mesh, at!).history())
@@ -162,12 +162,12 @@ describe('history', () => {
   test('names the parts that cannot be read at present', async () => {
     const mesh = await peers('abcde')
     await mesh.await(diary(mesh, 'a').write('one'))
-    const home = host(mesh)
-    const [at] = others(mesh, home)
-    mesh.node(home).peer.sendService = () => true // its answers are lost, but nobody recovers it
+    const owner = host(mesh)
+    const [at] = others(mesh, owner)
+    mesh.node(owner).peer.sendService = () => true // its answers are lost, but nobody recovers it
     const { records, missing, unreadable } = await mesh.await(diary(mesh, at!).history())
     expect({ records, missing }).toEqual({ records: [], missing: [] })
-    expect(unreadable).toEqual([expect.stringContaining(`is open at ${home}`)])
+    expect(unreadable).toEqual([expect.stringContaining(`is open at ${owner}`)])
   })
 
   test('fails at a closed node, like everything else', async () => {
@@ -217,15 +217,15 @@ describe('rewind', () => {
     expect(records[0]!.caller).toBe('b')
   })
 
-  test('guarantees G3: happens once, whenever the host dies', async () => {
+  test('[exactly-once-in-state]: happens once, whenever the host dies', async () => {
     for (let seed = 1; seed <= 12; seed++) {
       const mesh = await peers('abcde', seed)
       for (const line of ['one', 'two', 'three']) await mesh.await(diary(mesh, 'a').write(line))
-      const home = host(mesh)
-      const [at] = others(mesh, home)
+      const owner = host(mesh)
+      const [at] = others(mesh, owner)
       const restoring = diary(mesh, at!).rewind({ record: 2 })
       const next = diary(mesh, at!).write('next')
-      mesh.clock.set(seed * 2, () => mesh.crash(home))
+      mesh.clock.set(seed * 2, () => mesh.crash(owner))
       const outcome = await mesh.await(restoring.then(String, (error: Error) => error))
       await mesh.await(next)
       // If the journal was removed, the record may be gone. Then nothing was changed.
@@ -256,16 +256,16 @@ test('a state in the fields of a class can be restored and copied, too', async (
 
 test('a state of an older version is migrated when it is restored', async () => {
   const mesh = await peers('a')
-  for (const keeper of 'klmn') await mesh.add(keeper, []) // enough, so that no later peer makes it roll
+  for (const replica of 'klmn') await mesh.add(replica, []) // enough, so that no later peer makes it roll
   for (const line of ['one', 'two']) await mesh.await(diary(mesh, 'a').write(line))
   for (const name of 'bc') await mesh.add(name, [Dated])
   const { key: actor, epoch } = mesh.registry.shards.of(actorKey('Diary', 'x'))!
-  // The actor moves to a peer with the newer class. Its old home and journal remain.
+  // The actor moves to a peer with the newer class. Its old owner and journal remain.
   mesh
     .node('a')
     .peer.command({ kind: 'move', shard: actor, epoch, to: peerId('b') })
     .catch(() => {})
-  await mesh.untilTrue(() => mesh.registry.shards.of(actor)!.home?.startsWith('b/') === true)
+  await mesh.untilTrue(() => mesh.registry.shards.of(actor)!.owner?.startsWith('b/') === true)
   const ref = mesh.node('b').runtime.ref(Dated, 'x')
   expect(await mesh.await(ref.all())).toEqual(['day of one', 'day of two'])
   await mesh.await(ref.rewind({ record: 2 }))

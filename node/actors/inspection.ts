@@ -5,7 +5,7 @@ import type { ActorKey } from '../../mesh/ids.ts'
 import type { Saved } from './activation/activation-log.ts'
 import type { ActivityDetails } from './activation/activity.ts'
 import type { Directory } from './directory.ts'
-import type { Home } from './host/home.ts'
+import type { Hosting } from './host/hosting.ts'
 import type { HistoryReader, RecordedState } from './journal/history-reader.ts'
 
 /** A state, and why there may be a newer one. */
@@ -17,8 +17,8 @@ export interface InspectionInit {
   readonly history: HistoryReader
   readonly directory: Directory
   readonly makeRef: MakeRef
-  /** The home of the present boot. */
-  readonly home: () => Home
+  /** The owner of the present boot. */
+  readonly hosting: () => Hosting
 }
 
 export class Inspection {
@@ -30,12 +30,12 @@ export class Inspection {
 
   /** What an actor of this host is doing; undefined if it is not in memory. */
   look(actor: ActorKey): ActivityDetails | undefined {
-    return this.#init.home().host.look(actor)
+    return this.#init.hosting().host.look(actor)
   }
 
-  /** Writes what an actor of this host has put off. Resolves within a second. Undefined if it is not in memory. */
+  /** Writes what an actor of this host has deferred. Resolves within a second. Undefined if it is not in memory. */
   save(actor: ActorKey): Promise<Saved | undefined> {
-    return this.#init.home().host.save(actor)
+    return this.#init.hosting().host.save(actor)
   }
 
   /** Reads a state from the log: as of a record, or the newest one. Rejects like {@link HistoryReader.stateAt}. */

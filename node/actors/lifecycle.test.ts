@@ -42,8 +42,8 @@ describe('lifecycle', () => {
     const mesh = await peers('abc')
     const { runtime, peer } = mesh.node('a')
     await mesh.await(runtime.ref(Counter, 'x').increment(7))
-    const home = mesh.hostOf('Counter/x')
-    for (const to of ['a', 'b', 'c'].filter((name) => name !== home).concat(home)) {
+    const owner = mesh.hostOf('Counter/x')
+    for (const to of ['a', 'b', 'c'].filter((name) => name !== owner).concat(owner)) {
       const { key: actor, epoch } = mesh.registry.shards.of('Counter/x' as ActorKey)!
       void peer.command({ kind: 'move', shard: actor, epoch, to: mesh.node(to).peer.self })
       await mesh.untilTrue(() => mesh.hostOf('Counter/x') === to)
@@ -95,7 +95,7 @@ describe('lifecycle', () => {
     expect((error as Error).message).toContain('no database')
   })
 
-  test('no home: the call fails after its time-out, with the reason, the duration, and that nothing was executed', async () => {
+  test('no owner: the call fails after its time-out, with the reason, the duration, and that nothing was executed', async () => {
     const mesh = runtimeMesh()
     await mesh.add('a', [Counter])
     for (const name of ['b', 'c', 'd']) await mesh.add(name, [])
@@ -107,7 +107,7 @@ describe('lifecycle', () => {
     )) as ActorUnavailableError
     expect(error).toBeInstanceOf(ActorUnavailableError)
     expect(error.executed).toBe('no')
-    expect(error.why).toContain('no home')
+    expect(error.why).toContain('no owner')
     expect(error.since).toBeGreaterThan(1900)
     await mesh.add('a', [Counter])
     expect(await mesh.await(mesh.node('b').runtime.ref('Counter', 'x').get!())).toBe(1)

@@ -38,13 +38,13 @@ export async function order(
 ): Promise<void> {
   const { key } = target
   checkHost(mesh, method === CREATE ? 'creating an actor without a call' : 'ending or restarting an actor')
-  if (method !== CREATE && !mesh.registry?.shards.of(key)?.home) {
+  if (method !== CREATE && !mesh.registry?.shards.of(key)?.owner) {
     await mesh.catchUp(timeoutMs)
     const shard = mesh.registry!.shards.of(key)
     if (shard === undefined) throw noSuchActor(key)
     // Its owner may never come, like the peer of a daemon. Nobody else is in the shard, so that can go as a whole.
-    if (shard.home === null && method === DELETE && !keepName && !isHashed(shard.key)) {
-      if (shard.sources.length > 0 && !force)
+    if (shard.owner === null && method === DELETE && !keepName && !isHashed(shard.key)) {
+      if (shard.segments.length > 0 && !force)
         throw new MeshUnavailableError(
           `${key} has no host that could deliver its last sends and write its tombstone. Start one, or give up those sends and the answers for repeats: "mesh delete --force ${key}" or { force: true }`,
           { executed: 'no' },

@@ -36,7 +36,7 @@ beforeEach(async () => {
   await mesh.await(actor().run(0, 0))
 })
 
-/** Resolves when the actor has another home, with the time that this took. */
+/** Resolves when the actor has another owner, with the time that this took. */
 async function move(): Promise<number> {
   const since = mesh.clock.now
   const host = mesh.hostOf(KEY)
@@ -45,7 +45,7 @@ async function move(): Promise<number> {
   return mesh.clock.now - since
 }
 
-test('live-actor L8: before a move, reads are answered while a long call ends; writes wait and run at the next home', async () => {
+test('[drain-before-leaving]: before a move, reads are answered while a long call ends; writes wait and run at the next owner', async () => {
   const running = actor().run(1, 30_000)
   await mesh.clock.run(100)
   const host = mesh.hostOf(KEY)
@@ -62,7 +62,7 @@ test('live-actor L8: before a move, reads are answered while a long call ends; w
   expect(await mesh.await(actor().progress())).toEqual([0, 1, 2])
 })
 
-test('live-actor L8: a long read does not delay a move: it begins again at the next home', async () => {
+test('[drain-before-leaving]: a long read does not delay a move: it begins again at the next owner', async () => {
   const look = actor().look(5500)
   await mesh.clock.run(100)
   expect(await move()).toBeLessThan(2000)

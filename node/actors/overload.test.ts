@@ -120,7 +120,7 @@ describe('turns', () => {
 })
 
 describe('a host that is behind', () => {
-  test('patience Q1: a burst that takes many seconds is answered', async () => {
+  test('[admit-whole-burst]: a burst that takes many seconds is answered', async () => {
     await start()
     await kinds([call('b', 'm', 'wait', 0)])
     const first = times(800, () => call('b', 'm', 'wait', 10))
@@ -128,7 +128,7 @@ describe('a host that is behind', () => {
     expect(await kinds([...first, ...times(800, () => call('b', 'm', 'wait', 10))])).toEqual(['answered'])
   })
 
-  test('patience Q2: lasting overload is refused, no call times out, and the queue is gone soon afterwards', async () => {
+  test('[short-queue-under-overload]: lasting overload is refused, no call times out, and the queue is gone soon afterwards', async () => {
     await start()
     await kinds([call('b', 'm', 'wait', 0)])
     const calls: Promise<string>[] = []
@@ -139,7 +139,8 @@ describe('a host that is behind', () => {
       await mesh.clock.run(100)
     }
     const since = mesh.clock.now
-    // Late calls make their caller try a detour. A frame that was under way then has gone twice (outgoing-call C11).
+    // Late calls make their caller try forwarding. A frame that was under way then has gone twice
+    // [refusal-covers-one-frame].
     const outcomes = (await kinds(calls)).filter((outcome) => outcome !== 'OVERLOADED unknown')
     expect(outcomes).toEqual(['OVERLOADED no', 'answered', 'other caller answered'])
     expect(mesh.clock.now - since).toBeLessThan(2500)
@@ -154,7 +155,7 @@ describe('a host that is behind', () => {
     expect(await kinds([...first, call('b', 'm', 'wait', 0)])).toEqual(['answered'])
   })
 
-  test('backlog Q2: the calls of all callers have a limit in bytes, which leaves other actors their first call', async () => {
+  test('[bounded-backlog]: the calls of all callers have a limit in bytes, which leaves other actors their first call', async () => {
     await start({ pendingBytes: 100_000 })
     await kinds([call('b', 'm', 'grind', 0), call('b', 'other', 'grind', 0)])
     const held = ['b', 'c'].map((from) => call(from, 'm', 'hang', new Uint8Array(100_000)))
@@ -208,7 +209,7 @@ describe('what a refusal says', () => {
       .runtime.call('Slow', 's', method, [0])
       .catch(({ code, executed }: MeshError) => `${code} ${executed}`)
 
-  test('jobs J3: a full mailbox of a starting actor does not tell the retry of an executed call that it was not', async () => {
+  test('[unchecked-may-have-run]: a full mailbox of a starting actor does not tell the retry of an executed call that it was not', async () => {
     await start()
     await mesh.add('d', [Slow], { limits: { mailboxLimit: 1 } })
     await mesh.await(mesh.node('d').runtime.create(Slow, 's'))
@@ -227,8 +228,8 @@ describe('what a refusal says', () => {
     expect(await mesh.await(waiting)).toBe(1)
   })
 
-  // The caller cannot tell by itself here, because it has sent only one frame in that epoch (outgoing-call C11).
-  test('jobs J3: a full mailbox of a starting actor does not deny a call that was executed before a move', async () => {
+  // The caller cannot tell by itself here, because it has sent only one frame in that epoch [refusal-covers-one-frame].
+  test('[unchecked-may-have-run]: a full mailbox of a starting actor does not deny a call that was executed before a move', async () => {
     await start()
     const { peer: host, runtime } = await mesh.add('d', [Slow], { limits: { mailboxLimit: 1 } })
     await mesh.await(runtime.create(Slow, 's'))
@@ -255,7 +256,7 @@ describe('what a refusal says', () => {
 describe('the window of a caller', () => {
   const BALLAST = new Uint8Array(1024 * 1024)
 
-  test('window W1, W2: a flood waits at its caller, and neither it nor calls that hang shut out other actors', async () => {
+  test('[bounded-calls-in-flight], [window-keeps-order]: a flood waits at its caller, and neither it nor calls that hang shut out other actors', async () => {
     await start()
     await kinds([call('b', 'hot', 'grind', 0), call('b', 'other', 'grind', 0)])
     const flood = times(40, () => call('b', 'hot', 'hang', BALLAST))
@@ -267,7 +268,7 @@ describe('the window of a caller', () => {
     expect(await kinds(flood)).toEqual(['answered'])
   })
 
-  test('window W3: a call that waits there can be aborted or run out of time, and later ones are refused', async () => {
+  test('[window-sheds-load]: a call that waits there can be aborted or run out of time, and later ones are refused', async () => {
     await start()
     await kinds([call('b', 'hot', 'grind', 0)])
     const flood = times(100, () => call('b', 'hot', 'hang', BALLAST))

@@ -94,7 +94,7 @@ test('[sleeper-keeps-answers]: errors and results from before a passivation are 
   expect(made).toBe(2)
   expect(await mesh.await(ref.increment(0))).toBe(1)
   await asleep(mesh, 'x')
-  // The floor is above these calls by now, so they are refused in every life of the object.
+  // The low-water mark is above these calls by now, so they are refused in every life of the object.
   for (const { to, frame } of frames) send(to as never, frame)
   await mesh.clock.run(100)
   expect(await mesh.await(ref.peek())).toBe(1)
@@ -130,7 +130,7 @@ test('a roll copies a passivated actor without making an object, so old journals
   await mesh.clock.run(3 * IDLE_MS)
   expect(made).toBe(before)
   const open = [...mesh.registry.journals.values()].filter(({ status }) => status.kind === 'open')
-  expect([...mesh.registry.shards.values()].flatMap(({ sources }) => sources)).toEqual([])
+  expect([...mesh.registry.shards.values()].flatMap(({ segments }) => segments)).toEqual([])
   expect(mesh.registry.journals.size).toBe(open.length)
   for (const name of 'abc') expect(mesh.node(name).runtime.live).toBe(0)
   for (let index = 0; index < 20; index++)

@@ -159,7 +159,7 @@ async function run(seed: number): Promise<Program[]> {
   return programs
 }
 
-test('guarantees G1, G3, G4: random programs of calls with kills give the answers of plain objects', async () => {
+test('[no-acknowledged-call-is-lost], [exactly-once-in-state], [atomic-calls]: random programs of calls with kills give the answers of plain objects', async () => {
   const seeds = Number(process.env['SEEDS'] ?? 10)
   const first = Number(process.env['SEED'] ?? 1)
   const total = { steps: 0, cancelled: 0 }

@@ -1,4 +1,4 @@
-// The history of an actor, with rewinds, as its references offer them. Also answers other peers' questions
+// The history of an actor, with rewinds, as its references offer them. Also answers other peers' requests
 // about histories.
 
 import type { Keyring } from '../../checkpoint/records/keyring.ts'
@@ -11,7 +11,7 @@ import type { Client } from './call/client.ts'
 import type { Invoke } from './call/ref.ts'
 import type { Target } from './call/target.ts'
 import type { Directory } from './directory.ts'
-import type { Home } from './host/home.ts'
+import type { Hosting } from './host/hosting.ts'
 import { HistoryReader } from './journal/history-reader.ts'
 import type { Indexes } from './journal/indexes.ts'
 import type { JournalReader } from './journal/journal-reader.ts'
@@ -27,8 +27,8 @@ export interface RefsInit {
   readonly reader: JournalReader
   readonly pause: () => Promise<void>
   readonly cipher: Keyring | undefined
-  /** The home of the present boot. */
-  readonly home: () => Home
+  /** The owner of the present boot. */
+  readonly hosting: () => Hosting
   readonly client: () => Client
   /** Throws if the node is closed. */
   readonly checkOpen: () => void
@@ -40,8 +40,8 @@ export class Refs {
 
   constructor(init: RefsInit) {
     this.#init = init
-    const { mesh, store, clock, indexes, reader, home } = init
-    const acknowledged = (journal: LogKey): number | undefined => home().journals.acknowledged(journal)
+    const { mesh, store, clock, indexes, reader, hosting } = init
+    const acknowledged = (journal: LogKey): number | undefined => hosting().journals.acknowledged(journal)
     serveRestores(mesh, { store, indexes, acknowledged })
     this.history = new HistoryReader({
       mesh,

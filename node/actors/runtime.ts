@@ -7,7 +7,7 @@ import { Keyring } from '../../checkpoint/records/keyring.ts'
 import type { MakeRef, Referent } from '../../checkpoint/records/reference.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import { MemoryTable, type SortedTable } from '../../checkpoint/store/sorted-table.ts'
-import type { Abilities } from '../../mesh/abilities.ts'
+import type { Capabilities } from '../../mesh/capabilities.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
 import type { ActorClass, ActorClasses, ActorRef, AnyActor, AnyRef, DeactivateReason } from '../api/actor.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../api/actor-options.ts'
@@ -29,8 +29,6 @@ import type { Activation } from './activation/activation.ts'
 import type { Saved } from './activation/activation-log.ts'
 import type { Activity } from './activation/activity.ts'
 import { isOver } from './activation/callers.ts'
-import { DEAD_LETTERS } from './agenda/failed-work.ts'
-import type { HoldAlarm } from './agenda/services.ts'
 import { Backups } from './backup.ts'
 import { CallNumbers } from './call/call-numbers.ts'
 import type { CallServices } from './call/call-services.ts'
@@ -49,7 +47,7 @@ import { Eraser } from './eraser.ts'
 import type { Executor, OpenExecutor } from './execute/executor.ts'
 import type { LocalExecutorInit } from './execute/local-executor.ts'
 import { headStart } from './host/head-start.ts'
-import { type Home, makeHome } from './host/home.ts'
+import { type Hosting, makeHosting } from './host/hosting.ts'
 import { Inspection } from './inspection.ts'
 import { BlockCache } from './journal/block-cache.ts'
 import { Indexes } from './journal/indexes.ts'
@@ -59,8 +57,10 @@ import { shardOf } from './kv/limits.ts'
 import { KV_TYPE, KvShard } from './kv/shard.ts'
 import { order } from './lifecycle.ts'
 import type { LimitGrant } from './messages/limit-reports.ts'
-import { MEMBER } from './messages/member-questions.ts'
+import { MEMBER } from './messages/member-requests.ts'
 import { Refs } from './refs.ts'
+import { DEAD_LETTERS } from './task-queue/failed-work.ts'
+import type { HoldAlarm } from './task-queue/services.ts'
 import { ActorTypes } from './type/known-types.ts'
 import { CREATE, DELETE, LIMITS_TYPE, RESTART, refuseReserved, TERMINATE } from './type/reserved.ts'
 import { beginPresence } from './watch/presence.ts'
@@ -139,7 +139,7 @@ export class Runtime {
   readonly #pause: () => Promise<void>
   readonly #openExecutor: OpenExecutor
   readonly #harness: Harness | undefined
-  #home: Home
+  #hosting: Hosting
   #closed = false
   #isLeaving = false
 
@@ -175,7 +175,7 @@ export class Runtime {
       table: init.table ?? new MemoryTable(),
       pause: this.#pause,
       keep: (journal, index, block) => cache.set(journal, index, block),
-      added: () => this.#home.host.indexed(),
+      added: () => this.#hosting.host.indexed(),
       failed: (err) =>
         this.#logger.warn({ err }, 'the index of sleeping actors has failed. It is made again from the logs'),
     })
@@ -196,23 +196,23 @@ export class Runtime {
       reader: this.#reader,
       pause: this.#pause,
       cipher: this.#cipher,
-      home: () => this.#home,
+      hosting: () => this.#hosting,
       client: () => this.#client,
       checkOpen: () => this.#checkOpen(),
     })
     const exchange = new Exchange(mesh, {
-      receive: (frame, reply) => this.#home.host.receive(frame, reply),
-      cancel: (frame) => this.#home.host.cancel(frame),
+      receive: (frame, reply) => this.#hosting.host.receive(frame, reply),
+      cancel: (frame) => this.#hosting.host.cancel(frame),
       probe: (frame) => this.#cycles.walk(frame),
-      refuse: (frame) => this.#home.host.refuse(frame),
+      refuse: (frame) => this.#hosting.host.refuse(frame),
     })
     this.#cycles = new Cycles({
       boot: () => mesh.boot,
-      holder: (call) => this.#home.host.holder(call),
-      refuse: (frame) => this.#home.host.refuse(frame),
+      holder: (call) => this.#hosting.host.holder(call),
+      refuse: (frame) => this.#hosting.host.refuse(frame),
       send: (to, frame) => exchange.notify(to, frame),
     })
-    mesh.answer(MEMBER, (name) => this.#home.host.member(name))
+    mesh.answer(MEMBER, (name) => this.#hosting.host.member(name))
     const services: CallServices = {
       mesh,
       clock,
@@ -226,7 +226,7 @@ export class Runtime {
       sendFailed: (...send) => this.deadLetters.keepSend(...send),
     }
     this.#client = new Client(services, this.#limits)
-    this.#subscriptions = new Subscriptions(services, () => this.#home.watches)
+    this.#subscriptions = new Subscriptions(services, () => this.#hosting.watches)
     this.kv = new KeyValue({
       call: (shard, method, args, options) =>
         this.#client.call(this.#target(KV_TYPE, shard, []), method, args, options),
@@ -258,7 +258,7 @@ export class Runtime {
       makeRef: this.#makeRef,
       pause: this.#pause,
       cipher: this.#cipher,
-      home: () => this.#home,
+      hosting: () => this.#hosting,
       closed: () => this.#closed,
       client: () => this.#client,
       target: (type, name) => this.#appTarget(type, name, []),
@@ -268,7 +268,7 @@ export class Runtime {
       directory,
       history: this.#refs.history,
       makeRef: this.#makeRef,
-      home: () => this.#home,
+      hosting: () => this.#hosting,
     })
     this.#daemons = new Daemons({
       mesh,
@@ -287,7 +287,7 @@ export class Runtime {
       startThread: init.startThread ?? startWorkers(clock),
       executor: init.harness?.executor,
     })
-    this.#home = this.#makeHome()
+    this.#hosting = this.#makeHosting()
     this.#follow(store)
   }
 
@@ -295,17 +295,17 @@ export class Runtime {
   get types(): readonly string[] {
     return this.#types.names
   }
-  /** The abilities of those types, for the registry. */
-  get abilities(): Abilities {
-    return this.#types.abilities
+  /** The capabilities of those types, for the registry. */
+  get capabilities(): Capabilities {
+    return this.#types.capabilities
   }
   /** Number of actors with an object here. */
   get live(): number {
-    return this.#home.host.count
+    return this.#hosting.host.count
   }
   /** Number of passivated actors here. */
   get passive(): number {
-    return this.#home.host.passive
+    return this.#hosting.host.passive
   }
   /** Number of unanswered calls from here. */
   get pending(): number {
@@ -313,23 +313,23 @@ export class Runtime {
   }
   /** Numbers of the streams of watches: those that this peer has begun, and those that it serves. */
   get watches(): Readonly<Record<'begun' | 'served', number>> {
-    return { begun: this.#subscriptions.size, served: this.#home.watches.size }
+    return { begun: this.#subscriptions.size, served: this.#hosting.watches.size }
   }
   /** Number of sends that are being delivered from here. */
   get delivering(): number {
     return this.#client.delivering
   }
   /** Number of waiting sends and alarms of the actors here. */
-  get agenda(): Readonly<Record<'sends' | 'alarms' | 'late', number>> {
-    return this.#home.host.agenda
+  get taskQueue(): Readonly<Record<'sends' | 'alarms' | 'late', number>> {
+    return this.#hosting.host.taskQueue
   }
   /** Whether a workflow here is doing something other than wait. */
   get hasBusyWorkflows(): boolean {
-    return this.#home.host.hasBusyWorkflows
+    return this.#hosting.host.hasBusyWorkflows
   }
   /** No alarm of an actor here is due before this time of the wall clock. Infinity if there is none. */
   get nextAlarmAt(): number {
-    return this.#home.host.nextAlarmAt
+    return this.#hosting.host.nextAlarmAt
   }
 
   ref<A extends AnyActor>(type: ActorClass<A>, name: string, ...init: unknown[]): ActorRef<A>
@@ -426,22 +426,22 @@ export class Runtime {
 
   /** The actors here that have calls, and what these are doing. */
   activity(): Iterable<readonly [ActorKey, Activity]> {
-    return this.#home.host.activity()
+    return this.#hosting.host.activity()
   }
 
   /** Why an actor of this host does not answer; empty if nothing is wrong. */
   problemOf(actor: ActorKey): string {
-    return this.#home.host.problemOf(actor)
+    return this.#hosting.host.problemOf(actor)
   }
 
   /** Lets a test choose the moment at which an actor leaves memory. */
   awake(actor: ActorKey): Pick<Activation, 'mayRest' | 'passivate'> | undefined {
-    return this.#home.host.awake(actor)
+    return this.#hosting.host.awake(actor)
   }
 
   /** For an actor that is in memory here. */
   savedOf(actor: ActorKey): Saved | undefined {
-    return this.#home.host.savedOf(actor)
+    return this.#hosting.host.savedOf(actor)
   }
 
   /**
@@ -452,11 +452,11 @@ export class Runtime {
   async finishCalls(withinMs: number): Promise<void> {
     this.#isLeaving = true
     const deadline = this.#clock.now() + withinMs
-    this.#home.host.leaveBy(deadline)
+    this.#hosting.host.leaveBy(deadline)
     const until = (condition: () => boolean, mostMs = withinMs): Promise<boolean> =>
       this.#until(condition, Math.min(mostMs, deadline - this.#clock.now()))
     const ofApp = (): readonly object[] => this.#client.ofApp()
-    const open = (): readonly object[] => [...ofApp(), ...this.#home.host.reads()]
+    const open = (): readonly object[] => [...ofApp(), ...this.#hosting.host.reads()]
     const first = new Set(open())
     await until(() => !open().some((work) => first.has(work)))
     await until(() => ofApp().length === 0, LAST_CALLS_MS)
@@ -466,20 +466,20 @@ export class Runtime {
 
   /** The last step of a leave: waits for the running methods of actors that nobody has taken over. */
   async finishMethods(withinMs: number): Promise<void> {
-    this.#home.host.stopAgendas()
-    await this.#until(() => !this.#home.host.isRunning, withinMs)
+    this.#hosting.host.stopTaskQueues()
+    await this.#until(() => !this.#hosting.host.isRunning, withinMs)
   }
 
   /** Ends the actors here in good order, within a few seconds. The registry keeps them at this host. Must be followed by `close`. */
   async finish(reason: DeactivateReason): Promise<void> {
-    if (!this.#closed) await this.#home.host.close(reason)
+    if (!this.#closed) await this.#hosting.host.close(reason)
   }
 
   /** Drops everything at once, like a crash. Open calls fail. */
   close(): void {
     if (this.#closed) return
     this.#closed = true
-    this.#home.host.stop(new MeshUnavailableError('this node was closed', { executed: 'unknown' }))
+    this.#hosting.host.stop(new MeshUnavailableError('this node was closed', { executed: 'unknown' }))
     this.#client.look()
     this.#subscriptions.close()
     this.#indexes.stop()
@@ -559,7 +559,7 @@ export class Runtime {
     this.#mesh.onRegistry(() => {
       if (this.#closed) return
       this.#indexes.registryChanged()
-      this.#home.host.registryChanged()
+      this.#hosting.host.registryChanged()
       this.#client.registryChanged()
       this.#daemons.registryChanged()
       this.deadLetters.registryChanged()
@@ -570,22 +570,22 @@ export class Runtime {
       const parts = { mesh: this.#mesh, store, indexes: this.#indexes, types: this.#types }
       headStart(parts, journal).catch(() => {}) // the starts will report it
     })
-    this.#mesh.onSuggestedMove((actor) => this.#home.host.mayMove(actor))
+    this.#mesh.onSuggestedMove((actor) => this.#hosting.host.mayMove(actor))
     this.#mesh.onWay((peer, way) => this.#client.wayChanged(peer, way))
     this.#mesh.onRolled((from) => {
-      this.#home.journals.rolled()
-      this.#home.host.rolled(from)
+      this.#hosting.journals.rolled()
+      this.#hosting.host.rolled(from)
     })
     this.#mesh.onFenced((old) => {
       if (this.#closed) return
-      this.#home.host.stop(new Fenced(old))
-      this.#home = this.#makeHome()
+      this.#hosting.host.stop(new Fenced(old))
+      this.#hosting = this.#makeHosting()
       this.#client.look()
     })
   }
 
-  #makeHome(): Home {
-    return makeHome({
+  #makeHosting(): Hosting {
+    return makeHosting({
       isOnDisk: (journal) => this.#indexes.isOnDisk(journal),
       heapUsed: this.#heapUsed,
       mesh: this.#mesh,

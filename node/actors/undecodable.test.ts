@@ -83,7 +83,7 @@ test('a host answers its callers, whatever other frames arrive', async () => {
         kind: fc.constant('call'),
         token: text,
         id,
-        floors: fc.record({ own: count, all: count }),
+        lowWaterMarks: fc.record({ own: count, all: count }),
         ...version,
       },
       ...{

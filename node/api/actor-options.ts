@@ -5,7 +5,7 @@
  *
  * - `'every-call'` (default): before each call is answered. All guarantees hold.
  * - `{ everyMs, everyCalls }`, one of them or both: calls are answered at once, and written together after this time or
- *   this many calls. If the host is lost, so are the calls that it had not written. If the keepers are slow or out of
+ *   this many calls. If the host is lost, so are the calls that it had not written. If the replicas are slow or out of
  *   reach, that can be twice as many, or all calls of twice this time. Beyond that, callers wait.
  * - `'manual'`: at `await this.checkpoint()`, and before the actor is passivated, moves or stops in good order. If the
  *   host is lost, so are all calls since then.
@@ -31,7 +31,7 @@ export interface RetryOptions {
 }
 
 /**
- * The options of an actor type. A change of `keepers`, `maxRestarts`, `labels`, `preferLabels` or `home`
+ * The options of an actor type. A change of `replicas`, `maxRestarts`, `labels`, `preferLabels` or `owner`
  * reaches existing actors once all hosts have it. Daemons, and actors with `resources`, `spread`, `apartFrom` or options
  * of their own, keep all of these as they were created. The other options follow the class on the actor's host.
  */
@@ -45,7 +45,7 @@ export interface ActorOptions {
   /** Retries of one call after its host was lost. The call takes effect once anyway. Default -1: until the time-out. */
   readonly maxRetries?: number
   /** How many peers keep copies of the actor, and which ones may. Default 3. */
-  readonly keepers?:
+  readonly replicas?:
     | number
     | {
         readonly count?: number
@@ -70,10 +70,10 @@ export interface ActorOptions {
   /** Types whose actors never share a peer with this one, in both directions. Can name the type itself. */
   readonly apartFrom?: readonly string[]
   /** `'head'`: lives on the peer that leads the mesh, and follows when that changes. Default: anywhere. */
-  readonly home?: 'head'
+  readonly owner?: 'head'
   /**
    * One actor on every peer that can run it. Its name is the peer's ID. It is created when the peer is admitted, always
-   * stays in memory, never moves, and waits while its peer is away. Not with `home`, `spread` and `preferLabels`.
+   * stays in memory, never moves, and waits while its peer is away. Not with `owner`, `spread` and `preferLabels`.
    * `node.daemons(Type)` returns all of them.
    */
   readonly daemon?: boolean

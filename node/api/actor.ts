@@ -118,7 +118,7 @@ export interface ActorContext<Present = unknown> {
   readonly restarts: number
   /** True if the state came from a log, false at the very first start. */
   readonly restored: boolean
-  /** Grows with every change of home. 0 in a read of an actor that does not exist. */
+  /** Grows with every change of owner. 0 in a read of an actor that does not exist. */
   readonly epoch: number
   /**
    * Aborted when the caller cancels the running call, or the call for which that one was made. If the method still
@@ -249,7 +249,7 @@ export interface WithSend<Methods> {
   /**
    * One-way calls. Inside a method of an actor they are durable: `ref.send.method(…)` resolves at once, and the call
    * becomes part of the running call's change. It leaves once that change is durable, and takes effect exactly once, in
-   * order per target, whatever fails in between. A method that throws has sent nothing. Rejects with AGENDA_FULL.
+   * order per target, whatever fails in between. A method that throws has sent nothing. Rejects with TASK_QUEUE_FULL.
    *
    * Elsewhere, a send is a call for whose answer nobody waits, and it does not outlive the process. The event
    * `send:failed` reports sends that failed.

@@ -32,7 +32,7 @@ export interface MethodRan extends ActorName, Measured {
   readonly errorText?: string
 }
 
-/** A majority of the keepers has acknowledged a block, which can have the changes of many calls. */
+/** A majority of the replicas has acknowledged a block, which can have the changes of many calls. */
 export interface BlockAppended extends Measured {
   readonly bytes: number
 }
@@ -51,7 +51,7 @@ export interface PeerRecovered {
   readonly lost: string
   /** Since this peer first missed the other one; undefined if it did not. */
   readonly durationMs: number | undefined
-  /** Actors by outcome. Those in `waiting` are recovered later, when their keepers return. */
+  /** Actors by outcome. Those in `waiting` are recovered later, when their replicas return. */
   readonly actors: Readonly<Record<'recovered' | 'uncertain' | 'lost' | 'waiting', number>>
 }
 

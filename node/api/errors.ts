@@ -112,18 +112,18 @@ export class TooManyKeysError extends MeshError {
 }
 
 /** Three hosts were lost while they ran this call. It is refused for half a minute, then longer each time; `restartActor` ends that. */
-export class SetAsideError extends MeshError {
-  override name = 'SetAsideError'
+export class QuarantinedError extends MeshError {
+  override name = 'QuarantinedError'
   constructor(message: string) {
-    super('SET_ASIDE', message, { executed: 'no' })
+    super('QUARANTINED', message, { executed: 'no' })
   }
 }
 
 /** Too many sends or alarms of the actor are waiting. */
-export class AgendaFullError extends MeshError {
-  override name = 'AgendaFullError'
+export class TaskQueueFullError extends MeshError {
+  override name = 'TaskQueueFullError'
   constructor(message: string) {
-    super('AGENDA_FULL', message, { executed: 'no' })
+    super('TASK_QUEUE_FULL', message, { executed: 'no' })
   }
 }
 

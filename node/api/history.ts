@@ -10,8 +10,9 @@ export interface HistoryOptions {
 
 /**
  * The cause of a record: a call, the error of a call with a key or a session, an alarm, a workflow, a hook,
- * the actor's agenda, `createActor`, `restartActor`, `deleteActor`, a rewind, or a restore from a backup. A snapshot or release contains the whole state, and is written for the log or
- * for the next host. For encrypted actors, the log does not say what was called.
+ * the actor's task queue, `createActor`, `restartActor`, `deleteActor`, a rewind, or a restore from a backup. A
+ * snapshot or release contains the whole state, and is written for the log or for the next host. For encrypted actors,
+ * the log does not say what was called.
  */
 export type HistoryKind =
   | 'call'
@@ -19,7 +20,7 @@ export type HistoryKind =
   | 'alarm'
   | 'workflow'
   | 'hook'
-  | 'agenda'
+  | 'taskQueue'
   | 'create'
   | 'restart'
   | 'delete'

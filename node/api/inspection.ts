@@ -17,7 +17,7 @@ export interface ActorState {
   /** The version of the class that wrote it. */
   readonly version: number
   /** Sentences: its alarms, the next one first, and its sends that are not delivered yet. Long lists are shortened. */
-  readonly agenda: readonly string[]
+  readonly taskQueue: readonly string[]
   /** Sentences: why there may be newer changes, or changes that do not count yet. Empty for a given record. */
   readonly notes: readonly string[]
 }
@@ -43,7 +43,7 @@ export interface CallsNow {
   readonly waiting: number
   /** How long the first of them has been waiting, in milliseconds. */
   readonly waitingMs: number
-  /** Calls that have run, and are answered once enough keepers have their changes. */
+  /** Calls that have run, and are answered once enough replicas have their changes. */
   readonly saving: number
   /** How long ago the first of them arrived, in milliseconds. */
   readonly savingMs: number

@@ -78,7 +78,7 @@ export interface RemoveOutcome {
 
 /** Options of `node.expel`. */
 export interface ExpelOptions {
-  /** Expels the peer even if some log then lacks a majority of its keepers. Default false. */
+  /** Expels the peer even if some log then lacks a majority of its replicas. Default false. */
   readonly force?: boolean
 }
 

@@ -9,7 +9,6 @@ import type { ActorPage, ActorQuery } from './actor-list.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from './actor-options.ts'
 import type { CallOptions } from './call-options.ts'
 import type { DeadLetter, DeadLetterQuery } from './dead-letters.ts'
-import type { PeerFigures } from './figures.ts'
 import type { ActorExplained, ActorState, StateOptions } from './inspection.ts'
 import type { KeyValueStore } from './kv.ts'
 import type { Logger } from './logger.ts'
@@ -23,6 +22,7 @@ import type {
   RoleOutcome,
   RotateOutcome,
 } from './membership.ts'
+import type { PeerMetrics } from './metrics.ts'
 import type { ActorName, GroupStatus, PeerRef, Risk } from './status.ts'
 
 /** Time-outs and limits of the protocol, explained in mesh/settings.ts. Omitted ones keep their defaults. */
@@ -103,7 +103,7 @@ export interface NodeOptions {
    */
   readonly maxAwake?: number
   /**
-   * Encrypts what actors store (states, arguments, results, agendas) before it leaves this process. `key`: 32 random
+   * Encrypts what actors store (states, arguments, results, task queues) before it leaves this process. `key`: 32 random
    * bytes, 64 hex digits or base64. Every peer that runs actors needs the same key (`WRONG_KEY`). A peer without it
    * keeps copies that it cannot read. A mesh needs the key from its first actor on. To change the key, restart
    * each peer with the new one as `key` and the old one in `previous` (up to 16), and drop the old one when
@@ -162,8 +162,11 @@ export interface NodeStatus {
   readonly countsComplete: boolean
   /** The resources that this peer offers, by name. */
   readonly resources: Readonly<Record<string, ResourceStatus>>
-  readonly registryKeepers: number
-  /** The registry has as many live keepers as possible. Otherwise, the loss of another peer may leave the mesh without a head. */
+  readonly registryReplicas: number
+  /**
+   * The registry has as many live replicas as possible. Otherwise, the loss of another peer may leave the mesh without
+   * a head.
+   */
   readonly registrySafe: boolean
   /** The mesh has accepted this start of the peer, which may now run actors and keep copies. */
   readonly admitted: boolean
@@ -319,8 +322,8 @@ export interface RegistryRescue {
   readonly term: number
   readonly records: number
   readonly holder: PeerRef
-  /** The previous keepers of the registry, and those that did not answer. */
-  readonly keepers: readonly PeerRef[]
+  /** The previous replicas of the registry, and those that did not answer. */
+  readonly replicas: readonly PeerRef[]
   readonly missing: readonly PeerRef[]
   /** The outcome for every actor; empty if nothing was done. */
   readonly reports: readonly Report[]
@@ -488,10 +491,10 @@ export interface MeshNode {
   reports(): readonly Report[]
   /**
    * The measurements of every peer: its methods, its busy actors, its load and its disk. Takes up to two seconds if
-   * a peer does not answer. A peer begins to count with the first question, unless it has a control socket, and stops a
+   * a peer does not answer. A peer begins to count with the first request, unless it has a control socket, and stops a
    * minute after the last one.
    */
-  figures(): Promise<readonly PeerFigures[]>
+  metrics(): Promise<readonly PeerMetrics[]>
   /**
    * Reads an actor's state from its log, on any peer and without running its code: also if this peer lacks the class, or
    * if the actor is busy, passive, stopped or does not start. `notes` says if it may lack something. Rejects with
@@ -548,7 +551,7 @@ export interface MeshNode {
    * Removes another peer for good, by its name or ID. All invites end, and for an admin the secret changes.
    * Its links are cut, its actors are
    * recovered, and its copies are replaced. Rejects like {@link invite}, with BAD_INPUT if there is no such peer, and with
-   * MESH_UNAVAILABLE if some log would lack a majority of its keepers.
+   * MESH_UNAVAILABLE if some log would lack a majority of its replicas.
    */
   expel(peer: string, options?: ExpelOptions): Promise<ExpelOutcome>
   /**

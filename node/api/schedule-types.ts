@@ -32,7 +32,7 @@ export interface CronOptions {
  * The alarms of one actor. `method` is a name, or the method itself (`this.schedule.after(1000, this.tick, 5)`), which
  * has its arguments checked. Each returns the ID. Times follow the host's clock, and late alarms run at once. The
  * method can run more than once, but changes the state once. A repeating alarm that is set again keeps its rhythm, and
- * is not added a second time. They throw BAD_INPUT, UNKNOWN_METHOD, AGENDA_FULL (1000
+ * is not added a second time. They throw BAD_INPUT, UNKNOWN_METHOD, TASK_QUEUE_FULL (1000
  * per actor) or TOO_LARGE (64 KiB of arguments).
  */
 export interface Schedule<A> {

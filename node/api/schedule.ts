@@ -64,8 +64,8 @@ export function workflowsOf(owner: Owner): Workflows {
   const call = () => callFor(owner, 'this.workflows')
   return {
     start(id, method, ...args) {
-      const agenda = call().changing('start a workflow')
-      return agenda.workflows.start(id, methodName(owner, method, agenda), args)
+      const taskQueue = call().changing('start a workflow')
+      return taskQueue.workflows.start(id, methodName(owner, method, taskQueue), args)
     },
     cancel: (id) => call().changing('cancel a workflow').workflows.cancel(id),
     list: () => call().workflows(),

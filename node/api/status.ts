@@ -27,12 +27,12 @@ export interface ActorStatus {
   /** Why it is waiting. */
   readonly cause?: string
   /**
-   * Peers with a complete copy; fewer for a moment after a change of host or keepers. If its shard has archives, which
-   * have keepers of their own: those of the part with the fewest live copies.
+   * Peers with a complete copy; fewer for a moment after a change of host or replicas. If its shard has cold segments,
+   * which have replicas of their own: those of the part with the fewest live copies.
    */
-  readonly keepers: readonly PeerRef[]
-  /** How many copies there should be: its option `keepers`. */
-  readonly keepersWanted: number
+  readonly replicas: readonly PeerRef[]
+  /** How many copies there should be: its option `replicas`. */
+  readonly replicasWanted: number
   /** For a daemon: the ID of the peer to which it belongs. */
   readonly daemonOf?: string
   /** Only on its host, while it is in memory: the number of its last durable record… */
@@ -41,7 +41,7 @@ export interface ActorStatus {
   readonly unsaved?: number
 }
 
-/** Actors that share their host and their keepers: those of a hashed shard, or one actor by itself. */
+/** Actors that share their host and their replicas: those of a hashed shard, or one actor by itself. */
 export interface GroupStatus extends Omit<ActorStatus, 'name' | 'durable' | 'unsaved'> {
   /** For a shard: its number, and how many shards a type can have. */
   readonly shard?: { readonly index: number; readonly of: number }
@@ -57,6 +57,6 @@ export interface Risk {
   readonly peers: readonly PeerRef[]
   /** A sentence for people: what is at risk, why, and what to do. */
   readonly text: string
-  /** The mesh was set up like that: with a single peer, or with fewer than three `keepers`. Then it is no warning. */
+  /** The mesh was set up like that: with a single peer, or with fewer than three `replicas`. Then it is no warning. */
   readonly intended: boolean
 }

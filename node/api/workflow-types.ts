@@ -8,7 +8,7 @@ export interface Workflows {
    * Runs `method(flow, ...args)` beside the actor's calls, until it has ended, whatever fails meanwhile. Returns false and
    * does nothing if a workflow with that ID is open. It queues behind one that is cancelled, and replaces one that has
    * failed. A workflow that is not cancelled can replace itself in a turn.
-   * Throws BAD_INPUT, UNKNOWN_METHOD, AGENDA_FULL (100 per actor) or TOO_LARGE (64 KiB of arguments).
+   * Throws BAD_INPUT, UNKNOWN_METHOD, TASK_QUEUE_FULL (100 per actor) or TOO_LARGE (64 KiB of arguments).
    */
   start<Args extends readonly unknown[]>(
     id: string,

@@ -1,7 +1,7 @@
-// Lets everybody who wants to catch up with the head share the questions to it. One is on its way at a time.
+// Lets everybody who wants to catch up with the head share the requests to it. One is on its way at a time.
 //
-//  U1 A caller only takes the answer to a question that was asked after its call. An earlier one may be older than
-//     something that the caller has heard of.
+// - [catch-up-is-fresh] A caller only takes the answer to a request that was sent after its call. An earlier one may
+//   be older than something that the caller has heard of.
 
 import { MeshUnavailableError } from '../api/errors.ts'
 import type { Clock } from '../ports.ts'
@@ -15,7 +15,7 @@ export class CatchUps {
   readonly #waiting = new Set<Waiting>()
   #isAsking = false
 
-  /** `ask` has no time limit, and rejects only if no later question can succeed. */
+  /** `ask` has no time limit, and rejects only if no later request can succeed. */
   constructor(clock: Clock, ask: () => Promise<unknown>) {
     this.#clock = clock
     this.#ask = ask
@@ -44,7 +44,7 @@ export class CatchUps {
   async #askForAll(): Promise<void> {
     this.#isAsking = true
     while (this.#waiting.size > 0) {
-      const before = [...this.#waiting] // U1
+      const before = [...this.#waiting] // [catch-up-is-fresh]
       const error = await this.#ask().then(
         () => undefined,
         (error: unknown) => error,

@@ -4,10 +4,11 @@
 // The age of an operation says little, because it may stand for many syncs of a slow disk. So while one waits, the
 // watch gives the disk a task of a known size: one small write with one sync.
 //
-// W1 The disk hangs if that one sync takes `timeoutMs`.
-// W2 It also hangs if an operation still waits after many such syncs, because only reads or one file may be affected.
-// W3 Time counts only while this process runs freely. A frozen process, a suspended machine or a blocked event loop
-//    could not have heard the answer.
+// - [slow-sync-means-hung] The disk hangs if that one sync takes `timeoutMs`.
+// - [stuck-operation-means-hung] It also hangs if an operation still waits after many such syncs, because only reads or
+//   one file may be affected.
+// - [stall-is-no-disk-fault] Time counts only while this process runs freely. A frozen process, a suspended machine or
+//   a blocked event loop could not have heard the answer.
 
 import { StoreHungError } from '../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
@@ -33,7 +34,7 @@ interface Waiting {
 const LOOK_MS = 500
 /** Operations of a usual disk end long before this many looks, so it is never probed. */
 const PROBE_AFTER_LOOKS = 4
-/** W2, as a multiple of `timeoutMs` on a disk whose syncs are fast. */
+/** [stuck-operation-means-hung], as a multiple of `timeoutMs` on a disk whose syncs are fast. */
 const STUCK_FACTOR = 3
 
 export class DiskWatch {
@@ -57,7 +58,10 @@ export class DiskWatch {
     return this.#hung.promise
   }
 
-  /** Settles like the work, or rejects with {@link StoreHungError}. `mayBeLong`: W2 does not apply. */
+  /**
+   * Settles like the work, or rejects with {@link StoreHungError}. `mayBeLong`: [stuck-operation-means-hung] does not
+   * apply.
+   */
   wait<Result>(work: Promise<Result>, mayBeLong = false): Promise<Result> {
     return new Promise((resolve, reject) => {
       const waiting = { reject, looks: this.#looks, answers: this.#answers, mayBeLong }
@@ -103,7 +107,7 @@ export class DiskWatch {
     const { clock } = this.#init
     const latest = clock.now() + 2 * LOOK_MS
     return clock.setTimer(LOOK_MS, () => {
-      if (clock.now() <= latest) this.#look() // W3
+      if (clock.now() <= latest) this.#look() // [stall-is-no-disk-fault]
       this.#timer = this.#waiting.size > 0 ? this.#lookSoon() : undefined
     })
   }
@@ -112,7 +116,7 @@ export class DiskWatch {
     const { timeoutMs, probe } = this.#init
     this.#looks++
     if (this.#probedAt !== undefined) {
-      if ((this.#looks - this.#probedAt) * LOOK_MS >= timeoutMs) this.#fail('a sync', timeoutMs) // W1
+      if ((this.#looks - this.#probedAt) * LOOK_MS >= timeoutMs) this.#fail('a sync', timeoutMs) // [slow-sync-means-hung]
       return
     }
     const [oldest] = this.#waiting
@@ -120,7 +124,7 @@ export class DiskWatch {
     const stuckMs = STUCK_FACTOR * timeoutMs
     const brief = this.#waiting.values().find(({ mayBeLong }) => !mayBeLong)
     if (brief !== undefined && (this.#answers - brief.answers) * LOOK_MS >= stuckMs)
-      return this.#fail('an operation', stuckMs) // W2
+      return this.#fail('an operation', stuckMs) // [stuck-operation-means-hung]
     this.#probedAt = this.#looks
     const answered = (): void => {
       this.#probedAt = undefined

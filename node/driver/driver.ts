@@ -3,7 +3,7 @@
 
 import { isError } from '../../checkpoint/realms.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
-import type { Abilities } from '../../mesh/abilities.ts'
+import type { Capabilities } from '../../mesh/capabilities.ts'
 import { type CoreInit, MeshCore } from '../../mesh/core.ts'
 import { type Door, doorWithoutKeys } from '../../mesh/door.ts'
 import type { Effect, MeshEvent } from '../../mesh/effect.ts'
@@ -13,7 +13,7 @@ import type { RescueResult } from '../../mesh/head/rescue-result.ts'
 import { type ActorKey, type BootId, bootId, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import type { Input } from '../../mesh/input.ts'
 import { InvariantError } from '../../mesh/invariant.ts'
-import type { DamagedCopy, JournalClass, LogFacts, Pointer } from '../../mesh/log-types.ts'
+import type { DamagedCopy, JournalClass, LogHardState, Pointer } from '../../mesh/log-types.ts'
 import { Reach } from '../../mesh/membership/reach.ts'
 import type { Fact, Member, PeerDescription } from '../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
@@ -34,7 +34,7 @@ import {
   type Way,
 } from './mesh-handle.ts'
 import { PendingAnswers } from './pending-answers.ts'
-import { Questions } from './questions.ts'
+import { Requests } from './requests.ts'
 import { isHost } from './rights.ts'
 import { Scrubber } from './scrubber.ts'
 import { runInStore } from './store-effects.ts'
@@ -85,7 +85,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     () => this.#network,
     () => this.#core?.relays,
   )
-  readonly #questions: Questions
+  readonly #requests: Requests
   readonly #catchUps: CatchUps
   readonly #registryListeners: ((state: RegistryState) => void)[] = []
   readonly #wayListeners: ((peer: PeerId, way: Way) => void)[] = []
@@ -104,19 +104,19 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.self = options.self
     this.#door = options.door ?? doorWithoutKeys(() => this.registry)
     this.#boot = bootId(options.self, options.random.id())
-    this.#questions = new Questions(this, options.clock)
+    this.#requests = new Requests(this, options.clock)
     this.#catchUps = new CatchUps(options.clock, () =>
       this.command({ kind: 'noop', unlogged: true }, NO_LIMIT_MS),
     )
   }
 
   /** Begins to take part. Messages that the network delivered earlier were kept. */
-  async start(network: Network, description: PeerDescription, abilities: Abilities): Promise<void> {
+  async start(network: Network, description: PeerDescription, capabilities: Capabilities): Promise<void> {
     const { store, clock, random, settings, found, expect, moved, self } = this.#options
     this.#network = network
-    const { facts } = store
+    const { hardState } = store
     const lengths = new Map<LogKey, number>()
-    for (const log of Object.values(facts.logs))
+    for (const log of Object.values(hardState.logs))
       if (!log.retired) lengths.set(log.key, await store.length(log.key))
     if (this.#stopped) return
     this.#core = new MeshCore({
@@ -124,8 +124,8 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       boot: this.#boot,
       startedAt: clock.wall(),
       description,
-      abilities,
-      facts,
+      capabilities,
+      hardState,
       lengths,
       found,
       expect,
@@ -150,7 +150,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#left?.(false)
     this.#stopAnnounced.resolve()
     this.#scrubber?.stop()
-    this.#questions.stop()
+    this.#requests.stop()
     this.#failAll(new MeshUnavailableError('this node was closed'))
   }
 
@@ -178,7 +178,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   describe(description: Partial<PeerDescription>): void {
     this.#input({ type: 'describe', description })
   }
-  get logsOnDisk(): readonly LogFacts[] {
+  get logsOnDisk(): readonly LogHardState[] {
     return this.#core?.logsOnDisk ?? []
   }
   keepJournals(by: string, ms: number): void {
@@ -219,7 +219,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   get headHeardAt(): number {
     return this.#core?.headHeardAt ?? Number.NEGATIVE_INFINITY
   }
-  /** The registry has as many live keepers as possible; see MeshCore. */
+  /** The registry has as many live replicas as possible; see MeshCore. */
   get registrySafe(): boolean {
     return this.#core?.registrySafe === true
   }
@@ -230,7 +230,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     return this.#core?.isHead === true
   }
   get pointer(): Pointer | undefined {
-    return this.#core?.pointer ?? this.#options.store.facts.pointer
+    return this.#core?.pointer ?? this.#options.store.hardState.pointer
   }
   get messages(): { readonly sent: number; readonly received: number } {
     return { sent: this.#sent + this.#frames.sent, received: this.#received }
@@ -248,17 +248,17 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     return this.#core?.headPeer
   }
   /** Connected peers that are refused, each with the reason. */
-  apart(): ReadonlyMap<PeerId, string> {
-    return this.#core?.apart ?? new Map()
+  diverged(): ReadonlyMap<PeerId, string> {
+    return this.#core?.diverged ?? new Map()
   }
-  whyNoHome(actor: ActorKey): string {
-    return this.#core?.homes.whyNoHome(actor) ?? ''
+  whyNoOwner(actor: ActorKey): string {
+    return this.#core?.owners.whyNoOwner(actor) ?? ''
   }
-  homeWith(actor: ActorKey, method: string): PeerId | undefined {
-    return this.#core?.homes.homeWith(actor, method)
+  ownerWith(actor: ActorKey, method: string): PeerId | undefined {
+    return this.#core?.owners.ownerWith(actor, method)
   }
-  olderHome(actor: ActorKey): number | undefined {
-    return this.#core?.homes.olderHome(actor)
+  olderOwner(actor: ActorKey): number | undefined {
+    return this.#core?.owners.olderOwner(actor)
   }
   soundCopies(): MeshCore['soundCopies'] {
     return this.#core?.soundCopies ?? []
@@ -321,8 +321,8 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     return promise
   }
 
-  readonly answer: MeshHandle['answer'] = (...args) => this.#questions.answer(...args)
-  readonly ask: MeshHandle['ask'] = (...args) => this.#questions.ask(...args)
+  readonly answer: MeshHandle['answer'] = (...args) => this.#requests.answer(...args)
+  readonly ask: MeshHandle['ask'] = (...args) => this.#requests.ask(...args)
 
   sendService(to: PeerId, frame: ServiceFrame, isLate = false): boolean {
     return !this.#stopped && this.#frames.send(to, frame, isLate)
@@ -373,7 +373,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   service(from: PeerId, boot: BootId, frame: ServiceFrame): void {
     this.#received++
     if (this.#stopped || this.roleOf(from) === undefined || this.#core?.ignores(from)) return
-    // A relay can make up what it passes on (senders Q5).
+    // A relay can make up what it passes on [relay-must-be-host].
     if (frame.from === undefined || (isHost(this, from) && this.roleOf(peerOfBoot(frame.from)) !== undefined))
       this.#frames.received(from, boot, frame)
   }
@@ -452,8 +452,8 @@ export class MeshDriver implements MeshHandle, NetworkListener {
         return this.#network?.publish(effect.facts)
       case 'relink':
         return this.#network?.relink(effect.peer, effect.boot)
-      case 'detour':
-        return this.#reportWay(effect.peer, 'detour')
+      case 'forwarding':
+        return this.#reportWay(effect.peer, 'forwarding')
       case 'probe':
         void this.#network
           ?.probe(effect.addresses, peerOfBoot(effect.boot))

@@ -1,10 +1,10 @@
 // The parts of the protocol that the actor runtime uses: the committed registry, commands, journals, the frames of
-// calls, and questions to other peers. The driver (driver.ts) implements them.
+// calls, and requests to other peers. The driver (driver.ts) implements them.
 
 import type { Reader } from '../../checkpoint/shapes.ts'
 import type { ActorKey, BootId, LogKey, PeerId } from '../../mesh/ids.ts'
 import type { Stoppable } from '../../mesh/invariant.ts'
-import type { JournalClass, LogFacts, Pointer } from '../../mesh/log-types.ts'
+import type { JournalClass, LogHardState, Pointer } from '../../mesh/log-types.ts'
 import type { Member } from '../../mesh/membership/types.ts'
 import type { Role } from '../../mesh/registry/roles.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
@@ -12,7 +12,7 @@ import type { MeshSettings } from '../../mesh/settings.ts'
 import type { ServiceFrame } from '../ports.ts'
 
 /** How another peer can be reached now: over a link, not at all, or through other peers, where frames may get lost. */
-export type Way = 'link' | 'none' | 'detour'
+export type Way = 'link' | 'none' | 'forwarding'
 
 export type ServiceListener = (from: PeerId, boot: BootId, body: unknown) => void
 
@@ -24,8 +24,8 @@ export interface Packing {
   readonly unsent: (body: Uint8Array) => void
 }
 
-/** One kind of question between peers, with the readers that check what arrives. Both directions carry plain data. */
-export interface Question<Body, Answer> {
+/** One kind of request between peers, with the readers that check what arrives. Both directions carry plain data. */
+export interface RequestType<Body, Answer> {
   readonly kind: string
   readonly body: Reader<Body>
   readonly answer: Reader<Answer>
@@ -33,12 +33,12 @@ export interface Question<Body, Answer> {
   readonly role: Role
 }
 
-export const question = <Body, Answer>(
+export const requestType = <Body, Answer>(
   kind: string,
   body: Reader<Body>,
   answer: Reader<Answer>,
   role: Role = 'host',
-): Question<Body, Answer> => ({ kind, body, answer, role })
+): RequestType<Body, Answer> => ({ kind, body, answer, role })
 
 /** One open journal of this boot. */
 export interface OpenJournal {
@@ -46,13 +46,13 @@ export interface OpenJournal {
   readonly class: JournalClass
   /**
    * Appends one block. Several can be on their way, and take effect in the order of the calls. Resolves with the
-   * block's index when a majority of the keepers has it on disk. Rejects with {@link Fenced} if this boot lost
+   * block's index when a majority of the replicas has it on disk. Rejects with {@link Fenced} if this boot lost
    * its journals; then nobody knows whether the block survives. Never settles if the journal was rolled and closed
    * without the block: its records must then be written again into the next journal.
    * `recordBytes` is about the size of a record of which the block has a part. The journal makes room for all of it.
    */
   append(block: Uint8Array, recordBytes?: number): Promise<number>
-  /** Starts a confirmation round. Resolves when a majority of the keepers has said that the log is not sealed. */
+  /** Starts a confirmation round. Resolves when a majority of the replicas has said that the log is not sealed. */
   confirm(): Promise<void>
   /** True once the journal was rolled: then append to `journal(class)` again instead. */
   readonly rolled: boolean
@@ -67,25 +67,25 @@ export interface MeshHandle extends Stoppable {
    * each change.
    */
   readonly registry: RegistryState | undefined
-  /** The newest log of the registry that this peer knows, with its keepers. */
+  /** The newest log of the registry that this peer knows, with its replicas. */
   readonly pointer: Pointer | undefined
   /** The logs whose blocks this store has not deleted. */
-  readonly logsOnDisk: readonly LogFacts[]
+  readonly logsOnDisk: readonly LogHardState[]
   /** True once this boot is admitted in the registry. */
   readonly admitted: boolean
   readonly settings: MeshSettings
-  /** The mesh's time in wall-clock milliseconds. It follows a jump only after a while (clocks W4). */
+  /** The mesh's time in wall-clock milliseconds. It follows a jump only after a while [follow-settled-time]. */
   settledWall(): number
   members(): readonly Member[]
   /** As far as this peer knows; undefined for a peer that does not belong. */
   roleOf(peer: PeerId): Role | undefined
   head(): PeerId | undefined
-  /** Why the actor has no home, in words; empty if it has one, or is about to get one. */
-  whyNoHome(actor: ActorKey): string
+  /** Why the actor has no owner, in words; empty if it has one, or is about to get one. */
+  whyNoOwner(actor: ActorKey): string
   /** Another peer that can run the actor and has the method; undefined if there is none. */
-  homeWith(actor: ActorKey, method: string): PeerId | undefined
-  /** If no other home can read the actor's state: the newest version of its class among them. Otherwise undefined. */
-  olderHome(actor: ActorKey): number | undefined
+  ownerWith(actor: ActorKey, method: string): PeerId | undefined
+  /** If no other owner can read the actor's state: the newest version of its class among them. Otherwise undefined. */
+  olderOwner(actor: ActorKey): number | undefined
   /**
    * Has the head commit a command, and retries under one ID through any number of heads. Rejects with MESH_UNAVAILABLE
    * after `timeoutMs`; the command may still take effect then.
@@ -99,9 +99,9 @@ export interface MeshHandle extends Stoppable {
   /** While somebody copies journals, this peer retires none for this time, if it is the head. 0: the copy is finished. */
   keepJournals(by: string, ms: number): void
 
-  /** Answers that question from now on. If `handler` throws, the asker gets the message. */
+  /** Answers that request from now on. If `handler` throws, the asker gets the message. */
   answer<Body, Answer>(
-    question: Question<Body, Answer>,
+    request: RequestType<Body, Answer>,
     handler: (body: Body) => Answer | Promise<Answer>,
   ): void
   /**
@@ -110,7 +110,7 @@ export interface MeshHandle extends Stoppable {
    */
   ask<Body, Answer>(
     peer: PeerId,
-    question: Question<Body, Answer>,
+    request: RequestType<Body, Answer>,
     body: Body,
     timeoutMs: number,
   ): Promise<Answer>
@@ -125,7 +125,7 @@ export interface MeshHandle extends Stoppable {
   onRegistry(listener: (state: RegistryState) => void): void
   /** Asked before an actor of this host is moved only because it fits better elsewhere. By default, every actor may move. */
   onSuggestedMove(mayMove: (actor: ActorKey) => boolean): void
-  /** Unanswered frames to that peer may be lost. `detour` is reported again and again. */
+  /** Unanswered frames to that peer may be lost. `forwarding` is reported again and again. */
   onWay(listener: (peer: PeerId, way: Way) => void): void
   /** This boot was fenced: drop every actor at once, and acknowledge nothing more. `boot` is the new one. */
   onFenced(listener: (old: BootId, boot: BootId) => void): void

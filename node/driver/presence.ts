@@ -1,6 +1,6 @@
 // Who is there and who is missing, as this peer sees it.
 
-import type { Keeper } from '../../mesh/log-types.ts'
+import type { Replica } from '../../mesh/log-types.ts'
 import { isLive, isLost } from '../../mesh/membership/facts.ts'
 import type { Member } from '../../mesh/membership/types.ts'
 import { majority } from '../../mesh/quorum.ts'
@@ -9,13 +9,13 @@ import type { MeshHandle } from './mesh-handle.ts'
 export const live = (mesh: MeshHandle): readonly Member[] =>
   mesh.members().filter(({ liveness }) => isLive(liveness))
 
-/** The missing keepers of the registry, if the others are no majority; else none. A busy one is not missing. */
-export function missingRegistryKeepers(mesh: MeshHandle): readonly Keeper[] {
+/** The missing replicas of the registry, if the others are no majority; else none. A busy one is not missing. */
+export function missingRegistryReplicas(mesh: MeshHandle): readonly Replica[] {
   const { pointer } = mesh
   if (!pointer) return []
   const here = new Set(
     mesh.members().flatMap(({ liveness, description }) => (isLost(liveness) ? [] : description.store)),
   )
-  const missing = pointer.keepers.filter(({ store }) => !here.has(store))
-  return pointer.keepers.length - missing.length < majority(pointer.keepers.length) ? missing : []
+  const missing = pointer.replicas.filter(({ store }) => !here.has(store))
+  return pointer.replicas.length - missing.length < majority(pointer.replicas.length) ? missing : []
 }

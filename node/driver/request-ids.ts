@@ -1,5 +1,5 @@
 // IDs that requests carry and answers repeat. A restarted peer can still get answers to requests of its former process,
-// so an ID contains a part of the present boot's nonce (guarantees R6).
+// so an ID contains a part of the present boot's nonce [fence-late-messages].
 
 import type { BootId } from '../../mesh/ids.ts'
 

@@ -309,7 +309,7 @@ function put(dir: string, file: string, text: string): void {
 function garbageStore(dir: string): void {
   const db = join(dir, 'store', 'logs', 'db')
   mkdirSync(db, { recursive: true })
-  for (const file of ['facts', 'logs/CORESTORE']) writeFileSync(join(dir, 'store', file), 'garbage')
+  for (const file of ['hard-state', 'logs/CORESTORE']) writeFileSync(join(dir, 'store', file), 'garbage')
   for (const file of ['CURRENT', 'MANIFEST-000001']) writeFileSync(join(db, file), 'garbage')
 }
 
@@ -446,13 +446,13 @@ test('an actor that fits nowhere waits and says for what, and status shows offer
   await node.actor(Trainer, 'a').increment()
   const why = 'needs gpu=1: atlas has 0 of 1 left'
   const error = await node.actor(Trainer, 'b').with({ timeoutMs: 1000 }).increment().catch(String)
-  expect(error).toContain(`Trainer/b is unavailable: it has no home: ${why}`)
+  expect(error).toContain(`Trainer/b is unavailable: it has no owner: ${why}`)
   expect(node.actor(Trainer, 'b').status()).toMatchObject({
     status: 'waiting',
     cause: why,
   })
   const resources = { gpu: { offered: 1, used: 1 }, slots: { offered: 10, used: 0 } }
-  expect(node.status()).toMatchObject({ resources, warnings: [`Trainer/b waits for a home: ${why}`] })
+  expect(node.status()).toMatchObject({ resources, warnings: [`Trainer/b waits for an owner: ${why}`] })
   expect(node.members()).toMatchObject([{ resources }])
   await node.deleteActor('Trainer', 'a', { keepName: true })
   expect(await node.actor(Trainer, 'b').increment()).toBe(1)

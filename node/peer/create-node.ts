@@ -19,16 +19,16 @@ import { checkKeyOf, ciphersOf, describeKeys, rememberKeys } from '../encryption
 import { registryCodec } from '../net/transport/codec.ts'
 import { peerIdOf, startNetwork } from '../net/transport/index.ts'
 import { auditsOf } from '../net/trust/audit.ts'
+import { Authorizer } from '../net/trust/authorizer.ts'
 import { Credentials } from '../net/trust/credentials.ts'
-import { Doorkeeper } from '../net/trust/doorkeeper.ts'
 import { offerMetrics } from '../ops/metrics/offer.ts'
 import { countHeadChanges, peerState } from '../ops/metrics/peer-state.ts'
 import { ActorView } from '../ops/observe/actor-view.ts'
 import { diskUse, freeBytes, inTime, keptLogs } from '../ops/observe/disk-use.ts'
-import { Figures } from '../ops/observe/figures.ts'
-import { meshTroubles } from '../ops/observe/mesh-troubles.ts'
+import { meshWarnings } from '../ops/observe/mesh-warnings.ts'
+import { Metrics } from '../ops/observe/metrics.ts'
 import { actorStatusOf, missingLinksOf, peerRef } from '../ops/observe/node-status.ts'
-import { relayTroubles } from '../ops/observe/relayed-links.ts'
+import { relayWarnings } from '../ops/observe/relayed-links.ts'
 import { risksOf } from '../ops/observe/risks.ts'
 import { Warnings } from '../ops/observe/warnings.ts'
 import { realClock, realHeapUsed, realPause, realRandom } from '../real-world.ts'
@@ -71,7 +71,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     const { store } = directory
     await watch.wait(checkKeyOf(directory.keyId, ciphers, warnFile))
     // Peers that have left or were expelled stay on disk, without addresses.
-    const neighbours = Object.entries(store.facts.peers).flatMap(([peer, at]) =>
+    const neighbours = Object.entries(store.hardState.peers).flatMap(([peer, at]) =>
       at.length > 0 ? [peerId(peer)] : [],
     )
     const credentials = await watch.wait(Credentials.open(directory, neighbours, warnFile))
@@ -102,19 +102,19 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     const failed = Promise.withResolvers<never>()
     failed.promise.catch(() => {}) // after the start nobody waits for it
     for (const text of store.mended ?? []) logger.warn({ code: 'DISK_MENDED' }, text)
-    if (store.facts.copied === 'torn')
+    if (store.hardState.copied === 'torn')
       warn(
         'COPIED',
         `${directory.path} was copied from a peer that was running or had crashed, so the last changes may be missing. A peer without others continues from it. In a mesh, the others treat it as a new disk and fill it again; if all peers were copied like this, start them with moved: true (--moved)`,
       )
-    const doorkeeper = new Doorkeeper(credentials, identity)
+    const authorizer = new Authorizer(credentials, identity)
     const driver: MeshDriver = new MeshDriver({
       codec: registryCodec,
       self,
       store,
       clock: realClock,
       random: realRandom,
-      door: doorkeeper,
+      door: authorizer,
       settings,
       found: joining.kind === 'found',
       expect: joining.kind === 'vote' ? options.expect : undefined,
@@ -139,7 +139,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       driver.fail(error)
       if (!fatal) logger.error(error.message) // The peer was closing already.
     })
-    const finishFiles = () => watch.wait(Promise.all([doorkeeper.stop(), peerFile.idle()]))
+    const finishFiles = () => watch.wait(Promise.all([authorizer.stop(), peerFile.idle()]))
     undo.push(finishFiles, () => driver.stop())
     const wanted = options.listen?.length ? options.listen : DEFAULT_LISTEN
     const network = await listenAgain(directory, wanted, (listen) =>
@@ -152,11 +152,12 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
           allow: options.allow,
           deny: options.deny,
           transports: options.transports,
-          // If a caller or keeper says that the other end is alive, nobody believes it (senders Q4). Only a try shows it.
+          // If a caller or replica says that the other end is alive, nobody believes it [only-hosts-accuse]. Only a try
+          // shows it.
           mayRelay: (relay, to) =>
             driver.reach().mayRelay(relay, self, to) ||
             (!isHost(driver, relay) && !live(driver).some(({ peer }) => peer === to)),
-          trust: doorkeeper,
+          trust: authorizer,
           meshId: () => driver.pointer?.meshId ?? joining.meshId,
           usedFeatures: () => directory.usedFeatures,
           mdns: options.mdns === true,
@@ -167,7 +168,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       ),
     )
     undo.push(() => network.stop())
-    doorkeeper.start(driver, network)
+    authorizer.start(driver, network)
     const table = new RocksTable(resolve(dataDir, 'index'))
     undo.push(() => table.close())
     const runtime: Runtime = new Runtime({
@@ -180,7 +181,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       pause: realPause,
       types: options.actors ?? {},
       ciphers,
-      // After a fatal error, the troubles of the actors are only its echo, and would hide it.
+      // After a fatal error, the warnings about actors are only its echo, and would hide it.
       logger: {
         info: logger.info.bind(logger),
         warn: (detail: object, text: string) => fatal ?? logger.warn(detail, text),
@@ -209,7 +210,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     )
     const description = {
       name,
-      store: store.facts.storeId,
+      store: store.hardState.storeId,
       addresses: network.addresses(),
       labels: options.labels ?? {},
       types: runtime.types,
@@ -222,8 +223,8 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     const warnings = new Warnings({
       runtime,
       ofMesh: () => [
-        ...relayTroubles(driver.members(), missingLinksOf({ driver, network })),
-        ...meshTroubles(driver, performance.now() - startedAt),
+        ...relayWarnings(driver.members(), missingLinksOf({ driver, network })),
+        ...meshWarnings(driver, performance.now() - startedAt),
       ],
       head: () => driver.head() && peerRef(driver, driver.head()!).name,
       freeBytes: () => freeBytes(directory.path),
@@ -232,16 +233,16 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     })
     const disk = inTime(realClock, () => diskUse(directory.path, store, keptLogs(driver)))
     const actorView = new ActorView({ clock: realClock, driver, runtime })
-    const figures = new Figures({
+    const metrics = new Metrics({
       mesh: driver,
       runtime,
       refOf: (peer) => peerRef(driver, peer),
       warnings,
       disk,
     })
-    undo.push(() => figures.stop())
+    undo.push(() => metrics.stop())
     node = new Node({
-      figures,
+      metrics,
       actorView,
       warnings,
       directory,
@@ -251,7 +252,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       runtime,
       events,
       description,
-      doorkeeper,
+      authorizer,
       identity,
       startedAt,
       closeDisk: async () => {
@@ -275,17 +276,17 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       await watch.wait(peerFile.save(undefined))
       await watch.wait(credentials.save())
     }
-    await driver.start(network, description, runtime.abilities)
+    await driver.start(network, description, runtime.capabilities)
     const over = new AbortController()
     undo.push(() => over.abort())
     const { joinTimeoutMs: timeoutMs } = options
     const joined = join(joining, { driver, network, credentials, logger, timeoutMs, signal: over.signal })
     await Promise.race([joined, failed.promise])
     await watch.wait(credentials.save())
-    // Before the app can call an actor, the directory must know that it is a member's (own-store O1).
+    // Before the app can call an actor, the directory must know that it is a member's [lost-store-never-founds].
     if (driver.admitted) await watch.wait(peerFile.save(meshOf(driver.registry!, self)))
     else if (!directory.record?.mesh && driver.pointer) {
-      const addresses = Object.values(store.facts.peers).flat()
+      const addresses = Object.values(store.hardState.peers).flat()
       await watch.wait(peerFile.save({ id: driver.pointer.meshId, addresses }))
     }
     started = true

@@ -11,12 +11,15 @@ import { BadInputError, MeshUnavailableError, NotNeededError } from '../api/erro
 import type { ActorsRescue, RegistryRescue } from '../api/node.ts'
 import type { MeshDriver } from '../driver/driver.ts'
 import { Fenced } from '../driver/mesh-handle.ts'
-import { missingRegistryKeepers } from '../driver/presence.ts'
+import { missingRegistryReplicas } from '../driver/presence.ts'
 import { checkHost } from '../driver/rights.ts'
 import { peerRef } from '../ops/observe/node-status.ts'
 import { until } from '../real-world.ts'
 
-/** Without a majority, a recovery first gives every keeper time to answer. After this long, the result is left to `reports`. */
+/**
+ * Without a majority, a recovery first gives every replica time to answer. After this long, the result is left to
+ * `reports`.
+ */
 const RECOVERED_WITHIN_MS = 30_000
 
 export async function rescueMesh(driver: MeshDriver, acceptLoss: boolean): Promise<RegistryRescue> {
@@ -39,7 +42,7 @@ export async function rescueMesh(driver: MeshDriver, acceptLoss: boolean): Promi
     term: withinGeneration(account.term),
     records: account.records,
     holder: ref(account.holder),
-    keepers: account.keepers.map(ref),
+    replicas: account.replicas.map(ref),
     missing: account.missing.map(ref),
   }
   if (!done) return { ...outcome, reports: [] }
@@ -75,7 +78,7 @@ export async function recoverBoot(
   if (!acceptLoss) {
     const refusal = driver.lossRefusal(boot) ?? null
     if (refusal !== null) throw refused(refusal)
-    if (missingRegistryKeepers(driver).length > 0)
+    if (missingRegistryReplicas(driver).length > 0)
       throw new MeshUnavailableError(
         `nothing of ${name} can be recovered while the registry has no majority. "mesh status" says which peers to start. If their disks are gone for good, begin with "mesh rescue"`,
         { executed: 'no' },
@@ -92,7 +95,7 @@ export async function recoverBoot(
   return { ...outcome, done: true, reports }
 }
 
-/** The command is not repeated under another boot, because by then there may be more to lose (apply A5). */
+/** The command is not repeated under another boot, because by then there may be more to lose [command-applies-once]. */
 const maybeAccepted = (name: string): MeshUnavailableError =>
   new MeshUnavailableError(
     `this peer was cut off before it got an answer, so the loss of ${name} may have been accepted or not. If "mesh reports" does not have it, run the command again`,
@@ -126,8 +129,8 @@ function findBoot(state: RegistryState, target: string, nameOf: (peer: string) =
 function shardsOf({ shards, journals }: RegistryState, boot: BootId): readonly string[] {
   return [...shards.values()]
     .filter(
-      ({ home, sources }) =>
-        home === boot || sources.some(({ journal }) => journals.get(journal)?.boot === boot),
+      ({ owner, segments }) =>
+        owner === boot || segments.some(({ journal }) => journals.get(journal)?.boot === boot),
     )
     .filter((shard) => shard.vacancy === undefined)
     .map(({ key }) => key)

@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs'
 import { isError } from '../../checkpoint/realms.ts'
 import type { BootId, PeerId } from '../../mesh/ids.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
-import { mayKeep } from '../../mesh/placement/keepers.ts'
+import { mayKeep } from '../../mesh/placement/replicas.ts'
 import { tolerance } from '../../mesh/quorum.ts'
 import { roleIn } from '../../mesh/registry/access.ts'
 import type { RegistryState } from '../../mesh/registry/types.ts'
@@ -60,7 +60,7 @@ export function planJoining(
   const invite = options.invite === undefined ? undefined : decodeInvite(options.invite)
   const given = invite || options.secret === undefined ? undefined : parseSecret(options.secret)
   const stored = credentials.secret?.secret
-  const { pointer } = directory.store.facts
+  const { pointer } = directory.store.hardState
   const mesh = directory.record?.mesh
   const known = pointer?.meshId ?? mesh?.id
   const addresses = [...(options.join ?? []), ...(invite?.addresses ?? []), ...(invite?.spare ?? [])]
@@ -87,7 +87,7 @@ export function planJoining(
     return { kind: 'rejoin', meshId: known, addresses }
   }
   const toJoin = addresses.length > 0 || (options.mdns === true && (given ?? invite) !== undefined)
-  if (!toJoin && directory.wasMember) throw storeIsGone(directory.path) // own-store O1: in a new mesh, callers would get empty actors in place of theirs
+  if (!toJoin && directory.wasMember) throw storeIsGone(directory.path) // [lost-store-never-founds]: in a new mesh, callers would get empty actors in place of theirs
   if ((!toJoin || options.expect !== undefined) && options.host === false && options.keep === false)
     throw new BadInputError(
       'a peer that neither hosts nor keeps cannot found a mesh. Give it an invite, or the secret and an address to join, without "expect"',
@@ -99,14 +99,14 @@ export function planJoining(
     )
   credentials.clear()
   credentials.give(secret, invite)
-  const mayVote = options.expect !== undefined && !directory.wasMember // own-store O1: a former member must not found an empty mesh
+  const mayVote = options.expect !== undefined && !directory.wasMember // [lost-store-never-founds]: a former member must not found an empty mesh
   return toJoin
     ? { kind: mayVote ? 'vote' : 'join', meshId: invite?.meshId, addresses }
     : { kind: 'found', meshId: undefined, addresses }
 }
 
 /**
- * A peer that brings no classes to a mesh that has some, and says nothing else, has come to call. As keepers, two such
+ * A peer that brings no classes to a mesh that has some, and says nothing else, has come to call. As replicas, two such
  * scripts would take the majority of a single server with them. Its first admission decides.
  */
 export function onlyCalls(
@@ -172,11 +172,11 @@ function hasCopies({ registry, pointer, registrySafe }: MeshDriver): boolean {
   if (!registry || !pointer) return false
   const isLive = (boot: BootId): boolean => registry.boots.get(boot)?.status === 'live'
   const peers = [...registry.peers.values()].filter(({ boot, leaving }) => isLive(boot) && !leaving)
-  const present = pointer.keepers.filter(({ store }) => peers.some((peer) => peer.store === store))
-  if (tolerance(pointer.keepers.length, present.length) < 1) return registrySafe
-  return [...registry.journals.values()].every(({ boot, keepers, class: wanted }) => {
-    const possible = Math.min(wanted.keepers, peers.filter((peer) => mayKeep(peer, wanted)).length)
-    return !isLive(boot) || tolerance(keepers.length) >= 1 || tolerance(possible) < 1
+  const present = pointer.replicas.filter(({ store }) => peers.some((peer) => peer.store === store))
+  if (tolerance(pointer.replicas.length, present.length) < 1) return registrySafe
+  return [...registry.journals.values()].every(({ boot, replicas, class: wanted }) => {
+    const possible = Math.min(wanted.replicas, peers.filter((peer) => mayKeep(peer, wanted)).length)
+    return !isLive(boot) || tolerance(replicas.length) >= 1 || tolerance(possible) < 1
   })
 }
 

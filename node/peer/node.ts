@@ -7,7 +7,6 @@ import { keepsAnything } from '../../mesh/registry/copies.ts'
 import { allows, type Role } from '../../mesh/registry/roles.ts'
 import type { ActorClass, DeactivateReason } from '../api/actor.ts'
 import { MeshUnavailableError } from '../api/errors.ts'
-import type { PeerFigures } from '../api/figures.ts'
 import type {
   ExpelOptions,
   ExpelOutcome,
@@ -17,19 +16,20 @@ import type {
   RoleOutcome,
   RotateOutcome,
 } from '../api/membership.ts'
+import type { PeerMetrics } from '../api/metrics.ts'
 import type { ActorsRescue, BackupOutcome, MeshNode, RegistryRescue } from '../api/node.ts'
 import { onBlock } from '../blocked-loop.ts'
 import { handOver } from '../hand-over.ts'
 import { encodeIdentity, type Identity } from '../net/transport/identity.ts'
 import type { LibP2pNetwork } from '../net/transport/index.ts'
-import type { Doorkeeper } from '../net/trust/doorkeeper.ts'
+import type { Authorizer } from '../net/trust/authorizer.ts'
 import { inviteStatuses, makeInvite, withdrawInvite } from '../net/trust/invites.ts'
 import { changeRole, expelPeer, removePeer, rotateSecret } from '../net/trust/members.ts'
 import type { ControlServer } from '../ops/control/serve.ts'
 import type { DashServer } from '../ops/dash/serve-dash.ts'
-import type { Figures } from '../ops/observe/figures.ts'
 import { LastingGaps } from '../ops/observe/lasting-gaps.ts'
 import { inSentences } from '../ops/observe/link-sentences.ts'
+import type { Metrics } from '../ops/observe/metrics.ts'
 import { missingLinksOf } from '../ops/observe/node-status.ts'
 import { Readiness } from '../ops/observe/readiness.ts'
 import type { Warnings } from '../ops/observe/warnings.ts'
@@ -41,11 +41,11 @@ import { recoverBoot, rescueMesh } from './giving-up.ts'
 export interface NodeParts extends BaseParts {
   readonly directory: DataDirectory
   readonly network: LibP2pNetwork
-  readonly figures: Figures
+  readonly metrics: Metrics
   readonly warnings: Warnings
   /** The first description that other peers get of this one. */
   readonly description: PeerDescription
-  readonly doorkeeper: Doorkeeper
+  readonly authorizer: Authorizer
   readonly identity: Identity
   /** Finishes what is being written, and closes the store. Resolves also if the disk has failed or hangs. */
   readonly closeDisk: () => Promise<void>
@@ -81,8 +81,8 @@ export class Node extends BaseNode implements MeshNode {
   get dataDir(): string {
     return this.#parts.directory.path
   }
-  figures(): Promise<readonly PeerFigures[]> {
-    return this.#parts.figures.all()
+  metrics(): Promise<readonly PeerMetrics[]> {
+    return this.#parts.metrics.all()
   }
 
   invite(options?: InviteOptions): Promise<string> {
@@ -112,9 +112,9 @@ export class Node extends BaseNode implements MeshNode {
     return this.#parts.runtime.backups.write(resolve(file))
   }
   async backupPeer(file: string): Promise<void> {
-    const { identity, driver, doorkeeper } = this.#parts
+    const { identity, driver, authorizer } = this.#parts
     const { pointer } = driver
-    const secret = doorkeeper.credentials.secret?.secret
+    const secret = authorizer.credentials.secret?.secret
     if (pointer === undefined)
       throw new MeshUnavailableError('this peer is not in a mesh yet. It is still looking for a member')
     // A restored peer takes these for hosts, until it has read the registry.
@@ -154,13 +154,13 @@ export class Node extends BaseNode implements MeshNode {
   /** The control socket lives as long as the node. */
   controlledBy(control: ControlServer): void {
     this.#control = control
-    this.#parts.figures.keep()
+    this.#parts.metrics.keep()
   }
 
   #look(): void {
-    const { driver, runtime, figures, warnings } = this.#parts
+    const { driver, runtime, metrics, warnings } = this.#parts
     driver.load(runtime.load())
-    figures.look()
+    metrics.look()
     warnings.look(performance.now())
     this.#lookForAddresses()
     this.#lookForDeparted()
@@ -199,10 +199,10 @@ export class Node extends BaseNode implements MeshNode {
   }
 
   protected override async end(reason: DeactivateReason): Promise<void> {
-    const { driver, network, runtime, figures, closeDisk } = this.#parts
+    const { driver, network, runtime, metrics, closeDisk } = this.#parts
     clearInterval(this.#looking)
     this.#unwatchLoop()
-    figures.stop()
+    metrics.stop()
     await Promise.all([runtime.finish(reason), driver.announceStop()])
     runtime.close()
     driver.stop()

@@ -1,6 +1,6 @@
 // Makes a data directory from a backup. A backup of a mesh gives the first peer of a new mesh, in which every actor
-// continues from the moment of the backup. The new mesh has a new secret and new identities, so it never mixes with the
-// old one. A backup of a peer gives the same peer with an empty disk, which gets its copies from the others.
+// continues from the consistent cut of the backup. The new mesh has a new secret and new identities, so it never mixes
+// with the old one. A backup of a peer gives the same peer with an empty disk, which gets its copies from the others.
 
 import { mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
@@ -17,7 +17,7 @@ import type { LogStore } from '../../checkpoint/store/port.ts'
 import { firstOf } from '../../mesh/generation.ts'
 import { bootId, type LogKey, type PeerId } from '../../mesh/ids.ts'
 import { NO_ANCESTORS } from '../../mesh/lineage.ts'
-import type { LogFacts, Pointer } from '../../mesh/log-types.ts'
+import type { LogHardState, Pointer } from '../../mesh/log-types.ts'
 import { snapshotBlocks } from '../../mesh/registry/blocks.ts'
 import { keysInUse } from '../../mesh/registry/keys.ts'
 import { restoreRegistry } from '../../mesh/registry/restored.ts'
@@ -138,28 +138,28 @@ async function found(
   }
   const table = decodeRegistry(head.registry)
   const key = await store.createLog()
-  const keeper = { peer: self, store: store.facts.storeId }
-  restoreRegistry(table, { meshId: key, keeper, logs: ends })
+  const replica = { peer: self, store: store.hardState.storeId }
+  restoreRegistry(table, { meshId: key, replica, logs: ends })
   const term = firstOf(table.lostOrders.length)
-  const facts = (log: LogKey, logClass: LogFacts['class'], order: number): LogFacts => ({
+  const hardState = (log: LogKey, logClass: LogHardState['class'], order: number): LogHardState => ({
     key: log,
     class: logClass,
     order,
   })
-  const logs = [...table.journals.values()].map((each) => facts(each.key, 'journal', each.order))
+  const logs = [...table.journals.values()].map((each) => hardState(each.key, 'journal', each.order))
   for (const block of snapshotBlocks(table, { encode, decode })) await store.append(key, block)
   const pointer: Pointer = {
     term,
     writer: bootId(self, realRandom.id()),
     key,
-    keepers: [keeper],
+    replicas: [replica],
     parent: null,
     lineage: NO_ANCESTORS,
     meshId: key,
     rescues: table.lostOrders.map(() => key),
     addresses: {},
   }
-  const all = [facts(key, 'registry', term), ...logs]
+  const all = [hardState(key, 'registry', term), ...logs]
   await store.persist({ pointer, logs: Object.fromEntries(all.map((each) => [each.key, each])) })
   return { kind: 'mesh', peerId: self, meshId: key, at: head.at, actors: livingIn(table.shards.values()) }
 }

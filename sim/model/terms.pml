@@ -1,9 +1,9 @@
 /*
- * How the registry changes its term and its keepers (mesh/head/candidate.ts, mesh/logs/promises.ts), for the model
- * checker Spin. Four stores, three keepers for each log, two changes of term, and three candidates.
+ * How the registry changes its term and its replicas (mesh/head/candidate.ts, mesh/logs/promises.ts), for the model
+ * checker Spin. Four stores, three replicas for each log, two changes of term, and three candidates.
  *
- * A step is one request at one keeper, with its answer. Anybody may pause for ever between two steps. That stands for
- * late and lost messages, for crashes, and for a lost disk, whose successor is another store. Keepers sync before they
+ * A step is one request at one replica, with its answer. Anybody may pause for ever between two steps. That stands for
+ * late and lost messages, for crashes, and for a lost disk, whose successor is another store. Replicas sync before they
  * answer, so a restart changes nothing.
  *
  * `spin -DFAULT=<name>` takes one rule out. terms.test.ts says which assertion each of them breaks.
@@ -16,7 +16,7 @@
 #define FORGETS_NEWEST 4
 #define SNAPSHOT_ON_ONE 5
 #define APPENDS_AFTER_SEAL 6
-#define REPLACED_KEEPER_VOTES 7
+#define REPLACED_REPLICA_VOTES 7
 #define REFUSES_UNSEEN 8
 #ifndef FAULT
 #define FAULT NONE
@@ -26,7 +26,7 @@
 #define TERMS 2
 #define CANDIDATES 3
 
-/* Sets of stores are bits. Two of three keepers are a majority. */
+/* Sets of stores are bits. Two of three replicas are a majority. */
 #define only(s) (1 << (s))
 #define has(set, s) (((set) & only(s)) != 0)
 #define isMajority(set) (((set) & ((set) - 1)) != 0)
@@ -47,17 +47,17 @@ byte pointer[STORES];
 
 byte newest;              /* the newest chosen term */
 byte first;               /* so many candidates compete for the first term, the others for the second */
-byte keepers[TERMS];
+byte replicas[TERMS];
 byte successor[TERMS];
-byte acknowledged[TERMS]; /* the keepers from which the head has heard that they have its command */
+byte acknowledged[TERMS]; /* the replicas from which the head has heard that they have its command */
 
 #define isUnseen(t, s) (copy(t, s).length == 0 && copy(t, s).promised == 0)
-#define isAsked(t, s) (has(keepers[t], s) || FAULT == REPLACED_KEEPER_VOTES && has(keepers[0], s))
-/* A keeper votes with an empty copy on the log of its pointer. Older ones it may have forgotten (promises K9). */
+#define isAsked(t, s) (has(replicas[t], s) || FAULT == REPLACED_REPLICA_VOTES && has(replicas[0], s))
+/* A replica votes with an empty copy on the log of its pointer. Older ones it may have forgotten [no-vote-on-forgotten-log]. */
 #define votes(t, s) (!isUnseen(t, s) || FAULT == VOTES_ON_FORGOTTEN || t == pointer[s] && FAULT != REFUSES_UNSEEN)
 
 /* Spin prints the expression of an assertion that fails, so each rule has a variable with its name. */
-hidden byte oneSuccessor, snapshotIsFound, commitsSurvive, everyKeeperVotes, i;
+hidden byte oneSuccessor, snapshotIsFound, commitsSurvive, everyReplicaVotes, i;
 #define check(rule, condition) rule = (condition); assert(rule)
 
 inline checkCommits(t) {
@@ -69,18 +69,18 @@ inline anyStore(s) {
 }
 
 /*
- * The second log gets its keepers, of which a majority has the snapshot (candidate C3). Nobody else uses a log before it
- * is chosen, so the model leaves this choice until then. `s` lacks the snapshot. The first keepers are alike, so there
- * are three cases: all stay, or one is replaced and `s` is an old keeper, or the new one.
+ * The second log gets its replicas, of which a majority has the snapshot [snapshot-before-proposal]. Nobody else uses a log before it
+ * is chosen, so the model leaves this choice until then. `s` lacks the snapshot. The first replicas are alike, so there
+ * are three cases: all stay, or one is replaced and `s` is an old replica, or the new one.
  */
 inline beginSecondLog(s) {
   if
-  :: keepers[1] = keepers[0]; s = 0
-  :: keepers[1] = only(1) | only(2) | only(3); if :: s = 1 :: s = 3 fi
+  :: replicas[1] = replicas[0]; s = 0
+  :: replicas[1] = only(1) | only(2) | only(3); if :: s = 1 :: s = 3 fi
   fi;
   d_step {
     for (i : 0 .. STORES - 1) {
-      copy(1, i).length = (has(keepers[1], i) && (FAULT == SNAPSHOT_ON_ONE -> i == s : i != s) -> SNAPSHOT : 0)
+      copy(1, i).length = (has(replicas[1], i) && (FAULT == SNAPSHOT_ON_ONE -> i == s : i != s) -> SNAPSHOT : 0)
     }
     skip
   }
@@ -94,14 +94,14 @@ sealing:
   atomic {
     t <= newest;
     anyStore(s);
-    check(everyKeeperVotes, t != pointer[s] || !has(keepers[t], s) || votes(t, s));
+    check(everyReplicaVotes, t != pointer[s] || !has(replicas[t], s) || votes(t, s));
     if
     :: isAsked(t, s) && !has(answers, s) && votes(t, s) && ballot >= copy(t, s).promised ->
       copy(t, s).promised = ballot;
       answers = answers | only(s);
       longest = (copy(t, s).length > longest -> copy(t, s).length : longest);
       if
-      :: copy(t, s).acceptedBallot > highest && FAULT != IGNORES_ACCEPTED -> /* candidate C2 */
+      :: copy(t, s).acceptedBallot > highest && FAULT != IGNORES_ACCEPTED -> /* [adopt-highest-accepted] */
         highest = copy(t, s).acceptedBallot;
         log = copy(t, s).accepted
       :: else
@@ -137,8 +137,8 @@ accepting:
   }
 }
 
-/* The head of that term, which may have been replaced, sends a keeper its next block. So absent keepers catch up. */
-#define mayAppend(t, s) (has(keepers[t], s) && t >= pointer[s] && copy(t, s).length < COMMAND && \
+/* The head of that term, which may have been replaced, sends a replica its next block. So absent replicas catch up. */
+#define mayAppend(t, s) (has(replicas[t], s) && t >= pointer[s] && copy(t, s).length < COMMAND && \
   (!copy(t, s).promised || FAULT == APPENDS_AFTER_SEAL))
 inline append(t, s) {
   copy(t, s).length++;
@@ -146,7 +146,7 @@ inline append(t, s) {
   checkCommits(t)
 }
 
-/* The store learns of the next term, and forgets the older log as early as it may (kept-logs K9). */
+/* The store learns of the next term, and forgets the older log as early as it may [forget-only-below-mark]. */
 inline learn(s) {
   pointer[s]++;
   for (i : 0 .. TERMS - 1) {
@@ -169,7 +169,7 @@ proctype store(byte s) {
 init {
   byte n;
   atomic {
-    keepers[0] = only(0) | only(1) | only(2);
+    replicas[0] = only(0) | only(1) | only(2);
     for (n : 0 .. 2) { copy(0, n).length = SNAPSHOT }
     for (n : 0 .. STORES - 1) { run store(n) }
     select (first : 1 .. CANDIDATES);

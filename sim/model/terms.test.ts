@@ -24,7 +24,7 @@ async function search(fault: string): Promise<string> {
   return (await run('./pan', '-E', '-b', '-n', '-w22')).stdout
 }
 
-test('in no order of steps does a change of term or of keepers break a rule', async () => {
+test('in no order of steps does a change of term or of replicas break a rule', async () => {
   const report = await search('NONE')
   expect(report).toContain('errors: 0')
   expect(report).not.toContain('Search not completed')
@@ -37,8 +37,8 @@ test.each([
   ['FORGETS_NEWEST', 'oneSuccessor|snapshotIsFound|commitsSurvive'],
   ['SNAPSHOT_ON_ONE', 'snapshotIsFound'],
   ['APPENDS_AFTER_SEAL', 'commitsSurvive'],
-  ['REPLACED_KEEPER_VOTES', 'oneSuccessor|snapshotIsFound|commitsSurvive'],
-  ['REFUSES_UNSEEN', 'everyKeeperVotes'],
+  ['REPLACED_REPLICA_VOTES', 'oneSuccessor|snapshotIsFound|commitsSurvive'],
+  ['REFUSES_UNSEEN', 'everyReplicaVotes'],
 ])('the planted fault %s breaks %s', async (fault, rules) => {
   expect(await search(fault)).toMatch(new RegExp(`assertion violated (${rules})`))
 })

@@ -18,7 +18,7 @@ export interface Detector {
 
 export interface Mutant {
   readonly name: string
-  /** The rule as the code cites it, with the name of its file if necessary. */
+  /** The rule as the code cites it. */
   readonly rule: string
   /** The effect of the bug in one sentence. */
   readonly breaks: string

@@ -54,7 +54,7 @@ export async function runWhole({ size, seed, loss, steadyMs }: WholeOptions): Pr
   const drivers = () => [...mesh.peers.values()].map(({ driver }) => driver)
   await mesh.until('all are admitted', () => drivers().every(({ admitted }) => admitted))
   const factsToMeet = facts / size
-  // A joiner with a lower ID would be head by now, and keepers have been added.
+  // A joiner with a lower ID would be head by now, and replicas have been added.
   await mesh.clock.run(5000)
   mesh.network.chaos = () => ({ lost: mesh.random() < loss })
   counts.clear()

@@ -1,12 +1,12 @@
 // Runs one sequence of events on a whole mesh. After each event, every running peer writes. The next event follows as soon
-// as the answers are there that the mesh owes (machines M2), so it meets repairs that are under way.
+// as the answers are there that the mesh owes [serves-without-minority], so it meets repairs that are under way.
 //
 // In the end the machines that know most are killed, and those that were away longest have to serve alone. Then all
 // return, and the mesh has to become whole.
 
 import { actorKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import { defaultMembershipSettings } from '../../mesh/membership/settings.ts'
-import { isSetAside } from '../../mesh/registry/trials.ts'
+import { isQuarantined } from '../../mesh/registry/poison-checks.ts'
 import { Runtime } from '../../node/actors/runtime.ts'
 import { MeshError } from '../../node/api/errors.ts'
 import { leave } from '../../node/peer/leave.ts'
@@ -35,9 +35,9 @@ const MINORITY_MS = 500
 const SERVED_MS = 30_000
 /**
  * Three hosts in a row may end just as they start the same actor. Nobody can tell that from an actor that ends its
- * hosts, so it pauses for this long (trials B2).
+ * hosts, so it pauses for this long [suspect-runs-alone].
  */
-const SET_ASIDE_MS = 30_000
+const QUARANTINE_MS = 30_000
 
 export const SEQUENCES = sequences(4)
 
@@ -80,10 +80,10 @@ class SequenceRun {
   readonly #ledgers = new Set<string>()
   readonly #answered: string[] = []
   #tokens = 0
-  #wasSetAside = false
+  #wasQuarantined = false
 
   constructor(size: 3 | 5, seed: number, trace: Shown['trace']) {
-    const KeptLedger = ledgerOf('Ledger', Ledger, { keepers: size }, this.history.lives)
+    const KeptLedger = ledgerOf('Ledger', Ledger, { replicas: size }, this.history.lives)
     this.#trace = trace
     this.#ids = Array.from({ length: size }, (_, index) => nameOf(index))
     this.mesh = new SimMesh({
@@ -91,12 +91,14 @@ class SequenceRun {
       settings: SETTINGS,
       types: ['Ledger'],
       wire: false,
-      abilities: (id) => this.#runtimes.get(this.mesh.peers.get(id)!)!.abilities,
+      capabilities: (id) => this.#runtimes.get(this.mesh.peers.get(id)!)!.capabilities,
       onStart: (peer) => {
         const { driver: mesh, store, clock } = peer
         this.#invariants.watch(peer)
         mesh.onRegistry(({ shards }) => {
-          this.#wasSetAside ||= [...shards.values()].some(({ trials }) => trials?.some(isSetAside))
+          this.#wasQuarantined ||= [...shards.values()].some(({ poisonChecks }) =>
+            poisonChecks?.some(isQuarantined),
+          )
         })
         this.#runtimes.set(
           peer,
@@ -153,8 +155,8 @@ class SequenceRun {
     for (const peer of mesh.peers.values()) {
       const { id, driver } = peer
       await mesh.await(this.#write(peer, id))
-      const { key: shard, epoch, home } = driver.registry!.shards.of(actorKey('Ledger', id))!
-      if (peerOfBoot(home!) === id) continue
+      const { key: shard, epoch, owner } = driver.registry!.shards.of(actorKey('Ledger', id))!
+      if (peerOfBoot(owner!) === id) continue
       await mesh.await(driver.command({ kind: 'move', shard, epoch, to: id }))
       await mesh.await(this.#write(peer, id))
     }
@@ -226,13 +228,15 @@ class SequenceRun {
     const { mesh } = this
     const start = mesh.clock.now
     const late = (why: string) =>
-      new NotInTime(`machines M2 without [${[...this.#away]}]: ${why}`, mesh.dump())
-    const results = await mesh.await(Promise.all(calls), SERVED_MS + SET_ASIDE_MS).catch((error: unknown) => {
-      if (!(error instanceof NotInTime)) unlessRefused(error)
-      throw late(error instanceof MeshError ? error.message : 'no answer')
-    })
+      new NotInTime(`[serves-without-minority] without [${[...this.#away]}]: ${why}`, mesh.dump())
+    const results = await mesh
+      .await(Promise.all(calls), SERVED_MS + QUARANTINE_MS)
+      .catch((error: unknown) => {
+        if (!(error instanceof NotInTime)) unlessRefused(error)
+        throw late(error instanceof MeshError ? error.message : 'no answer')
+      })
     const ms = mesh.clock.now - start
-    if (ms > SERVED_MS && !this.#wasSetAside) throw late(`the answers took ${ms.toFixed(0)} ms`)
+    if (ms > SERVED_MS && !this.#wasQuarantined) throw late(`the answers took ${ms.toFixed(0)} ms`)
     return results
   }
 
@@ -267,7 +271,7 @@ class SequenceRun {
   #call<Result>(peer: SimPeer, name: string, method: string, ...args: string[]): Promise<Result> {
     return this.#runtimes
       .get(peer)!
-      .call('Ledger', name, method, args, { timeoutMs: SERVED_MS + SET_ASIDE_MS }) as Promise<Result>
+      .call('Ledger', name, method, args, { timeoutMs: SERVED_MS + QUARANTINE_MS }) as Promise<Result>
   }
 
   #say(text: string): void {

@@ -273,10 +273,10 @@ async function putOldDiskBack(world: World): Promise<boolean> {
   const id = expendable(world)
   const [old, peer] = [id && world.images.get(id), id && mesh.peers.get(id)]
   if (!isCalm || !old || !peer) return false
-  // Nobody can distinguish the disk of the present run from an older one, or prevent a keeper of the registry from
+  // Nobody can distinguish the disk of the present run from an older one, or prevent a replica of the registry from
   // voting (limits).
-  const keepsRegistry = [peer.driver.pointer, old.image.facts?.pointer].some((each) =>
-    each?.keepers.some((keeper) => keeper.peer === id),
+  const keepsRegistry = [peer.driver.pointer, old.image.hardState?.pointer].some((each) =>
+    each?.replicas.some((replica) => replica.peer === id),
   )
   if (old.boot === peer.driver.boot || keepsRegistry) return false
   world.goBack(peer.id, old.image)

@@ -98,7 +98,9 @@ export class KeyedWork {
         const [first, last] = [tokens.indexOf(token), tokens.lastIndexOf(token)]
         if (first === (places[index] ?? first) && last === first) continue
         const where = `${this.actors[index]!.key} has it first at ${first} and last at ${last}`
-        this.wrong.push(`guarantees G3: an answer had keyed call ${token} at ${places[index]}, but ${where}`)
+        this.wrong.push(
+          `[exactly-once-in-state]: an answer had keyed call ${token} at ${places[index]}, but ${where}`,
+        )
       }
   }
 
@@ -130,10 +132,10 @@ export class KeyedWork {
       const hasThrown = error instanceof ActorError && error.message === 'boom'
       const isFault =
         error instanceof MeshError && !(error instanceof ActorError) && error.code !== 'KEY_REUSED'
-      // Three kills in a row can set the second actor's work aside, so that the call to it fails (trials B2).
-      const isHeldUp = error instanceof ActorError && /its own call failed.* set aside/.test(error.message)
+      // Three kills in a row can quarantine the second actor's work, so that the call to it fails [suspect-runs-alone].
+      const isHeldUp = error instanceof ActorError && /its own call failed.* quarantined/.test(error.message)
       if (!hasThrown && !isFault && !isHeldUp && isAlive()) this.wrong.push(`keyed call ${token}: ${error}`)
-      // A session keeps that error, and a key runs again (keyed-calls U5, U6).
+      // A session keeps that error, and a key runs again [throw-frees-key], [interrupted-call-keeps-number].
       if (isHeldUp && isInSession) places = [-1, undefined]
       else if (!hasThrown) return
     }

@@ -16,8 +16,8 @@ export async function lastCall<Result>(
       return await call()
     } catch (error) {
       const code = error instanceof MeshError ? error.code : undefined
-      // If all killed hosts were running this call, it is blamed for their end and set aside. It works again later.
-      if (code === 'SET_ASIDE') await pause(1000)
+      // If all killed hosts were running this call, it is blamed for their end and quarantined. It works again later.
+      if (code === 'QUARANTINED') await pause(1000)
       // A recovery may still end the caller's boot. Then its calls are refused, and it tries again under the next boot.
       else if (code === 'CALL_EXPIRED') while (driver.boot === boot || !driver.admitted) await pause(100)
       else throw error

@@ -33,7 +33,9 @@ export class LookingBack {
       const known = this.#listed.get(`${key} ${before} ${record}`)
       if (known === undefined) this.#listed.set(`${key} ${before} ${record}`, told)
       else if (known !== told)
-        this.#history.wrong.push(`${key}: guarantees R10 record ${record} was ${known}, and is ${told}`)
+        this.#history.wrong.push(
+          `${key}: [read-only-committed] record ${record} was ${known}, and is ${told}`,
+        )
     }
   }
 }

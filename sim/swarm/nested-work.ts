@@ -132,7 +132,7 @@ export class NestedWork {
       // Only hosts that are lost before they have answered end a watch, because it may be what ends them.
       const isExpected =
         error instanceof MeshError &&
-        ['SET_ASIDE', 'ACTOR_UNAVAILABLE', 'MESH_UNAVAILABLE'].includes(error.code)
+        ['QUARANTINED', 'ACTOR_UNAVAILABLE', 'MESH_UNAVAILABLE'].includes(error.code)
       if (error !== undefined && !isExpected && client.alive()) this.wrong.push(`${name}: ${error.stack}`)
     }
     void presence.ended.then(end)

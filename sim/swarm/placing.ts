@@ -41,7 +41,7 @@ export function drawPlacing(random: () => number): Placing {
 
 export function asks({ placing, actors, types }: Work): Placement | undefined {
   if (!placing) return undefined
-  if (placing.head) return { home: 'head' }
+  if (placing.head) return { owner: 'head' }
   return {
     ...(placing.slots && { resources: { slots: 0.1 } }),
     ...(placing.spread && { spread: placing.spread }),

@@ -63,9 +63,12 @@ export type FaultKind =
   | typeof THREAD_FAULT
   | typeof SHORT_FILE
 
-/** Faults that lose a disk for good. They hit one machine, and the next only once the mesh is whole again (machines M2). */
+/**
+ * Faults that lose a disk for good. They hit one machine, and the next only once the mesh is whole again
+ * [serves-without-minority].
+ */
 export const DESTRUCTIVE: ReadonlySet<FaultKind> = new Set(['wipe', 'old-disk'])
-/** Faults that damage some copies on a disk. They happen at any moment, to a minority of each log's keepers. */
+/** Faults that damage some copies on a disk. They happen at any moment, to a minority of each log's replicas. */
 const DAMAGE: readonly FaultKind[] = ['bit-flip', SHORT_FILE]
 
 export interface Profile {
@@ -93,7 +96,7 @@ export interface Profile {
   /** Other blocks are also written, into journals of their own. */
   readonly rawJournals: boolean
   /** Actors also use sends and alarms. */
-  readonly agenda: boolean
+  readonly taskQueue: boolean
   /** Clients also use the key-value store. */
   readonly kv: boolean
   /** Clients also call an actor with a nested state. */
@@ -199,7 +202,7 @@ function ordinary(seed: number, { random, pick, chance }: Dice): Profile {
     paceMs: pick([60, 150, 400]),
     callTimeoutMs: pick([5000, 20_000]),
     rawJournals: chance(0.15),
-    agenda: chance(0.35),
+    taskQueue: chance(0.35),
     kv: chance(0.25),
     nested: true,
     keys: hasRightClocks && chance(0.4),
@@ -228,7 +231,7 @@ function ordinary(seed: number, { random, pick, chance }: Dice): Profile {
 /** One peer founds a mesh of three or more, and nobody is forgotten. */
 export const FIXED_PEERS = { isPair: false, votes: false, forgets: false }
 
-/** A few actors behave like millions: they share shards, push each other out of memory, and sleep in archives. */
+/** A few actors behave like millions: they share shards, push each other out of memory, and sleep in cold segments. */
 function crowded(profile: Profile, { pick, chance }: Dice): Profile {
   const shards = pick([1, 2])
   const small = chance(0.6) && { journalMaxBytes: 8192 }
@@ -236,7 +239,7 @@ function crowded(profile: Profile, { pick, chance }: Dice): Profile {
   return { ...profile, limits, settings: { ...profile.settings, shards, ...small } }
 }
 
-/** Peers are busy, one after the other or at once, and nothing else is wrong (availability V6). */
+/** Peers are busy, one after the other or at once, and nothing else is wrong [busy-is-not-fenced]. */
 const onlyBusy = (profile: Profile, dice: Dice): Profile => ({
   ...halfBroken(profile, dice),
   faults: new Map([['busy', 1]]),
@@ -262,7 +265,7 @@ function halfBroken(profile: Profile, { random }: Dice): Profile {
   draw(BESIDE_KINDS, 0.2)
   const plain = {
     rawJournals: false,
-    agenda: false,
+    taskQueue: false,
     kv: false,
     nested: false,
     keys: false,

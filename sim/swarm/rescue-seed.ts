@@ -3,8 +3,8 @@
 // still hold:
 //
 //  1. a term is one log by one writer in either generation, and no disk forgets a promise or goes back
-//  2. in the new generation, an epoch of a shard has one home, which is not dead
-//  3. a report names every shard that had a home in the rescued registry
+//  2. in the new generation, an epoch of a shard has one owner, which is not dead
+//  3. a report names every shard that had an owner in the rescued registry
 //  4. every peer is admitted in one new generation, and every actor gives all callers consistent answers
 
 import { generationOf } from '../../mesh/generation.ts'
@@ -31,14 +31,22 @@ const SETTLED_MS = 240_000
 const ANSWERED_MS = 60_000
 /**
  * A rescue asks, reads and writes. Each step has the time of a candidate's step, and may need several attempts if
- * keepers are slow.
+ * replicas are slow.
  */
 const ATTEMPT_MS = 15_000
 /** Number of attempts during the faults. After all repairs, a few more must be enough. */
 const TROUBLED_ATTEMPTS = 12
 const MAX_ATTEMPTS = TROUBLED_ATTEMPTS + 8
 /** Rules that hold even after somebody has accepted a loss. */
-const STILL_RULES = /\b(I2|I3|I4|I5|I6|I9|I12|R2|R3)\b/
+const STILL_RULES = [
+  '[one-registry-history]',
+  '[one-successor]',
+  '[ack-matches-disk]',
+  '[snapshot-before-proposal]',
+  '[sync-before-reply]',
+  '[retire-only-unneeded]',
+  '[pointer-never-goes-back]',
+]
 
 export async function runRescueSeed(seed: number): Promise<RescueSeedResult> {
   const world = new World(seed, rescueProfile(seed), () => {}, { isServed: false })
@@ -51,8 +59,8 @@ export async function runRescueSeed(seed: number): Promise<RescueSeedResult> {
       if (generationOf(state.nextOrder) === 0) return
       // Later shards live on live boots, which no boot of the old generation is.
       if (rescued.size === 0)
-        for (const { key, home } of state.shards.values())
-          if (home !== null && state.boots.get(home)?.status !== 'live') rescued.add(key)
+        for (const { key, owner } of state.shards.values())
+          if (owner !== null && state.boots.get(owner)?.status !== 'live') rescued.add(key)
       see(state)
     })
   }
@@ -67,7 +75,10 @@ export async function runRescueSeed(seed: number): Promise<RescueSeedResult> {
     work.running = false
     await mesh.until('every call has ended', () => work.pending(mesh) === 0, profile.callTimeoutMs + 10_000)
     wrong.push(...unreported(world, rescued), ...(await divided(world)))
-    wrong.push(...world.mesh.failures, ...world.invariants.broken.filter((text) => STILL_RULES.test(text)))
+    wrong.push(
+      ...world.mesh.failures,
+      ...world.invariants.broken.filter((text) => STILL_RULES.some((rule) => text.includes(rule))),
+    )
     return { wrong, attempts, faults: world.counts }
   } finally {
     world.end()
@@ -102,13 +113,13 @@ async function trouble(world: World): Promise<void> {
   }
 }
 
-/** Loses the disks of a majority of the registry's keepers at one moment. Resolves with one of the remaining peers. */
+/** Loses the disks of a majority of the registry's replicas at one moment. Resolves with one of the remaining peers. */
 async function loseMajority(world: World): Promise<PeerId> {
-  const keepers = () => world.live.find(({ driver }) => driver.isHead)?.driver.pointer?.keepers ?? []
+  const replicas = () => world.live.find(({ driver }) => driver.isHead)?.driver.pointer?.replicas ?? []
   await world.recover(SETTLED_MS)
-  await world.mesh.until('three keep the registry', () => keepers().length >= 3)
-  const victims = keepers().map(({ peer }) => peer)
-  while (victims.length > majority(keepers().length))
+  await world.mesh.until('three keep the registry', () => replicas().length >= 3)
+  const victims = replicas().map(({ peer }) => peer)
+  while (victims.length > majority(replicas().length))
     victims.splice(Math.floor(world.random() * victims.length), 1)
   for (const id of victims) world.replace(id)
   return world.pick(world.live.filter(({ id }) => !victims.includes(id)))!.id

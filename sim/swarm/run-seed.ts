@@ -23,7 +23,7 @@ export interface RunOptions extends Shown {
 const RECOVERED_MS = 120_000
 const ANSWERED_MS = 60_000
 /** An alarm whose method fails is retried for a minute and a half. */
-const AGENDAS_MS = 120_000
+const TASK_QUEUES_MS = 120_000
 const TIDY_MS = 90_000
 const QUIET_MS = 5000
 const QUIET_TRIES = 12
@@ -55,12 +55,12 @@ async function play(world: World): Promise<void> {
   const reader = world.live[0]!
   await world.nested?.finish(mesh, reader, work.runtimes.get(reader.id)!, ANSWERED_MS * 2)
   await world.keyed?.finish(mesh, reader, work.runtimes.get(reader.id)!, ANSWERED_MS * 2)
-  await world.workflows?.finish(mesh, reader, work.runtimes.get(reader.id)!, AGENDAS_MS)
+  await world.workflows?.finish(mesh, reader, work.runtimes.get(reader.id)!, TASK_QUEUES_MS)
   // Sends are repeated, and their methods may call other actors each time.
-  const endsMs = profile.agenda ? AGENDAS_MS : profile.callTimeoutMs + 10_000
+  const endsMs = profile.taskQueue ? TASK_QUEUES_MS : profile.callTimeoutMs + 10_000
   await mesh.until('every call has ended', () => work.pending(mesh) === 0, endsMs)
-  await agendas(world)
-  const letters = profile.agenda
+  await taskQueues(world)
+  const letters = profile.taskQueue
     ? await mesh.await(
         lastCall(mesh, world.live[0]!, () =>
           work.runtimes.get(world.live[0]!.id)!.deadLetters.list({}, ANSWERED_MS),
@@ -78,7 +78,10 @@ async function play(world: World): Promise<void> {
   await quiet(world)
 }
 
-/** Switches any machine off, in the midst of the faults, and repairs all others. These must answer writes (machines M2). */
+/**
+ * Switches any machine off, in the midst of the faults, and repairs all others. These must answer writes
+ * [serves-without-minority].
+ */
 async function serveWithoutOne(world: World): Promise<void> {
   const { mesh, work, history, profile } = world
   const missing = world.pick(world.members.filter((id) => world.mayLose(id)))
@@ -100,7 +103,7 @@ async function serveWithoutOne(world: World): Promise<void> {
       lastCall(mesh, peer, () => write(peer, actor)).catch((error: unknown) => {
         if (!(error instanceof MeshError)) throw error
         if (error.code !== 'ACTOR_DIED')
-          throw new NotInTime(`machines M2 without ${missing}: ${error.message}`, mesh.dump())
+          throw new NotInTime(`[serves-without-minority] without ${missing}: ${error.message}`, mesh.dump())
       }),
     )
     await mesh.await(Promise.all(writes), ANSWERED_MS * 2)
@@ -117,18 +120,21 @@ export function drawn(world: World, faults: ReadonlyMap<FaultKind, number>): Fau
   return [...faults.keys()].at(-1)!
 }
 
-/** Waits until every agenda is empty. So no send continues for ever, and alarms are late only by the error of their clock. */
-async function agendas(world: World): Promise<void> {
+/**
+ * Waits until every task queue is empty. So no send continues for ever, and alarms are late only by the error of their
+ * clock.
+ */
+async function taskQueues(world: World): Promise<void> {
   const { mesh, profile, work } = world
-  if (!profile.agenda) return
+  if (!profile.taskQueue) return
   const done = (): boolean => {
-    const { sends, alarms } = work.agenda(mesh)
+    const { sends, alarms } = work.taskQueue(mesh)
     return sends === 0 && (alarms === 0 || (world.counts['clock-jump'] ?? 0) > 0)
   }
-  // The agenda of a moving actor is invisible until its next home has read it.
-  const end = world.now + AGENDAS_MS
-  for (let homes = ''; homes === '' || homes !== homesOf(world); ) {
-    homes = homesOf(world)
+  // The task queue of a moving actor is invisible until its next owner has read it.
+  const end = world.now + TASK_QUEUES_MS
+  for (let owners = ''; owners === '' || owners !== ownersOf(world); ) {
+    owners = ownersOf(world)
     const calls = work.actors.map(({ type, name }) =>
       work.runtimes
         .get(world.live[0]!.id)!
@@ -136,16 +142,16 @@ async function agendas(world: World): Promise<void> {
         .catch(() => {}),
     )
     await mesh.await(Promise.all(calls), ANSWERED_MS * 2) // also restores actors that were not restored yet
-    await mesh.until('every agenda is done', done, end - world.now)
+    await mesh.until('every task queue is done', done, end - world.now)
   }
 }
 
-/** The term and every actor's home, according to every peer. */
-function homesOf(world: World): string {
-  const homes = (shards: Iterable<ShardEntry>): string =>
+/** The term and every actor's owner, according to every peer. */
+function ownersOf(world: World): string {
+  const owners = (shards: Iterable<ShardEntry>): string =>
     Array.from(shards, ({ epoch, status }) => `${epoch}${status.kind}`).join()
   return world.live
-    .map(({ driver }) => `${driver.pointer?.key} ${homes(driver.registry?.shards.values() ?? [])}`)
+    .map(({ driver }) => `${driver.pointer?.key} ${owners(driver.registry?.shards.values() ?? [])}`)
     .join()
 }
 
@@ -220,9 +226,9 @@ async function tidy(world: World): Promise<void> {
 /** Checks that for a while the head and the term stay the same, and every actor stays where it is. */
 async function quiet(world: World): Promise<void> {
   for (let tries = 0; tries < QUIET_TRIES; tries++) {
-    const before = homesOf(world)
+    const before = ownersOf(world)
     await world.mesh.clock.run(QUIET_MS)
-    if (homesOf(world) === before) return
+    if (ownersOf(world) === before) return
   }
-  throw new NotInTime('the head and every home stay the same in a quiet mesh', world.mesh.dump())
+  throw new NotInTime('the head and every owner stay the same in a quiet mesh', world.mesh.dump())
 }

@@ -159,7 +159,7 @@ export class WorkflowWork {
       ms,
     )) as [State, State]
     if (new Set(bank.payments).size < bank.payments.length)
-      this.wrong.push(`run F4: an order was paid twice: ${bank.payments}`)
+      this.wrong.push(`[interrupted-step-keeps-number]: an order was paid twice: ${bank.payments}`)
     for (const order of new Set([...this.#begun, ...front.orders.keys()])) {
       const story = front.orders.get(order)?.join() ?? 'lost'
       const [, place] = /paid (\d+)/.exec(story) ?? []
@@ -181,13 +181,13 @@ export class WorkflowWork {
     this.#attempts.set(step, known)
     if (known.key !== key) this.wrong.push(`the step ${step} had two keys`)
     if (known.numbers.has(attempt) || (name === 'ship' && attempt > 1))
-      this.wrong.push(`run F2: the step ${step} ran once too often, as attempt ${attempt}`)
+      this.wrong.push(`[attempt-after-commit]: the step ${step} ran once too often, as attempt ${attempt}`)
     known.numbers.add(attempt)
     if (paidIn !== undefined) this.#paidIn.set(order, paidIn)
     // A frozen host may begin an earlier attempt late, but nobody a later one.
     if (
       Math.max(...(this.#attempts.get(`pay ${order}`)?.numbers ?? [])) > (this.#paidIn.get(order) ?? Infinity)
     )
-      this.wrong.push(`run F1: the step pay ${order} ran again after it had finished`)
+      this.wrong.push(`[outcome-is-final]: the step pay ${order} ran again after it had finished`)
   }
 }

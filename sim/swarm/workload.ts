@@ -93,7 +93,7 @@ export class Workload {
       for (const { key } of ownerless)
         if (!shards.has(key) && this.#forced.has(key)) this.history.dropped(key)
       ownerless = this.actors.filter(
-        ({ key }) => shards.get(key)?.home === null && shards.get(key)!.sources.length > 0,
+        ({ key }) => shards.get(key)?.owner === null && shards.get(key)!.segments.length > 0,
       )
     })
     const alive = (): boolean => mesh.peers.get(peer.id) === peer
@@ -107,11 +107,11 @@ export class Workload {
   }
 
   /** Numbers of waiting sends and alarms of running actors. Only restored actors are counted. */
-  agenda(mesh: SimMesh): { readonly sends: number; readonly alarms: number } {
-    const all = [...mesh.peers.keys()].map((id) => this.runtimes.get(id)?.agenda)
+  taskQueue(mesh: SimMesh): { readonly sends: number; readonly alarms: number } {
+    const all = [...mesh.peers.keys()].map((id) => this.runtimes.get(id)?.taskQueue)
     return {
-      sends: all.reduce((sum, agenda) => sum + (agenda?.sends ?? 0), 0),
-      alarms: all.reduce((sum, agenda) => sum + (agenda?.alarms ?? 0), 0),
+      sends: all.reduce((sum, taskQueue) => sum + (taskQueue?.sends ?? 0), 0),
+      alarms: all.reduce((sum, taskQueue) => sum + (taskQueue?.alarms ?? 0), 0),
     }
   }
 
@@ -188,11 +188,11 @@ export class Workload {
       return
     }
     if (this.#profile.renews && this.#random() < 0.04) {
-      await this.#endItself(actor, this.#profile.agenda ? other : undefined, token, now, call)
+      await this.#endItself(actor, this.#profile.taskQueue ? other : undefined, token, now, call)
       return
     }
-    if (this.#profile.agenda && actor !== other && this.#random() < 0.3) {
-      await this.#putOff(actor, other, token, start, now, call)
+    if (this.#profile.taskQueue && actor !== other && this.#random() < 0.3) {
+      await this.#defer(actor, other, token, start, now, call)
       return
     }
     if (this.#profile.conditional && this.#random() < 0.5) {
@@ -285,7 +285,7 @@ export class Workload {
   }
 
   /** Makes an actor do something later. If it answers, the action must happen, and only once. */
-  async #putOff(
+  async #defer(
     actor: Named,
     other: Named,
     token: string,

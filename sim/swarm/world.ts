@@ -4,7 +4,7 @@
 import { Cipher } from '../../checkpoint/records/cipher.ts'
 import type { Crash, DiskImage } from '../../checkpoint/store/memory-disk.ts'
 import { type BootId, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
-import type { Keeper } from '../../mesh/log-types.ts'
+import type { Replica } from '../../mesh/log-types.ts'
 import { defaultMembershipSettings } from '../../mesh/membership/settings.ts'
 import { majority } from '../../mesh/quorum.ts'
 import { keepsAnything } from '../../mesh/registry/copies.ts'
@@ -97,7 +97,7 @@ export class World {
   readonly #cipher: Cipher | undefined
   readonly #lasting = new Set<() => void>()
   /** Of every journal that any registry has had. */
-  readonly #keepers = new Map<LogKey, readonly Keeper[]>()
+  readonly #replicas = new Map<LogKey, readonly Replica[]>()
   readonly #traps = new Set<Trap>()
 
   constructor(seed: number, profile: Profile, trace: (line: string) => void, { isServed = true } = {}) {
@@ -116,7 +116,7 @@ export class World {
     this.keyed = profile.keys ? new KeyedWork(profile, seededRandom(seed ^ 0x0e55)) : undefined
     this.workflows = profile.workflows ? new WorkflowWork(profile, seededRandom(seed ^ 0x0f77)) : undefined
     // Has another class than the actors, so their journals contain only their own records.
-    this.oracle = new Oracle({ keepers: 7 })
+    this.oracle = new Oracle({ replicas: 7 })
     this.mesh = new SimMesh({
       seed,
       settings: { ...profile.settings, ...(profile.forgets && { membership: FORGETFUL }) },
@@ -140,7 +140,7 @@ export class World {
           ...(cipher && { keyId: cipher.keyId }),
         }
       },
-      abilities: (id) => this.work.runtimes.get(id)!.abilities,
+      capabilities: (id) => this.work.runtimes.get(id)!.capabilities,
       onStart: (peer) => this.#started(peer),
       onEvent: (id, event) => {
         this.say(`${id}: ${JSON.stringify(event)}`)
@@ -179,7 +179,7 @@ export class World {
   get members(): PeerId[] {
     return this.ids.filter((id) => !this.departed.has(id) && !this.removing.has(id))
   }
-  /** Actors that can change their home by moves and kills. */
+  /** Actors that can change their owner by moves and kills. */
   get movable(): readonly Named[] {
     return [
       ...this.work.actors,
@@ -230,9 +230,9 @@ export class World {
   async loseSecond(ms: number): Promise<void> {
     await this.mesh.clock.run(this.between(5000, 10_000))
     await this.recover(ms)
-    const { keepers } = this.live[0]!.driver.pointer!
-    if (this.live.length !== 2 || keepers.length !== 1) return
-    const { id } = this.live.find((peer) => peer.id !== keepers[0]!.peer)!
+    const { replicas } = this.live[0]!.driver.pointer!
+    if (this.live.length !== 2 || replicas.length !== 1) return
+    const { id } = this.live.find((peer) => peer.id !== replicas[0]!.peer)!
     this.departed.add(id)
     this.crash(id, { loseUnsynced: false })
     await this.recover(ms)
@@ -383,13 +383,13 @@ export class World {
   }
 
   /**
-   * Whether the mesh must survive the loss of this machine, at this very moment (machines M2). A damaged copy elsewhere
-   * would be a second loss, and a removal may lower the number of copies.
+   * Whether the mesh must survive the loss of this machine, at this very moment [serves-without-minority]. A damaged
+   * copy elsewhere would be a second loss, and a removal may lower the number of copies.
    */
   mayLose(id: PeerId): boolean {
     const isSecondLoss = (log: LogKey): boolean => {
-      const keepers = this.#keepersOf(log)
-      return keepers !== undefined && !this.#outlives(log, keepers, id)
+      const replicas = this.#replicasOf(log)
+      return replicas !== undefined && !this.#outlives(log, replicas, id)
     }
     const damaged = [...this.mesh.disks.values()].flatMap((disk) =>
       [...disk.writtenLogs.keys()].filter((log) => disk.isDamaged(log)),
@@ -405,8 +405,8 @@ export class World {
   /** The logs on this disk that have a majority of sound copies without it, whether their peers run or not. */
   damageable(id: PeerId): readonly LogKey[] {
     return [...(this.mesh.disks.get(id)?.writtenLogs ?? [])].flatMap(([log, blocks]) => {
-      const keepers = this.#keepersOf(log)
-      return blocks.length > 0 && keepers && this.#outlives(log, keepers, id) ? [log] : []
+      const replicas = this.#replicasOf(log)
+      return blocks.length > 0 && replicas && this.#outlives(log, replicas, id) ? [log] : []
     })
   }
 
@@ -415,7 +415,7 @@ export class World {
     const meshes = new Set([...this.mesh.disks.values()].flatMap((disk) => disk.durablePointer?.meshId ?? []))
     return [
       ...this.mesh.failures,
-      ...(meshes.size > 1 ? ['founding F2 there are several meshes'] : []),
+      ...(meshes.size > 1 ? ['[found-with-all-votes] there are several meshes'] : []),
       ...this.invariants.broken,
       ...this.machines.broken,
       ...this.oracle.wrong,
@@ -432,20 +432,20 @@ export class World {
   leftovers(): readonly string[] {
     const registry = this.live[0]?.driver.registry
     const ended = [...(registry?.journals.values() ?? [])].filter(
-      ({ boot, archive }) => archive === undefined && registry?.boots.get(boot)?.status === 'dead',
+      ({ boot, coldSegment }) => coldSegment === undefined && registry?.boots.get(boot)?.status === 'dead',
     )
     const unsettled = [...(registry?.shards.values() ?? [])].filter(({ status }) => status.kind === 'moving')
     return [
       ...this.invariants.leaks(),
       ...this.#damaged(),
-      ...[...(registry?.journals.values() ?? [])].flatMap(({ key, archive }) =>
-        archive?.wanted.some(({ store }) => !archive.whole.includes(store))
-          ? `archive ${key} lacks a copy`
+      ...[...(registry?.journals.values() ?? [])].flatMap(({ key, coldSegment }) =>
+        coldSegment?.wanted.some(({ store }) => !coldSegment.whole.includes(store))
+          ? `cold segment ${key} lacks a copy`
           : [],
       ),
       ...ended.map(({ key, boot }) => `journal ${key} of ${boot}, which is over`),
       ...unsettled.map(({ key, status }) => `${key} is ${status.kind}`),
-      ...this.#misplaced().map(({ key, home }) => `${key} is pinned to the head and on ${home}`),
+      ...this.#misplaced().map(({ key, owner }) => `${key} is pinned to the head and on ${owner}`),
     ]
   }
 
@@ -460,7 +460,7 @@ export class World {
     return id === KEYLESS ? undefined : this.#cipher
   }
 
-  /** All members but one, in each way that leaves enough (machines M2). */
+  /** All members but one, in each way that leaves enough [serves-without-minority]. */
   #groupsThatServe(): readonly (readonly PeerId[])[] {
     const { members, leaving, removing } = this
     return members
@@ -468,26 +468,26 @@ export class World {
       .map((id) => members.filter((other) => other !== id))
   }
 
-  #keepersOf(log: LogKey): readonly Keeper[] | undefined {
+  #replicasOf(log: LogKey): readonly Replica[] | undefined {
     const chosen = [...this.mesh.disks.values()].flatMap((disk) => {
       const pointer = disk.durablePointer
       return pointer ? [pointer, disk.durableLog(pointer.key)?.accepted?.successor ?? pointer] : []
     })
-    return this.#keepers.get(log) ?? chosen.find(({ key }) => key === log)?.keepers
+    return this.#replicas.get(log) ?? chosen.find(({ key }) => key === log)?.replicas
   }
 
   #misplaced(): readonly ShardEntry[] {
     const head = this.live.find(({ driver }) => driver.isHead)?.driver
     const shards = [...(head?.registry?.shards.values() ?? [])]
     return shards.filter(
-      ({ options, status, home }) =>
-        options.placement?.home === 'head' && status.kind === 'running' && home !== head?.boot,
+      ({ options, status, owner }) =>
+        options.placement?.owner === 'head' && status.kind === 'running' && owner !== head?.boot,
     )
   }
 
-  #outlives(log: LogKey, keepers: readonly Keeper[], lost: PeerId): boolean {
-    const whole = keepers.filter((keeper) => keeper.peer !== lost && this.#isWhole(log, keeper))
-    return whole.length >= majority(keepers.length)
+  #outlives(log: LogKey, replicas: readonly Replica[], lost: PeerId): boolean {
+    const whole = replicas.filter((replica) => replica.peer !== lost && this.#isWhole(log, replica))
+    return whole.length >= majority(replicas.length)
   }
 
   /** Copies that are needed and not mended, whether their peers have noticed that or not. */
@@ -501,7 +501,7 @@ export class World {
     )
   }
 
-  #isWhole(log: LogKey, { peer, store }: Keeper): boolean {
+  #isWhole(log: LogKey, { peer, store }: Replica): boolean {
     const disk = this.mesh.disks.get(peer)
     if (!disk || disk.storeId !== store || disk.isDamaged(log)) return false
     return !this.departed.has(peer) && !this.outdated.has(peer)
@@ -515,7 +515,7 @@ export class World {
     return this.live.every(({ driver }) => driver.admitted)
   }
 
-  /** Whether the registry of each peer has exactly the running peers, and every actor has a home. */
+  /** Whether the registry of each peer has exactly the running peers, and every actor has an owner. */
   #areRecovered(): boolean {
     return this.live.every(({ driver: { registry } }) => {
       if (!registry) return false
@@ -534,7 +534,7 @@ export class World {
       for (const id of this.outdated) if (peer.driver.isHead && !peers.has(id)) this.outdated.delete(id)
     })
     peer.driver.onRegistry(({ journals }) => {
-      for (const { key, keepers } of journals.values()) this.#keepers.set(key, keepers)
+      for (const { key, replicas } of journals.values()) this.#replicas.set(key, replicas)
     })
     peer.driver.onRegistry(({ copies, peers }) => {
       // Members that are not admitted yet, or were forgotten, do not count for a removal.

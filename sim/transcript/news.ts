@@ -37,9 +37,9 @@ function bootNews(before: Remembered | undefined, after: RegistryState, names: N
 
 function journalNews(before: Remembered | undefined, after: RegistryState, names: Names): string[] {
   const news: string[] = []
-  for (const { key, boot, status, keepers } of after.journals.values()) {
+  for (const { key, boot, status, replicas } of after.journals.values()) {
     const old = before?.journals.get(key)
-    if (!old) news.push(`${names.log(key)} is opened by ${names.boot(boot)}, kept by ${peersOf(keepers)}`)
+    if (!old) news.push(`${names.log(key)} is opened by ${names.boot(boot)}, kept by ${peersOf(replicas)}`)
     if (status.kind !== 'open' && old?.status.kind !== status.kind)
       news.push(`${names.log(key)} is ${status.kind} at ${status.length}`)
   }
@@ -54,8 +54,8 @@ function shardNews(before: Remembered | undefined, after: RegistryState, names: 
     const old = before?.shards.get(shard.key)
     const name = names.shard(shard.key, after)
     if (old?.epoch !== shard.epoch)
-      news.push(`${name} has epoch ${shard.epoch} and ${homeOf(shard)}${sourcesOf(shard, names)}`)
-    else if (old.home !== shard.home) news.push(`${name} has ${homeOf(shard)}`)
+      news.push(`${name} has epoch ${shard.epoch} and ${ownerOf(shard)}${segmentsOf(shard, names)}`)
+    else if (old.owner !== shard.owner) news.push(`${name} has ${ownerOf(shard)}`)
     if (shard.status.kind !== (old?.status.kind ?? 'running')) news.push(`${name} is ${statusOf(shard)}`)
     for (const { actor, status } of shard.notices ?? [])
       if (old?.notices?.find((each) => each.actor === actor)?.status !== status)
@@ -64,12 +64,13 @@ function shardNews(before: Remembered | undefined, after: RegistryState, names: 
   return news
 }
 
-const homeOf = ({ home }: ShardEntry): string => (home === null ? 'no home' : `home ${peerOfBoot(home)}`)
+const ownerOf = ({ owner }: ShardEntry): string =>
+  owner === null ? 'no owner' : `owner ${peerOfBoot(owner)}`
 
-const sourcesOf = ({ sources }: ShardEntry, names: Names): string =>
-  sources.length === 0
+const segmentsOf = ({ segments }: ShardEntry, names: Names): string =>
+  segments.length === 0
     ? ''
-    : `, its state in ${sources.map(({ journal, length }) => `${names.log(journal)} below ${length}`).join(', ')}`
+    : `, its state in ${segments.map(({ journal, length }) => `${names.log(journal)} below ${length}`).join(', ')}`
 
 const statusOf = ({ status }: ShardEntry): string =>
   status.kind === 'moving' && status.to ? `moving to ${status.to}` : status.kind

@@ -120,7 +120,7 @@ export class Recorder {
   }
 
   /**
-   * A candidate first copies the snapshot of its new log to the keepers, before others know the log. These messages
+   * A candidate first copies the snapshot of its new log to the replicas, before others know the log. These messages
    * belong to that.
    */
   #isOfCandidate(message: MeshMessage & { kind: 'append' | 'ack' }): boolean {

@@ -148,7 +148,7 @@ export class TranscriptStage {
       seed: SEED,
       steady: true,
       settings: this.#settings as Partial<MeshSettings>,
-      abilities: (peer) => this.#runtimes.get(peer)!.abilities,
+      capabilities: (peer) => this.#runtimes.get(peer)!.capabilities,
       onStart: (peer) => this.#watch(peer),
       onEvent: (peer, event) => this.recorder.happened(peer, event),
     })
@@ -243,7 +243,7 @@ export class TranscriptStage {
       case 'head':
         return this.#heads.at(-1)?.id === condition.peer
       case 'kept':
-        return peersOf(this.#heads.at(-1)?.driver.pointer?.keepers ?? []) === condition.keepers.join(' ')
+        return peersOf(this.#heads.at(-1)?.driver.pointer?.replicas ?? []) === condition.replicas.join(' ')
       case 'term':
         return this.#heads.at(-1)?.driver.pointer?.term === condition.term
       case 'admitted':
@@ -260,7 +260,9 @@ export class TranscriptStage {
       case 'at': {
         const entry = this.mesh.peers.get(condition.peer)?.driver.registry?.shards.of(keyOf(condition.actor))
         return (
-          entry?.home != null && peerOfBoot(entry.home) === condition.peer && entry.status.kind === 'running'
+          entry?.owner != null &&
+          peerOfBoot(entry.owner) === condition.peer &&
+          entry.status.kind === 'running'
         )
       }
       case 'stopped':

@@ -7,7 +7,7 @@ import { isKind, KINDS, type Kind } from './kinds.ts'
 /** A condition that is true or false. `boot` is a boot by its name in the transcript: `b.1` is the first boot of b. */
 export type Condition =
   | { readonly kind: 'head'; readonly peer: PeerId }
-  | { readonly kind: 'kept'; readonly keepers: readonly PeerId[] }
+  | { readonly kind: 'kept'; readonly replicas: readonly PeerId[] }
   | { readonly kind: 'term'; readonly term: number }
   | { readonly kind: 'admitted'; readonly peer: PeerId }
   | { readonly kind: 'dead'; readonly boot: string }
@@ -80,9 +80,9 @@ const peers = (words: string | undefined): PeerId[] => (words ? words.split(' ')
 
 const CONDITIONS: readonly Form<Condition>[] = [
   form('head is a', `head is (${PEER})`, (peer) => ({ kind: 'head', peer: peerId(peer!) })),
-  form('registry is kept by a b c', `registry is kept by (${PEERS})`, (keepers) => ({
+  form('registry is kept by a b c', `registry is kept by (${PEERS})`, (replicas) => ({
     kind: 'kept',
-    keepers: peers(keepers),
+    replicas: peers(replicas),
   })),
   form('term is 3', 'term is (\\d+)', (term) => ({ kind: 'term', term: Number(term) })),
   form('a is admitted', `(${PEER}) is admitted`, (peer) => ({ kind: 'admitted', peer: peerId(peer!) })),

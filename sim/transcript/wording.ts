@@ -1,6 +1,6 @@
 // Describes one message of the protocol in words.
 
-import type { Ballot, Keeper, Successor } from '../../mesh/log-types.ts'
+import type { Ballot, Replica, Successor } from '../../mesh/log-types.ts'
 import type { Force, MeshMessage } from '../../mesh/messages.ts'
 import type { Names } from './names.ts'
 
@@ -12,16 +12,16 @@ const FORCES: Readonly<Record<Force, string>> = {
   'cut-off': ', its writer is cut off',
 }
 
-export const peersOf = (keepers: readonly Keeper[]): string =>
-  keepers
+export const peersOf = (replicas: readonly Replica[]): string =>
+  replicas
     .map(({ peer }) => peer)
     .sort()
     .join(' ')
 
 export function wording(message: MeshMessage, names: Names): string {
   const ballotOf = ({ n, boot }: Ballot) => `ballot ${n} of ${names.boot(boot)}`
-  const successorOf = ({ key, term, parent, writer, keepers }: Successor) =>
-    `${names.registryLog(key, term)}${parent ? ` after ${parent.length} blocks of ${names.log(parent.key)}` : ''}, written by ${names.boot(writer)}, kept by ${peersOf(keepers)}`
+  const successorOf = ({ key, term, parent, writer, replicas }: Successor) =>
+    `${names.registryLog(key, term)}${parent ? ` after ${parent.length} blocks of ${names.log(parent.key)}` : ''}, written by ${names.boot(writer)}, kept by ${peersOf(replicas)}`
   const log = 'log' in message ? names.log(message.log) : ''
   switch (message.kind) {
     case 'seal':

@@ -115,8 +115,8 @@ export function actorsOf(peer: SimPeer, witness: Witness) {
         (...args: Args): Result => {
           witness.saw(peer, `${name} begins`)
           if (cancellable && cancelled.has(flow.id))
-            wrong.push(`run F5: ${name} began after its cancellation`)
-          if (ended.has(flow.id)) wrong.push(`run F1: ${name} began after the last step`)
+            wrong.push(`[cancellation-keeps-results]: ${name} began after its cancellation`)
+          if (ended.has(flow.id)) wrong.push(`[outcome-is-final]: ${name} began after the last step`)
           if (!allowed.has(name)) allowed.set(name, 1)
           return work(...args)
         }

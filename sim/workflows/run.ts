@@ -20,7 +20,7 @@ const FAULTS = ['crash', 'crash', 'crash of all', 'deployment', 'deployment'] as
 const MOST_FAULTS = 3
 /** The share of the moments in actors' code that a fault follows. */
 const FAULT_CHANCE = 0.12
-/** Enough for work that was set aside because it ran on each host that crashed. */
+/** Enough for work that was quarantined because it ran on each host that crashed. */
 const END_MS = 180_000
 
 interface Order {
@@ -71,7 +71,7 @@ class WorkflowsRun {
       settings: { tickMs: 100, leaveTimeoutMs: pick(this.#random, [600, 3000]) },
       wire: false,
       describe: (id) => ({ types: this.#runtimes.get(id)!.types }),
-      abilities: (id) => this.#runtimes.get(id)!.abilities,
+      capabilities: (id) => this.#runtimes.get(id)!.capabilities,
       onStart: (peer) => {
         const { id, driver: mesh, store, clock } = peer
         const events = { passivated: () => this.#count('passivation') }
@@ -183,7 +183,7 @@ class WorkflowsRun {
     // A send that has met three crashes is blamed for them, and waits for a person.
     const letters = await this.#ask(({ deadLetters }) => deadLetters.list())
     const listed = letters.flatMap(({ kind, code, args }) =>
-      kind === 'send' && code === 'SET_ASIDE' ? [args[0]] : [],
+      kind === 'send' && code === 'QUARANTINED' ? [args[0]] : [],
     )
     const done = [...ended.values()].flat()
     return [...allowed].flatMap(([name, most]) => {

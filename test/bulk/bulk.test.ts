@@ -48,7 +48,7 @@ test('arguments and results of 60 MB arrive without a false alarm, and larger on
   const started = await net.waitUntil('the mesh has come to rest', (views) => {
     const seen = answering(views).map((view) => view.seen)
     const lowest = seen.map(({ status }) => status.peerId).sort()[0]
-    const atRest = seen.every(({ status }) => status.head?.peerId === lowest && status.registryKeepers === 3)
+    const atRest = seen.every(({ status }) => status.head?.peerId === lowest && status.registryReplicas === 3)
     return isSettled(views) && atRest
   })
   const terms = started.map(({ seen }) => seen?.status.term)

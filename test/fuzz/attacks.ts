@@ -11,7 +11,7 @@ import {
   type RecordPart,
 } from '../../checkpoint/records/records.ts'
 import { entryHeader } from '../../checkpoint/store/entries.ts'
-import { encodeFactsEntry } from '../../checkpoint/store/facts.ts'
+import { encodeHardStateEntry } from '../../checkpoint/store/hard-state.ts'
 import type { ActorKey, StoreId } from '../../mesh/ids.ts'
 import { frames, invite, request } from './envelopes.ts'
 import { head, hex } from './mutate.ts'
@@ -57,7 +57,7 @@ function patched(patches: readonly unknown[], calls: readonly SettledCall[] = []
   const snapshot = {
     state: cbor({ list: [1] }),
     calls: [],
-    agenda: undefined,
+    taskQueue: undefined,
     unrecorded: undefined,
     version: 0,
   }
@@ -67,7 +67,7 @@ function patched(patches: readonly unknown[], calls: readonly SettledCall[] = []
       ...part,
       sequence: 2,
       kind: 'delta',
-      bytes: encodeDelta({ patches: cbor(patches), calls, agenda: [] }),
+      bytes: encodeDelta({ patches: cbor(patches), calls, taskQueue: [] }),
     },
   ]
   return Buffer.from(encodeBlock(records))
@@ -94,9 +94,9 @@ function claims(kind: string, first: Buffer): Buffer {
   return joined(entry(first), first, times(5000, entry(rest)), Buffer.alloc(rest.length))
 }
 
-const noFacts = encodeFactsEntry({
+const noHardState = encodeHardStateEntry({
   kind: 'snapshot',
-  facts: { storeId: 's' as StoreId, boots: [], logs: {}, peers: {} },
+  hardState: { storeId: 's' as StoreId, boots: [], logs: {}, peers: {} },
 })
 const deepJson = `${'['.repeat(100_000)}${']'.repeat(100_000)}`
 
@@ -135,12 +135,12 @@ export const attacks: Readonly<Record<string, Readonly<Record<string, Buffer>>>>
   replay: {
     'a result of a declared length': patched(
       [],
-      [{ caller: 'p/0', n: 1, path: '', floors: { own: 0, all: 0 }, result: 2 ** 24 } as never],
+      [{ caller: 'p/0', n: 1, path: '', lowWaterMarks: { own: 0, all: 0 }, result: 2 ** 24 } as never],
     ),
     'a list that gets very long': patched([KEYS, [], 'list', [PIECES, [0, 2 ** 24], 2 ** 24, [VALUE, 1]]]),
     'lists of holes': patched([KEYS, [], 'list', [PIECES, [times(3, holes), 0, 1]]]),
     'a prototype': patched([KEYS, [], '__proto__', [KEYS, [], 'a', [VALUE, 1]]]),
   },
-  'facts-file': { 'headers that claim the rest': claims('AMF2', Buffer.from(noFacts)) },
+  'hard-state-file': { 'headers that claim the rest': claims('AMF2', Buffer.from(noHardState)) },
   'write-ahead-file': { 'headers that claim the rest': claims('AMW1', hex('00')) },
 }

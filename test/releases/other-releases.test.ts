@@ -29,13 +29,13 @@ test('the data directory of a newer release is refused, and stays as it is', asy
 test('the data directory of an older release is refused, and stays as it is', async () => {
   const dataDir = temporary()
   const snapshot = Buffer.from('{}')
-  const facts = Buffer.concat([entryHeader(Buffer.from('AMF1'), 0, [snapshot]), snapshot])
+  const hardState = Buffer.concat([entryHeader(Buffer.from('AMF1'), 0, [snapshot]), snapshot])
   mkdirSync(join(dataDir, 'store'))
-  writeFileSync(join(dataDir, 'store/facts'), facts)
+  writeFileSync(join(dataDir, 'store/hard-state'), hardState)
   await expect(createNode({ dataDir })).rejects.toMatchObject({
     code: 'DATA_DIR_UNREADABLE',
     message: expect.stringContaining('was written by an older release'),
   })
-  expect(readdirSync(dataDir, { recursive: true })).toEqual(['store', 'store/facts'])
-  expect(readFileSync(join(dataDir, 'store/facts'))).toEqual(facts)
+  expect(readdirSync(dataDir, { recursive: true })).toEqual(['store', 'store/hard-state'])
+  expect(readFileSync(join(dataDir, 'store/hard-state'))).toEqual(hardState)
 })

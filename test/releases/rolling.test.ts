@@ -10,7 +10,7 @@ import type { ReleaseName } from './app.ts'
 import type { Call } from './peer.ts'
 import { PeerProcess } from './peer-process.ts'
 
-/** One more than an actor has copies, so that some homes have to ask others for the records. */
+/** One more than an actor has copies, so that some owners have to ask others for the records. */
 const NAMES = ['a', 'b', 'c', 'd']
 const LEDGERS = ['0', '1', '2', '3']
 

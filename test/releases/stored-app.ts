@@ -42,7 +42,7 @@ class Sleeper extends Actor {
   }
 }
 
-/** Small journals, so that some become archives. */
+/** Small journals, so that some become cold segments. */
 const plain = { name: 'first', actors: { Order, Sleeper }, settings: { shards: 2, journalMaxBytes: 16_384 } }
 export const MESHES = { plain, encrypted: { ...plain, encryption: { key: new Uint8Array(32) } } }
 

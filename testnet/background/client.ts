@@ -60,7 +60,7 @@ export async function upInBackground({ teardown, ...request }: UpOptions): Promi
   return new BackgroundTestnet(request.dir).status()
 }
 
-/** A testnet begins in an empty directory (state D1). */
+/** A testnet begins in an empty directory [testnet-starts-empty]. */
 async function refuseTaken(dir: string): Promise<void> {
   const refuse = (message: string): never => {
     throw new ControlError({ code: 'DATA_DIR_IN_USE', message })

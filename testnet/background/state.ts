@@ -1,8 +1,10 @@
 // The directory of a testnet in the background, and which supervisor owns it.
 //
-//  D1 A testnet begins only in an empty directory, so everything in it belongs to the testnet and may be removed.
-//  D2 One supervisor creates `testnet.json` exclusively, and owns the directory from then on.
-//  D3 Only files that a testnet makes are removed. If somebody else put files there, they stay, and so does the directory.
+// - [testnet-starts-empty] A testnet begins only in an empty directory, so everything in it belongs to the testnet and
+//   may be removed.
+// - [one-supervisor] One supervisor creates `testnet.json` exclusively, and owns the directory from then on.
+// - [remove-only-own-files] Only files that a testnet makes are removed. If somebody else put files there, they stay,
+//   and so does the directory.
 
 import {
   mkdirSync,
@@ -53,7 +55,7 @@ export function strangersIn(dir: string): readonly string[] {
   }
 }
 
-/** D2. False if somebody else has just claimed the directory. */
+/** [one-supervisor]. False if somebody else has just claimed the directory. */
 export function claim(dir: string, file: TestnetFile): boolean {
   mkdirSync(dir, { recursive: true, mode: 0o700 })
   try {
@@ -65,7 +67,7 @@ export function claim(dir: string, file: TestnetFile): boolean {
   }
 }
 
-/** D3. For a testnet whose supervisor is gone or about to end. */
+/** [remove-only-own-files]. For a testnet whose supervisor is gone or about to end. */
 export function removeTestnet(dir: string): void {
   const { peers = 0 } = readTestnet(dir) ?? {}
   for (let index = 0; index < peers; index++) {

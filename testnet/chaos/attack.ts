@@ -79,7 +79,7 @@ export class Attacker {
     await Promise.all([...this.#active].map(({ over }) => over))
   }
 
-  /** Ends everything now (faults X1). */
+  /** Ends everything now [every-fault-ends]. */
   async healAll(): Promise<void> {
     const active = [...this.#active]
     for (const { cutShort } of active) cutShort()

@@ -94,19 +94,19 @@ test('a loss is false between peers that were never apart, if nobody left', () =
   ])
 })
 
-test('A1 only faults that happen alone are judged, and only until the next one begins', () => {
+test('[judge-isolated-faults] only faults that happen alone are judged, and only until the next one begins', () => {
   const next = { ...isolated, began: 20_000, mended: 21_000, ended: 21_000 }
   const found = judged([call(0, 19_000, 29_000)], { faults: [isolated, next] })
   expect(found).toMatchObject([{ hitMs: 1000 }])
 })
 
-test('A2 with two lost peers, an actor may wait', () => {
+test('[judge-single-peer-faults] with two lost peers, an actor may wait', () => {
   expect(judged([call(0, 11_000, 30_000)], { faults: [{ ...isolated, peers: [2, 3] }] })).toMatchObject([
     { hitMs: 19_000, breaches: [] },
   ])
 })
 
-test('A3 if peers wait for a processor, nothing is judged', () => {
+test('[skip-starved-runs] if peers wait for a processor, nothing is judged', () => {
   const sample = { peer: 0, start: 1, rss: 0, heapUsed: 0, descriptors: 0, disk: 0 }
   const samples: Sample[] = [
     { ...sample, at: 10_000, ranMs: 100, waitedMs: 100 },

@@ -1,10 +1,11 @@
 // How each fault affected peers that it did not hit, and whether that is within the bounds (testnet/bounds.ts).
 //
-//  A1 Only faults that happen alone are judged: the effects of earlier ones have ended, and it is judged until the next
-//     one begins.
-//  A2 Waits for actors are judged only if a fault hits one peer: if two are gone, an actor may have lost its majority.
-//  A3 If the peers had to wait for a processor, the figures say nothing about the mesh. The report says so, and the run
-//     does not fail.
+// - [judge-isolated-faults] Only faults that happen alone are judged: the effects of earlier ones have ended, and it is
+//   judged until the next one begins.
+// - [judge-single-peer-faults] Waits for actors are judged only if a fault hits one peer: if two are gone, an actor may
+//   have lost its majority.
+// - [skip-starved-runs] If the peers had to wait for a processor, the metrics say nothing about the mesh. The report
+//   says so, and the run does not fail.
 
 import { defaultMeshSettings } from '../../mesh/settings.ts'
 import { ALWAYS_ANSWERED_MS, ANSWERED_MS, allowedSlow, SERVED_AGAIN_MS, UNTOUCHED_MS } from '../bounds.ts'
@@ -29,7 +30,7 @@ export interface Availability {
   readonly servedAgainMs: number
 }
 
-/** The figures of one fault, until another one began or the run ended. */
+/** The metrics of one fault, until another one began or the run ended. */
 export function availability(
   all: readonly Wait[],
   losses: readonly Loss[],
@@ -69,7 +70,7 @@ const SAYS: Readonly<Record<keyof Availability, (value: number) => string>> = {
 const boundsOf = ({ kind, peers, links }: FaultRecord, answeredMs: number): Partial<Availability> => ({
   falseLosses: 0,
   ...(peers.length === 0 && { othersMs: answeredMs }),
-  ...(peers.length === 1 && { othersMs: UNTOUCHED_MS, hitMs: answeredMs }), // A2
+  ...(peers.length === 1 && { othersMs: UNTOUCHED_MS, hitMs: answeredMs }), // [judge-single-peer-faults]
   ...(kind === 'freeze' && { hitMs: defaultMeshSettings.busyTimeoutMs + answeredMs }),
   ...(kind === 'hung-disk' && { hitMs: defaultMeshSettings.diskTimeoutMs + ANSWERED_MS + answeredMs }),
   ...((links.length > 0 || kind === 'isolate-host') && { servedAgainMs: SERVED_AGAIN_MS }),
@@ -85,13 +86,13 @@ export interface JudgedFault extends Availability {
   readonly peers: readonly number[]
   /** How long the action during the fault took: leaving, joining or starting again. */
   readonly tookMs?: number
-  /** The bounds that apply to this fault, by figure. */
+  /** The bounds that apply to this fault, by metric. */
   readonly bounds: Readonly<Partial<Record<string, number>>>
   /** The {@link slowdown} of the peers during the fault. */
   readonly slowdown: number
-  /** Figures beyond their bounds, in words. */
+  /** Metrics beyond their bounds, in words. */
   readonly breaches: readonly string[]
-  /** The machine was too busy to judge this fault (A3). */
+  /** The machine was too busy to judge this fault [skip-starved-runs]. */
   readonly isBusy: boolean
 }
 
@@ -105,7 +106,10 @@ interface Run {
   readonly began: number
 }
 
-/** The faults that happened alone (A1): earlier ones had ended `settledMs` before, or the mesh had recovered from them. */
+/**
+ * The faults that happened alone [judge-isolated-faults]: earlier ones had ended `settledMs` before, or the mesh had
+ * recovered from them.
+ */
 export function judgedFaults(
   { history, losses, faults, samples, began }: Run,
   settledMs: number,

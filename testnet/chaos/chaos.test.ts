@@ -1,4 +1,4 @@
-// The attack with real processes, and its parts that need none: plans, figures and verdicts.
+// The attack with real processes, and its parts that need none: plans, metrics and verdicts.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,11 +1,13 @@
 // What each fault does to a testnet, and how it ends.
 //
-//  X1 Every fault that began also ends, even if the run is cut short: `healAll` leaves nothing frozen, cut or stopped.
-//  X2 At most a minority of the peers is away at a time, except for `kill-all` and partitions. With more of them away,
-//     no actor could answer, and a run would show nothing else.
-//  X3 A disk is harmed or lost only while every actor has all its copies, because promises hold only while majorities
-//     keep their disks.
-//  X4 Damage may lie unnoticed. Until its peer has had the time to find it, no other disk is harmed or lost.
+// - [every-fault-ends] Every fault that began also ends, even if the run is cut short: `healAll` leaves nothing frozen,
+//   cut or stopped.
+// - [only-minority-away] At most a minority of the peers is away at a time, except for `kill-all` and partitions. With
+//   more of them away, no actor could answer, and a run would show nothing else.
+// - [harm-only-replicated-disks] A disk is harmed or lost only while every actor has all its copies, because promises
+//   hold only while majorities keep their disks.
+// - [one-damage-at-a-time] Damage may lie unnoticed. Until its peer has had the time to find it, no other disk is
+//   harmed or lost.
 
 import { appendFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -50,10 +52,10 @@ async function startAll(net: Testnet, peers: readonly number[]): Promise<void> {
   )
 }
 
-/** A peer has read all its copies of a small store after running this long (X4). */
+/** A peer has read all its copies of a small store after running this long [one-damage-at-a-time]. */
 const SCRUBBED_MS = 45_000
 
-/** Chooses the peer whose disk may be harmed or lost (X3, X4). */
+/** Chooses the peer whose disk may be harmed or lost [harm-only-replicated-disks], [one-damage-at-a-time]. */
 const oneDisk =
   (attack: (peer: number, draws: readonly number[]) => Omit<Attack, 'peers'>): Choose =>
   (target, draws) => {

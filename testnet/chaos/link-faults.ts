@@ -125,15 +125,15 @@ export const LINK_FAULTS = {
 /** A host reaches only one peer, which reaches everybody and, if possible, keeps no copies for the host. */
 export function bridged({ net, views }: Target, host: number, draw: number): Attack {
   const id = net.peer(host).peerId
-  const keepers = new Set(
+  const replicas = new Set(
     answering(views).flatMap(({ seen }) =>
       seen.groups
         .filter(({ peer }) => peer?.peerId === id)
-        .flatMap((group) => group.keepers.map(({ peerId }) => peerId)),
+        .flatMap((group) => group.replicas.map(({ peerId }) => peerId)),
     ),
   )
   const rest = others(net, [host])
-  const strangers = rest.filter((peer) => !keepers.has(net.peer(peer).peerId ?? ''))
+  const strangers = rest.filter((peer) => !replicas.has(net.peer(peer).peerId ?? ''))
   const bridge = at(strangers.length > 0 ? strangers : rest, draw)!
   return { peers: [host], links: among([host], { cut: true }, others(net, [host, bridge])) }
 }

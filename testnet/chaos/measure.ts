@@ -1,4 +1,4 @@
-// Figures of a run, from its history and its faults. Times in milliseconds.
+// Metrics of a run, from its history and its faults. Times in milliseconds.
 
 import type { FaultRecord } from './faults.ts'
 import type { FaultKind } from './plan.ts'

@@ -43,6 +43,6 @@ test('the growth of a disk is measured over restarts, that of memory within one 
   expect(diskBytes).toEqual({ first: 10 * MIB, last: 70 * MIB })
 })
 
-test('a few samples give no figure for growth', () => {
+test('a few samples give no metric for growth', () => {
   expect(summarise(resultWith([])).diskBytes).toBeUndefined()
 })

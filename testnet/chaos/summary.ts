@@ -1,4 +1,4 @@
-// The result of a run as plain figures, for programs and texts.
+// The result of a run as plain metrics, for programs and texts.
 
 import type { PacketCounts } from '../links/links.ts'
 import type { JudgedFault } from './availability.ts'

@@ -50,7 +50,7 @@ const RECOVERY_MS = 30_000
 const WHOLE_MS = 15_000
 const PROGRESS_MS = 250
 const READS_AT_ONCE = 10
-/** Until a killed peer's copies are restored, mostly the wait for `keeperLostAfterMs`. */
+/** Until a killed peer's copies are restored, mostly the wait for `replicaLostAfterMs`. */
 const USUAL_RECOVERY_MS = 3_000
 const KILLS = 2
 

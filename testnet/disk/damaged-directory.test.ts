@@ -192,7 +192,7 @@ describe('the index of sleeping actors', () => {
   test.each([
     ['is gone', 1, (dataDir: string) => lose(dataDir, 'index')],
     ['is unreadable', 1, ruin],
-    // With four peers, the archives of one shard have different keepers.
+    // With four peers, the cold segments of one shard have different replicas.
     ['outlives its store', 4, (dataDir: string) => lose(dataDir, 'store')],
   ])(
     'it %s, in a mesh of %i: every actor is there, with all copies',
@@ -228,7 +228,7 @@ describe('the store', () => {
   test.each([
     ['gone', (dataDir: string) => lose(dataDir, 'store'), 0],
     ['unreadable', ruin, 1],
-  ])('own-store O2: it is %s, and the founder rejoins by itself', async (_how, spoil, kept) => {
+  ])('[lost-store-gets-new-id]: it is %s, and the founder rejoins by itself', async (_how, spoil, kept) => {
     const [a, ...others] = await meshOf(3)
     const { dataDir, peerId } = a
     await a.close()
@@ -241,7 +241,7 @@ describe('the store', () => {
     await whole([again, ...others])
   })
 
-  test('own-store O1, O3: a peer that was alone refuses, and continues once its store is back', async () => {
+  test('[lost-store-never-founds], [keep-damaged-store]: a peer that was alone refuses, and continues once its store is back', async () => {
     const dataDir = await loneDirectory()
     const [store, away] = [join(dataDir, 'store'), join(tempDir(), 'away')]
     renameSync(store, away)
@@ -260,7 +260,7 @@ describe('the store', () => {
     expect(asides(dataDir)).toEqual([])
   })
 
-  test('own-store O1: all stores are gone, so all peers wait, and say what helps', async () => {
+  test('[lost-store-never-founds]: all stores are gone, so all peers wait, and say what helps', async () => {
     const nodes = await meshOf(3)
     await Promise.all(nodes.map((node) => node.close()))
     for (const { dataDir } of nodes) lose(dataDir, 'store')
@@ -275,7 +275,7 @@ describe('the store', () => {
     )
   })
 
-  test('own-store O1: without peer.json as well, it takes an invite, also after a failed join', async () => {
+  test('[lost-store-never-founds]: without peer.json as well, it takes an invite, also after a failed join', async () => {
     const [a, b] = await meshOf(3)
     const { dataDir, peerId } = a
     await a.close()

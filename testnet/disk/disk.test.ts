@@ -57,11 +57,11 @@ test.skipIf(!canFillDisk()).each([0, 700, 5000])(
   },
 )
 
-test("a keeper's disk is slow: calls continue at the speed of the others", async () => {
+test("a replica's disk is slow: calls continue at the speed of the others", async () => {
   const net = await createTestnet(3, { teardown: onTestFinished })
   const [host, caller] = await hostAndCaller(net)
-  const keeper = net.peers.find(({ index }) => index !== host && index !== caller)!.index
-  await addAll(net, caller, () => net.slowDisk(keeper, 1000))
+  const replica = net.peers.find(({ index }) => index !== host && index !== caller)!.index
+  await addAll(net, caller, () => net.slowDisk(replica, 1000))
   await net.slowDisk(host, 300)
   await net.kill(caller)
   // A new head has to wait for the promises of the slow disks, and succeeds.
@@ -69,7 +69,7 @@ test("a keeper's disk is slow: calls continue at the speed of the others", async
   await net.start(caller)
   await net.settled()
   await allAgree(net)
-  for (const peer of [keeper, host]) await net.slowDisk(peer, 0)
+  for (const peer of [replica, host]) await net.slowDisk(peer, 0)
 })
 
 test("the host's disk hangs: it names the disk and ends, and its actors go on", async () => {

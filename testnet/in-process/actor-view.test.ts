@@ -57,7 +57,7 @@ async function behindShipping(mesh: TestMesh, call: () => Promise<void>): Promis
   }
 }
 
-test('changes that a relaxed policy has put off are in the state', async () => {
+test('changes that a relaxed policy has deferred are in the state', async () => {
   const { node } = await start()
   for (const count of [1, 2, 3]) expect(await node.actor(Lazy, 'x').increment()).toBe(count)
   expect(await node.actorState('Lazy', 'x')).toMatchObject({ state: { count: 3 }, notes: [] })
@@ -66,9 +66,9 @@ test('changes that a relaxed policy has put off are in the state', async () => {
 test('a state comes with the next alarms, and the sends that are not delivered yet', async () => {
   const { node } = await start()
   await node.actor(Cart, 'bob').plan()
-  const { agenda } = await node.actorState('Cart', 'bob')
-  expect(agenda[0]).toBe('The alarm "1" runs add at 2031-01-01T00:00:00.000Z.')
-  expect(agenda.slice(20)).toEqual([
+  const { taskQueue } = await node.actorState('Cart', 'bob')
+  expect(taskQueue[0]).toBe('The alarm "1" runs add at 2031-01-01T00:00:00.000Z.')
+  expect(taskQueue.slice(20)).toEqual([
     'It has 2 later alarms.',
     'It still has to deliver 2 sends of ship to Cart/ada.',
   ])

@@ -38,7 +38,7 @@ export interface TestMeshOptions {
 export interface TestMesh extends AsyncDisposable {
   /**
    * The test's own node, for code that takes a `MeshNode`. It runs no actors and keeps no copies, so no fault ends it or
-   * its references. Its methods for invites, secrets, backups, figures and accepted losses reject with BAD_INPUT.
+   * its references. Its methods for invites, secrets, backups, metrics and accepted losses reject with BAD_INPUT.
    */
   readonly node: MeshNode
   /** The same as `node.actor`. */

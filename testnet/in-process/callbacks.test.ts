@@ -136,7 +136,7 @@ test('a callback can call its own actor, and that call waits its turn', async ()
 })
 
 test.each(['promise', 'timer'] as const)(
-  'open-calls C1: a %s of a method that has thrown changes nothing in a later call',
+  '[ended-call-has-no-state]: a %s of a method that has thrown changes nothing in a later call',
   async (what) => {
     const { mesh, ada } = await stage()
     await mesh.node.createActor(User, 'ada') // A first call that throws would end the object.
@@ -158,7 +158,7 @@ test('a read that runs meanwhile does not keep a callback from the state', async
   await reading
 })
 
-test('open-calls C2: the callback of a read does not see what a running method has changed', async () => {
+test('[reads-are-isolated]: the callback of a read does not see what a running method has changed', async () => {
   const { ada, bob } = await stage()
   await ada.load()
   const writing = expect(bob.changeAndFail()).rejects.toThrow('given up')

@@ -93,7 +93,7 @@ test('without a majority a call rejects with the error of a real mesh, and a mon
   const host = mesh.hostOf(counter)
   await mesh.crash(host, (host + 1) % 3)
   await expect(counter.add()).rejects.toMatchObject({ code: 'ACTOR_UNAVAILABLE' })
-  expect(mesh.node.status().warnings.join()).toContain("of the registry's 3 keepers are here")
+  expect(mesh.node.status().warnings.join()).toContain("of the registry's 3 replicas are here")
   await mesh.advance('30 days')
   await mesh.restart(host)
   await mesh.settle()
@@ -108,7 +108,7 @@ test('a call whose host has lost the other copies points to an explanation that 
   await mesh.crash(...others)
   await expect(counter.add()).rejects.toThrow('node.explainActor says which')
   const explained = (await mesh.node.explainActor('Counter', 'a')).sentences.join()
-  for (const words of ['a majority of its 3 keepers', ...others.map((peer) => `peer-${peer}`)])
+  for (const words of ['a majority of its 3 replicas', ...others.map((peer) => `peer-${peer}`)])
     expect(explained).toContain(words)
 })
 

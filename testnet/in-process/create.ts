@@ -93,7 +93,7 @@ class InProcessMesh implements TestMesh {
       steady: true,
       wire: false,
       onStart: (peer) => this.#started(this.#machineOf(peer.id), peer),
-      abilities: (id) => this.#machineOf(id).node!.runtime.abilities,
+      capabilities: (id) => this.#machineOf(id).node!.runtime.capabilities,
       describe: (id) => {
         const { name, node, options } = this.#machineOf(id)
         const { labels = {}, resources, host = true, keep: canKeep = true } = options

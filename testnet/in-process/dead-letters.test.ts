@@ -69,7 +69,7 @@ async function stage(actors: Record<string, typeof Mailer | typeof Order> = { Ma
   return { mesh, node: mesh.node, order: mesh.actor(Order, 'one'), sent, warnings, lines }
 }
 
-test('outbox S6: a send that fails for good is a dead letter, which all peers show, through sleep, moves and crashes', async () => {
+test('[failed-send-is-dead-letter]: a send that fails for good is a dead letter, which all peers show, through sleep, moves and crashes', async () => {
   const { mesh, node, order, sent, warnings } = await stage()
   expect(await node.deadLetters()).toEqual([])
   outside.failures = 5
@@ -109,7 +109,7 @@ test('a letter that fails again returns with its sender, and a dropped one is go
   expect([await node.deadLetters(), warnings()]).toEqual([[], ['', '', '']])
 })
 
-test('outbox S6: a letter arrives after one with a higher number', async () => {
+test('[failed-send-is-dead-letter]: a letter arrives after one with a higher number', async () => {
   const { mesh, node, order } = await stage()
   await mesh.actor(Mailer, 'gone').sent()
   await node.deleteActor('Mailer', 'gone', { keepName: true })
@@ -122,7 +122,7 @@ test('outbox S6: a letter arrives after one with a higher number', async () => {
   ])
 })
 
-test('outbox S7, alarms M5: a retry is a new attempt, also for the actors that its method calls', async () => {
+test('[send-retry-keeps-number], [alarm-retry-is-new-call]: a retry is a new attempt, also for the actors that its method calls', async () => {
   const { mesh, node, order, sent } = await stage()
   for (const begin of [
     () => order.tell('main', 'a'),
@@ -225,7 +225,7 @@ test('a letter for which there is no room waits with its sender', async () => {
   expect((await node.deadLetters()).map(({ id, args: [to] }) => [id, (to as string)[0]])).toEqual([[2, 'b']])
 }, 60_000)
 
-test('alarms M5: an alarm that fails for good is a dead letter, which can be retried until its actor is deleted', async () => {
+test('[alarm-retry-is-new-call]: an alarm that fails for good is a dead letter, which can be retried until its actor is deleted', async () => {
   const { mesh, node, order, sent } = await stage()
   outside.failures = 10
   await order.remind(10, 'ada')
@@ -277,7 +277,7 @@ test('the last sends of an actor that deletes itself are delivered, or dead lett
   ])
 })
 
-test('an actor whose host is lost while it is being deleted ends at another home, after its last sends', async () => {
+test('an actor whose host is lost while it is being deleted ends at another owner, after its last sends', async () => {
   const { mesh, node, order } = await stage()
   await order.finish('down')
   await mesh.crash(mesh.hostOf(order))
@@ -286,7 +286,7 @@ test('an actor whose host is lost while it is being deleted ends at another home
   expect((await node.deadLetters()).map(({ args }) => args)).toEqual([['first'], ['last']])
 })
 
-test('outbox S4: unavailable targets hold up no other send', async () => {
+test('[sends-in-order]: unavailable targets hold up no other send', async () => {
   const { mesh, order, sent } = await stage()
   for (let n = 0; n < 100; n++) await order.tell(`down${n}`, 'ada')
   await order.tell('main', 'ada')

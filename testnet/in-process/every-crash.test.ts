@@ -114,7 +114,7 @@ test('a call is left half done if its caller crashes with its host, unless it ha
   await transferring({ idempotencyKey: 'k' }, () => {})
 })
 
-test('actors are on different peers, and then on one, unless they have rules for their homes', async () => {
+test('actors are on different peers, and then on one, unless they have rules for their owners', async () => {
   const hostCounts = async (type: typeof Account) => {
     const counts: number[] = []
     await everyCrash(

@@ -95,7 +95,7 @@ class CrashRun implements Saboteur {
   /** …and of those after which their actor has nothing to do. */
   readonly idle: number[] = []
   readonly hosts = new Set<Victim>()
-  /** Some actor has rules for its home, which one peer may not fulfil. */
+  /** Some actor has rules for its owner, which one peer may not fulfil. */
   hasPlacement = false
   happened: string | undefined
   readonly #crash: Crash | undefined
@@ -161,7 +161,7 @@ class CrashRun implements Saboteur {
   })
 
   onChange(host: Victim): OnChange {
-    return (actor, { method, call, key, patches, agenda }, onceDurable) => {
+    return (actor, { method, call, key, patches, taskQueue }, onceDurable) => {
       if (this.#isOver || isReserved(typeOfActor(actor))) return
       const n = this.records.push(this.records.length + 1)
       const isOwn = call !== undefined && isBoot(call.caller) && peerOfBoot(call.caller) === OWN_ID
@@ -169,7 +169,7 @@ class CrashRun implements Saboteur {
       this.hosts.add(host)
       this.hasPlacement ||= hasPlacement(host)
       const [kind, at] = this.#crash?.split(' ') ?? []
-      if (isOwn && (patches !== NO_PATCH || agenda.length > 0)) {
+      if (isOwn && (patches !== NO_PATCH || taskQueue.length > 0)) {
         const first = this.#changed.get(call.n)
         if (first === undefined) this.#changed.set(call.n, actor)
         else if (kind === 'before' && Number(at) === n) this.#halfDone = halfDone(first, actor)
@@ -177,7 +177,7 @@ class CrashRun implements Saboteur {
       const afterwards = (work: () => unknown): void => onceDurable(() => host.soon(work))
       afterwards(() => host.node()?.runtime.awake(actor)?.mayRest(true) && this.idle.push(n))
       if (Number(at) !== n) return
-      const record = `record ${n} (${method.replace(/^#/, '') || 'its agenda'})`
+      const record = `record ${n} (${method.replace(/^#/, '') || 'its task queue'})`
       if (kind === 'before') queueMicrotask(() => this.#kill(host, actor, `before ${record}`))
       else if (kind === 'after') onceDurable(() => this.#kill(host, actor, `after ${record}`))
       else afterwards(() => this.#evict(host, actor, `after ${record}`))

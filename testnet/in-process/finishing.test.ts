@@ -1,4 +1,5 @@
-// A call below a step is finished once it has called others, although no attempt follows (keyed-calls U8, U9).
+// A call below a step is finished once it has called others, although no attempt follows [step-calls-finish],
+// [step-call-is-postponed].
 
 import { expect, onTestFinished, test } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'
@@ -105,7 +106,7 @@ test.each([
   ['ada', true],
   ['ada', false],
   ['bank', false],
-])('a call that is set aside is finished after its pause: in %s, key %s', async (account, hasKey) => {
+])('a call that is quarantined is finished after its pause: in %s, key %s', async (account, hasKey) => {
   const { mesh, crashIn } = await hangingIn(account, 3, hasKey)
   for (const run of [1, 2, 3]) await crashIn(run)
   expect(await books(mesh)).toEqual(FINISHED)
@@ -171,12 +172,12 @@ test('the repeat of a call with a key withdraws its letter', async () => {
 })
 
 test.each(['send', 'alarm'])(
-  'the letter of work that was set aside finds its calls again: %s',
+  'the letter of work that was quarantined finds its calls again: %s',
   async (kind) => {
     const { mesh, crashIn } = await hangingIn('ada', 3, false, kind)
     for (const run of [1, 2, 3]) await crashIn(run)
     expect(await books(mesh)).toEqual(['', 'paid', 'paid'])
-    await retryLetter(mesh, { kind, code: 'SET_ASIDE' })
+    await retryLetter(mesh, { kind, code: 'QUARANTINED' })
     expect(await books(mesh)).toEqual(['paid', 'paid', 'paid'])
   },
 )
@@ -187,7 +188,7 @@ test('if their results are gone, the letter comes back and says so', async () =>
   await mesh.advance('2 minutes')
   await mesh.actor(Account, 'ada').later('send')
   const before = await books(mesh)
-  await retryLetter(mesh, { code: 'SET_ASIDE' })
+  await retryLetter(mesh, { code: 'QUARANTINED' })
   expect(await books(mesh)).toEqual(before)
   await retryLetter(mesh, { cause: expect.stringContaining('another retry repeats its calls') })
   expect((await books(mesh))[0]).toBe('paid,paid')

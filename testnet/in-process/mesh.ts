@@ -3,7 +3,7 @@
 import { type Crash, MemoryDisk } from '../../checkpoint/store/memory-disk.ts'
 import { type MemoryOperation, openMemoryStore } from '../../checkpoint/store/memory-store.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
-import type { Abilities } from '../../mesh/abilities.ts'
+import type { Capabilities } from '../../mesh/capabilities.ts'
 import type { MeshEvent } from '../../mesh/effect.ts'
 import { type PeerId, peerId } from '../../mesh/ids.ts'
 import { InvariantError } from '../../mesh/invariant.ts'
@@ -46,8 +46,8 @@ export interface SimOptions {
   ) => { readonly expect: number; readonly named: readonly PeerId[] } | undefined
   /** Additional parts of a peer's description. */
   readonly describe?: (id: PeerId) => Partial<Omit<PeerDescription, 'store' | 'addresses'>>
-  /** The abilities of the actors that `onStart` adds to the peer. */
-  readonly abilities?: (id: PeerId) => Abilities
+  /** The capabilities of the actors that `onStart` adds to the peer. */
+  readonly capabilities?: (id: PeerId) => Capabilities
   /** Called for each new process, to add actors to it. */
   readonly onStart?: (peer: SimPeer) => void
   readonly onEvent?: (peer: PeerId, event: MeshEvent) => void
@@ -215,7 +215,7 @@ export class SimMesh {
     const types = this.#options.types ?? ['Counter']
     const description = {
       name: id,
-      store: store.facts.storeId,
+      store: store.hardState.storeId,
       addresses: network.addresses(),
       labels: {},
       types,
@@ -223,7 +223,7 @@ export class SimMesh {
       canKeep: true,
       ...this.#options.describe?.(id),
     }
-    await driver.start(network, description, this.#options.abilities?.(id) ?? {})
+    await driver.start(network, description, this.#options.capabilities?.(id) ?? {})
     if (founding) driver.named(named)
     this.network.maintain()
     return peer
@@ -300,7 +300,7 @@ export class SimMesh {
       const members = driver.members().map((member) => `${member.peer}:${member.liveness}`)
       const journals = [...(registry?.journals.values() ?? [])].map(
         (journal) =>
-          `${journal.order}@${journal.boot.slice(0, 10)}:${journal.status.kind}[${journal.keepers.map(({ peer }) => peer)}]`,
+          `${journal.order}@${journal.boot.slice(0, 10)}:${journal.status.kind}[${journal.replicas.map(({ peer }) => peer)}]`,
       )
       const boots = [...(registry?.boots.values() ?? [])].map(
         (boot) => `${boot.boot.slice(0, 12)}:${boot.status}`,
@@ -310,7 +310,7 @@ export class SimMesh {
         `  members ${members.join(' ')}`,
         `  boots ${boots.join(' ')}`,
         `  journals ${journals.join(' ')}`,
-        `  store ${store.facts.storeId.slice(0, 6)} registry keepers ${pointer?.keepers.map(({ peer, store: of }) => `${peer}#${of.slice(0, 6)}`).join(' ')}`,
+        `  store ${store.hardState.storeId.slice(0, 6)} registry replicas ${pointer?.replicas.map(({ peer, store: of }) => `${peer}#${of.slice(0, 6)}`).join(' ')}`,
         `  stores ${[...(registry?.peers.values() ?? [])].map((entry) => `${entry.peer}#${entry.store.slice(0, 6)}`).join(' ')}`,
         `  recoveries ${[...driver.recoveries()].map(([boot, { waitingFor }]) => `${boot}: ${waitingFor}`).join(' | ')}`,
       ].join('\n')

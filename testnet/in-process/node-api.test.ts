@@ -88,7 +88,7 @@ test('a stopped actor stays stopped until it is created again', async () => {
 test('options for a single actor are refused, with the way to get them', async () => {
   const node = await start()
   await expect(
-    node.createActor(Counter, 'big', { options: { keepers: 5 } } as CreateOptions),
+    node.createActor(Counter, 'big', { options: { replicas: 5 } } as CreateOptions),
   ).rejects.toThrow('make a subclass')
 })
 
@@ -100,7 +100,7 @@ test('[options-follow-class] new options reach an actor that is in a call during
     }
   }
   class Safer extends Slow {
-    static readonly options = { keepers: 5 }
+    static readonly options = { replicas: 5 }
   }
   await using mesh = await createTestMesh({ peers: 5, actors: { Slow } })
   const [idle, ...busy] = [...'abcdef'].map((name) => mesh.actor(Slow, name))
@@ -114,7 +114,7 @@ test('[options-follow-class] new options reach an actor that is in a call during
   await mesh.advance('1 minute')
   for (const ref of [idle!, ...busy]) {
     expect(await ref.value()).toBe(ref === idle ? 1 : 6)
-    expect(ref.status()).toMatchObject({ keepersWanted: 5, keepers: { length: 5 } })
+    expect(ref.status()).toMatchObject({ replicasWanted: 5, replicas: { length: 5 } })
   }
 })
 

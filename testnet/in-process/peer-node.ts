@@ -10,8 +10,8 @@ import { BadInputError, MeshUnavailableError } from '../../node/api/errors.ts'
 import type { KeyValueStore } from '../../node/api/kv.ts'
 import type { MeshNode } from '../../node/api/node.ts'
 import { ActorView } from '../../node/ops/observe/actor-view.ts'
-import { inFull } from '../../node/ops/observe/lasting-troubles.ts'
-import { meshTroubles } from '../../node/ops/observe/mesh-troubles.ts'
+import { inFull } from '../../node/ops/observe/lasting-warnings.ts'
+import { meshWarnings } from '../../node/ops/observe/mesh-warnings.ts'
 import { actorStatusOf, peerRef } from '../../node/ops/observe/node-status.ts'
 import { BaseNode } from '../../node/peer/base-node.ts'
 import { NodeEventSource } from '../../node/peer/node-events.ts'
@@ -104,7 +104,7 @@ export class PeerNode extends BaseNode implements MeshNode {
       network: { missing: () => new Map() },
       warnings: {
         get full() {
-          return meshTroubles(driver, clock.now() - startedAt).map(inFull)
+          return meshWarnings(driver, clock.now() - startedAt).map(inFull)
         },
       },
       actorView: new ActorView({ driver, runtime, clock: time.clock }),
@@ -135,7 +135,7 @@ export class PeerNode extends BaseNode implements MeshNode {
     return calls || this.runtime.delivering > 0 || this.runtime.hasBusyWorkflows
   }
 
-  readonly figures = missing('figures')
+  readonly metrics = missing('metrics')
   readonly invite = missing('invite')
   readonly invites = (): readonly never[] => []
   readonly withdrawInvite = missing('withdrawInvite')

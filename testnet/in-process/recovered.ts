@@ -23,14 +23,14 @@ export function isRecovered(side: readonly PeerNode[]): boolean {
   return head !== undefined && agrees && head.recoveries().size === 0 && side.every(hasPlacedAll)
 }
 
-/** Actors that wait are left out: they have no home that fits them, or do not start, and time does not change that. */
+/** Actors that wait are left out: they have no owner that fits them, or do not start, and time does not change that. */
 function hasPlacedAll(node: PeerNode): boolean {
   const members = node.members()
   const able = members.filter(({ keep, liveness }) => keep && liveness === 'alive').length
   const { driver } = node.peer
   return [...(driver.registry?.shards.values() ?? [])].every((shard) => {
     const actor = actorStatus(placedIn(shard, shard.key), driver, node.runtime)
-    if (actor.status === 'running') return copiesOf(actor, members) >= Math.min(actor.keepersWanted, able)
+    if (actor.status === 'running') return copiesOf(actor, members) >= Math.min(actor.replicasWanted, able)
     return actor.status !== 'moving'
   })
 }

@@ -94,18 +94,18 @@ test('the last peer of three that have left is no single peer', async () => {
   ])
 })
 
-test('a type that asks for one keeper is told so, and one that finds too few is warned', async () => {
+test('a type that asks for one replica is told so, and one that finds too few is warned', async () => {
   class Cheap extends Counter {
-    static readonly options = { keepers: 1 }
+    static readonly options = { replicas: 1 }
   }
   class Picky extends Counter {
-    static readonly options = { keepers: { count: 3, labels: { disk: 'fast' } } }
+    static readonly options = { replicas: { count: 3, labels: { disk: 'fast' } } }
   }
   const fast = { labels: { disk: 'fast' } }
   const mesh = await start({ actors: { Cheap, Picky }, peers: [fast, fast, {}] }, ['Cheap', 'Picky'])
   expect(risksAt(mesh).toSorted()).toEqual([
     expect.stringMatching(/^intended: .* last copy of Cheap actors: their options ask for fewer/),
-    'one more loss (peer-0 or peer-1) would stop Picky actors: fewer than three peers can keep copies. Add a peer that their options allow as a keeper',
+    'one more loss (peer-0 or peer-1) would stop Picky actors: fewer than three peers can keep copies. Add a peer that their options allow as a replica',
   ])
 })
 
@@ -116,7 +116,7 @@ test('the only peer with a class', async () => {
   expect(risksAt(mesh)).toEqual([])
 })
 
-test('actors that wait for a home get new copies, too', async () => {
+test('actors that wait for an owner get new copies, too', async () => {
   const mesh = await start({ peers: [{ actors: {} }, { actors: {} }, { actors: {} }, {}] })
   await mesh.crash(3)
   await mesh.advance('5s')

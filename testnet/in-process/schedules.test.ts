@@ -79,18 +79,21 @@ test.each<[string, Plan]>([
     'after cancelling it',
     (schedule) => [schedule.cancel('job'), schedule.with({ id: 'job' }).every(HOUR, 'run')],
   ],
-])('agenda-draft D2, D3: an interval that onActivate sets %s rings, and stays one', async (_, plan) => {
-  const { mesh, job } = await stage(plan)
-  await job.look()
-  await mesh.advance(5.5 * HOUR)
-  const { runs, alarms } = await job.look()
-  expect([runs.length, alarms.length]).toEqual([5, 1])
-})
+])(
+  '[activation-delays-no-alarm], [alarms-do-not-multiply]: an interval that onActivate sets %s rings, and stays one',
+  async (_, plan) => {
+    const { mesh, job } = await stage(plan)
+    await job.look()
+    await mesh.advance(5.5 * HOUR)
+    const { runs, alarms } = await job.look()
+    expect([runs.length, alarms.length]).toEqual([5, 1])
+  },
+)
 
 test.each<[string, Plan]>([
   ['with an ID', (schedule) => schedule.with({ id: 'job' }).after(HOUR, 'run')],
   ['without an ID', (schedule) => schedule.after(HOUR, 'run')],
-])('agenda-draft D2: the start for a one-time alarm %s does not put it off', async (_, plan) => {
+])('[activation-delays-no-alarm]: the start for a one-time alarm %s does not put it off', async (_, plan) => {
   const { mesh, job } = await stage(plan)
   await job.look()
   await mesh.advance(0.75 * HOUR)
@@ -99,7 +102,7 @@ test.each<[string, Plan]>([
   expect((await job.look()).runs).toHaveLength(1)
 })
 
-test('agenda-draft D3: onActivate adds each date once, and replaces no other', async () => {
+test('[alarms-do-not-multiply]: onActivate adds each date once, and replaces no other', async () => {
   const dates = [new Date('2032-01-01')]
   const { mesh, job } = await stage((schedule) => dates.map((date) => schedule.at(date, 'run')))
   await job.look()
@@ -108,7 +111,7 @@ test('agenda-draft D3: onActivate adds each date once, and replaces no other', a
   expect((await job.look()).alarms.map(({ at }) => at.getUTCFullYear())).toEqual([2032, 2033])
 })
 
-test('agenda-draft D1: intervals that a method sets again keep their rhythms, and different ones stay apart', async () => {
+test('[same-interval-keeps-time]: intervals that a method sets again keep their rhythms, and different ones stay apart', async () => {
   const { mesh, job } = await stage((schedule) => [
     schedule.every(HOUR, 'run'),
     schedule.every(2 * HOUR, 'run'),

@@ -147,10 +147,10 @@ test.each(['checkOut', 'byAlarm', 'byWorkflow'] as const)(
   },
 )
 
-test('an actor is not deleted while its keepers are away', async () => {
+test('an actor is not deleted while its replicas are away', async () => {
   const [hosting, keeping] = [{ labels: { job: 'host' } }, { labels: { job: 'keep' } }]
   class FarCart extends Cart {
-    static override readonly options = { ...Cart.options, ...hosting, keepers: { count: 1, ...keeping } }
+    static override readonly options = { ...Cart.options, ...hosting, replicas: { count: 1, ...keeping } }
   }
   await using mesh = await createTestMesh({
     actors: { FarCart, Shop },

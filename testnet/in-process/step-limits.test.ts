@@ -76,7 +76,7 @@ test('as many steps run as the limit allows, and waiting uses neither an attempt
   expect([starts.length, done.length, seen.most]).toEqual([24, 24, 4])
 })
 
-test('limiter L1: crashes and deployments leak no place', async () => {
+test('[slots-never-leak]: crashes and deployments leak no place', async () => {
   const { mesh, running, done, seen, endAll } = await begin(42, { limit: { name: 'a', concurrency: 6 } })
   for (const peer of mesh.peers) {
     await mesh.crash(peer)
@@ -112,7 +112,7 @@ test('a function that ignores its signal keeps its place, but not for ever', asy
   expect(starts).toHaveLength(2)
 })
 
-test('limiter L2: retries count for the rate, which holds through crashes', async () => {
+test('[rate-counts-from-grant]: retries count for the rate, which holds through crashes', async () => {
   const { mesh, starts, done } = await begin(
     60,
     { limit: { name: 'a', perSecond: 10 }, delayMs: 10 },
@@ -128,7 +128,7 @@ test('limiter L2: retries count for the rate, which holds through crashes', asyn
   expect(shortestSpan(starts, 10)).toBeGreaterThanOrEqual(1000)
 })
 
-test('limiter L3: hosts take turns, also under a rate of one in a minute', async () => {
+test('[slots-dealt-fairly]: hosts take turns, also under a rate of one in a minute', async () => {
   const { mesh, job, starts } = await begin(30, { limit: { name: 'a', perSecond: 1 / 60 } }, 'quick')
   await mesh.advance('250s')
   expect(starts).toHaveLength(5)

@@ -147,12 +147,12 @@ test.each([
   `process.once('unhandledRejection', hear); reject('first'); reject('second')`,
   `process.on('unhandledRejection', hear); await null; process.off('unhandledRejection', hear); reject('mine')`,
   `actor(() => process.exit(7))`,
-])('stray-errors X1: errors and exits of the app have their usual effect: %s', async (program) => {
+])('[app-errors-untouched]: errors and exits of the app have their usual effect: %s', async (program) => {
   const [there, without] = await Promise.all([run(program, 1), run(program, 0)])
   expect(there).toEqual(without)
 })
 
-test('stray-errors X1: two copies of the package do not take each other for the app', async () => {
+test('[app-errors-untouched]: two copies of the package do not take each other for the app', async () => {
   const program = `process.on('unhandledRejection', hear); await null; process.off('unhandledRejection', hear); reject('mine')`
   expect(await run(program, 2)).toEqual(await run(program, 0))
 })
@@ -166,7 +166,7 @@ test('without listeners, the process survives the errors of actors, and ends at 
   ])
 })
 
-test('stray-errors X1: the app’s listeners hear every error, and those of actors are reported, too', async () => {
+test('[app-errors-untouched]: the app’s listeners hear every error, and those of actors are reported, too', async () => {
   const program = `process.on('uncaughtException', hear).on('unhandledRejection', hear)
     reject('mine'); actor(() => reject('a')); actor(() => later('b'))`
   expect(await run(program, 1)).toEqual([0, 'heard mine\nreported a\nheard a\nreported b\nheard b\n', ''])

@@ -87,7 +87,7 @@ class Diary extends Actor<{ born: Date; lines: [string, number][]; loads: number
 const actors = { Diary }
 const never = (): Promise<never> => new Promise(() => {})
 
-test('time V4: alarms of several actors run at their times: single ones, repeating ones, and those that alarms set', async () => {
+test('[leap-only-when-quiet]: alarms of several actors run at their times: single ones, repeating ones, and those that alarms set', async () => {
   await using mesh = await createTestMesh({ actors, now: START })
   const [a, b] = [mesh.actor(Diary, 'a'), mesh.actor(Diary, 'b')]
   await a.at(START + 29 * DAY, 'late')
@@ -123,7 +123,7 @@ test('an alarm does not run early, and the clock moves exactly as far as it is t
   expect((await diary.read()).lines.map(([, at]) => at - due)).toEqual([expect.closeTo(0, -1)])
 })
 
-test('time V3: years pass without a failover, and with few messages; idle actors are passivated meanwhile', async () => {
+test('[only-actor-clock-leaps]: years pass without a failover, and with few messages; idle actors are passivated meanwhile', async () => {
   await using mesh = await createTestMesh({ actors })
   const events: string[] = []
   for (const event of ['peer:lost', 'head:changed', 'fenced', 'actor:recovered', 'actor:passivated'] as const)
@@ -140,7 +140,7 @@ test('time V3: years pass without a failover, and with few messages; idle actors
   expect(await diary.read()).toMatchObject({ loads: 2, lines: [['at last', expect.any(Number)]] })
 })
 
-test('time V1: the clock stands still while the test does something else', async () => {
+test('[time-passes-on-demand]: the clock stands still while the test does something else', async () => {
   await using mesh = await createTestMesh({ actors })
   await mesh.actor(Diary, 'a').note('first')
   await mesh.settle()
@@ -229,7 +229,7 @@ test('a test can mock Date.now and put it back while a mesh is open', async () =
   expect((await mesh.actor(Diary, 'a').read()).lines[0]![1]).toBeGreaterThan(START)
 })
 
-test('time V2: methods that await files and real timers get no time-outs, also in nested calls and alarms', async () => {
+test('[real-time-for-outside-work]: methods that await files and real timers get no time-outs, also in nested calls and alarms', async () => {
   await using mesh = await createTestMesh({ actors })
   outside = () => Promise.all([sleep(40), readFile(import.meta.filename)])
   const before = { mesh: mesh.now, real: performance.now() }
@@ -241,7 +241,7 @@ test('time V2: methods that await files and real timers get no time-outs, also i
   expect(lines.map(([, at]) => Math.round((at - before.mesh) / 60_000))).toEqual([0, 60])
 })
 
-test('time V2: a method keeps its real time after its call has timed out, so the next call does not time out', async () => {
+test('[real-time-for-outside-work]: a method keeps its real time after its call has timed out, so the next call does not time out', async () => {
   await using mesh = await createTestMesh({ actors })
   const diary = mesh.actor(Diary, 'a')
   await diary.note('first')
@@ -296,7 +296,7 @@ test('a watch continues after a long time', async () => {
 })
 
 test.each(['sends', 'calls', 'alarms'])(
-  'time V5: the last work of advance may wait for more than a second in all: %s',
+  '[advance-terminates]: the last work of advance may wait for more than a second in all: %s',
   async (kind) => {
     const log: string[] = []
     await using mesh = await createTestMesh({ actors, log: (line) => log.push(line) })
@@ -319,7 +319,7 @@ test.each([
   ['bounce', []],
   ['echo', [expect.stringContaining('ended before all calls, sends and alarms')]],
 ] as const)(
-  'time V5: an actor that is busy for ever does not keep advance and close from ending: %s',
+  '[advance-terminates]: an actor that is busy for ever does not keep advance and close from ending: %s',
   async (method, warnings) => {
     const log: string[] = []
     await using mesh = await createTestMesh({ actors, log: (line) => log.push(line) })
@@ -334,25 +334,28 @@ test.each([
 test.each([
   ['send', 40, (diary: ActorRef<Diary>, n: number) => diary.tellEvery(1000, `sink ${n}`)],
   ['wait for most of their interval', 3, (diary: ActorRef<Diary>) => diary.waitEvery(1000)],
-])('time V5: repeating alarms that %s leave no quiet moment, and need none', async (what, count, begin) => {
-  const log: string[] = []
-  await using mesh = await createTestMesh({ actors, log: (line) => log.push(line) })
-  mesh.kv
-    .watch('key')
-    [Symbol.asyncIterator]()
-    .next()
-    .catch(() => {}) // ends with the mesh
-  const start = mesh.now
-  for (let n = 0; n < count; n++) {
-    await mesh.advance(Math.max(0, start + (n * 1000) / count - mesh.now))
-    await begin(mesh.actor(Diary, `${n}`), n)
-  }
-  if (what !== 'send') outside = () => sleep(500)
-  await mesh.advance('1s')
-  expect(log).toEqual([])
-})
+])(
+  '[advance-terminates]: repeating alarms that %s leave no quiet moment, and need none',
+  async (what, count, begin) => {
+    const log: string[] = []
+    await using mesh = await createTestMesh({ actors, log: (line) => log.push(line) })
+    mesh.kv
+      .watch('key')
+      [Symbol.asyncIterator]()
+      .next()
+      .catch(() => {}) // ends with the mesh
+    const start = mesh.now
+    for (let n = 0; n < count; n++) {
+      await mesh.advance(Math.max(0, start + (n * 1000) / count - mesh.now))
+      await begin(mesh.actor(Diary, `${n}`), n)
+    }
+    if (what !== 'send') outside = () => sleep(500)
+    await mesh.advance('1s')
+    expect(log).toEqual([])
+  },
+)
 
-test('time V5: settle waits for work that waits for a timer of the mesh, such as a cycle of calls', async () => {
+test('[advance-terminates]: settle waits for work that waits for a timer of the mesh, such as a cycle of calls', async () => {
   await using mesh = await createTestMesh({ actors })
   const [a, b] = [mesh.actor(Diary, 'a'), mesh.actor(Diary, 'b')]
   await Promise.all([a.note('first'), b.note('first')])
@@ -404,9 +407,9 @@ test('a program loads neither libp2p nor hypercore, and ends by itself, with or 
 
 test.each([
   ['were copied', 10],
-  ['are in an archive', 200_000],
+  ['are in a cold segment', 200_000],
 ])(
-  'time V4: no leap passes the alarms of sleepers that %s after the loss of their host',
+  '[leap-only-when-quiet]: no leap passes the alarms of sleepers that %s after the loss of their host',
   async (_, bytes) => {
     const rung: number[] = []
     class Sleeper extends Actor {

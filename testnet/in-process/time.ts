@@ -1,14 +1,18 @@
 // The time of a test mesh. It has two virtual clocks: that of the protocol, the network and the disks, and that of the
 // actors. Each turn of the event loop runs one event of either.
 //
-//  V1 Time passes only while somebody waits for the mesh, or the mesh is busy. Otherwise no real timer is set.
-//  V2 While a method waits for something outside the mesh, time passes no faster than real time, so the method meets no
-//     time-out that it would not meet on a real peer.
-//  V3 Only the actors' clock leaps. The protocol misses no heartbeat, so a leap makes no peer look lost.
-//  V4 A leap begins when the mesh is quiet, and ends at the next alarm at the latest. Other timers of the actors' clock
-//     fire late, by at most half of the time since an actor last ran: the many that only poll would take too long.
-//  V5 `advance` ends when its time has come and the work is done. Later alarms could keep the mesh busy for ever, so they
-//     wait for that. If the work has no end, `advance` gives up. It says so unless the work only waits, as for a lost peer.
+// - [time-passes-on-demand] Time passes only while somebody waits for the mesh, or the mesh is busy. Otherwise no real
+//   timer is set.
+// - [real-time-for-outside-work] While a method waits for something outside the mesh, time passes no faster than real
+//   time, so the method meets no time-out that it would not meet on a real peer.
+// - [only-actor-clock-leaps] Only the actors' clock leaps. The protocol misses no heartbeat, so a leap makes no peer
+//   look lost.
+// - [leap-only-when-quiet] A leap begins when the mesh is quiet, and ends at the next alarm at the latest. Other timers
+//   of the actors' clock fire late, by at most half of the time since an actor last ran: the many that only poll would
+//   take too long.
+// - [advance-terminates] `advance` ends when its time has come and the work is done. Later alarms could keep the mesh
+//   busy for ever, so they wait for that. If the work has no end, `advance` gives up. It says so unless the work only
+//   waits, as for a lost peer.
 
 import * as timers from 'node:timers'
 import { defaultMeshSettings } from '../../mesh/settings.ts'
@@ -29,9 +33,9 @@ export const hasFakeTimers = [setImmediate, setTimeout].some(
 export const IN_FLIGHT_MS = 0.2
 /** The mesh is busy for this long after a call, a write or a method: the next step may wait for a tick. */
 const BUSY_MS = defaultMeshSettings.tickMs + 5
-/** The clock does not leap for this long after a fault, so that the head can replace keepers and move actors. */
+/** The clock does not leap for this long after a fault, so that the head can replace replicas and move actors. */
 const AFTER_FAULT_MS = 5000
-/** Whatever happens this soon after the time of `advance` still belongs to it (V5). */
+/** Whatever happens this soon after the time of `advance` still belongs to it [advance-terminates]. */
 const MARGIN_MS = 500
 /** After its time, `advance` allows this much of the mesh's own time… */
 const LAST_WORK_MS = 1000
@@ -45,7 +49,7 @@ const ROUNDING_MS = 0.001
 const LONGEST_PAUSE_MS = 50
 
 /**
- * Why somebody waits, which decides how long a method can slow the time down (V2).
+ * Why somebody waits, which decides how long a method can slow the time down [real-time-for-outside-work].
  *
  * - `call`: until the method returns, also after its own call has timed out, because other calls wait behind it.
  * - `patient`: for `patienceMs`.
@@ -86,7 +90,7 @@ interface Turn {
   /** A message or a write is on its way. */
   readonly isInFlight: boolean
   readonly isBusy: boolean
-  /** V2 */
+  /** [real-time-for-outside-work] */
   readonly isSlow: boolean
 }
 
@@ -109,7 +113,7 @@ export class MeshTime implements Runs {
   #calmAt = 0
   /** On the actors' clock. */
   #ranAt = 0
-  /** Real time that has passed and that the clocks have not used yet (V2). */
+  /** Real time that has passed and that the clocks have not used yet [real-time-for-outside-work]. */
   #creditMs = 0
 
   /** For the actor runtimes. */
@@ -163,7 +167,10 @@ export class MeshTime implements Runs {
     return this.during('patient', ended.promise)
   }
 
-  /** Resolves when an alarm that is due at this time of the wall clock may ask again. Undefined if it may run now (V5). */
+  /**
+   * Resolves when an alarm that is due at this time of the wall clock may ask again. Undefined if it may run now
+   * [advance-terminates].
+   */
   holdAlarm(at: number): Promise<void> | undefined {
     const [advance] = this.#advances
     return advance && at > this.#init.startAt + advance.end + MARGIN_MS ? advance.ended.promise : undefined
@@ -194,12 +201,12 @@ export class MeshTime implements Runs {
     const { call, patient, fault, watch } = this.#needs
     const isWanted = isBusy || call + patient + fault > 0
     if (!isWanted && watch === 0) {
-      this.#pump = { kind: 'resting' } // V1
+      this.#pump = { kind: 'resting' } // [time-passes-on-demand]
       return
     }
     const isSlow = !isWanted || this.#isHeld()
     if (isSlow && inMs > this.#creditMs) {
-      const timer = setTimeout(() => this.#wake(), Math.min(inMs - this.#creditMs, LONGEST_PAUSE_MS)) // V2
+      const timer = setTimeout(() => this.#wake(), Math.min(inMs - this.#creditMs, LONGEST_PAUSE_MS)) // [real-time-for-outside-work]
       this.#pump = { kind: 'pausing', timer, since: realMs() }
       return
     }
@@ -222,7 +229,8 @@ export class MeshTime implements Runs {
 
   #stepActors(afterMs: number): void {
     this.#actors.skip(afterMs)
-    // An actor that is woken for its alarm may have to be loaded first, and no leap must come in between (V4).
+    // An actor that is woken for its alarm may have to be loaded first, and no leap must come in between
+    // [leap-only-when-quiet].
     if (this.#alarmInMs <= ROUNDING_MS) this.stirred()
     this.#actors.step()
   }
@@ -231,7 +239,7 @@ export class MeshTime implements Runs {
     return this.#init.nextAlarmAt() - this.clock.wall()
   }
 
-  /** V5. False if the first `advance` goes on. */
+  /** [advance-terminates]. False if the first `advance` goes on. */
   #endsAdvance({ inMs, isInFlight, isBusy, isSlow }: Turn): boolean {
     const [advance] = this.#advances
     if (advance === undefined || this.#actors.now < advance.end) return false
@@ -256,8 +264,8 @@ export class MeshTime implements Runs {
   #leaps(): boolean {
     const leftMs = (this.#advances[0]?.end ?? 0) - this.#actors.now
     if (leftMs <= 0 || this.#needs.fault > 0 || this.#protocol.now < this.#calmAt) return false
-    const strideMs = Math.min(leftMs, this.#alarmInMs, (this.#actors.now - this.#ranAt) / 2) // V4
-    this.#stepActors(Math.max(strideMs, this.#actors.nextInMs)) // V3
+    const strideMs = Math.min(leftMs, this.#alarmInMs, (this.#actors.now - this.#ranAt) / 2) // [leap-only-when-quiet]
+    this.#stepActors(Math.max(strideMs, this.#actors.nextInMs)) // [only-actor-clock-leaps]
     this.#init.leapt()
     return true
   }

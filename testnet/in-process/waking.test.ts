@@ -46,7 +46,7 @@ class Sleeper extends Actor<{ isAway: boolean }> {
   }
 }
 
-test('agenda Q4: work that falls asleep while its peer leaves is done all the same', async () => {
+test('[due-time-from-tasks]: work that falls asleep while its peer leaves is done all the same', async () => {
   const mesh = await meshOf({ Sleeper })
   const ways = [
     'slow step',

@@ -69,7 +69,7 @@ async function streaming() {
   return { update, call, end }
 }
 
-test('updates U1: parallel steps use buffers, counters and one object again and again', async () => {
+test('[update-runs-at-once]: parallel steps use buffers, counters and one object again and again', async () => {
   let runs = 0
   const { page } = await begin((flow, page) => {
     const stream = async (id: number, tokens: number, { update }: Step): Promise<void> => {
@@ -90,7 +90,7 @@ test('updates U1: parallel steps use buffers, counters and one object again and 
   expect(rows.map(({ n }) => n)).toEqual([1, 2, 0, 1, 2])
 })
 
-test('updates U1: a method sees the updates before it, and later ones see its change', async () => {
+test('[update-runs-at-once]: a method sees the updates before it, and later ones see its change', async () => {
   const { update, call, end } = await streaming()
   const tokens = ['a', 'b']
   update((state) => (state.text += tokens.shift()))
@@ -99,7 +99,7 @@ test('updates U1: a method sees the updates before it, and later ones see its ch
   expect(await end()).toMatchObject({ text: 'Ab', open: [] })
 })
 
-test('updates U2: those during a method come after it, and run again only if they have read what it changed', async () => {
+test('[update-checks-read-set]: those during a method come after it, and run again only if they have read what it changed', async () => {
   const { update, call, end } = await streaming()
   const tokens = ['a', 'b']
   await call((state) => {
@@ -118,7 +118,7 @@ test('updates U2: those during a method come after it, and run again only if the
   expect(await end()).toMatchObject({ text: 'ab', count: 11, at: 2, byId: new Map([[11, '']]), open: [] })
 })
 
-test('updates U3: one that cannot run again fails its workflow', async () => {
+test('[update-rerun-must-match]: one that cannot run again fails its workflow', async () => {
   const { update, call, end } = await streaming()
   await call((state) => {
     let buffer = 'a'

@@ -103,7 +103,7 @@ const RESTARTS = Object.entries<(mesh: TestMesh) => Promise<unknown>>({
 })
 
 describe('at every crash', () => {
-  test('run F1, F2: a finished step is not repeated, a turn counts once, and `catch` compensates', async () => {
+  test('[outcome-is-final], [attempt-after-commit]: a finished step is not repeated, a turn counts once, and `catch` compensates', async () => {
     await everyCrash({ actors: { Job } }, async (mesh, crash) => {
       const keys = new Set<string>()
       const job = await started(mesh, async (flow, job) => {
@@ -130,7 +130,7 @@ describe('at every crash', () => {
     })
   })
 
-  test('run F4: calls with the key of a step take effect once in all its attempts, and those that threw run again', async () => {
+  test('[interrupted-step-keeps-number]: calls with the key of a step take effect once in all its attempts, and those that threw run again', async () => {
     await everyCrash({ actors: { Job } }, async (mesh) => {
       await started(mesh, (flow, { context }) =>
         flow.step('call', async ({ key }) => {
@@ -145,7 +145,7 @@ describe('at every crash', () => {
     })
   })
 
-  test('run F3: a workflow ends in the record of its last turn', async () => {
+  test('[turn-is-atomic]: a workflow ends in the record of its last turn', async () => {
     await everyCrash({ actors: { Job } }, async (mesh) => {
       const job = await started(mesh, (flow, job) => flow.turn('end', () => job.note('end')))
       const { records } = await job.history()
@@ -164,7 +164,7 @@ test('a start belongs to the change of its call, and is refused while its ID is 
   await mesh.advance('25h')
   expect([(await views.next()).value, await job.start()]).toEqual([[], true])
   await Promise.all(Array.from({ length: 99 }, (_, n) => job.start(`${n}`)))
-  await expect(job.start('more')).rejects.toMatchObject({ code: 'AGENDA_FULL' })
+  await expect(job.start('more')).rejects.toMatchObject({ code: 'TASK_QUEUE_FULL' })
 })
 
 test('`until` drops its change while it waits, wakes from passivation, and has a time-out', async () => {
@@ -200,7 +200,7 @@ test('`until` sees that another workflow has ended', async () => {
   expect(await job.open()).toEqual([])
 })
 
-test('run F1: parallel names get their outcomes in the same order in every run', async () => {
+test('[outcome-is-final]: parallel names get their outcomes in the same order in every run', async () => {
   const { mesh, job } = await begin(async (flow, job) => {
     const order: number[] = []
     await Promise.all([3, 1, 2].map((n) => flow.sleep(`${n}`, n * 60_000).then(() => order.push(n))))
@@ -264,7 +264,7 @@ test.each<[string, Code]>([
         flow.step('b', () => {}).then(() => flow.step('c', slowly)),
       ]),
   ],
-])('run F7: undoing waits for a step that goes on after %s', async (cause, book) => {
+])('[compensation-waits]: undoing waits for a step that goes on after %s', async (cause, book) => {
   const { mesh, job } = await begin((flow, ...rest) =>
     book(flow, ...rest).catch(() => flow.step('undo', does('undone'), ALWAYS)),
   )
@@ -275,7 +275,7 @@ test.each<[string, Code]>([
   expect([world.slice(-2), await job.open()]).toEqual([['booked', 'undone'], []])
 })
 
-test('run F7: a leave waits for an attempt that undoing waits for', async () => {
+test('[compensation-waits]: a leave waits for an attempt that undoing waits for', async () => {
   const { mesh, job } = await begin((flow) =>
     flow
       .step('a', slowly, { timeoutMs: 100, attempts: 1 })
@@ -290,7 +290,7 @@ test('run F7: a leave waits for an attempt that undoing waits for', async () => 
   expect(world).toEqual(['booked', 'undone'])
 })
 
-describe('run F5', () => {
+describe('[cancellation-keeps-results]', () => {
   test.each(RESTARTS)(
     'it stays in force, and a new start waits for its end, through a %s',
     async (_, restart) => {
@@ -569,19 +569,22 @@ test.each<[string, Code]>([
       for (let n = 0; ; n++) await flow.turn(`${n}`, () => {})
     },
   ],
-])('run F6: a mistake fails the workflow, is not caught, and loses nothing: %s', async (advice, wrong) => {
-  const around =
-    (middle: Code): Code =>
-    async (flow, ...rest) => {
-      await flow.step('first', does('first'))
-      await middle(flow, ...rest).catch(() => flow.step('undo', does('undo')))
-    }
-  const { mesh, job } = await begin(around(wrong))
-  expect(await job.open()).toEqual([expect.stringContaining(advice)])
-  code = around(async () => {})
-  await retryAll(mesh)
-  expect([await job.view(), world]).toEqual([' ', ['first']])
-})
+])(
+  '[bug-is-no-outcome]: a mistake fails the workflow, is not caught, and loses nothing: %s',
+  async (advice, wrong) => {
+    const around =
+      (middle: Code): Code =>
+      async (flow, ...rest) => {
+        await flow.step('first', does('first'))
+        await middle(flow, ...rest).catch(() => flow.step('undo', does('undo')))
+      }
+    const { mesh, job } = await begin(around(wrong))
+    expect(await job.open()).toEqual([expect.stringContaining(advice)])
+    code = around(async () => {})
+    await retryAll(mesh)
+    expect([await job.view(), world]).toEqual([' ', ['first']])
+  },
+)
 
 test('new code that has lost the method, or changed the kind of a name, loses nothing', async () => {
   const right: Code = (flow) => flow.step('first', does('first')).then(() => flow.sleep('rest', DAY))
@@ -625,7 +628,7 @@ test.each<[string, Code, string[]]>([
   await expect(mesh.node.terminateWorkflow(Job, 'a', 'w')).rejects.toThrow('has no workflow "w"')
 })
 
-describe('run F8: new code', () => {
+describe('[changed-code-must-fit]: new code', () => {
   /** Branches side by side, each a row of names. `~` marks a sleep, and `+` an added step. */
   const release =
     (text: string): Code =>

@@ -1,9 +1,10 @@
 // Connects every pair of peers through proxies of the testnet, so that a link can be cut, slowed or reset without any
 // privilege.
 //
-//  K1 A proxy knows which peer connects to it: each peer has its own proxy for every other one (redirect.ts).
-//  K2 A condition belongs to a direction between two peers, whoever opened the connection.
-//  K3 The proxies of a dead peer refuse connections, as its own port does (target.ts).
+// - [proxy-per-pair] A proxy knows which peer connects to it: each peer has its own proxy for every other one
+//   (redirect.ts).
+// - [condition-per-direction] A condition belongs to a direction between two peers, whoever opened the connection.
+// - [dead-proxy-refuses] The proxies of a dead peer refuse connections, as its own port does (target.ts).
 
 import { ReservedPorts } from '../../node/peer/platform/reserved-ports.ts'
 import type { PeerOptions } from '../ipc.ts'

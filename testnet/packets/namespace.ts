@@ -1,8 +1,9 @@
 // A network namespace: programs that start in it have a network of their own.
 //
-//  N1 The machine's own network is never touched: every command here runs in a namespace that was made here.
-//  N2 Nothing remains: a namespace belongs to a process that ends with this one, however this one ends, and its devices
-//     and rules disappear with it.
+// - [host-network-untouched] The machine's own network is never touched: every command here runs in a namespace that
+//   was made here.
+// - [namespace-ends-with-process] Nothing remains: a namespace belongs to a process that ends with this one, however
+//   this one ends, and its devices and rules disappear with it.
 
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'

@@ -120,7 +120,7 @@ async function serverAndHomes(ofServer: readonly string[], ofHomes: readonly str
       for (const peer of [server, desktop, laptop])
         expect(await peer.status()).toMatchObject({
           members: 3,
-          registryKeepers: 3,
+          registryReplicas: 3,
           risks: [],
           missingLinks: [],
           relayedLinks: [{ relay: { name: 'server' }, onlyRelay: true }],

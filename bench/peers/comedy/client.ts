@@ -1,5 +1,5 @@
 // Calls remote actors of comedy. Reads `calls <in flight> <bytes> <milliseconds> <actors>` from a line, and prints the
-// figures as JSON.
+// metrics as JSON.
 
 import { createRequire } from 'node:module'
 import { createInterface } from 'node:readline'

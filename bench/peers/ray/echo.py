@@ -50,7 +50,7 @@ class Kept:
         return os.getpid()
 
 
-def figures(times, elapsed):
+def numbers(times, elapsed):
     times.sort()
     at = lambda share: times[max(0, math.ceil(share * len(times)) - 1)] * 1000
     return {
@@ -72,7 +72,7 @@ def sync_calls(actor, size, ms):
         ended = time.perf_counter()
         if ended >= count_from:
             times.append(ended - at)
-    return figures(times, time.perf_counter() - count_from)
+    return numbers(times, time.perf_counter() - count_from)
 
 
 def async_calls(actors, in_flight, size, ms):
@@ -87,7 +87,7 @@ def async_calls(actors, in_flight, size, ms):
             pending[actors[issued % len(actors)].echo.remote(data)] = now
             issued += 1
         if not pending:
-            return figures(times, time.perf_counter() - count_from)
+            return numbers(times, time.perf_counter() - count_from)
         ready, _ = ray.wait(list(pending), num_returns=max(1, len(pending) // 2))
         ray.get(ready)
         ended = time.perf_counter()
@@ -107,7 +107,7 @@ def restart(path):
     assert after >= before + 1, f"{after} after {before}"
     took = time.perf_counter() - start
     ray.kill(actor)
-    return figures([took], 0)
+    return numbers([took], 0)
 
 
 ray.init(num_cpus=2, include_dashboard=False, configure_logging=False, log_to_driver=False, _node_ip_address="127.0.0.1")

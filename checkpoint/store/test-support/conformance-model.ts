@@ -4,7 +4,7 @@
 import fc from 'fast-check'
 import { expect } from 'vitest'
 import { peerId } from '../../../mesh/ids.ts'
-import type { LogKey, StoreFacts } from '../../mesh-types.ts'
+import type { LogKey, StoreHardState } from '../../mesh-types.ts'
 import type { LogStore } from '../port.ts'
 
 type Operation =
@@ -266,7 +266,7 @@ async function reopen(
 ): Promise<void> {
   stores[side] = await disks[side].open()
   mine.writable.clear()
-  expect(stores[side].facts.peers).toEqual(mine.peers as StoreFacts['peers'])
+  expect(stores[side].hardState.peers).toEqual(mine.peers as StoreHardState['peers'])
 }
 
 async function crashAndReopen(
@@ -330,7 +330,7 @@ export interface CrashableDisk extends StoreHarness {
    * `survives` is its share, from 0 for nothing to 1 for all.
    */
   crash(how: { readonly power: boolean; readonly survives: number }): Promise<void>
-  /** Number of logs on the disk, whether facts name them or not. Only while no process has it open. */
+  /** Number of logs on the disk, whether hard state names them or not. Only while no process has it open. */
   logs(): Promise<number>
 }
 

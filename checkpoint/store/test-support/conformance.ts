@@ -294,7 +294,7 @@ export function describeLogStore(name: string, options: ConformanceOptions): voi
       await Promise.all([again.close(), writer.close()])
     })
 
-    it('hypercore-store S5 leaves nothing of a log without a block, whenever its process ends', async () => {
+    it('[log-created-lazily] leaves nothing of a log without a block, whenever its process ends', async () => {
       const harness = await crashableDisk()
       const end = {
         close: (store: LogStore) => store.close(),
@@ -352,37 +352,37 @@ export function describeLogStore(name: string, options: ConformanceOptions): voi
     })
   })
 
-  describe(`${name}: facts`, () => {
+  describe(`${name}: hard state`, () => {
     const boots = [bootId(peerId('peer'), '01')]
-    const facts = { key: NO_LOG, class: 'journal', order: 1 } as const
+    const hardState = { key: NO_LOG, class: 'journal', order: 1 } as const
 
     it('keeps its id and folds patches, per log and per peer', async () => {
       const harness = await disk()
       const store = await harness.open()
-      expect(store.facts.storeId).toMatch(/^[0-9a-f]{32}$/)
-      expect(store.facts).toMatchObject({ boots: [], logs: {}, peers: {} })
+      expect(store.hardState.storeId).toMatch(/^[0-9a-f]{32}$/)
+      expect(store.hardState).toMatchObject({ boots: [], logs: {}, peers: {} })
       const other = logKey('cd'.repeat(32))
       await Promise.all([
         store.persist({ boots, peers: { [peerId('a')]: ['/ip4/1'] } }),
-        store.persist({ logs: { [NO_LOG]: facts, [other]: { ...facts, key: other } } }),
-        store.persist({ logs: { [other]: null }, journalFloor: 7, peers: { [peerId('b')]: [] } }),
+        store.persist({ logs: { [NO_LOG]: hardState, [other]: { ...hardState, key: other } } }),
+        store.persist({ logs: { [other]: null }, journalLowWaterMark: 7, peers: { [peerId('b')]: [] } }),
       ])
-      await store.persist({ logs: { [NO_LOG]: { ...facts, seal: { length: 0, hash: '' } } } })
+      await store.persist({ logs: { [NO_LOG]: { ...hardState, seal: { length: 0, hash: '' } } } })
       await store.close()
       const again = await harness.open()
-      expect(again.facts).toEqual({
-        storeId: store.facts.storeId,
+      expect(again.hardState).toEqual({
+        storeId: store.hardState.storeId,
         boots,
-        logs: { [NO_LOG]: { ...facts, seal: { length: 0, hash: '' } } },
+        logs: { [NO_LOG]: { ...hardState, seal: { length: 0, hash: '' } } },
         peers: { a: ['/ip4/1'], b: [] },
-        journalFloor: 7,
+        journalLowWaterMark: 7,
       })
       await again.close()
     })
 
     it('gives each disk an id of its own', async () => {
       const [a, b] = [await empty(), await empty()]
-      expect(a.facts.storeId).not.toBe(b.facts.storeId)
+      expect(a.hardState.storeId).not.toBe(b.hardState.storeId)
       await Promise.all([a.close(), b.close()])
     })
   })

@@ -6,15 +6,15 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished } from 'vitest'
-import type { StoreFacts } from '../../mesh-types.ts'
+import type { StoreHardState } from '../../mesh-types.ts'
 import { HypercoreLogs } from '../hypercore-logs.ts'
 import type { LogStore } from '../port.ts'
 import type { CrashableDisk } from './conformance-model.ts'
 import { growingFiles, losePower, sizeOf } from './watched-disk.ts'
 
-type Method = Exclude<keyof LogStore, 'facts' | 'mended'>
+type Method = Exclude<keyof LogStore, 'hardState' | 'mended'>
 
-export interface StoreQuestion {
+export interface StoreRequest {
   readonly id: number
   readonly method: Method
   readonly args: readonly unknown[]
@@ -22,7 +22,7 @@ export interface StoreQuestion {
 export type StoreAnswer =
   | {
       readonly kind: 'open'
-      readonly facts: StoreFacts
+      readonly hardState: StoreHardState
       readonly mended: unknown
     }
   | { readonly kind: 'synced'; readonly path: string; readonly bytes: number }
@@ -79,14 +79,14 @@ export class RemoteDisk implements CrashableDisk {
         else failed(Object.assign(new Error(answer.text), { code: answer.code }))
       })
     })
-    const { facts, mended } = await opened
+    const { hardState, mended } = await opened
     expect(mended, 'a crash is no damage').toEqual([])
     let next = 0
     const ask = (method: Method, args: readonly unknown[]) =>
       new Promise<unknown>((resolve, reject) => {
         const id = next++
         waiting.set(id, { resolve, reject })
-        child.send({ id, method, args } satisfies StoreQuestion)
+        child.send({ id, method, args } satisfies StoreRequest)
       })
     const methods = METHODS.map((method) => {
       const call = (...args: readonly unknown[]) => ask(method, args)
@@ -95,7 +95,7 @@ export class RemoteDisk implements CrashableDisk {
         method === 'close' ? () => call().then(() => this.#ended(child, () => child.disconnect())) : call,
       ]
     })
-    return { facts, ...Object.fromEntries(methods) } as LogStore
+    return { hardState, ...Object.fromEntries(methods) } as LogStore
   }
 
   async crash({ power, survives }: { readonly power: boolean; readonly survives: number }): Promise<void> {

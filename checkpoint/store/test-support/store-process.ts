@@ -3,7 +3,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { openHypercoreStore } from '../hypercore-store.ts'
-import type { StoreAnswer, StoreQuestion } from './remote-store.ts'
+import type { StoreAnswer, StoreRequest } from './remote-store.ts'
 import { WatchedDisk } from './watched-disk.ts'
 
 const [directory = ''] = process.argv.slice(2)
@@ -19,7 +19,7 @@ const store = await openHypercoreStore({
   writeBufferBytes: 64 * 1024,
   maxAheadBytes: 32 * 1024,
 })
-process.on('message', ({ id, method, args }: StoreQuestion) => {
+process.on('message', ({ id, method, args }: StoreRequest) => {
   const operation = store[method] as (...args: unknown[]) => Promise<unknown>
   operation.apply(store, [...args]).then(
     (value) => send({ kind: 'done', id, value }),
@@ -28,4 +28,4 @@ process.on('message', ({ id, method, args }: StoreQuestion) => {
   )
 })
 process.once('disconnect', () => process.exit())
-send({ kind: 'open', facts: store.facts, mended: store.mended })
+send({ kind: 'open', hardState: store.hardState, mended: store.mended })

@@ -7,7 +7,7 @@ import { peerId } from '../../../mesh/ids.ts'
 import type { LogKey } from '../../mesh-types.ts'
 import { openHypercoreStore } from '../hypercore-store.ts'
 
-const [writerDirectory, keeperDirectory] = process.argv.slice(2)
+const [writerDirectory, replicaDirectory] = process.argv.slice(2)
 const random = () => randomBytes(16).toString('hex')
 const print = (line: object) => writeSync(1, `${JSON.stringify(line)}\n`)
 
@@ -16,25 +16,25 @@ const writer = await openHypercoreStore({
   random,
   writeBufferBytes: 256 * 1024,
 })
-const keeper = await openHypercoreStore({
-  directory: keeperDirectory ?? '',
+const replica = await openHypercoreStore({
+  directory: replicaDirectory ?? '',
   random,
   writeBufferBytes: 256 * 1024,
 })
-print({ kind: 'open', writer: writer.facts.storeId, keeper: keeper.facts.storeId })
+print({ kind: 'open', writer: writer.hardState.storeId, replica: replica.hardState.storeId })
 
 async function appendAndIngest(log: LogKey): Promise<never> {
   for (let n = 0; ; n += 1) {
     const block = Buffer.from(`${n} `.repeat(1 + (n % 400)))
     const { length, proof } = await writer.append(log, block)
     print({ kind: 'append', log, length })
-    print({ kind: 'ingest', log, length: await keeper.ingest(log, [proof]) })
+    print({ kind: 'ingest', log, length: await replica.ingest(log, [proof]) })
   }
 }
 
 async function persist(): Promise<never> {
   for (let n = 0; ; n += 1) {
-    await keeper.persist({ peers: { [peerId('p')]: [`${n}`] } })
+    await replica.persist({ peers: { [peerId('p')]: [`${n}`] } })
     print({ kind: 'persist', n })
   }
 }

@@ -15,7 +15,7 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} actors of {{ $labels.job }} have no home."
+          summary: "{{ $value }} actors of {{ $labels.job }} have no owner."
           description: Their calls wait. "mesh status" says for what.
 
       - alert: ActorMeshAtRisk
@@ -70,7 +70,7 @@ groups:
           description: The label error_type of rpc_server_call_duration_seconds_count has the codes of the errors.
 
       - alert: ActorMeshCopiesMissing
-        expr: actor_mesh_keepers_missing > 0 and actor_mesh_members > 2
+        expr: actor_mesh_replicas_missing > 0 and actor_mesh_members > 2
         for: 15m
         labels: { severity: warning }
         annotations:

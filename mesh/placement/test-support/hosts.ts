@@ -5,20 +5,20 @@ import fc from 'fast-check'
 import { type ActorKey, actorKey, type BootId, bootId, type PeerId, peerId } from '../../ids.ts'
 import { withClasses } from '../../test-support/classes.ts'
 import { Places } from '../hosts.ts'
-import type { HostCandidate, HostedShard } from '../keepers.ts'
 import { Occupancy } from '../occupancy.ts'
+import type { HostCandidate, HostedShard } from '../replicas.ts'
 
-export type Homes = Map<ActorKey, { readonly shard: HostedShard; readonly home: BootId }>
+export type Owners = Map<ActorKey, { readonly shard: HostedShard; readonly owner: BootId }>
 
 export interface Peer extends Omit<HostCandidate, 'occupancy' | 'head'> {}
 
 /** Candidates with what is on each, the first one there being the head. */
-export function candidatesOf(peers: readonly Peer[], homes: Homes): HostCandidate[] {
+export function candidatesOf(peers: readonly Peer[], owners: Owners): HostCandidate[] {
   const head = headOf(peers)
   return peers.map((peer) => {
     const occupancy = new Occupancy()
-    for (const { shard, home } of homes.values())
-      if (home === peer.boot) occupancy.count(shard, { load: 1, room: 1 })
+    for (const { shard, owner } of owners.values())
+      if (owner === peer.boot) occupancy.count(shard, { load: 1, room: 1 })
     return { ...peer, head: peer === head, occupancy }
   })
 }
@@ -26,17 +26,17 @@ export function candidatesOf(peers: readonly Peer[], homes: Homes): HostCandidat
 const headOf = (peers: readonly Peer[]): Peer | undefined => peers.find(({ live }) => live)
 
 /** Why the shard must not live there beside the others; empty where it may. */
-export function objection(shard: HostedShard, peer: Peer, peers: readonly Peer[], homes: Homes): string {
-  const { resources = {}, apartFrom = [], home, peer: bound } = shard.placement ?? {}
+export function objection(shard: HostedShard, peer: Peer, peers: readonly Peer[], owners: Owners): string {
+  const { resources = {}, apartFrom = [], owner, peer: bound } = shard.placement ?? {}
   if (!peer.live || peer.leaving || !peer.canHost) return 'not there'
   if (!peer.types.includes(shard.type)) return 'type'
-  if ((peer.abilities?.[shard.type]?.version ?? 0) < (shard.version ?? 0)) return 'version'
+  if ((peer.capabilities?.[shard.type]?.version ?? 0) < (shard.version ?? 0)) return 'version'
   for (const [label, value] of Object.entries(shard.labels)) if (peer.labels[label] !== value) return 'labels'
   if (shard.keyId !== undefined && shard.keyId !== peer.keyId) return 'key'
   if (bound !== undefined && bound !== peer.peer) return 'bound to another peer'
-  if (home === 'head' && peer !== headOf(peers)) return 'not the head'
-  const there = [...homes.values()].filter(
-    (other) => other.home === peer.boot && other.shard.key !== shard.key,
+  if (owner === 'head' && peer !== headOf(peers)) return 'not the head'
+  const there = [...owners.values()].filter(
+    (other) => other.owner === peer.boot && other.shard.key !== shard.key,
   )
   for (const [name, amount] of Object.entries(resources)) {
     const used = there.reduce((sum, { shard: other }) => sum + (other.placement?.resources?.[name] ?? 0), 0)
@@ -56,12 +56,12 @@ export function missed({ placement }: HostedShard, { labels }: Peer): number {
 }
 
 /** How many of its kind, itself left out, live at the same value as that peer. */
-export function crowd(shard: HostedShard, peer: Peer, peers: readonly Peer[], homes: Homes): number {
+export function crowd(shard: HostedShard, peer: Peer, peers: readonly Peer[], owners: Owners): number {
   const spread = shard.placement?.spread
   if (spread === undefined) return 0
   const value = (of: Peer): string | undefined => (spread === 'peer' ? of.peer : of.labels[spread])
-  return [...homes.values()].filter(({ shard: other, home }) => {
-    const host = peers.find(({ boot }) => boot === home)
+  return [...owners.values()].filter(({ shard: other, owner }) => {
+    const host = peers.find(({ boot }) => boot === owner)
     return (
       host?.live === true &&
       other.key !== shard.key &&
@@ -72,8 +72,8 @@ export function crowd(shard: HostedShard, peer: Peer, peers: readonly Peer[], ho
   }).length
 }
 
-export const loadOf = ({ boot }: Peer, homes: Homes): number =>
-  [...homes.values()].filter(({ home }) => home === boot).length
+export const loadOf = ({ boot }: Peer, owners: Owners): number =>
+  [...owners.values()].filter(({ owner }) => owner === boot).length
 
 const maybe = <T>(arbitrary: fc.Arbitrary<T>): fc.Arbitrary<T | undefined> =>
   fc.option(arbitrary, { nil: undefined, freq: 2 })
@@ -104,7 +104,7 @@ export const anyPeer = (name: string): fc.Arbitrary<Peer> =>
       canHost: true,
       labels: present(labels) as Readonly<Record<string, string>>,
       types: runs,
-      abilities: withClasses({ Counter: { version } }).abilities,
+      capabilities: withClasses({ Counter: { version } }).capabilities,
       resources: { slots },
     }))
 
@@ -117,7 +117,7 @@ const anyShard = (name: string): fc.Arbitrary<HostedShard> =>
       preferLabels: maybe(fc.constantFrom({ zone: 'north' }, { zone: 'north', disk: 'ssd' })),
       spread: maybe(fc.constantFrom('zone', 'peer')),
       apartFrom: fc.option(fc.constantFrom(['Cache'], ['Clock', 'Cache']), { nil: undefined, freq: 6 }),
-      home: fc.option(fc.constant('head' as const), { nil: undefined, freq: 6 }),
+      owner: fc.option(fc.constant('head' as const), { nil: undefined, freq: 6 }),
       keyId: fc.option(fc.constant('k1'), { nil: undefined, freq: 8 }),
       peer: fc.option(fc.constantFrom(peerId('p0'), peerId('p1')), { nil: undefined, freq: 8 }),
       version: fc.constantFrom(0, 0, 1),
@@ -141,17 +141,17 @@ export const anyShards = (most = 25): fc.Arbitrary<HostedShard[]> =>
     .chain((count) => fc.tuple(...Array.from({ length: count }, (_, i) => anyShard(`${i}`))))
 
 /** Each shard counts before the next is placed. One that no live peer can run is missing from the result. */
-export function assignHomes(
+export function assignOwners(
   shards: readonly (HostedShard & { readonly prefer?: readonly PeerId[] })[],
   candidates: readonly HostCandidate[],
 ): Map<ActorKey, BootId> {
   const places = new Places(candidates)
-  const homes = new Map<ActorKey, BootId>()
+  const owners = new Map<ActorKey, BootId>()
   for (const shard of shards) {
     const boot = places.choose(shard, shard.prefer)?.candidate.boot
     if (boot === undefined) continue
     places.settle(shard, boot)
-    homes.set(shard.key, boot)
+    owners.set(shard.key, boot)
   }
-  return homes
+  return owners
 }

@@ -14,7 +14,7 @@ import { answerIn, rememberedAnswer } from './answered-calls.ts'
 import { errorIdOf } from './callers.ts'
 import { type Job, TOO_LATE } from './jobs.ts'
 import { answerOfKey } from './keyed-calls.ts'
-import type { HomeServices } from './services.ts'
+import type { HostServices } from './services.ts'
 import { optionsOfOrder } from './system-calls.ts'
 
 /** [only-creators-create] */
@@ -25,11 +25,11 @@ export const mayCreate = (info: TypeInfo, { system, alarm, method }: CallFrame):
 export function answerWithoutObject(
   { frame, deadline }: Job,
   log: ActorLog | undefined,
-  { info, services }: { readonly info: TypeInfo; readonly services: HomeServices },
+  { info, services }: { readonly info: TypeInfo; readonly services: HostServices },
 ): Answer | 'stand in' | undefined {
   const { actor, method, key, system } = frame
   if (deadline <= services.clock.now()) return TOO_LATE
-  const haltedBy = log?.agenda.health.haltedBy ?? ''
+  const haltedBy = log?.taskQueue.health.haltedBy ?? ''
   if (log !== undefined && !isTombstone(log) && haltedBy === '') return undefined
   if (services.isGone(frame.id.caller)) return callerGone(frame, 'unknown')
   const first =

@@ -10,7 +10,7 @@ import { isTombstone, NEVER } from '../../../checkpoint/records/records.ts'
 import type { Replayed, StoredState } from '../../../checkpoint/records/replay.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import { Backoff, sleep } from '../../timing.ts'
-import { SourceUnreachable } from '../journal/journal-reader.ts'
+import { SegmentUnreachable } from '../journal/journal-reader.ts'
 import type { JournalSide } from '../journal/journal-writer.ts'
 import { isExpired, type Passive } from '../journal/passive.ts'
 import { type Newest, type RestoredFrom, readBack, restore } from '../journal/restore.ts'
@@ -18,7 +18,7 @@ import { cipherFor } from '../messages/encryption.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { DELETE } from '../type/reserved.ts'
 import type { Jobs } from './jobs.ts'
-import type { HomeServices } from './services.ts'
+import type { HostServices } from './services.ts'
 
 /** Pauses between attempts to read a segment: a missing peer returns in seconds, or not for a long time. */
 const RETRY_FIRST_MS = 50
@@ -27,7 +27,7 @@ const RETRY_MOST_MS = 5000
 const LAST_READ_MS = 10_000
 
 export interface ActivationLogInit {
-  readonly services: HomeServices
+  readonly services: HostServices
   /** Looks for the name's newest records. Rejects if a segment cannot be read. */
   readonly find: () => Promise<Passive | Newest | undefined>
   readonly jobs: Pick<Jobs, 'report' | 'waiting'>
@@ -53,7 +53,7 @@ export class ActivationLog {
   #log: ActorLog | undefined
   /** The number of the record from which that log was read. */
   #loadedAt: number | undefined
-  #recovered: Pick<RestoredFrom, 'sequence' | 'source' | 'endsWithCall' | 'kind'> | undefined
+  #recovered: Pick<RestoredFrom, 'sequence' | 'segment' | 'endsWithCall' | 'kind'> | undefined
   #failure: { readonly error: unknown } | undefined
 
   constructor(entry: ActorEntry, init: ActivationLogInit) {
@@ -100,7 +100,7 @@ export class ActivationLog {
     return this.#loading
   }
 
-  /** Resolves when no record is on its way, not even one that was put off. Rejects after {@link fail}. */
+  /** Resolves when no record is on its way, not even one that was deferred. Rejects after {@link fail}. */
   async written(): Promise<void> {
     const log = this.#log
     while (log !== undefined && log.durable < log.sequence) await log.whenDurable(log.sequence)
@@ -174,7 +174,7 @@ export class ActivationLog {
   }
 
   /** Where the state was restored from. Returned once; undefined if it was here all the time. */
-  takeRecovered(): Pick<RestoredFrom, 'sequence' | 'source'> | undefined {
+  takeRecovered(): Pick<RestoredFrom, 'sequence' | 'segment'> | undefined {
     const recovered = this.#recovered
     this.#recovered = undefined
     return recovered
@@ -221,7 +221,7 @@ export class ActivationLog {
         const problem = isError(error) ? error.message : String(error)
         jobs.report(problem) // [no-segment-skipped]
         // Logged even if nobody waits: an absent peer can return, but an unreadable record does not repair itself.
-        if (!(error instanceof SourceUnreachable) && problem !== last)
+        if (!(error instanceof SegmentUnreachable) && problem !== last)
           services.warn(this.entry, 'reading back an actor failed; it waits', error)
         last = problem
         if (this.#isAbandoned) return this.#giveUp(error)
@@ -236,13 +236,13 @@ export class ActivationLog {
     const found = await find()
     const read: (Replayed & Partial<RestoredFrom>) | undefined =
       found &&
-      (await ('source' in found
+      (await ('segment' in found
         ? restore(services, key, found, cipher)
         : readBack(services, key, found, cipher)))
     if (this.#failure !== undefined) throw this.#failure.error
     this.isLoaded = true
     if (found === undefined || read === undefined) return
-    const { source, endsWithCall, kind, ...contents } = read
+    const { segment, endsWithCall, kind, ...contents } = read
     const { sequence, wakeAt } = read
     const forgotten = isExpired(read, services.clock.wall()) && {
       calls: new CallTable(),
@@ -257,8 +257,8 @@ export class ActivationLog {
       }),
     )
     this.#loadedAt = sequence
-    if (source !== undefined && wakeAt === undefined)
-      this.#recovered = { sequence, source, endsWithCall, kind }
+    if (segment !== undefined && wakeAt === undefined)
+      this.#recovered = { sequence, segment, endsWithCall, kind }
   }
 
   get #isAbandoned(): boolean {

@@ -7,11 +7,11 @@ import { invariant } from '../../../mesh/invariant.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
-import { deliverLastSends } from '../agenda/last-sends.ts'
 import { killedForGood } from '../call/call-errors.ts'
 import { besideCalls } from '../call/scope.ts'
 import { downgradeState } from '../execute/migration.ts'
 import { type Answer, type CallFrame, errorAnswer, type Reply } from '../messages/frames.ts'
+import { deliverLastSends } from '../task-queue/last-sends.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { DELETE, RESTORE } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
@@ -25,7 +25,7 @@ import { type Job, Jobs, MOVING, tell } from './jobs.ts'
 import { ASLEEP, type Effect, type LifeEvent, next, type Phase, type Situation } from './life.ts'
 import type { LiveActor } from './live-actor.ts'
 import { carryOut } from './orders.ts'
-import type { HomeServices } from './services.ts'
+import type { HostServices } from './services.ts'
 import { expecting } from './suspects.ts'
 import { endOf, isOrder, optionsOfOrder } from './system-calls.ts'
 
@@ -36,7 +36,7 @@ const PROVISIONAL_MS = 30_000
 
 export interface ActivationInit extends Pick<ActivationLogInit, 'find'> {
   readonly info: TypeInfo
-  readonly services: HomeServices
+  readonly services: HostServices
   /** Answers a read of an actor that does not exist. */
   readonly standIn: (frame: CallFrame, reply: Reply) => void
   /** The actor has left memory, and this activation is over. */
@@ -110,7 +110,7 @@ export class Activation {
   receive(frame: CallFrame, reply: Reply): void {
     const { jobs } = this
     jobs.touch()
-    if (jobs.attach(frame, reply)) return // live-actor L3: a retry must not start the method again
+    if (jobs.attach(frame, reply)) return // [retry-joins-call]: a retry must not start the method again
     const live = this.#receiver
     if (isOrder(frame)) return this.#receiveOrder(frame, reply)
     if (live !== undefined) return live.receive(frame, reply)
@@ -122,7 +122,7 @@ export class Activation {
     this.#send('call')
   }
 
-  /** The object that takes calls. One that leaves still takes reads (live-actor L8). */
+  /** The object that takes calls. One that leaves still takes reads [drain-before-leaving]. */
   get #receiver(): LiveActor | undefined {
     return this.#life.phase === 'serving' || this.#life.isLeaving ? this.#live : undefined
   }
@@ -168,7 +168,7 @@ export class Activation {
 
   /** Something is due. Resolves when the actor serves, or will not. */
   async wake(): Promise<void> {
-    if (this.#life.phase === 'serving') return this.#live!.agenda.ring()
+    if (this.#life.phase === 'serving') return this.#live!.taskQueue.ring()
     this.#serving ??= Promise.withResolvers()
     const { promise } = this.#serving
     this.#send('due')
@@ -262,9 +262,9 @@ export class Activation {
     let log: Situation['log'] = 'actor'
     if (living === undefined) log = 'absent'
     else if (isEnding(living)) log = 'deleted'
-    else if (living.agenda.health.haltedBy !== '') log = 'halted'
-    // A call that has called others has to be finished, whoever waits (keyed-calls U4).
-    else if (living.absence === 'provisional' && living.agenda.callCount === 0) log = 'provisional'
+    else if (living.taskQueue.health.haltedBy !== '') log = 'halted'
+    // A call that has called others has to be finished, whoever waits [enqueued-call-finishes].
+    else if (living.absence === 'provisional' && living.taskQueue.callCount === 0) log = 'provisional'
     if (first === undefined) return { log, isSaved, mailbox: 'empty' }
     if (isOrder(first.frame)) return { log, isSaved, mailbox: 'order' }
     return { log, isSaved, mailbox: this.log.isLoaded && this.#answerOf(first) ? 'answer' : 'call' }
@@ -382,7 +382,7 @@ export class Activation {
       if (answer !== 'stand in') answers.set(taken, answer)
       else if (jobs.drop(taken)) this.#init.standIn(taken.frame, (its) => tell(taken, its))
     }
-    // Another owner may have created or restarted the actor by now (live-actor L2).
+    // Another owner may have created or restarted the actor by now [durable-before-output].
     if (answers.size > 0) await log.confirmed()
     for (const [job, answer] of answers) jobs.answer(job, answer)
   }
@@ -409,7 +409,7 @@ export class Activation {
     if (isEnding(log))
       await shown() // The last change may say who has won.
     else if (reason === 'moving' && !this.isLeaving) await live.workflows?.finishSteps()
-    if (reason === 'passivated') live.agenda.stop()
+    if (reason === 'passivated') live.taskQueue.stop()
     else await live.drain()
     const { changed } = log
     if (!live.isSpoiled && !signal.aborted)
@@ -426,7 +426,7 @@ export class Activation {
     this.#live = undefined
     // An `until` has to see that change, too. But hooks alone must not wake their actor again and again.
     const hasNews = log.changed > changed && changed > this.#servedFrom!
-    if (hasNews && log.agenda.workflows.openNames().some(({ kind }) => kind === 'until')) this.#send('due')
+    if (hasNews && log.taskQueue.workflows.openNames().some(({ kind }) => kind === 'until')) this.#send('due')
   }
 
   #reasonToStop(): DeactivateReason {
@@ -439,16 +439,16 @@ export class Activation {
   async #end(signal: AbortSignal): Promise<undefined> {
     const { services } = this.#init
     const { entry, log } = this
-    const { agenda } = log.now!
+    const { taskQueue } = log.now!
     this.#tellWakers()
-    await deliverLastSends(entry, log.now!, services.agenda, signal)
+    await deliverLastSends(entry, log.now!, services.taskQueue, signal)
     // The letters of sends that have failed to create it are no data of a deleted actor.
-    if (log.now!.absence !== 'discarding') await services.agenda.eraseLetters(entry.key)
+    if (log.now!.absence !== 'discarding') await services.taskQueue.eraseLetters(entry.key)
     await log.writeTombstone(signal)
     this.jobs.report('')
     services.watches.of(entry.key)?.check()
     services.events.stopped?.({ actor: entry.key, epoch: entry.epoch, reason: 'stopped' })
-    await services.reports.ended(entry, log.now!, agenda.last > 0)
+    await services.reports.ended(entry, log.now!, taskQueue.last > 0)
   }
 
   async #save(): Promise<undefined> {
@@ -457,7 +457,7 @@ export class Activation {
     const { log: stored } = this.#situation()
     // The call for which it was made has not come back.
     if (stored === 'provisional') return void log.commit(undefined, undefined, endOf(log))
-    const dueAt = stored === 'actor' && log.absence === undefined ? log.agenda.dueAt : NEVER // agenda Q4
+    const dueAt = stored === 'actor' && log.absence === undefined ? log.taskQueue.dueAt : NEVER // [due-time-from-tasks]
     const wakeAt = Math.min(NEVER, Math.max(0, Math.ceil(dueAt)))
     const isUnderWay = log.wakeAt === wakeAt && log.durable < log.sequence
     log.wakeAt = wakeAt

@@ -3,10 +3,10 @@
 // - [start-is-a-change] A first state, and one that was migrated, is acknowledged before anything is answered.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import type { Health } from '../../../checkpoint/records/agenda.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
-import { versionAt } from '../../../mesh/abilities.ts'
+import type { Health } from '../../../checkpoint/records/task-queue.ts'
+import { versionAt } from '../../../mesh/capabilities.ts'
 import { actorActivated } from '../../api/channels.ts'
 import { Backoff, sleep } from '../../timing.ts'
 import { notCreated } from '../call/call-errors.ts'
@@ -25,9 +25,9 @@ import type { Job, Jobs } from './jobs.ts'
 import { LiveActor } from './live-actor.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { actorHere } from './measured.ts'
-import type { HomeServices } from './services.ts'
+import { type EndPoisonCheck, quarantineReason, START } from './poison-checks.ts'
+import type { HostServices } from './services.ts'
 import { checkInit, UnreadableArguments } from './system-calls.ts'
-import { type EndTrial, START, setAside } from './trials.ts'
 
 /** Pauses after starts that throw. The longest is short enough that a repaired actor is soon back. */
 const PAUSE_FIRST_MS = 50
@@ -35,8 +35,8 @@ export const START_MOST_MS = 15_000
 /** After more crashes in a row, a shard's actors pause before they start. Usually the peers are to blame, so not for long. */
 const FREE_CRASHES = 3
 const CRASH_PAUSE_MS = 500
-/** How often to look whether a start that was set aside may be retried. */
-const SET_ASIDE_LOOK_MS = 1000
+/** How often to look whether a start that was quarantined may be retried. */
+const QUARANTINE_POLL_MS = 1000
 /** Characters of a cause, which every peer has in memory and on disk. */
 const CAUSE_LENGTH = 1000
 
@@ -44,7 +44,7 @@ const NO_ARGUMENTS = new Uint8Array()
 
 export interface ActivatorInit {
   readonly info: TypeInfo
-  readonly services: HomeServices
+  readonly services: HostServices
   readonly log: ActivationLog
   readonly jobs: Jobs
   readonly delegate: LiveActorInit['delegate'] & {
@@ -84,7 +84,7 @@ export class Activator {
   loaded(): void {
     const { info, services, log } = this.#init
     const { entry, living } = log
-    const health = living?.agenda.health
+    const health = living?.taskQueue.health
     if (log.wasLost && entry.crashes && health?.haltedBy === '' && health.countedCrashes < entry.restarts)
       this.#record({ ...afterFailure(health, entry.key, info, ''), countedCrashes: entry.restarts })
     void services.reports.status(entry, log.now)
@@ -99,12 +99,12 @@ export class Activator {
     const entry = living ? log.entry : log.nextEntry()
     const init = (living ? living.init : creator?.frame.init && kept(creator.frame.init)) ?? NO_ARGUMENTS
     let what: Failure['what'] = 'its constructor'
-    let endTrial: EndTrial | undefined
+    let endPoisonCheck: EndPoisonCheck | undefined
     let live: LiveActor | undefined
     try {
-      // The new object takes all earlier records as acknowledged (outbox S3).
+      // The new object takes all earlier records as acknowledged [send-open-until-removed].
       await (living ? living.whenDurable(living.changed) : services.reports.reserve(entry, signal))
-      endTrial = await this.#clearance(entry, () => signal.throwIfAborted())
+      endPoisonCheck = await this.#clearance(entry, () => signal.throwIfAborted())
       // Hundreds may have waited for the same block, and their code must not all run at once.
       live = await services.turns.take(() => this.#make(entry, init, signal))
       signal.addEventListener('abort', () => live?.end())
@@ -120,7 +120,7 @@ export class Activator {
       services.warn(entry, 'an actor failed to start', error)
       return 'failed'
     } finally {
-      endTrial?.()
+      endPoisonCheck?.()
     }
   }
 
@@ -152,9 +152,9 @@ export class Activator {
     const isSecret = entry.options.keyId !== undefined
     const shown = isSecret ? `${what} failed. The log of its host says why` : clipped(cause)
     if (living !== undefined && !isUnfit)
-      this.#record(afterFailure(living.agenda.health, entry.key, info, shown))
+      this.#record(afterFailure(living.taskQueue.health, entry.key, info, shown))
     const told = services.reports.status(entry, living, shown)
-    await (living?.agenda.health.haltedBy ? told : sleep(services.clock, this.#streak.pause.next()))
+    await (living?.taskQueue.health.haltedBy ? told : sleep(services.clock, this.#streak.pause.next()))
   }
 
   /** Without a limit, nothing depends on the count, and a start that always fails would fill the history. */
@@ -163,10 +163,10 @@ export class Activator {
     if (info.maxRestarts >= 0) log.living!.commit(undefined, undefined, [['health', health]])
   }
 
-  /** A start may have crashed the last hosts. Then it waits, and is put on record (trials.ts). */
-  async #clearance(entry: ActorEntry, check: () => void): Promise<EndTrial | undefined> {
+  /** A start may have crashed the last hosts. Then it waits, and is put on record (poison-checks.ts). */
+  async #clearance(entry: ActorEntry, check: () => void): Promise<EndPoisonCheck | undefined> {
     const { info, services, log, jobs } = this.#init
-    const { trials, clock, warn } = services
+    const { poisonChecks, clock, warn } = services
     const pauseMs = CRASH_PAUSE_MS * Math.min(2, (entry.crashes ?? 0) - FREE_CRASHES)
     if (pauseMs > 0 && log.wasLost) {
       jobs.report(`its host was lost again and again; it is started in ${pauseMs} ms`)
@@ -174,14 +174,14 @@ export class Activator {
     }
     // A class with its own fields gets a new object after each call that throws, and no record tells of that.
     const wasServing = log.endedWithCall && !info.ownState
-    for (let looks = 0; trials.isSuspectStart(entry, wasServing); looks++) {
+    for (let looks = 0; poisonChecks.isSuspectStart(entry, wasServing); looks++) {
       check()
-      const end = await trials.begin(entry, START)
+      const end = await poisonChecks.begin(entry, START)
       if (end !== undefined) return end
-      const why = setAside(entry, START)
+      const why = quarantineReason(entry, START)
       jobs.report(why)
       if (looks === 0) warn(entry, 'an actor waits', new Error(why))
-      await sleep(clock, SET_ASIDE_LOOK_MS)
+      await sleep(clock, QUARANTINE_POLL_MS)
     }
     return undefined
   }
@@ -193,7 +193,7 @@ export class Activator {
     checkInit(init, services.makeRef)
     const { living } = stored
     const restored = living !== undefined
-    const restarts = entry.restarts + (living?.agenda.health.kills ?? 0)
+    const restarts = entry.restarts + (living?.taskQueue.health.kills ?? 0)
     const executor = await services.openExecutor({
       info,
       context: services.context({ ...entry, restarts }, restored),
@@ -236,8 +236,8 @@ export class Activator {
   }
 
   /**
-   * Gives the state the version and the fields of its class ([start-is-a-change]). Throws UnfitState. The registry learns
-   * the version first. Otherwise the shard could get an owner that cannot read its newest record (apply A9).
+   * Gives the state the version and the fields of its class [start-is-a-change]. Throws UnfitState. The registry learns
+   * the version first. Otherwise the shard could get an owner that cannot read its newest record [owner-can-read-state].
    */
   async #upgrade(log: ActorLog, initial: object, check: () => void): Promise<void> {
     const { info, services, log: stored } = this.#init
@@ -280,9 +280,9 @@ export class Activator {
     this.#servedAt = services.clock.now()
     jobs.report('')
     void services.reports.status(entry, live.log)
-    if (live.log.agenda.health.failures > 0)
+    if (live.log.taskQueue.health.failures > 0)
       services.clock.setTimer(STEADY_MS, () => {
-        if (delegate.live === live) this.#record(forgiven(live.log.agenda.health))
+        if (delegate.live === live) this.#record(forgiven(live.log.taskQueue.health))
       })
     if (actorActivated.hasSubscribers)
       actorActivated.publish({
@@ -302,13 +302,13 @@ export class Activator {
     this.#started = live
   }
 
-  /** Gives a live actor a new object, because the fields of its own one differ from the log (own-state O2). */
+  /** Gives a live actor a new object, because the fields of its own one differ from the log [failure-discards-object]. */
   async #renew(live: LiveActor): Promise<void> {
     const { log, delegate } = this.#init
     let what: Failure['what'] = 'its constructor'
-    let endTrial: EndTrial | undefined
+    let endPoisonCheck: EndPoisonCheck | undefined
     try {
-      endTrial = await this.#clearance(log.entry, () => live.executor.check())
+      endPoisonCheck = await this.#clearance(log.entry, () => live.executor.check())
       await live.executor.renew(versionOf(live.log))
       what = 'onActivate'
       await live.runHook({ name: 'onActivate', argument: true }, { goesOn: () => delegate.live === live })
@@ -316,7 +316,7 @@ export class Activator {
       this.#lost(live.executor, failureOf(what, error))
       throw error
     } finally {
-      endTrial?.()
+      endPoisonCheck?.()
     }
   }
 

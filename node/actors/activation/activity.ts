@@ -7,7 +7,7 @@ export interface Activity {
   readonly waiting: number
   /** How long the first of them has been waiting, in milliseconds. */
   readonly waitingMs: number
-  /** Calls that have run, and are answered once enough keepers have what they depend on. */
+  /** Calls that have run, and are answered once enough replicas have what they depend on. */
   readonly saving: number
   /** How long ago the first of them arrived. */
   readonly savingMs: number
@@ -38,11 +38,11 @@ export interface ActivityDetails extends Activity {
   readonly running: readonly RunDetails[]
   /** Why it is not ready; empty if nothing is wrong. */
   readonly problem: string
-  /** Records that too few keepers have. */
+  /** Records that too few replicas have. */
   readonly unsaved: number
 }
 
-/** A call without an answer, for which a backup may wait (moment.ts). */
+/** A call without an answer, for which a backup may wait (consistent-cut.ts). */
 export interface Unfinished {
   /** How long its method has been running. */
   readonly forMs: number

@@ -1,5 +1,5 @@
 // The calls that an actor has answered, with their answers, so that a retry gets the same answer: calls that the state
-// contains (guarantees G3), and calls that changed nothing and left no record (live-actor L4).
+// contains [exactly-once-in-state], and calls that changed nothing and left no record [cache-unwritten-answers].
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { type CallId, CallTable } from '../../../checkpoint/records/call-table.ts'
@@ -30,16 +30,19 @@ export class AnsweredCalls {
   }
 
   /** Removes answers that the caller has received. */
-  raise({ id, floors }: CallFrame): void {
-    this.#log.calls.raise(id.caller, floors)
-    this.#log.unrecorded?.raiseKnown(id.caller, floors)
+  raise({ id, lowWaterMarks }: CallFrame): void {
+    this.#log.calls.raise(id.caller, lowWaterMarks)
+    this.#log.unrecorded?.raiseKnown(id.caller, lowWaterMarks)
   }
 
   isExpired(id: CallId): boolean {
     return this.#log.calls.lookup(id).kind === 'expired'
   }
 
-  /** False for a send that must not begin yet (outbox S8), or whose sender has ended while it waited (callers Y1). */
+  /**
+   * False for a send that must not begin yet [send-names-predecessor], or whose sender has ended while it waited
+   * [ended-caller-is-final].
+   */
   isInTurn({ id, after }: CallFrame): boolean {
     if (after === undefined) return true
     return this.#log.calls.lookup({ ...id, n: after }).kind !== 'new' && !this.#isGone(id.caller)
@@ -56,13 +59,16 @@ export class AnsweredCalls {
     return true
   }
 
-  /** Remembers the answer, so that a copy of the call cannot run later (live-actor L4). */
+  /** Remembers the answer, so that a copy of the call cannot run later [cache-unwritten-answers]. */
   addUnrecorded(frame: CallFrame, base: number, answer: Answer): void {
     this.#log.unrecorded ??= new CallTable()
     const { unrecorded } = this.#log
     const own = answer.kind === 'result' ? { ...answer, result: kept(answer.result) } : answer
     const { caller, n, path } = attemptOf(frame)
-    unrecorded.settle({ caller, n, path, floors: frame.floors, result: () => encode(own) }, base)
+    unrecorded.settle(
+      { caller, n, path, lowWaterMarks: frame.lowWaterMarks, result: () => encode(own) },
+      base,
+    )
     if (unrecorded.callers < this.#sweepAt) return
     unrecorded.forget(this.#isGone)
     this.#sweepAt = Math.max(MIN_CALLERS_TO_SWEEP, 2 * unrecorded.callers)
@@ -79,7 +85,7 @@ export interface Remembered {
 export function rememberedAnswer(log: ActorLog | undefined, frame: CallFrame): Remembered | undefined {
   if (log === undefined) return undefined
   const unrecorded = log.unrecorded?.lookup(attemptOf(frame))
-  // A copy must not run after its caller had an answer (live-actor L4).
+  // A copy must not run after its caller had an answer [cache-unwritten-answers].
   if (unrecorded?.kind === 'settled') return { answer: answerIn(unrecorded.result, frame) }
   const known = log.calls.lookup(frame.id)
   if (known.kind === 'new') return undefined

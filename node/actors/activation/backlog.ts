@@ -1,8 +1,9 @@
 // When a host refuses new calls because it is behind: if they would wait too long (call/patience.ts), or fill its memory.
 //
-//  Q1 Only calls from apps are refused for waiting. Refusing those of a method would waste the work that it has done.
-//  Q2 The unanswered calls of all actors have a limit in bytes. An actor without calls still gets one, so that actors
-//     that hang cannot shut out the others.
+// - [shed-only-app-calls] Only calls from apps are refused for waiting. Refusing those of a method would waste the work
+//   that it has done.
+// - [bounded-backlog] The unanswered calls of all actors have a limit in bytes. An actor without calls still gets one,
+//   so that actors that hang cannot shut out the others.
 
 import { OverloadedError } from '../../api/errors.ts'
 import type { Clock } from '../../ports.ts'
@@ -43,7 +44,7 @@ export class Backlog {
     this.#mostBytes = 2 * limits.pendingBytes // so one caller alone cannot fill it
   }
 
-  /** Q2 */
+  /** [bounded-backlog] */
   get isFull(): boolean {
     return this.#bytes >= this.#mostBytes
   }
@@ -60,10 +61,10 @@ export class Backlog {
 
   /**
    * Whether the call would wait too long: for a turn, or behind the calls that its caller has in the mailbox since
-   * `queuedAt`. Those of other callers hardly delay it (mailbox M1).
+   * `queuedAt`. Those of other callers hardly delay it [callers-take-turns].
    */
   isBehind({ chain, system, leftMs }: CallFrame, queuedAt: number | undefined, mailbox: Patience): boolean {
-    if (this.#calls < FEW_CALLS || chain.length > 0 || system === true) return false // Q1
+    if (this.#calls < FEW_CALLS || chain.length > 0 || system === true) return false // [shed-only-app-calls]
     const now = this.#clock.now()
     if (queuedAt !== undefined && mailbox.isOver(now - queuedAt, leftMs, now)) return true
     return this.#forTurns.isOver(this.#turns.waitedMs, leftMs, now)

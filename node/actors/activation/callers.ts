@@ -1,14 +1,14 @@
 // Which callers count: a caller is accepted while the committed registry has it as live, and refused for ever once it
 // is over.
 //
-//  Y1 A boot is over when it is dead. An actor's incarnation is over when the registry lists it among the ended
-//     senders. Both are committed and final, so the results that were kept for such a caller can go.
+// - [ended-caller-is-final] A boot is over when it is dead. An actor's incarnation is over when the registry lists it
+//   among the ended senders. Both are committed and final, so the results that were kept for such a caller can go.
 
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { type CallerId, isBoot } from '../../../mesh/ids.ts'
 import { digestOfSender } from '../../../mesh/registry/ended-senders.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
-import { FROM_AGENDA } from '../agenda/finisher.ts'
+import { FROM_TASK_QUEUE } from '../task-queue/finisher.ts'
 
 export type Standing = 'live' | 'over' | 'unknown'
 
@@ -23,12 +23,12 @@ export function standingOf(registry: RegistryState, caller: CallerId): Standing 
   return digests.size > 0 && digests.has(digestOfSender(caller)) ? 'over' : 'live'
 }
 
-/** A call from an actor's agenda itself, not one that it caused. Nobody waits for its result. */
+/** A call from an actor's task queue itself, not one that it caused. Nobody waits for its result. */
 export const isSend = ({ caller, path }: CallId): boolean => path === '' && !isBoot(caller)
 
-export const isFromAgenda = ({ path }: CallId): boolean => path === FROM_AGENDA
+export const isFromTaskQueue = ({ path }: CallId): boolean => path === FROM_TASK_QUEUE
 
-/** The table of calls has the error of a call under this ID (keyed-calls U8). */
+/** The table of calls has the error of a call under this ID [step-calls-finish]. */
 export const errorIdOf = (id: CallId): CallId => ({ ...id, path: `${id.path}!` })
 
 /**

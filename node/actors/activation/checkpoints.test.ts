@@ -84,7 +84,7 @@ async function stage(type: typeof Notes | typeof ManualNotes, seed = 1) {
   const host = () => mesh.hostOf(key)
   const saved = () => mesh.node(host()).runtime.savedOf(key)!
   if (type === Notes) await mesh.untilTrue(() => saved().unsaved === 0)
-  /** From now on, keepers confirm the host, but do not acknowledge its blocks. */
+  /** From now on, replicas confirm the host, but do not acknowledge its blocks. */
   const hold = (): void => mesh.lose(['append'])
   const letGo = (): void => mesh.lose([])
   const settled = async (promise: Promise<unknown>, ms = 300): Promise<boolean> => {
@@ -103,7 +103,7 @@ async function stage(type: typeof Notes | typeof ManualNotes, seed = 1) {
 }
 
 describe('checkpoint: { everyMs, everyCalls }', () => {
-  test('W1 the calls of a checkpoint are answered at once, and written together', async () => {
+  test('[checkpoint-when-due] the calls of a checkpoint are answered at once, and written together', async () => {
     const { mesh, ref, saved, hold, letGo, settled } = await stage(Notes)
     hold()
     for (let n = 1; n < EVERY_CALLS; n++) await mesh.await(ref.add(`t${n}`))
@@ -120,7 +120,7 @@ describe('checkpoint: { everyMs, everyCalls }', () => {
     expect(saved().unsaved).toBe(0)
   })
 
-  test('W2 callers wait if more than twice the calls of a checkpoint would be unsaved', async () => {
+  test('[bounded-unsaved-calls] callers wait if more than twice the calls of a checkpoint would be unsaved', async () => {
     const { mesh, ref, saved, hold, letGo, settled } = await stage(Notes)
     hold()
     for (let n = 0; n < 2 * EVERY_CALLS; n++) expect(await settled(ref.add(`t${n}`), 20)).toBe(true)
@@ -132,7 +132,7 @@ describe('checkpoint: { everyMs, everyCalls }', () => {
     expect(saved().unsaved).toBeLessThanOrEqual(2 * EVERY_CALLS)
   })
 
-  test('W2 callers wait if an answered call would stay unsaved for more than twice the interval', async () => {
+  test('[bounded-unsaved-calls] callers wait if an answered call would stay unsaved for more than twice the interval', async () => {
     const { mesh, ref, hold, letGo, settled } = await stage(Notes)
     hold()
     expect(await settled(ref.timed('t0'), 0.9 * EVERY_MS)).toBe(true)
@@ -212,7 +212,7 @@ describe('checkpoint: { everyMs, everyCalls }', () => {
     expect(saved().unsaved).toBe(0)
   })
 
-  test('live-actor L6, guarantees G5: an effect on others waits for all earlier calls, and makes its call durable', async () => {
+  test('[relaxed-only-to-caller], [output-gate]: an effect on others waits for all earlier calls, and makes its call durable', async () => {
     const { mesh, ref, saved, hold, letGo, settled } = await stage(Notes)
     const told = mesh.node('a').runtime.ref(Counter, 'told')
     for (const method of ['tell', 'post'] as const) {

@@ -1,8 +1,9 @@
 // Writes the changes of calls that were answered first, and limits how many there are (docs/adr/0012).
 //
-//  W1 A checkpoint begins with the `everyCalls`-th unsaved call, or `everyMs` after the first one.
-//  W2 Answers wait if otherwise more than twice `everyCalls` calls would be unsaved, or if the oldest unsaved call is
-//     older than twice `everyMs`. So a lost host never loses more than that, however long it was cut off.
+// - [checkpoint-when-due] A checkpoint begins with the `everyCalls`-th unsaved call, or `everyMs` after the first one.
+// - [bounded-unsaved-calls] Answers wait if otherwise more than twice `everyCalls` calls would be unsaved, or if the
+//   oldest unsaved call is older than twice `everyMs`. So a lost host never loses more than that, however long it was
+//   cut off.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import type { Clock } from '../../ports.ts'
@@ -59,11 +60,11 @@ export class Checkpoints {
     const open = this.#open
     open.calls++
     open.last = sequence
-    open.dueAt = open.calls >= everyCalls ? now : Math.min(open.dueAt, now + everyMs) // W1
+    open.dueAt = open.calls >= everyCalls ? now : Math.min(open.dueAt, now + everyMs) // [checkpoint-when-due]
     open.lateAt = Math.min(open.lateAt, now + MOST_CHECKPOINTS * everyMs)
   }
 
-  /** W2 */
+  /** [bounded-unsaved-calls] */
   #isTooMuch({ everyMs, everyCalls }: Relaxed): boolean {
     const unsaved = [this.#saving, this.#open].filter((each) => each !== undefined)
     const calls = unsaved.reduce((sum, each) => sum + each.calls, 0)

@@ -28,7 +28,7 @@ export class Elsewhere {
   }
 
   /**
-   * Why the method has to wait for another home of the shard; undefined if it runs here, or no other peer has it
+   * Why the method has to wait for another owner of the shard; undefined if it runs here, or no other peer has it
    * either.
    */
   moveFor(
@@ -38,7 +38,7 @@ export class Elsewhere {
   ): string | undefined {
     if (info.allMethods.has(method) || SYSTEM_CALLS.has(method)) return undefined
     const shard = this.#mesh.registry!.shards.keyOf(key)
-    const to = this.#mesh.homeWith(shard, method)
+    const to = this.#mesh.ownerWith(shard, method)
     if (to === undefined) return undefined
     if (!this.#asked.has(shard)) {
       this.#asked.add(shard)

@@ -4,16 +4,13 @@
 // - [first-success-creates] An actor exists from the record of its first call that returns. If that call throws, the
 //   provisional actor is deleted with all that `onActivate` did, and only the answer stays.
 
-import type { AgendaChange } from '../../../checkpoint/records/agenda.ts'
 import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
+import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { type MethodRan, methodRan } from '../../api/channels.ts'
 import { BadInputError, CallTimeoutError } from '../../api/errors.ts'
 import { mark } from '../../blocked-loop.ts'
 import { type RunSpan, tracing } from '../../tracing.ts'
-import { type AgendaDraft, listsOf } from '../agenda/agenda-draft.ts'
-import { changesAlarms, changesWorkflows } from '../agenda/agenda-runner.ts'
-import { isWanted } from '../agenda/alarms.ts'
 import { dropped } from '../call/call-errors.ts'
 import {
   type Done,
@@ -27,9 +24,12 @@ import { explain } from '../execute/method-errors.ts'
 import { withNewFields } from '../execute/new-fields.ts'
 import { type Answer, attemptOf } from '../messages/frames.ts'
 import { type ErrorFrame, textOf, toFrame } from '../messages/remote-error.ts'
+import { isWanted } from '../task-queue/alarms.ts'
+import { listsOf, type TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
+import { changesAlarms, changesWorkflows } from '../task-queue/task-queue-runner.ts'
 import { CREATE, RESOLVE_WORKFLOW, TERMINATE } from '../type/reserved.ts'
 import type { AnsweredCalls } from './answered-calls.ts'
-import { isFromAgenda, isSend } from './callers.ts'
+import { isFromTaskQueue, isSend } from './callers.ts'
 import { type Hook, type HookLife, type HookParts, runHook } from './hooks.ts'
 import { GRACE_MS, type Job } from './jobs.ts'
 import type { Ending, KeyedCalls } from './keyed-calls.ts'
@@ -50,8 +50,8 @@ function after<T>(value: T | Promise<T>, then: (value: T) => void): Later {
   return undefined
 }
 
-/** False for a run from the agenda. */
-const hasCaller = ({ alarm, frame }: Job): boolean => alarm === undefined && !isFromAgenda(frame.id)
+/** False for a run from the task queue. */
+const hasCaller = ({ alarm, frame }: Job): boolean => alarm === undefined && !isFromTaskQueue(frame.id)
 
 const failureOf = (outcome: Outcome): Failure | undefined => ('error' in outcome ? outcome.error : undefined)
 
@@ -94,7 +94,7 @@ export class Execution {
   get writing(): number {
     return this.#writing
   }
-  /** Fields of the object may be half changed, so no further call may use it (own-state O2). */
+  /** Fields of the object may be half changed, so no further call may use it [failure-discards-object]. */
   get isSpoiled(): boolean {
     return this.#spoiled
   }
@@ -111,14 +111,14 @@ export class Execution {
 
   async #makeReady(): Promise<void> {
     const { journal, log, renew } = this.#init
-    // If the keepers do not acknowledge, the actor waits. Otherwise the process would run out of memory.
+    // If the replicas do not acknowledge, the actor waits. Otherwise the process would run out of memory.
     if (journal.congested()) await log.whenDurable(log.sequence)
     if (!this.#spoiled) return
     await renew()
     this.#spoiled = false
   }
 
-  /** A failure ends only this call, and the next one runs (live-actor L7). */
+  /** A failure ends only this call, and the next one runs [failure-ends-one-call]. */
   run(job: Job): Later {
     const { log, isOver, info, lost, gate } = this.#init
     const { sequence } = log
@@ -142,15 +142,16 @@ export class Execution {
   async runHook(hook: Hook, life: HookLife): Promise<void> {
     const { info, executor, gate } = this.#init
     if (!info.hooks.has(hook.name)) return
-    const { patches, agenda } = await runHook(this.#init, hook, life)
+    const { patches, taskQueue } = await runHook(this.#init, hook, life)
     if (!life.goesOn()) return
-    executor.check() // executor I1: the work of a lost thread must not be committed
-    if (patches !== undefined || agenda.length > 0) this.recordOwn(patches, agenda, `#hook ${hook.name}`)
+    executor.check() // [uncommitted-work-is-void]: the work of a lost thread must not be committed
+    if (patches !== undefined || taskQueue.length > 0)
+      this.recordOwn(patches, taskQueue, `#hook ${hook.name}`)
     gate.begin()
   }
 
   /** Records a change that nobody has called for. */
-  recordOwn(patches: Uint8Array | undefined, changes: readonly AgendaChange[], did: string): void {
+  recordOwn(patches: Uint8Array | undefined, changes: readonly TaskQueueChange[], did: string): void {
     this.#record(changes, patches, () => this.#init.log.commit(patches, undefined, changes, false, did))
   }
 
@@ -162,8 +163,8 @@ export class Execution {
     if (frame.system) return this.#runSystemCall(job)
     if (frame.method === RESOLVE_WORKFLOW) return void this.#resolveWorkflow(job)
     if (alarm === undefined) return info.readOnly.has(frame.method) ? this.#read(job) : this.#write(job)
-    if (isWanted(log.agenda, alarm)) return this.#write(job)
-    jobs.answer(job, { kind: 'retry', why: 'the alarm was cancelled' }) // alarms M3
+    if (isWanted(log.taskQueue, alarm)) return this.#write(job)
+    jobs.answer(job, { kind: 'retry', why: 'the alarm was cancelled' }) // [cancelled-alarm-never-runs]
     return undefined
   }
 
@@ -175,9 +176,9 @@ export class Execution {
 
   /** [first-success-creates]. The record has to follow at once. */
   #comeIntoBeing(): void {
-    const { log, agenda, gate, services, entry } = this.#init
+    const { log, taskQueue, gate, services, entry } = this.#init
     log.create()
-    agenda.created()
+    taskQueue.created()
     gate.begin(log.sequence + 1)
     services.watches.of(entry.key)?.check() // those of its stand-in
   }
@@ -200,47 +201,47 @@ export class Execution {
   }
 
   #write(job: Job): Later {
-    const { log, agenda, gate } = this.#init
+    const { log, taskQueue, gate } = this.#init
     const base = versionOf(log)
-    const draft = agenda.draft(job.alarm)
+    const draft = taskQueue.draft(job.alarm)
     const outcome = this.#execute('write', job, base, () => gate.confirmed(base.sequence), draft)
     return after(outcome, (done) => this.#hasWritten(job, base.sequence, done, draft))
   }
 
-  #hasWritten(job: Job, base: number, outcome: Outcome, agenda: AgendaDraft): void {
+  #hasWritten(job: Job, base: number, outcome: Outcome, taskQueue: TaskQueueDraft): void {
     const { isOver, gate } = this.#init
     if (isOver()) return
     if ('error' in outcome)
       return this.#threw(job, outcome.error, base, once(gate.unchanged(job.frame, base)))
     const { result, patches, left } = outcome
-    // A send always gets a record. If it is delivered again, the next home must find that, too. So does a call with
-    // a key (keyed-calls U1).
+    // A send always gets a record. If it is delivered again, the next owner must find that, too. So does a call with
+    // a key [keyed-write-once].
     const { id, key } = job.frame
     const isEntered = job.keyed !== undefined && this.#init.keyed().isEntered(job)
     if (
       patches !== undefined ||
-      agenda.changes.length > 0 ||
+      taskQueue.changes.length > 0 ||
       isSend(id) ||
       key ||
       isEntered ||
       this.#init.log.absence === 'provisional'
     )
-      return this.#commit(job, outcome, agenda.changes)
+      return this.#commit(job, outcome, taskQueue.changes)
     const passed = left ? gate.confirmed(base) : gate.unchanged(job.frame, base)
     this.#answerUnrecorded(job, { kind: 'result', result }, base, once(passed))
   }
 
   #resolveWorkflow(job: Job): void {
-    const { agenda, services } = this.#init
-    const { workflows, changes } = agenda.draft(undefined)
+    const { taskQueue, services } = this.#init
+    const { workflows, changes } = taskQueue.draft(undefined)
     const decided = decodeUser(job.frame.args, services.makeRef) as Parameters<typeof workflows.resolve>
     workflows.resolve(...decided)
     this.#commit(job, { result: NOTHING, patches: undefined, left: true }, changes, `#workflow ${decided[0]}`)
   }
 
   #terminateWorkflow(job: Job): void {
-    const { agenda, services } = this.#init
-    const { workflows, changes } = agenda.draft(undefined)
+    const { taskQueue, services } = this.#init
+    const { workflows, changes } = taskQueue.draft(undefined)
     const [id] = decodeUser(job.frame.args, services.makeRef) as [string]
     const result = encode(workflows.terminate(id))
     this.#commit(job, { result, patches: undefined, left: true }, changes, '#workflow terminate')
@@ -256,7 +257,7 @@ export class Execution {
     const patches = encodeWithin(services, replacing(withNewFields(replacement.stored, initial).state))
     this.spoil() // the object's fields still have the former state
     const done = { result: encode(log.sequence + 1), patches, left: true }
-    this.#commit(job, done, withAlarms(log.agenda, replacement), replacement.did)
+    this.#commit(job, done, withAlarms(log.taskQueue, replacement), replacement.did)
   }
 
   /** Throws or rejects if the executor is lost. Then this live actor is being replaced. */
@@ -265,21 +266,21 @@ export class Execution {
     job: Job,
     base: Version,
     gate: () => Promise<void>,
-    agenda: AgendaDraft | undefined,
+    taskQueue: TaskQueueDraft | undefined,
   ): Outcome | Promise<Outcome> {
     const { isOver, services, executor, info, log } = this.#init
     const { deadline, cancellation } = job
-    const { floors, method, args, chain: callers, actor, key, ofStep, resumes } = job.frame
+    const { lowWaterMarks, method, args, chain: callers, actor, key, ofStep, resumes } = job.frame
     const id = resumes ?? attemptOf(job.frame)
     const chain = [...callers, actor]
     const goesOn = (): boolean => !isOver() && job.runsSince !== undefined
     const waits = services.waits(actor)
     job.waits = waits
     const span = tracing.tracer?.run({ type: typeOfActor(actor), method }, job.frame.trace)
-    const lists = kind === 'read' && !info.localReads ? listsOf(log.agenda, services.makeRef) : undefined
+    const lists = kind === 'read' && !info.localReads ? listsOf(log.taskQueue, services.makeRef) : undefined
     const scope = {
       id,
-      floors: resumes ? { own: 0, all: 0 } : floors, // those of the frame are about another caller
+      lowWaterMarks: resumes ? { own: 0, all: 0 } : lowWaterMarks, // those of the frame are about another caller
       chain,
       deadline,
       cancellation,
@@ -287,7 +288,7 @@ export class Execution {
       // A call that the method has not awaited may still be at the gate when it returns.
       goesOn: () => goesOn() || (job.hasReturned === true && !isOver()),
       isOver,
-      agenda,
+      taskQueue,
       waits,
       span,
       lists,
@@ -391,7 +392,7 @@ export class Execution {
   /** `job` is undefined if its executor was lost. */
   #over(job: Job | undefined, writes: boolean): void {
     if (job !== undefined) job.runsSince = undefined
-    job?.endTrial?.()
+    job?.endPoisonCheck?.()
     this.#running--
     if (writes) this.#writing--
     this.#init.returned()
@@ -400,41 +401,41 @@ export class Execution {
   #commit(
     job: Job,
     { result, patches, left }: Done,
-    added: readonly AgendaChange[],
+    added: readonly TaskQueueChange[],
     did = job.alarm === undefined ? job.frame.method : `#alarm ${job.frame.method}`,
   ): void {
-    const { log, agenda, executor, gate } = this.#init
-    const { id, floors, key } = job.frame
+    const { log, taskQueue, executor, gate } = this.#init
+    const { id, lowWaterMarks, key } = job.frame
     const kept = isSend(id) ? NOTHING : result
     const call = hasCaller(job)
-      ? { caller: id.caller, n: id.n, path: id.path, floors, result: kept }
+      ? { caller: id.caller, n: id.n, path: id.path, lowWaterMarks, result: kept }
       : undefined
     const ending = (key ?? job.keyed) && this.#init.keyed().returned(job, result)
-    const changes = [...agenda.settled(), ...added]
+    const changes = [...taskQueue.settled(), ...added]
     if (ending !== undefined) changes.push(...ending.changes)
-    log.keys?.forget(this.#init.services.agenda.clock.wall())
+    log.keys?.forget(this.#init.services.taskQueue.clock.wall())
     if (log.absence === 'provisional') this.#comeIntoBeing()
     const isKnown = left || added.length > 0 || !hasCaller(job)
-    // Only a call of which no other actor knows may be lost (live-actor L6).
+    // Only a call of which no other actor knows may be lost [relaxed-only-to-caller].
     const relaxed = isKnown ? undefined : gate.relaxed(job.frame)
-    const putOff = relaxed !== undefined
+    const deferred = relaxed !== undefined
     this.#record(changes, patches, () => {
-      log.commit(patches, ending?.call ?? call, changes, putOff, did, ending?.line)
+      log.commit(patches, ending?.call ?? call, changes, deferred, did, ending?.line)
       job.isRecorded = true
     })
     executor.notify(false)
     const record = log.sequence
-    const opening = putOff ? gate.putOff(relaxed) : gate.written(record)
+    const opening = deferred ? gate.defer(relaxed) : gate.written(record)
     this.#answer(job, { kind: 'result', result }, opening)
     if (key === undefined) return
-    // Repeats that have waited share the answer (keyed-calls U2).
+    // Repeats that have waited share the answer [repeats-share-answer].
     for (const repeat of this.#init.jobs.takeRepeats(job))
       this.#answer(repeat, { kind: 'result', result }, gate.written(record))
   }
 
-  #record(changes: readonly AgendaChange[], patches: Uint8Array | undefined, commit: () => void): void {
-    const { agenda, executor, log, entry, services } = this.#init
-    agenda.record(changes, commit)
+  #record(changes: readonly TaskQueueChange[], patches: Uint8Array | undefined, commit: () => void): void {
+    const { taskQueue, executor, log, entry, services } = this.#init
+    taskQueue.record(changes, commit)
     if (patches !== undefined) executor.changed(versionOf(log), patches)
     else if (!changesWorkflows(changes) && !changesAlarms(changes)) return
     services.watches.of(entry.key)?.changed()
@@ -442,7 +443,7 @@ export class Execution {
   }
 
   #threw(job: Job, error: ErrorFrame, base: number, gate: Gate): void {
-    this.spoil() // own-state O2: the method may have left its fields half changed
+    this.spoil() // [failure-discards-object]: the method may have left its fields half changed
     const answer = { kind: 'error', error } as const
     const { key, id, actor, method } = job.frame
     const { jobs, keyed, gate: output, services } = this.#init
@@ -464,13 +465,13 @@ export class Execution {
     // Running out of time is an interruption, so the error is not kept for the next run of its caller (ADR 0051).
     if (key === undefined && id.path !== '' && isLate)
       return this.#answer(job, { kind: 'error', error: timeout() }, gate)
-    // A repeat that came too late to prevent the cancellation runs by itself (keyed-calls U2).
+    // A repeat that came too late to prevent the cancellation runs by itself [repeats-share-answer].
     const repeats = job.cancellation.isCancelled ? [] : jobs.takeRepeats(job)
     for (const each of [job, ...repeats])
       this.#answerUnrecorded(each, answer, record, ending === undefined ? gate : output.written(record))
     const { log, info } = this.#init
     // [first-success-creates]. An interrupted call that has called others needs the same state for its repeat.
-    if (log.absence === 'provisional' && !info.readOnly.has(method) && log.agenda.callCount === 0)
+    if (log.absence === 'provisional' && !info.readOnly.has(method) && log.taskQueue.callCount === 0)
       this.recordOwn(undefined, endOf(log), `#threw ${method}`)
   }
 
@@ -482,7 +483,10 @@ export class Execution {
     return log.sequence
   }
 
-  /** Remembers the answer (live-actor L4), except for runs from the agenda: when that repeats them, they run again. */
+  /**
+   * Remembers the answer [cache-unwritten-answers], except for runs from the task queue: when that repeats them, they
+   * run again.
+   */
   #answerUnrecorded(job: Job, answer: Answer, base: number, gate: Gate): void {
     if (hasCaller(job)) this.#init.answeredCalls.addUnrecorded(job.frame, base, answer)
     this.#answer(job, answer, gate)

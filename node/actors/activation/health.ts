@@ -1,6 +1,6 @@
 // When an actor is halted. Its log counts failed starts, kills, and crashes of its host while it was awake.
 
-import type { Health } from '../../../checkpoint/records/agenda.ts'
+import type { Health } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 

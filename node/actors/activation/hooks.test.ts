@@ -51,7 +51,7 @@ const move = async (mesh: RuntimeMesh, to: string): Promise<void> => {
 const others = (mesh: RuntimeMesh): string[] =>
   [...mesh.nodes.keys()].filter((name) => name !== mesh.hostOf(KEY))
 
-test('guarantees G5: onActivate runs before the first call, and what it changes is durable before an answer, a local read too', async () => {
+test('[output-gate]: onActivate runs before the first call, and what it changes is durable before an answer, a local read too', async () => {
   const mesh = await peers('abc')
   await mesh.await(mesh.node('a').runtime.create(Hooked, 'x'))
   const ref = mesh.node('a').runtime.ref(Hooked, 'x')
@@ -72,7 +72,7 @@ test('onActivate runs at every activation, and onDeactivate at every end except 
   await mesh.await(runtime.ref(Hooked, 'x').add())
   const host = mesh.node(mesh.hostOf(KEY))
   void host.peer.command({ kind: 'leaving', peer: host.peer.self, boot: host.peer.boot })
-  await mesh.untilTrue(() => mesh.registry.shards.of(KEY)?.home !== host.peer.boot)
+  await mesh.untilTrue(() => mesh.registry.shards.of(KEY)?.owner !== host.peer.boot)
   await mesh.await(runtime.ref(Hooked, 'x').add())
   await mesh.await(runtime.delete('Hooked', 'x', { keepName: true }))
   expect(seen).toEqual([

@@ -1,19 +1,19 @@
 // `onActivate` and `onDeactivate`, which run at the beginning and the end of an object. A hook runs like a method, on a
 // draft and without other calls beside it. But it has no caller, so nobody gets a result.
 
-import type { AgendaChange } from '../../../checkpoint/records/agenda.ts'
 import { encode } from '../../../checkpoint/records/codec.ts'
+import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { within } from '../../timing.ts'
-import type { AgendaRunner } from '../agenda/agenda-runner.ts'
 import { ActorHookTimeout } from '../call/call-errors.ts'
 import { Cancellation, unlessAborted } from '../call/cancellation.ts'
 import { ACTIVATE_MS, type Outcome, versionOf } from '../execute/executor.ts'
 import { plainError } from '../messages/remote-error.ts'
+import type { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import type { OutputGate } from './output-gate.ts'
 
-/** A slower hook would keep its peer from leaving, and the actor from its next home. */
+/** A slower hook would keep its peer from leaving, and the actor from its next owner. */
 const DEACTIVATE_MS = 5000
 
 export type Hook =
@@ -31,7 +31,7 @@ export interface HookLife {
 }
 
 export interface HookParts extends LiveActorInit {
-  readonly agenda: AgendaRunner
+  readonly taskQueue: TaskQueueRunner
   readonly gate: OutputGate
 }
 
@@ -39,18 +39,18 @@ export interface HookParts extends LiveActorInit {
 export interface HookChange {
   /** Encoded. Undefined if the state did not change. */
   readonly patches: Uint8Array | undefined
-  readonly agenda: readonly AgendaChange[]
+  readonly taskQueue: readonly TaskQueueChange[]
 }
 
 /** Throws an error with the hook's message, also if the hook takes too long. */
 export async function runHook(
-  { info, entry, executor, log, agenda, gate, jobs, services }: HookParts,
+  { info, entry, executor, log, taskQueue, gate, jobs, services }: HookParts,
   { name, argument }: Hook,
   { goesOn, leaves, signal }: HookLife,
 ): Promise<HookChange> {
   const limitMs = name === 'onActivate' ? ACTIVATE_MS : DEACTIVATE_MS
   // At the end of an object, nobody would carry out new entries.
-  const draft = name === 'onActivate' ? agenda.draftOfStart() : undefined
+  const draft = name === 'onActivate' ? taskQueue.draftOfStart() : undefined
   const waits = services.waits(entry.key)
   jobs.hook = waits
   const cancellation = new Cancellation()
@@ -63,7 +63,7 @@ export async function runHook(
       base: versionOf(log),
       scope: {
         id: undefined,
-        floors: { own: 0, all: 0 },
+        lowWaterMarks: { own: 0, all: 0 },
         chain: [entry.key],
         deadline: services.clock.now() + limitMs,
         cancellation,
@@ -73,7 +73,7 @@ export async function runHook(
         },
         // A late hook still runs, but can make no calls.
         goesOn: () => !isLate && goesOn(),
-        agenda: draft,
+        taskQueue: draft,
         waits,
       },
     })
@@ -89,5 +89,5 @@ export async function runHook(
     throw late
   }
   if ('error' in outcome) throw plainError(outcome.error)
-  return { patches: outcome.patches, agenda: draft?.changes ?? [] }
+  return { patches: outcome.patches, taskQueue: draft?.changes ?? [] }
 }

@@ -37,7 +37,7 @@ test.each([
   expect(answered).toEqual(order)
 })
 
-test('J2 a late answer of a former object leaves the same call at its successor alone', () => {
+test('[dropped-object-is-silent] a late answer of a former object leaves the same call at its successor alone', () => {
   const jobs = newJobs()
   const frame = frameOf({ caller: parseBootId('a/1'), n: 7, path: '' })
   const answers: string[] = []

@@ -1,15 +1,16 @@
 // The unanswered calls of one activation, with everybody who waits for each. Calls queue up here whether or not the actor
 // has an object. Objects come and go, and only the one that serves takes calls.
 //
-//  J1 A call that was queued without an object is unchecked: the answered calls are a part of the state, which may not be
-//     loaded yet. So a new object takes all of them out and checks each, before it runs any.
-//  J2 An object that is given up takes no more calls, and answers none. They belong to its successor, even if they have
-//     the IDs of calls that it had.
-//  J3 An unchecked call may be the retry of one that was executed. So its refusal does not say that it was not.
+// - [recheck-queued-calls] A call that was queued without an object is unchecked: the answered calls are a part of the
+//   state, which may not be loaded yet. So a new object takes all of them out and checks each, before it runs any.
+// - [dropped-object-is-silent] An object that is given up takes no more calls, and answers none. They belong to its
+//   successor, even if they have the IDs of calls that it had.
+// - [unchecked-may-have-run] An unchecked call may be the retry of one that was executed. So its refusal does not say
+//   that it was not.
 
-import type { AlarmEntry } from '../../../checkpoint/records/agenda.ts'
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { type CallKey, placeOf } from '../../../checkpoint/records/key-table.ts'
+import type { AlarmEntry } from '../../../checkpoint/records/task-queue.ts'
 import { actorOfCaller, type BootId, peerOfBoot, typeOfActor } from '../../../mesh/ids.ts'
 import { MailboxFullError } from '../../api/errors.ts'
 import type { Clock } from '../../ports.ts'
@@ -24,10 +25,10 @@ import type { Answer, CallFrame, CancelFrame, Reply } from '../messages/frames.t
 import { refusal } from '../messages/frames.ts'
 import { type Activity, type RunDetails, type Running, type Unfinished, waitingOf } from './activity.ts'
 import { overloadedAnswer } from './backlog.ts'
-import { isFromAgenda, isSend } from './callers.ts'
+import { isFromTaskQueue, isSend } from './callers.ts'
 import { Mailbox } from './mailbox.ts'
-import type { HomeServices } from './services.ts'
-import type { EndTrial } from './trials.ts'
+import type { EndPoisonCheck } from './poison-checks.ts'
+import type { HostServices } from './services.ts'
 
 export const MOVING: Answer = { kind: 'retry', why: 'the actor is moving' }
 export const TOO_LATE: Answer = { kind: 'retry', why: 'it waited too long' }
@@ -55,13 +56,13 @@ export interface Job {
   isRecorded: boolean
   /** Its method has ended with a result. */
   hasReturned?: boolean
-  /** Set while the registry has it on record (trials.ts). */
-  endTrial?: EndTrial
+  /** Set while the registry has it on record (poison-checks.ts). */
+  endPoisonCheck?: EndPoisonCheck
   /** The calls for which its run waits, once it has begun. */
   waits?: Waits
   /** Set once it runs as a write with a key, or below a step. */
   keyed?: KeyedScope
-  /** It is in the agenda, so its callers cannot cancel it any more (keyed-calls U4). */
+  /** It is in the task queue, so its callers cannot cancel it any more [enqueued-call-finishes]. */
   isEntered?: true
 }
 
@@ -77,7 +78,7 @@ function unwatch(job: Job): void {
 
 const keyOf = ({ caller, n, path }: CallId): string => `${caller} ${n} ${path}`
 
-type Services = Pick<HomeServices, 'clock' | 'limits' | 'isGone' | 'backlog'>
+type Services = Pick<HostServices, 'clock' | 'limits' | 'isGone' | 'backlog'>
 
 export class Jobs {
   readonly #services: Services
@@ -137,7 +138,7 @@ export class Jobs {
     this.#usedAt = this.#clock.now()
   }
 
-  /** True if the same call is here already; then this attempt gets its answer, too (live-actor L3). */
+  /** True if the same call is here already; then this attempt gets its answer, too [retry-joins-call]. */
   attach(frame: CallFrame, reply: Reply): boolean {
     const job = this.find(frame.id)
     if (job === undefined) return false
@@ -150,7 +151,7 @@ export class Jobs {
   /** Makes the job for a new call. Undefined if there was no room; then the call has been answered. */
   add(frame: CallFrame, reply: Reply, alarm?: AlarmEntry): Job | undefined {
     // An order gets in although the calls of a broken actor have filled the mailbox.
-    const isExempt = alarm !== undefined || isFromAgenda(frame.id) || frame.system === true
+    const isExempt = alarm !== undefined || isFromTaskQueue(frame.id) || frame.system === true
     const refused = isExempt ? undefined : this.#admit(frame)
     if (refused !== undefined) {
       reply(this.#truthful(refused))
@@ -172,7 +173,7 @@ export class Jobs {
     this.#services.backlog.add(frame)
     if (frame.key !== undefined) {
       this.#setWithKey(frame.key, [...this.withKey(frame.key), job])
-      // The running call has to last as long as its repeat waits (keyed-calls U2).
+      // The running call has to last as long as its repeat waits [repeats-share-answer].
       for (const other of this.#twinsOf(job)) other.deadline = Math.max(other.deadline, job.deadline)
     }
     return job
@@ -216,7 +217,7 @@ export class Jobs {
   /** Makes room for a new call, or returns its refusal. */
   #admit(frame: CallFrame): Answer | undefined {
     const { backlog } = this.#services
-    const isFull = backlog.isFull && this.size > 0 // backlog Q2: actors that hang must not shut out the idle ones
+    const isFull = backlog.isFull && this.size > 0 // [bounded-backlog]: actors that hang must not shut out the idle ones
     if (isSend(frame.id)) {
       if (isFull) return { kind: 'retry', why: 'its host is overloaded' }
     } else {
@@ -227,7 +228,7 @@ export class Jobs {
     return this.#makeRoom(frame) ? undefined : this.#full(frame)
   }
 
-  /** J3 */
+  /** [unchecked-may-have-run] */
   #truthful(refused: Answer): Answer {
     if (this.#hasObject() || refused.kind !== 'error') return refused
     return { ...refused, error: { ...refused.error, executed: 'unknown' } }
@@ -292,12 +293,15 @@ export class Jobs {
 
   cancel({ id, token }: CancelFrame): void {
     const job = this.find(id)
-    if (job?.replies.delete(token) !== true || job.replies.size > 0) return // live-actor L5: another attempt may still wait for it
+    if (job?.replies.delete(token) !== true || job.replies.size > 0) return // [cancel-when-nobody-waits]: another attempt may still wait for it
     if (job.isQueued) this.drop(job)
     for (const each of [job, ...this.#twinsOf(job)]) if (!this.#isWanted(each)) each.cancellation.cancel()
   }
 
-  /** A call that has called others has to be finished, and so has one for which a repeat waits (keyed-calls U2, U4). */
+  /**
+   * A call that has called others has to be finished, and so has one for which a repeat waits [repeats-share-answer],
+   * [enqueued-call-finishes].
+   */
   #isWanted(job: Job): boolean {
     return job.replies.size > 0 || job.isEntered === true || this.repeatsOf(job).length > 0
   }
@@ -309,7 +313,7 @@ export class Jobs {
   }
 
   /**
-   * Settles like the run of the job's method, which is cancelled at its deadline (live-actor L5). Resolves with
+   * Settles like the run of the job's method, which is cancelled at its deadline [cancel-when-nobody-waits]. Resolves with
    * undefined if it is still running {@link GRACE_MS} after a cancellation. The host measures the time itself, because
    * a caller that has died or is cut off cancels nothing.
    */
@@ -334,7 +338,7 @@ export class Jobs {
   answer(job: Job, answer: Answer): void {
     if (!this.drop(job)) return
     unwatch(job)
-    job.endTrial?.()
+    job.endPoisonCheck?.()
     tell(job, answer)
   }
 
@@ -361,7 +365,7 @@ export class Jobs {
     for (const job of this.#calls()) {
       if (job.isQueued) continue
       const isRunning = job.runsSince !== undefined
-      job.endTrial?.(isRunning && isLost)
+      job.endPoisonCheck?.(isRunning && isLost)
       this.answer(job, isRunning ? begun : answer)
     }
   }
@@ -371,7 +375,7 @@ export class Jobs {
   }
 
   has(job: Job): boolean {
-    return this.find(job.frame.id) === job // J2
+    return this.find(job.frame.id) === job // [dropped-object-is-silent]
   }
 
   /** Finds what a call waits for. Undefined if it is not here, or has returned. */

@@ -1,28 +1,33 @@
 // Calls with an idempotency key or a session, at one live actor (docs/adr/0038). Each is an ordinary call of the peer
 // that makes it. Its key adds that other calls, from any peer, are its repeats.
 //
-//  U1 A keyed write that returns gets a record with its line (key-table K1), even if it changed nothing. A write looks
-//     for its line when it has its turn. So of a call and its repeats, only one takes effect.
-//  U2 Repeats that wait while a call runs get its answer, and it is not cancelled while one of them waits.
-//  U3 Before its first call to others leaves, a keyed write enters the agenda, with a number. Its calls get their IDs
-//     from that number, whoever has called and wherever it runs. The number is open until the record that ends the
-//     call is acknowledged, so targets keep their results for just that long (outbox S3).
-//  U4 A call that has entered is finished, whether or not anybody waits. A new object runs it before all others, so on
-//     the same state.
-//  U5 A call that throws leaves no key, and gives its number back: it may have undone what its calls did. But its own
-//     retries get its error at any home, and so do the repeats in a session, which only a lost answer causes.
-//  U6 A call that was interrupted keeps its number for its repeat: it was cancelled. So does one with a key if the
-//     mesh has failed the last of its calls, or nobody waits for its error.
-//  U7 A read leaves nothing, and its repeat reads again. The calls that it makes get keys that follow from its own.
-//  U8 U3 and U4 also hold for a write without a key that stems from a step, which may get no further attempt. If it
-//     has entered, the table of calls gets its result or its error, whoever has run it. It has no line.
-//  U9 An entered call that stems from a step is postponed if its caller's time ends, or it fails for an outage. Later
-//     sends and calls from steps of the same caller wait for it.
+// - [keyed-write-once] A keyed write that returns gets a record with its line [key-commits-with-change], even if it
+//   changed nothing. A write looks for its line when it has its turn. So of a call and its repeats, only one takes
+//   effect.
+// - [repeats-share-answer] Repeats that wait while a call runs get its answer, and it is not cancelled while one of
+//   them waits.
+// - [enqueue-before-calling-out] Before its first call to others leaves, a keyed write enters the task queue, with a
+//   number. Its calls get their IDs from that number, whoever has called and wherever it runs. The number is open until
+//   the record that ends the call is acknowledged, so targets keep their results for just that long
+//   [send-open-until-removed].
+// - [enqueued-call-finishes] A call that has entered is finished, whether or not anybody waits. A new object runs it
+//   before all others, so on the same state.
+// - [throw-frees-key] A call that throws leaves no key, and gives its number back: it may have undone what its calls
+//   did. But its own retries get its error at any owner, and so do the repeats in a session, which only a lost answer
+//   causes.
+// - [interrupted-call-keeps-number] A call that was interrupted keeps its number for its repeat: it was cancelled. So
+//   does one with a key if the mesh has failed the last of its calls, or nobody waits for its error.
+// - [keyed-read-stores-nothing] A read leaves nothing, and its repeat reads again. The calls that it makes get keys
+//   that follow from its own.
+// - [step-calls-finish] [enqueue-before-calling-out] and [enqueued-call-finishes] also hold for a write without a key
+//   that stems from a step, which may get no further attempt. If it has entered, the table of calls gets its result or
+//   its error, whoever has run it. It has no line.
+// - [step-call-is-postponed] An entered call that stems from a step is postponed if its caller's time ends, or it fails
+//   for an outage. Later sends and calls from steps of the same caller wait for it.
 //
-// No failure goes unheard: if a run from the agenda fails, the record that says so makes a dead letter. A repeat takes
+// No failure goes unheard: if a run from the task queue fails, the record that says so makes a dead letter. A repeat takes
 // the call over, and withdraws the letter.
 
-import type { AgendaChange, CallEntry } from '../../../checkpoint/records/agenda.ts'
 import type { CallId, SettledCall } from '../../../checkpoint/records/call-table.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import {
@@ -34,11 +39,9 @@ import {
   placeOf,
   type SettledKey,
 } from '../../../checkpoint/records/key-table.ts'
+import type { CallEntry, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { actorCaller, actorOfCaller, type CallerId } from '../../../mesh/ids.ts'
 import { CallExpiredError, KeyReusedError, TooManyKeysError } from '../../api/errors.ts'
-import type { AgendaRunner } from '../agenda/agenda-runner.ts'
-import { causeOf } from '../agenda/failed-work.ts'
-import { FINISH_MS, Finisher, type Receive } from '../agenda/finisher.ts'
 import { hashOf, nameOfCall } from '../call/keys.ts'
 import type { CallScopeInit, KeyedScope } from '../call/scope.ts'
 import {
@@ -50,8 +53,11 @@ import {
   refusal,
 } from '../messages/frames.ts'
 import { type ErrorFrame, fromFrame } from '../messages/remote-error.ts'
+import { causeOf } from '../task-queue/failed-work.ts'
+import { FINISH_MS, Finisher, type Receive } from '../task-queue/finisher.ts'
+import type { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
 import { answerIn, ifErased, type Remembered } from './answered-calls.ts'
-import { errorIdOf, isFromAgenda } from './callers.ts'
+import { errorIdOf, isFromTaskQueue } from './callers.ts'
 import type { Job } from './jobs.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { type OutputGate, once } from './output-gate.ts'
@@ -60,24 +66,24 @@ const MINUTE_MS = 60_000
 const KEY_MS = 24 * 60 * MINUTE_MS
 /** Three times as long as a client resends. */
 const SESSION_MS = 15 * MINUTE_MS
-/** Lines are kept this much longer, because the clock of the next home may be ahead. */
+/** Lines are kept this much longer, because the clock of the next owner may be ahead. */
 const CLOCKS_DIFFER_MS = 5 * MINUTE_MS
-/** Failures of a call that pass by themselves (U9). */
+/** Failures of a call that pass by themselves [step-call-is-postponed]. */
 const OUTAGES: ReadonlySet<string | undefined> = new Set([
   'ACTOR_UNAVAILABLE',
   'CALL_TIMEOUT',
   'MAILBOX_FULL',
   'MESH_UNAVAILABLE',
   'OVERLOADED',
-  'SET_ASIDE',
+  'QUARANTINED',
 ])
 
 /** What the end of a keyed write adds to the log. */
 export interface Ending {
   readonly line?: SettledKey
-  /** In place of a line (U8). */
+  /** In place of a line [step-calls-finish]. */
   readonly call?: SettledCall
-  readonly changes: readonly AgendaChange[]
+  readonly changes: readonly TaskQueueChange[]
 }
 
 /** What keyed calls ask of their live actor. */
@@ -86,12 +92,12 @@ interface Owner {
   /** Drops the work if the actor leaves first. */
   inTurn(work: () => void): void
   /** Only in a turn, because sends must be recorded in the order of their numbers. */
-  commit(changes: readonly AgendaChange[]): void
+  commit(changes: readonly TaskQueueChange[]): void
 }
 
 const entryIdOf = (key: CallKey): string => `${placeOf(key)} ${key.digest}`
 
-/** The name of the line with the error of this very call (U5). */
+/** The name of the line with the error of this very call [throw-frees-key]. */
 function errorNameOf(frame: CallFrame): string {
   const { caller, n, path } = attemptOf(frame)
   return hashOf(`threw ${n} ${path} ${caller}`)
@@ -101,15 +107,15 @@ export class KeyedCalls {
   readonly finisher: Finisher
   readonly #init: LiveActorInit
   readonly #gate: OutputGate
-  readonly #agenda: AgendaRunner
+  readonly #taskQueue: TaskQueueRunner
   readonly #owner: Owner
 
-  constructor(init: LiveActorInit, gate: OutputGate, agenda: AgendaRunner, owner: Owner) {
+  constructor(init: LiveActorInit, gate: OutputGate, taskQueue: TaskQueueRunner, owner: Owner) {
     this.finisher = new Finisher(init, owner.receive, (entry, error) => this.#giveUp(entry, error))
     this.#owner = owner
     this.#init = init
     this.#gate = gate
-    this.#agenda = agenda
+    this.#taskQueue = taskQueue
   }
 
   isEntered({ frame }: Job): boolean {
@@ -119,7 +125,7 @@ export class KeyedCalls {
   /** Why a call that has its turn must not run now. Undefined if it may. */
   obstacleOf(frame: CallFrame): string | undefined {
     if (this.#entryOf(frame) !== undefined) return undefined
-    if (isFromAgenda(frame.id)) return 'a repeat has finished it'
+    if (isFromTaskQueue(frame.id)) return 'a repeat has finished it'
     return this.finisher.holdsBack(frame)
       ? 'an earlier call of its caller has to be finished first'
       : undefined
@@ -138,18 +144,18 @@ export class KeyedCalls {
     return true
   }
 
-  /** For a call that has its turn (U1). False if it may run. */
+  /** For a call that has its turn [keyed-write-once]. False if it may run. */
   answerInTurn(frame: CallFrame, key: CallKey, reply: Reply): boolean {
     if (this.answer(frame, key, reply)) return true
     const { log, info } = this.#init
-    if (info.readOnly.has(frame.method) || log.agenda.call(entryIdOf(key)) !== undefined) return false
+    if (info.readOnly.has(frame.method) || log.taskQueue.call(entryIdOf(key)) !== undefined) return false
     log.keys ??= new KeyTable()
-    if (log.keys.hasRoom(key, log.agenda.callCount)) return false
+    if (log.keys.hasRoom(key, log.taskQueue.callCount)) return false
     this.#gate.answer(tooMany(frame), once(this.#gate.confirmed(log.sequence)), reply)
     return true
   }
 
-  /** For a call that has its turn. False unless an earlier run of it has thrown (U8). */
+  /** For a call that has its turn. False unless an earlier run of it has thrown [step-calls-finish]. */
   answerWithError(frame: CallFrame, reply: Reply): boolean {
     const { log } = this.#init
     const threw = log.calls.lookup(errorIdOf(frame.id))
@@ -159,37 +165,47 @@ export class KeyedCalls {
     return true
   }
 
-  /** What is different in the scope of a keyed read (U7). */
+  /** What is different in the scope of a keyed read [keyed-read-stores-nothing]. */
   scopeOfRead({ frame }: Job, key: CallKey): Partial<CallScopeInit> {
     return { id: this.#idOf(key), keyed: { root: attemptOf(frame), ofRead: key, isInterrupted: false } }
   }
 
-  /** The same for a write. Call it before the method can take numbers: they must not be below the floor of its calls. */
+  /**
+   * The same for a write. Call it before the method can take numbers: they must not be below the low-water mark of its
+   * calls.
+   */
   scopeOfWrite(job: Job, goesOn: () => boolean, isGivenUp: () => boolean): Partial<CallScopeInit> {
     const { log, services } = this.#init
     const { frame } = job
     const { method, args, key } = frame
     const entry = this.#entryOf(frame)
     const by = entry?.by ?? (frame.ofStep && frame.id)
-    const { n, floor } = this.#agenda.numberOf(entry) // U3
+    const { n, lowWaterMark } = this.#taskQueue.numberOf(entry) // [enqueue-before-calling-out]
     const deadline = key ? Math.max(job.deadline, services.clock.now() + FINISH_MS) : job.deadline
     const keyed: KeyedScope = { root: { caller: this.#self, n, path: '' }, isInterrupted: false }
     job.keyed = keyed
     const takeover = this.#takeover(entry)
     const gate = async (): Promise<void> => {
       if (!goesOn()) return
-      job.isEntered = true // U4
+      job.isEntered = true // [enqueued-call-finishes]
       job.deadline = Math.max(job.deadline, deadline)
       const id = key ? entryIdOf(key) : nameOfCall(by!)
       const changes = [['entered', id, n, key, method, args, this.#until(key), by] as const, ...takeover]
-      await this.#agenda.record(changes, () => log.commitAgenda(changes)) // which proves that this is still its home
+      await this.#taskQueue.record(changes, () => log.commitTaskQueue(changes)) // which proves that this is still its owner
     }
-    // A run that ends without a record may be repeated by this very object (U6).
+    // A run that ends without a record may be repeated by this very object [interrupted-call-keeps-number].
     const isOver = (): boolean => !goesOn() && (!job.isRecorded || isGivenUp())
-    return { id: key ? this.#idOf(key) : by, keyed, floors: { own: 0, all: floor }, deadline, gate, isOver }
+    return {
+      id: key ? this.#idOf(key) : by,
+      keyed,
+      lowWaterMarks: { own: 0, all: lowWaterMark },
+      deadline,
+      gate,
+      isOver,
+    }
   }
 
-  /** U1, U8. Undefined if it needs no record. */
+  /** [keyed-write-once], [step-calls-finish]. Undefined if it needs no record. */
   returned({ frame }: Job, result: Uint8Array): Ending | undefined {
     const { key } = frame
     if (key === undefined) return this.#settle(frame, (id) => ({ ...id, result }))
@@ -197,14 +213,14 @@ export class KeyedCalls {
     return { line, changes: this.#change('ended', frame) }
   }
 
-  /** True if the call has not ended with this error, and will run again (U9). */
+  /** True if the call has not ended with this error, and will run again [step-call-is-postponed]. */
   postpones({ frame, keyed, cancellation }: Job, error: ErrorFrame, isLate: boolean): boolean {
     const entry = this.#entryOf(frame)
     if (entry?.by === undefined || entry.isInterrupted) return false
-    // A method for which even the time of the agenda is too short would block its actor again and again.
+    // A method for which even the time of the task queue is too short would block its actor again and again.
     const goesOn =
       isLate || cancellation.isCancelled
-        ? !isFromAgenda(frame.id)
+        ? !isFromTaskQueue(frame.id)
         : keyed?.isInterrupted === true && isOutage(error)
     if (goesOn) this.finisher.postpone(entry)
     return goesOn
@@ -213,7 +229,7 @@ export class KeyedCalls {
   /** Undefined if it needs no record. */
   threw(job: Job, error: ErrorFrame, isLate: boolean): Ending | undefined {
     const ending = this.#endingOf(job, error, isLate)
-    const entry = isFromAgenda(job.frame.id) ? this.#entryOf(job.frame) : undefined
+    const entry = isFromTaskQueue(job.frame.id) ? this.#entryOf(job.frame) : undefined
     // A line is for a repeat that waits, or for a session, whose client resends by itself.
     if (ending === undefined || entry === undefined || ending.line !== undefined) return ending
     return { ...ending, changes: [...ending.changes, this.#letter(entry, error, ending.call === undefined)] }
@@ -221,7 +237,7 @@ export class KeyedCalls {
 
   #giveUp(entry: CallEntry, error: ErrorFrame): void {
     this.#owner.inTurn(() => {
-      if (this.#init.log.agenda.call(entry.id) !== entry) return
+      if (this.#init.log.taskQueue.call(entry.id) !== entry) return
       this.#owner.commit([['interrupted', entry.id], this.#letter(entry, error, true)])
     })
   }
@@ -230,11 +246,11 @@ export class KeyedCalls {
     { id, n, key, by, method, args }: CallEntry,
     error: ErrorFrame,
     isInterrupted: boolean,
-  ): AgendaChange {
+  ): TaskQueueChange {
     const { entry, services } = this.#init
     const from = by && actorOfCaller(by.caller)?.actor
     const resumes = isInterrupted ? { caller: this.#self, n, path: '' } : undefined
-    return services.agenda.deadLetter(this.#agenda.numberOf(undefined).n, {
+    return services.taskQueue.deadLetter(this.#taskQueue.numberOf(undefined).n, {
       origin: {
         from,
         call: this.#letterName(id),
@@ -251,14 +267,14 @@ export class KeyedCalls {
   }
 
   /** For the first record of a repeat. */
-  #takeover(entry: CallEntry | undefined): readonly AgendaChange[] {
+  #takeover(entry: CallEntry | undefined): readonly TaskQueueChange[] {
     return entry?.isInterrupted ? [this.#withdrawal(entry.id)] : []
   }
 
   /** Has no effect if the call has no letter. */
-  #withdrawal(entryId: string): AgendaChange {
-    const { n } = this.#agenda.numberOf(undefined)
-    return this.#init.services.agenda.withdrawLetter(n, this.#letterName(entryId))
+  #withdrawal(entryId: string): TaskQueueChange {
+    const { n } = this.#taskQueue.numberOf(undefined)
+    return this.#init.services.taskQueue.withdrawLetter(n, this.#letterName(entryId))
   }
 
   #letterName(entryId: string): string {
@@ -276,43 +292,46 @@ export class KeyedCalls {
     const hearer = [job, ...this.#init.jobs.repeatsOf(job)].find((each) => this.#isAwaited(each))
     if (cancellation.isCancelled || (!key.isSession && (keyed.isInterrupted || hearer === undefined)))
       return this.#interrupt(frame)
-    const changes = this.#change('ended', frame) // U5
+    const changes = this.#change('ended', frame) // [throw-frees-key]
     if (changes.length === 0 && !key.isSession) return undefined
     const own = key.isSession ? key : { ...key, name: errorNameOf(hearer!.frame), isSession: true }
     return { line: { ...own, until: this.#until(own), result: encode(error), isError: true }, changes }
   }
 
-  /** U6 */
+  /** [interrupted-call-keeps-number] */
   #interrupt(frame: CallFrame): Ending | undefined {
     const changes = this.#change('interrupted', frame)
     return changes.length === 0 ? undefined : { changes }
   }
 
-  /** U8 */
-  #settle(frame: CallFrame, answerTo: (id: CallId) => Omit<SettledCall, 'floors'>): Ending | undefined {
+  /** [step-calls-finish] */
+  #settle(
+    frame: CallFrame,
+    answerTo: (id: CallId) => Omit<SettledCall, 'lowWaterMarks'>,
+  ): Ending | undefined {
     const entry = this.#entryOf(frame)
     return (
       entry?.by && {
-        call: { ...answerTo(entry.by), floors: frame.floors },
+        call: { ...answerTo(entry.by), lowWaterMarks: frame.lowWaterMarks },
         changes: this.#change('ended', frame),
       }
     )
   }
 
   #entryOf({ id, key }: CallFrame): CallEntry | undefined {
-    const { agenda } = this.#init.log
-    if (agenda.callCount === 0) return undefined
-    if (isFromAgenda(id)) return this.finisher.entryOf(id.n)
-    return agenda.call(key ? entryIdOf(key) : nameOfCall(id))
+    const { taskQueue } = this.#init.log
+    if (taskQueue.callCount === 0) return undefined
+    if (isFromTaskQueue(id)) return this.finisher.entryOf(id.n)
+    return taskQueue.call(key ? entryIdOf(key) : nameOfCall(id))
   }
 
   #isAwaited({ frame, replies, arrivedAt }: Job): boolean {
     const { clock, isGone } = this.#init.services
-    if (isFromAgenda(frame.id) || replies.size === 0 || isGone(frame.id.caller)) return false
+    if (isFromTaskQueue(frame.id) || replies.size === 0 || isGone(frame.id.caller)) return false
     return clock.now() < arrivedAt + frame.leftMs
   }
 
-  #change(kind: 'ended' | 'interrupted', frame: CallFrame): readonly AgendaChange[] {
+  #change(kind: 'ended' | 'interrupted', frame: CallFrame): readonly TaskQueueChange[] {
     const entry = this.#entryOf(frame)
     return entry === undefined ? [] : [[kind, entry.id], ...(kind === 'ended' ? this.#takeover(entry) : [])]
   }
@@ -327,7 +346,7 @@ export class KeyedCalls {
   }
 
   get #wall(): number {
-    return this.#init.services.agenda.clock.wall()
+    return this.#init.services.taskQueue.clock.wall()
   }
 
   get #self(): CallerId {
@@ -380,6 +399,6 @@ function tooMany({ actor }: CallFrame): Answer {
 }
 
 function expired({ actor }: CallFrame, { n }: CallKey): Answer {
-  const message = `call ${n} of this session to ${actor} is below the session's floor, so its result is gone. Make a new call`
+  const message = `call ${n} of this session to ${actor} is below the session's low-water mark, so its result is gone. Make a new call`
   return errorAnswer(new CallExpiredError(message, { executed: 'unknown' }))
 }

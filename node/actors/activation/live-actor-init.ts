@@ -6,7 +6,7 @@ import type { JournalSide } from '../journal/journal-writer.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { Job, Jobs } from './jobs.ts'
-import type { HomeServices } from './services.ts'
+import type { HostServices } from './services.ts'
 
 /** The parts that answering needs, which works without an object. */
 export type ActorParts = Pick<LiveActorInit, 'entry' | 'info' | 'log' | 'journal' | 'services'>
@@ -30,5 +30,5 @@ export interface LiveActorInit {
   readonly renew: () => Promise<void>
   /** Reports that the object cannot be used any more. A new live actor replaces this one. */
   readonly lost: (cause: string) => void
-  readonly services: HomeServices
+  readonly services: HostServices
 }

@@ -1,55 +1,58 @@
-// A live actor has an object at its home, for one incarnation and epoch. It takes its calls from jobs.ts, execution.ts
+// A live actor has an object at its owner, for one incarnation and epoch. It takes its calls from jobs.ts, execution.ts
 // runs them, and output-gate.ts sends the answers. The rules are for all four.
 //
 // A call whose method returns no promise runs, and its record goes to the log, before `receive` returns, unless it has
 // to wait for its turn (turns.ts). `Later` marks what may take longer.
 //
-//  L1 Writes run one at a time, each on a draft of the state that the previous one left. The next one starts when the
-//     previous one has returned, not when its record is acknowledged.
-//  L2 No result, error or call to another actor leaves before all records that its base depends on are acknowledged
-//     (guarantees G5). What its own record does not prove is confirmed: the journal was not sealed after the call
-//     arrived. So a host that was replaced without knowing it answers nothing.
-//  L3 A call that is running or waiting is never started again: a retry attaches to it.
-//  L4 An error, or a result without a change, is remembered until the caller has it. So a copy of the call cannot run
-//     after its caller had an answer. Only a passivated actor has these answers in a record. At a new home the call may
-//     run again, on a state that it did not change.
-//  L5 A call is cancelled when nobody waits for it any more: its callers have cancelled it, or their time is over. If it
-//     has not started, it never starts. If it runs, it gets a signal, and has its effect if it returns within a grace
-//     period. Otherwise it is dropped, so it cannot block its actor.
-//  L6 Under a relaxed policy a call may be answered before its record is written, as long as only its caller knows of it
-//     (checkpoints.ts). Whatever leaves to others waits as usual, and everything before it is written first.
-//  L7 Whatever fails while a call runs or is answered ends that call only, and the next one runs. The call ends with the
-//     error. If it has a record already, this live actor ends, and its successor has the answer from the log.
-//  L8 An actor that has to leave begins no more writes, and answers reads until the running writes have returned. Reads
-//     get a moment more then, and start again at the next home.
+// - [one-write-at-a-time] Writes run one at a time, each on a draft of the state that the previous one left. The next
+//   one starts when the previous one has returned, not when its record is acknowledged.
+// - [durable-before-output] No result, error or call to another actor leaves before all records that its base depends
+//   on are acknowledged [output-gate]. What its own record does not prove is confirmed: the journal was not sealed
+//   after the call arrived. So a host that was replaced without knowing it answers nothing.
+// - [retry-joins-call] A call that is running or waiting is never started again: a retry attaches to it. Otherwise it
+//   takes effect twice.
+// - [cache-unwritten-answers] An error, or a result without a change, is remembered until the caller has it. So a copy
+//   of the call cannot run after its caller had an answer. Only a passivated actor has these answers in a record. At a
+//   new owner the call may run again, on a state that it did not change.
+// - [cancel-when-nobody-waits] A call is cancelled when nobody waits for it any more: its callers have cancelled it, or
+//   their time is over. If it has not started, it never starts. If it runs, it gets a signal, and has its effect if it
+//   returns within a grace period. Otherwise it is dropped, so it cannot block its actor.
+// - [relaxed-only-to-caller] Under a relaxed policy a call may be answered before its record is written, as long as
+//   only its caller knows of it (checkpoints.ts). Whatever leaves to others waits as usual, and everything before it is
+//   written first.
+// - [failure-ends-one-call] Whatever fails while a call runs or is answered ends that call only, and the next one runs.
+//   The call ends with the error. If it has a record already, this live actor ends, and its successor has the answer
+//   from the log.
+// - [drain-before-leaving] An actor that has to leave begins no more writes, and answers reads until the running writes
+//   have returned. Reads get a moment more then, and start again at the next owner.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import type { AlarmEntry } from '../../../checkpoint/records/agenda.ts'
 import { isEnding } from '../../../checkpoint/records/records.ts'
+import type { AlarmEntry } from '../../../checkpoint/records/task-queue.ts'
 import type { WorkflowHead } from '../../../checkpoint/records/workflows.ts'
 import { outside } from '../../api/running-call.ts'
 import { sleep, within } from '../../timing.ts'
-import { AgendaRunner } from '../agenda/agenda-runner.ts'
-import { MOVE_PAUSE_MS } from '../agenda/limits.ts'
 import { notFound, recreated } from '../call/call-errors.ts'
 import type { Executor } from '../execute/executor.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { errorAnswer, refusal } from '../messages/frames.ts'
 import { textOf } from '../messages/remote-error.ts'
+import { MOVE_PAUSE_MS } from '../task-queue/limits.ts'
+import { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
 import { DELETE, RESTORE } from '../type/reserved.ts'
 import { checkMethod } from '../type/type-info.ts'
 import type { WatchWork } from '../watch/watched-actor.ts'
 import { WorkflowRuns } from '../workflow/runs.ts'
 import { mayCreate } from './absent.ts'
 import { AnsweredCalls } from './answered-calls.ts'
-import { isFromAgenda, isSend } from './callers.ts'
+import { isFromTaskQueue, isSend } from './callers.ts'
 import { Execution, type Later } from './execution.ts'
 import type { Hook, HookLife } from './hooks.ts'
 import { type Job, type Jobs, MOVING, TOO_LATE } from './jobs.ts'
 import { KeyedCalls } from './keyed-calls.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { OutputGate, once } from './output-gate.ts'
-import { isSuspect, putOnRecord, workflowTrials } from './suspects.ts'
+import { isSuspect, putOnRecord, workflowPoisonChecks } from './suspects.ts'
 import { endOf, isOrder } from './system-calls.ts'
 import { runWatched, type WatchedParts } from './watched-run.ts'
 
@@ -62,7 +65,7 @@ const HANGING_MS = 10_000
 
 export class LiveActor {
   readonly log: ActorLog
-  readonly agenda: AgendaRunner
+  readonly taskQueue: TaskQueueRunner
   /** Undefined until it has one. */
   workflows: WorkflowRuns | undefined
   readonly #init: LiveActorInit
@@ -73,11 +76,11 @@ export class LiveActor {
   /** Made on demand. */
   #knownKeyed: KeyedCalls | undefined
   #pumping = false
-  /** Nothing until it serves, and less again when it has to leave (L8). */
+  /** Nothing until it serves, and less again when it has to leave [drain-before-leaving]. */
   #accepts: 'everything' | 'reads' | 'nothing' = 'nothing'
   /** The mailbox is for its successor. */
   #isPaused = false
-  /** It was given up (jobs J2). */
+  /** It was given up [dropped-object-is-silent]. */
   #isOver = false
   /** Called whenever a method has returned. */
   #returned: () => void = () => {}
@@ -91,8 +94,8 @@ export class LiveActor {
     this.#jobs = init.jobs
     this.#gate = new OutputGate(init)
     this.#answeredCalls = new AnsweredCalls(init, this.#gate)
-    const resumed = init.log.agenda.workflows.heads
-    this.agenda = new AgendaRunner(
+    const resumed = init.log.taskQueue.workflows.heads
+    this.taskQueue = new TaskQueueRunner(
       init,
       (frame, alarm) => this.#runAlarm(frame, alarm),
       () => this.#makeWorkflows(resumed),
@@ -100,7 +103,7 @@ export class LiveActor {
     )
     this.#execution = new Execution({
       ...init,
-      agenda: this.agenda,
+      taskQueue: this.taskQueue,
       answeredCalls: this.#answeredCalls,
       keyed: () => this.#keyed,
       gate: this.#gate,
@@ -111,7 +114,7 @@ export class LiveActor {
   }
 
   get #keyed(): KeyedCalls {
-    this.#knownKeyed ??= new KeyedCalls(this.#init, this.#gate, this.agenda, {
+    this.#knownKeyed ??= new KeyedCalls(this.#init, this.#gate, this.taskQueue, {
       receive: (frame, reply) => this.receive(frame, reply),
       inTurn: (work) => this.#takeTurn(async () => (this.#accepts === 'everything' ? work() : undefined)),
       commit: (changes) => this.#execution.recordOwn(undefined, changes, '#dead letter'),
@@ -125,8 +128,8 @@ export class LiveActor {
     this.workflows = new WorkflowRuns(
       {
         ...this.#init,
-        agenda: this.agenda,
-        services: services.agenda,
+        taskQueue: this.taskQueue,
+        services: services.taskQueue,
         events: services.events,
         warn: (text, error) => services.warn(entry, text, error),
         waits: () => services.waits(entry.key),
@@ -134,7 +137,7 @@ export class LiveActor {
         takeTurn: (work) => outside(() => queueMicrotask(() => this.#takeTurn(() => work().catch(failed)))),
         commit: (...change) => this.#execution.recordOwn(...change),
         movesFor: (method) => services.elsewhere.moveFor(entry, info, method) !== undefined,
-        putOnTrial: workflowTrials(this.#init),
+        beginPoisonCheck: workflowPoisonChecks(this.#init),
       },
       resumed,
     )
@@ -194,7 +197,7 @@ export class LiveActor {
   isIdleSince(time: number): boolean {
     if (this.#knownKeyed?.finisher.isQuiet === false) return false
     const isBusy = this.#jobs.size > 0 || this.#execution.running > 0 || this.#pumping
-    return this.#jobs.usedAt <= time && !isBusy && this.agenda.isQuiet
+    return this.#jobs.usedAt <= time && !isBusy && this.taskQueue.isQuiet
   }
 
   /** Begins with the calls that have waited for it. All records from before are written, or about to be. */
@@ -204,16 +207,17 @@ export class LiveActor {
     this.#accepts = 'everything'
     jobs.touch()
     const waiting = jobs.takeAll()
-    if (this.log.agenda.callCount > 0)
-      // These have called others already, so they run first, on the same state (keyed-calls U4).
+    if (this.log.taskQueue.callCount > 0)
+      // These have called others already, so they run first, on the same state [enqueued-call-finishes].
       this.#keyed.finisher.resume()
     for (const job of waiting) {
       const reply: Reply = (answer) => jobs.answer(job, answer)
-      // It was queued before the answered calls were loaded (jobs J1). An earlier call may have ended this object.
+      // It was queued before the answered calls were loaded [recheck-queued-calls]. An earlier call may have ended this
+      // object.
       if (this.#isPaused || isEnding(this.log)) jobs.queue(job)
       else if (jobs.mayRun(job) && !this.#answersAtOnce(job.frame, reply)) this.#accept(job)
     }
-    this.agenda.start()
+    this.taskQueue.start()
   }
 
   /** For a call that neither waits nor runs here yet. */
@@ -221,7 +225,7 @@ export class LiveActor {
     if (!this.#answersAtOnce(frame, reply)) this.#accept(this.#jobs.add(frame, reply))
   }
 
-  /** Does the work of watches: beside the calls like a read, or in a turn (own-state O3). One at a time. */
+  /** Does the work of watches: beside the calls like a read, or in a turn [own-state-is-exclusive]. One at a time. */
   forWatches(work: WatchWork): Promise<void> {
     const parts: WatchedParts = {
       ...this.#init,
@@ -244,24 +248,24 @@ export class LiveActor {
     this.#pump()
   }
 
-  /** Takes nothing more from the mailbox. Runs from its agenda leave it, because the next object makes its own. */
+  /** Takes nothing more from the mailbox. Runs from its task queue leave it, because the next object makes its own. */
   pause(): void {
     this.#isPaused = true
     for (const job of [...this.#jobs.waiting])
-      if (job.alarm !== undefined || isFromAgenda(job.frame.id)) this.#jobs.answer(job, MOVING)
+      if (job.alarm !== undefined || isFromTaskQueue(job.frame.id)) this.#jobs.answer(job, MOVING)
   }
 
   /** For an object in which nothing runs any more. */
   end(): void {
     this.#accepts = 'nothing'
-    this.agenda.stop()
+    this.taskQueue.stop()
     this.#knownKeyed?.finisher.stop()
     this.executor.end()
   }
 
-  /** Begins no more writes. Resolves when nothing runs any more (L8). */
+  /** Begins no more writes. Resolves when nothing runs any more [drain-before-leaving]. */
   async drain(): Promise<void> {
-    this.agenda.stop()
+    this.taskQueue.stop()
     if (this.#isOver) return
     this.#accepts = 'reads'
     this.executor.notify(true)
@@ -301,7 +305,7 @@ export class LiveActor {
     if (this.#execution.running > 0) this.#execution.spoil()
     this.#accepts = 'nothing'
     this.workflows?.stop(isLost)
-    this.agenda.stop()
+    this.taskQueue.stop()
     this.#knownKeyed?.finisher.stop()
     this.#gate.stop()
     this.#jobs.answerAll(answer, begun, isLost, ({ frame }) => isOrder(frame))
@@ -333,7 +337,7 @@ export class LiveActor {
     return this.#mayBegin(frame) ? undefined : MOVING
   }
 
-  /** L8 */
+  /** [drain-before-leaving] */
   #mayBegin(frame: CallFrame, alarm?: AlarmEntry): boolean {
     if (this.#accepts === 'everything') return !this.#isPaused
     return this.#accepts === 'reads' && this.#runsBeside(frame, alarm)
@@ -345,7 +349,10 @@ export class LiveActor {
     return readOnly.has(method) && !ownState && alarm === undefined
   }
 
-  /** An alarm runs like a call, but has no caller that retries it: the agenda has it until there is a record of its run. */
+  /**
+   * An alarm runs like a call, but has no caller that retries it: the task queue has it until there is a record of its
+   * run.
+   */
   async #runAlarm(frame: CallFrame, alarm: AlarmEntry): Promise<Answer> {
     const { entry, info, services } = this.#init
     const elsewhere = services.elsewhere.moveFor(entry, info, frame.method)
@@ -378,7 +385,7 @@ export class LiveActor {
     turns.wait(() => {
       if (!this.#mayBegin(job.frame)) this.#jobs.answer(job, MOVING)
       else if (job.replies.size === 0 || clock.now() > job.deadline)
-        this.#jobs.answer(job, TOO_LATE) // L5
+        this.#jobs.answer(job, TOO_LATE) // [cancel-when-nobody-waits]
       else void turns.run(() => this.#run(job))
     })
   }
@@ -414,7 +421,7 @@ export class LiveActor {
   }
 
   get #hasWork(): boolean {
-    // The calls of an object that was given up belong to its successor (jobs J2).
+    // The calls of an object that was given up belong to its successor [dropped-object-is-silent].
     return this.#hasCalls || (!this.#isOver && (this.#between?.length ?? 0) > 0)
   }
 
@@ -445,16 +452,16 @@ export class LiveActor {
       this.#jobs.answer(job, TOO_LATE)
       return undefined
     }
-    return this.#run(job) // L1, own-state O3
+    return this.#run(job) // [one-write-at-a-time], [own-state-is-exclusive]
   }
 
   #run(job: Job): Later {
     const { frame } = job
     const reply: Reply = (answer) => this.#jobs.answer(job, answer)
     if (frame.key && this.#keyed.answerInTurn(frame, frame.key, reply)) return undefined
-    const mayUndo = this.log.agenda.callCount > 0 && job.alarm === undefined && isSend(frame.id)
-    if (frame.ofStep || mayUndo || isFromAgenda(frame.id)) {
-      // A run from the agenda may have finished it while it waited (keyed-calls U8).
+    const mayUndo = this.log.taskQueue.callCount > 0 && job.alarm === undefined && isSend(frame.id)
+    if (frame.ofStep || mayUndo || isFromTaskQueue(frame.id)) {
+      // A run from the task queue may have finished it while it waited [step-calls-finish].
       if (this.#answeredCalls.answer(frame, reply) || this.#keyed.answerWithError(frame, reply))
         return undefined
       const why = this.#keyed.obstacleOf(frame)
@@ -486,8 +493,8 @@ export class LiveActor {
 
   /** The call for which it was made is lost or cancelled, and the next creator has other arguments for the constructor. */
   get #isMadeForAnother(): boolean {
-    const { absence, agenda, init } = this.log
-    if (absence !== 'provisional' || agenda.callCount > 0 || !this.#hasCalls) return false
+    const { absence, taskQueue, init } = this.log
+    if (absence !== 'provisional' || taskQueue.callCount > 0 || !this.#hasCalls) return false
     const { frame } = this.#jobs.first!
     const isAlike = init && frame.init ? Buffer.compare(init, frame.init) === 0 : init === frame.init
     return !isAlike && mayCreate(this.#init.info, frame)
@@ -495,13 +502,13 @@ export class LiveActor {
 
   async #runSuspect(job: Job): Promise<void> {
     const { entry, services } = this.#init
-    const setAside = await putOnRecord(this.#init, job, this.#jobs.waiting, () => this.#isOver)
+    const quarantineReason = await putOnRecord(this.#init, job, this.#jobs.waiting, () => this.#isOver)
     if (this.#isOver) return
     if (!this.#mayBegin(job.frame, job.alarm)) this.#jobs.answer(job, MOVING)
-    else if (setAside === undefined) await this.#execution.run(job)
+    else if (quarantineReason === undefined) await this.#execution.run(job)
     else {
-      this.#jobs.answer(job, refusal(setAside))
-      services.warn(entry, 'a call is set aside', setAside)
+      this.#jobs.answer(job, refusal(quarantineReason))
+      services.warn(entry, 'a call is quarantined', quarantineReason)
     }
   }
 }

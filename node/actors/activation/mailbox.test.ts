@@ -10,7 +10,7 @@ import { Mailbox } from './mailbox.ts'
 const caller = (index: number): BootId => bootId(peerId(`p${index}`), '0'.repeat(32))
 
 describe('mailbox', () => {
-  test('M1, M2: random callers take turns, and each one’s calls keep their order', () => {
+  test('[callers-take-turns], [fifo-per-caller]: random callers take turns, and each one’s calls keep their order', () => {
     fc.assert(
       fc.property(
         fc.array(fc.oneof(fc.integer({ min: 0, max: 4 }), fc.constant('take' as const))),
@@ -29,11 +29,11 @@ describe('mailbox', () => {
             expect(call === undefined).toBe(sent.every((count, index) => count === taken[index]))
             if (call === undefined) continue
             const [who, n] = call
-            expect(n).toBe(taken[who]!++) // M2
+            expect(n).toBe(taken[who]!++) // [fifo-per-caller]
             for (const [index, seen] of others.entries()) {
               if (index === who || sent[index] === taken[index]) others[index] = []
               else seen.push(who)
-              // M1: no caller has two turns before a waiting one has its first.
+              // [callers-take-turns]: no caller has two turns before a waiting one has its first.
               expect(new Set(others[index]).size).toBe(others[index]!.length)
             }
           }
@@ -44,7 +44,7 @@ describe('mailbox', () => {
     )
   })
 
-  test('M3 the caller with most waiting calls loses its newest one, but not to a caller with as many', () => {
+  test('[shed-largest-caller] the caller with most waiting calls loses its newest one, but not to a caller with as many', () => {
     const mailbox = new Mailbox<string>()
     for (const call of ['a1', 'a2', 'a3']) mailbox.push(caller(0), call)
     mailbox.push(caller(1), 'b1')

@@ -1,9 +1,10 @@
 // The calls that wait for one actor, by caller.
 //
-//  M1 Callers take turns. However many calls one of them sends, the first call of another one waits for at most one
-//     call of each caller.
-//  M2 Calls of one caller keep their order.
-//  M3 If the mailbox is full, the caller with most waiting calls loses its newest one, to make room for another caller.
+// - [callers-take-turns] Callers take turns. However many calls one of them sends, the first call of another one waits
+//   for at most one call of each caller.
+// - [fifo-per-caller] Calls of one caller keep their order.
+// - [shed-largest-caller] If the mailbox is full, the caller with most waiting calls loses its newest one, to make room
+//   for another caller.
 
 import type { CallerId } from '../../../mesh/ids.ts'
 
@@ -35,9 +36,9 @@ export class Mailbox<Call> {
   shift(): Call | undefined {
     for (const [caller, waiting] of this.#callers) {
       this.#size--
-      const call = waiting.shift() // M2
+      const call = waiting.shift() // [fifo-per-caller]
       this.#callers.delete(caller)
-      if (waiting.length > 0) this.#callers.set(caller, waiting) // M1
+      if (waiting.length > 0) this.#callers.set(caller, waiting) // [callers-take-turns]
       return call
     }
     return undefined
@@ -59,7 +60,7 @@ export class Mailbox<Call> {
     let most: Call[] = []
     for (const waiting of this.#callers.values()) if (waiting.length > most.length) most = waiting
     const own = this.#callers.get(caller)?.length ?? 0
-    if (most.length <= own + 1) return undefined // M3
+    if (most.length <= own + 1) return undefined // [shed-largest-caller]
     this.#size--
     return most.pop()
   }

@@ -12,7 +12,7 @@ type ActorHere = ActorName & { readonly peer: string }
 /** How a method failed: it threw, or its executor was lost. */
 export type Failure = ErrorFrame | 'INTERRUPTED'
 
-/** An actor that is at home here. */
+/** An actor that is hosted here. */
 export const actorHere = ({ key }: ActorEntry, peer: string): ActorHere => ({
   peer,
   type: typeOfActor(key),

@@ -6,9 +6,9 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import type { AgendaChange } from '../../../checkpoint/records/agenda.ts'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { isEnding, isTaken } from '../../../checkpoint/records/records.ts'
+import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { noSuchActor, wasStopped } from '../call/call-errors.ts'
 import { type Answer, refusal } from '../messages/frames.ts'
@@ -18,7 +18,7 @@ import type { ActivationLog } from './activation-log.ts'
 import { rememberedAnswer } from './answered-calls.ts'
 import { afterFailure, forgiven } from './health.ts'
 import type { Job, Jobs } from './jobs.ts'
-import type { HomeServices } from './services.ts'
+import type { HostServices } from './services.ts'
 import {
   encodeWithin,
   endOf,
@@ -31,7 +31,7 @@ import {
 
 interface Parts {
   readonly info: TypeInfo
-  readonly services: HomeServices
+  readonly services: HostServices
   readonly log: ActivationLog
   readonly jobs: Jobs
 }
@@ -77,7 +77,7 @@ async function record(job: Job, parts: Parts, signal: AbortSignal): Promise<void
     throw method === RESTART ? new BadInputError(wasStopped(actor).message) : wasStopped(actor)
   }
   if (method !== RESTART) return restore(job, parts, signal)
-  const { health } = living!.agenda
+  const { health } = living!.taskQueue
   const isKill = force && health.haltedBy === ''
   const killed = { ...health, kills: health.kills + 1 }
   commit(job, living!, [['health', isKill ? afterFailure(killed, actor, info, '') : forgiven(health)]])
@@ -89,7 +89,7 @@ async function restore(job: Job, parts: Parts, signal: AbortSignal): Promise<voi
   const replacement = await replacementIn(job.frame, { ...parts, entry })
   const { stored, did, init } = replacement
   const patches = encodeWithin(services, replacing(stored.state))
-  // First, so that no older class becomes the owner of this state (apply A9).
+  // First, so that no older class becomes the owner of this state [owner-can-read-state].
   await services.versions.announce(entry, stored.version, () => signal.throwIfAborted())
   if (log.living === undefined) await services.reports.reserve(entry, signal)
   signal.throwIfAborted()
@@ -100,8 +100,8 @@ async function restore(job: Job, parts: Parts, signal: AbortSignal): Promise<voi
   if (!isAlike) target.migrate(stored)
   if (target.absence === 'provisional') target.create()
   const changes = [
-    ...withAlarms(target.agenda, replacement),
-    ['health', forgiven(target.agenda.health)] as const,
+    ...withAlarms(target.taskQueue, replacement),
+    ['health', forgiven(target.taskQueue.health)] as const,
   ]
   commit(job, target, changes, did, target.state === stored.state ? undefined : patches)
   const watches = services.watches.of(entry.key)
@@ -112,13 +112,13 @@ async function restore(job: Job, parts: Parts, signal: AbortSignal): Promise<voi
 function commit(
   { frame }: Job,
   log: ActorLog,
-  changes: readonly AgendaChange[],
+  changes: readonly TaskQueueChange[],
   did = `${frame.method} `,
   patches?: Uint8Array,
 ): void {
   log.commit(
     patches,
-    { ...frame.id, floors: frame.floors, result: encode(log.sequence + 1) },
+    { ...frame.id, lowWaterMarks: frame.lowWaterMarks, result: encode(log.sequence + 1) },
     changes,
     false,
     did,

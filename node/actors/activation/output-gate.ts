@@ -1,5 +1,5 @@
 // Answers of a live actor, and its calls to other actors, leave when everything that they depend on is acknowledged
-// (live-actor L2). If the class has a relaxed policy, some answers leave earlier (live-actor L6).
+// [durable-before-output]. If the class has a relaxed policy, some answers leave earlier [relaxed-only-to-caller].
 
 import { type Version, versionOf } from '../execute/executor.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
@@ -48,7 +48,7 @@ export class OutputGate {
     this.#checkpoints?.stop()
   }
 
-  /** Resolves when the base is acknowledged, and keepers have confirmed that this peer is still the host. */
+  /** Resolves when the base is acknowledged, and replicas have confirmed that this peer is still the host. */
   async confirmed(base: number): Promise<void> {
     const { log, journal } = this.#init
     await Promise.all([log.whenDurable(base), journal.confirm()])
@@ -67,8 +67,8 @@ export class OutputGate {
     return (open) => this.#init.log.onceDurable(record, open, () => {})
   }
 
-  /** For a call with the newest record, if writing that is put off. */
-  putOff(relaxed: Relaxed): Gate {
+  /** For a call with the newest record, if writing that is deferred. */
+  defer(relaxed: Relaxed): Gate {
     const { log, services } = this.#init
     this.#checkpoints ??= new Checkpoints(log, services.clock)
     return once(this.#checkpoints.answer(relaxed))

@@ -8,7 +8,6 @@ import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
 import type { RuntimeEvents } from '../../runtime-events.ts'
 import type { RuntimeLimits } from '../../runtime-limits.ts'
-import type { AgendaServices } from '../agenda/services.ts'
 import type { Waits } from '../call/waits.ts'
 import type { Context } from '../execute/context.ts'
 import type { OpenExecutor } from '../execute/executor.ts'
@@ -16,16 +15,17 @@ import type { HistoryReader } from '../journal/history-reader.ts'
 import type { JournalReader } from '../journal/journal-reader.ts'
 import type { JournalWriter } from '../journal/journal-writer.ts'
 import type { RestoredFrom } from '../journal/restore.ts'
+import type { TaskQueueServices } from '../task-queue/services.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import type { HostedWatches } from '../watch/hosted-watches.ts'
 import type { Backlog } from './backlog.ts'
 import type { Elsewhere } from './elsewhere.ts'
+import type { PoisonChecks } from './poison-checks.ts'
 import type { ShardReports } from './shard-reports.ts'
-import type { Trials } from './trials.ts'
 import type { ActorTurns } from './turns.ts'
 import type { Versions } from './versions.ts'
 
-export interface HomeServices {
+export interface HostServices {
   readonly mesh: MeshHandle
   readonly journals: JournalWriter
   readonly reader: JournalReader
@@ -47,16 +47,16 @@ export interface HomeServices {
   readonly onChange: OnChange | undefined
   /** The committed registry refuses this caller's calls for ever. */
   readonly isGone: (caller: CallerId) => boolean
-  readonly agenda: AgendaServices
+  readonly taskQueue: TaskQueueServices
   readonly turns: ActorTurns
   readonly backlog: Backlog
   readonly reports: ShardReports
-  readonly trials: Trials
+  readonly poisonChecks: PoisonChecks
   readonly versions: Versions
   readonly elsewhere: Elsewhere
   readonly watches: HostedWatches
   /** For one run of a method or hook of that actor. */
   readonly waits: (actor: ActorKey) => Waits
   readonly events: RuntimeEvents
-  readonly reportRecovered: (entry: ActorEntry, from: Pick<RestoredFrom, 'sequence' | 'source'>) => void
+  readonly reportRecovered: (entry: ActorEntry, from: Pick<RestoredFrom, 'sequence' | 'segment'>) => void
 }

@@ -2,7 +2,7 @@
 // an actor to run. All else is for people, or saves memory, so nothing waits long for it.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import { numbersFrom } from '../../../checkpoint/records/agenda.ts'
+import { numbersFrom } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, actorCaller, type BootId, isBoot, isHashed, peerOfBoot } from '../../../mesh/ids.ts'
 import { digestOfSender } from '../../../mesh/registry/ended-senders.ts'
 import type { AuditedOrder, Command, Notice, ShardEntry, Tally } from '../../../mesh/registry/types.ts'
@@ -111,7 +111,7 @@ export class ShardReports {
   /** Lets every peer show whether the actor is halted or stopped, or why its start fails. */
   status(actor: Place, log: ActorLog | undefined, failure = ''): Promise<void> | undefined {
     const { key, epoch } = actor
-    const haltedBy = log?.agenda.health.haltedBy
+    const haltedBy = log?.taskQueue.health.haltedBy
     const status = haltedBy ? 'halted' : log?.absence === 'stopped' ? 'stopped' : 'failing'
     const text = haltedBy || (status === 'stopped' ? wasStopped(key).message : failure)
     const shown = this.#noticing.get(key) ?? this.#shardOf(actor)?.notices?.find((each) => each.actor === key)
@@ -135,8 +135,8 @@ export class ShardReports {
   /** A person has restarted, restored or deleted the actor, so its quarantined work gets another chance. */
   async ordered(actor: Place, log: ActorLog | undefined): Promise<void> {
     const { key, epoch } = actor
-    const works = (this.#shardOf(actor)?.trials ?? [])
-      .filter((trial) => trial.actor === key)
+    const works = (this.#shardOf(actor)?.poisonChecks ?? [])
+      .filter((poisonCheck) => poisonCheck.actor === key)
       .map(({ method, args }) => ({ actor: key, epoch, method, args }))
     const told = this.status(actor, log)
     if (works.length > 0) await this.#briefly(this.#tell({ kind: 'tried', boot: this.#boot, works }))

@@ -1,5 +1,5 @@
 // Calls whose last host was lost while it had them, and which may have caused that. Each is put on record before it
-// begins (trials.ts), so that a call that ends its hosts is set aside.
+// begins (poison-checks.ts), so that a call that ends its hosts is quarantined.
 
 import { sleep } from '../../timing.ts'
 import type { CallFrame, Reply } from '../messages/frames.ts'
@@ -9,31 +9,31 @@ import { isReserved } from '../type/reserved.ts'
 import type { WorkflowParts } from '../workflow/parts.ts'
 import type { Job } from './jobs.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
-import { setAsideError, workOf } from './trials.ts'
+import { quarantinedError, workOf } from './poison-checks.ts'
 
 /** Enough to make the commits cheap, and few enough to find the culprit if their host is lost. */
 const MAX_TRIED_TOGETHER = 32
-/** How often a workflow that is set aside asks whether its pause is over. */
-const ASIDE_LOOK_MS = 1000
+/** How often a workflow that is quarantined asks whether its pause is over. */
+const QUARANTINE_POLL_MS = 1000
 
 type Actor = Pick<LiveActorInit, 'entry' | 'info' | 'services'>
 
 export function isSuspect(actor: Actor, job: Job): boolean {
-  if (job.endTrial !== undefined || isReserved(actor.info.name) || isStandIn(actor.entry)) return false
+  if (job.endPoisonCheck !== undefined || isReserved(actor.info.name) || isStandIn(actor.entry)) return false
   return (job.frame.lost ?? 0) > 0 || isBlamed(actor, job)
 }
 
 const isBlamed = ({ entry, services }: Actor, { frame }: Job): boolean =>
-  services.trials.lostWith(entry, () => workOf(entry, frame)) > 0
+  services.poisonChecks.lostWith(entry, () => workOf(entry, frame)) > 0
 
 /** Puts a suspect on record while it waits for its actor to start. Returns the function for its answers. */
 export function expecting(
   entry: ActorEntry,
-  { trials }: Actor['services'],
+  { poisonChecks }: Actor['services'],
   frame: CallFrame,
   reply: Reply,
 ): Reply {
-  const end = (frame.lost ?? 0) > 0 ? trials.expect(entry, () => workOf(entry, frame)) : undefined
+  const end = (frame.lost ?? 0) > 0 ? poisonChecks.expect(entry, () => workOf(entry, frame)) : undefined
   if (end === undefined) return reply
   return (answer) => {
     if (answer.kind !== 'waiting') end()
@@ -42,7 +42,7 @@ export function expecting(
 }
 
 /**
- * Resolves when the call is on record, or with the reason why it was set aside. Calls that wait behind it are put on
+ * Resolves when the call is on record, or with the reason why it was quarantined. Calls that wait behind it are put on
  * record with it.
  */
 export async function putOnRecord(
@@ -53,28 +53,29 @@ export async function putOnRecord(
 ): Promise<Error | undefined> {
   const { entry, services } = actor
   const tryIt = async (each: Job): Promise<void> => {
-    const end = await services.trials.begin(entry, workOf(entry, each.frame)).catch(() => undefined)
+    const end = await services.poisonChecks.begin(entry, workOf(entry, each.frame)).catch(() => undefined)
     if (isOver()) end?.()
-    else if (end !== undefined) each.endTrial = end
+    else if (end !== undefined) each.endPoisonCheck = end
   }
   const others = [...waiting].slice(0, MAX_TRIED_TOGETHER)
   const together = others.filter((other) => isSuspect(actor, other) && !isBlamed(actor, other))
   if (together.length === 0 || isBlamed(actor, job)) await tryIt(job)
   else await Promise.all([job, ...together].map(tryIt))
-  return job.endTrial === undefined ? setAsideError(entry, workOf(entry, job.frame)) : undefined
+  return job.endPoisonCheck === undefined ? quarantinedError(entry, workOf(entry, job.frame)) : undefined
 }
 
 /** A workflow has no caller who could count its lost hosts. So each is a suspect after its actor has lost one. */
-export const workflowTrials =
-  ({ entry, services: { trials, clock, warn } }: Actor): WorkflowParts['putOnTrial'] =>
+export const workflowPoisonChecks =
+  ({ entry, services: { poisonChecks, clock, warn } }: Actor): WorkflowParts['beginPoisonCheck'] =>
   async (query, isWanted) => {
     const work = workOf(entry, query)
-    if (!trials.isSuspectStart(entry, false) && trials.lostWith(entry, () => work) === 0) return undefined
+    if (!poisonChecks.isSuspectStart(entry, false) && poisonChecks.lostWith(entry, () => work) === 0)
+      return undefined
     for (let looks = 0; isWanted(); looks++) {
-      const end = await trials.begin(entry, work)
+      const end = await poisonChecks.begin(entry, work)
       if (end !== undefined) return end
-      if (looks === 0) warn(entry, 'a workflow is set aside', setAsideError(entry, work))
-      await sleep(clock, ASIDE_LOOK_MS)
+      if (looks === 0) warn(entry, 'a workflow is quarantined', quarantinedError(entry, work))
+      await sleep(clock, QUARANTINE_POLL_MS)
     }
     return undefined
   }

@@ -4,25 +4,29 @@
 
 import { isBytes } from '../../../checkpoint/realms.ts'
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import { type Agenda, type AgendaChange, agendaChange } from '../../../checkpoint/records/agenda.ts'
 import { decode, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import { type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StoredState } from '../../../checkpoint/records/replay.ts'
+import {
+  type TaskQueue,
+  type TaskQueueChange,
+  taskQueueChange,
+} from '../../../checkpoint/records/task-queue.ts'
 import { bytes, count, list, object, optional, text, tryRead } from '../../../checkpoint/shapes.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { BadInputError } from '../../api/errors.ts'
-import { DEAD_LETTERS } from '../agenda/failed-work.ts'
 import { besideCalls } from '../call/scope.ts'
 import { tooLarge } from '../execute/method-errors.ts'
 import { inPresentVersion, UnfitState } from '../execute/migration.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { textOf } from '../messages/remote-error.ts'
+import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { DELETE, RESTART, RESTORE } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import type { HomeServices } from './services.ts'
+import type { HostServices } from './services.ts'
 
 /** Whether the call works without an object. */
 export const isOrder = ({ system, method }: CallFrame): boolean =>
@@ -52,10 +56,10 @@ export function optionsOfOrder(frame: CallFrame): OrderOptions {
 export const isRewind = (frame: CallFrame): boolean => typeof smallArgumentOf(frame) === 'number'
 
 /** The changes that end an actor. A provisional one takes the sends of its `onActivate` with it. */
-export function endOf({ absence, agenda }: ActorLog, keepName = false): readonly AgendaChange[] {
+export function endOf({ absence, taskQueue }: ActorLog, keepName = false): readonly TaskQueueChange[] {
   const held =
-    absence === 'provisional' ? [...agenda.sends()].filter(({ target }) => target !== DEAD_LETTERS) : []
-  return [...held.map(({ n }): AgendaChange => ['answered', n]), ['deleted', keepName]]
+    absence === 'provisional' ? [...taskQueue.sends()].filter(({ target }) => target !== DEAD_LETTERS) : []
+  return [...held.map(({ n }): TaskQueueChange => ['answered', n]), ['deleted', keepName]]
 }
 
 /** A state as calls carry it. */
@@ -64,7 +68,7 @@ export interface SentState extends Omit<StoredState, 'state'> {
   /** The encoded arguments of its constructor, if it has any. */
   readonly init?: Uint8Array | undefined
   /** Sets the alarms and workflows of a former life of the actor. */
-  readonly alarms?: readonly AgendaChange[] | undefined
+  readonly alarms?: readonly TaskQueueChange[] | undefined
 }
 
 const sentState = object<SentState>({
@@ -72,7 +76,7 @@ const sentState = object<SentState>({
   init: optional(bytes),
   version: count,
   fields: list(text()),
-  alarms: optional(list(agendaChange)),
+  alarms: optional(list(taskQueueChange)),
 })
 
 export const toSend = ({
@@ -103,7 +107,7 @@ function unwrapped(actor: ActorKey, sent: unknown, cipher: Keyring | undefined):
 interface Actor {
   readonly entry: ActorEntry
   readonly info: TypeInfo
-  readonly services: HomeServices
+  readonly services: HostServices
 }
 
 /** What `#restore` gives an actor. */
@@ -111,7 +115,7 @@ export interface Replacement extends Pick<SentState, 'init'> {
   /** For the history. */
   readonly did: string
   readonly stored: StoredState
-  readonly alarms: readonly AgendaChange[]
+  readonly alarms: readonly TaskQueueChange[]
 }
 
 /** Reads the state that the call names or brings. The present state plays no part. */
@@ -142,7 +146,7 @@ function presentOf(info: TypeInfo, earlier: StoredState, makeRef: MakeRef): Stor
 }
 
 /** Encodes patches. Throws TooLargeError. */
-export function encodeWithin({ limits }: HomeServices, value: unknown): Uint8Array {
+export function encodeWithin({ limits }: HostServices, value: unknown): Uint8Array {
   const encoded = encode(value)
   if (encoded.length > limits.maxBytes) throw tooLarge('state', encoded.length, limits.maxBytes)
   return encoded
@@ -151,10 +155,10 @@ export function encodeWithin({ limits }: HomeServices, value: unknown): Uint8Arr
 export const replacing = (state: object): Patch => [VALUE, state]
 
 /** An actor that was made again may have set the same alarms again. Those of the former life take their place. */
-export function withAlarms(agenda: Agenda, { alarms }: Replacement): readonly AgendaChange[] {
+export function withAlarms(taskQueue: TaskQueue, { alarms }: Replacement): readonly TaskQueueChange[] {
   const methods = new Set(alarms.flatMap((change) => (change[0] === 'set' ? change[4] : [])))
-  const doubles = [...agenda.alarms()].filter(({ method }) => methods.has(method))
-  return [...doubles.map(({ id }): AgendaChange => ['gone', id]), ...alarms]
+  const doubles = [...taskQueue.alarms()].filter(({ method }) => methods.has(method))
+  return [...doubles.map(({ id }): TaskQueueChange => ['gone', id]), ...alarms]
 }
 
 /** The actor's creation arguments are no list, or this release cannot read them. */

@@ -80,7 +80,7 @@ async function upgrade(mesh: RuntimeMesh, type: ActorClass): Promise<void> {
 }
 
 describe('versions of a state', () => {
-  test('an older state is migrated once, and every later home finds the new one', async () => {
+  test('an older state is migrated once, and every later owner finds the new one', async () => {
     const mesh = await peers('abc', First)
     await call(mesh, 'a', 'add', 'King')
     await mesh.add('d', [Third])
@@ -174,7 +174,7 @@ describe('versions of a state', () => {
     await mesh.untilTrue(() => migrations.length > 0)
     await mesh.untilTrue(() => entry(mesh).epoch > 2)
     expect(heard).toBe(false)
-    // Its home was lost before the record was written, so the next one finds the old state.
+    // Its owner was lost before the record was written, so the next one finds the old state.
     expect(await call(mesh, 'a', 'look')).toEqual({ name: 'Ada Lovelace King' })
     expect(heard).toBe(false)
   })

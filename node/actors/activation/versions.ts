@@ -1,5 +1,5 @@
-// Announces to the registry which version the states of actors here are about to have, before any record has it (apply
-// A9). So the head knows which peers can read an actor when it chooses the next home.
+// Announces to the registry which version the states of actors here are about to have, before any record has it
+// [owner-can-read-state]. So the head knows which peers can read an actor when it chooses the next owner.
 
 import type { BootId } from '../../../mesh/ids.ts'
 import { Batches } from '../../command-batches.ts'

@@ -6,16 +6,16 @@ import { methodRan } from '../../api/channels.ts'
 import { RECORD } from '../../api/watch.ts'
 import { mark } from '../../blocked-loop.ts'
 import { tracing } from '../../tracing.ts'
-import { listsOf } from '../agenda/agenda-draft.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import { type Done, ExecutorLost, type Outcome, type Version, versionOf } from '../execute/executor.ts'
 import { explain } from '../execute/method-errors.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
+import { listsOf } from '../task-queue/task-queue-draft.ts'
 import type { Feed } from '../watch/feed.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { errorType, publishRun } from './measured.ts'
 import type { OutputGate } from './output-gate.ts'
-import { type EndTrial, setAsideError, workOf } from './trials.ts'
+import { type EndPoisonCheck, quarantinedError, workOf } from './poison-checks.ts'
 
 export interface WatchedParts extends LiveActorInit {
   readonly gate: OutputGate
@@ -29,11 +29,11 @@ export interface WatchedParts extends LiveActorInit {
 export async function runWatched(parts: WatchedParts, feed: Feed): Promise<boolean> {
   const { entry, services, log, mayRead } = parts
   const work = () => workOf(entry, feed)
-  let endTrial: EndTrial | undefined
-  if (feed.isSuspect || services.trials.lostWith(entry, work) > 0) {
-    endTrial = await services.trials.begin(entry, work())
-    if (endTrial === undefined) {
-      feed.threw(toFrame(setAsideError(entry, work())), log.durable)
+  let endPoisonCheck: EndPoisonCheck | undefined
+  if (feed.isSuspect || services.poisonChecks.lostWith(entry, work) > 0) {
+    endPoisonCheck = await services.poisonChecks.begin(entry, work())
+    if (endPoisonCheck === undefined) {
+      feed.threw(toFrame(quarantinedError(entry, work())), log.durable)
       return true
     }
   }
@@ -44,10 +44,10 @@ export async function runWatched(parts: WatchedParts, feed: Feed): Promise<boole
   } catch (error) {
     if (!(error instanceof ExecutorLost)) throw error
     feed.isSuspect = true
-    endTrial?.(true)
+    endPoisonCheck?.(true)
     return false
   } finally {
-    endTrial?.()
+    endPoisonCheck?.()
   }
 }
 
@@ -67,7 +67,7 @@ function run(parts: WatchedParts, feed: Feed): true | Promise<true> {
   const take = (outcome: Outcome): true => {
     const error = 'error' in outcome ? outcome.error : errorOfTaking(parts, feed, outcome, base)
     if (error !== undefined) feed.threw(error, base.sequence)
-    if ('error' in outcome) spoil() // own-state O2: it may have left fields half changed
+    if ('error' in outcome) spoil() // [failure-discards-object]: it may have left fields half changed
     span?.end(error && errorType(error))
     if (!methodRan.hasSubscribers) return true
     const actor = { peer: mesh.self, type: info.name, name: nameOfActor(entry.key) }
@@ -76,14 +76,14 @@ function run(parts: WatchedParts, feed: Feed): true | Promise<true> {
   }
   const scope = {
     id: undefined,
-    floors: { own: 0, all: 0 },
+    lowWaterMarks: { own: 0, all: 0 },
     chain: [entry.key],
     deadline: Number.POSITIVE_INFINITY,
     cancellation: new Cancellation(),
     gate: () => gate.confirmed(base.sequence),
     goesOn: mayRead,
-    agenda: undefined,
-    lists: listsOf(log.agenda, parts.services.makeRef),
+    taskQueue: undefined,
+    lists: listsOf(log.taskQueue, parts.services.makeRef),
     span,
   }
   mark()

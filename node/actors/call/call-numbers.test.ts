@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { actorKey, type BootId } from '../../../mesh/ids.ts'
 import { CallNumbers } from './call-numbers.ts'
 
-test('the floors of a call are the lowest unanswered numbers, in whatever order the answers come', () => {
+test('the low-water marks of a call are the lowest unanswered numbers, in whatever order the answers come', () => {
   const step = fc.record({ takes: fc.boolean(), which: fc.nat() })
   fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 100 }), (steps) => {
@@ -20,7 +20,7 @@ test('the floors of a call are the lowest unanswered numbers, in whatever order 
         }
         const open = calls.filter(({ isOpen }) => isOpen)
         for (const call of open)
-          expect(call.floors()).toEqual({
+          expect(call.lowWaterMarks()).toEqual({
             own: open.find((other) => other.to === call.to)!.id.n,
             all: open[0]!.id.n,
           })

@@ -1,15 +1,15 @@
-// The numbers of this peer's own calls, and the floors that they carry, by which hosts know which results to forget
-// (call-table.ts).
+// The numbers of this peer's own calls, and the low-water marks that they carry, by which hosts know which results to
+// forget (call-table.ts).
 
-import type { CallFloors, CallId } from '../../../checkpoint/records/call-table.ts'
+import type { CallId, CallLowWaterMarks } from '../../../checkpoint/records/call-table.ts'
 import type { ActorKey, BootId } from '../../../mesh/ids.ts'
 import { Ascending } from './ascending.ts'
 
 /** Identifies a call, wherever it is sent. */
 export interface CallIdentity {
   readonly id: CallId
-  /** Returns the present floors. It is called at each sending. */
-  readonly floors: () => CallFloors
+  /** Returns the present low-water marks. It is called at each sending. */
+  readonly lowWaterMarks: () => CallLowWaterMarks
   /** The call was answered or abandoned, so its caller will not ask again. Only this peer's own numbers need that. */
   readonly settle?: () => void
 }
@@ -35,7 +35,7 @@ export class CallNumbers {
     let isOpen = true
     return {
       id: { caller: this.#mesh.boot, n, path: '' },
-      floors: () => ({ own: own.lowest ?? n, all: this.#all.lowest ?? n }),
+      lowWaterMarks: () => ({ own: own.lowest ?? n, all: this.#all.lowest ?? n }),
       settle: () => {
         if (!isOpen) return
         isOpen = false

@@ -5,7 +5,7 @@ import { isBytes, isError } from '../../../checkpoint/realms.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { CallKey } from '../../../checkpoint/records/key-table.ts'
-import { hasMethod } from '../../../mesh/abilities.ts'
+import { hasMethod } from '../../../mesh/capabilities.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import {
@@ -56,7 +56,7 @@ export class Client {
   readonly #limits: RuntimeLimits
   /** The value is true for those that {@link ofApp} lists. */
   readonly #calls = new Map<OutgoingCall, boolean>()
-  /** Calls of agendas. Their actors wait for them; nobody else here does. */
+  /** Calls of task queues. Their actors wait for them; nobody else here does. */
   readonly #deliveries = new Map<OutgoingCall, boolean>()
   readonly #unanswered: Unanswered
   readonly #window: CallWindow
@@ -230,7 +230,8 @@ export class Client {
       timeoutMs: Math.min(timeoutMs, leftMs),
       ...(leftMs < timeoutMs && { isForAnother: true as const }),
       retries: options.maxRetries ?? target.info?.maxRetries ?? -1,
-      // A step that is told to stop still waits for its calls, or what undoes them could overtake them (run F7).
+      // A step that is told to stop still waits for its calls, or what undoes them could overtake them
+      // [compensation-waits].
       signal: how === 'call' && scope?.flow !== undefined ? options.signal : signal,
       ...(isTooLate && { isTooLate: true as const }),
       ...(how === 'system' && { system: true as const }),
@@ -240,16 +241,16 @@ export class Client {
   }
 
   /**
-   * Makes a one-way call. Inside a method, it becomes part of the actor's agenda, and this resolves when it is there.
+   * Makes a one-way call. Inside a method, it becomes part of the actor's task queue, and this resolves when it is there.
    * Elsewhere it is sent at once, and nobody waits for its answer. So neither has a time limit.
    */
   async send(target: Target, method: string, args: Arguments, options: CallOptions = {}): Promise<void> {
     const scope = currentScope()
     if (scope !== undefined)
-      return scope.sending((agenda) => {
+      return scope.sending((taskQueue) => {
         checkSendOptions(options, `${target.key}.${method}`)
         this.#checkMethod(target, method, 'call')
-        agenda.send(target, method, this.#encode(target, method, args))
+        taskQueue.send(target, method, this.#encode(target, method, args))
       })
     checkSendOptions(options, `${target.key}.${method}`)
     const prepared = this.#prepare(undefined, 'call', target, method, args, {
@@ -280,7 +281,7 @@ export class Client {
     return tooManyCalls(bytes)
   }
 
-  /** Makes one attempt to deliver an entry of an agenda. Rejects if nobody answers, or when `over` returns true. */
+  /** Makes one attempt to deliver an entry of a task queue. Rejects if nobody answers, or when `over` returns true. */
   deliver(init: OutgoingCallInit, over: () => boolean): Promise<Delivered> {
     const closed = (): boolean => over() || this.#services.closed()
     const call = new OutgoingCall({ ...this.#services, closed }, init)
@@ -315,19 +316,19 @@ export class Client {
     )
   }
 
-  /** A call from inside an actor leaves once others may see the state that its method has seen (guarantees G5). */
+  /** A call from inside an actor leaves once others may see the state that its method has seen [output-gate]. */
   async #startNested(scope: CallScope, init: OutgoingCallInit, done: Resolve, failed: Reject): Promise<void> {
     const { target, method, args, signal } = init
     // Hooks have no ID from which their calls could derive theirs.
     const { keyed, ofStep, isOver: isOrphan } = scope
     const id = scope.id && scope.nestedId(keyed?.root ?? scope.id, target.key, method, args, init.key)
-    const floors = { own: 0, all: scope.floors.all }
+    const lowWaterMarks = { own: 0, all: scope.lowWaterMarks.all }
     const key = init.key ?? (id && !init.system ? keyOfNested(scope, id.path, init) : undefined)
     if (keyed !== undefined) keyed.isInterrupted = false
     await unlessAborted(signal, scope.pass(), () => cancelled(target, method, signal, executedBefore(scope)))
     this.#start(
       scope,
-      id ? { ...init, key, isOrphan, ofStep, identity: { id, floors: () => floors } } : init,
+      id ? { ...init, key, isOrphan, ofStep, identity: { id, lowWaterMarks: () => lowWaterMarks } } : init,
       done,
       failed,
     )
@@ -345,7 +346,7 @@ export class Client {
         waited()
         this.#unanswered.ended(init, call.givenUpAt)
         if (scope?.keyed !== undefined && result === undefined && !call.hasThrown)
-          // Its repeat needs the same number, to find this call's result (keyed-calls U6).
+          // Its repeat needs the same number, to find this call's result [interrupted-call-keeps-number].
           scope.keyed.isInterrupted = true
         if (result === undefined) failed(error, call.id)
         else done(result)
@@ -413,7 +414,7 @@ function throwHere(error: unknown): never {
 type Resolve = (result: Result) => void
 type Reject = (error: unknown, id?: OutgoingCall['id']) => void
 
-/** A read leaves no record, so only keys can make its calls take effect once (keyed-calls U7). */
+/** A read leaves no record, so only keys can make its calls take effect once [keyed-read-stores-nothing]. */
 const keyOfNested = (
   { id, keyed }: CallScope,
   path: string,
@@ -431,7 +432,7 @@ const MOST_RETURNS = 32
 
 const nothing = (): void => {}
 
-/** The answer to a call of an agenda. An undefined error means a result. */
+/** The answer to a call of a task queue. An undefined error means a result. */
 export interface Delivered {
   readonly error: unknown
 }

@@ -142,7 +142,7 @@ test('calls that can be answered are: a read-only call back, and a write from an
   expect(await mesh.await(ada.lookThrough('bob'))).toBe(99)
 })
 
-test('Z1 a run that can still continue is in no cycle, however long it takes', async () => {
+test('[no-false-deadlock] a run that can still continue is in no cycle, however long it takes', async () => {
   const mesh = await peers()
   const [ada, bob] = ['ada', 'bob'].map((name) => mesh.node('a').runtime.ref(Account, name)) as Pair
   await outcomes(mesh, ada.look(), bob.look())
@@ -188,11 +188,11 @@ function refusedAfter(changes: number, waitsForBusy = false): number {
   return refusals.length
 }
 
-test('Z1 a run that also waits for one at work is in no cycle', () => {
+test('[no-false-deadlock] a run that also waits for one at work is in no cycle', () => {
   expect([refusedAfter(0), refusedAfter(0, true)]).toEqual([1, 0])
 })
 
-test('Z2 a cycle that changed since the first walk does not count', () => {
+test('[confirm-cycle-twice] a cycle that changed since the first walk does not count', () => {
   expect([refusedAfter(0), refusedAfter(1)]).toEqual([1, 0])
 })
 

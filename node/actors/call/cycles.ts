@@ -1,13 +1,14 @@
 // Finds actors that wait for each other, without a central place. A probe follows the calls for which a run waits to
 // their hosts, and from there to the calls for which those runs wait. It carries what it has seen.
 //
-//  Z1 A run is stuck only if nothing for which it waits, directly or indirectly, can continue. The probe ends at the
-//     first run that waits for no call, or whose answer is on its way. So no call is refused while there is another way
-//     to continue.
-//  Z2 A probe sees each host at a different moment, so its findings may never have been true at one time. A second walk
-//     must find exactly the same. Then all of it was true between the two walks, because no mark is used twice.
-//  Z3 One call of the cycle is refused: a call that has not begun, so nothing has changed. Every probe of the cycle
-//     chooses the same one, and its host first checks that it still waits for the same run.
+// - [no-false-deadlock] A run is stuck only if nothing for which it waits, directly or indirectly, can continue. The
+//   probe ends at the first run that waits for no call, or whose answer is on its way. So no call is refused while
+//   there is another way to continue.
+// - [confirm-cycle-twice] A probe sees each host at a different moment, so its findings may never have been true at one
+//   time. A second walk must find exactly the same. Then all of it was true between the two walks, because no mark is
+//   used twice.
+// - [one-deadlock-victim] One call of the cycle is refused: a call that has not begun, so nothing has changed. Every
+//   probe of the cycle chooses the same one, and its host first checks that it still waits for the same run.
 
 import type { PeerId } from '../../../mesh/ids.ts'
 import { type ActorKey, type BootId, peerOfBoot } from '../../../mesh/ids.ts'
@@ -52,7 +53,7 @@ export class Cycles {
       todo.shift()
       const holder = this.#init.holder(edge)
       const next = holder?.waits && edgesOf(holder.waits)
-      if (next === undefined) return // Z1
+      if (next === undefined) return // [no-false-deadlock]
       const { mark } = holder!.waits!
       if (!seen.some(({ run }) => run === mark)) todo.push(...next)
       seen.push({ ...edge, run: mark, isQueued: holder!.isQueued, isStart: holder!.isStart })
@@ -63,10 +64,10 @@ export class Cycles {
       .sort()
       .join('\n')
     if (probe.found === '') this.walk({ ...probe, todo: probe.start, seen: [], found })
-    else if (probe.found === found) this.#end(seen) // Z2
+    else if (probe.found === found) this.#end(seen) // [confirm-cycle-twice]
   }
 
-  /** Z3 */
+  /** [one-deadlock-victim] */
   #end(seen: readonly AwaitedRun[]): void {
     const victim = victimOf(seen)
     if (victim === undefined) return
@@ -77,7 +78,7 @@ export class Cycles {
   }
 }
 
-/** Undefined if the run can continue by itself (Z1). */
+/** Undefined if the run can continue by itself [no-false-deadlock]. */
 function edgesOf(waits: Waits): readonly Edge[] | undefined {
   const { calls, actor: from, mark: by } = waits
   return calls === undefined || calls.length === 0 ? undefined : calls.map((call) => ({ ...call, from, by }))

@@ -29,7 +29,7 @@ export interface CallServer {
 const LARGE_BYTES = 4 * 1024 * 1024
 /** The limit for attempts that are remembered as large. */
 const MAX_LARGE = 1000
-const MAX_HOMES = 1000
+const MAX_OWNERS = 1000
 
 /** Receives the answers to the frames of an attempt. */
 export interface Listener {
@@ -45,8 +45,8 @@ export class Exchange {
   readonly #requestIds: RequestIds
   /** Attempts with a large answer. */
   readonly #large = new Recent(MAX_LARGE)
-  /** The peers of homes. Several tables are asked for each, and would have to hash a new string first. */
-  readonly #peers = new Recent<PeerId>(MAX_HOMES)
+  /** The peers of owners. Several tables are asked for each, and would have to hash a new string first. */
+  readonly #peers = new Recent<PeerId>(MAX_OWNERS)
 
   constructor(mesh: MeshHandle, server: CallServer) {
     this.#mesh = mesh
@@ -69,9 +69,9 @@ export class Exchange {
     this.#waiting.delete(token)
   }
 
-  /** False if the home's peer cannot be reached. Calls to this peer itself take the same path, without the network. */
-  send(home: BootId, frame: CallFrame, isLate = false): boolean {
-    const to = this.#peers.get(home) ?? this.#peers.add(home, peerOfBoot(home))
+  /** False if the owner's peer cannot be reached. Calls to this peer itself take the same path, without the network. */
+  send(owner: BootId, frame: CallFrame, isLate = false): boolean {
+    const to = this.#peers.get(owner) ?? this.#peers.add(owner, peerOfBoot(owner))
     if (to !== this.#mesh.self)
       return this.#mesh.sendService(to, { service: CALL_SERVICE, body: frame }, isLate)
     this.#server.receive(frame, (answer) => this.#hear(frame.token, answer))

@@ -42,7 +42,10 @@ export function keyOf(options: CallOptions, method: string, args: Uint8Array): C
   return { name: hashOf(`session ${id}`), isSession: true, n, floor, digest: digestOf(method, args) }
 }
 
-/** For a call that a keyed read makes (keyed-calls U7). `read`: the ID of that read, with the path of the call. */
+/**
+ * For a call that a keyed read makes [keyed-read-stores-nothing]. `read`: the ID of that read, with the path of the
+ * call.
+ */
 export function derivedKey(read: CallId, isSession: boolean, method: string, args: Uint8Array): CallKey {
   const name = hashOf(`nested ${read.n} ${read.path} ${read.caller}`)
   return { name, isSession, n: 0, floor: 0, digest: digestOf(method, args) }

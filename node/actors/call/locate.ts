@@ -1,13 +1,13 @@
 // Finds the owner of a name's shard in this peer's copy of the registry, and has the head place a shard that is unused.
 // Whether the actor exists is for that owner to say.
 
-import { abilityAt } from '../../../mesh/abilities.ts'
+import { capabilityAt } from '../../../mesh/capabilities.ts'
 import { type ActorKey, type BootId, peerOfBoot } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { BadInputError, UnknownTypeError } from '../../api/errors.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
-import { live, missingRegistryKeepers } from '../../driver/presence.ts'
+import { live, missingRegistryReplicas } from '../../driver/presence.ts'
 import type { Clock } from '../../ports.ts'
 import { CREATE, isReserved, RESTORE } from '../type/reserved.ts'
 import { notFound } from './call-errors.ts'
@@ -19,7 +19,7 @@ const ATTEMPT_MS = 5000
 const TYPE_GRACE_MS = 2000
 
 export type Located =
-  | { readonly kind: 'home'; readonly shard: ShardEntry; readonly home: BootId }
+  | { readonly kind: 'owner'; readonly shard: ShardEntry; readonly owner: BootId }
   | { readonly kind: 'nowhere'; readonly shard: ShardEntry | undefined; readonly why: string }
   | { readonly kind: 'unused'; readonly shard: undefined }
 
@@ -29,16 +29,16 @@ export function locate(mesh: MeshHandle, key: ActorKey): Located {
     return { kind: 'nowhere', shard: undefined, why: 'this peer is not admitted to the mesh yet' }
   const shard = registry.shards.of(key)
   if (shard === undefined) return { kind: 'unused', shard }
-  if (shard.home !== null) return { kind: 'home', shard, home: shard.home }
-  const cause = mesh.whyNoHome(key)
+  if (shard.owner !== null) return { kind: 'owner', shard, owner: shard.owner }
+  const cause = mesh.whyNoOwner(key)
   const why =
-    cause === '' ? 'it has no home at the moment; the head is choosing one' : `it has no home: ${cause}`
+    cause === '' ? 'it has no owner at the moment; the head is choosing one' : `it has no owner: ${cause}`
   return { kind: 'nowhere', shard, why }
 }
 
-export function notConnected(mesh: MeshHandle, home: BootId): string {
-  const why = `its host ${knownNames(mesh)(peerOfBoot(home))} is not connected`
-  if (missingRegistryKeepers(mesh).length === 0) return why
+export function notConnected(mesh: MeshHandle, owner: BootId): string {
+  const why = `its host ${knownNames(mesh)(peerOfBoot(owner))} is not connected`
+  if (missingRegistryReplicas(mesh).length === 0) return why
   return `${why}, and the registry has no majority to recover it; "mesh status" says which peers to start`
 }
 
@@ -66,7 +66,7 @@ export class UnusedShards {
     if (running !== undefined) return running
     if (this.#refusalOf(target, method) !== undefined) return this.#confirmRefusal(target, method)
     const placing = this.#mesh
-      .command({ kind: 'shard', actor: target.key, home: null }, ATTEMPT_MS)
+      .command({ kind: 'shard', actor: target.key, owner: null }, ATTEMPT_MS)
       .then(
         (result) => (result.ok ? '' : `the head refused to place it: ${result.detail}`),
         (error: Error) => `placing it failed: ${error.message}`,
@@ -89,7 +89,7 @@ export class UnusedShards {
   /** Sends the queued calls, if the shard has an owner by now. */
   sendWaiting(actor: ActorKey): void {
     const queue = this.#waiting.get(actor)
-    if (queue === undefined || !this.#mesh.registry?.shards.of(actor)?.home) return
+    if (queue === undefined || !this.#mesh.registry?.shards.of(actor)?.owner) return
     this.#waiting.delete(actor)
     for (const send of queue) send()
   }
@@ -110,7 +110,7 @@ export class UnusedShards {
   #refusalOf({ key, type, name, info }: Target, method: string): Error | string | undefined {
     const { shards, peers } = this.#mesh.registry!
     const layout = shards.types.get(type)?.layout
-    const classes = [...peers.values()].flatMap((peer) => abilityAt(peer, type) ?? [])
+    const classes = [...peers.values()].flatMap((peer) => capabilityAt(peer, type) ?? [])
     if (layout === undefined || classes.length === 0) {
       const types = new Set(live(this.#mesh).flatMap(({ description }) => description.types))
       if (info !== undefined || types.has(type) || this.#clock.now() - this.#startedAt <= TYPE_GRACE_MS)

@@ -1,27 +1,32 @@
 // One call from this peer, from its first look at the registry to its answer, over as many hosts as necessary. Nearly
-// always this is one frame to the actor's home and one back, which needs neither a timer nor a promise here. Anything
+// always this is one frame to the actor's owner and one back, which needs neither a timer nor a promise here. Anything
 // unusual starts the loop of `#run`, which continues until the call is answered, or on its way again.
 //
-//  C1 The ID of a call never changes once it was sent. So the call takes effect once, whoever executes it.
-//  C2 Only the answer to the latest attempt counts. An earlier host may have thrown or changed nothing, and then its
-//     successor runs the call again, on another state. If it did change something, the successor has the same answer.
-//  C5 If the mesh replaced this peer's boot, it refuses the boot's calls. A call that nobody has executed then gets
-//     another ID from the next boot. To be sure of that, it must have been sent to no other host, and this host must
-//     not have received it before.
-//  C6 A waiting call looks again at once when the registry says something new about its actor, or a peer gets a link.
-//     Changes of other actors do not wake it, and it does not ask again and again: after a loss, thousands of calls wait
-//     while thousands of changes arrive.
-//  C7 A call that was sent before waits for its turn before it is sent again (repeats.ts). So does a new call to an
-//     actor whose earlier calls wait there.
-//  C8 An attempt does not count if its only frame never left this peer. The call then uses up no retry, and is no
-//     suspect for the loss of that host.
-//  C10 A planned stop or a move uses up no retry, unless it may have interrupted the call.
-//  C11 A refusal is about one frame. If that was the only one, the call was not executed, whatever the host knows
-//     (jobs J3). If there were more, an overloaded host may have forgotten its refusal when the next one arrives.
-//  C14 A call of a run that was given up begins no further attempt. The next run makes the same call, and may have heard
-//     that it threw or changed nothing. The target's next home does not know that answer, and would run it again.
-//  C15 A keyed call gets another ID from the next boot even if it may have been executed, because its key makes it a
-//     repeat. This ends long before its actor can forget the key.
+// - [stable-call-id] The ID of a call never changes once it was sent. So the call takes effect once, whoever executes
+//   it.
+// - [latest-attempt-counts] Only the answer to the latest attempt counts. An earlier host may have thrown or changed
+//   nothing, and then its successor runs the call again, on another state. If it did change something, the successor
+//   has the same answer.
+// - [new-id-only-if-unexecuted] If the mesh replaced this peer's boot, it refuses the boot's calls. A call that nobody
+//   has executed then gets another ID from the next boot. To be sure of that, it must have been sent to no other host,
+//   and this host must not have received it before.
+// - [wake-on-relevant-change] A waiting call looks again at once when the registry says something new about its actor,
+//   or a peer gets a link. Changes of other actors do not wake it, and it does not ask again and again: after a loss,
+//   thousands of calls wait while thousands of changes arrive.
+// - [retries-take-turns] A call that was sent before waits for its turn before it is sent again (repeats.ts). So does a
+//   new call to an actor whose earlier calls wait there.
+// - [unsent-attempt-is-free] An attempt does not count if its only frame never left this peer. The call then uses up no
+//   retry, and is no suspect for the loss of that host.
+// - [planned-move-is-free] A planned stop or a move uses up no retry, unless it may have interrupted the call.
+//   Otherwise a deployment fails the waiting calls of a type with `maxRetries: 0`.
+// - [refusal-covers-one-frame] A refusal is about one frame. If that was the only one, the call was not executed,
+//   whatever the host knows [unchecked-may-have-run]. If there were more, an overloaded host may have forgotten its
+//   refusal when the next one arrives.
+// - [abandoned-run-stops-calling] A call of a run that was given up begins no further attempt. The next run makes the
+//   same call, and may have heard that it threw or changed nothing. The target's next owner does not know that answer,
+//   and would run it again.
+// - [keyed-call-survives-fencing] A keyed call gets another ID from the next boot even if it may have been executed,
+//   because its key makes it a repeat. This ends long before its actor can forget the key.
 // - [first-calls-keep-order] A shard has its owner a moment before the calls that wait for that go on. A call that begins
 //   then sends them first, or it would overtake them.
 
@@ -60,7 +65,10 @@ import type { Waiting } from './waits.ts'
 const RESEND_MS = 3000
 /** Large arguments get as much time as the slowest link needs for them, because each copy makes its queue longer. */
 const SLOWEST_BYTES_PER_MS = 1024
-/** For so long after its start, a keyed call outlives its boot (C15). Actors remember a session three times as long. */
+/**
+ * For so long after its start, a keyed call outlives its boot [keyed-call-survives-fencing]. Actors remember a session
+ * three times as long.
+ */
 const REPEAT_MS = 5 * 60_000
 
 export interface OutgoingCallInit extends Outgoing {
@@ -69,11 +77,11 @@ export interface OutgoingCallInit extends Outgoing {
   readonly args: Uint8Array
   readonly chain: readonly ActorKey[]
   /**
-   * Given for nested calls and entries of an agenda. If undefined, the call gets one of this peer's own numbers when it
+   * Given for nested calls and entries of a task queue. If undefined, the call gets one of this peer's own numbers when it
    * is sent.
    */
   readonly identity?: CallIdentity
-  /** True once the run that has made the call was given up (C14). */
+  /** True once the run that has made the call was given up [abandoned-run-stops-calling]. */
   readonly isOrphan?: (() => boolean) | undefined
   /** -1: no limit except the time. */
   readonly retries: number
@@ -123,7 +131,7 @@ interface Sent extends Address {
 
 /** A place in the queue of calls that are sent again. */
 interface Turn {
-  readonly home: BootId
+  readonly owner: BootId
   readonly isLate: boolean
   /** When the call is sent at the latest; -∞ once its turn has come. */
   at: number
@@ -148,15 +156,15 @@ export class OutgoingCall implements Waiting, Listener {
   /** The first host that got frames with this ID, and whether there were others. */
   #firstHost: BootId | undefined
   #hadOthers = false
-  /** The replaced boot of this peer that refused the call (C5). */
+  /** The replaced boot of this peer that refused the call [new-id-only-if-unexecuted]. */
   #expired: CallerId | undefined
-  /** Only its key keeps it from taking effect twice (C15). */
+  /** Only its key keeps it from taking effect twice [keyed-call-survives-fencing]. */
   #reliesOnKey = false
   #asking: Promise<void> | undefined
   #sent: Sent | undefined
   /** What the registry said about the shard at the last look. */
   #seen: ShardEntry | undefined
-  /** Its place among the calls of this peer, which it keeps when it is sent again (C7). */
+  /** Its place among the calls of this peer, which it keeps when it is sent again [retries-take-turns]. */
   readonly #order: number
   #turn: Turn | undefined
   #attempts = 0
@@ -234,8 +242,8 @@ export class OutgoingCall implements Waiting, Listener {
     const { target, isTooLate } = this.#init
     if (closed() || isTooLate || this.#init.isOrphan?.() || clock.now() >= this.#deadline) return false
     const located = locate(mesh, target.key)
-    if (located.kind !== 'home' || repeats.holds(located.home, target.key)) return false // C7
-    return this.#send(located.shard, located.home, true)
+    if (located.kind !== 'owner' || repeats.holds(located.owner, target.key)) return false // [retries-take-turns]
+    return this.#send(located.shard, located.owner, true)
   }
 
   /** Something unusual may have happened. */
@@ -249,8 +257,8 @@ export class OutgoingCall implements Waiting, Listener {
   registryChanged(): void {
     const sent = this.#sent
     const entry = this.#services.mesh.registry?.shards.of(this.to)
-    if (entry !== undefined && entry === this.#seen) return // C6
-    const isThere = sent?.delivered && entry?.home === sent.boot && entry.epoch === sent.epoch
+    if (entry !== undefined && entry === this.#seen) return // [wake-on-relevant-change]
+    const isThere = sent?.delivered && entry?.owner === sent.boot && entry.epoch === sent.epoch
     if (!isThere || entry.status.kind !== 'running' || this.#knownOutage?.why !== undefined) this.look()
   }
 
@@ -259,7 +267,7 @@ export class OutgoingCall implements Waiting, Listener {
     const sent = this.#sent
     const isItsHost = sent !== undefined && peerOfBoot(sent.boot) === peer
     if (isItsHost) {
-      const isUnderWay = way === 'detour' && this.#services.clock.now() - sent.at < this.#transferMs
+      const isUnderWay = way === 'forwarding' && this.#services.clock.now() - sent.at < this.#transferMs
       if (!isUnderWay) sent.at = Number.NEGATIVE_INFINITY
     }
     if (way !== 'none' && (isItsHost || this.#signal !== undefined)) this.look()
@@ -324,7 +332,7 @@ export class OutgoingCall implements Waiting, Listener {
     this.#seen = located.shard
     if (located.kind === 'unused') return this.#awaitOwner()
     if (located.kind === 'nowhere') return this.#unavailable(located.why, PAUSE_MOST_MS)
-    await this.#deliver(located.shard, located.home)
+    await this.#deliver(located.shard, located.owner)
   }
 
   /** No actor has had the call, so it continues as if it had never been sent. */
@@ -336,30 +344,30 @@ export class OutgoingCall implements Waiting, Listener {
     this.#attempts = 0
   }
 
-  async #deliver(entry: Address, home: BootId): Promise<void> {
+  async #deliver(entry: Address, owner: BootId): Promise<void> {
     const sent = this.#sent
     const now = this.#services.clock.now()
-    const isNew = sent === undefined || sent.boot !== home || sent.epoch !== entry.epoch
+    const isNew = sent === undefined || sent.boot !== owner || sent.epoch !== entry.epoch
     if (isNew && this.#init.isOrphan?.())
       throw new MeshUnavailableError(`${this.#init.chain.at(-1)} has given up the run that made this call`, {
         executed: 'unknown',
       })
     const due = isNew || now >= sent.at + this.#resendMs
-    const turnAt = due ? this.#turnAt(home, !isNew && Number.isFinite(sent.at), now) : now
+    const turnAt = due ? this.#turnAt(owner, !isNew && Number.isFinite(sent.at), now) : now
     if (turnAt > now) return turnAt - now > PAUSE_MOST_MS ? this.#rest() : this.#wait(turnAt - now)
     this.#turn = undefined
     if (isNew && sent?.delivered && this.#wasLost(sent, entry)) {
       if (this.#services.mesh.registry?.boots.get(sent.boot)?.status !== 'live') this.#noteLoss()
       this.#countRetry('its host was lost')
     }
-    if (due && !this.#send(entry, home, isNew))
-      return this.#unavailable(notConnected(this.#services.mesh, home), PAUSE_MOST_MS)
+    if (due && !this.#send(entry, owner, isNew))
+      return this.#unavailable(notConnected(this.#services.mesh, owner), PAUSE_MOST_MS)
     if (this.#answer !== undefined) return
     if (!due) return this.#wait(Math.min(this.#deadline, sent.at + this.#resendMs) - now)
     this.#rest()
   }
 
-  /** C10. A boot that has handed everything over is not in the registry any more. */
+  /** [planned-move-is-free]. A boot that has handed everything over is not in the registry any more. */
   #wasLost({ boot, restarts, isSentBack, mayHaveRun }: Sent, now: Address): boolean {
     if (mayHaveRun === 0) return false
     if (now.restarts !== restarts) return true
@@ -372,13 +380,13 @@ export class OutgoingCall implements Waiting, Listener {
     this.#watch(this.dueAt)
   }
 
-  /** When the call may be sent at the latest (C7). It is woken if its turn comes earlier. */
-  #turnAt(home: BootId, isLate: boolean, now: number): number {
+  /** When the call may be sent at the latest [retries-take-turns]. It is woken if its turn comes earlier. */
+  #turnAt(owner: BootId, isLate: boolean, now: number): number {
     const { repeats } = this.#services
-    if ((this.#sent ?? this.#turn) === undefined && !repeats.holds(home, this.to)) return now
-    if (this.#turn?.home === home && this.#turn.isLate === isLate) return this.#turn.at
+    if ((this.#sent ?? this.#turn) === undefined && !repeats.holds(owner, this.to)) return now
+    if (this.#turn?.owner === owner && this.#turn.isLate === isLate) return this.#turn.at
     // The queue of late calls can be longer than the time that a call has, and its frame may really be lost.
-    const turn: Turn = { home, isLate, at: isLate ? (now + this.#deadline) / 2 : this.#deadline }
+    const turn: Turn = { owner, isLate, at: isLate ? (now + this.#deadline) / 2 : this.#deadline }
     this.#turn = turn
     const go = (): boolean => {
       if (this.#isOver || this.#turn !== turn) return false
@@ -386,7 +394,7 @@ export class OutgoingCall implements Waiting, Listener {
       this.look()
       return true
     }
-    repeats.add(home, this.to, isLate, { order: this.#order, go })
+    repeats.add(owner, this.to, isLate, { order: this.#order, go })
     return turn.at
   }
 
@@ -407,7 +415,7 @@ export class OutgoingCall implements Waiting, Listener {
     return this.#init.args.length / SLOWEST_BYTES_PER_MS
   }
 
-  #send(entry: Address, home: BootId, isNew: boolean): boolean {
+  #send(entry: Address, owner: BootId, isNew: boolean): boolean {
     const { exchange, clock, numbers } = this.#services
     const { target, method, args, chain, system, durability, trace, failures, after, alarm, key } = this.#init
     const hasNewId = this.#identity === undefined
@@ -418,10 +426,10 @@ export class OutgoingCall implements Waiting, Listener {
     const now = clock.now()
     const isLate = !isNew && Number.isFinite(this.#sent?.at)
     if (isNew || hasNewId || this.#sent === undefined) {
-      this.#stopListening() // C2
+      this.#stopListening() // [latest-attempt-counts]
       const token = exchange.token()
       this.#sent = {
-        boot: home,
+        boot: owner,
         epoch,
         restarts: entry.restarts,
         isSentBack: false,
@@ -440,7 +448,7 @@ export class OutgoingCall implements Waiting, Listener {
       kind: 'call',
       token: sent.token,
       id: this.#identity.id,
-      floors: this.#identity.floors(),
+      lowWaterMarks: this.#identity.lowWaterMarks(),
       chain,
       actor: target.key,
       ...(incarnation ? { incarnation } : {}),
@@ -463,12 +471,12 @@ export class OutgoingCall implements Waiting, Listener {
       ...(this.#lost > 0 && { lost: this.#lost }),
     }
     if (this.#knownOutage) this.#knownOutage.why = undefined // this peer itself may answer at once that it cannot
-    if (!exchange.send(home, frame, isLate)) {
+    if (!exchange.send(owner, frame, isLate)) {
       sent.at = Number.NEGATIVE_INFINITY
       return false
     }
-    this.#firstHost ??= home
-    this.#hadOthers ||= this.#firstHost !== home
+    this.#firstHost ??= owner
+    this.#hadOthers ||= this.#firstHost !== owner
     if (!sent.delivered) this.#attempts++
     sent.delivered = true
     sent.mayHaveRun++
@@ -498,13 +506,13 @@ export class OutgoingCall implements Waiting, Listener {
     }
   }
 
-  /** C8 */
+  /** [unsent-attempt-is-free] */
   unsent(token: string): void {
     const sent = this.#sent
     if (sent?.token !== token || sent.frames !== 1 || !sent.delivered) return
     sent.frames = 0
     sent.mayHaveRun = 0
-    sent.at = Number.NEGATIVE_INFINITY // so the next frame is not late, and has no copy that takes a detour
+    sent.at = Number.NEGATIVE_INFINITY // so the next frame is not late, and has no copy that is forwarded
     sent.delivered = false
     this.#attempts--
   }
@@ -531,13 +539,13 @@ export class OutgoingCall implements Waiting, Listener {
     if (answer.kind === 'retry' && answer.isHalted) this.#sent!.mayHaveRun--
     if (answer.kind === 'lost') this.#tryAgain(answer.why)
     else if (this.#sent !== undefined) this.#sent.isSentBack = true
-    // This attempt was not executed. The next look at the registry sends the call to the present home.
+    // This attempt was not executed. The next look at the registry sends the call to the present owner.
     if (this.#sent !== undefined) this.#sent.at = Number.NEGATIVE_INFINITY
     if (answer.kind === 'retry' || answer.kind === 'lost') this.#outage.note(answer.why)
     await this.#wait(this.#outage.pause.next())
   }
 
-  /** C11 */
+  /** [refusal-covers-one-frame] */
   async #refused(error: ErrorFrame): Promise<void> {
     const { clock, makeRef } = this.#services
     const isForLoad = error.code === 'OVERLOADED' || error.code === 'MAILBOX_FULL'
@@ -553,7 +561,7 @@ export class OutgoingCall implements Waiting, Listener {
     return this.#knownOutage
   }
 
-  /** The host refuses this peer's boot (C5, C15). */
+  /** The host refuses this peer's boot [new-id-only-if-unexecuted], [keyed-call-survives-fencing]. */
   #expire(why: string, executed: Executed): void {
     const mayHaveRun = executed === 'unknown' || this.#hadOthers || this.#reliesOnKey
     if (this.#mayBeRepeat || (mayHaveRun && this.#init.key === undefined)) {
@@ -574,7 +582,7 @@ export class OutgoingCall implements Waiting, Listener {
     const { mesh, clock } = this.#services
     this.#asking ??= mesh
       .catchUp(this.#deadline - clock.now())
-      .catch(() => {}) // the boot has ended, as wanted; or there was no answer, and the question is repeated
+      .catch(() => {}) // the boot has ended, as wanted; or there was no answer, and the request is repeated
       .finally(() => {
         this.#asking = undefined
       })
@@ -596,7 +604,10 @@ export class OutgoingCall implements Waiting, Listener {
     if (why && this.#sent === before) await this.#unavailable(why)
   }
 
-  /** Records the reason, and waits for a change. The pause can be long if a new home or a new link ends the wait (C6). */
+  /**
+   * Records the reason, and waits for a change. The pause can be long if a new owner or a new link ends the wait
+   * [wake-on-relevant-change].
+   */
   async #unavailable(why: string, pauseMs = this.#outage.pause.next()): Promise<void> {
     this.#outage.note(why)
     await this.#wait(Math.min(pauseMs, this.#deadline - this.#services.clock.now()))

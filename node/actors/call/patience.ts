@@ -2,10 +2,15 @@
 // until all of them run for callers that have given up. So the measure is how long calls wait, as in CoDel (RFC 8289),
 // and not how many there are.
 //
-//  Q1 A burst gets in whole: nothing is refused until an earlier call has waited for a fifth of the new call's time.
-//  Q2 From then on the queue is kept short, until nothing was refused for a while. So it is gone soon after the overload.
+// - [admit-whole-burst] A burst gets in whole: nothing is refused until an earlier call has waited for a fifth of the
+//   new call's time.
+// - [short-queue-under-overload] From then on the queue is kept short, until nothing was refused for a while. So it is
+//   gone soon after the overload.
 
-/** The shares of its time that a call may have to wait: 6 s and 1 s by default (Q1, Q2). */
+/**
+ * The shares of its time that a call may have to wait: 6 s and 1 s by default [admit-whole-burst],
+ * [short-queue-under-overload].
+ */
 const BURST_SHARE = 1 / 5
 const OVERLOAD_SHARE = 1 / 30
 /** A shorter wait may be a garbage collection. */

@@ -1,4 +1,4 @@
-// Limits how fast this peer sends calls again. After the loss of a host, thousands of calls go to a few new homes. If
+// Limits how fast this peer sends calls again. After the loss of a host, thousands of calls go to a few new owners. If
 // these are slow, each call is late, and is sent again and again. Without a limit, the copies take the time in which the
 // calls would have been answered, and peers fall so far behind that they seem lost.
 

@@ -3,7 +3,7 @@
 // then closed. So their errors can be attributed to the actor (stray-errors.ts).
 
 import { createHash } from 'node:crypto'
-import type { CallFloors, CallId } from '../../../checkpoint/records/call-table.ts'
+import type { CallId, CallLowWaterMarks } from '../../../checkpoint/records/call-table.ts'
 import { type CallKey, placeOf } from '../../../checkpoint/records/key-table.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { MeshUnavailableError, StateError } from '../../api/errors.ts'
@@ -47,15 +47,15 @@ export interface CallState {
   discard(): void
 }
 
-/** A running call's access to its actor's agenda. */
-export interface AgendaView extends AlarmsView {
+/** A running call's access to its actor's task queue. */
+export interface TaskQueueView extends AlarmsView {
   readonly info: TypeInfo
-  /** Throws AgendaFullError. */
+  /** Throws TaskQueueFullError. */
   send(target: Target, method: string, args: Uint8Array): void
 }
 
 /** The workflows and alarms that belong to the state which a read sees. */
-export type AgendaLists = Pick<RunningCall, 'workflows' | 'alarms'>
+export type TaskQueueLists = Pick<RunningCall, 'workflows' | 'alarms'>
 
 /** For the calls that a step, a write below it, or a call with a key makes (keyed-calls.ts). */
 export interface KeyedScope {
@@ -84,24 +84,24 @@ export interface CallScopeInit {
   readonly ofStep?: true | undefined
   readonly flow?: FlowScope | undefined
   /** For a read. */
-  readonly lists?: AgendaLists | undefined
-  readonly floors: CallFloors
+  readonly lists?: TaskQueueLists | undefined
+  readonly lowWaterMarks: CallLowWaterMarks
   /** The actors that wait for this call, beginning with the root call's, and its own actor. */
   readonly chain: readonly ActorKey[]
   /** When the caller stops waiting, on the clock of this peer. */
   readonly deadline: number
   readonly cancellation: Cancellation
-  /** Resolves when others may see the state that the call has seen (guarantees G5). */
+  /** Resolves when others may see the state that the call has seen [output-gate]. */
   readonly gate: () => Promise<void>
   /** False once the actor's life here is over. The call may still run, but can make no further calls. */
   readonly goesOn?: () => boolean
-  /** True once another run may make this one's calls again, with the same IDs (outgoing-call C14). */
+  /** True once another run may make this one's calls again, with the same IDs [abandoned-run-stops-calling]. */
   readonly isOver?: () => boolean
   /** Undefined for reads of a copy, and in a worker, whose calls the peer's thread makes. */
   readonly waits?: Waits
   readonly span?: RunSpan | undefined
   /** Undefined in read-only methods, which write no record. */
-  readonly agenda: AgendaView | undefined
+  readonly taskQueue: TaskQueueView | undefined
 }
 
 export class CallScope implements RunningCall {
@@ -113,8 +113,8 @@ export class CallScope implements RunningCall {
   readonly keyed: KeyedScope | undefined
   readonly ofStep: true | undefined
   readonly flow: FlowScope | undefined
-  readonly #lists: AgendaLists | undefined
-  readonly floors: CallFloors
+  readonly #lists: TaskQueueLists | undefined
+  readonly lowWaterMarks: CallLowWaterMarks
   readonly chain: readonly ActorKey[]
   readonly deadline: number
   readonly #cancellation: Cancellation
@@ -122,7 +122,7 @@ export class CallScope implements RunningCall {
   readonly #gate: () => Promise<void>
   readonly #goesOn: (() => boolean) | undefined
   readonly isOver: (() => boolean) | undefined
-  readonly #agenda: AgendaView | undefined
+  readonly #taskQueue: TaskQueueView | undefined
   readonly waits: Waits | undefined
   readonly strayed: Strayed | undefined
   readonly #span: RunSpan | undefined
@@ -138,14 +138,14 @@ export class CallScope implements RunningCall {
     this.ofStep = init.ofStep
     this.flow = init.flow
     this.#lists = init.lists
-    this.floors = init.floors
+    this.lowWaterMarks = init.lowWaterMarks
     this.chain = init.chain
     this.deadline = init.deadline
     this.#cancellation = init.cancellation
     this.#gate = init.gate
     this.#goesOn = init.goesOn
     this.isOver = init.isOver
-    this.#agenda = init.agenda
+    this.#taskQueue = init.taskQueue
     this.waits = init.waits
     this.strayed = strayed
     this.#span = init.span
@@ -156,9 +156,9 @@ export class CallScope implements RunningCall {
     return runAs(this, span === undefined ? work : () => span.within(work))
   }
 
-  /** Returns the agenda if the method may change it. `what`: the intended action, for the error. */
-  changing(what: string): AgendaView {
-    if (this.#agenda !== undefined) return this.#agenda
+  /** Returns the task queue if the method may change it. `what`: the intended action, for the error. */
+  changing(what: string): TaskQueueView {
+    if (this.#taskQueue !== undefined) return this.#taskQueue
     if (this.flow !== undefined) throw this.outsideTurn(what)
     throw new StateError(
       `a read-only method of ${this.chain.at(-1)} can't ${what}, because that changes the actor. Do it in a method that is neither listed in readOnly nor onDeactivate`,
@@ -166,14 +166,14 @@ export class CallScope implements RunningCall {
   }
 
   workflows(): readonly WorkflowStatus[] {
-    return this.#agenda?.workflows.list() ?? this.#listing('workflows').workflows()
+    return this.#taskQueue?.workflows.list() ?? this.#listing('workflows').workflows()
   }
 
   alarms(): readonly ScheduledCall[] {
-    return this.#agenda?.list() ?? this.#listing('alarms').alarms()
+    return this.#taskQueue?.list() ?? this.#listing('alarms').alarms()
   }
 
-  #listing(what: keyof AgendaLists): AgendaLists {
+  #listing(what: keyof TaskQueueLists): TaskQueueLists {
     if (this.#lists !== undefined) return this.#lists
     if (this.flow !== undefined) throw this.outsideTurn(`list ${what}`)
     throw new StateError(
@@ -190,14 +190,14 @@ export class CallScope implements RunningCall {
     return this.mistake(new StateError(`a workflow can ${what} only in a turn. ${instead}`))
   }
 
-  /** Fails the workflow, even if its code catches the returned error (run F6). */
+  /** Fails the workflow, even if its code catches the returned error [bug-is-no-outcome]. */
   mistake<Thrown>(error: Thrown): Thrown {
     void this.flow?.ask({ kind: 'mistake', error: toFrame(error) })
     return error
   }
 
   /** Makes a send. A turn of a workflow cannot await that, so a refusal is a mistake there: otherwise the send would be lost. */
-  sending<T>(send: (agenda: AgendaView) => T): T | undefined {
+  sending<T>(send: (taskQueue: TaskQueueView) => T): T | undefined {
     try {
       return send(this.changing('send'))
     } catch (error) {

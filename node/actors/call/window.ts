@@ -2,10 +2,10 @@
 // links it would arrive in batches that take seconds to read, with the heartbeats behind them, and a host pays nearly as
 // much for refusing a call as for answering it.
 //
-//  W1 Only so many calls are under way. One that has had no answer for a second does not count any more, so calls that
-//     hang or take long hold up no others for longer than that.
-//  W2 The calls to one actor leave in their order, and actors take turns.
-//  W3 If the wait gets too long, new calls are refused, as a host does it (patience.ts).
+// - [bounded-calls-in-flight] Only so many calls are under way. One that has had no answer for a second does not count
+//   any more, so calls that hang or take long hold up no others for longer than that.
+// - [window-keeps-order] The calls to one actor leave in their order, and actors take turns.
+// - [window-sheds-load] If the wait gets too long, new calls are refused, as a host does it (patience.ts).
 
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { outside } from '../../api/running-call.ts'
@@ -56,7 +56,7 @@ export class CallWindow {
     return this.#size
   }
 
-  /** W3, for a call that has `leftMs`. */
+  /** [window-sheds-load], for a call that has `leftMs`. */
   refuses(actor: ActorKey, leftMs: number): boolean {
     const since = this.#lines.get(actor)?.calls.first?.since ?? this.#turns.first?.since
     if (since === undefined) return false
@@ -84,7 +84,7 @@ export class CallWindow {
     this.#admit(true)
   }
 
-  /** W1 */
+  /** [bounded-calls-in-flight] */
   #hasRoom(): boolean {
     const now = this.#clock.now()
     const { since } = this.#present
@@ -116,7 +116,7 @@ export class CallWindow {
     if (this.#isAdmitting) return // a host in this peer may answer while a call leaves
     this.#isAdmitting = true
     while (this.#turns.size > 0 && (all || this.#hasRoom())) {
-      const line = this.#turns.shift()! // W2
+      const line = this.#turns.shift()! // [window-keeps-order]
       const call = line.calls.shift()!
       line.since = this.#clock.now()
       if (line.calls.size > 0) this.#turns.push(line)

@@ -9,7 +9,7 @@ import { besideCalls, type CallScope } from '../call/scope.ts'
 import { idOf, signalOf } from './instance.ts'
 import { callOf, namedCall, writingCall } from './open-calls.ts'
 
-/** The facts about an actor's home, as plain data. */
+/** The facts about an actor's owner, as plain data. */
 export interface ContextData {
   /** Not for the app: it makes call IDs unique among meshes that were restored from one backup. */
   readonly meshId: string

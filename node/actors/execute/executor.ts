@@ -2,12 +2,12 @@
 // worker thread (worker/worker-executor.ts). It only returns the encoded results and changes. The caller of the
 // executor has the journal, and makes the calls to other actors.
 //
-//  I1 The work of an executor counts only once the caller has committed it. Unfinished work of a lost executor is
-//     discarded.
-//  I2 An executor sees states in the order of their commits: it gets `changed` for every record before any work on that
-//     state.
-//  I3 An executor is lost at most once, without others, and with a cause. After that it does nothing, and another one
-//     replaces it.
+// - [uncommitted-work-is-void] The work of an executor counts only once the caller has committed it. Unfinished work of
+//   a lost executor is discarded.
+// - [states-in-commit-order] An executor sees states in the order of their commits: it gets `changed` for every record
+//   before any work on that state.
+// - [executor-fails-alone] An executor is lost at most once, without others, and with a cause. After that it does
+//   nothing, and another one replaces it.
 
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import type { CallScopeInit } from '../call/scope.ts'
@@ -70,7 +70,7 @@ export interface Executor {
    * Rejects with UnfitState if the class cannot use the state, or with ExecutorLost.
    */
   begin(version: Version, isInitial: boolean): Promise<void>
-  /** Replaces the object by a new one with this state (own-state O2). Rejects like the opening and `begin`. */
+  /** Replaces the object by a new one with this state [failure-discards-object]. Rejects like the opening and `begin`. */
   renew(version: Version): Promise<void>
   /** Returns at once if the method returns no promise. Throws or rejects only with ExecutorLost. */
   run(work: Invocation): Outcome | Promise<Outcome>
@@ -91,7 +91,7 @@ export interface ExecutorInit {
   readonly init: Uint8Array
   /** Aborted if the executor is no longer needed, whatever it is doing. */
   readonly signal: AbortSignal | undefined
-  /** The executor was lost (I3), perhaps before it was opened. Never called after `end`. */
+  /** The executor was lost [executor-fails-alone], perhaps before it was opened. Never called after `end`. */
   readonly lost: (executor: Executor, cause: string) => void
   /** Reports an error of the object's code that nobody has caught, perhaps long after its end (stray-errors.ts). */
   readonly strayed: (error: unknown) => void

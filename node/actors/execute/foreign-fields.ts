@@ -1,5 +1,6 @@
-// After a rollback, `getState` gives only the fields of the older release. This keeps those of the newer one (own-state O4).
-// A field that `loadState` has read is not kept: the class knows it, and may have renamed or dropped it on purpose.
+// After a rollback, `getState` gives only the fields of the older release. This keeps those of the newer one
+// [keep-unknown-fields]. A field that `loadState` has read is not kept: the class knows it, and may have renamed or
+// dropped it on purpose.
 
 import { type Fields, hasFields } from './new-fields.ts'
 

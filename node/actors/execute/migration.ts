@@ -47,7 +47,7 @@ function migrated(
   }
 }
 
-/** Converts the log's state into an older version, for a home that cannot read the present one. */
+/** Converts the log's state into an older version, for an owner that cannot read the present one. */
 export function downgradeState({ type }: TypeInfo, log: ActorLog, to: number, makeRef: MakeRef): void {
   const state = converted(log.state, makeRef, (newer) => type.downgrade!(newer, to))
   log.migrate({ state, version: to, fields: fieldsAfter(log, state) })

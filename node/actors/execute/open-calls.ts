@@ -4,10 +4,10 @@
 // whoever opened it: the app, another actor, or an earlier call of this one. Such a callback belongs to the call that
 // its object is running now.
 //
-//  C1 The promises and timers of a call that is over never reach a later call. Otherwise the rest of a method that has
-//     thrown could still change the state.
-//  C2 A read never sees what a running method has changed, nor another state than its own. So if several calls run that
-//     see different states, a callback belongs to none.
+// - [ended-call-has-no-state] The promises and timers of a call that is over never reach a later call. Otherwise the
+//   rest of a method that has thrown could still change the state.
+// - [reads-are-isolated] A read never sees what a running method has changed, nor another state than its own. So if
+//   several calls run that see different states, a callback belongs to none.
 
 import { executionAsyncId, executionAsyncResource } from 'node:async_hooks'
 import { types } from 'node:util'
@@ -25,7 +25,7 @@ interface OpenCall {
 
 /** By the context of their object. Idle objects have no entry, because a host may have very many. */
 const open = new WeakMap<ActorContext, readonly OpenCall[]>()
-/** Calls that a callback has just reached. What it changes must not lock out the rest of it (C2). */
+/** Calls that a callback has just reached. What it changes must not lock out the rest of it [reads-are-isolated]. */
 const reached = new WeakSet<CallScope>()
 
 const contextOf = (scope: CallScope): ActorContext => (scope.owner as AnyActor).context
@@ -54,7 +54,10 @@ export function namedCall(context: ActorContext): CallScope | undefined {
 export const writingCall = (context: ActorContext): CallScope | undefined =>
   candidates(context).find(writes)?.scope
 
-/** The call of that object to which the running code belongs. Throws StateError if there are several (C2). */
+/**
+ * The call of that object to which the running code belongs. Throws StateError if there are several
+ * [reads-are-isolated].
+ */
 export const callOf = (context: ActorContext): CallScope | undefined =>
   namedCall(context) ?? callOfCallback(context)
 
@@ -76,7 +79,7 @@ function callOfCallback(context: ActorContext): CallScope | undefined {
 function candidates(context: ActorContext): readonly OpenCall[] {
   const calls = open.get(context) ?? []
   const isOwnContext = calls[0]?.scope.strayed === currentStrayed() // Each object has its own handler.
-  if (isOwnContext && !isSharable()) return [] // C1
+  if (isOwnContext && !isSharable()) return [] // [ended-call-has-no-state]
   return calls
 }
 

@@ -99,7 +99,7 @@ const crash = async (mesh: RuntimeMesh, key: string): Promise<string> => {
   return [...mesh.nodes.keys()][0]!
 }
 
-test('O1 the next home gets the result of getState, including binary data that was changed in place', async () => {
+test('[own-state-is-diffed] the next owner gets the result of getState, including binary data that was changed in place', async () => {
   const mesh = await peers()
   const worker = mesh.node('a').runtime.ref(Worker, 'x')
   expect(await mesh.await(worker.perform('one', 5))).toBe(5)
@@ -118,7 +118,7 @@ test('O1 the next home gets the result of getState, including binary data that w
   expect(started).toEqual(['false 0', 'true 12'])
 })
 
-test('O2, guarantees G4: a call that throws leaves nothing behind: the next one gets a new object with the state from before', async () => {
+test('[failure-discards-object], [atomic-calls]: a call that throws leaves nothing behind: the next one gets a new object with the state from before', async () => {
   const mesh = await peers()
   const worker = mesh.node('a').runtime.ref(Worker, 'x')
   await mesh.await(worker.perform('one', 5))
@@ -131,7 +131,7 @@ test('O2, guarantees G4: a call that throws leaves nothing behind: the next one 
   expect(started).toEqual(['false 0', 'true 5', 'true 5'])
 })
 
-test('O2 calls that wait behind one that throws run on the new object, in their order', async () => {
+test('[failure-discards-object] calls that wait behind one that throws run on the new object, in their order', async () => {
   const mesh = await peers()
   const worker = mesh.node('a').runtime.ref(Worker, 'x')
   await mesh.await(worker.perform('one', 5))
@@ -145,7 +145,7 @@ test('O2 calls that wait behind one that throws run on the new object, in their 
   expect(await mesh.await(Promise.all(calls))).toEqual([6, -1, 7, -1, 8])
 })
 
-test('O2 if no new object can be made, it is retried: the calls wait, and status says why', async () => {
+test('[failure-discards-object] if no new object can be made, it is retried: the calls wait, and status says why', async () => {
   const mesh = await peers()
   const worker = mesh.node('a').runtime.ref(Worker, 'x')
   await mesh.await(worker.perform('one', 5))
@@ -160,7 +160,7 @@ test('O2 if no new object can be made, it is retried: the calls wait, and status
   expect(runtime.problemOf('Worker/x' as ActorKey)).toBe('')
 })
 
-test('O3 a read waits for a running write, and a read that changes fields fails and leaves nothing behind', async () => {
+test('[own-state-is-exclusive] a read waits for a running write, and a read that changes fields fails and leaves nothing behind', async () => {
   const mesh = await peers()
   const worker = mesh.node('a').runtime.ref(Sneaky, 'x')
   const slow = worker.slowly(1, 5)
@@ -201,7 +201,7 @@ test('it is passivated and moves like any other actor', async () => {
   expect(await mesh.await(worker.look())).toMatchObject({ total: 6 })
 })
 
-test('guarantees G3, G4: hosts die in the middle of calls, some of which throw: each that was answered happened once', async () => {
+test('[exactly-once-in-state], [atomic-calls]: hosts die in the middle of calls, some of which throw: each that was answered happened once', async () => {
   for (let seed = 1; seed <= 12; seed++) {
     const mesh = await peers('abcde', seed)
     const caller = 'a'

@@ -1,12 +1,14 @@
 // Actors that keep their state in their own fields. The runtime calls `getState()` after each call, and
 // `loadState(state)` when it makes an object from a log.
 //
-//  O1 The log gets the result of `getState()` after a method has returned, as patches to the last written state. The
-//     actor never gets parts of the log's own state.
-//  O2 A failed call may have changed fields, and nobody knows which. So its object is discarded, and the next call gets
-//     one that is made from the log. So the call has changed nothing, like any other failed call (guarantees G4).
-//  O3 Nothing runs alongside a call, not even reads, because there is only one set of fields.
-//  O4 A field that `loadState` does not read and `getState` does not give belongs to another release. It stays stored.
+// - [own-state-is-diffed] The log gets the result of `getState()` after a method has returned, as patches to the last
+//   written state. The actor never gets parts of the log's own state.
+// - [failure-discards-object] A failed call may have changed fields, and nobody knows which. So its object is
+//   discarded, and the next call gets one that is made from the log. So the call has changed nothing, like any other
+//   failed call [atomic-calls].
+// - [own-state-is-exclusive] Nothing runs alongside a call, not even reads, because there is only one set of fields.
+// - [keep-unknown-fields] A field that `loadState` does not read and `getState` does not give belongs to another
+//   release. It stays stored.
 
 import { isDeepStrictEqual, types } from 'node:util'
 import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
@@ -22,14 +24,14 @@ import { UnfitState } from './migration.ts'
 
 type OwnStateActor = AnyActor & OwnState<unknown>
 
-/** O4 */
+/** [keep-unknown-fields] */
 const foreign = new WeakMap<AnyActor, ForeignFields>()
 
 /** Reads the state of the object after a call has returned. */
 export class OwnCallState implements CallState {
   readonly #type: string
   readonly #actor: OwnStateActor
-  /** Not held, because no other call changes it before this one counts (O3). */
+  /** Not held, because no other call changes it before this one counts [own-state-is-exclusive]. */
   readonly #base: StateCopy
   readonly #isRead: boolean
 
@@ -54,7 +56,7 @@ export class OwnCallState implements CallState {
   }
 
   discard(): void {
-    // The changes of the call go with its object (O2).
+    // The changes of the call go with its object [failure-discards-object].
   }
 }
 
@@ -72,7 +74,7 @@ export function loadOwn(
 ): void {
   const own = actor as OwnStateActor
   try {
-    const copy = decodeUser(encode(state), makeRef) // O1
+    const copy = decodeUser(encode(state), makeRef) // [own-state-is-diffed]
     const fields = foreignFields(copy, decodeUser(initial, makeRef), {
       load: () => loadAtOnce(own, copy),
       get: () => stateOf(type, own),

@@ -1,11 +1,11 @@
 // Errors in an actor's code that nobody catches: thrown in a timer or a callback, or a rejection without a handler.
-// Node.js would end the process for them, with all its actors, and the next home would run the same code. So they are
+// Node.js would end the process for them, with all its actors, and the next owner would run the same code. So they are
 // only reported. The asynchronous context in which Node.js announces an error tells whose it is.
 //
-//  X1 The app's listeners hear every error, and its own errors have the effect that they have without this package.
-//     A listener changes that effect just by being there: Node.js then ends no process, and error trackers and test
-//     runners count the listeners to find out whether somebody else handles the error. So the listeners here are never
-//     the only ones for an error of the app, and are not there while the app's listeners hear it.
+// - [app-errors-untouched] The app's listeners hear every error, and its own errors have the effect that they have
+//   without this package. A listener changes that effect just by being there: Node.js then ends no process, and error
+//   trackers and test runners count the listeners to find out whether somebody else handles the error. So the listeners
+//   here are never the only ones for an error of the app, and are not there while the app's listeners hear it.
 
 import { outside } from '../../api/running-call.ts'
 import { currentStrayed } from '../call/scope.ts'
@@ -36,7 +36,10 @@ function report(error: unknown): boolean {
   return strayed !== undefined
 }
 
-/** A monitor changes nothing. It runs just before the listeners, so it can add one for this error alone (X1). */
+/**
+ * A monitor changes nothing. It runs just before the listeners, so it can add one for this error alone
+ * [app-errors-untouched].
+ */
 function hearUncaught(error: unknown): void {
   surround() // The error may come from the app's listener for rejections, so that the one after it has not run.
   if (report(error) && !process.hasUncaughtExceptionCaptureCallback())
@@ -44,8 +47,8 @@ function hearUncaught(error: unknown): void {
 }
 
 // A rejection becomes an uncaught error only if nobody listens for rejections. So as long as the app does, two listeners
-// surround the app's. For a rejection of the app, the first takes both away (X1). Node.js still calls the second, which
-// puts them back in time for the next rejection.
+// surround the app's. For a rejection of the app, the first takes both away [app-errors-untouched]. Node.js still calls
+// the second, which puts them back in time for the next rejection.
 
 function hearRejection(reason: unknown): void {
   if (!report(reason)) stepAside()

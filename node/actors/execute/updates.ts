@@ -1,9 +1,12 @@
 // The updates of one object's steps, from the moment when they are made until a turn stores them (ADR 0041).
 // They are optimistic transactions, because a step can neither wait for a turn nor keep its variables still until then.
 //
-//  U1 An update runs at once, on the newest state and the updates before it. Its patch has copies of the values.
-//  U2 That patch is stored only if nobody has changed the fields of the state that the update has read.
-//  U3 Otherwise it runs again. That counts only if it still makes its first patch from its first state.
+// - [update-runs-at-once] An update runs at once, on the newest state and the updates before it. Its patch has copies
+//   of the values.
+// - [update-checks-read-set] That patch is stored only if nobody has changed the fields of the state that the update
+//   has read.
+// - [update-rerun-must-match] Otherwise it runs again. That counts only if it still makes its first patch from its
+//   first state.
 
 import { decodePatch } from '../../../checkpoint/records/codec.ts'
 import { isPlain, patched } from '../../../checkpoint/records/patches.ts'
@@ -70,7 +73,10 @@ export class Updates {
     this.#batch = undefined
   }
 
-  /** U1. An error ends the attempt in the next turn, because the caller may be a callback that nobody awaits. */
+  /**
+   * [update-runs-at-once]. An error ends the attempt in the next turn, because the caller may be a callback that nobody
+   * awaits.
+   */
   add(by: Updater, change: () => unknown): void {
     if (by.isOver || !by.scope.open || by.scope.isOver?.()) return
     const { after, updates, updaters } = this.#batch ?? this.#begin(this.#newest.state)
@@ -95,8 +101,8 @@ export class Updates {
       let effect = first
       if (!wanted.has(by.id) || errors.has(by.id)) effect = DROPPED
       else if (first.error === undefined && overlap(first.read, stale)) {
-        effect = this.#effectOf(by, change, now) // U2
-        if (!isSame(first, this.#effectOf(by, change, then))) effect = { ...DROPPED, error: unrepeatable(by) } // U3
+        effect = this.#effectOf(by, change, now) // [update-checks-read-set]
+        if (!isSame(first, this.#effectOf(by, change, then))) effect = { ...DROPPED, error: unrepeatable(by) } // [update-rerun-must-match]
       }
       if (effect !== first) for (const field of [...first.used, ...effect.used]) stale.add(field)
       if (effect.error !== undefined) errors.set(by.id, effect.error)
@@ -113,15 +119,15 @@ export class Updates {
 
   #effectOf({ scope: step, name, copies }: Updater, change: () => unknown, state: StateCopies): Effect {
     const draft = new Draft(state.newest)
-    const { floors, chain, deadline, owner, strayed } = step
+    const { lowWaterMarks, chain, deadline, owner, strayed } = step
     const flow = { place: 'update', ask: step.flow!.ask } as const
     const unused = {
       id: undefined,
-      agenda: undefined,
+      taskQueue: undefined,
       cancellation: new Cancellation(),
       gate: async () => {},
     }
-    const scope = new CallScope({ ...unused, floors, chain, deadline, flow }, owner, draft, strayed)
+    const scope = new CallScope({ ...unused, lowWaterMarks, chain, deadline, flow }, owner, draft, strayed)
     try {
       const fields = scope.run(() => copies.during(name, 'update', () => fieldsIn(draft, change)))
       return { ...fields, patch: draft.finish() }

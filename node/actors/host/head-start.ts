@@ -1,7 +1,7 @@
 // A peer that has sealed the journal of a lost host will probably get some of its actors (placement/hosts.ts). While the
 // head commits that, the peer reads what their starts would wait for. Nothing depends on this work.
 //
-// It does not open a journal of its own yet. If no actor came, the recovery of this peer would need the keepers of that
+// It does not open a journal of its own yet. If no actor came, the recovery of this peer would need the replicas of that
 // empty journal all the same.
 
 import type { LogStore } from '../../../checkpoint/store/port.ts'
@@ -28,8 +28,8 @@ export async function headStart(parts: HeadStartParts, sealed: LogKey): Promise<
   const mayCome = registry.shards
     .values()
     .some(
-      ({ key, home, options }) =>
-        home === journal.boot && sameClass(options.class, journal.class) && types.find(typeOfActor(key)),
+      ({ key, owner, options }) =>
+        owner === journal.boot && sameClass(options.class, journal.class) && types.find(typeOfActor(key)),
     )
   if (mayCome)
     await indexes.summary({ journal: sealed, order: journal.order, length: await store.length(sealed) })

@@ -24,19 +24,19 @@ const blocksOf = (sequence: number, kind: RecordKind, body: Uint8Array): readonl
   cut({ head: { ...life, sequence, kind }, body }, PART_BYTES).map((part) => encodeBlock([part], 0))
 
 function snapshot(sequence: number, text: string): readonly Uint8Array[] {
-  const tables = { calls: [], agenda: undefined, unrecorded: undefined, version: 0 }
+  const tables = { calls: [], taskQueue: undefined, unrecorded: undefined, version: 0 }
   return blocksOf(sequence, 'snapshot', encodeSnapshot({ state: encode({ text }), ...tables }))
 }
 
 function delta(sequence: number, value: string): readonly Uint8Array[] {
   const patches = encode([KEYS, [], 'text', [VALUE, value]])
-  return blocksOf(sequence, 'delta', encodeDelta({ patches, calls: [], agenda: [] }))
+  return blocksOf(sequence, 'delta', encodeDelta({ patches, calls: [], taskQueue: [] }))
 }
 
 /** The blocks that are carried from these journals, which are listed newest first. */
 async function carried(...journals: readonly (readonly Uint8Array[])[]): Promise<readonly Uint8Array[]> {
-  const sources = journals.map(({ length }, n) => ({ journal: `${n}`, length }))
-  const entry = { ...life, key: life.actor, sources } as unknown as ActorEntry
+  const segments = journals.map(({ length }, n) => ({ journal: `${n}`, length }))
+  const entry = { ...life, key: life.actor, segments } as unknown as ActorEntry
   const reader: Pick<JournalReader, 'placesOf' | 'blocksAt'> = {
     placesOf: async ({ journal }) => [...journals[Number(journal)]!.keys()],
     blocksAt: async (journal, indexes) => indexes.map((index) => journals[Number(journal)]![index]!),
@@ -44,7 +44,7 @@ async function carried(...journals: readonly (readonly Uint8Array[])[]): Promise
   const written: Uint8Array[] = []
   const carry: JournalSide['carry'] = async (_, records) =>
     written.push(...records.map((record) => encodeBlock(cut(record), 0)))
-  for (const { journal } of sources)
+  for (const { journal } of segments)
     await carryHistories(reader as JournalReader, [{ entry, kept: { records: 100, days: 0 } }], {
       side: { carry } as JournalSide,
       to: 'present' as LogKey,
@@ -58,7 +58,7 @@ async function carried(...journals: readonly (readonly Uint8Array[])[]): Promise
 const stateAt = (sequence: number, blocks: readonly Uint8Array[]): unknown =>
   replay(life, carriedIn(blocks, life), undefined, undefined, sequence)?.state
 
-test('history-carrier C4: a change that a roll cut off does not spoil the snapshot that took its number', async () => {
+test('[skip-truncated-record]: a change that a roll cut off does not spoil the snapshot that took its number', async () => {
   const text = 'x'.repeat(3.5 * PART_BYTES)
   const first = [...snapshot(1, ''), ...delta(2, text).slice(0, 2)]
   const second = [...snapshot(2, text), ...delta(3, 'y'.repeat(2.5 * PART_BYTES))]

@@ -1,14 +1,15 @@
-// Copies the history that types promise to keep into the present journal of their actors' home, so that older journals
+// Copies the history that types promise to keep into the present journal of their actors' owner, so that older journals
 // can be retired. Records are copied as they were written, and decrypted only when the key changes. Each old block is
 // read once for all actors, because most blocks have records of many.
 //
-//  C1 No journal is retired while it has the only copy of a promised record. It is read to the end of its source, and its
-//     promised records are acknowledged in the present one. Those of one actor stay together, because deltas need their
-//     snapshot.
-//  C2 The carried history begins with a whole state, so that each of its records can be restored.
-//  C3 What is carried into a journal from after a change of the key has the new key.
-//  C4 A record that its journal cut off is not carried. The snapshot that replaced it may have the same number, and
-//     their parts must not be mixed.
+// - [carry-before-retire] No journal is retired while it has the only copy of a promised record. It is read to the end
+//   of its segment, and its promised records are acknowledged in the present one. Those of one actor stay together,
+//   because deltas need their snapshot.
+// - [history-starts-with-snapshot] The carried history begins with a whole state, so that each of its records can be
+//   restored.
+// - [carry-with-new-key] What is carried into a journal from after a change of the key has the new key.
+// - [skip-truncated-record] A record that its journal cut off is not carried. The snapshot that replaced it may have
+//   the same number, and their parts must not be mixed.
 
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import { type EncodedRecord, piecesOf } from '../../../checkpoint/records/records.ts'
@@ -37,7 +38,7 @@ interface NewKey {
   readonly old: ReadonlySet<LogKey>
 }
 
-/** Undefined if records can be carried into that journal as they are (C3). */
+/** Undefined if records can be carried into that journal as they are [carry-with-new-key]. */
 export function newKeyFor(to: LogKey, state: RegistryState, parts: Omit<NewKey, 'old'>): NewKey | undefined {
   const old = new Set(
     [...state.journals.values()].flatMap((each) => (isBeforeChange(state, each) ? [each.key] : [])),
@@ -68,7 +69,7 @@ class Choice {
   readonly entry: ActorEntry
   readonly #kept: KeptHistory
   #pieces = new Map<string, Piece>()
-  /** By journal and record, the pieces that wait for the last one (C4). */
+  /** By journal and record, the pieces that wait for the last one [skip-truncated-record]. */
   readonly #unfinished = new Map<string, readonly Piece[]>()
   #most = MANY_PIECES
 
@@ -96,7 +97,7 @@ class Choice {
   choose(): void {
     const newestFirst = [...this.#pieces.values()].sort((a, b) => b.from - a.from || b.part - a.part)
     const reach = new HistoryReach(this.#kept)
-    const end = newestFirst.findIndex((piece) => reach.isEndedBy(piece)) // C2
+    const end = newestFirst.findIndex((piece) => reach.isEndedBy(piece)) // [history-starts-with-snapshot]
     if (end >= 0) this.#pieces = new Map(newestFirst.slice(0, end + 1).map((piece) => [piece.id, piece]))
   }
 
@@ -177,12 +178,12 @@ async function placesOf(
   promised: readonly Promised[],
   present: LogKey,
 ): Promise<readonly Place[]> {
-  const places = promised.map(async ({ entry: { key: actor, sources } }) => {
+  const places = promised.map(async ({ entry: { key: actor, segments } }) => {
     const own: Place[] = []
-    for (const source of sources) {
-      const { journal, length } = source
+    for (const segment of segments) {
+      const { journal, length } = segment
       if (journal === present || length === 0) continue
-      for (const index of await reader.placesOf(source, { actor })) own.push({ journal, index })
+      for (const index of await reader.placesOf(segment, { actor })) own.push({ journal, index })
     }
     return own
   })

@@ -1,7 +1,7 @@
-// The actors of one boot of this peer. It follows the committed registry (guarantees R9): it serves the shards that the
-// registry gives to this boot, looks after their sources or releases them, and drops those that the registry
-// takes away. When the boot is over, a new host replaces this one, and nothing of the old boot can reach it (guarantees
-// R6).
+// The actors of one boot of this peer. It follows the committed registry [apply-only-committed]: it serves the shards
+// that the registry gives to this boot, looks after their segments or releases them, and drops those that the registry
+// takes away. When the boot is over, a new host replaces this one, and nothing of the old boot can reach it
+// [fence-late-messages].
 
 import { isEnding, isTaken, isTombstone } from '../../../checkpoint/records/records.ts'
 import { tryRead } from '../../../checkpoint/shapes.ts'
@@ -18,21 +18,21 @@ import type { Saved } from '../activation/activation-log.ts'
 import { type Activity, type ActivityDetails, IDLE, type Unfinished } from '../activation/activity.ts'
 import { standingOf } from '../activation/callers.ts'
 import type { Jobs } from '../activation/jobs.ts'
-import { ALARM_LATE_MS } from '../agenda/limits.ts'
 import { callerGone, inCycle, noSuchActor, notFound, wasStopped } from '../call/call-errors.ts'
 import type { Holder } from '../call/cycles.ts'
 import type { RefuseFrame } from '../messages/cycle-frames.ts'
 import type { Answer, CallFrame, CancelFrame, Reply } from '../messages/frames.ts'
 import { MOVED, refusal } from '../messages/frames.ts'
-import type { Member, Name } from '../messages/member-questions.ts'
+import type { Member, Name } from '../messages/member-requests.ts'
 import { isPresence, type WatchFrame } from '../messages/watch-frames.ts'
+import { ALARM_LATE_MS } from '../task-queue/limits.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { entryIn, isStandIn, NO_INCARNATION } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
 import { checkMethod } from '../type/type-info.ts'
 import { NOT_HERE, type Watchable } from '../watch/watched-actor.ts'
-import { Cleaner, usesOf } from './cleaner.ts'
-import { Copier } from './copier.ts'
+import { CompactionWriter } from './compaction-writer.ts'
+import { Compactor, usesOf } from './compactor.ts'
 import { EarlyCalls } from './early-calls.ts'
 import { Passivator } from './passivator.ts'
 import { Releaser } from './releaser.ts'
@@ -65,13 +65,13 @@ export class Host {
   readonly #standIns: StandIns
   readonly #early: EarlyCalls
   readonly #seen = new SeenCalls()
-  readonly #cleaner: Cleaner
+  readonly #compactor: Compactor
   readonly #waker: Waker
   readonly #passivator: Passivator
   readonly #releaser: Releaser
   readonly #checks: ShardChecks
   readonly #scan: Debounce
-  /** True while calls from outside have to wait (moment M1). */
+  /** True while calls from outside have to wait [drain-before-cut]. */
   #isQuiet = false
   #over = false
   #isClosing = false
@@ -80,17 +80,17 @@ export class Host {
     const residents = new Residents(services, {
       woken: () => this.#passivator.used(),
       standIn: (frame, reply) => this.#standIns.receive(frame, reply),
-      deleted: () => this.#cleaner.outdated(),
+      deleted: () => this.#compactor.outdated(),
     })
     const init = { ...services, residents }
     const revisits = new Revisits(init)
-    const copier = new Copier(init, revisits)
+    const compactionWriter = new CompactionWriter(init, revisits)
     this.#init = init
     this.#residents = residents
     this.#activations = residents.awake
     this.#standIns = new StandIns(init)
     this.#early = new EarlyCalls(init.clock)
-    this.#cleaner = new Cleaner(init, copier)
+    this.#compactor = new Compactor(init, compactionWriter)
     this.#waker = new Waker(init, revisits)
     this.#passivator = new Passivator(init)
     this.#releaser = new Releaser(init)
@@ -110,7 +110,7 @@ export class Host {
 
   /** No actor here is due before this time of the wall clock. */
   get nextAlarmAt(): number {
-    return Math.min(this.#init.wakeUps.next, this.#waker.next, this.#init.agenda.places.next)
+    return Math.min(this.#init.wakeUps.next, this.#waker.next, this.#init.taskQueue.places.next)
   }
 
   /** Until {@link goOn}, accepts only calls that other calls make. */
@@ -124,7 +124,7 @@ export class Host {
     return [...all, ...this.#standIns.jobs()].flatMap((jobs) => jobs.unfinished())
   }
 
-  /** Resolves when all changes so far are written, also those that were put off. */
+  /** Resolves when all changes so far are written, also those that were deferred. */
   async written(): Promise<void> {
     await Promise.all(
       [...this.#activations.values()].map(({ log }) =>
@@ -146,7 +146,7 @@ export class Host {
     }
   }
 
-  /** The reads and steps of the app's actors that are running here. A move would interrupt them (live-actor L8). */
+  /** The reads and steps of the app's actors that are running here. A move would interrupt them [drain-before-leaving]. */
   *reads(): Iterable<object> {
     for (const [key, activation] of this.#activations)
       if (!isReserved(typeOfActor(key))) yield* activation.live?.reads() ?? []
@@ -165,10 +165,10 @@ export class Host {
   }
 
   /** Begins no more alarms and sends of the actors in memory. They are stored, and wait for the next start. */
-  stopAgendas(): void {
+  stopTaskQueues(): void {
     this.#init.wakeUps.stop()
     this.#waker.stop()
-    for (const { live } of this.#activations.values()) live?.agenda.stop()
+    for (const { live } of this.#activations.values()) live?.taskQueue.stop()
   }
 
   /** What an actor here is doing, and who waits for it; undefined if it is not in memory. */
@@ -180,7 +180,7 @@ export class Host {
     return { ...(jobs.activity() ?? IDLE), running: activation.runs(), problem: jobs.problem, unsaved }
   }
 
-  /** Writes what the actor has put off, and waits for a moment until it is durable. */
+  /** Writes what the actor has deferred, and waits for a moment until it is durable. */
   async save(actor: ActorKey): Promise<Saved | undefined> {
     const log = this.#activations.get(actor)?.log.now
     if (log !== undefined) await within(this.#init.clock, log.whenDurable(log.sequence), SAVE_MS, undefined)
@@ -214,17 +214,17 @@ export class Host {
   }
 
   /** Numbers of waiting sends, of alarms, and of overdue ones. An actor that is not loaded yet counts with one alarm. */
-  get agenda(): Readonly<Record<'sends' | 'alarms' | 'late', number>> {
+  get taskQueue(): Readonly<Record<'sends' | 'alarms' | 'late', number>> {
     let sends = 0
     let alarms = 0
     let late = 0
     const lateBefore = this.#init.clock.wall() - ALARM_LATE_MS
     for (const { log } of this.#activations.values()) {
-      sends += log.now?.agenda.sendCount ?? 0
-      alarms += log.now?.agenda.alarmCount ?? 1
-      for (const { at } of log.now?.agenda.alarms() ?? []) if (at < lateBefore) late++
+      sends += log.now?.taskQueue.sendCount ?? 0
+      alarms += log.now?.taskQueue.alarmCount ?? 1
+      for (const { at } of log.now?.taskQueue.alarms() ?? []) if (at < lateBefore) late++
     }
-    // For a passivated actor, only the next alarm is known. The same holds for all archives together.
+    // For a passivated actor, only the next alarm is known. The same holds for all cold segments together.
     if (this.#waker.next < Number.POSITIVE_INFINITY) alarms++
     for (const key of this.#residents.running().flatMap((shard) => this.#residents.namesIn(shard)))
       if (!this.#activations.has(key) && this.#init.wakeUps.dueAt(key) !== undefined) alarms++
@@ -274,7 +274,7 @@ export class Host {
       .find((holder) => holder !== undefined)
   }
 
-  /** Refuses a call that is part of a cycle (cycles Z3). */
+  /** Refuses a call that is part of a cycle [one-deadlock-victim]. */
   refuse(frame: RefuseFrame): void {
     const holder = this.holder(frame)
     if (holder?.isQueued === true && holder.waits?.mark === frame.run)
@@ -292,7 +292,7 @@ export class Host {
     const { last, activation } = resident
     if (!isPresence(frame)) {
       const why =
-        activation?.log.now?.agenda.health.haltedBy || this.#init.elsewhere.moveFor(shard, info, method)
+        activation?.log.now?.taskQueue.health.haltedBy || this.#init.elsewhere.moveFor(shard, info, method)
       if (why) return why
       checkMethod(info, method, 'watch')
     }
@@ -338,7 +338,7 @@ export class Host {
     return shard?.epoch === epoch && !this.#isClosing && this.#residents.isOpen(shard) ? shard : undefined
   }
 
-  /** A shard with a long call or a step stays here (balancer B5). */
+  /** A shard with a long call or a step stays here [moves-are-suggestions]. */
   mayMove(key: ActorKey): boolean {
     const shard = this.#residents.shardOf(key)
     return shard === undefined || !this.#residents.awakeIn(shard).some(({ live }) => live?.isBusy)
@@ -349,21 +349,21 @@ export class Host {
     this.#scan.ask()
   }
 
-  /** Another archive is in the index on disk. */
+  /** Another cold segment is in the index on disk. */
   indexed(): void {
     if (!this.#over) this.#scan.ask()
   }
 
   rolled(journal: LogKey): void {
     for (const { log } of this.#activations.values()) log.now?.rolled(journal)
-    this.#cleaner.outdated()
+    this.#compactor.outdated()
     void this.#waker.settle()
     this.#scan.ask()
   }
 
   /**
    * Ends the actors here in good order, within {@link CLOSE_MS}: running calls return, `onDeactivate` runs, and
-   * everything is written. The registry keeps the actors at this home. Those with something to do at their end come
+   * everything is written. The registry keeps the actors at this owner. Those with something to do at their end come
    * first, because they may call the others.
    */
   async close(reason: DeactivateReason): Promise<void> {
@@ -381,10 +381,10 @@ export class Host {
       const withHook = [...this.#activations.values()].filter(({ info }) => info.hooks.has('onDeactivate'))
       await within(clock, close(withHook), CLOSE_HOOKS_MS, undefined)
       this.#isClosing = true
-      this.#cleaner.stop()
+      this.#compactor.stop()
       this.#waker.stop()
       this.#standIns.stop({ kind: 'retry', why: 'its host is closing' })
-      await Promise.all([this.#init.trials.close(), close([...this.#activations.values()])])
+      await Promise.all([this.#init.poisonChecks.close(), close([...this.#activations.values()])])
     }
     await within(clock, closeAll(), CLOSE_MS, undefined)
     timer.cancel()
@@ -411,13 +411,13 @@ export class Host {
     this.#over = true
     this.#scan.stop()
     this.#passivator.stop()
-    this.#cleaner.stop()
+    this.#compactor.stop()
     this.#init.reports.stop()
     this.#releaser.stop()
     this.#checks.stop()
-    this.#init.trials.stop()
+    this.#init.poisonChecks.stop()
     this.#init.versions.stop()
-    this.#init.agenda.places.stop()
+    this.#init.taskQueue.places.stop()
     this.#init.wakeUps.stop()
     this.#waker.stop()
     this.#init.journals.stop()
@@ -444,7 +444,7 @@ export class Host {
     const shard = registry?.shards.of(key)
     if (registry === undefined || shard === undefined || shard.epoch < epoch) return 'hold'
     // A call with an older epoch is late, and may have been answered elsewhere. Its caller sends it again.
-    if (shard.home !== boot || shard.epoch > epoch) return MOVED
+    if (shard.owner !== boot || shard.epoch > epoch) return MOVED
     if (awake === undefined && !this.#residents.isOpen(shard)) return MOVED
     if (this.#isQuiet && id.path === '') return 'hold'
     const standing = standingOf(registry, id.caller)
@@ -457,7 +457,7 @@ export class Host {
   }
 
   #deliver(activation: Activation, frame: CallFrame, reply: Reply): void {
-    this.#seen.add(frame) // outgoing-call C5: a later refusal must not say that it never ran
+    this.#seen.add(frame) // [new-id-only-if-unexecuted]: a later refusal must not say that it never ran
     this.#passivator.used()
     activation.receive(frame, (answer) => {
       if (answer.kind === 'error' && answer.isRefusal === true) this.#seen.end(frame.token, answer)
@@ -471,10 +471,10 @@ export class Host {
     this.#seen.forget(registry)
     this.#init.watches.check()
     this.#residents.follow()
-    for (const shard of registry.shards.values()) if (shard.home === this.#init.boot) this.#serve(shard)
+    for (const shard of registry.shards.values()) if (shard.owner === this.#init.boot) this.#serve(shard)
     const uses = usesOf(this.#init)
     this.#waker.look(uses)
-    this.#cleaner.look(uses)
+    this.#compactor.look(uses)
     this.#checks.look()
   }
 

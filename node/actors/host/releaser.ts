@@ -1,5 +1,5 @@
 // Hands over the shards that the registry wants elsewhere: their actors leave, and `released` is repeated to whoever is head
-// until the registry shows it (guarantees R4). Actors that sleep stay where they are, in the shard's segments.
+// until the registry shows it [seal-or-release]. Actors that sleep stay where they are, in the shard's segments.
 //
 // - [serve-until-head-answers] A shard that has to move serves until the head answers. The order may have come over a path
 //   that carries nothing back, and if the head does not hear of the release, it gives the shard no other owner.
@@ -12,7 +12,7 @@ import { Batches } from '../../command-batches.ts'
 import { Backoff, sleep, within } from '../../timing.ts'
 import type { Activation, Departure } from '../activation/activation.ts'
 import { LONG_CALL_MS } from '../activation/live-actor.ts'
-import { pagesOfNames } from './cleaner.ts'
+import { pagesOfNames } from './compactor.ts'
 import type { HostParts } from './residents.ts'
 
 /** For long calls, unless the peer is leaving, which has its own deadline. Slow actors of a shard wait for each other. */
@@ -64,7 +64,7 @@ export class Releaser {
     const departure: Departure = {
       reason: mesh.registry!.peers.get(mesh.self)?.leaving ? 'leaving' : 'moving',
       isRelease: true,
-      version: types.find(typeOfActor(shard.key))?.type.downgrade && mesh.olderHome(shard.key),
+      version: types.find(typeOfActor(shard.key))?.type.downgrade && mesh.olderOwner(shard.key),
     }
     await this.#awaitSlowActors(shard, departure)
     if (!this.#isPending(shard)) return
@@ -115,8 +115,8 @@ export class Releaser {
       )
     await convert(residents.namesIn(shard))
     const prefix = isHashed(shard.key) ? actorKey(typeOfActor(shard.key), '') : shard.key
-    for (const source of residents.shardOf(shard.key)?.sources ?? [])
-      for await (const names of pagesOfNames(reader, source, prefix)) await convert(names)
+    for (const segment of residents.shardOf(shard.key)?.segments ?? [])
+      for await (const names of pagesOfNames(reader, segment, prefix)) await convert(names)
     // An actor that could not be converted waits for the newer class, but the others do not wait with it.
     const logs = residents.awakeIn(shard).flatMap(({ log }) => log.living ?? [])
     return logs.length === 0 || logs.some((log) => log.version <= version) ? version : undefined
@@ -153,7 +153,7 @@ export class Releaser {
 
   async #report(journal: LogKey, items: readonly Released[]): Promise<void> {
     const length = Math.max(...items.map((item) => item.length))
-    const shards = items.map(({ length: _, ...item }) => ({ ...item, home: null }))
+    const shards = items.map(({ length: _, ...item }) => ({ ...item, owner: null }))
     await this.#init.mesh.command({ kind: 'released', boot: this.#init.boot, journal, length, shards })
   }
 

@@ -7,22 +7,22 @@
 
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, type BootId, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
-import type { ShardEntry, Source } from '../../../mesh/registry/types.ts'
+import type { Segment, ShardEntry } from '../../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { Activation, type ActivationInit } from '../activation/activation.ts'
-import type { HomeServices } from '../activation/services.ts'
-import type { WakeUps } from '../agenda/alarm-clock.ts'
+import type { HostServices } from '../activation/services.ts'
 import { type Passive, passiveOf } from '../journal/passive.ts'
 import { type Newest, newestOf } from '../journal/restore.ts'
 import { type Answer, MOVED } from '../messages/frames.ts'
+import type { WakeUps } from '../task-queue/alarm-clock.ts'
 import { entryIn, NO_INCARNATION } from '../type/actor-entry.ts'
 import type { ActorTypes } from '../type/known-types.ts'
 
-export interface HostInit extends HomeServices {
+export interface HostInit extends HostServices {
   readonly boot: BootId
   readonly types: ActorTypes
   readonly wakeUps: WakeUps
-  /** Whether the index on disk has that archive. */
+  /** Whether the index on disk has that cold segment. */
   readonly isOnDisk: (journal: LogKey) => boolean
   /** The share of the heap that is in use, from 0 to 1. */
   readonly heapUsed: (stateBytes: number) => number
@@ -85,14 +85,14 @@ export class Residents {
   /** The shard of the name, if this boot owns it. */
   shardOf(key: ActorKey): ShardEntry | undefined {
     const shard = this.#init.mesh.registry?.shards.of(key)
-    return shard?.home === this.#init.boot && !this.#stopped ? shard : undefined
+    return shard?.owner === this.#init.boot && !this.#stopped ? shard : undefined
   }
 
   /** The shards of this boot that stay. */
   running(): readonly ShardEntry[] {
     const all = [...(this.#init.mesh.registry?.shards.values() ?? [])]
     return all.filter(
-      ({ home, status }) => home === this.#init.boot && status.kind === 'running' && !this.#stopped,
+      ({ owner, status }) => owner === this.#init.boot && status.kind === 'running' && !this.#stopped,
     )
   }
 
@@ -115,7 +115,7 @@ export class Residents {
   }
 
   /** [memory-has-own-records] */
-  isInMemory({ journal, epoch }: Source, shard: ShardEntry): boolean {
+  isInMemory({ journal, epoch }: Segment, shard: ShardEntry): boolean {
     const writer = this.#init.mesh.registry?.journals.get(journal)?.boot
     return writer === this.#init.boot && epoch === shard.epoch && this.#journals.get(journal) !== false
   }
@@ -141,21 +141,21 @@ export class Residents {
     let found: { readonly shard: ShardEntry; readonly newest: Newest | undefined } | undefined
     for (;;) {
       const shard = this.shardOf(key)
-      if (shard === undefined) throw new MeshUnavailableError(`${key} is not at home here`)
+      if (shard === undefined) throw new MeshUnavailableError(`${key} is not hosted here`)
       const resident = this.inMemory(key, shard)
       if (resident !== undefined) return work(resident)
       // A record that was written during the lookup is in memory, or its journal has become a segment.
-      if (found?.shard.sources === shard.sources) {
+      if (found?.shard.segments === shard.segments) {
         const { newest } = found
         const activation = this.#known(shard)?.awake.get(key)
-        return work({ key, shard, activation, last: newest, journal: newest?.source.journal, newest })
+        return work({ key, shard, activation, last: newest, journal: newest?.segment.journal, newest })
       }
       try {
-        const unread = shard.sources.filter((source) => !this.isInMemory(source, shard))
+        const unread = shard.segments.filter((segment) => !this.isInMemory(segment, shard))
         found = { shard, newest: await newestOf(this.#init.reader, key, unread) }
       } catch (error) {
         // A segment that was dropped meanwhile may be gone, and is not needed.
-        if (this.shardOf(key)?.sources === shard.sources) throw error
+        if (this.shardOf(key)?.segments === shard.segments) throw error
       }
     }
   }
@@ -228,7 +228,7 @@ export class Residents {
 
   #drop(shard: ActorKey, { epoch, awake, passive }: Tenure): void {
     const { wakeUps, events } = this.#init
-    const error = new MeshUnavailableError(`${shard} is not at home here any more`)
+    const error = new MeshUnavailableError(`${shard} is not hosted here any more`)
     this.#tenures.delete(shard)
     for (const actor of new Set([...awake.keys(), ...passive.keys()])) {
       const activation = awake.get(actor)

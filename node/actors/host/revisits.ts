@@ -1,11 +1,11 @@
-// Starts each actor once whose workflows fell asleep at a former home. This peer may run another release, in which their
+// Starts each actor once whose workflows fell asleep at a former owner. This peer may run another release, in which their
 // waits end, or which does not fit their records. Nobody can tell without running it: a change may be in any module.
-// Nothing of this is stored. An actor that was not reached is one from a former home for the next host, too.
+// Nothing of this is stored. An actor that was not reached is one from a former owner for the next host, too.
 
-import type { Due } from '../../../checkpoint/records/archive-index.ts'
+import type { Due } from '../../../checkpoint/records/cold-segment-index.ts'
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, parseActorKey } from '../../../mesh/ids.ts'
-import type { ShardEntry, Source } from '../../../mesh/registry/types.ts'
+import type { Segment, ShardEntry } from '../../../mesh/registry/types.ts'
 import { sleep, within } from '../../timing.ts'
 import type { HostParts, Resident } from './residents.ts'
 
@@ -19,10 +19,10 @@ const PAGE = 64
 /** A piece of the work. If it rejects, it is tried again after the others. */
 type Visit = () => Promise<void>
 
-export const isOfFormerHome = ({ epoch }: Source, shard: ShardEntry): boolean => epoch < shard.epoch
+export const isOfFormerOwner = ({ epoch }: Segment, shard: ShardEntry): boolean => epoch < shard.epoch
 
 export const needsRevisit = ({ newest, shard }: Resident): boolean =>
-  newest?.hasWorkflows === true && isOfFormerHome(newest.source, shard)
+  newest?.hasWorkflows === true && isOfFormerOwner(newest.segment, shard)
 
 export class Revisits {
   readonly #init: HostParts
@@ -43,15 +43,15 @@ export class Revisits {
     this.#add(() => this.#start(key, ({ activation }) => activation?.hasServed !== true))
   }
 
-  /** `read` gives the lines of its list by time, and none once the archive is gone. */
-  addArchive(
+  /** `read` gives the lines of its list by time, and none once the cold segment is gone. */
+  addColdSegment(
     read: (after: Due, limit: number) => Promise<readonly Due[]>,
     after: Due = [NEVER, parseActorKey('')],
   ): void {
     this.#add(async () => {
       const lines = await read(after, PAGE)
       for (const [, key] of lines) this.#add(() => this.#start(key, needsRevisit))
-      if (lines.length > 0) this.addArchive(read, lines.at(-1))
+      if (lines.length > 0) this.addColdSegment(read, lines.at(-1))
     })
   }
 
@@ -66,7 +66,7 @@ export class Revisits {
 
   async #run(): Promise<void> {
     for (const visit of this.#visits) {
-      await visit().catch(() => this.#init.clock.setTimer(RETRY_MS, () => this.#add(visit))) // no keeper answers
+      await visit().catch(() => this.#init.clock.setTimer(RETRY_MS, () => this.#add(visit))) // no replica answers
       this.#visits.delete(visit)
     }
   }

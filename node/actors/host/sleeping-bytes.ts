@@ -1,11 +1,11 @@
 // Estimates how much of a journal would have to be copied only for the sake of retiring it. It looks at a sample of the
 // records, so the cost does not depend on the journal. Actors that are awake do not count: they write anew anyway.
 
-import type { Extent } from '../../../checkpoint/records/archive-index.ts'
+import type { Extent } from '../../../checkpoint/records/cold-segment-index.ts'
 import { type AnyEntry, isTombstone, readEntries } from '../../../checkpoint/records/records.ts'
 import { typeOfActor } from '../../../mesh/ids.ts'
 import { seemsPromised } from '../type/kept-history.ts'
-import type { Copier } from './copier.ts'
+import type { CompactionWriter } from './compaction-writer.ts'
 import type { HostParts, Resident } from './residents.ts'
 
 const BLOCKS = 32
@@ -14,7 +14,7 @@ const RECORDS_PER_BLOCK = 8
 /** Rejects if the journal cannot be read. The shards of other hosts are taken to be like those here. */
 export async function sleepingBytes(
   parts: HostParts,
-  copier: Copier,
+  compactionWriter: CompactionWriter,
   { journal, length }: Extent,
 ): Promise<number> {
   const { mesh, reader, residents, types, clock, boot } = parts
@@ -24,7 +24,7 @@ export async function sleepingBytes(
     if (last?.incarnation !== record.incarnation) return false
     const isThere =
       activation === undefined && resident.journal === journal && record.sequence === last.sequence
-    if (isTombstone(last)) return isThere && copier.needsTombstone(resident, journal)
+    if (isTombstone(last)) return isThere && compactionWriter.needsTombstone(resident, journal)
     if (isThere && record.tags?.wakeAt !== undefined) return true
     const kept = types.find(typeOfActor(key))?.history
     const newer = last.sequence - record.sequence
@@ -38,9 +38,9 @@ export async function sleepingBytes(
     const share = (block!.length * length) / blocks / RECORDS_PER_BLOCK
     const looks = sampleOf(block!).map(async (record) => {
       const shard = mesh.registry?.shards.of(record.actor)
-      if (!shard?.sources.some((source) => source.journal === journal)) return
+      if (!shard?.segments.some((segment) => segment.journal === journal)) return
       bytes.named += share
-      if (shard.home !== boot) return
+      if (shard.owner !== boot) return
       bytes.here += share
       if (await residents.with(record.actor, (resident) => isNeeded(resident, record))) bytes.needed += share
     })

@@ -1,10 +1,10 @@
 // A stand-in answers the reads of an actor that does not exist (activation/absent.ts). It is an object of the class with the
 // state from its constructor, served like any other, but in no registry and on no journal.
 //
-//  N1 A stand-in runs only reads and watches, and no hook. So it has nothing to store.
-//  N2 It ends a moment after its last call.
-//  N3 Once the actor exists, what still runs here has a moment to end. Then it starts again at the actor, because it may
-//     be waiting for a change, which never comes here.
+// - [stand-in-only-reads] A stand-in runs only reads and watches, and no hook. So it has nothing to store.
+// - [stand-in-expires] It ends a moment after its last call.
+// - [stand-in-yields-to-actor] Once the actor exists, what still runs here has a moment to end. Then it starts again at
+//   the actor, because it may be waiting for a change, which never comes here.
 
 import { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { CallTable } from '../../../checkpoint/records/call-table.ts'
@@ -29,7 +29,7 @@ import type { Feed } from '../watch/feed.ts'
 import type { WatchWork } from '../watch/watched-actor.ts'
 import type { HostParts } from './residents.ts'
 
-/** The interval of the checks for N2 and N3. */
+/** The interval of the checks for [stand-in-expires] and [stand-in-yields-to-actor]. */
 const LOOK_MS = 100
 /** Each takes some 10 MB. Further callers wait and ask again. */
 const MAX_THREADS = 16
@@ -40,7 +40,7 @@ const MOST_LOST = 2
 const NO_ARGUMENTS = new Uint8Array()
 const CREATED = 'it was created while a stand-in answered for it'
 
-/** There is never a record (N1). */
+/** There is never a record [stand-in-only-reads]. */
 const NO_JOURNAL: Omit<JournalSide, 'confirm'> = {
   congested: () => false,
   mark: () => {},
@@ -126,7 +126,7 @@ export class StandIns {
       const [over, left] = [all.filter(({ isOver }) => isOver), all.filter(({ isOver }) => !isOver)]
       this.#threads -= over.filter(({ info }) => info.isolation !== undefined).length
       if (left.length > 0) this.#all.set(key, left)
-      else this.#all.delete(key) // N2
+      else this.#all.delete(key) // [stand-in-expires]
     }
     if (this.#all.size > 0) this.#look.ask()
   }
@@ -200,11 +200,11 @@ class StandIn {
     const { clock } = this.#services
     const now = clock.now()
     if (this.jobs.size === 0 && !this.#isWatched && now - this.jobs.usedAt >= LOOK_MS)
-      return this.end(lost('it has ended')) // N2
+      return this.end(lost('it has ended')) // [stand-in-expires]
     this.#createdAt = this.#mayExist ? (this.#createdAt ?? now) : undefined
     if (now - (this.#createdAt ?? now) < LAST_READS_MS) return
     this.#createdAt = undefined
-    // N3
+    // [stand-in-yields-to-actor]
     for (const job of this.jobs.running()) {
       job.runsSince = undefined
       job.cancellation.cancel()
@@ -259,7 +259,7 @@ class StandIn {
       jobs,
       services,
       restored: false,
-      delegate: { order: () => {}, deleted: () => {} }, // N1
+      delegate: { order: () => {}, deleted: () => {} }, // [stand-in-only-reads]
       renew: () =>
         executor.renew(versionOf(log)).catch((error: unknown) => {
           failed('its object could not be made again')

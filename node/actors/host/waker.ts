@@ -1,19 +1,20 @@
-// Wakes the actors that are due in archives: for an alarm, or because they were awake at a former home. Each archive lists
-// them by time, and memory has only one place in each list. Actors in other journals are in memory, or the cleaner
-// loads them.
+// Wakes the actors that are due in cold segments: for an alarm, or because they were awake at a former owner. Each cold
+// segment lists them by time, and memory has only one place in each list. Actors in other journals are in memory, or
+// the compactor loads them.
 //
-//  U1 A line counts only if that archive has the actor's newest record. Otherwise the newer one says when it is due.
-//  U2 The registry learns how far a list has only lines that do not count, so that the next home begins there. Only
-//     acknowledged records outdate a line. An accepted loss undoes it.
+// - [newest-record-sets-due] A line counts only if that cold segment has the actor's newest record. Otherwise the newer one
+//   says when it is due.
+// - [wake-progress-is-durable] The registry learns how far a list has only lines that do not count, so that the next
+//   owner begins there. Only acknowledged records outdate a line. An accepted loss undoes it.
 
-import { type Due, dueOf } from '../../../checkpoint/records/archive-index.ts'
+import { type Due, dueOf } from '../../../checkpoint/records/cold-segment-index.ts'
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, type LogKey, parseActorKey } from '../../../mesh/ids.ts'
 import { Backoff, sleep, within } from '../../timing.ts'
-import { WakeUps } from '../agenda/alarm-clock.ts'
-import { sourcesIn, type Use } from './cleaner.ts'
+import { WakeUps } from '../task-queue/alarm-clock.ts'
+import { segmentsIn, type Use } from './compactor.ts'
 import type { HostParts, Resident } from './residents.ts'
-import { isOfFormerHome, type Revisits } from './revisits.ts'
+import { isOfFormerOwner, type Revisits } from './revisits.ts'
 
 /** Actors that are started at a time: enough to overlap their round trips, few enough to leave room for calls. */
 const AT_A_TIME = 64
@@ -22,12 +23,12 @@ const PATIENCE_MS = 1000
 const RETRY_FIRST_MS = 100
 const RETRY_MOST_MS = 5000
 
-/** One pass through the list of an archive, for the shards that were here when it began. */
+/** One pass through the list of a cold segment, for the shards that were here when it began. */
 interface Cursor {
   readonly use: Use
   /** The last line that was looked at. */
   after: Due
-  /** The same for U2. */
+  /** The same for [wake-progress-is-durable]. */
   settled: Due
   isWaking: boolean
 }
@@ -37,7 +38,7 @@ export class Waker {
   readonly #revisits: Revisits
   readonly #cursors = new Map<LogKey, Cursor>()
   readonly #times: WakeUps<LogKey>
-  /** Archives take turns, page by page. */
+  /** Cold segments take turns, page by page. */
   #turn: Promise<unknown> = Promise.resolve()
   #isSettling = false
   #stopped = false
@@ -51,7 +52,7 @@ export class Waker {
     )
   }
 
-  /** No actor in an archive is due before this time of the wall clock. */
+  /** No actor in a cold segment is due before this time of the wall clock. */
   get next(): number {
     return this.#revisits.isBusy || this.#cursors.values().some(({ isWaking }) => isWaking)
       ? this.#init.clock.wall()
@@ -63,11 +64,15 @@ export class Waker {
     for (const journal of this.#cursors.keys())
       if (!uses.has(journal) && this.#cursors.delete(journal)) this.#times.set(journal, undefined)
     for (const [journal, use] of uses) {
-      if (use.journal.archive === undefined || this.#stopped || this.#covers(this.#cursors.get(journal), use))
+      if (
+        use.journal.coldSegment === undefined ||
+        this.#stopped ||
+        this.#covers(this.#cursors.get(journal), use)
+      )
         continue
-      const sources = [...use.shards.values()].flatMap((shard) => sourcesIn(shard, journal))
+      const segments = [...use.shards.values()].flatMap((shard) => segmentsIn(shard, journal))
       const first: Due = [
-        sources.reduce((least, { dueFrom = 0 }) => Math.min(least, dueFrom), NEVER),
+        segments.reduce((least, { dueFrom = 0 }) => Math.min(least, dueFrom), NEVER),
         parseActorKey(''),
       ]
       const cursor = { use, after: first, settled: first, isWaking: false }
@@ -76,15 +81,15 @@ export class Waker {
       if (
         use.shards
           .values()
-          .some((shard) => sourcesIn(shard, journal).some((each) => isOfFormerHome(each, shard)))
+          .some((shard) => segmentsIn(shard, journal).some((each) => isOfFormerOwner(each, shard)))
       )
-        this.#revisits.addArchive(async (...page) =>
+        this.#revisits.addColdSegment(async (...page) =>
           this.#isPresent(cursor) ? this.#init.reader.due(use.extent, ...page) : [],
         )
     }
   }
 
-  /** U2. Worth calling when another journal has become an archive or was retired. */
+  /** [wake-progress-is-durable]. Worth calling when another journal has become a cold segment or was retired. */
   async settle(): Promise<void> {
     if (this.#isSettling) return
     this.#isSettling = true
@@ -110,14 +115,14 @@ export class Waker {
     return this.#cursors.get(cursor.use.journal.key) === cursor
   }
 
-  /** `isSetBack`: all are woken, because the clock was set back (alarms M4). */
+  /** `isSetBack`: all are woken, because the clock was set back [alarms-follow-mesh-time]. */
   async #wake(cursor: Cursor, isSetBack: boolean): Promise<void> {
     if (cursor.isWaking) return
     cursor.isWaking = true
     const pause = new Backoff(RETRY_FIRST_MS, RETRY_MOST_MS)
     for (const wakesAll of isSetBack ? [true, false] : [false])
       while (this.#isPresent(cursor) && !(await this.#pass(cursor, wakesAll).catch(() => false)))
-        await sleep(this.#init.clock, pause.next()) // no keeper answers
+        await sleep(this.#init.clock, pause.next()) // no replica answers
     cursor.isWaking = false
   }
 
@@ -160,7 +165,7 @@ export class Waker {
     if (residents.shardOf(key) === undefined) return
     await residents.with(key, (resident) => {
       const isNewest =
-        !hasLeft(resident, journal) && (resident.newest === undefined || dueOf(resident.newest) === at) // U1
+        !hasLeft(resident, journal) && (resident.newest === undefined || dueOf(resident.newest) === at) // [newest-record-sets-due]
       return isNewest && !this.#stopped
         ? within(clock, residents.wake(resident), PATIENCE_MS, undefined)
         : undefined

@@ -27,7 +27,7 @@ class Peer {
 
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
-test('a block for many callers is requested once, and blocks requested meanwhile go into one question', async () => {
+test('a block for many callers is requested once, and blocks requested meanwhile go into one request', async () => {
   const peer = new Peer()
   const fetch = new CombinedFetch(peer.ask, 64, settled)
   const first = [fetch.get([3]), fetch.get([5, 3])]

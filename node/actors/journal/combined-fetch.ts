@@ -1,5 +1,5 @@
-// Fetches things of one kind from one peer, each once, however many restores wait for it. Only one question is on its
-// way at a time. What is wanted meanwhile goes into the next one together. The first question waits for a moment, because
+// Fetches things of one kind from one peer, each once, however many restores wait for it. Only one request is on its
+// way at a time. What is wanted meanwhile goes into the next one together. The first request waits for a moment, because
 // the restores of a lost host begin together.
 
 import { SilentPeer } from '../../driver/mesh-handle.ts'

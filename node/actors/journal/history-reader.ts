@@ -1,16 +1,15 @@
 // Reads the history of an actor, as far as the mesh still has it: the list of its records, and its state as of one of
 // them.
 //
-//  R10 Only acknowledged blocks are read. For an open journal, its writer says how many there are; for others, the
-//      registry does.
+// Only acknowledged blocks are read. For an open journal, its writer says how many there are; for others, the registry
+// does [read-only-committed].
 //
-// An actor's records are in the journals of its class, at all the homes that it had. A journal exists as long as
+// An actor's records are in the journals of its class, at all the owners that it had. A journal exists as long as
 // anybody needs it. Records that the actor's type promises to keep are copied into the next journal
-// (history-carrier.ts); others may be gone. The reader reads its sources and all recent journals, and
+// (history-carrier.ts); others may be gone. The reader reads its segments and all recent journals, and
 // sorts the records by number.
 
 import { isError } from '../../../checkpoint/realms.ts'
-import type { Agenda } from '../../../checkpoint/records/agenda.ts'
 import type { HistoryLine } from '../../../checkpoint/records/history.ts'
 import { headerOf } from '../../../checkpoint/records/journal-index.ts'
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
@@ -18,22 +17,23 @@ import { carriedIn } from '../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { replaying, type StoredState } from '../../../checkpoint/records/replay.ts'
 import { inSlices } from '../../../checkpoint/records/slices.ts'
+import type { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import { actorOfCaller, type BootId, type CallerId, type LogKey, peerOfBoot } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import { classKey } from '../../../mesh/registry/class.ts'
-import type { JournalEntry, Source } from '../../../mesh/registry/types.ts'
+import type { JournalEntry, Segment } from '../../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
 import type { ActorHistory, HistoryKind, HistoryOptions, HistoryRecord } from '../../api/history.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { cipherFor } from '../messages/encryption.ts'
-import { LENGTH } from '../messages/journal-questions.ts'
+import { LENGTH } from '../messages/journal-requests.ts'
 import { textOf } from '../messages/remote-error.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { type KeptHistory, promisedOf } from '../type/kept-history.ts'
 import type { JournalReader } from './journal-reader.ts'
-import { newestOf, openSources } from './restore.ts'
+import { newestOf, openSegments } from './restore.ts'
 
 /** A page that fits a screen or two. */
 const DEFAULT_LIMIT = 50
@@ -58,12 +58,12 @@ export interface RecordedState extends StoredState {
   readonly record: number
   /** Wall-clock milliseconds; 0: unknown. */
   readonly at: number
-  readonly agenda: Agenda
+  readonly taskQueue: TaskQueue
   readonly init: Uint8Array | undefined
 }
 
 interface Found extends HistoryLine {
-  readonly source: Source
+  readonly segment: Segment
 }
 
 interface Lines {
@@ -157,24 +157,24 @@ export class HistoryReader {
     const shard = mesh.registry!.shards.of(actor)
     if (shard === undefined) return undefined
     const doubts: string[] = []
-    const open = openSources(mesh.registry!, shard).map(async (source) => ({
-      ...source,
-      length: await this.#looseLengthOf(mesh.registry!.journals.get(source.journal)!, doubts),
+    const open = openSegments(mesh.registry!, shard).map(async (segment) => ({
+      ...segment,
+      length: await this.#looseLengthOf(mesh.registry!.journals.get(segment.journal)!, doubts),
     }))
-    const newest = await newestOf(reader, actor, [...(await Promise.all(open)), ...shard.sources])
+    const newest = await newestOf(reader, actor, [...(await Promise.all(open)), ...shard.segments])
     // A journal that has ended meanwhile may be indexed at another length.
-    const isCurrent = mesh.registry!.shards.of(actor)?.sources === shard.sources
+    const isCurrent = mesh.registry!.shards.of(actor)?.segments === shard.segments
     if (newest?.incarnation !== incarnation || !isCurrent) return undefined
-    const blocks = await reader.blocksAt(newest.source.journal, newest.blocks)
+    const blocks = await reader.blocksAt(newest.segment.journal, newest.blocks)
     const work = replaying(
       { actor, incarnation, epoch: newest.epoch },
       blocks,
       makeRef,
       this.#cipherOf(entry),
     )
-    const { state, version, fields, agenda, init, sequence: record } = (await inSlices(work, pause))!
+    const { state, version, fields, taskQueue, init, sequence: record } = (await inSlices(work, pause))!
     const { at } = headerOf(blocks.at(-1)!).get(actor)![0]!
-    return { state, version, fields, agenda, init, record, at, doubts }
+    return { state, version, fields, taskQueue, init, record, at, doubts }
   }
 
   async #stateIn(
@@ -188,16 +188,16 @@ export class HistoryReader {
   }
 
   async #stateOf(entry: ActorEntry, line: Found, makeRef: MakeRef): Promise<RecordedState | undefined> {
-    const { epoch, source, sequence: record, at } = line
+    const { epoch, segment, sequence: record, at } = line
     const life = { actor: entry.key, incarnation: entry.incarnation, epoch }
     const cipher = this.#cipherOf(entry)
     try {
-      const blocks = await this.#init.reader.readUpTo(source, life, record)
+      const blocks = await this.#init.reader.readUpTo(segment, life, record)
       const work = replaying(life, [...carriedIn(blocks, life), ...blocks], makeRef, cipher, record)
       const restored = await inSlices(work, this.#init.pause)
       if (restored?.sequence !== record) return undefined
-      const { state, version, fields, agenda, init } = restored
-      return { state, version, fields, agenda, init, record, at }
+      const { state, version, fields, taskQueue, init } = restored
+      return { state, version, fields, taskQueue, init, record, at }
     } catch (cause) {
       throw new MeshUnavailableError(
         `record ${record} of ${entry.key} cannot be read now: ${reasonOf(cause)}. Try again later, or choose another record`,
@@ -241,9 +241,9 @@ export class HistoryReader {
   #journalsOf({ key, options }: ActorEntry): readonly JournalEntry[] {
     const wanted = classKey(options.class)
     const all = [...(this.#init.mesh.registry?.journals.values() ?? [])]
-    const sources = new Set(this.#init.mesh.registry?.shards.of(key)?.sources.map(({ journal }) => journal))
+    const segments = new Set(this.#init.mesh.registry?.shards.of(key)?.segments.map(({ journal }) => journal))
     return all.filter(
-      (journal) => sources.has(journal.key) || (!journal.archive && classKey(journal.class) === wanted),
+      (journal) => segments.has(journal.key) || (!journal.coldSegment && classKey(journal.class) === wanted),
     )
   }
 
@@ -259,9 +259,9 @@ export class HistoryReader {
       journals.map(async (journal): Promise<readonly Found[]> => {
         try {
           const length = await (isLoose ? this.#looseLengthOf(journal, unreadable) : this.#lengthOf(journal))
-          const source = { ...journal, journal: journal.key, length, epoch: 0 }
-          const lines = await this.#linesOf(source, entry, before, limit)
-          return lines.map((line) => ({ ...line, source }))
+          const segment = { ...journal, journal: journal.key, length, epoch: 0 }
+          const lines = await this.#linesOf(segment, entry, before, limit)
+          return lines.map((line) => ({ ...line, segment }))
         } catch (error) {
           unreadable.push(isError(error) ? error.message : String(error))
           return []
@@ -281,7 +281,7 @@ export class HistoryReader {
     })
   }
 
-  /** R10 */
+  /** [read-only-committed] */
   async #lengthOf({ key, boot, status }: JournalEntry): Promise<number> {
     if (status.kind !== 'open') return status.length
     const { mesh, reader, acknowledged } = this.#init
@@ -296,7 +296,7 @@ export class HistoryReader {
   }
 
   async #linesOf(
-    { journal, order, length }: Source,
+    { journal, order, length }: Segment,
     { key: actor, incarnation }: ActorEntry,
     before: number,
     limit: number,
@@ -319,7 +319,7 @@ function recordsOf(line: HistoryLine, isHidden: boolean): readonly HistoryRecord
   const common = { epoch, at: at === 0 ? undefined : at }
   const own = {
     ...common,
-    ...originOf(line.method, line.caller, kind === 'delta' ? (isHidden ? 'encrypted' : 'agenda') : kind),
+    ...originOf(line.method, line.caller, kind === 'delta' ? (isHidden ? 'encrypted' : 'taskQueue') : kind),
     record: sequence,
     bytes,
     whole: kind !== 'delta',
@@ -330,7 +330,7 @@ function recordsOf(line: HistoryLine, isHidden: boolean): readonly HistoryRecord
     .filter(([record]) => record !== sequence)
     .map(([record, method, caller]) => ({
       ...common,
-      ...originOf(method, caller, 'agenda'),
+      ...originOf(method, caller, 'taskQueue'),
       record,
       bytes: 0,
       whole: false,

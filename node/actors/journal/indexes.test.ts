@@ -1,7 +1,7 @@
-// The index of archives on disk (archive-index.ts), as a peer keeps it.
+// The index of cold segments on disk (cold-segment-index.ts), as a peer keeps it.
 
 import { expect, test, vi } from 'vitest'
-import type { Extent } from '../../../checkpoint/records/archive-index.ts'
+import type { Extent } from '../../../checkpoint/records/cold-segment-index.ts'
 import { cut, encodeBlock, NEVER } from '../../../checkpoint/records/records.ts'
 import { MemoryDisk } from '../../../checkpoint/store/memory-disk.ts'
 import { openMemoryStore } from '../../../checkpoint/store/memory-store.ts'
@@ -34,17 +34,17 @@ async function stage() {
   const shards = new ShardTable(
     1,
     [],
-    [['T', { layout: 'hashed', options: { class: { keepers: 1 }, labels: {} } }]],
+    [['T', { layout: 'hashed', options: { class: { replicas: 1 }, labels: {} } }]],
   )
   const registry = { journals, shards, peers: new Map([['a', { store: 's' }]]) }
   const mesh = { registry, self: 'a', boot: 'a/1', admitted: true } as unknown as MeshHandle
-  const archive = (extent: Extent): Extent => {
+  const coldSegment = (extent: Extent): Extent => {
     const { journal, order, length } = extent
     journals.set(journal, {
       key: journal,
       order,
       status: { kind: 'closed', length },
-      archive: { whole: ['s'] },
+      coldSegment: { whole: ['s'] },
     })
     return extent
   }
@@ -71,11 +71,11 @@ async function stage() {
     return indexes
   }
   const rows = async () => (await table.range('a', 'z', Number.POSITIVE_INFINITY)).join('\n')
-  return { store, table, clock, failed, journals, archive, write, follow, rows }
+  return { store, table, clock, failed, journals, coldSegment, write, follow, rows }
 }
 
 test('the disk answers as memory did, and after a restart without reading the journal', async () => {
-  const { store, archive, write, follow } = await stage()
+  const { store, coldSegment, write, follow } = await stage()
   const extent = await write(1, { a: 50, b: 40, b1: NEVER, b2: 1000 }, { a: 1000, c: undefined })
   const range = { prefix: 'T/b', after: 'T/b', limit: 3 }
   const answers = (indexes: Indexes) =>
@@ -88,7 +88,7 @@ test('the disk answers as memory did, and after a restart without reading the jo
     ])
   const before = await answers(await follow())
   expect(before.slice(0, 3)).toEqual([['T/b1', 'T/b2'], [0, 1], [['T shard 0', [[1, 4, 0]]]]])
-  archive(extent)
+  coldSegment(extent)
   await follow()
   const read = vi.spyOn(store, 'read')
   const indexes = await follow()
@@ -103,10 +103,10 @@ test('the disk answers as memory did, and after a restart without reading the jo
 })
 
 test.each([0, 1, 2, 3, 4, 5, 6, 7])(
-  'archive-index X1: a crash after %d writes of adding and removing an archive leaves no trace',
+  '[only-complete-index]: a crash after %d writes of adding and removing a cold segment leaves no trace',
   async (writes) => {
-    const { table, journals, archive, write, follow, rows } = await stage()
-    archive(await write(1, { 7: 7 }))
+    const { table, journals, coldSegment, write, follow, rows } = await stage()
+    coldSegment(await write(1, { 7: 7 }))
     const indexes = await follow()
     const before = await rows()
     let left = writes
@@ -115,14 +115,14 @@ test.each([0, 1, 2, 3, 4, 5, 6, 7])(
       .mockImplementation((changes) =>
         left-- > 0 ? MemoryTable.prototype.write.call(table, changes) : new Promise(() => {}),
       )
-    const extent = archive(await write(2, CROWD))
+    const extent = coldSegment(await write(2, CROWD))
     await follow(indexes)
     expect(indexes.isOnDisk(extent.journal)).toBe(writes >= 4)
     journals.delete(extent.journal)
     await follow(indexes)
     spy.mockRestore()
 
-    archive(extent)
+    coldSegment(extent)
     const next = await follow()
     const found = await next.find(extent, Object.keys(CROWD).map(key))
     expect(found!.rows.filter(([, traces]) => traces.length !== 1)).toMatchObject([
@@ -135,8 +135,8 @@ test.each([0, 1, 2, 3, 4, 5, 6, 7])(
 )
 
 test('a failed index says so, and is made again without being asked', async () => {
-  const { table, clock, failed, archive, write, follow, rows } = await stage()
-  const extent = archive(await write(1, { a: 5 }))
+  const { table, clock, failed, coldSegment, write, follow, rows } = await stage()
+  const extent = coldSegment(await write(1, { a: 5 }))
   const indexes = await follow()
   const before = await rows()
   await table.write([['nT/a', Uint8Array.of(0xff)]])
@@ -148,8 +148,8 @@ test('a failed index says so, and is made again without being asked', async () =
   expect(failed).toHaveBeenCalledTimes(2)
 })
 
-test('guarantees R10: an archive is indexed up to its present length, and not from a shorter copy', async () => {
-  const { archive, write, follow } = await stage()
+test('[read-only-committed]: a cold segment is indexed up to its present length, and not from a shorter copy', async () => {
+  const { coldSegment, write, follow } = await stage()
   const extent = await write(1, { a: 5 }, { a: 6 })
   const indexes = await follow()
   for (const [length, wakeAt] of [
@@ -157,7 +157,7 @@ test('guarantees R10: an archive is indexed up to its present length, and not fr
     [2, 6],
     [1, 5],
   ] as const) {
-    const now = archive({ ...extent, length })
+    const now = coldSegment({ ...extent, length })
     await follow(indexes)
     const found = await indexes.find(now, [key('a')])
     expect(found?.rows[0]?.[1].map((trace) => trace.wakeAt)).toEqual(wakeAt && [wakeAt])

@@ -1,21 +1,21 @@
-// What this peer can say about the journals in its store. Recent journals have an index in memory. Archives get one on
+// What this peer can say about the journals in its store. Recent journals have an index in memory. Cold segments get one on
 // disk, in the background, as soon as this store has all their blocks.
 //
 // Each answer is undefined if this store lacks blocks that it would depend on.
 
 import {
-  ArchiveIndex,
+  ColdSegmentIndex,
   type Due,
   type Extent,
   type NameRange,
   type NameRow,
   type Summary,
   startOf,
-} from '../../../checkpoint/records/archive-index.ts'
+} from '../../../checkpoint/records/cold-segment-index.ts'
 import {
   blocksUpTo,
   type HistoryLine,
-  type HistoryQuestion,
+  type HistoryRequest,
   historyOf,
 } from '../../../checkpoint/records/history.ts'
 import { JournalIndex, type KeepBlock } from '../../../checkpoint/records/journal-index.ts'
@@ -27,7 +27,7 @@ import type { Tally } from '../../../mesh/registry/types.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
 import { Debounce } from '../../timing.ts'
-import type { Rows, Wanted } from '../messages/journal-questions.ts'
+import type { Rows, Wanted } from '../messages/journal-requests.ts'
 
 const AGAIN_MS = 5000
 
@@ -38,7 +38,7 @@ export interface IndexesInit {
   readonly clock: Clock
   readonly pause: () => Promise<void>
   readonly keep: KeepBlock
-  /** Another archive is in the index on disk. */
+  /** Another cold segment is in the index on disk. */
   readonly added: () => void
   readonly failed: (error: unknown) => void
 }
@@ -48,9 +48,9 @@ export class IndexFailed extends Error {}
 
 export class Indexes {
   readonly #init: IndexesInit
-  readonly #disk: ArchiveIndex
+  readonly #disk: ColdSegmentIndex
   readonly #recent = new Map<LogKey, JournalIndex>()
-  /** The archives that are complete on disk. A new object after each change, so that a reader can tell. */
+  /** The cold segments that are complete on disk. A new object after each change, so that a reader can tell. */
   #onDisk: ReadonlyMap<LogKey, Extent> = new Map()
   #isLoaded = false
   readonly #adding = new Map<LogKey, Promise<boolean>>()
@@ -61,7 +61,7 @@ export class Indexes {
 
   constructor(init: IndexesInit) {
     this.#init = init
-    this.#disk = new ArchiveIndex(init.table)
+    this.#disk = new ColdSegmentIndex(init.table)
     this.#again = new Debounce(init.clock, AGAIN_MS, () => this.registryChanged())
   }
 
@@ -76,10 +76,10 @@ export class Indexes {
       if (!registry.journals.has(journal)) this.#recent.delete(journal)
     for (const extent of this.#onDisk.values()) if (!this.#isWanted(extent)) this.#remove(extent)
     const store = registry.peers.get(self)!.store
-    for (const { key, archive, boot } of registry.journals.values()) {
+    for (const { key, coldSegment, boot } of registry.journals.values()) {
       const isHeld =
-        archive?.whole.includes(store) ||
-        (archive && (boot === this.#init.mesh.boot || this.#recent.has(key)))
+        coldSegment?.whole.includes(store) ||
+        (coldSegment && (boot === this.#init.mesh.boot || this.#recent.has(key)))
       if (isHeld && !this.#onDisk.has(key)) this.#add(key).catch(() => this.#stopped || this.#again.ask())
     }
   }
@@ -146,28 +146,28 @@ export class Indexes {
   /** The blocks with the wanted records, ascending. */
   async blocks(extent: Extent, { actor, upTo }: Wanted): Promise<readonly number[] | undefined> {
     if (upTo === undefined) return this.#blocksOf(extent, actor)
-    const only = await this.#inArchive(extent, actor)
+    const only = await this.#inColdSegment(extent, actor)
     return blocksUpTo(this.#init.store, extent.journal, { actor, ...upTo }, { ...extent, ...upTo }, only)
   }
 
-  async history(question: Extent & HistoryQuestion): Promise<readonly HistoryLine[] | undefined> {
+  async history(request: Extent & HistoryRequest): Promise<readonly HistoryLine[] | undefined> {
     return historyOf(
       this.#init.store,
-      question.journal,
-      question,
-      await this.#inArchive(question, question.actor),
+      request.journal,
+      request,
+      await this.#inColdSegment(request, request.actor),
     )
   }
 
   /** The end of a recent journal is read faster than it is indexed. */
-  async #inArchive(extent: Extent, actor: ActorKey): Promise<readonly number[] | undefined> {
-    return this.#archived(extent.journal) && this.#blocksOf(extent, actor)
+  async #inColdSegment(extent: Extent, actor: ActorKey): Promise<readonly number[] | undefined> {
+    return this.#coldExtent(extent.journal) && this.#blocksOf(extent, actor)
   }
 
   #blocksOf(extent: Extent, actor: ActorKey): Promise<readonly number[] | undefined> {
     return this.#answer(
       extent,
-      // Blocks beyond the source's length do not count (guarantees R10).
+      // Blocks beyond the segment's length do not count [read-only-committed].
       async (disk) => (await disk.blocks(extent.order, actor)).filter((block) => block < extent.length),
       (index) => index.blocks(actor, extent.length),
     )
@@ -181,7 +181,7 @@ export class Indexes {
     )
   }
 
-  /** Of an archive: the actors that are due next after that one. */
+  /** Of a cold segment: the actors that are due next after that one. */
   async due({ journal, order }: Extent, after: Due, limit: number): Promise<readonly Due[] | undefined> {
     if (!this.#onDisk.has(journal) && !(await this.#add(journal))) return undefined
     return this.#read(journal, (disk) => disk.due(order, after, limit))
@@ -190,13 +190,13 @@ export class Indexes {
   /** `actors`: only their newest traces are needed. */
   async #answer<Answer>(
     { journal, length }: Extent,
-    onDisk: (disk: ArchiveIndex, orders: readonly number[]) => Promise<Answer>,
+    onDisk: (disk: ColdSegmentIndex, orders: readonly number[]) => Promise<Answer>,
     inMemory: (index: JournalIndex) => Answer,
     actors: readonly (ActorKey | undefined)[] = [undefined],
   ): Promise<Answer | undefined> {
     if (this.#onDisk.has(journal)) return this.#read(journal, onDisk)
-    // There may be more archives than fit into memory.
-    if (!this.#recent.has(journal) && this.#archived(journal) !== undefined)
+    // There may be more cold segments than fit into memory.
+    if (!this.#recent.has(journal) && this.#coldExtent(journal) !== undefined)
       return (await this.#add(journal)) ? this.#read(journal, onDisk) : undefined
     const index = this.#recent.get(journal) ?? this.#begin(journal)
     for (const actor of actors) if (!(await index.read(length, actor))) return undefined
@@ -210,10 +210,10 @@ export class Indexes {
     return index
   }
 
-  /** Only archives that were complete all the while count (archive-index X1). */
+  /** Only cold segments that were complete all the while count [only-complete-index]. */
   async #read<Answer>(
     journal: LogKey,
-    read: (disk: ArchiveIndex, orders: readonly number[]) => Promise<Answer>,
+    read: (disk: ColdSegmentIndex, orders: readonly number[]) => Promise<Answer>,
   ): Promise<Answer | undefined> {
     for (let before = this.#onDisk; before.has(journal); before = this.#onDisk) {
       const orders = [...before.values()].map(({ order }) => order)
@@ -224,7 +224,7 @@ export class Indexes {
     return undefined
   }
 
-  /** Resolves with false if it is no archive, or this store lacks a part of it. */
+  /** Resolves with false if it is no cold segment, or this store lacks a part of it. */
   #add(journal: LogKey): Promise<boolean> {
     const adding =
       this.#adding.get(journal) ?? this.#addIfHeld(journal).finally(() => this.#adding.delete(journal))
@@ -233,7 +233,7 @@ export class Indexes {
   }
 
   async #addIfHeld(journal: LogKey): Promise<boolean> {
-    const extent = this.#archived(journal)
+    const extent = this.#coldExtent(journal)
     if (extent === undefined || (await this.#init.store.length(journal)) < extent.length) return false
     if (!this.#isLoaded) await this.#inTurn(() => this.#load())
     if (!this.#onDisk.has(journal)) await this.#inTurn(() => this.#write(extent))
@@ -291,15 +291,15 @@ export class Indexes {
     return done
   }
 
-  /** An accepted loss can shorten an archive. */
+  /** An accepted loss can shorten a cold segment. */
   #isWanted({ journal, length }: Extent): boolean {
-    return this.#archived(journal)?.length === length
+    return this.#coldExtent(journal)?.length === length
   }
 
-  #archived(journal: LogKey): Extent | undefined {
+  #coldExtent(journal: LogKey): Extent | undefined {
     const { mesh } = this.#init
     const entry = mesh.registry?.journals.get(journal)
-    if (entry?.archive === undefined || entry.status.kind === 'open') return undefined
+    if (entry?.coldSegment === undefined || entry.status.kind === 'open') return undefined
     return { journal, order: entry.order, length: entry.status.length }
   }
 

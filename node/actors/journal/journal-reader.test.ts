@@ -5,7 +5,7 @@ import { openMemoryStore } from '../../../checkpoint/store/memory-store.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import { MemoryTable } from '../../../checkpoint/store/sorted-table.ts'
 import { type ActorKey, actorKey, bootId, logKey, peerId } from '../../../mesh/ids.ts'
-import type { Source } from '../../../mesh/registry/types.ts'
+import type { Segment } from '../../../mesh/registry/types.ts'
 import { TestClock } from '../../../testnet/in-process/test-support/clocks.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
@@ -41,8 +41,8 @@ const indexesOf = (store: LogStore): Indexes =>
   })
 
 /** The blocks from which the actor would be restored. */
-const stateIn = async (reader: JournalReader, source: Source, { actor }: { actor: ActorKey }) =>
-  reader.read(source.journal, (await newestOf(reader, actor, [source]))!.blocks)
+const stateIn = async (reader: JournalReader, segment: Segment, { actor }: { actor: ActorKey }) =>
+  reader.read(segment.journal, (await newestOf(reader, actor, [segment]))!.blocks)
 
 function readerOf(store: LogStore, parts: Partial<MeshHandle>, clock = stopped): JournalReader {
   const mesh = { self, ...parts }
@@ -55,7 +55,7 @@ function readerOf(store: LogStore, parts: Partial<MeshHandle>, clock = stopped):
   })
 }
 
-test('R10 readBeyondL: blocks beyond the final length of a journal are not read, even if this store has them', async () => {
+test('[read-only-committed] readBeyondL: blocks beyond the final length of a journal are not read, even if this store has them', async () => {
   const store = await openMemoryStore({ disk: new MemoryDisk(), random: () => '0'.repeat(32) })
   const life = { actor: actorKey('T', 'a'), incarnation: 1, epoch: 1 }
   const journal = await store.createLog()
@@ -71,10 +71,10 @@ test('R10 readBeyondL: blocks beyond the final length of a journal are not read,
   expect(await stateIn(reader, { journal, length: 1, epoch: 1, order: 1 }, life)).toEqual(first)
 })
 
-test('keepers without a working link are asked last, because a question to them could wait in vain', async () => {
+test('replicas without a working link are asked last, because a request to them could wait in vain', async () => {
   const store = await openMemoryStore({ disk: new MemoryDisk(), random: () => '0'.repeat(32) })
   const journal = logKey('j')
-  const keepers = ['writer', 'frozen', 'cut-off', 'a', 'b', 'gone'].map((peer) => ({ peer: peerId(peer) }))
+  const replicas = ['writer', 'frozen', 'cut-off', 'a', 'b', 'gone'].map((peer) => ({ peer: peerId(peer) }))
   const members = [
     { peer: 'frozen', liveness: 'dead', connected: true },
     { peer: 'cut-off', liveness: 'alive', connected: true, unreached: [] },
@@ -86,7 +86,7 @@ test('keepers without a working link are asked last, because a question to them 
     registry: {
       peers: new Map(),
       boots: new Map(),
-      journals: new Map([[journal, { keepers, boot: bootId(peerId('writer'), '1') }]]),
+      journals: new Map([[journal, { replicas, boot: bootId(peerId('writer'), '1') }]]),
     } as never,
     members: () => members as never,
   })
@@ -108,16 +108,16 @@ const blockOf = (...names: string[]): Uint8Array =>
     ),
   )
 
-/** A reader without a copy of the journal, whose only keeper has these blocks. `asked`: the kinds of its questions. */
+/** A reader without a copy of the journal, whose only replica has these blocks. `asked`: the kinds of its requests. */
 async function readerBeside(blocks: readonly Uint8Array[]) {
   const open = () => openMemoryStore({ disk: new MemoryDisk(), random: () => '0'.repeat(32) })
-  const keeper = await open()
-  const journal = await keeper.createLog()
-  for (const block of blocks) await keeper.append(journal, block)
+  const replica = await open()
+  const journal = await replica.createLog()
+  for (const block of blocks) await replica.append(journal, block)
   const asked: string[] = []
   const handlers = new Map<string, (body: never) => unknown>()
   const mesh: Partial<MeshHandle> = {
-    registry: { peers: new Map(), journals: new Map([[journal, { keepers: [{ peer: 'k' }] }]]) } as never,
+    registry: { peers: new Map(), journals: new Map([[journal, { replicas: [{ peer: 'k' }] }]]) } as never,
     members: () => [{ peer: 'k', liveness: 'alive', connected: true, description: {} }] as never,
     answer: ({ kind }, handler) => void handlers.set(kind, handler),
     ask: async (_peer, { kind, answer }, body) => {
@@ -126,7 +126,7 @@ async function readerBeside(blocks: readonly Uint8Array[]) {
     },
   }
   const reader = readerOf(await open(), mesh)
-  const side = { store: keeper, indexes: indexesOf(keeper), acknowledged: () => undefined }
+  const side = { store: replica, indexes: indexesOf(replica), acknowledged: () => undefined }
   serveRestores(mesh as MeshHandle, side)
   const read = (name: string, length: number) =>
     stateIn(reader, { journal, length, epoch: 1, order: 1 }, lifeOf(name))
@@ -148,7 +148,7 @@ test('what many actors need of a journal is asked together, and an unreadable bl
   expect(asked).toEqual(['traces', 'traces', 'blocks'])
 })
 
-test('R10 mixedLengths: of actors that are read at the same time, each gets its journal up to its own length', async () => {
+test('[read-only-committed] mixedLengths: of actors that are read at the same time, each gets its journal up to its own length', async () => {
   const blocks = [blockOf('a', 'b'), blockOf('a', 'b')]
   const { read } = await readerBeside(blocks)
   expect(await Promise.allSettled([read('a', 2), read('b', 1)])).toEqual([
@@ -157,11 +157,11 @@ test('R10 mixedLengths: of actors that are read at the same time, each gets its 
   ])
 })
 
-test('a keeper is silent: the next one is asked before its time is over, and the first answer counts', async () => {
+test('a replica is silent: the next one is asked before its time is over, and the first answer counts', async () => {
   const store = await openMemoryStore({ disk: new MemoryDisk(), random: () => '0'.repeat(32) })
   const journal = logKey('j')
-  const keepers = ['silent', 'b', 'c'].map((peer) => ({ peer: peerId(peer) }))
-  const members = keepers.map(({ peer }) => ({
+  const replicas = ['silent', 'b', 'c'].map((peer) => ({ peer: peerId(peer) }))
+  const members = replicas.map(({ peer }) => ({
     peer,
     liveness: 'alive',
     connected: true,
@@ -171,7 +171,7 @@ test('a keeper is silent: the next one is asked before its time is over, and the
   const reader = readerOf(
     store,
     {
-      registry: { peers: new Map(), journals: new Map([[journal, { keepers }]]) } as never,
+      registry: { peers: new Map(), journals: new Map([[journal, { replicas }]]) } as never,
       members: () => members as never,
     },
     clock,
@@ -200,8 +200,8 @@ test('a block of this store is read once for all actors that are restored from i
   const names = Array.from({ length: 50 }, (_, n) => `${n}`)
   await store.append(journal, blockOf(...names))
   const reader = readerOf(store, {})
-  const source = { journal, length: 1, epoch: 1, order: 1 }
-  const blocks = await Promise.all(names.map((name) => stateIn(reader, source, lifeOf(name))))
+  const segment = { journal, length: 1, epoch: 1, order: 1 }
+  const blocks = await Promise.all(names.map((name) => stateIn(reader, segment, lifeOf(name))))
   // Its header is decoded once for each object.
   expect(new Set(blocks.flat()).size).toBe(1)
 })

@@ -1,8 +1,8 @@
 // Reads a journal's records of one actor: from this peer's own copy if that is complete, otherwise block by block from
 // a peer with a copy. Each block is verified against the journal's key. Many actors of a lost host are read at the same
-// time: their questions go together, and each block comes once.
+// time: their requests go together, and each block comes once.
 //
-//  R10 Only blocks below the length in the registry are read, wherever they come from.
+// - [read-only-committed] Only blocks below the length in the registry are read, wherever they come from.
 
 import { isError } from '../../../checkpoint/realms.ts'
 import type {
@@ -11,8 +11,8 @@ import type {
   NameRange,
   PlacedTrace,
   Summary,
-} from '../../../checkpoint/records/archive-index.ts'
-import type { HistoryLine, HistoryQuestion } from '../../../checkpoint/records/history.ts'
+} from '../../../checkpoint/records/cold-segment-index.ts'
+import type { HistoryLine, HistoryRequest } from '../../../checkpoint/records/history.ts'
 import type { ActorLife } from '../../../checkpoint/records/journal-index.ts'
 import { type BlockEntry, readHeader } from '../../../checkpoint/records/records.ts'
 import { DamagedCopyError } from '../../../checkpoint/store/errors.ts'
@@ -20,9 +20,9 @@ import type { LogStore } from '../../../checkpoint/store/port.ts'
 import { type ActorKey, type LogKey, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import { Reach } from '../../../mesh/membership/reach.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
-import type { Source } from '../../../mesh/registry/types.ts'
+import type { Segment } from '../../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
-import { type MeshHandle, type Question, SilentPeer } from '../../driver/mesh-handle.ts'
+import { type MeshHandle, type RequestType, SilentPeer } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
 import { Pace, sleep } from '../../timing.ts'
 import {
@@ -37,7 +37,7 @@ import {
   SUMMARY,
   TRACES,
   type Wanted,
-} from '../messages/journal-questions.ts'
+} from '../messages/journal-requests.ts'
 import type { BlockCache } from './block-cache.ts'
 import { CombinedFetch, type Fetches, fetchOf } from './combined-fetch.ts'
 import { type Indexes, IndexFailed } from './indexes.ts'
@@ -56,7 +56,7 @@ const READS_PAUSE_MS = 10
 const SCAN_BYTES = 512 * 1024
 
 /** No reachable peer could read the journal. `message` names the peers that were asked, with their answers. */
-export class SourceUnreachable extends MeshUnavailableError {}
+export class SegmentUnreachable extends MeshUnavailableError {}
 
 const isBeginning = (entry: BlockEntry, { actor, incarnation, epoch }: ActorLife): boolean =>
   entry.actor === actor &&
@@ -73,7 +73,7 @@ export interface Traced {
   readonly traces: readonly PlacedTrace[]
 }
 
-/** Without the other fields of a source, which would travel with each question. */
+/** Without the other fields of a segment, which would travel with each request. */
 const extentOf = ({ journal, order, length }: Extent): Extent => ({ journal, order, length })
 
 export class JournalReader {
@@ -84,7 +84,7 @@ export class JournalReader {
   readonly #cache: BlockCache
   /** Running fetches of blocks, by peer, which can be this one, and journal. */
   readonly #fetches: Fetches<number, Uint8Array> = new Map()
-  /** Running questions for the places of actors' records, by peer, journal, length and kind. */
+  /** Running requests for the places of actors' records, by peer, journal, length and kind. */
   readonly #finds: Fetches<Wanted, Found> = new Map()
   /** The same for their traces. Undefined: this peer's own store cannot say. */
   readonly #traces: Fetches<ActorKey, Traced | undefined> = new Map()
@@ -120,7 +120,7 @@ export class JournalReader {
     return length === 0 || (await this.#store.length(journal)) < length ? 0 : this.#store.size(journal)
   }
 
-  // indexes.ts explains the next six. They throw SourceUnreachable.
+  // indexes.ts explains the next six. They throw SegmentUnreachable.
 
   traces(extent: Extent, actor: ActorKey): Promise<Traced> {
     return this.fromCopy(
@@ -133,7 +133,7 @@ export class JournalReader {
   range(extent: Extent, range: NameRange): Promise<Rows> {
     const isKept = this.#mesh.registry?.journals
       .get(extent.journal)
-      ?.keepers.some(({ peer }) => peer === this.#mesh.self)
+      ?.replicas.some(({ peer }) => peer === this.#mesh.self)
     const own = async () => (extent.length > 0 || isKept ? this.#indexes.range(extent, range) : undefined)
     return this.#fromIndex(RANGE, { ...extentOf(extent), ...range }, own)
   }
@@ -152,16 +152,16 @@ export class JournalReader {
     )
   }
 
-  history(question: Extent & HistoryQuestion): Promise<readonly HistoryLine[]> {
-    return this.#fromIndex(HISTORY, question, () => this.#indexes.history(question))
+  history(request: Extent & HistoryRequest): Promise<readonly HistoryLine[]> {
+    return this.#fromIndex(HISTORY, request, () => this.#indexes.history(request))
   }
 
   #fromIndex<Body extends Extent, Answer>(
-    question: Question<Body, Answer>,
+    request: RequestType<Body, Answer>,
     body: Body,
     own: () => Promise<Answer | undefined>,
   ): Promise<Answer> {
-    return this.fromCopy(body.journal, own, (peer) => this.ask(peer, question, body))
+    return this.fromCopy(body.journal, own, (peer) => this.ask(peer, request, body))
   }
 
   async #tracesAt(peer: PeerId, extent: Extent, actor: ActorKey): Promise<Traced | undefined> {
@@ -195,8 +195,8 @@ export class JournalReader {
   }
 
   /**
-   * Reads from this peer's own copy. If that lacks something (undefined) or is damaged, asks the keepers. Throws
-   * SourceUnreachable.
+   * Reads from this peer's own copy. If that lacks something (undefined) or is damaged, asks the replicas. Throws
+   * SegmentUnreachable.
    */
   async fromCopy<T>(
     journal: LogKey,
@@ -208,7 +208,7 @@ export class JournalReader {
       if (
         !(
           error instanceof DamagedCopyError ||
-          error instanceof SourceUnreachable ||
+          error instanceof SegmentUnreachable ||
           error instanceof IndexFailed
         )
       )
@@ -219,8 +219,8 @@ export class JournalReader {
   }
 
   /**
-   * Asks the keepers of a journal one after the other, and resolves with the first answer. If one is silent for long, the
-   * next one is asked as well. Throws SourceUnreachable.
+   * Asks the replicas of a journal one after the other, and resolves with the first answer. If one is silent for long, the
+   * next one is asked as well. Throws SegmentUnreachable.
    */
   #fromHolder<T>(journal: LogKey, ask: (peer: PeerId) => Promise<T>, refusals: string[]): Promise<T> {
     const holders = this.#holders(journal).values()
@@ -231,9 +231,9 @@ export class JournalReader {
         timer.cancel()
         const { value: peer } = holders.next()
         if (peer === undefined) {
-          const said = asked === 0 ? 'none of its keepers is connected' : refusals.join('; ')
+          const said = asked === 0 ? 'none of its replicas is connected' : refusals.join('; ')
           if (refusals.length === asked)
-            reject(new SourceUnreachable(`reading journal ${journal.slice(0, 8)} failed: ${said}`))
+            reject(new SegmentUnreachable(`reading journal ${journal.slice(0, 8)} failed: ${said}`))
           return
         }
         asked++
@@ -243,7 +243,7 @@ export class JournalReader {
           askNext()
         })
       }
-      // A holder that has just answered others will come to this question. A second one would send the same blocks again.
+      // A holder that has just answered others will come to this request. A second one would send the same blocks again.
       const unlessBusy = (peer: PeerId): void => {
         const silentMs = this.#clock.now() - (this.#heardAt.get(peer) ?? Number.NEGATIVE_INFINITY)
         if (silentMs < ANSWER_TIMEOUT_MS) timer = this.#clock.setTimer(SILENT_MS, () => unlessBusy(peer))
@@ -253,21 +253,24 @@ export class JournalReader {
     }).finally(() => timer.cancel())
   }
 
-  /** Resolves with the blocks for the state as of one record, in order; none if the source does not have all of them. */
+  /** Resolves with the blocks for the state as of one record, in order; none if the segment does not have all of them. */
   async readUpTo(
-    source: Source,
+    segment: Segment,
     { actor, ...life }: ActorLife,
     sequence: number,
   ): Promise<readonly Uint8Array[]> {
-    return this.blocksAt(source.journal, await this.placesOf(source, { actor, upTo: { ...life, sequence } }))
+    return this.blocksAt(
+      segment.journal,
+      await this.placesOf(segment, { actor, upTo: { ...life, sequence } }),
+    )
   }
 
   /** Resolves with the indexes of the blocks that have the wanted records, ascending. */
-  placesOf(source: Extent, wanted: Wanted): Promise<readonly number[]> {
+  placesOf(segment: Extent, wanted: Wanted): Promise<readonly number[]> {
     return this.fromCopy(
-      source.journal,
-      () => this.#indexes.blocks(source, wanted),
-      (peer) => this.#find(peer, source, wanted),
+      segment.journal,
+      () => this.#indexes.blocks(segment, wanted),
+      (peer) => this.#find(peer, segment, wanted),
     )
   }
 
@@ -296,15 +299,15 @@ export class JournalReader {
   }
 
   /**
-   * The keepers in the registry. Live ones come first, and among them those with a working link; others answer through
-   * a third peer. One of the keepers is usually the writer that was lost. If it is frozen or cut off, its connection
-   * may be open, and a question to it would wait.
+   * The replicas in the registry. Live ones come first, and among them those with a working link; others answer through
+   * a third peer. One of the replicas is usually the writer that was lost. If it is frozen or cut off, its connection
+   * may be open, and a request to it would wait.
    */
   #holders(journal: LogKey): readonly PeerId[] {
     const { self, registry } = this.#mesh
-    const { keepers = [], boot } = registry?.journals.get(journal) ?? {}
+    const { replicas = [], boot } = registry?.journals.get(journal) ?? {}
     const lostWriter = boot && registry?.boots.get(boot)?.status !== 'live' ? peerOfBoot(boot) : undefined
-    const peers = [...new Set(keepers.map(({ peer }) => peer))].filter((peer) => peer !== self)
+    const peers = [...new Set(replicas.map(({ peer }) => peer))].filter((peer) => peer !== self)
     const live = this.#mesh.members().filter(({ liveness }) => liveness === 'alive')
     const reach = new Reach(live)
     const connected = new Set(live.flatMap((member) => (member.connected ? member.peer : [])))
@@ -335,7 +338,7 @@ export class JournalReader {
     )
     const [found] = await finds.get([wanted])
     if (typeof found === 'string') throw new Error(found)
-    if (found!.some((index) => index >= length)) throw new Error(`named a block beyond ${length}`) // R10
+    if (found!.some((index) => index >= length)) throw new Error(`named a block beyond ${length}`) // [read-only-committed]
     return found!
   }
 
@@ -381,7 +384,7 @@ export class JournalReader {
       for (const [n, block] of (await this.#store.read(journal, from, to)).entries())
         brought.set(from + n, this.#cache.set(journal, from + n, block))
     if (brought.size > 0) return brought
-    throw new SourceUnreachable(`block ${indexes[0]} of ${journal} is gone from this store`)
+    throw new SegmentUnreachable(`block ${indexes[0]} of ${journal} is gone from this store`)
   }
 
   async #askBlocks(
@@ -398,8 +401,8 @@ export class JournalReader {
   }
 
   /** Asks one peer about a journal. Rejects with the reason why there is no answer. */
-  async ask<Body, Answer>(peer: PeerId, question: Question<Body, Answer>, body: Body): Promise<Answer> {
-    const answer = this.#mesh.ask(peer, question, body, ANSWER_TIMEOUT_MS)
+  async ask<Body, Answer>(peer: PeerId, request: RequestType<Body, Answer>, body: Body): Promise<Answer> {
+    const answer = this.#mesh.ask(peer, request, body, ANSWER_TIMEOUT_MS)
     const isHeard = await answer.then(
       () => true,
       (error) => !(error instanceof SilentPeer),

@@ -1,6 +1,6 @@
-// Answers other peers' questions about the journals in this store.
+// Answers other peers' requests about the journals in this store.
 
-import type { Extent } from '../../../checkpoint/records/archive-index.ts'
+import type { Extent } from '../../../checkpoint/records/cold-segment-index.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import type { LogKey } from '../../../mesh/ids.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
@@ -15,7 +15,7 @@ import {
   RANGE,
   SUMMARY,
   TRACES,
-} from '../messages/journal-questions.ts'
+} from '../messages/journal-requests.ts'
 import type { Indexes } from './indexes.ts'
 import { runsOf } from './runs.ts'
 

@@ -11,7 +11,7 @@ import type { Clock } from '../../ports.ts'
 import { Backoff, sleep } from '../../timing.ts'
 import { Pause } from './pause.ts'
 
-/** If more bytes of one class are on their way to the keepers, actors stop executing calls. */
+/** If more bytes of one class are on their way to the replicas, actors stop executing calls. */
 const MAX_BACKLOG_BYTES = 64 * 1024 * 1024
 
 /** An append takes a few milliseconds. */
@@ -26,7 +26,7 @@ export interface JournalWriterInit {
 
 /** The journal functions that the actors of one class share. */
 export interface JournalSide {
-  /** Too many bytes wait for the keepers. */
+  /** Too many bytes wait for the replicas. */
   readonly congested: () => boolean
   /** Resolves when a round that started after the call has shown that this boot's journal is not sealed. */
   readonly confirm: () => Promise<void>
@@ -66,7 +66,7 @@ export class JournalWriter {
 
   /**
    * Appends nothing more until {@link goOn}. Resolves with the length of each open journal once all of it is
-   * acknowledged (moment M2), or once appending continues anyway.
+   * acknowledged [no-append-during-cut], or once appending continues anyway.
    */
   async hold(): Promise<ReadonlyMap<LogKey, number>> {
     this.#pause.begin()
@@ -120,7 +120,7 @@ export class JournalWriter {
     return this.#written.get(journal)?.acknowledged ?? (isOwn ? 0 : undefined)
   }
 
-  /** Whether all earlier journals of its class have their final length. Then they are sources of the shards here. */
+  /** Whether all earlier journals of its class have their final length. Then they are segments of the shards here. */
   olderAreClosed(present: LogKey): boolean {
     const { journals } = this.#init.mesh.registry!
     const own = journals.get(present)
@@ -185,7 +185,7 @@ export class JournalWriter {
   }
 
   /**
-   * Resolves when a majority of the keepers has said, in a round that started after this call, that this boot's journal
+   * Resolves when a majority of the replicas has said, in a round that started after this call, that this boot's journal
    * is not sealed. Simultaneous calls share a round.
    */
   confirm(wanted: JournalClass): Promise<void> {

@@ -2,7 +2,7 @@
 // boot has written. Once that journal is in the index on disk, these numbers go too.
 //
 // - [sleeper-keeps-answers] That record also has the table of calls, and the answers that no other record has, until their
-//   callers have received them (live-actor L4).
+//   callers have received them [cache-unwritten-answers].
 
 import type { ActorLog, WrittenSnapshot } from '../../../checkpoint/records/actor-log.ts'
 import type { Tags } from '../../../checkpoint/records/records.ts'

@@ -1,9 +1,9 @@
-// Finds an actor's state at a new home. It tries the actor's sources: the newest epoch first, and within an epoch the
-// newest journal first. The first source with a record from its epoch on wins. If there is none, the actor never
+// Finds an actor's state at a new owner. It tries the actor's segments: the newest epoch first, and within an epoch the
+// newest journal first. The first segment with a record from its epoch on wins. If there is none, the actor never
 // wrote anything, and begins with its arguments.
 
 import type { Slicing } from '../../../checkpoint/records/actor-log.ts'
-import type { PlacedTrace } from '../../../checkpoint/records/archive-index.ts'
+import type { PlacedTrace } from '../../../checkpoint/records/cold-segment-index.ts'
 import type { Trace } from '../../../checkpoint/records/journal-index.ts'
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
@@ -11,12 +11,12 @@ import { type Replayed, replaying } from '../../../checkpoint/records/replay.ts'
 import { inSlices } from '../../../checkpoint/records/slices.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { sameClass } from '../../../mesh/registry/class.ts'
-import type { RegistryState, ShardEntry, Source } from '../../../mesh/registry/types.ts'
+import type { RegistryState, Segment, ShardEntry } from '../../../mesh/registry/types.ts'
 import type { JournalReader, Traced } from './journal-reader.ts'
 import type { Passive } from './passive.ts'
 
 export interface RestoredFrom extends Replayed {
-  readonly source: Source
+  readonly segment: Segment
 }
 
 export interface RestoringServices {
@@ -27,66 +27,66 @@ export interface RestoringServices {
 
 /** The newest records of a name. */
 export interface Newest extends Trace {
-  readonly source: Source
+  readonly segment: Segment
 }
 
-export const newestFirst = (sources: readonly Source[]): readonly Source[] =>
-  sources.toSorted((a, b) => b.epoch - a.epoch || b.order - a.order)
+export const newestFirst = (segments: readonly Segment[]): readonly Segment[] =>
+  segments.toSorted((a, b) => b.epoch - a.epoch || b.order - a.order)
 
-/** The journals that the home of a shard is writing, as if they had ended. */
-export const openSources = (
+/** The journals that the owner of a shard is writing, as if they had ended. */
+export const openSegments = (
   { journals }: RegistryState,
-  { home, epoch, options }: ShardEntry,
-): readonly Source[] =>
+  { owner, epoch, options }: ShardEntry,
+): readonly Segment[] =>
   [...journals.values()]
     .filter(
       (journal) =>
-        journal.boot === home && journal.status.kind === 'open' && sameClass(journal.class, options.class),
+        journal.boot === owner && journal.status.kind === 'open' && sameClass(journal.class, options.class),
     )
     .map(({ key: journal, order }) => ({ journal, order, epoch, length: Number.POSITIVE_INFINITY }))
 
 /** A journal can also have records from an earlier stay at its host, which are outdated, and from a later one. */
 export const traceIn = (
   traces: readonly PlacedTrace[],
-  { order, epoch, length }: Source,
+  { order, epoch, length }: Segment,
 ): Trace | undefined =>
-  // Blocks beyond the source's length do not count (guarantees R10).
+  // Blocks beyond the segment's length do not count [read-only-committed].
   traces.find((trace) => trace.order === order && trace.epoch >= epoch && trace.blocks.at(-1)! < length)
 
-/** Throws SourceUnreachable if a source cannot be read at present. None is passed over. */
+/** Throws SegmentUnreachable if a segment cannot be read at present. None is passed over. */
 export async function newestOf(
   reader: JournalReader,
   actor: ActorKey,
-  sources: readonly Source[],
+  segments: readonly Segment[],
 ): Promise<Newest | undefined> {
   const answers: Traced[] = []
-  for (const source of newestFirst(sources)) {
-    if (source.length === 0) continue
-    // The answer about one archive has all others of its keeper, too.
-    const known = answers.find(({ orders }) => orders.size > 1 && orders.has(source.order))
-    const answer = known ?? (await reader.traces(source, actor))
+  for (const segment of newestFirst(segments)) {
+    if (segment.length === 0) continue
+    // The answer about one cold segment has all others of its replica, too.
+    const known = answers.find(({ orders }) => orders.size > 1 && orders.has(segment.order))
+    const answer = known ?? (await reader.traces(segment, actor))
     if (known === undefined) answers.push(answer)
-    const trace = traceIn(answer.traces, source)
-    if (trace !== undefined) return { ...trace, source }
+    const trace = traceIn(answer.traces, segment)
+    if (trace !== undefined) return { ...trace, segment }
   }
   return undefined
 }
 
-/** Throws SourceUnreachable. */
+/** Throws SegmentUnreachable. */
 export async function restore(
   { reader, makeRef, slicing }: RestoringServices,
   actor: ActorKey,
   newest: Newest,
   cipher: Keyring | undefined,
 ): Promise<RestoredFrom> {
-  const { source, incarnation, epoch, sequence } = newest
-  const blocks = await reader.read(source.journal, newest.blocks)
+  const { segment, incarnation, epoch, sequence } = newest
+  const blocks = await reader.read(segment.journal, newest.blocks)
   const restored = await inSlices(
     replaying({ actor, incarnation, epoch }, blocks, makeRef, cipher),
     slicing.pause,
   )
-  if (restored?.sequence === sequence) return { ...restored, source }
-  throw new Error(`record ${sequence} of ${actor} is not where the index of ${source.journal} has it`)
+  if (restored?.sequence === sequence) return { ...restored, segment }
+  throw new Error(`record ${sequence} of ${actor} is not where the index of ${segment.journal} has it`)
 }
 
 /** Reads the state of an actor that was passivated here from this store's own copy. */

@@ -15,7 +15,7 @@ export function runsOf(indexes: readonly number[]): readonly Run[] {
   return runs
 }
 
-/** Blocks in one question, if they may lie anywhere. Each run takes its own trips. */
+/** Blocks in one request, if they may lie anywhere. Each run takes its own trips. */
 export const MOST_SCATTERED = 64
 /** The same if they lie close together. */
 export const MOST_DENSE = 512

@@ -18,7 +18,7 @@ const codeOf = (promise: Promise<unknown>): Promise<string> =>
     () => 'no error',
     (error: MeshError) => error.code,
   )
-const homeOf = (mesh: RuntimeMesh, key: string): string => mesh.hostOf(`mesh:kv/${shardOf(key)}`)
+const ownerOf = (mesh: RuntimeMesh, key: string): string => mesh.hostOf(`mesh:kv/${shardOf(key)}`)
 
 /** Reads a watch in the background. Ends with the mesh of the test, or by its signal. */
 function collect(changes: AsyncIterable<KvChange>) {
@@ -45,7 +45,7 @@ test('every peer gets a value with its version, and values of all kinds come bac
   expect(await mesh.await(kvAt(mesh, 'c').get('config/y'))).toBeUndefined()
 })
 
-test('shard K1: a version is never used twice, so a swap with the version before a deletion fails', async () => {
+test('[key-versions-never-repeat]: a version is never used twice, so a swap with the version before a deletion fails', async () => {
   const mesh = await peers('abc')
   const kv = kvAt(mesh, 'a')
   const run = <T>(work: Promise<T>) => mesh.await(work)
@@ -179,7 +179,7 @@ test('a watch after a version that was deleted reports the deletion; for a key t
   expect(unknown.seen).toEqual([])
 })
 
-test('shard K2: deletions that the shard has forgotten are found by comparing all names', async () => {
+test('[changes-since-revision]: deletions that the shard has forgotten are found by comparing all names', async () => {
   const mesh = await peers('a')
   const kv = kvAt(mesh, 'a')
   const own = Array.from({ length: 40_000 }, (_, index) => `k${index}`).filter((key) => shardOf(key) === '03')
@@ -195,7 +195,7 @@ test('shard K2: deletions that the shard has forgotten are found by comparing al
   expect(known.seen[0]).toMatchObject({ kind: 'delete', key: first })
 })
 
-test('watch W2: a slow reader of many keys gets the newest value of each, once', async () => {
+test('[key-changes-coalesce]: a slow reader of many keys gets the newest value of each, once', async () => {
   const mesh = await peers('abc')
   const kv = kvAt(mesh, 'a')
   const changes = kvAt(mesh, 'b').watch({ prefix: 'p/' })[Symbol.asyncIterator]()
@@ -224,17 +224,17 @@ test('more keys than fit into one answer arrive complete and in order', async ()
   expect(all.seen.map(({ key }) => key)).toEqual(own.slice(0, 9))
 })
 
-test('watch W1: a watch survives the loss of its host, and reports changes made meanwhile', async () => {
+test('[key-watch-catches-up]: a watch survives the loss of its host, and reports changes made meanwhile', async () => {
   const mesh = await peers('abcd')
   const key = 'k'
   await mesh.await(kvAt(mesh, 'a').put(key, 0))
-  const home = homeOf(mesh, key)
-  const [watcher, writer] = ['a', 'b', 'c', 'd'].filter((name) => name !== home)
+  const owner = ownerOf(mesh, key)
+  const [watcher, writer] = ['a', 'b', 'c', 'd'].filter((name) => name !== owner)
   const seen = collect(kvAt(mesh, watcher!).watch(key))
   await mesh.untilTrue(() => seen.seen.length === 1)
-  mesh.crash(home)
+  mesh.crash(owner)
   await mesh.await(kvAt(mesh, writer!).put(key, 1))
-  expect(homeOf(mesh, key)).not.toBe(home)
+  expect(ownerOf(mesh, key)).not.toBe(owner)
   await mesh.untilTrue(() => seen.seen.length === 2)
   expect(brief(seen.seen)).toEqual([`${key}=0`, `${key}=1`])
 })
@@ -269,7 +269,7 @@ test('a value that a method puts is put once, even if the method runs again else
   const mesh = at
   await mesh.await(mesh.node('a').runtime.ref(Tally, 't').bump())
   const host = mesh.hostOf('Tally/t')
-  const caller = [...'abcd'].find((name) => name !== host && name !== homeOf(mesh, 'tally'))!
+  const caller = [...'abcd'].find((name) => name !== host && name !== ownerOf(mesh, 'tally'))!
   const seen = collect(kvAt(mesh, caller).watch('tally'))
   await mesh.untilTrue(() => seen.seen.length === 1)
   const running = mesh.node(caller).runtime.ref(Tally, 't').bump()

@@ -1,10 +1,10 @@
 // One part of the key-value store: an ordinary actor, whose class every peer has.
 //
-//  K1 The revision grows by one with every change, and becomes the version of the changed key. So a key never has the
-//     same version twice, even after it was deleted.
-//  K2 A watcher asks again from the last revision that it got, and learns of every key that has changed since.
-//     Deletions are remembered for a while. A watcher that asks from an earlier revision gets the names of all keys,
-//     and finds by itself which are gone.
+// - [key-versions-never-repeat] The revision grows by one with every change, and becomes the version of the changed
+//   key. So a key never has the same version twice, even after it was deleted.
+// - [changes-since-revision] A watcher asks again from the last revision that it got, and learns of every key that has
+//   changed since. Deletions are remembered for a while. A watcher that asks from an earlier revision gets the names of
+//   all keys, and finds by itself which are gone.
 
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
@@ -26,7 +26,7 @@ export interface ShardEntry {
 }
 
 interface ShardState {
-  /** K1 */
+  /** [key-versions-never-repeat] */
   revision: number
   /** Size of all keys and values. */
   bytes: number
@@ -51,7 +51,7 @@ export interface ShardNews {
   readonly after: number
   readonly entries: readonly (ShardEntry & { readonly key: string })[]
   readonly gone: readonly (readonly [key: string, version: number])[]
-  /** K2: the names of all keys. */
+  /** [changes-since-revision]: the names of all keys. */
   readonly keys: readonly string[] | undefined
   /** The deletions that `keys` reveals happened at or before this revision. */
   readonly revision: number
@@ -88,7 +88,7 @@ export class KvShard extends Actor<ShardState> {
       return { full: `it would have ${bytes} bytes, and its limit is ${KV_SHARD_BYTES}` }
     if (isNew && state.entries.size >= KV_SHARD_KEYS)
       return { full: `it has ${KV_SHARD_KEYS} keys, which is its limit` }
-    const version = ++state.revision // K1
+    const version = ++state.revision // [key-versions-never-repeat]
     state.bytes = bytes
     state.entries.set(key, { value, version })
     state.gone.delete(key)
@@ -99,7 +99,7 @@ export class KvShard extends Actor<ShardState> {
     const { state } = this
     const before = state.entries.get(key)
     if (before === undefined || (ifVersion !== undefined && before.version !== ifVersion)) return false
-    const version = ++state.revision // K1
+    const version = ++state.revision // [key-versions-never-repeat]
     state.bytes -= sizeOf(key, before.value)
     state.entries.delete(key)
     state.gone.set(key, version)
@@ -125,7 +125,7 @@ function newsIn(state: ShardState, query: ShardQuery, asked: number): ShardNews 
   const { revision, forgotten } = state
   // Somebody accepted a loss, so the watcher's revision no longer exists, and everything may be different.
   const after = asked > revision ? 0 : asked
-  const knowsAll = asked <= revision && after >= forgotten // K2
+  const knowsAll = asked <= revision && after >= forgotten // [changes-since-revision]
   if (knowsAll && after === revision) return undefined
   const changed = entriesOf(state, query).filter(([, { version }]) => version > after)
   const gone = knowsAll ? goneIn(state, query).filter(([, version]) => version > after) : []

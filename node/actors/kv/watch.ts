@@ -1,10 +1,10 @@
 // Follows keys of the key-value store, by watching what its shards have after the last revision that it got.
 //
-//  W1 The last reported value of a key is always the shard's newest. The watch asks each shard again from the last
-//     reported revision, and retries failed questions until one works or the watch ends.
-//  W2 For each key, only the newest unread change is kept. So the number of keys limits the memory, and a slow reader
-//     always gets the newest values.
-//  W3 A deletion is reported only for a key that was reported before, or that the app knows.
+// - [key-watch-catches-up] The last reported value of a key is always the shard's newest. The watch asks each shard
+//   again from the last reported revision, and retries failed requests until one works or the watch ends.
+// - [key-changes-coalesce] For each key, only the newest unread change is kept. So the number of keys limits the
+//   memory, and a slow reader always gets the newest values.
+// - [report-known-deletions] A deletion is reported only for a key that was reported before, or that the app knows.
 
 import { setMaxListeners } from 'node:events'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
@@ -139,7 +139,7 @@ class Watch {
         if (this.#parts.closed())
           return this.#fail(new MeshUnavailableError('this node is closed: watch at another one'))
         if (!(error instanceof MeshError) || FINAL.has(error.code)) return this.#fail(error)
-        await sleep(this.#parts.clock, pause.next()) // W1
+        await sleep(this.#parts.clock, pause.next()) // [key-watch-catches-up]
       }
       while (this.#pending.size > MAX_PENDING && !this.#over.signal.aborted) await this.#taken.wait(LONG_MS)
     }
@@ -166,12 +166,12 @@ class Watch {
   }
 
   #delete(known: Map<string, number>, key: string, version: number): void {
-    if (known.delete(key)) this.#put(key, { kind: 'delete', version }) // W3
+    if (known.delete(key)) this.#put(key, { kind: 'delete', version }) // [report-known-deletions]
   }
 
   #put(key: string, pending: Pending): void {
     this.#pending.delete(key)
-    this.#pending.set(key, pending) // W2
+    this.#pending.set(key, pending) // [key-changes-coalesce]
     this.#arrived.raise()
   }
 }

@@ -1,4 +1,5 @@
-// The messages with which hosts find actors that wait for each other (cycles Z1 to Z3).
+// The messages with which hosts find actors that wait for each other [no-false-deadlock], [confirm-cycle-twice],
+// [one-deadlock-victim].
 
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import type { ActorKey, BootId } from '../../../mesh/ids.ts'
@@ -33,12 +34,12 @@ export interface ProbeFrame {
   readonly token: string
   readonly todo: readonly Edge[]
   readonly seen: readonly AwaitedRun[]
-  /** Where the second walk begins. The second walk also carries what the first one found (cycles Z2). */
+  /** Where the second walk begins. The second walk also carries what the first one found [confirm-cycle-twice]. */
   readonly start: readonly Edge[]
   readonly found: string
 }
 
-/** Refuses a call that waits for that run (cycles Z3). */
+/** Refuses a call that waits for that run [one-deadlock-victim]. */
 export interface RefuseFrame {
   readonly kind: 'refuse'
   readonly token: string

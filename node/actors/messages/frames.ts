@@ -1,6 +1,6 @@
 // The messages that peers exchange about calls. Decoding never throws, and returns undefined for any other frame.
 
-import { type CallFloors, type CallId, callId as id } from '../../../checkpoint/records/call-table.ts'
+import { type CallId, type CallLowWaterMarks, callId as id } from '../../../checkpoint/records/call-table.ts'
 import { type CallKey, callKey } from '../../../checkpoint/records/key-table.ts'
 import {
   amount,
@@ -29,7 +29,7 @@ export interface CallFrame {
   /** Identifies this attempt. The answer repeats it. */
   readonly token: string
   readonly id: CallId
-  readonly floors: CallFloors
+  readonly lowWaterMarks: CallLowWaterMarks
   readonly chain: readonly ActorKey[]
   readonly actor: ActorKey
   /** That of the actor's shard, according to the caller's registry. */
@@ -44,17 +44,17 @@ export interface CallFrame {
   readonly durability?: 'synced' | undefined
   /** Calls with the same one are repeats of each other (keyed-calls.ts). */
   readonly key?: CallKey | undefined
-  /** It stems from a step, so it is finished once it has called others (keyed-calls U8). */
+  /** It stems from a step, so it is finished once it has called others [step-calls-finish]. */
   readonly ofStep?: true | undefined
   /** How many hosts or threads were lost with the call; missing if none. */
   readonly lost?: number | undefined
-  /** How many earlier attempts of this send have thrown; missing if none (outbox S7). */
+  /** How many earlier attempts of this send have thrown; missing if none [send-retry-keeps-number]. */
   readonly failures?: number | undefined
   /** In a retry of a send or an alarm: names its first attempt. */
   readonly first?: string | undefined
   /** In the retry of a dead letter: the ID of the interrupted run, from which the IDs of its calls follow. */
   readonly resumes?: CallId | undefined
-  /** The number of the caller's send that must have taken effect before this one begins (outbox S8). */
+  /** The number of the caller's send that must have taken effect before this one begins [send-names-predecessor]. */
   readonly after?: number | undefined
   /** It comes from the dead letter of an alarm or a workflow, so the method may be one that only the actor itself can call. */
   readonly alarm?: true | undefined
@@ -75,7 +75,7 @@ export type Answer =
   | { readonly kind: 'result'; readonly result: Uint8Array }
   /**
    * `isRefusal`: the call was not executed here, and no copy of this attempt will be. `isPostponed`: it was interrupted,
-   * and will run again (keyed-calls U9).
+   * and will run again [step-call-is-postponed].
    */
   | {
       readonly kind: 'error'
@@ -157,7 +157,7 @@ const frame = variants<Frame, 'kind'>('kind', {
   call: {
     token: name,
     id,
-    floors: object<CallFloors>({ own: count, all: count }),
+    lowWaterMarks: object<CallLowWaterMarks>({ own: count, all: count }),
     chain: list(actor),
     actor,
     incarnation: optional(count),
@@ -197,6 +197,9 @@ export const refusal = (error: unknown): Answer => ({ ...errorAnswer(error), isR
 
 export type Reply = (answer: Answer) => void
 
-/** The ID of one attempt of a call. Unrecorded answers, and the calls that its method makes, go by it (outbox S7). */
+/**
+ * The ID of one attempt of a call. Unrecorded answers, and the calls that its method makes, go by it
+ * [send-retry-keeps-number].
+ */
 export const attemptOf = ({ id, failures = 0 }: Pick<CallFrame, 'id' | 'failures'>): CallId =>
   failures === 0 ? id : { ...id, path: `${id.path}#${failures}` }

@@ -11,7 +11,7 @@ const call: fc.Arbitrary<CallFrame> = fc.record({
   kind: fc.constant('call' as const),
   token: text,
   id: fc.record({ caller: text.map((each) => each as CallerId), n: count, path: fc.constant('') }),
-  floors: fc.record({ own: count, all: count }),
+  lowWaterMarks: fc.record({ own: count, all: count }),
   chain: fc.constant([]),
   actor: text.map((each) => each as ActorKey),
   epoch: count,

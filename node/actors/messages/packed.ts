@@ -23,8 +23,8 @@ export function pack(body: unknown): Uint8Array | undefined {
   const frame = body as Frame
   if (frame.kind === 'call') {
     if (!isUsual(frame) || (frame.lost !== undefined && frame.after !== undefined)) return undefined
-    const { token, id, floors, actor, epoch, method, args, leftMs, lost, after, key } = frame
-    const counts = [id.n, floors.own, floors.all, epoch, Math.ceil(leftMs), frame.asOf ?? 0]
+    const { token, id, lowWaterMarks, actor, epoch, method, args, leftMs, lost, after, key } = frame
+    const counts = [id.n, lowWaterMarks.own, lowWaterMarks.all, epoch, Math.ceil(leftMs), frame.asOf ?? 0]
     if (key !== undefined) {
       if ((lost ?? after) !== undefined) return undefined
       counts.push(key.n, key.floor, Number(key.isSession))
@@ -68,7 +68,7 @@ function unpack(bytes: Uint8Array): Frame | undefined {
   const method = reader.text()
   const hashes = bytes[0] === CALL_KEYED ? { name: reader.text(), digest: reader.text() } : undefined
   const id = { caller, n: reader.count(), path: '' }
-  const floors = { own: reader.count(), all: reader.count() }
+  const lowWaterMarks = { own: reader.count(), all: reader.count() }
   const epoch = reader.count()
   const leftMs = reader.count()
   const asOf = reader.count()
@@ -87,7 +87,7 @@ function unpack(bytes: Uint8Array): Frame | undefined {
     kind: 'call',
     token,
     id,
-    floors,
+    lowWaterMarks,
     chain: [],
     actor,
     epoch,

@@ -36,17 +36,19 @@ const others = (mesh: RuntimeMesh): string[] =>
 /** No actor needs data that would be lost with that peer. */
 const hasMajorities = (mesh: RuntimeMesh, lost: PeerId): boolean =>
   [...mesh.registry.journals.values()].every(
-    ({ keepers }) => keepers.filter(({ peer }) => peer !== lost && mesh.nodes.has(peer)).length > 1,
+    ({ replicas }) => replicas.filter(({ peer }) => peer !== lost && mesh.nodes.has(peer)).length > 1,
   )
 
-/** The actor has a home, and all journals except the present one are retired. */
+/** The actor has an owner, and all journals except the present one are retired. */
 const settled = (mesh: RuntimeMesh): Promise<void> =>
   mesh.untilTrue(() => {
-    const { home, sources, status } = entry(mesh)
+    const { owner, segments, status } = entry(mesh)
     const journals = [...mesh.registry.journals.values()]
-    const isAlone = journals.filter(({ boot }) => boot === home).length === 1
-    const isThere = home !== null && mesh.nodes.has(peerOfBoot(home)) && status.kind === 'running'
-    return isThere && isAlone && sources.length === 0 && journals.every((each) => each.status.kind === 'open')
+    const isAlone = journals.filter(({ boot }) => boot === owner).length === 1
+    const isThere = owner !== null && mesh.nodes.has(peerOfBoot(owner)) && status.kind === 'running'
+    return (
+      isThere && isAlone && segments.length === 0 && journals.every((each) => each.status.kind === 'open')
+    )
   }, 60_000)
 
 test('the promised records survive lost hosts, rolls, moves and passivations in any order, and each can be restored', async () => {
@@ -94,24 +96,24 @@ test('the promised records survive lost hosts, rolls, moves and passivations in 
   }
 })
 
-test('history-carrier C1: the copy waits for the records of a rolled journal that is not closed yet', async () => {
+test('[carry-before-retire]: the copy waits for the records of a rolled journal that is not closed yet', async () => {
   const mesh = await peers('abcde')
   for (const line of ['1', '2', '3']) await mesh.await(logbook(mesh, 'a').write(line))
   mesh.crash(mesh.hostOf('Logbook/x'))
   const at = (): string => others(mesh)[0]!
   await mesh.await(logbook(mesh, at()).write('4'))
-  const home = mesh.hostOf('Logbook/x')
+  const owner = mesh.hostOf('Logbook/x')
   // A record of another actor there stays unacknowledged, so the journal remains open for a while.
-  const neighbour = mesh.node(home).runtime
-  await mesh.untilTrue(() => entry(mesh).sources.length > 0)
-  mesh.lose(['append'], mesh.journalsOf(home)[0]!.key)
+  const neighbour = mesh.node(owner).runtime
+  await mesh.untilTrue(() => entry(mesh).segments.length > 0)
+  mesh.lose(['append'], mesh.journalsOf(owner)[0]!.key)
   for (let n = 0; n < 8; n++)
     neighbour
       .ref(Logbook, `y${n}`)
       .write('late')
       .catch(() => {})
   await mesh.clock.run(30)
-  await mesh.await(mesh.roll(home))
+  await mesh.await(mesh.roll(owner))
   await mesh.await(logbook(mesh, at()).write('5'))
   await mesh.clock.run(3000)
   mesh.lose([])
@@ -121,7 +123,7 @@ test('history-carrier C1: the copy waits for the records of a rolled journal tha
   expect(calls).toHaveLength(5)
 })
 
-test('history-carrier C2: every promised record can be restored, however far it is from the last whole state', async () => {
+test('[history-starts-with-snapshot]: every promised record can be restored, however far it is from the last whole state', async () => {
   const mesh = await peers('abcd')
   for (let n = 1; n <= 30; n++) await mesh.await(logbook(mesh, 'a').write(`${n}`))
   mesh.crash(mesh.hostOf('Logbook/x'))

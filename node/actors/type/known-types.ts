@@ -1,10 +1,10 @@
 // The actor classes that a runtime knows.
 
-import type { Abilities } from '../../../mesh/abilities.ts'
+import type { Capabilities } from '../../../mesh/capabilities.ts'
 import type { ActorClass, ActorClasses } from '../../api/actor.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { checkModule } from './isolation.ts'
-import { abilityOf, describeType, type TypeInfo } from './type-info.ts'
+import { capabilityOf, describeType, type TypeInfo } from './type-info.ts'
 import { namesOf } from './type-names.ts'
 
 /** A test mesh has no threads that load modules, and knows the names of the classes of all its peers. */
@@ -41,8 +41,8 @@ export class ActorTypes {
   get names(): readonly string[] {
     return [...this.#types.keys()]
   }
-  get abilities(): Abilities {
-    return Object.fromEntries(this.all.map((info) => [info.name, abilityOf(info)]))
+  get capabilities(): Capabilities {
+    return Object.fromEntries(this.all.map((info) => [info.name, capabilityOf(info)]))
   }
 
   /** Also describes an unknown class, because a peer can call actors that it cannot run. */

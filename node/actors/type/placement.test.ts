@@ -18,7 +18,7 @@ test('the placement options of a type go into the registry unchanged, and a type
     preferLabels: { disk: 'ssd' },
     spread: 'zone',
     apartFrom: ['Index'],
-    home: 'head',
+    owner: 'head',
   } as const
   expect(described({ ...placement, labels: { zone: 'b' } })).toMatchObject({
     placement,
@@ -45,7 +45,7 @@ test.each<[keyof ActorOptions, unknown]>([
   ['spread', ['zone']],
   ['apartFrom', 'Index'],
   ['apartFrom', ['a/b']],
-  ['home', 'atlas'],
+  ['owner', 'atlas'],
   ['daemon', 'yes'],
 ])('%s: %j is refused, with the class and the option', (option, value) => {
   const options = { [option]: value } as ActorOptions
@@ -54,7 +54,7 @@ test.each<[keyof ActorOptions, unknown]>([
 })
 
 test.each<[keyof ActorOptions, unknown]>([
-  ['home', 'head'],
+  ['owner', 'head'],
   ['spread', 'peer'],
   ['preferLabels', { disk: 'ssd' }],
 ])('a daemon with %s is refused', (option, value) => {

@@ -9,10 +9,10 @@ import { BadInputError } from '../../api/errors.ts'
 export function placementOf(type: string, input: ActorOptions): Placement | undefined {
   const wrong = (option: string, value: unknown, expected: string): BadInputError =>
     new BadInputError(`${type}.options.${option} is ${JSON.stringify(value)}: ${expected}`)
-  const { resources, preferLabels, spread, apartFrom, home, daemon } = input
+  const { resources, preferLabels, spread, apartFrom, owner, daemon } = input
   if (daemon !== undefined && typeof daemon !== 'boolean') throw wrong('daemon', daemon, 'true or false')
   if (daemon === true)
-    for (const [option, value] of Object.entries({ home, spread, preferLabels }))
+    for (const [option, value] of Object.entries({ owner, spread, preferLabels }))
       if (value !== undefined)
         throw wrong(option, value, 'a daemon lives on every peer that can run it, so leave it out')
   if (resources !== undefined) checkResources(resources, `${type}.options.resources`)
@@ -21,13 +21,13 @@ export function placementOf(type: string, input: ActorOptions): Placement | unde
     throw wrong('spread', spread, "the name of a label, such as 'zone', or 'peer'")
   if (apartFrom !== undefined && !(Array.isArray(apartFrom) && apartFrom.every(isTypeName)))
     throw wrong('apartFrom', apartFrom, 'a list of names of actor types')
-  if (home !== undefined && home !== 'head') throw wrong('home', home, "'head', or left out")
+  if (owner !== undefined && owner !== 'head') throw wrong('owner', owner, "'head', or left out")
   const placement: Placement = {
     ...(resources !== undefined && { resources }),
     ...(preferLabels !== undefined && { preferLabels }),
     ...(spread !== undefined && { spread }),
     ...(apartFrom !== undefined && { apartFrom }),
-    ...(home !== undefined && { home }),
+    ...(owner !== undefined && { owner }),
   }
   return Object.keys(placement).length === 0 ? undefined : placement
 }

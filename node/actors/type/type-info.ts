@@ -1,8 +1,8 @@
 // Describes a class of actors for the runtime: its name, its checked options, and the methods that can be called.
 
 import { types } from 'node:util'
-import type { Ability, ClassOptions, TypeEntry } from '../../../mesh/abilities.ts'
-import { DEFAULT_KEEPERS } from '../../../mesh/log-types.ts'
+import type { Capability, ClassOptions, TypeEntry } from '../../../mesh/capabilities.ts'
+import { DEFAULT_REPLICAS } from '../../../mesh/log-types.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { Actor, COPY } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
@@ -61,7 +61,7 @@ const REF_MEMBERS: readonly string[] = ['with', 'status', 'presence', 'history',
 /** A class must have both or neither. */
 const OWN_STATE: readonly string[] = ['getState', 'loadState']
 /** More copies slow down every write, without making anything safer in practice. */
-const MAX_KEEPERS = 9
+const MAX_REPLICAS = 9
 
 /** `given`: the name for which the class was registered, if there is one. Throws BadInputError with the class and the cause. */
 export function describeType(type: ActorClass, given?: string): TypeInfo {
@@ -117,7 +117,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
 }
 
 /** What other peers learn of the class. */
-export const abilityOf = ({ version, allMethods, creates, layout, options }: TypeInfo): Ability => ({
+export const capabilityOf = ({ version, allMethods, creates, layout, options }: TypeInfo): Capability => ({
   version,
   methods: [...allMethods],
   creates: [...creates],
@@ -203,14 +203,14 @@ function versionOf(name: string, { version = 0, migrate, downgrade }: ActorClass
 const OPTIONS: Readonly<Record<keyof ActorOptions, true>> = {
   maxRestarts: true,
   maxRetries: true,
-  keepers: true,
+  replicas: true,
   durability: true,
   labels: true,
   preferLabels: true,
   resources: true,
   spread: true,
   apartFrom: true,
-  home: true,
+  owner: true,
   daemon: true,
   idleMs: true,
   readOnly: true,
@@ -224,17 +224,17 @@ const OPTIONS: Readonly<Record<keyof ActorOptions, true>> = {
 }
 
 function registryOptions(name: string, input: ActorOptions): ClassOptions {
-  const wanted = typeof input.keepers === 'number' ? { count: input.keepers } : (input.keepers ?? {})
-  const keepers = limit(name, 'keepers', wanted.count ?? DEFAULT_KEEPERS, 1)
-  if (keepers > MAX_KEEPERS)
-    throw new BadInputError(`${name}.options.keepers is ${keepers}, but must be at most ${MAX_KEEPERS}`)
+  const wanted = typeof input.replicas === 'number' ? { count: input.replicas } : (input.replicas ?? {})
+  const replicas = limit(name, 'replicas', wanted.count ?? DEFAULT_REPLICAS, 1)
+  if (replicas > MAX_REPLICAS)
+    throw new BadInputError(`${name}.options.replicas is ${replicas}, but must be at most ${MAX_REPLICAS}`)
   checkDurability(input.durability, `${name}.options.durability`)
   const placement = placementOf(name, input)
   checkLabels(input.labels ?? {}, `${name}.options.labels`)
-  checkLabels(wanted.labels ?? {}, `${name}.options.keepers.labels`)
+  checkLabels(wanted.labels ?? {}, `${name}.options.replicas.labels`)
   return {
     class: {
-      keepers,
+      replicas,
       ...(wanted.labels === undefined ? {} : { labels: wanted.labels }),
       ...(wanted.peers === undefined ? {} : { peers: wanted.peers }),
     },

@@ -76,7 +76,7 @@ export class Feed implements Query {
   readonly method: string
   readonly args: Uint8Array
   readonly #limits: FeedLimits
-  /** Its method may have ended a host or a thread, so the next run is put on record (trials.ts). */
+  /** Its method may have ended a host or a thread, so the next run is put on record (poison-checks.ts). */
   isSuspect = false
   /** Of the watcher for whom the next run is made. */
   trace: TraceHeaders | undefined

@@ -1,7 +1,7 @@
 // The `Watch` that an app gets. It keeps only the newest state, so a slow loop skips values and holds no memory.
 //
 // Inside a method, a watch is like a call that the method makes: it begins when the state that the method has seen is
-// durable (guarantees G5), and it does not outlast the method.
+// durable [output-gate], and it does not outlast the method.
 
 import { AsyncResource } from 'node:async_hooks'
 import type { CallOptions } from '../../api/call-options.ts'

@@ -1,12 +1,15 @@
 // What this peer knows of one method of one actor with one list of arguments, for all who watch that here. It has one
-// stream from the actor's host at a time, and begins another whenever the actor has a new home.
+// stream from the actor's host at a time, and begins another whenever the actor has a new owner.
 //
-//  S1 Only the present stream counts, and of it only the news that follow the last ones. Its host has at least the records
-//     of all earlier hosts. So values never go back, unless records were lost: that counts as a restart.
-//  S2 A follower gets nothing before the host has answered an ask that left after it came. So its first value is as
-//     fresh as a read, even if others have watched for long.
-//  S3 It is live only while the host proves again and again that it has the newest value (watched-actor W5).
-//  S4 With its first value, it belongs to one incarnation of the actor. Until the actor exists, a stand-in has the stream.
+// - [values-never-go-back] Only the present stream counts, and of it only the news that follow the last ones. Its host
+//   has at least the records of all earlier hosts. So values never go back, unless records were lost: that counts as a
+//   restart.
+// - [first-value-is-fresh] A follower gets nothing before the host has answered an ask that left after it came. So its
+//   first value is as fresh as a read, even if others have watched for long.
+// - [live-needs-proof] It is live only while the host proves again and again that it has the newest value
+//   [fresh-needs-confirmation]. Otherwise an old value looks like the present one.
+// - [watch-targets-incarnation] With its first value, it belongs to one incarnation of the actor. Until the actor
+//   exists, a stand-in has the stream.
 
 import { type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
@@ -43,7 +46,7 @@ export const NOT_BEGUN: WatchState<never> = {
 
 export interface Follower {
   hear(state: WatchState<unknown>): void
-  /** The subscription has failed, but perhaps on an older state than this follower may see (S2). */
+  /** The subscription has failed, but perhaps on an older state than this follower may see [first-value-is-fresh]. */
   missed(): void
 }
 
@@ -63,7 +66,7 @@ export interface SubscriptionInit {
 
 interface Stream {
   readonly token: string
-  readonly home: BootId
+  readonly owner: BootId
   readonly shard: ShardEntry
   /** The number of the last news; 0 before the first. */
   got: number
@@ -71,7 +74,7 @@ interface Stream {
 
 export class Subscription {
   readonly #init: SubscriptionInit
-  /** With the ask that each needs (S2). */
+  /** With the ask that each needs [first-value-is-fresh]. */
   readonly #followers = new Map<Follower, number>()
   /** Those who wait for an ask to be answered. */
   readonly #asks = new Map<number, PromiseWithResolvers<void>>()
@@ -126,23 +129,23 @@ export class Subscription {
 
   /** Frames to and from that peer may be lost. */
   wayChanged(peer: PeerId): void {
-    if (this.#stream !== undefined && peerOfBoot(this.#stream.home) === peer) this.#send(true)
+    if (this.#stream !== undefined && peerOfBoot(this.#stream.owner) === peer) this.#send(true)
   }
 
   tick(): void {
     if (++this.#ticksSinceNews % AGAIN_TICKS === 0) this.#send(true)
-    if (++this.#ticksSinceProof >= LIVE_TICKS && this.#state.live) this.#publish({ live: false }) // S3
+    if (++this.#ticksSinceProof >= LIVE_TICKS && this.#state.live) this.#publish({ live: false }) // [live-needs-proof]
   }
 
   hear(frame: ToWatcher): void {
     const stream = this.#stream!
     if (frame.kind === 'over') {
       if (frame.error?.code === 'NOT_FOUND' && frame.error.kind === 'mesh' && this.#origin)
-        return this.end(wasDeleted(this.#init.target)) // S4
+        return this.end(wasDeleted(this.#init.target)) // [watch-targets-incarnation]
       if (frame.error !== undefined) return this.end(fromFrame(frame.error, this.#init.services.makeRef))
       this.#leave()
       this.#wait(frame.why)
-    } else if (frame.after === stream.got) this.#take(frame, stream) // S1
+    } else if (frame.after === stream.got) this.#take(frame, stream) // [values-never-go-back]
   }
 
   /** `error`: undefined if nobody follows any more. */
@@ -165,25 +168,25 @@ export class Subscription {
     else this.#send(false)
   }
 
-  /** Begins a stream if there is none to the actor's present home. */
+  /** Begins a stream if there is none to the actor's present owner. */
   #look(): void {
     if (this.#state.isOver) return
     const { services, target } = this.#init
     const located = locate(services.mesh, target.key)
     this.#seen = located.shard
-    if (located.kind === 'home') this.#open(located.home, located.shard)
+    if (located.kind === 'owner') this.#open(located.owner, located.shard)
     else if (located.kind === 'nowhere') this.#wait(located.why)
     else if (this.#origin !== undefined)
-      this.end(wasDeleted(target)) // S4
+      this.end(wasDeleted(target)) // [watch-targets-incarnation]
     else void this.#awaitOwner()
   }
 
-  #open(home: BootId, shard: ShardEntry): void {
+  #open(owner: BootId, shard: ShardEntry): void {
     const last = this.#stream
-    if (last?.home === home && last.shard.epoch === shard.epoch) return
+    if (last?.owner === owner && last.shard.epoch === shard.epoch) return
     this.#isSuspect ||= last?.got === 0 && last.shard.restarts !== shard.restarts
     this.#leave()
-    this.#stream = { token: this.#init.services.exchange.token(), home, shard, got: 0 }
+    this.#stream = { token: this.#init.services.exchange.token(), owner, shard, got: 0 }
     this.#init.streams.set(this.#stream.token, this)
     this.#ticksSinceNews = 0
     this.#send(false)
@@ -210,17 +213,17 @@ export class Subscription {
 
   #leave(): void {
     if (this.#stream === undefined) return
-    const { token, home } = this.#stream
+    const { token, owner } = this.#stream
     this.#stream = undefined
     this.#init.streams.delete(token)
-    this.#init.send(peerOfBoot(home), { kind: 'unwatch', token }, false)
+    this.#init.send(peerOfBoot(owner), { kind: 'unwatch', token }, false)
   }
 
   /** Says what it has, and what it wants. At most one ask is open, so that a crowd of them costs the host little. */
   #send(isAgain: boolean): void {
     if (this.#stream === undefined) return
     const { services, target, query, trace, send, present } = this.#init
-    const { token, home, shard, got } = this.#stream
+    const { token, owner, shard, got } = this.#stream
     if (this.#answered === this.#asked && this.#asks.has(this.#asked + 1)) this.#asked++
     const asking = {
       token,
@@ -243,15 +246,15 @@ export class Subscription {
             ...(this.#isSuspect && { isSuspect: true as const }),
             ...(trace && !this.#state.hasValue && { trace }),
           }
-    const isSent = send(peerOfBoot(home), frame, isAgain)
-    this.why = isSent ? 'its host has not answered' : notConnected(services.mesh, home)
+    const isSent = send(peerOfBoot(owner), frame, isAgain)
+    this.why = isSent ? 'its host has not answered' : notConnected(services.mesh, owner)
   }
 
   #take(news: NewsFrame, stream: Stream): void {
     const origin = this.#origin ?? news
     // An actor that has lost all its records begins as a new incarnation, although nobody has deleted it.
     if (origin.incarnation !== news.incarnation && origin.losses === news.losses)
-      return this.end(wasDeleted(this.#init.target)) // S4
+      return this.end(wasDeleted(this.#init.target)) // [watch-targets-incarnation]
     const before = this.#state
     let { value } = before
     try {
@@ -291,7 +294,10 @@ export class Subscription {
     }
   }
 
-  /** S1. Records can also be lost without anybody's consent: with the power of most of their keepers. */
+  /**
+   * [values-never-go-back]. Records can also be lost without anybody's consent: with the power of most of their
+   * replicas.
+   */
   #hasLost({ record, losses }: NewsFrame): boolean {
     return this.#origin !== undefined && (losses !== this.#origin.losses || record < this.#origin.record)
   }
@@ -301,7 +307,7 @@ export class Subscription {
     this.#tell(0)
   }
 
-  /** Tells the followers that needed a later ask than that, and have got it (S2). */
+  /** Tells the followers that needed a later ask than that, and have got it [first-value-is-fresh]. */
   #tell(answered: number): void {
     const state = this.#state
     for (const [follower, ask] of this.#followers)

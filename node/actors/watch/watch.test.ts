@@ -128,7 +128,7 @@ async function stage<R extends Room>(type: ActorClass<R> = Room as never, init: 
 
 describe('what is shown', () => {
   test.each(['immediate', 'manual'] as const)(
-    'watched-actor W1: nothing before it is durable, with the checkpoint policy %s',
+    '[watch-only-committed]: nothing before it is durable, with the checkpoint policy %s',
     async (policy) => {
       const { mesh, room, host, run } = await stage(
         policy === 'manual' ? roomWith({ checkpoint: policy }) : Room,
@@ -150,7 +150,7 @@ describe('what is shown', () => {
     },
   )
 
-  test('watched-actor W2, W3: many watchers cost one run every 20 ms, and the last change arrives', async () => {
+  test('[one-pass-at-a-time], [passes-are-throttled]: many watchers cost one run every 20 ms, and the last change arrives', async () => {
     const { mesh, at, host, near, far, run } = await stage()
     const all = [host, near, far].flatMap((name) =>
       Array.from({ length: 20 }, () => see(at(name).watch.view())),
@@ -198,7 +198,7 @@ describe('what is shown', () => {
     expect(seen.values).toEqual([{ counts: [1] }, { counts: [2] }])
   })
 
-  test('watched-actor W4: a slow link gets one combined patch, and delays nobody else', async () => {
+  test('[one-update-in-flight]: a slow link gets one combined patch, and delays nobody else', async () => {
     const { mesh, at, near, far, host, run } = await stage()
     const [slow, quick] = [see(at(near).watch.view()), see(at(far).watch.view())]
     await run(100)
@@ -213,7 +213,7 @@ describe('what is shown', () => {
     expect(slow.values[2]!.messages[1]).toBe(slow.values[1]!.messages[1])
   })
 
-  test('subscription S2: who comes later begins with what a read would give, and `fresh` waits for the same', async () => {
+  test('[first-value-is-fresh]: who comes later begins with what a read would give, and `fresh` waits for the same', async () => {
     const { mesh, at, room, host, run } = await stage()
     const watch = room.watch.count()
     const early = see(watch)
@@ -229,7 +229,7 @@ describe('what is shown', () => {
   })
 
   test.each([1, 2, 3])(
-    'subscription S1: lost, doubled and late frames do no harm (seed %i)',
+    '[values-never-go-back]: lost, doubled and late frames do no harm (seed %i)',
     async (seed) => {
       const { mesh, at, near, far, host, run } = await stage(Room, {}, seed)
       let isRough = true
@@ -275,7 +275,7 @@ describe('the life of the actor', () => {
     expect(seen.values[1]!.messages[0]).toBe(seen.values[0]!.messages[0])
   })
 
-  test('watched-actor W6: a watched actor is passivated, stays so, and is followed when it wakes', async () => {
+  test('[watch-lets-actor-sleep]: a watched actor is passivated, stays so, and is followed when it wakes', async () => {
     const { mesh, at, room, host, far, run } = await stage(roomWith({ idleMs: 1000 }))
     const seen = see(room.watch.view())
     await run(20_000)
@@ -313,7 +313,7 @@ describe('the life of the actor', () => {
     expect([seen.values, seen.last?.restarts]).toEqual([[2, 1], 0])
   })
 
-  test('watched-actor W5, subscription S3: a host that cannot confirm its journal does not look quiet', async () => {
+  test('[fresh-needs-confirmation], [live-needs-proof]: a host that cannot confirm its journal does not look quiet', async () => {
     const { mesh, at, room, host, far, run } = await stage()
     const seen = see(room.watch.count())
     await run(20_000)
@@ -356,7 +356,7 @@ describe('the life of the actor', () => {
   })
 
   test('after an accepted loss it begins anew and says so, however far the actor has come since', async () => {
-    const { mesh, at, room, near, far, host, run } = await stage(roomWith({ keepers: 1 }))
+    const { mesh, at, room, near, far, host, run } = await stage(roomWith({ replicas: 1 }))
     const seen = see(room.watch.count())
     await run(100)
     let isCut = true
@@ -379,7 +379,7 @@ describe('the life of the actor', () => {
 
 describe('the end', () => {
   test.each(['stop', 'delete'] as const)(
-    'subscription S4: `%s` ends the watch, and nothing is left of it',
+    '[watch-targets-incarnation]: `%s` ends the watch, and nothing is left of it',
     async (how) => {
       const { mesh, room, near, far, host, run } = await stage()
       const seen = see(room.watch.count())
@@ -485,7 +485,7 @@ describe('a class with its own fields', () => {
     return { mesh, ref: (await mesh.add('a', [Tally])).runtime.ref(Tally, 'x') }
   }
 
-  test('own-state O3: a watch waits its turn, and never sees what a failing call has changed', async () => {
+  test('[own-state-is-exclusive]: a watch waits its turn, and never sees what a failing call has changed', async () => {
     const { mesh, ref } = await tally()
     const seen = see(ref.watch.all())
     await mesh.untilTrue(() => seen.values.length === 1)
@@ -501,7 +501,7 @@ describe('a class with its own fields', () => {
     expect(seen.last).toMatchObject({ value: [1, 3], isOver: false })
   })
 
-  test('own-state O2: a watched method that throws leaves no trace for the others', async () => {
+  test('[failure-discards-object]: a watched method that throws leaves no trace for the others', async () => {
     const { mesh, ref } = await tally()
     await mesh.await(ref.add(1))
     const [broken, seen] = [see(ref.watch.broken()), see(ref.watch.all())]

@@ -1,15 +1,19 @@
 // One life of an actor that is watched, at its host (ADR 0037). After a change it runs the watched methods on the newest
 // state, waits until that state is durable, and sends each watching peer what it lacks.
 //
-//  W1 No result leaves before the record of its state is acknowledged. So no failover takes a value back.
-//  W2 One pass runs at a time, on states that only move forward, and another follows if anything changed after it began.
-//     So values never go back, and the newest arrives.
-//  W3 A pass begins at most every 20 ms, and runs each method with equal arguments once.
-//  W4 A stream has at most one frame of news on its way. The next one has all that happened meanwhile, as one patch.
-//  W5 News are `fresh` only if, after the ask had arrived, this peer still served the actor, its keepers confirmed its
-//     journal, and all changes until the ask were shown. A stream begins with such news, and gets them at each beat.
-//  W6 A watch is no use of the actor, and holds nothing of it once it is passivated. Only a change, or a watcher that
-//     lacks the value, wakes it.
+// - [watch-only-committed] No result leaves before the record of its state is acknowledged. So no failover takes a
+//   value back.
+// - [one-pass-at-a-time] One pass runs at a time, on states that only move forward, and another follows if anything
+//   changed after it began. So values never go back, and the newest arrives.
+// - [passes-are-throttled] A pass begins at most every 20 ms, and runs each method with equal arguments once. Otherwise
+//   watchers take the time of calls.
+// - [one-update-in-flight] A stream has at most one frame of news on its way. The next one has all that happened
+//   meanwhile, as one patch.
+// - [fresh-needs-confirmation] News are `fresh` only if, after the ask had arrived, this peer still served the actor,
+//   its replicas confirmed its journal, and all changes until the ask were shown. A stream begins with such news, and
+//   gets them at each beat.
+// - [watch-lets-actor-sleep] A watch is no use of the actor, and holds nothing of it once it is passivated. Only a
+//   change, or a watcher that lacks the value, wakes it.
 
 import type { BootId } from '../../../mesh/ids.ts'
 import { outside } from '../../api/running-call.ts'
@@ -45,7 +49,7 @@ export interface Watchable {
   /** Starts the actor if necessary, and does the work when reads may run. Rejects if the actor ends here first. */
   read(work: WatchWork): Promise<void>
   /**
-   * Resolves when keepers have said, after this call, that this boot's journal is not sealed.
+   * Resolves when replicas have said, after this call, that this boot's journal is not sealed.
    */
   confirm(): Promise<void>
   /** See {@link NewsFrame.losses}. */
@@ -63,11 +67,11 @@ export interface Stream {
   base: Edition | undefined
   /** The number of the last news; 0 before the first. */
   sent: number
-  /** Those news, until the watcher has them (W4). */
+  /** Those news, until the watcher has them [one-update-in-flight]. */
   underWay: NewsFrame | undefined
   /** The highest ask that has arrived. */
   asked: number
-  /** An ask for which the next news are fresh (W5). */
+  /** An ask for which the next news are fresh [fresh-needs-confirmation]. */
   proven: number | undefined
   /** Beats since the watcher last said something. */
   silentBeats: number
@@ -198,7 +202,7 @@ export class WatchedActor {
     this.#isBeating = false
   }
 
-  /** W6 */
+  /** [watch-lets-actor-sleep] */
   passivated(): void {
     for (const feed of this.#streams.keys()) feed.forget()
     for (const { base } of this.#all()) base?.forget()
@@ -218,11 +222,11 @@ export class WatchedActor {
     const { feed, token, proven } = stream
     const { shown } = feed
     if (shown === undefined || !this.#streams.get(feed)?.has(stream)) return
-    if (stream.underWay !== undefined) return // W4
-    if (stream.sent === 0 && proven === undefined) return // W5
+    if (stream.underWay !== undefined) return // [one-update-in-flight]
+    if (stream.sent === 0 && proven === undefined) return // [fresh-needs-confirmation]
     if ('error' in shown) return this.#end(stream, shown.error)
     const patch = shown.edition.patchFrom(stream.base)
-    if (patch === 'forgotten') return this.#rerun(feed) // W6
+    if (patch === 'forgotten') return this.#rerun(feed) // [watch-lets-actor-sleep]
     const { maxBytes, nextNumber, actor } = this.#init
     if (patch !== undefined && patch.length > maxBytes)
       return this.#end(stream, toFrame(tooLarge('result', patch.length, maxBytes)))
@@ -254,7 +258,7 @@ export class WatchedActor {
     stream.send({ kind: 'over', token: stream.token, why: NOT_HERE, ...(error && { error }) })
   }
 
-  /** W5 */
+  /** [fresh-needs-confirmation] */
   async #prove(streams: readonly Stream[]): Promise<void> {
     if (!this.check()) return
     const asks = streams.map(({ asked }) => asked)
@@ -279,7 +283,7 @@ export class WatchedActor {
     if (!this.#isFollowing) outside(() => void this.#follow())
   }
 
-  /** W2 */
+  /** [one-pass-at-a-time] */
   async #follow(): Promise<void> {
     const { clock } = this.#init
     this.#isFollowing = true
@@ -293,7 +297,7 @@ export class WatchedActor {
       this.#passing = undefined
       if (workedMs === undefined) this.#tryAgain(passing)
       else passing.resolve()
-      // W3. Slow methods leave the actor's calls at least as much time as they take.
+      // [passes-are-throttled]. Slow methods leave the actor's calls at least as much time as they take.
       await sleep(clock, Math.max(since + PASS_MS - clock.now(), workedMs ?? 0))
     }
     this.#isFollowing = false
@@ -327,7 +331,7 @@ export class WatchedActor {
         durable = whenDurable(feeds.reduce((last, { newest }) => Math.max(last, newest?.record ?? 0), 0))
         durable.catch(() => {}) // It is awaited after the actor's turn.
       })
-      await durable // W1
+      await durable // [watch-only-committed]
     } catch {
       return undefined
     }

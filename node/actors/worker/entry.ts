@@ -9,7 +9,6 @@ export {
   ActorDiedError,
   ActorError,
   ActorUnavailableError,
-  AgendaFullError,
   BadInputError,
   CallCancelledError,
   CallExpiredError,
@@ -27,12 +26,13 @@ export {
   OverloadedError,
   PortInUseError,
   PublicError,
+  QuarantinedError,
   ReentrantCallError,
   RoleTooLowError,
-  SetAsideError,
   StateError,
   StepInterruptedError,
   StepTimeoutError,
+  TaskQueueFullError,
   TooLargeError,
   TooManyKeysError,
   UnknownMethodError,
@@ -43,7 +43,7 @@ export {
   WrongKeyError,
   WrongSecretError,
 } from '../../api/errors.ts'
-export { TIME_BOUNDS_MS } from '../../api/figures.ts'
+export { TIME_BOUNDS_MS } from '../../api/metrics.ts'
 export { snapshot } from '../../api/snapshot.ts'
 export { wait } from '../../api/wait.ts'
 

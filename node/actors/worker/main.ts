@@ -12,7 +12,7 @@ import {
   type FromWorker,
   moved,
   own,
-  type Question,
+  type SyncRequest,
   type ToWorker,
   type WorkerStart,
 } from './messages.ts'
@@ -32,10 +32,10 @@ const strayed = (error: unknown): void =>
 process.on('uncaughtException', strayed).on('unhandledRejection', strayed)
 
 /** Blocks the event loop until the other thread has answered, which it does at once. */
-function ask(question: Question): AnswerTo {
-  const { lock, answers } = start.questions
+function ask(syncRequest: SyncRequest): AnswerTo {
+  const { lock, answers } = start.syncRequests
   Atomics.store(lock, 0, 0)
-  const message: FromWorker = { t: 'ask', question }
+  const message: FromWorker = { t: 'ask', syncRequest }
   port.postMessage(message)
   Atomics.wait(lock, 0, 0)
   return receiveMessageOnPort(answers)!.message

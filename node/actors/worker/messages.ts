@@ -30,11 +30,11 @@ export interface WorkerStart {
   readonly beatMs: number
   /** For all messages. The user's code may use the worker's ordinary port. */
   readonly line: MessagePort
-  readonly questions: QuestionLine
+  readonly syncRequests: SyncChannel
 }
 
 /** Lets a worker wait for an answer synchronously. */
-export interface QuestionLine {
+export interface SyncChannel {
   /** Shared memory: 1 when the answer is there. */
   readonly lock: Int32Array
   readonly answers: MessagePort
@@ -56,7 +56,7 @@ export type ToWorker =
       /** Sequence of the state on which it works. */
       readonly sequence: number
       readonly durable: number
-      readonly hasAgenda: boolean
+      readonly hasTaskQueue: boolean
       readonly place: FlowScope['place'] | undefined
     } & Pick<Invocation, 'kind' | 'method' | 'args' | 'closure'>)
   | { readonly t: 'cancel'; readonly run: number }
@@ -88,8 +88,8 @@ export type PlainOptions = Omit<CallOptions, 'signal'>
 /** Methods of a reference that are no calls of the actor's class. */
 export type RefMember = keyof Pick<Invoke, 'history' | 'rewind'>
 
-/** Questions to the agenda of a run. */
-export type Question =
+/** Requests to the task queue of a run. */
+export type SyncRequest =
   | {
       readonly t: 'set'
       readonly run: number
@@ -137,7 +137,7 @@ export type FromWorker =
   /** Ends a watch. */
   | { readonly t: 'close'; readonly call: number }
   | { readonly t: 'abort'; readonly call: number }
-  | { readonly t: 'ask'; readonly question: Question }
+  | { readonly t: 'ask'; readonly syncRequest: SyncRequest }
 
 /** A copy in a buffer of its own, to be transferred. Cloning a view would copy the whole buffer behind it. */
 export const own = (bytes: Uint8Array): Uint8Array<ArrayBuffer> => new Uint8Array(bytes)

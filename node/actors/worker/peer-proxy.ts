@@ -1,4 +1,4 @@
-// Stands for the peer in a worker: references, the key-value store and the agenda. Each use is a message to the thread
+// Stands for the peer in a worker: references, the key-value store and the task queue. Each use is a message to the thread
 // that started the worker, in the name of the run that makes it. That thread carries it out as if the method ran there.
 
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
@@ -17,7 +17,7 @@ import type { WorkflowStatus } from '../../api/workflow-types.ts'
 import type { Clock } from '../../ports.ts'
 import type { Cancellation } from '../call/cancellation.ts'
 import { makeRef } from '../call/ref.ts'
-import { type AgendaView, currentScope, type FlowScope } from '../call/scope.ts'
+import { currentScope, type FlowScope, type TaskQueueView } from '../call/scope.ts'
 import { encodeArguments, makeTarget } from '../call/target.ts'
 import { KeyValue } from '../kv/kv.ts'
 import { KV_TYPE } from '../kv/shard.ts'
@@ -32,8 +32,8 @@ import {
   type Calling,
   type FromWorker,
   own,
-  type Question,
   type RefMember,
+  type SyncRequest,
   type ToWorker,
 } from './messages.ts'
 import { followRelayed } from './watches.ts'
@@ -42,7 +42,7 @@ import { followRelayed } from './watches.ts'
 export interface Line {
   readonly post: (message: FromWorker, buffers: ArrayBuffer[]) => void
   /** Answers at once. */
-  readonly ask: (question: Question) => AnswerTo
+  readonly ask: (syncRequest: SyncRequest) => AnswerTo
   readonly clock: Clock
 }
 
@@ -143,9 +143,9 @@ export class PeerProxy {
     return decodeUser(this.#ask({ t: 'list', run }) as Uint8Array, this.makeRef) as readonly ScheduledCall[]
   }
 
-  agenda(run: number): AgendaView {
+  taskQueue(run: number): TaskQueueView {
     const { info } = this.#init
-    const ask = (question: Question): unknown => this.#ask(question)
+    const ask = (syncRequest: SyncRequest): unknown => this.#ask(syncRequest)
     return {
       info,
       workflows: {
@@ -271,9 +271,9 @@ export class PeerProxy {
     return new Promise((resolve, reject) => this.#waiting.set(call, { resolve, reject }))
   }
 
-  /** Answered synchronously, because a method uses its agenda in the middle of a statement. */
-  #ask(question: Question): unknown {
-    const answer = outside(() => this.#init.ask(question))
+  /** Answered synchronously, because a method uses its task queue in the middle of a statement. */
+  #ask(syncRequest: SyncRequest): unknown {
+    const answer = outside(() => this.#init.ask(syncRequest))
     if ('error' in answer) throw fromFrame(answer.error, this.makeRef)
     return answer.value
   }

@@ -1,5 +1,5 @@
-// Carries out the requests of a worker: calls, sends, watches, and questions to a run's agenda. Each runs in the scope of
-// its run. That gives calls their IDs, gates and limits, as if the method ran here.
+// Carries out the requests of a worker: calls, sends, watches, and requests to a run's task queue. Each runs in the
+// scope of its run. That gives calls their IDs, gates and limits, as if the method ran here.
 
 import { decodeUser, encodeUser } from '../../../checkpoint/records/codec.ts'
 import { type MakeRef, Reference, type Referent } from '../../../checkpoint/records/reference.ts'
@@ -9,7 +9,7 @@ import { outside } from '../../api/running-call.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import type { Watch } from '../../api/watch.ts'
 import type { Invoke } from '../call/ref.ts'
-import type { AgendaView, CallScope } from '../call/scope.ts'
+import type { CallScope, TaskQueueView } from '../call/scope.ts'
 import { toFrame } from '../messages/remote-error.ts'
 import {
   type AnswerTo,
@@ -17,8 +17,8 @@ import {
   type FromWorker,
   moved,
   own,
-  type Question,
   type RefMember,
+  type SyncRequest,
   type ToWorker,
 } from './messages.ts'
 import { RelayedWatch } from './watches.ts'
@@ -179,38 +179,38 @@ export class WorkerRequests {
     return scope === undefined ? outside(work) : scope.run(work)
   }
 
-  answer(question: Question): AnswerTo {
+  answer(syncRequest: SyncRequest): AnswerTo {
     try {
-      return { value: this.#valueOf(question) }
+      return { value: this.#valueOf(syncRequest) }
     } catch (error) {
       return { error: toFrame(error) }
     }
   }
 
-  #valueOf(question: Question): Extract<AnswerTo, { readonly value: unknown }>['value'] {
-    if (question.t === 'status') return this.#init.calls.status(question.target)
-    if (question.t === 'present') {
+  #valueOf(syncRequest: SyncRequest): Extract<AnswerTo, { readonly value: unknown }>['value'] {
+    if (syncRequest.t === 'status') return this.#init.calls.status(syncRequest.target)
+    if (syncRequest.t === 'present') {
       const known = this.#present
       this.#present = this.#init.present()
       return known === this.#present ? undefined : own(encodeUser(this.#present, 'present'))
     }
-    if (question.t === 'workflows') return this.#init.scope(question.run)?.workflows()
-    if (question.t === 'list') return own(encodeUser(this.#init.scope(question.run)?.alarms(), 'list'))
-    const agenda = this.#agenda(question.run)
-    if (question.t === 'cancel') return agenda.workflows.cancel(question.id)
-    if (question.t === 'start')
-      return agenda.workflows.start(
-        question.id,
-        question.method,
-        decodeUser(question.args, asReference) as unknown[],
+    if (syncRequest.t === 'workflows') return this.#init.scope(syncRequest.run)?.workflows()
+    if (syncRequest.t === 'list') return own(encodeUser(this.#init.scope(syncRequest.run)?.alarms(), 'list'))
+    const taskQueue = this.#taskQueue(syncRequest.run)
+    if (syncRequest.t === 'cancel') return taskQueue.workflows.cancel(syncRequest.id)
+    if (syncRequest.t === 'start')
+      return taskQueue.workflows.start(
+        syncRequest.id,
+        syncRequest.method,
+        decodeUser(syncRequest.args, asReference) as unknown[],
       )
-    if (question.t === 'deleteSelf') return void agenda.deleteSelf()
-    if (question.t === 'unset') return agenda.cancel(question.id)
-    const { id, when, method, args } = question
-    return agenda.set(id, when, method, decodeUser(args, asReference) as unknown[])
+    if (syncRequest.t === 'deleteSelf') return void taskQueue.deleteSelf()
+    if (syncRequest.t === 'unset') return taskQueue.cancel(syncRequest.id)
+    const { id, when, method, args } = syncRequest
+    return taskQueue.set(id, when, method, decodeUser(args, asReference) as unknown[])
   }
 
-  #agenda(run: number): AgendaView {
+  #taskQueue(run: number): TaskQueueView {
     const scope = this.#init.scope(run)
     if (scope?.open !== true) throw overText('this.schedule')
     return scope.changing('use this.schedule')

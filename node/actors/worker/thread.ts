@@ -5,17 +5,17 @@ import { isError } from '../../../checkpoint/realms.ts'
 import { entryUrl } from '../../entries.ts'
 import type { Clock } from '../../ports.ts'
 import type { Isolation } from '../type/isolation.ts'
-import type { AnswerTo, FromWorker, Question, QuestionLine, ToWorker, WorkerStart } from './messages.ts'
+import type { AnswerTo, FromWorker, SyncChannel, SyncRequest, ToWorker, WorkerStart } from './messages.ts'
 import { beatEveryMs, Watchdog } from './watchdog.ts'
 
 /** The first data of the worker side, in a real thread or a simulated one. */
-export type WorkerSideStart = Omit<WorkerStart, 'beats' | 'beatMs' | 'line' | 'questions' | 'module'>
+export type WorkerSideStart = Omit<WorkerStart, 'beats' | 'beatMs' | 'line' | 'syncRequests' | 'module'>
 
 export interface ThreadInit {
   readonly isolation: Isolation
   readonly start: WorkerSideStart
   readonly hear: (message: FromWorker) => void
-  readonly answer: (question: Question) => AnswerTo
+  readonly answer: (syncRequest: SyncRequest) => AnswerTo
   /** The thread has ended, or hangs. Can be called more than once. */
   readonly lost: (cause: string) => void
 }
@@ -44,7 +44,7 @@ export const startWorkers =
     // A separate channel, because the user's code and some libraries post to the worker's ordinary port.
     const line = new MessageChannel()
     const asked = new MessageChannel()
-    const questions = { lock: new Int32Array(new SharedArrayBuffer(4)), answers: asked.port2 }
+    const syncRequests = { lock: new Int32Array(new SharedArrayBuffer(4)), answers: asked.port2 }
     const beats = new Int32Array(new SharedArrayBuffer(4))
     const workerData: WorkerStart = {
       ...start,
@@ -52,7 +52,7 @@ export const startWorkers =
       beats,
       beatMs: beatEveryMs(unresponsiveMs),
       line: line.port2,
-      questions,
+      syncRequests,
     }
     const { Worker } = process.getBuiltinModule('node:worker_threads') // on demand: most peers start no thread
     const worker = new Worker(MAIN, {
@@ -75,7 +75,7 @@ export const startWorkers =
         ),
     })
     line.port1.on('message', (message: FromWorker) => {
-      if (message.t === 'ask') give({ ...questions, answers: asked.port1 }, answer(message.question))
+      if (message.t === 'ask') give({ ...syncRequests, answers: asked.port1 }, answer(message.syncRequest))
       else hear(message)
     })
     worker.on('error', (error) => lost(causeOf(error, memoryMb)))
@@ -97,7 +97,7 @@ export const startWorkers =
 const PROGRAM = /^(-e|-p|-pe|--eval|--print|--input-type)(=|$)/
 
 /** Wakes the worker, which is waiting synchronously, with its answer. */
-function give({ lock, answers }: QuestionLine, answer: AnswerTo): void {
+function give({ lock, answers }: SyncChannel, answer: AnswerTo): void {
   answers.postMessage(answer)
   Atomics.store(lock, 0, 1)
   Atomics.notify(lock, 0)

@@ -91,7 +91,7 @@ class WorkerExecutor implements Executor {
         maxBytes,
       },
       hear: (message) => this.#hear(message),
-      answer: (question) => this.#requests.answer(question),
+      answer: (syncRequest) => this.#requests.answer(syncRequest),
       lost: (cause) => this.#lost(cause),
     })
   }
@@ -152,8 +152,8 @@ class WorkerExecutor implements Executor {
   #begin(run: number, { kind, method, args: values, base, scope, closure }: Invocation): void {
     const args = own(values)
     const { sequence, durable } = base
-    const { id, chain, agenda, cancellation } = scope
-    const hasAgenda = agenda !== undefined
+    const { id, chain, taskQueue, cancellation } = scope
+    const hasTaskQueue = taskQueue !== undefined
     this.#post(
       {
         t: 'run',
@@ -163,7 +163,7 @@ class WorkerExecutor implements Executor {
         chain,
         sequence,
         durable,
-        hasAgenda,
+        hasTaskQueue,
         kind,
         method,
         args,
@@ -180,7 +180,7 @@ class WorkerExecutor implements Executor {
   }
 
   #hear(message: FromWorker): void {
-    if (this.#over !== undefined) return // executor I1: what a lost thread still says is discarded
+    if (this.#over !== undefined) return // [uncommitted-work-is-void]: what a lost thread still says is discarded
     switch (message.t) {
       case 'ready':
         this.#initial = message.initial
@@ -218,7 +218,7 @@ class WorkerExecutor implements Executor {
     return taking
   }
 
-  /** Reports the loss, once (executor I3). */
+  /** Reports the loss, once [executor-fails-alone]. */
   #lost(cause: string): void {
     if (this.#over !== undefined) return
     const error = new ExecutorLost(cause)

@@ -1,5 +1,5 @@
-// The worker's side of an executor. Runs methods for the peer's thread, on the states that it gets from there (executor
-// I2).
+// The worker's side of an executor. Runs methods for the peer's thread, on the states that it gets from there
+// [states-in-commit-order].
 
 import { decodeUser, encodeUser } from '../../../checkpoint/records/codec.ts'
 import { Builder } from '../../../checkpoint/records/pieces.ts'
@@ -135,7 +135,7 @@ export class WorkerSide {
     kind,
     method,
     args,
-    hasAgenda,
+    hasTaskQueue,
     closure,
     place,
     id,
@@ -154,16 +154,16 @@ export class WorkerSide {
       args,
       closure,
       base: this.#version(sequence, durable),
-      // The peer's thread makes the calls of this run, and knows their floors and time limits.
+      // The peer's thread makes the calls of this run, and knows their low-water marks and time limits.
       scope: {
         id,
         first,
-        floors: { own: 0, all: 0 },
+        lowWaterMarks: { own: 0, all: 0 },
         chain: ofThisRun,
         deadline: NO_TIME_LIMIT,
         cancellation,
         gate: () => this.#peer.pass(run),
-        agenda: hasAgenda ? this.#peer.agenda(run) : undefined,
+        taskQueue: hasTaskQueue ? this.#peer.taskQueue(run) : undefined,
         lists: { workflows: () => this.#peer.workflows(run), alarms: () => this.#peer.alarms(run) },
         flow: place && this.#peer.flow(run, place, cancellation),
       },

@@ -7,11 +7,11 @@ import type { StepEntry, WorkflowHead } from '../../../checkpoint/records/workfl
 import { actorCaller } from '../../../mesh/ids.ts'
 import { StepTimeoutError } from '../../api/errors.ts'
 import { type RunSpan, tracing } from '../../tracing.ts'
-import type { Place } from '../agenda/places.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import { typeOfFrame } from '../messages/error-type.ts'
 import type { FlowRequest } from '../messages/flow-requests.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
+import type { Place } from '../task-queue/places.ts'
 import { invoke, NOTED, type WorkflowParts } from './parts.ts'
 
 /** Undoing waits this long for a function that goes on after its time limit. Most clients of HTTP give up within it. */
@@ -34,7 +34,10 @@ export class Attempt {
   ending: Ending | undefined
   /** Its function has begun and not returned, and is still worth waiting for. */
   isAtWork = false
-  /** False once its function has ended in time, unless the mesh has failed its last call (run F4). */
+  /**
+   * False once its function has ended in time, unless the mesh has failed its last call
+   * [interrupted-step-keeps-number].
+   */
   isInterrupted = true
   /** No other attempt of this object has it. */
   id = ''
@@ -56,11 +59,11 @@ export class Attempt {
     closure: number,
     limitMs: number,
   ): Promise<void> {
-    const { entry, info, log, agenda, services, waits } = this.#parts
+    const { entry, info, log, taskQueue, services, waits } = this.#parts
     const { name, attempts: attempt } = step
     this.id = `${closure} ${attempt}`
-    const { n, floor } = agenda.numberOf(step)
-    await log.whenDurable(log.sequence) // run F2: the next host has to know of this attempt
+    const { n, lowWaterMark } = taskQueue.numberOf(step)
+    await log.whenDurable(log.sequence) // [attempt-after-commit]: the next host has to know of this attempt
     if (this.#isOver) return
     this.#span = tracing.tracer?.run({ type: info.name, method, step: name }, trace)
     this.#timer = services.clock.setTimer(limitMs, () =>
@@ -78,7 +81,7 @@ export class Attempt {
         id,
         keyed,
         ofStep: true,
-        floors: { own: 0, all: floor },
+        lowWaterMarks: { own: 0, all: lowWaterMark },
         cancellation: this.#cancellation,
         goesOn: () => !this.#isOver,
         isOver: () => this.#isOver,

@@ -1,10 +1,11 @@
 // The actor that gives out the places of limits. It knows only numbers for each host; the steps wait there (places.ts).
 //
-//  L1 A place belongs to a boot, and is free once the registry has that as dead. Each report replaces the last one. So
-//     neither a crash nor a lost answer leaks a place.
-//  L2 A start counts from its grant until a whole period after its host has reported it. So delays in between cannot
-//     bring too many starts into one period.
-//  L3 Free places are dealt out among the hosts that wait, beginning with the one that has waited longest.
+// - [slots-never-leak] A place belongs to a boot, and is free once the registry has that as dead. Each report replaces
+//   the last one. So neither a crash nor a lost answer leaks a place.
+// - [rate-counts-from-grant] A start counts from its grant until a whole period after its host has reported it. So
+//   delays in between cannot bring too many starts into one period.
+// - [slots-dealt-fairly] Free places are dealt out among the hosts that wait, beginning with the one that has waited
+//   longest.
 
 import type { BootId } from '../../../mesh/ids.ts'
 import { Actor, type ActorClass } from '../../api/actor.ts'
@@ -30,7 +31,7 @@ function rateOf({ perSecond = Infinity }: StepLimit): { readonly most: number; r
 
 const sum = (numbers: Iterable<number>): number => [...numbers].reduce((a, b) => a + b, 0)
 
-/** L3 */
+/** [slots-dealt-fairly] */
 function shareOf(host: BootId, { hosts }: Account, free: number): number {
   const wanted = [...hosts].map(([boot, { waiting }]) => ({ boot, waiting }))
   const own = hosts.get(host)?.waiting ?? 0
@@ -43,7 +44,7 @@ function shareOf(host: BootId, { hosts }: Account, free: number): number {
 /** Writes nothing if nothing changes, because hosts that wait ask again and again. */
 function note({ hosts, starts }: Account, host: BootId, use: LimitUse, until: number): void {
   const { waiting, holding, starting } = hosts.get(host) ?? UNUSED
-  if (starting > use.starting) starts.push({ until, count: starting - use.starting }) // L2
+  if (starting > use.starting) starts.push({ until, count: starting - use.starting }) // [rate-counts-from-grant]
   if (use.waiting + use.holding === 0) hosts.delete(host)
   else if (waiting !== use.waiting || holding !== use.holding || starting !== use.starting)
     hosts.set(host, use)
@@ -62,7 +63,7 @@ export const limiterOn = (clock: Clock, isGone: (host: BootId) => boolean): Acto
       const account = this.#accountOf(limit.name, now)
       const { hosts, starts } = account
       note(account, host, use, until)
-      for (const gone of [...hosts.keys()].filter(isGone)) note(account, gone, UNUSED, until) // L1
+      for (const gone of [...hosts.keys()].filter(isGone)) note(account, gone, UNUSED, until) // [slots-never-leak]
       // The clock was set back, or the rate was raised.
       for (const start of starts) if (start.until > until) start.until = until
       while (starts.length > 0 && starts[0]!.until <= now) starts.shift()
@@ -72,7 +73,7 @@ export const limiterOn = (clock: Clock, isGone: (host: BootId) => boolean): Acto
       const toStart = most - sum(starts.map(({ count }) => count)) - sum(uses.map(({ starting }) => starting))
       const places = shareOf(host, account, Math.min(toRun, toStart))
       if (places > 0) {
-        hosts.delete(host) // L3
+        hosts.delete(host) // [slots-dealt-fairly]
         hosts.set(host, {
           waiting: use.waiting - places,
           holding: use.holding + places,

@@ -1,11 +1,9 @@
 // What workflows need of their live actor.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import type { AgendaChange } from '../../../checkpoint/records/agenda.ts'
+import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { mark } from '../../blocked-loop.ts'
 import type { RuntimeEvents } from '../../runtime-events.ts'
-import type { AgendaRunner } from '../agenda/agenda-runner.ts'
-import type { AgendaServices } from '../agenda/services.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import type { Waits } from '../call/waits.ts'
 import {
@@ -16,6 +14,8 @@ import {
   type WorkScope,
 } from '../execute/executor.ts'
 import type { Query } from '../messages/watch-frames.ts'
+import type { TaskQueueServices } from '../task-queue/services.ts'
+import type { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 
@@ -24,8 +24,8 @@ export interface WorkflowParts {
   readonly info: TypeInfo
   readonly log: ActorLog
   readonly executor: Executor
-  readonly agenda: AgendaRunner
-  readonly services: AgendaServices
+  readonly taskQueue: TaskQueueRunner
+  readonly services: TaskQueueServices
   readonly events: RuntimeEvents
   readonly warn: (text: string, error: unknown) => void
   readonly waits: () => Waits
@@ -34,14 +34,14 @@ export interface WorkflowParts {
   /** Runs the work between two calls, never at once. If it rejects, the actor starts again from its log. */
   readonly takeTurn: (work: () => Promise<void>) => void
   /** Makes one record, in a turn. */
-  readonly commit: (patches: Uint8Array | undefined, changes: readonly AgendaChange[], did: string) => void
+  readonly commit: (patches: Uint8Array | undefined, changes: readonly TaskQueueChange[], did: string) => void
   /** True if the class here lacks the method, and the actor moves to a peer that has it. */
   readonly movesFor: (method: string) => boolean
   /**
-   * If the work may have ended the last host, resolves when it is on record, with the function that ends its trial. Work
-   * that is set aside waits here while it is wanted.
+   * If the work may have ended the last host, resolves when it is on record, with the function that ends its poison
+   * check. Work that is quarantined waits here while it is wanted.
    */
-  readonly putOnTrial: (
+  readonly beginPoisonCheck: (
     work: Query,
     isWanted: () => boolean,
   ) => Promise<((isLost: boolean) => void) | undefined>
@@ -59,12 +59,12 @@ export async function invoke(
     base: versionOf(log),
     scope: {
       id: undefined,
-      floors: { own: 0, all: 0 },
+      lowWaterMarks: { own: 0, all: 0 },
       chain: [entry.key],
       deadline: Number.POSITIVE_INFINITY,
       cancellation: new Cancellation(),
       gate: () => log.whenDurable(log.sequence),
-      agenda: undefined,
+      taskQueue: undefined,
       ...scope,
     },
   })

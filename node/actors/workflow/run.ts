@@ -1,20 +1,21 @@
 // One run of a workflow's method, on one object of its actor (ADR 0041). The code asks for names, and waits. Each turn
 // ends a name, lets the code go on to its next ones, and makes one record of all that.
 //
-//  F1 A name that has an outcome never runs again. Later runs get the outcomes in the order in which they came about.
-//  F2 An attempt begins when its record is acknowledged. So all earlier outcomes are durable, this host was not replaced
-//     before, and the next one knows of the attempt.
-//  F3 A turn's change, its outcome, and the end of the workflow that follows from it, are one record.
-//  F4 An attempt that was interrupted leaves its number to the next one, which so finds its calls again. One that threw
-//     gives it back: it may have undone what its calls did (ADR 0051).
-//  F5 A cancellation is the outcome of all cancellable names, open or later, once their attempts have ended. It never
-//     replaces a result.
-//  F6 A mistake in the program is no outcome. The workflow fails, and its code gets no further.
-//  F7 What the code asks for after an error may undo the steps beside it, so it waits for them.
-//  F8 Code that does not fit the stored names begins no new one (fit.ts).
+// - [outcome-is-final] A name that has an outcome never runs again. Later runs get the outcomes in the order in which
+//   they came about.
+// - [attempt-after-commit] An attempt begins when its record is acknowledged. So all earlier outcomes are durable, this
+//   host was not replaced before, and the next one knows of the attempt.
+// - [turn-is-atomic] A turn's change, its outcome, and the end of the workflow that follows from it, are one record.
+// - [interrupted-step-keeps-number] An attempt that was interrupted leaves its number to the next one, which so finds
+//   its calls again. One that threw gives it back: it may have undone what its calls did (ADR 0051).
+// - [cancellation-keeps-results] A cancellation is the outcome of all cancellable names, open or later, once their
+//   attempts have ended. It never replaces a result.
+// - [bug-is-no-outcome] A mistake in the program is no outcome. The workflow fails, and its code gets no further.
+// - [compensation-waits] What the code asks for after an error may undo the steps beside it, so it waits for them.
+// - [changed-code-must-fit] Code that does not fit the stored names begins no new one (fit.ts).
 
-import type { AgendaChange } from '../../../checkpoint/records/agenda.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
+import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type {
   Setback,
   StepEnd,
@@ -23,22 +24,22 @@ import type {
   WorkflowHead,
 } from '../../../checkpoint/records/workflows.ts'
 import {
-  AgendaFullError,
   BadInputError,
   PublicError,
   StepInterruptedError,
+  TaskQueueFullError,
   TooLargeError,
   WorkflowCancelledError,
 } from '../../api/errors.ts'
 import { sleep } from '../../timing.ts'
-import { causeOf } from '../agenda/failed-work.ts'
-import { MAX_NAMES, MAX_RESULT_BYTES, MOVE_PAUSE_MS } from '../agenda/limits.ts'
-import type { Place } from '../agenda/places.ts'
-import { checkRunnable, endOf } from '../agenda/workflows-draft.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import type { FlowRequest, NameRequest } from '../messages/flow-requests.ts'
 import { errorFrame } from '../messages/frames.ts'
 import { type ErrorFrame, fromFrame, toFrame } from '../messages/remote-error.ts'
+import { causeOf } from '../task-queue/failed-work.ts'
+import { MAX_NAMES, MAX_RESULT_BYTES, MOVE_PAUSE_MS } from '../task-queue/limits.ts'
+import type { Place } from '../task-queue/places.ts'
+import { checkRunnable, endOf } from '../task-queue/workflows-draft.ts'
 import { pauseAfter } from '../type/retry-policy.ts'
 import { Attempt, type Ending } from './attempt.ts'
 import { Fit, UNDEFINED } from './fit.ts'
@@ -46,7 +47,10 @@ import { invoke, NOTED, type WorkflowParts } from './parts.ts'
 
 const KEPT_ERRORS = 5
 const NO_ARGUMENTS = encode([])
-/** Errors of the mesh about the code itself (F6). Those of calls to other actors arrive under another name. */
+/**
+ * Errors of the mesh about the code itself [bug-is-no-outcome]. Those of calls to other actors arrive under another
+ * name.
+ */
 const MISTAKES: ReadonlySet<string | undefined> = new Set([
   'BAD_STATE_CHANGE',
   'UNSERIALISABLE_STATE',
@@ -56,7 +60,7 @@ const MISTAKES: ReadonlySet<string | undefined> = new Set([
 /** A name for which the code waits. */
 interface Open extends PromiseWithResolvers<Uint8Array> {
   readonly request: NameRequest
-  /** If the code has asked for it in answer to an error: the steps that were open then (F7). */
+  /** If the code has asked for it in answer to an error: the steps that were open then [compensation-waits]. */
   readonly after: readonly Open[] | undefined
   /** The code has asked for it although it had got the cancellation. */
   readonly isLate: boolean
@@ -70,7 +74,7 @@ interface Open extends PromiseWithResolvers<Uint8Array> {
 /** What a function has changed in a turn. */
 interface Change {
   readonly patches: Uint8Array | undefined
-  readonly agenda: readonly AgendaChange[]
+  readonly taskQueue: readonly TaskQueueChange[]
 }
 
 export class WorkflowRun {
@@ -103,7 +107,7 @@ export class WorkflowRun {
   /** Something has happened during the present turn. */
   #isWoken = false
   #turns = 0
-  #endTrial: ((isLost: boolean) => void) | undefined
+  #endPoisonCheck: ((isLost: boolean) => void) | undefined
   // The record that the present turn is making.
   readonly #changedSteps = new Map<string, StepEntry>()
   #change: Change | undefined
@@ -124,13 +128,13 @@ export class WorkflowRun {
     this.#ticks = Math.max(0, ...[...steps.values()].map(({ tick, end }) => end?.tick ?? tick))
   }
 
-  /** It only waits for a time or a state, and its records say so (agenda Q4). So its actor may leave memory. */
+  /** It only waits for a time or a state, and its records say so [due-time-from-tasks]. So its actor may leave memory. */
   get isQuiet(): boolean {
     if (this.#wanted().some((open) => this.#stored(open) === undefined)) return false
     return this.#phase === 'waiting' && this.#open.size > 0 && this.attempts.size === 0
   }
 
-  /** Attempts that were given up, and that undoing waits for. The next host would not know of them (F7). */
+  /** Attempts that were given up, and that undoing waits for. The next host would not know of them [compensation-waits]. */
   get awaited(): readonly Attempt[] {
     const undoes = this.#open.values().some(({ after, request }) => after && request.cancellable === false)
     return undoes ? this.#overdue.filter(({ isAtWork }) => isAtWork) : []
@@ -152,14 +156,14 @@ export class WorkflowRun {
 
   /** `isResumed`: an earlier object has run it. Rejects if the actor ends here. */
   async start(isResumed: boolean): Promise<void> {
-    const { info, services, movesFor, putOnTrial } = this.#parts
+    const { info, services, movesFor, beginPoisonCheck } = this.#parts
     const { id, method, args } = this.#head
     while (!this.#isOver && movesFor(method)) await sleep(services.clock, MOVE_PAUSE_MS)
     // Also waits if it is new, so that the record that has started it is complete.
-    this.#endTrial = await (isResumed
-      ? putOnTrial({ method, args: encode(id) }, () => !this.#isOver)
+    this.#endPoisonCheck = await (isResumed
+      ? beginPoisonCheck({ method, args: encode(id) }, () => !this.#isOver)
       : undefined)
-    if (this.#isOver) return this.#endTrial?.(false)
+    if (this.#isOver) return this.#endPoisonCheck?.(false)
     this.#phase = 'waiting'
     try {
       checkRunnable(info, method)
@@ -180,7 +184,7 @@ export class WorkflowRun {
     return steps === this.#steps
   }
 
-  /** Its entry in the agenda may have changed. */
+  /** Its entry in the task queue may have changed. */
   follow(head: WorkflowHead): void {
     if (head.isCancelled !== this.#head.isCancelled) this.wake()
     this.#head = head
@@ -200,7 +204,7 @@ export class WorkflowRun {
     this.attempts.clear()
     for (const { place } of this.#open) place?.free()
     this.#open.clear()
-    this.#endTrial?.(isLost)
+    this.#endPoisonCheck?.(isLost)
   }
 
   wake(): void {
@@ -213,8 +217,8 @@ export class WorkflowRun {
       await this.#turn()
       this.#phase = 'waiting'
       if (this.#isWoken) return this.wake()
-      if (this.isQuiet) this.#endTrial?.(false)
-      this.#parts.agenda.arm()
+      if (this.isQuiet) this.#endPoisonCheck?.(false)
+      this.#parts.taskQueue.arm()
     })
   }
 
@@ -257,13 +261,13 @@ export class WorkflowRun {
     return open.promise
   }
 
-  /** F6 */
+  /** [bug-is-no-outcome] */
   #mistake(error: ErrorFrame): void {
     if (!this.#hasFailed) this.#ending = { error, isMistake: true }
     this.wake()
   }
 
-  /** F8 */
+  /** [changed-code-must-fit] */
   #unfit(error: unknown): void {
     this.#isUnfit ||= !this.#hasFailed
     this.#mistake(toFrame(error))
@@ -282,7 +286,7 @@ export class WorkflowRun {
     )
   }
 
-  /** The wanted names that need not wait for others (F7). */
+  /** The wanted names that need not wait for others [compensation-waits]. */
   #ready(): readonly Open[] {
     const isReaction = (open: Open): boolean => open.after !== undefined && this.#stored(open) === undefined
     return this.#wanted().filter((open) => {
@@ -298,25 +302,26 @@ export class WorkflowRun {
   }
 
   async #turn(): Promise<void> {
-    // The first name has asked for this turn, and those beside it may be on their way (F1, F5).
+    // The first name has asked for this turn, and those beside it may be on their way [outcome-is-final],
+    // [cancellation-keeps-results].
     if (this.#turns++ === 0) await this.#letCodeRun()
     await this.#replay()
     await this.#endNames()
     if (this.#isOver) return
     const { id } = this.#head
     // A turn that has replaced or cancelled its own workflow is recorded first.
-    if (this.#change?.agenda.some(([kind, head]) => kind === 'workflow' && head.id === id))
+    if (this.#change?.taskQueue.some(([kind, head]) => kind === 'workflow' && head.id === id))
       return this.#commit([])
     await this.#replay()
     if (this.#isOver) return
-    if (this.#ending !== undefined && this.#wanted().length === 0) return this.#finish(this.#ending) // F3
+    if (this.#ending !== undefined && this.#wanted().length === 0) return this.#finish(this.#ending) // [turn-is-atomic]
     const begun = this.#ready().filter((open) => this.#begin(open))
     this.#commit([])
     for (const open of begun) this.#attempt(open)
     this.#freeUnusedPlaces()
   }
 
-  /** Gives the code all outcomes that it waits for, until it waits for something else (F1). */
+  /** Gives the code all outcomes that it waits for, until it waits for something else [outcome-is-final]. */
   async #replay(): Promise<void> {
     const tickOf = (open: Open): number => this.#stored(open)?.end?.tick ?? Infinity
     while (this.#open.size > 0) {
@@ -325,7 +330,7 @@ export class WorkflowRun {
       if (end === undefined) break
       this.#open.delete(first)
       first.place?.free()
-      if (this.#hasFailed) continue // F6
+      if (this.#hasFailed) continue // [bug-is-no-outcome]
       if (end.how === 'done') first.resolve(end.value)
       else this.#throw(first, end)
       await this.#letCodeRun()
@@ -360,7 +365,7 @@ export class WorkflowRun {
     for (const { attempt, request } of cancelled) attempt?.cancel(this.#cancellationAt(request.name))
     const ended = [...this.#open].find(({ attempt }) => attempt?.ending !== undefined)
     if (ended?.attempt?.hasUpdates) return this.wake() // It has ended just now. They come first, in the next turn.
-    if (ended !== undefined) return this.#attempted(ended, ended.attempt!.ending!) // F5
+    if (ended !== undefined) return this.#attempted(ended, ended.attempt!.ending!) // [cancellation-keeps-results]
     if (cancelled.length > 0 && cancelled.every(({ attempt }) => attempt === undefined)) {
       for (const open of cancelled)
         this.#end(open, 'cancelled', encode(this.#cancellationAt(open.request.name)))
@@ -372,7 +377,7 @@ export class WorkflowRun {
     for (const open of others) if (this.#isOver || (await this.#tryToEnd(open))) return
   }
 
-  /** F5 */
+  /** [cancellation-keeps-results] */
   #isCancelled({ request }: Open): boolean {
     return this.#head.isCancelled === true && request.cancellable !== false
   }
@@ -408,17 +413,17 @@ export class WorkflowRun {
 
   /** Runs the function of a name like a method. Its change belongs to the present record. */
   async #runInTurn({ request: { closure } }: Open): Promise<Ending> {
-    const agenda = this.#parts.agenda.draft(undefined)
-    agenda.workflows.own = this.#head.key
+    const taskQueue = this.#parts.taskQueue.draft(undefined)
+    taskQueue.workflows.own = this.#head.key
     let mistake: Ending | undefined
     const ask = (request: FlowRequest): Promise<Uint8Array> => {
       if (request.kind === 'mistake') mistake ??= { error: request.error, isMistake: true }
       return NOTED
     }
     const work = { kind: 'write', method: this.#head.method, closure, args: NO_ARGUMENTS } as const
-    const outcome = await invoke(this.#parts, work, { agenda, flow: { place: 'turn', ask } })
+    const outcome = await invoke(this.#parts, work, { taskQueue, flow: { place: 'turn', ask } })
     if (mistake === undefined && 'result' in outcome)
-      this.#change = { patches: outcome.patches, agenda: agenda.changes }
+      this.#change = { patches: outcome.patches, taskQueue: taskQueue.changes }
     return mistake ?? outcome
   }
 
@@ -428,7 +433,7 @@ export class WorkflowRun {
     const { attempts } = this.#stored(open)!
     open.attempt = undefined
     if (attempt?.isAtWork) this.#overdue = [...this.#overdue.filter(({ isAtWork }) => isAtWork), attempt]
-    if (attempt?.isInterrupted === false) this.#put(open, { n: 0 }) // F4
+    if (attempt?.isInterrupted === false) this.#put(open, { n: 0 }) // [interrupted-step-keeps-number]
     if (request.kind !== 'step' || 'result' in ending || isMistake(ending)) return this.#settle(open, ending)
     if (this.#isCancelled(open)) return this.#noteError(open, ending.error, undefined)
     const error = this.#errorOf(ending.error)
@@ -449,7 +454,7 @@ export class WorkflowRun {
       if (isMistake(ending)) return this.#mistake(ending.error)
     }
     const value = 'error' in ending ? encode(ending.error) : ending.result
-    if (this.#parts.log.agenda.workflows.bytes + value.length <= MAX_RESULT_BYTES)
+    if (this.#parts.log.taskQueue.workflows.bytes + value.length <= MAX_RESULT_BYTES)
       return this.#end(open, 'error' in ending ? 'failed' : 'done', value)
     this.#change = undefined
     this.#settle(open, { error: toFrame(tooLarge(open.request.name)) })
@@ -481,12 +486,12 @@ export class WorkflowRun {
     }
     if (stored?.isRunning || (stored?.dueAt ?? 0) > this.#now || !this.#mayBeginSteps()) return false
     if (!this.#hasPlace(open)) return false
-    const { n } = this.#parts.agenda.numberOf(stored) // F4
+    const { n } = this.#parts.taskQueue.numberOf(stored) // [interrupted-step-keeps-number]
     this.#put(open, { n, attempts: (stored?.attempts ?? 0) + 1, isRunning: true, dueAt: undefined })
     return true
   }
 
-  /** Claims one if the step has a limit. While it waits, its record says that it is due (agenda Q4). */
+  /** Claims one if the step has a limit. While it waits, its record says that it is due [due-time-from-tasks]. */
   #hasPlace(open: Open): boolean {
     if (open.request.kind !== 'step' || open.request.limit === undefined) return true
     if (this.#stored(open)?.dueAt === undefined) this.#put(open, { dueAt: this.#now })
@@ -530,7 +535,7 @@ export class WorkflowRun {
   }
 
   #fail(frame: ErrorFrame): void {
-    const { entry, log, agenda, services, events, warn } = this.#parts
+    const { entry, log, taskQueue, services, events, warn } = this.#parts
     const { id, key, method, args } = this.#head
     // It may wait for weeks, and an open number makes other actors keep the results of all later calls.
     // But a step that unfit code has only interrupted must find its calls again.
@@ -540,7 +545,7 @@ export class WorkflowRun {
         this.#changedSteps.set(step.name, { ...step, n: 0, interruptedN: step.n })
     const error = this.#errorOf(frame)
     const { key: actor, incarnation } = entry
-    const letter = services.deadLetter(agenda.numberOf(undefined).n, {
+    const letter = services.deadLetter(taskQueue.numberOf(undefined).n, {
       origin: { from: actor, workflow: [id, key] },
       target: actor,
       incarnation,
@@ -559,7 +564,7 @@ export class WorkflowRun {
         warn(`the workflow "${id}" failed, and becomes a dead letter (see "mesh dead-letters")`, error)
         events.workflowFailed?.({ actor, id, method, error })
       },
-      () => {}, // It fails again at the next home.
+      () => {}, // It fails again at the next owner.
     )
   }
 
@@ -582,11 +587,11 @@ export class WorkflowRun {
     this.#changedSteps.set(name, { ...stored, ...fields })
   }
 
-  #commit(more: readonly AgendaChange[]): void {
+  #commit(more: readonly TaskQueueChange[]): void {
     const { id, method } = this.#head
-    const { patches, agenda = [] } = this.#change ?? {}
-    const steps = [...this.#changedSteps.values()].map((step): AgendaChange => ['step', id, step])
-    const changes = [...steps, ...agenda, ...more]
+    const { patches, taskQueue = [] } = this.#change ?? {}
+    const steps = [...this.#changedSteps.values()].map((step): TaskQueueChange => ['step', id, step])
+    const changes = [...steps, ...taskQueue, ...more]
     this.#changedSteps.clear()
     this.#change = undefined
     this.attempts.clear()
@@ -613,7 +618,7 @@ const interrupted = (name: string, isLast: boolean): Error =>
   )
 
 const tooManyNames = ({ isLate }: Open): Error =>
-  new AgendaFullError(
+  new TaskQueueFullError(
     isLate
       ? `a cancelled workflow has gone on for ${MAX_NAMES} names. Leave its loop when an error has the code WORKFLOW_CANCELLED`
       : `a workflow has ${MAX_NAMES} names, which is its limit. End a long loop with a turn that starts its successor: await flow.turn('next', () => this.workflows.start(flow.id, this._method, …))`,

@@ -1,8 +1,8 @@
-// Keeps one run for each open workflow in the agenda of a live actor.
+// Keeps one run for each open workflow in the task queue of a live actor.
 
 import { outside } from '../../api/running-call.ts'
 import { pollUntil } from '../../timing.ts'
-import type { WorkflowRunner } from '../agenda/agenda-runner.ts'
+import type { WorkflowRunner } from '../task-queue/task-queue-runner.ts'
 import type { Attempt } from './attempt.ts'
 import type { WorkflowParts } from './parts.ts'
 import { WorkflowRun } from './run.ts'
@@ -45,11 +45,11 @@ export class WorkflowRuns implements WorkflowRunner {
   follow(): void {
     const { log, services } = this.#parts
     for (const [id, run] of this.#runs) {
-      const workflow = log.agenda.workflows.get(id)
+      const workflow = log.taskQueue.workflows.get(id)
       if (workflow && run.isOf(workflow) && workflow.head.failure === undefined) run.follow(workflow.head)
       else if (this.#runs.delete(id)) run.stop()
     }
-    for (const workflow of log.agenda.workflows.all()) {
+    for (const workflow of log.taskQueue.workflows.all()) {
       const { id, key, method, failure } = workflow.head
       if (failure !== undefined || this.#runs.has(id)) continue
       const run = new WorkflowRun(
@@ -68,14 +68,14 @@ export class WorkflowRuns implements WorkflowRunner {
   }
 
   ring(): void {
-    const { services, agenda } = this.#parts
+    const { services, taskQueue } = this.#parts
     const now = services.clock.wall()
     if (this.dueAt > now) return
     const held = services.holdAlarm?.(this.dueAt)
     this.#isHeld = held !== undefined
     void held?.then(() => {
       this.#isHeld = false
-      agenda.ring()
+      taskQueue.ring()
     })
     if (!this.#isHeld) for (const run of this.#runs.values()) if (run.dueAt <= now) run.wake()
   }

@@ -95,7 +95,7 @@ describe('chunks', () => {
     expect(firstHalf.filter((lane) => lane === Lane.protocol).length).toBeGreaterThan(25)
   })
 
-  it('are refused if they are malformed: C2 C3', () => {
+  it('are refused if they are malformed: [bounded-lane-buffer] [violation-stops-reading]', () => {
     const header = (lane: number, length: number, last = true): Uint8Array => {
       const bytes = new Uint8Array(4)
       writeHeader(bytes, 0, lane as Lane, length, last)

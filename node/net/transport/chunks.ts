@@ -3,9 +3,9 @@
 //   byte 0      lane, and 0x80 on the last chunk of a frame
 //   bytes 1…3   payload length, big endian
 //
-// C1 Frames of one lane arrive whole and in order; chunks of different lanes interleave.
-// C2 Each lane has a limit for buffered bytes, whatever the headers say.
-// C3 After the first violation nothing more is read.
+// - [lane-arrives-in-order] Frames of one lane arrive whole and in order; chunks of different lanes interleave.
+// - [bounded-lane-buffer] Each lane has a limit for buffered bytes, whatever the headers say.
+// - [violation-stops-reading] After the first violation nothing more is read.
 
 import { CHUNK_BYTES, MAX_FRAME_BYTES, MAX_HANDSHAKE_BYTES } from './limits.ts'
 
@@ -97,7 +97,7 @@ export class ChunkReader {
     this.#missing = length
     const size = (this.#sizes[lane] ?? 0) + length
     this.#sizes[lane] = size
-    return size > limitOf(this.#lane) ? `a frame of more than ${limitOf(this.#lane)} bytes` : undefined // C2
+    return size > limitOf(this.#lane) ? `a frame of more than ${limitOf(this.#lane)} bytes` : undefined // [bounded-lane-buffer]
   }
 
   #end(): void {

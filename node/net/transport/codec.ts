@@ -77,7 +77,7 @@ export function readBytesFrame(payload: Uint8Array): ServiceFrame | undefined {
  */
 export const decodeMeshMessage = (value: unknown, refused?: (why: string) => void): MeshMessage | undefined =>
   tryRead(meshMessage, value, refused)
-/** The blocks of the registry have only commands that this file would decode (storable Q1). */
+/** The blocks of the registry have only commands that this file would decode [append-only-valid-commands]. */
 export const registryCodec: Codec = {
   encode: encodeRecord,
   decode: decodeRecord,

@@ -57,7 +57,7 @@ it('nothing is signed while no link is open', async () => {
   expect(sign).not.toHaveBeenCalled()
 })
 
-it('G5 gossip moves to a new connection, and stays there when the old one ends', async () => {
+it('[newest-connection-gossips] gossip moves to a new connection, and stays there when the old one ends', async () => {
   const { gossip, other, first, connect, exchange } = await pair()
   // A dead connection does not report that the other side has closed its streams.
   for (const stream of other.node.getConnections()[0]!.streams) stream.close = async () => {}
@@ -70,15 +70,18 @@ it('G5 gossip moves to a new connection, and stays there when the old one ends',
   await exchange('fourth')
 })
 
-it.each(['inbound', 'outbound'])('G3 a lost %s stream is made again on the same connection', async (lost) => {
-  const { gossip, first, exchange } = await pair()
-  first.streams.find(({ direction }) => direction === lost)!.abort(new Error('lost'))
-  for (let n = 0; n < GOSSIP_PATIENT_TICKS; n++) gossip.tick()
-  await exchange('second')
-  expect(first.status).toBe('open')
-})
+it.each(['inbound', 'outbound'])(
+  '[reset-broken-gossip] a lost %s stream is made again on the same connection',
+  async (lost) => {
+    const { gossip, first, exchange } = await pair()
+    first.streams.find(({ direction }) => direction === lost)!.abort(new Error('lost'))
+    for (let n = 0; n < GOSSIP_PATIENT_TICKS; n++) gossip.tick()
+    await exchange('second')
+    expect(first.status).toBe('open')
+  },
+)
 
-it('G3 gossip begins again after a frame that is too long', async () => {
+it('[reset-broken-gossip] gossip begins again after a frame that is too long', async () => {
   const { gossip, other, first } = await pair()
   const lengthOf2MiB = Uint8Array.of(0x80, 0x80, 0x80, 0x01)
   first.streams.find(({ direction }) => direction === 'outbound')!.send(lengthOf2MiB)

@@ -1,14 +1,17 @@
 // Gossip: one gossipsub topic. The only file that knows gossipsub.
 //
-// G1 gossipsub meets only peers that have passed the handshake. Its registrar reports a peer when its link opens, on
-//    the connection of that link. Incoming streams on other connections wait until then. If the stream of a new
-//    connection came in while the old link is still listed, the end of the old link would make gossipsub forget the new
-//    subscription, and never publish to that peer again.
-// G2 Every message has its publisher's signature. A member may pass on that of a stranger, which the protocol drops.
-// G3 For a peer with an open link, there must be a stream each way, and it must be subscribed. Otherwise the streams
-//    of gossip are reset, which makes both sides begin again (`tick`). The connection stays, because calls use it.
-// G4 The message listener never throws, because that would stall the peer's whole stream.
-// G5 A peer's new connection replaces its old one, which may still look open. The end of the old one changes nothing.
+// - [gossip-after-handshake] gossipsub meets only peers that have passed the handshake. Its registrar reports a peer
+//   when its link opens, on the connection of that link. Incoming streams on other connections wait until then. If the
+//   stream of a new connection came in while the old link is still listed, the end of the old link would make gossipsub
+//   forget the new subscription, and never publish to that peer again.
+// - [gossip-is-signed] Every message has its publisher's signature. A member may pass on that of a stranger, which the
+//   protocol drops.
+// - [reset-broken-gossip] For a peer with an open link, there must be a stream each way, and it must be subscribed.
+//   Otherwise the streams of gossip are reset, which makes both sides begin again (`tick`). The connection stays,
+//   because calls use it.
+// - [gossip-listener-never-throws] The message listener never throws, because that would stall the peer's whole stream.
+// - [newest-connection-gossips] A peer's new connection replaces its old one, which may still look open. The end of the
+//   old one changes nothing.
 
 import { type GossipSub, type GossipSubComponents, gossipsub, type Message } from '@libp2p/gossipsub'
 import type { Connection, Stream, StreamHandler, Topology } from '@libp2p/interface'
@@ -61,10 +64,12 @@ export class Gossip {
       logger: components.logger,
       registrar: this.#gate(components.registrar),
     })
-    // G5: gossipsub would forget a peer when any of its streams fails, even one of an earlier connection.
+    // [newest-connection-gossips]: gossipsub would forget a peer when any of its streams fails, even one of an earlier
+    // connection.
     const handlePeerReadStreamError = (error: Error, peer: object): void => {
       const open = this.#open.get(String(peer))
-      // After a frame that it refuses, gossipsub reads no more, but the stream looks healthy. G3 repairs a forgotten peer.
+      // After a frame that it refuses, gossipsub reads no more, but the stream looks healthy. [reset-broken-gossip]
+      // repairs a forgotten peer.
       if (open !== undefined && error.name.startsWith('Invalid')) this.#disconnect(open.connection)
     }
     return Object.assign(this.#pubsub, { handlePeerReadStreamError })
@@ -90,19 +95,19 @@ export class Gossip {
     if (this.#isOpen(connection)) return
     const peer = connection.remotePeer.toString()
     const old = this.#open.get(peer)
-    if (old !== undefined) this.dismiss(old.connection) // G5
+    if (old !== undefined) this.dismiss(old.connection) // [newest-connection-gossips]
     this.#open.set(peer, { connection, missing: 0 })
     this.#settle()
     this.#connect(connection)
   }
 
   dismiss(connection: Connection): void {
-    if (!this.#isOpen(connection)) return // G5
+    if (!this.#isOpen(connection)) return // [newest-connection-gossips]
     this.#open.delete(connection.remotePeer.toString())
     this.#disconnect(connection)
   }
 
-  /** G3 */
+  /** [reset-broken-gossip] */
   tick(): void {
     const subscribed = new Set(this.#pubsub?.getSubscribers(TOPIC).map(String))
     for (const [peer, open] of this.#open) {
@@ -145,7 +150,7 @@ export class Gossip {
     }
   }
 
-  /** G1 */
+  /** [gossip-after-handshake] */
   #gate(registrar: GossipSubComponents['registrar']): GossipSubComponents['registrar'] {
     const topologies = this.#topologies
     return {
@@ -209,9 +214,9 @@ export class Gossip {
   #message(message: Message): void {
     try {
       if (message.topic === TOPIC && message.type === 'signed')
-        this.#init.receive(message.from.toString(), message.data) // G2
+        this.#init.receive(message.from.toString(), message.data) // [gossip-is-signed]
     } catch (error) {
-      this.#init.debug('a gossip message was dropped', error) // G4
+      this.#init.debug('a gossip message was dropped', error) // [gossip-listener-never-throws]
     }
   }
 }

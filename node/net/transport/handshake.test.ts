@@ -34,7 +34,7 @@ const side = (
       ...(meshId === undefined ? {} : { meshId }),
     }),
     decide: async () => {
-      expect(compareIds(self, remote)).toBe(-1) // H4
+      expect(compareIds(self, remote)).toBe(-1) // [lower-id-picks-stream]
       return true
     },
     ...rest,
@@ -90,7 +90,7 @@ describe.each([
     expect(b).toEqual({ kind: 'open', remote: side(dialler, listener).introduce() })
   })
 
-  it('tells both when the secrets differ: H3', async () => {
+  it('tells both when the secrets differ: [refusal-has-reason]', async () => {
     const introduced: PeerId[] = []
     const spying = (self: PeerId, remote: PeerId, other?: Uint8Array): HandshakeSide => {
       const base = side(self, remote, other === undefined ? {} : { trust: trustIn(other) })
@@ -105,7 +105,7 @@ describe.each([
       { kind: 'refused', code: 'WRONG_SECRET', by: 'us' },
       { kind: 'refused', code: 'WRONG_SECRET', by: 'them' },
     ])
-    expect(introduced).toEqual([]) // H2
+    expect(introduced).toEqual([]) // [reveal-nothing-before-proof]
   })
 
   it('tells both when the meshes differ', async () => {
@@ -137,7 +137,7 @@ describe.each([
     expect(await meet(upgraded, member)).toMatchObject([{ kind: 'open' }, { kind: 'open' }])
   })
 
-  it('refuses a proof made for another peer: H1', async () => {
+  it('refuses a proof made for another peer: [credentials-bound-to-peer]', async () => {
     const third = await meet(side(dialler, peerId('12D3KooWC')), side(listener, dialler))
     expect(third[0]).toMatchObject({ kind: 'refused', code: 'WRONG_SECRET' })
     // A dialler without the secret that sends the listener's own proof back.
@@ -159,7 +159,7 @@ describe.each([
     expect(listening.verdict).toMatchObject({ kind: 'refused', code: 'WRONG_SECRET' })
   })
 
-  it('ends for both if the lower ID has another stream: H4', async () => {
+  it('ends for both if the lower ID has another stream: [lower-id-picks-stream]', async () => {
     const no = { decide: async () => false }
     expect(await meet(side(dialler, listener, no), side(listener, dialler, no))).toEqual([
       { kind: 'duplicate' },

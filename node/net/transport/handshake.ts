@@ -8,12 +8,15 @@
 //   listener → welcome    introduction
 //   lower ID → open       this stream is the link now (or `reject DUPLICATE`: another one is)
 //
-// H1 Papers name the peer that shows them, whose key the secure channel has proven. So nobody else can use them.
-// H2 Until the other side has shown that it belongs, this peer reveals nothing but its ID and its papers.
-// H3 A refusal names its reason, so that people on both sides read the same.
-// H4 The lower ID alone decides between two streams, and the higher one follows the newest `open`. So both keep the
-//    same stream.
-// H5 Each side decides by itself whether the other one belongs: node/net/trust/doorkeeper.ts has the rules.
+// - [credentials-bound-to-peer] Papers name the peer that shows them, whose key the secure channel has proven. So
+//   nobody else can use them.
+// - [reveal-nothing-before-proof] Until the other side has shown that it belongs, this peer reveals nothing but its ID
+//   and its papers. Otherwise strangers learn names and addresses.
+// - [refusal-has-reason] A refusal names its reason, so that people on both sides read the same.
+// - [lower-id-picks-stream] The lower ID alone decides between two streams, and the higher one follows the newest
+//   `open`. So both keep the same stream.
+// - [both-sides-authorize] Each side decides by itself whether the other one belongs: node/net/trust/authorizer.ts has
+//   the rules. Otherwise a stranger at a member's address gets a link.
 
 import {
   integer,
@@ -172,7 +175,7 @@ export class Handshake {
     const answer = await next('proof')
     await this.#examine(answer.papers, answer.self.name, 'incoming')
     const introduction = this.#checked(answer.self)
-    yield { kind: 'welcome', self: this.#introduce() } // H2
+    yield { kind: 'welcome', self: this.#introduce() } // [reveal-nothing-before-proof]
     return introduction
   }
 
@@ -185,13 +188,13 @@ export class Handshake {
       const remote = yield* script(next)
       if (compareIds(this.#side.self, this.#side.remote) > 0) await next('open')
       else if (!(await this.#side.decide(remote)))
-        throw new Stop({ kind: 'duplicate' }, 'DUPLICATE') // H4
+        throw new Stop({ kind: 'duplicate' }, 'DUPLICATE') // [lower-id-picks-stream]
       else yield { kind: 'open' }
       this.#verdict = { kind: 'open', remote }
     } catch (error) {
       if (!(error instanceof Stop)) throw error
       this.#verdict = error.verdict
-      if (error.reply !== undefined) yield { kind: 'reject', code: error.reply } // H3
+      if (error.reply !== undefined) yield { kind: 'reject', code: error.reply } // [refusal-has-reason]
     }
   }
 
@@ -200,7 +203,7 @@ export class Handshake {
     return { ...rest, name: name.slice(0, MAX_TEXT), addresses: addresses.slice(0, MAX_ADDRESSES) }
   }
 
-  /** H5 */
+  /** [both-sides-authorize] */
   async #examine(shown: Papers, name: string, approach: Approach): Promise<void> {
     const { remote: peer, trust } = this.#side
     const refusal = await trust.refusalOf({ ...shown, peer, name, approach }).catch(() => {

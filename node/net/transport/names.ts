@@ -1,8 +1,8 @@
 // Looks host names up again at each dial, because a name can lead to another machine than yesterday.
 //
-// N1 Only one look-up of a name runs at a time. A name server that cannot be reached takes many seconds to fail. With a
-//    new question each second, a queue would build up, and last beyond its return.
-// N2 A slow or missing name server delays nobody: the last known addresses are dialled then.
+// - [one-dns-lookup] Only one look-up of a name runs at a time. A name server that cannot be reached takes many seconds
+//   to fail. With a new request each second, a queue would build up, and last beyond its return.
+// - [dns-delays-nobody] A slow or missing name server delays nobody: the last known addresses are dialled then.
 
 import type { LookupAddress } from 'node:dns'
 import { lookup } from 'node:dns/promises'
@@ -22,11 +22,11 @@ const names = new Map<string, Name>()
 export async function addressesOf(host: string): Promise<readonly LookupAddress[]> {
   const name = names.get(host) ?? {}
   names.set(host, name)
-  name.asking ??= ask(host, name) // N1
+  name.asking ??= ask(host, name) // [one-dns-lookup]
   const { asking, last } = name
   if (last === undefined) return asking
   const slow = new Promise<typeof last>((resolve) => setTimeout(resolve, SLOW_MS, last).unref())
-  return Promise.race([asking.catch(() => last), slow]) // N2
+  return Promise.race([asking.catch(() => last), slow]) // [dns-delays-nobody]
 }
 
 async function ask(host: string, name: Name): Promise<readonly LookupAddress[]> {

@@ -3,11 +3,12 @@
 // meeting.ts how a connection becomes a link. relay-search.ts and circuits.ts connect through members.
 // gossip.ts has the topic.
 //
-// W1 Each `connected` is followed by exactly one `disconnected` before the next `connected` of that peer. One more with
-//    `refused` can follow while no newer link is open.
-// W2 Nothing from a link is delivered before its `connected`, after its `disconnected`, or after `stop`.
-// W3 No listener and no peer can make anything here throw.
-// W4 The listener is never called during a call of a method, so a driver is not re-entered.
+// - [link-events-alternate] Each `connected` is followed by exactly one `disconnected` before the next `connected` of
+//   that peer. One more with `refused` can follow while no newer link is open.
+// - [deliver-only-while-connected] Nothing from a link is delivered before its `connected`, after its `disconnected`,
+//   or after `stop`.
+// - [network-never-throws] No listener and no peer can make anything here throw.
+// - [no-listener-reentry] The listener is never called during a call of a method, so a driver is not re-entered.
 
 import { isIP } from 'node:net'
 import type { Connection, Libp2p } from '@libp2p/interface'
@@ -560,7 +561,7 @@ export class LibP2pNetwork implements Network {
     try {
       call(this.#listener)
     } catch (error) {
-      this.#options.logger?.error({ error }, 'a network listener threw') // W3
+      this.#options.logger?.error({ error }, 'a network listener threw') // [network-never-throws]
     }
   }
 

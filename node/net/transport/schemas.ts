@@ -22,10 +22,10 @@ import {
   variants,
   WrongShape,
 } from '../../../checkpoint/shapes.ts'
-import type { Ability } from '../../../mesh/abilities.ts'
+import type { Capability } from '../../../mesh/capabilities.ts'
 import type { StoreId } from '../../../mesh/ids.ts'
 import { MAX_ANCESTORS, MAX_AUTHORS } from '../../../mesh/lineage.ts'
-import type { Ballot, Candidacy, Keeper, LogCopy, Pointer, Successor } from '../../../mesh/log-types.ts'
+import type { Ballot, Candidacy, LogCopy, Pointer, Replica, Successor } from '../../../mesh/log-types.ts'
 import { MAX_RELAYED, MAX_UNREACHED } from '../../../mesh/membership/settings.ts'
 import type { ClockReading, Fact, PeerDescription, RelayedPeer } from '../../../mesh/membership/types.ts'
 import type { JournalCopy, MeshMessage, RegistryCopy, RelayedMessage } from '../../../mesh/messages.ts'
@@ -73,7 +73,7 @@ const longText = text(64 * 1024)
 const hash = text(128)
 const blocks = list(bytes, MANY)
 const addresses = list(name, MAX_ADDRESSES)
-const keepers = list(object<Keeper>({ peer, store }), 1_000)
+const replicas = list(object<Replica>({ peer, store }), 1_000)
 const ballot = object<Ballot>({ n: count, boot })
 
 const signature = optional(text(MAX_ID))
@@ -81,7 +81,7 @@ const succession = {
   term: count,
   writer: boot,
   key: log,
-  keepers,
+  replicas,
   parent: nullable(object<NonNullable<Successor['parent']>>({ key: log, length: count, hash })),
   lineage: object<Successor['lineage']>({
     depth: count,
@@ -155,10 +155,10 @@ export const commands: Variants<Command, 'kind'> = {
       addresses,
       labels,
       types,
-      abilities: optional(
+      capabilities: optional(
         record(
           name,
-          object<Ability>({
+          object<Capability>({
             version: count,
             methods: types,
             creates: types,
@@ -188,7 +188,7 @@ export const commands: Variants<Command, 'kind'> = {
   expel: { peer, at: time, key: optional(publicKey) },
   role: { peer, role, key: optional(publicKey) },
   nominate: { peer },
-  open: { journal: log, boot, class: journalClass, keepers },
+  open: { journal: log, boot, class: journalClass, replicas },
   close: { journal: log, length: count },
   retire: { journals: list(log, MANY) },
   trim: {
@@ -196,11 +196,11 @@ export const commands: Variants<Command, 'kind'> = {
     boot,
     shards: list(object<Item<'trim'>>({ ...shardEpoch, upTo: count }), MANY),
   },
-  archive: { journal: log, bytes: count },
-  rekeep: { journal: log, keepers },
+  markCold: { journal: log, bytes: count },
+  rekeep: { journal: log, replicas },
   stored: { journal: log, store },
   woken: { journal: log, dueFrom: count, shards },
-  shard: { actor: singleActor, home: nullable(boot) },
+  shard: { actor: singleActor, owner: nullable(boot) },
   occupy: { ...shardEpoch, by: oneOf('actor', 'tombstone', 'nothing') },
   counted: {
     shards: list(object<Item<'counted'>>({ shard: actor, tally: tuple<Tally>(count, count, count) }), MANY),
@@ -219,24 +219,24 @@ export const commands: Variants<Command, 'kind'> = {
       object<JournalEnd>({
         length: count,
         hash,
-        loss: optional(object<NonNullable<JournalEnd['loss']>>({ answered: count, keepers: count })),
+        loss: optional(object<NonNullable<JournalEnd['loss']>>({ answered: count, replicas: count })),
       }),
     ),
     hostLives: yes,
     noCrash: yes,
     cause: longText,
     at: time,
-    homes: record(actor, boot),
+    owners: record(actor, boot),
   },
   acceptLoss: { boot, refusal: nullable(longText) },
-  assign: { shards: list(object<Item<'assign'>>({ ...shardEpoch, home: boot }), MANY) },
+  assign: { shards: list(object<Item<'assign'>>({ ...shardEpoch, owner: boot }), MANY) },
   move: { ...shardEpoch, to: optional(peer) },
   released: {
     boot,
     journal: log,
     length: count,
     shards: list(
-      object<Item<'released'>>({ ...shardEpoch, version: optional(count), home: nullable(boot) }),
+      object<Item<'released'>>({ ...shardEpoch, version: optional(count), owner: nullable(boot) }),
       MANY,
     ),
   },
@@ -265,7 +265,7 @@ export const commands: Variants<Command, 'kind'> = {
 export const issued = object<IssuedCommand>({
   boot,
   n: count,
-  floor: count,
+  lowWaterMark: count,
   command: variants<Command, 'kind'>('kind', commands),
 })
 
@@ -286,9 +286,9 @@ const notDone = object<CommandResult & { ok: false }>({
     'recoverable',
     'journal-in-use',
     'journals-changed',
-    'not-home',
+    'not-owner',
     'not-leaving',
-    'no-keepers',
+    'no-replicas',
     'not-storable',
     'needs-upgrade',
     'expelled',
@@ -331,7 +331,7 @@ const relayed: Variants<RelayedMessage, 'kind'> = {
   held: { log, store, length: count },
   fetch: { log, from: count, upTo: count, id: count },
   fetched: { log, from: count, id: count, proofs: blocks },
-  pointer: { pointer, apart: yes },
+  pointer: { pointer, diverged: yes },
   cmd: { issued },
   done: { n: count, boot, result, log, term: count, position: count },
   roll: { journal: log },

@@ -43,7 +43,7 @@ function seek(
   return { seeds, dials, linked }
 }
 
-it('S1 an address is dialled for ever while somebody is missing, and not while nobody is', async () => {
+it('[dial-seeds-while-missing] an address is dialled for ever while somebody is missing, and not while nobody is', async () => {
   let isUp = false
   const { seeds, dials, linked } = seek(['10.0.0.1:1'], () =>
     isUp ? { kind: 'linked', peer } : failed('UNREACHABLE'),
@@ -64,7 +64,7 @@ it('S1 an address is dialled for ever while somebody is missing, and not while n
   expect(dials.length).toBe(met + 1)
 })
 
-it('S3 an address that hangs delays no other', async () => {
+it('[skip-linked-seeds] an address that hangs delays no other', async () => {
   const { dials } = seek(['10.0.0.1:1', '10.0.0.2:1'], (address) =>
     address.includes('10.0.0.1') ? undefined : failed('UNREACHABLE'),
   )
@@ -84,7 +84,7 @@ it('a refusal counts only if no other peer accepts this one, and the address is 
   expect(dials.length).toBeGreaterThan(before)
 })
 
-it('S4 after the first contact, an address is not dialled while the redialer does that', async () => {
+it('[leave-members-to-redial] after the first contact, an address is not dialled while the redialer does that', async () => {
   let isRedialled = true
   const { seeds, dials, linked } = seek(
     ['10.0.0.1:1'],

@@ -1,9 +1,12 @@
 // Addresses that people gave, where a peer of the mesh is or will be. Its ID is known only when it answers.
 //
-// S1 Each address is dialled at least once, and then again as long as a peer is missing, here or by S4.
-// S2 A name stands for all its present addresses, because the whole mesh may be behind one name.
-// S3 An address is not dialled while its peer has a link, and an address that hangs delays no other.
-// S4 Once a peer of a mesh was met, the addresses that links/redial.ts dials anyway are left to it.
+// - [dial-seeds-while-missing] Each address is dialled at least once, and then again as long as a peer is missing, here
+//   or by [leave-members-to-redial].
+// - [dial-all-dns-addresses] A name stands for all its present addresses, because the whole mesh may be behind one
+//   name.
+// - [skip-linked-seeds] An address is not dialled while its peer has a link, and an address that hangs delays no other.
+// - [leave-members-to-redial] Once a peer of a mesh was met, the addresses that links/redial.ts dials anyway are left
+//   to it.
 
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { PeerId } from '../../../mesh/ids.ts'
@@ -113,8 +116,8 @@ export class Seeds {
   async #round(): Promise<void> {
     this.#schedule(pauseBefore(this.#attempt++, performance.now() - this.#since) * (0.5 + Math.random()))
     const isAsked = this.#places.size > 0
-    if (isAsked && this.#init.isWhole()) return // S1
-    this.#targets = await Promise.all(this.#init.addresses.map(placesOf)) // S2
+    if (isAsked && this.#init.isWhole()) return // [dial-seeds-while-missing]
+    this.#targets = await Promise.all(this.#init.addresses.map(placesOf)) // [dial-all-dns-addresses]
     const places = this.#targets.flat().map((target): [string, Place] => {
       const key = target.toString()
       return [key, this.#places.get(key) ?? { target, isDialling: false, patience: 1 }]
@@ -126,8 +129,8 @@ export class Seeds {
   async #dial(place: Place): Promise<void> {
     const { last } = place
     const isThere = last?.kind === 'linked' && this.#init.isConnected(last.peer)
-    if (place.isDialling || isThere || this.#isStopped) return // S3
-    if (this.#hasMet && this.#init.isRedialled(place.target)) return // S4
+    if (place.isDialling || isThere || this.#isStopped) return // [skip-linked-seeds]
+    if (this.#hasMet && this.#init.isRedialled(place.target)) return // [leave-members-to-redial]
     place.isDialling = true
     const outcome = await this.#init.dial(place.target, place.patience)
     place.isDialling = false

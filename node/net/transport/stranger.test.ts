@@ -66,7 +66,7 @@ const enter = async (): Promise<FramedStream> => {
 }
 
 describe('a stranger', () => {
-  it('takes no part in gossip, in either direction: gossip G1', async () => {
+  it('takes no part in gossip, in either direction: [gossip-after-handshake]', async () => {
     gossip.admit(connection)
     const friend = await peers.start()
     await friend.network.connectTo(member.addresses)
@@ -92,7 +92,7 @@ describe('a stranger', () => {
     await expect(open()).rejects.toThrow()
   })
 
-  it('that listens at an address to join has the same limit: strangers N1', async () => {
+  it('that listens at an address to join has the same limit: [unauthenticated-byte-limit]', async () => {
     const server = createServer((socket) =>
       socket.on('error', () => {}).write(Buffer.alloc(2 * STRANGER_BYTES, 0xff)),
     )
@@ -119,7 +119,7 @@ describe('a stranger', () => {
     expect(member.of('warning').map(({ code }) => code)).toEqual(['WRONG_SECRET'])
   })
 
-  it('with many silent connections keeps no member out: gate T2', async () => {
+  it('with many silent connections keeps no member out: [bounded-waiting-sockets]', async () => {
     const target = tcpTarget(parseAddress(member.addresses[0] as string))!
     const sockets = Array.from({ length: 300 }, () => createConnection(target).on('error', () => {}))
     const open = (): number => sockets.filter(({ destroyed }) => !destroyed).length
@@ -130,7 +130,7 @@ describe('a stranger', () => {
     await until(() => open() === 0)
   })
 
-  it('at a denied address does not get in, even with the secret: gate T1', async () => {
+  it('at a denied address does not get in, even with the secret: [close-excluded-addresses]', async () => {
     const closed = await peers.start({ deny: ['127.0.0.0/8'] })
     member.want(closed)
     await until(() => closed.heard.length > 0)
@@ -176,7 +176,7 @@ describe('a stranger', () => {
     expect(member.heard).toEqual([])
   })
 
-  it('that sends greetings without end is answered up to the limit for strangers: strangers N1', async () => {
+  it('that sends greetings without end is answered up to the limit for strangers: [unauthenticated-byte-limit]', async () => {
     const { host, port } = tcpTarget(parseAddress(member.addresses[0] as string))!
     const hello = Buffer.from('\x13/multistream/1.0.0\n')
     const socket = createConnection({ host, port })
@@ -196,7 +196,7 @@ describe('a stranger', () => {
 })
 
 describe('a member', () => {
-  it('is no stranger to the gate any more: gate T5', async () => {
+  it('is no stranger to the gate any more: [handshake-time-limit]', async () => {
     const guard = vi.spyOn(Gate.prototype, 'guard')
     const dialled = await peers.start()
     const gate = guard.mock.contexts[0] as Gate

@@ -1,4 +1,4 @@
-// What the transport needs to know about who belongs to the mesh (handshake H5). node/net/trust/ provides it.
+// What the transport needs to know about who belongs to the mesh [both-sides-authorize]. node/net/trust/ provides it.
 
 import type { PeerId } from '../../../mesh/ids.ts'
 import type { RefusalCode } from './errors.ts'

@@ -11,12 +11,12 @@ import type { MeshDriver } from '../../driver/driver.ts'
 import { Fenced } from '../../driver/mesh-handle.ts'
 import { until } from '../../real-world.ts'
 import type { LibP2pNetwork } from '../transport/network.ts'
-import type { Doorkeeper } from './doorkeeper.ts'
+import type { Authorizer } from './authorizer.ts'
 
 export interface TrustParts {
   readonly driver: MeshDriver
   readonly network: LibP2pNetwork
-  readonly doorkeeper: Doorkeeper
+  readonly authorizer: Authorizer
 }
 
 /** A peer that has just started is admitted within this time, with the role that its secret gives. */

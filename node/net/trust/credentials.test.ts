@@ -8,8 +8,8 @@ import type { Access } from '../../../mesh/registry/types.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { createIdentity, peerIdOf } from '../transport/identity.ts'
 import type { LibP2pNetwork } from '../transport/network.ts'
+import { Authorizer } from './authorizer.ts'
 import { Credentials } from './credentials.ts'
-import { Doorkeeper } from './doorkeeper.ts'
 
 const gone = peerId('gone')
 const table = (version: number, peers: readonly PeerId[], more: Partial<Access> = {}): Access => ({
@@ -36,7 +36,7 @@ function onDisk() {
   return { files, open }
 }
 
-test('K1 older states of the registry bring back neither a peer nor a secret, also after a start', async () => {
+test('[revocations-are-kept] older states of the registry bring back neither a peer nor a secret, also after a start', async () => {
   const { open } = onDisk()
   const before = await open()
   before.follow(table(5, [], { expelled: [{ peer: gone, name: '', at: 0 }], secrets: ['second', 'first'] }))
@@ -49,24 +49,24 @@ test('K1 older states of the registry bring back neither a peer nor a secret, al
   ])
 })
 
-test('doorkeeper D4: a peer that reads the registry from its beginning never takes a former member for one', async () => {
+test('[member-list-never-goes-back]: a peer that reads the registry from its beginning never takes a former member for one', async () => {
   const identity = await createIdentity()
   const self = peerIdOf(identity)
   let read: (state: { access: Access }) => void = () => expect.unreachable()
   const onRegistry = (listener: typeof read) => {
     read = listener
   }
-  const doorkeeper = new Doorkeeper(await onDisk().open(), identity)
-  doorkeeper.start(
+  const authorizer = new Authorizer(await onDisk().open(), identity)
+  authorizer.start(
     { admitted: false, onRegistry, onWay() {} } as unknown as MeshDriver,
     { cut() {}, useMeshKey() {} } as unknown as LibP2pNetwork,
   )
-  onTestFinished(() => doorkeeper.stop())
+  onTestFinished(() => authorizer.stop())
   for (const access of [table(1, [gone]), table(3, [self]), table(2, [self, gone])]) {
     read({ access })
-    expect(doorkeeper.standing(gone)).toBe('stranger')
+    expect(authorizer.standing(gone)).toBe('stranger')
   }
-  expect(doorkeeper.standing(self)).toBe('member')
+  expect(authorizer.standing(self)).toBe('member')
 })
 
 test('a damaged list is reported without its content', async () => {

@@ -1,9 +1,9 @@
 // This peer's list of who belongs to the mesh, and its secret if it has one. The list follows the registry. It is also on
 // disk, because a peer needs links, and has to know whom to believe, before it can read the registry.
 //
-// K1 An expulsion is never forgotten, and an earlier secret never becomes the present one again. A rescue may lose the
-//    newest states of the registry.
-// K2 No secret is ever sent. A peer has one only if it has made it, or was started with it.
+// - [revocations-are-kept] An expulsion is never forgotten, and an earlier secret never becomes the present one again.
+//   A rescue may lose the newest states of the registry.
+// - [secret-never-sent] No secret is ever sent. A peer has one only if it has made it, or was started with it.
 
 import { count, list, object, optional, text } from '../../../checkpoint/shapes.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
@@ -158,8 +158,8 @@ export class Credentials {
   }
 
   follow(access: Access): void {
-    const expelled = new Set([...this.#list.expelled, ...access.expelled.map(({ peer }) => peer)]) // K1
-    const { secrets } = this.isEarlier(access.secrets[0]!) ? this.#list : access // K1
+    const expelled = new Set([...this.#list.expelled, ...access.expelled.map(({ peer }) => peer)]) // [revocations-are-kept]
+    const { secrets } = this.isEarlier(access.secrets[0]!) ? this.#list : access // [revocations-are-kept]
     const members = access.members.flatMap((each) =>
       expelled.has(each.peer) ? [] : { peer: each.peer, role: each.role },
     )

@@ -21,7 +21,7 @@ const MAX_SPARE = 3
 const MAX_DURATION_MS = 10 * 365 * 24 * 3600_000
 
 export async function makeInvite(parts: TrustParts, options: InviteOptions = {}): Promise<string> {
-  const { driver, network, doorkeeper } = parts
+  const { driver, network, authorizer } = parts
   checkNames(options, DEFAULT_INVITE, 'options')
   const {
     role = DEFAULT_INVITE.role,
@@ -50,7 +50,7 @@ export async function makeInvite(parts: TrustParts, options: InviteOptions = {})
     .slice(0, MAX_SPARE)
   return encodeInvite({
     meshId,
-    meshKey: doorkeeper.meshKey,
+    meshKey: authorizer.meshKey,
     id,
     secret,
     addresses,

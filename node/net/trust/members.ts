@@ -1,10 +1,10 @@
 // Changes the secret, removes and expels members, and changes their roles. mesh/registry/access.ts has the rules.
 
 import { type PeerId, peerId } from '../../../mesh/ids.ts'
-import type { Keeper } from '../../../mesh/log-types.ts'
+import type { Replica } from '../../../mesh/log-types.ts'
 import { isLive } from '../../../mesh/membership/facts.ts'
 import { isCalled, knownNames, knownPeers, shortId } from '../../../mesh/peer-names.ts'
-import { goesOnAlone } from '../../../mesh/placement/keepers.ts'
+import { goesOnAlone } from '../../../mesh/placement/replicas.ts'
 import { majority, meetsEveryMajority } from '../../../mesh/quorum.ts'
 import { isExpelled, isOpenInvite, memberOf, missingVotes, roleIn } from '../../../mesh/registry/access.ts'
 import { keepsAnything } from '../../../mesh/registry/copies.ts'
@@ -30,7 +30,7 @@ const REMOVAL_MS = 600_000
 
 export async function rotateSecret(parts: TrustParts): Promise<RotateOutcome> {
   await checkAdmin(parts.driver, 'changing the secret')
-  const key = parts.doorkeeper.credentials.propose()
+  const key = parts.authorizer.credentials.propose()
   return await carryOut(parts, { kind: 'rotate', key })
 }
 
@@ -44,7 +44,7 @@ export async function removePeer(
   if (peer !== driver.self) await checkAdmin(driver, 'removing another peer')
   const ref = refsOf(driver)(peer)
   const runs = driver.members().some((member) => member.peer === peer && isLive(member.liveness))
-  // One keeper of two has all that was acknowledged. Unlike an expelled peer, this one could still bring its copies back.
+  // One replica of two has all that was acknowledged. Unlike an expelled peer, this one could still bring its copies back.
   if (!runs)
     await checkUnneeded(
       driver,
@@ -91,7 +91,7 @@ export async function expelPeer(
 export async function changeRole(parts: TrustParts, target: string, role: Role): Promise<RoleOutcome> {
   const { driver } = parts
   checkRoleName(role)
-  // While no admin runs, most of the hosts can make one (access X5).
+  // While no admin runs, most of the hosts can make one [hosts-can-appoint-admin].
   const isVote = role === 'admin' && (await ownRole(driver)) === 'host'
   if (!isVote) await checkAdmin(driver, 'changing a role')
   const peer = findPeer(driver, target)
@@ -110,19 +110,19 @@ export async function changeRole(parts: TrustParts, target: string, role: Role):
   }
 }
 
-/** For a peer that loses rights. Only an admin may have the secret (access X3). */
-function newSecretAgainst({ driver, doorkeeper }: TrustParts, peer: PeerId): { readonly key?: string } {
+/** For a peer that loses rights. Only an admin may have the secret [demotion-revokes-credentials]. */
+function newSecretAgainst({ driver, authorizer }: TrustParts, peer: PeerId): { readonly key?: string } {
   if (peer === driver.self)
     throw new BadInputError(
       'that is this peer, which would know the new secret. Run the command on another admin. To take this peer out, use "mesh remove"',
     )
-  return roleIn(driver.registry!, peer) === 'admin' ? { key: doorkeeper.credentials.propose() } : {}
+  return roleIn(driver.registry!, peer) === 'admin' ? { key: authorizer.credentials.propose() } : {}
 }
 
-async function carryOut({ driver, doorkeeper }: TrustParts, command: Command): Promise<RotateOutcome> {
+async function carryOut({ driver, authorizer }: TrustParts, command: Command): Promise<RotateOutcome> {
   const open = driver.registry!.access.invites.filter((each) => isOpenInvite(each, driver.wall))
   await commit(driver, command)
-  await doorkeeper.credentials.save()
+  await authorizer.credentials.save()
   const { members, invites, secrets } = driver.registry!.access
   const live = new Set(driver.members().flatMap(({ peer, liveness }) => (isLive(liveness) ? peer : [])))
   const refOf = refsOf(driver)
@@ -162,25 +162,25 @@ function findPeer(driver: MeshDriver, target: string): PeerId {
   return peer
 }
 
-/** Says why the mesh would stand still without the peer; empty if every log has enough other keepers here. */
-function whyNeeded(driver: MeshDriver, peer: PeerId, needed: (keepers: number) => number): string {
+/** Says why the mesh would stand still without the peer; empty if every log has enough other replicas here. */
+function whyNeeded(driver: MeshDriver, peer: PeerId, needed: (replicas: number) => number): string {
   const { registry, pointer } = driver
   const live = driver.members().filter((member) => isLive(member.liveness) && member.peer !== peer)
-  const isHere = ({ store }: Keeper): boolean => live.some(({ description }) => description.store === store)
-  const goesOn = (keepers: readonly Keeper[]): boolean => {
-    const alone = goesOnAlone(keepers, pointer!.keepers)
-    return alone ? isHere(alone) : keepers.filter(isHere).length >= needed(keepers.length)
+  const isHere = ({ store }: Replica): boolean => live.some(({ description }) => description.store === store)
+  const goesOn = (replicas: readonly Replica[]): boolean => {
+    const alone = goesOnAlone(replicas, pointer!.replicas)
+    return alone ? isHere(alone) : replicas.filter(isHere).length >= needed(replicas.length)
   }
   const needy = [pointer!, ...registry!.journals.values()]
-    .map(({ keepers }) => keepers)
-    .filter((keepers) => keepers.some((keeper) => keeper.peer === peer))
-    .filter((keepers) => !goesOn(keepers))
+    .map(({ replicas }) => replicas)
+    .filter((replicas) => replicas.some((replica) => replica.peer === peer))
+    .filter((replicas) => !goesOn(replicas))
   if (needy.length === 0) return ''
   const nameOf = knownNames(driver)
-  const missing = needy.flat().filter((keeper) => keeper.peer !== peer && !isHere(keeper))
+  const missing = needy.flat().filter((replica) => replica.peer !== peer && !isHere(replica))
   const remedy =
     missing.length > 0
-      ? `Start ${[...new Set(missing.map((keeper) => nameOf(keeper.peer)))].join(', ')} first`
+      ? `Start ${[...new Set(missing.map((replica) => nameOf(replica.peer)))].join(', ')} first`
       : `Add another peer first, or run "mesh remove" on ${nameOf(peer)}`
-  return `without ${nameOf(peer)}, some logs would lack a majority of their keepers, so nothing was changed. ${remedy}`
+  return `without ${nameOf(peer)}, some logs would lack a majority of their replicas, so nothing was changed. ${remedy}`
 }

@@ -11,17 +11,17 @@ import { actorKey, logKey, peerId } from '../../../mesh/ids.ts'
 import { lineageAfter } from '../../../mesh/lineage.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
 import type { Command } from '../../../mesh/registry/types.ts'
-import { DEAD_LETTERS } from '../../actors/agenda/failed-work.ts'
 import { Exchange } from '../../actors/call/exchange.ts'
 import type { CallFrame } from '../../actors/messages/frames.ts'
+import { DEAD_LETTERS } from '../../actors/task-queue/failed-work.ts'
 import { CREATE, DELETE, RESTART } from '../../actors/type/reserved.ts'
-import { question } from '../../driver/mesh-handle.ts'
+import { requestType } from '../../driver/mesh-handle.ts'
 import { type MeshNode, restoreBackup } from '../../index.ts'
 import { decodeInvite } from '../transport/invite.ts'
 import { commands as kinds } from '../transport/schemas.ts'
 import { SigningKey } from '../transport/secret.ts'
 import { commands } from '../transport/test-support/samples.ts'
-import { Doorkeeper } from './doorkeeper.ts'
+import { Authorizer } from './authorizer.ts'
 import {
   addressesOf,
   Counter,
@@ -52,8 +52,12 @@ async function withFrames<Result>(
   work: () => Promise<Result>,
 ): Promise<Result> {
   const { send } = Exchange.prototype
-  const spy = vi.spyOn(Exchange.prototype, 'send').mockImplementation(function (this: Exchange, home, frame) {
-    return send.call(this, home, { ...frame, ...change(frame) })
+  const spy = vi.spyOn(Exchange.prototype, 'send').mockImplementation(function (
+    this: Exchange,
+    owner,
+    frame,
+  ) {
+    return send.call(this, owner, { ...frame, ...change(frame) })
   })
   return await work().finally(() => spy.mockRestore())
 }
@@ -120,7 +124,7 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
     await isWhole([a])
   })
 
-  test('permissions O1: gets no command, question or call of a host through', async () => {
+  test('[command-needs-role]: gets no command, request or call of a host through', async () => {
     const [a, b] = await meshWith(role)
     await counterAt(b).increment()
     const { driver } = modified(b)
@@ -136,9 +140,9 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
       'stopping',
       ...(role === 'keep' ? ['stored'] : []),
     ])
-    for (const kind of 'find names summary due blocks length history moment actor save recovery'.split(' '))
+    for (const kind of 'find names summary due blocks length history cut actor save recovery'.split(' '))
       await expect(
-        driver.ask(host.self, question(kind, anything, anything), {}, 10_000),
+        driver.ask(host.self, requestType(kind, anything, anything), {}, 10_000),
         kind,
       ).rejects.toThrow('the role "host"')
     const alarm = {
@@ -173,7 +177,7 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
     expect(await counterAt(a).get()).toBe(1)
   })
 
-  test('senders Q1: cannot write, seal or read logs, forge the registry, or speak for others', async () => {
+  test('[message-needs-role]: cannot write, seal or read logs, forge the registry, or speak for others', async () => {
     const [a, b, c] = await meshWith('admin', 'admin')
     await counterAt(a).increment()
     const x = await start({ invite: await a.invite({ role }), keep: false })
@@ -190,7 +194,7 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
       const issued = {
         boot: other.boot,
         n: 1000,
-        floor: 0,
+        lowWaterMark: 0,
         command: { kind: 'role', peer: own.self, role: 'admin' },
       } as const
       const blocks = Array(200).fill(encode({ kind: 'commands', commands: [issued] }))
@@ -237,9 +241,9 @@ test('a host that was misled passes on nothing that its author may not write', a
   const nodes = await meshWith('host', 'host')
   const [node, carrier] = nodes.filter((each) => !each.status().isHead) as [MeshNode, MeshNode]
   const [victim, own] = [insideOf(node).driver, insideOf(carrier).driver]
-  const signing = vi.spyOn(Doorkeeper.prototype, 'sign')
+  const signing = vi.spyOn(Authorizer.prototype, 'sign')
   const stranger = insideOf(await start()).driver
-  const door = signing.mock.contexts.find((each) => (each as Doorkeeper).roleOf(stranger.self)) as Doorkeeper
+  const door = signing.mock.contexts.find((each) => (each as Authorizer).roleOf(stranger.self)) as Authorizer
   const known = victim.pointer!
   const log = known.key
   const next = {
@@ -250,13 +254,13 @@ test('a host that was misled passes on nothing that its author may not write', a
   }
   const successor = signed(door, { ...next, writer: stranger.boot })
   const command = { kind: 'role', peer: peerId(nodes[1].peerId), role: 'call' } as const
-  const issued = { boot: insideOf(nodes[0]).driver.boot, n: 1000, floor: 0, command }
+  const issued = { boot: insideOf(nodes[0]).driver.boot, n: 1000, lowWaterMark: 0, command }
   const blocks = Array(200).fill(encode({ kind: 'commands', commands: [issued] }))
   const { store } = victim.registry!.peers.get(victim.self)!
   const answers = await answersTo(carrier, node, [
-    { kind: 'accept', log, store, ballot: { n: 1000, boot: own.boot }, successor }, // senders Q6
-    { kind: 'records', log, from: 0, blocks, commit: 200 }, // follower F5
-    { kind: 'pointer', pointer: next }, // senders Q3
+    { kind: 'accept', log, store, ballot: { n: 1000, boot: own.boot }, successor }, // [proposal-needs-signature]
+    { kind: 'records', log, from: 0, blocks, commit: 200 }, // [blocks-from-writer]
+    { kind: 'pointer', pointer: next }, // [pointer-needs-signature]
   ])
   expect(answers).not.toContainEqual(
     expect.objectContaining({ kind: 'accepted', ballot: { n: 1000, boot: own.boot } }),
@@ -308,7 +312,12 @@ test('a host manages actors, and cannot decide who belongs', async () => {
     expect(await driver.command({ kind: 'redeem', key, proof, peer, name: '', at: 0 })).toMatchObject({
       ok: false,
     })
-  const issued = { boot: admin.boot, n: 1000, floor: 0, command: { kind: 'rotate', key: KEY } } as const
+  const issued = {
+    boot: admin.boot,
+    n: 1000,
+    lowWaterMark: 0,
+    command: { kind: 'rotate', key: KEY },
+  } as const
   const message = { kind: 'cmd', issued } as const
   await answersTo(b, a, [message, { kind: 'relayed', from: admin.self, boot: admin.boot, message }])
   await a.rotateSecret()
@@ -351,7 +360,7 @@ test('a running peer follows its role up and down, and no call is lost', async (
   const names = [...'0123456789abcdefghij']
   const increment = () => Promise.all(names.map((name) => b.actor(Counter, name).increment()))
   await a.setRole('c', 'host')
-  await soon(() => expect(insideOf(a).driver.pointer!.keepers).toHaveLength(3))
+  await soon(() => expect(insideOf(a).driver.pointer!.replicas).toHaveLength(3))
   await increment()
   await soon(() => expect(c.status().actorsHere).toBeGreaterThan(0))
   await a.setRole('c', 'call')
@@ -360,13 +369,13 @@ test('a running peer follows its role up and down, and no call is lost', async (
   expect(entryOf(c)).toMatchObject({ role: 'call', host: false, keep: false, actors: 0, head: false })
 })
 
-test('senders Q3: a host that was away takes over from keepers alone, who never lead', async () => {
+test('[pointer-needs-signature]: a host that was away takes over from replicas alone, who never lead', async () => {
   const [a, b, c] = await meshWith('keep', 'keep')
   const d = await start({ invite: await a.invite(), keep: false })
   await d.close()
   await a.close()
   const again = await start({ dataDir: a.dataDir })
-  await soon(() => expect(again.status()).toMatchObject({ admitted: true, members: 3, registryKeepers: 3 }))
+  await soon(() => expect(again.status()).toMatchObject({ admitted: true, members: 3, registryReplicas: 3 }))
   await counterAt(again).increment()
   await Promise.all([again, b, c].map((node) => node.close()))
   const rest = await Promise.all(
@@ -379,19 +388,19 @@ test('senders Q3: a host that was away takes over from keepers alone, who never 
   expect(performance.now() - began).toBeLessThan(insideOf(d).driver.settings.leaveTimeoutMs / 2)
 })
 
-test('a server that had left takes the registry back from a keeper, and outlives it', async () => {
+test('a server that had left takes the registry back from a replica, and outlives it', async () => {
   const [a, b] = await meshWith('keep')
   await counterAt(a).increment()
   await a.leave()
   const again = await start({ dataDir: a.dataDir })
   await counterAt(again).increment()
-  await soon(() => expect(insideOf(again).driver.pointer!.keepers).toMatchObject([{ peer: a.peerId }]))
+  await soon(() => expect(insideOf(again).driver.pointer!.replicas).toMatchObject([{ peer: a.peerId }]))
   await b.close()
   expect(await counterAt(again).increment()).toBe(3)
 })
 
 describe('a host that has lost its store', () => {
-  test('senders Q3: gets it back from keepers alone', async () => {
+  test('[pointer-needs-signature]: gets it back from replicas alone', async () => {
     const [a] = await meshWith('keep', 'keep')
     await counterAt(a).increment()
     await a.close()
@@ -421,7 +430,7 @@ describe('a mesh whose only admin is gone', () => {
     await isWhole([b, c, await start({ invite: await b.invite() })])
   })
 
-  test('gets one by the secret, even if only keepers are left', async () => {
+  test('gets one by the secret, even if only replicas are left', async () => {
     const [a, b, c] = await meshWith('keep', 'keep')
     await counterAt(a).increment()
     await Promise.all([a.close(), b.close()])
@@ -430,7 +439,7 @@ describe('a mesh whose only admin is gone', () => {
     await owner.invite()
   })
 
-  test('gets a new one that has the secret and the addresses of the keepers', async () => {
+  test('gets a new one that has the secret and the addresses of the replicas', async () => {
     const [a, b, c] = await meshWith('keep', 'keep')
     await counterAt(a).increment()
     await a.close()

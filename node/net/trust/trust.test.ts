@@ -106,7 +106,7 @@ describe('an invite', () => {
       await expect(a.invite(options)).rejects.toMatchObject({ code: 'BAD_INPUT' })
   })
 
-  test('doorkeeper D1: gives no secret, and a key that uses it is listed even if it never starts', async () => {
+  test('[link-only-listed-keys]: gives no secret, and a key that uses it is listed even if it never starts', async () => {
     const [a, b] = await meshWith('admin')
     expect(existsSync(join(b.dataDir, 'mesh.secret'))).toBe(false)
     expect(readFileSync(join(b.dataDir, 'access.json'), 'utf8')).not.toContain(secretOf(a).trim())
@@ -122,7 +122,7 @@ describe('an invite', () => {
     await soon(() => expect(silent.network.connected()).toEqual([]))
   })
 
-  test('permissions O5: a key that has not asked for admission gives no orders', async () => {
+  test('[admitted-before-commands]: a key that has not asked for admission gives no orders', async () => {
     const a = await start()
     const { network, boot } = await attackers.start({ trust: showing(parseSecret(secretOf(a))) })
     await network.connectTo(addressesOf(a))
@@ -130,7 +130,7 @@ describe('an invite', () => {
     for (const [n, command] of (
       [{ kind: 'rotate', key: 'k'.repeat(43) }, { kind: 'noop' }] as const
     ).entries())
-      network.send(driver.self, { kind: 'cmd', issued: { boot, n, floor: 0, command } })
+      network.send(driver.self, { kind: 'cmd', issued: { boot, n, lowWaterMark: 0, command } })
     await soon(() => expect(driver.registry!.issued.has(boot)).toBe(true))
     expect(driver.registry!.access.secrets).toHaveLength(1)
   })
@@ -159,10 +159,10 @@ describe('a new secret', () => {
     await isWhole([a, b, ...back])
     await isWhole([a, b, ...back, await start({ secret: secretOf(b), join: addressesOf(back[0]!) })])
     expect(back.map(({ peerId }) => listed(a, peerId)?.role)).toEqual(['host', 'admin'])
-    expect(secretOf(a)).toBe(old) // credentials K2
+    expect(secretOf(a)).toBe(old) // [secret-never-sent]
   })
 
-  test('doorkeeper D2: a peer that was away finds its mesh among members that it has never met', async () => {
+  test('[guests-only-without-head]: a peer that was away finds its mesh among members that it has never met', async () => {
     const [a, b] = await meshWith('call')
     await b.leave()
     await a.rotateSecret()
@@ -194,8 +194,8 @@ describe('an expulsion', () => {
       for (const name of names) expect(await by.actor(Counter, name).increment()).toBe(3)
       await isWhole(others)
       await soon(async () => {
-        for (const { keepers } of (await by.actors()).actors)
-          expect(keepers.map(({ peerId }) => peerId).sort()).toEqual(
+        for (const { replicas } of (await by.actors()).actors)
+          expect(replicas.map(({ peerId }) => peerId).sort()).toEqual(
             others.map(({ peerId }) => peerId).sort(),
           )
       })
@@ -247,7 +247,7 @@ describe('an expulsion', () => {
       expect(readFileSync(join(parentPath, name)).includes(present), name).toBe(false)
   })
 
-  test('doorkeeper D3: holds although a member that was down takes the old secret', async () => {
+  test('[recheck-guests]: holds although a member that was down takes the old secret', async () => {
     const [a, stale] = await meshWith('call')
     const old = secretOf(a)
     const x = await start({ name: 'x', secret: old, join: addressesOf(a), ...guest })
@@ -264,7 +264,7 @@ describe('an expulsion', () => {
     expect([listed(again, hostile.id), again.invites()]).toMatchObject([undefined, [{ usedBy: [] }]])
   })
 
-  test('doorkeeper D2: of a host leaves the secret, and what it knows opens no link to a peer without a head', async () => {
+  test('[guests-only-without-head]: of a host leaves the secret, and what it knows opens no link to a peer without a head', async () => {
     const [a, b] = await meshWith('call')
     const [before, invite] = [secretOf(a), await a.invite({ uses: 2 })]
     await start({ name: 'x', invite, ...guest })
@@ -277,7 +277,7 @@ describe('an expulsion', () => {
     expect(await meets(hostile, await start({ dataDir: b.dataDir }))).toBe('UNREACHABLE')
   })
 
-  test('doorkeeper D5: is not believed on the word of one host', async () => {
+  test('[expelled-peer-stops]: is not believed on the word of one host', async () => {
     const [a, b] = await meshWith('call')
     const x = await start({ invite: await a.invite(), ...guest })
     await isWhole([a, b, x])
@@ -314,7 +314,7 @@ describe('an expulsion', () => {
     }
   })
 
-  test('doorkeeper D3: ends a connection that the peer keeps without a link', async () => {
+  test('[recheck-guests]: ends a connection that the peer keeps without a link', async () => {
     const a = await start()
     const x = await start({ name: 'x', invite: await a.invite(), ...guest })
     await x.close()

@@ -167,28 +167,28 @@ test('bad requests are refused with BAD_INPUT and leave the server working', asy
   expect((await client.send('GET /v1/status')).name).toBe('shop-1')
 })
 
-test('serve S1: the socket and its description are for the owner alone', async () => {
+test('[socket-is-private]: the socket and its description are for the owner alone', async () => {
   const dir = dataDir()
   const { server } = await serve(dir)
   expect(statSync(server.socket).mode & 0o777).toBe(0o600)
   expect(statSync(join(dir, 'control.json')).mode & 0o777).toBe(0o600)
 })
 
-test('serve S2: a second server refuses a directory in use and leaves the first working', async () => {
+test('[keep-live-socket]: a second server refuses a directory in use and leaves the first working', async () => {
   const dir = dataDir()
   const { client } = await serve(dir)
   expect(await code(startControlServer(new FakeNode(dir)))).toBe('DATA_DIR_IN_USE')
   expect((await client.send('GET /v1/status')).name).toBe('shop-1')
 })
 
-test('serve S2: the socket of a killed node is replaced', async () => {
+test('[keep-live-socket]: the socket of a killed node is replaced', async () => {
   const dir = dataDir()
   writeFileSync(join(dir, 'control.sock'), '')
   const { client } = await serve(dir)
   expect((await client.send('GET /v1/status')).name).toBe('shop-1')
 })
 
-test('serve S2: with a long path, the private directory of a killed node is removed, and that of a running one stays', async () => {
+test('[keep-live-socket]: with a long path, the private directory of a killed node is removed, and that of a running one stays', async () => {
   const dir = dataDir('y'.repeat(100))
   const dead = mkdtempSync(join(tmpdir(), 'actor-mesh-'))
   writeLocation(dir, { socket: join(dead, 'control.sock'), pid: 1, startedAt: 0 })
@@ -238,7 +238,7 @@ test('a renamed data directory leads to its own node, not to a new one under the
 })
 
 test.each(['short', 'long'.repeat(25)])(
-  'serve S4: a node whose directory was renamed leaves the socket of its successor alone: %s',
+  '[remove-only-own-socket]: a node whose directory was renamed leaves the socket of its successor alone: %s',
   async (name) => {
     const dir = dataDir(name)
     const { server } = await serve(dir)
@@ -251,7 +251,7 @@ test.each(['short', 'long'.repeat(25)])(
   },
 )
 
-test('serve S3: a leave that closes the server is answered', async () => {
+test('[close-without-waiting]: a leave that closes the server is answered', async () => {
   const { node, server, client } = await serve()
   node.onLeave = () => server.close()
   await client.send('POST /v1/leave')

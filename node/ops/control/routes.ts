@@ -31,7 +31,7 @@ export type ControlledNode = Pick<
   | 'actors'
   | 'groups'
   | 'reports'
-  | 'figures'
+  | 'metrics'
   | 'actorState'
   | 'explainActor'
   | 'deadLetters'
@@ -97,7 +97,7 @@ const afterCall = (timeoutMs = 30_000): number => timeoutMs + 5_000
 const ORDER_MS = afterCall()
 /** The hand-over of actors waits for other peers. */
 const LEAVE_MS = 60_000
-/** Every keeper has time to answer, and then every boot is recovered. */
+/** Every replica has time to answer, and then every boot is recovered. */
 const GIVE_UP_MS = 90_000
 /** Enough for a hundred gigabytes. */
 const COPY_MS = 6 * 3600_000
@@ -121,7 +121,7 @@ export const ROUTES = {
     (node, query) => node.actors(query),
   ),
   'GET /v1/reports': operation({}, ANSWER_MS, (node) => node.reports()),
-  'GET /v1/figures': operation({}, ANSWER_MS, (node) => node.figures()),
+  'GET /v1/metrics': operation({}, ANSWER_MS, (node) => node.metrics()),
 
   'GET /v1/invites': operation({}, ANSWER_MS, (node) => node.invites()),
   'POST /v1/invite': operation(

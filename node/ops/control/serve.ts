@@ -1,9 +1,11 @@
 // A local socket with routes: HTTP/1.1 with JSON bodies. Only the owner can open it (mode 0600), and may do everything.
 //
-//  S1 the socket never exists with a wider mode than 0600
-//  S2 a live socket is never taken over: only a socket on which nobody answers is removed
-//  S3 closing never waits for a request, because `leave` is a request that closes the node and this server too
-//  S4 closing removes only this server's socket: after a rename of the directory, its path can lead to another one
+// - [socket-is-private] The socket never exists with a wider mode than 0600.
+// - [keep-live-socket] A live socket is never taken over: only a socket on which nobody answers is removed.
+// - [close-without-waiting] Closing never waits for a request, because `leave` is a request that closes the node and
+//   this server too.
+// - [remove-only-own-socket] Closing removes only this server's socket: after a rename of the directory, its path can
+//   lead to another one.
 
 import { randomBytes } from 'node:crypto'
 import { chmodSync, renameSync } from 'node:fs'
@@ -17,7 +19,7 @@ import { errorToWire, MAX_BODY_BYTES } from './wire.ts'
 
 export interface ControlServer {
   readonly socket: string
-  /** Stops listening and removes the socket. Running requests may still answer (S3). */
+  /** Stops listening and removes the socket. Running requests may still answer [close-without-waiting]. */
   close(): Promise<void>
 }
 
@@ -53,10 +55,10 @@ export async function serve(
 ): Promise<ControlServer> {
   const old = readLocation(directory)?.socket
   if (old !== undefined && (await answers(old))) throw inUse()
-  if (old !== undefined) removeLocation(directory, old) // S2: left behind by a kill
+  if (old !== undefined) removeLocation(directory, old) // [keep-live-socket]: left behind by a kill
   const socket = chooseSocketPath(directory)
   const server = createServer(inTurns((request, response) => void respond(routes, request, response)))
-  // S4: a closing server removes the path on which it began to listen, whoever has it by then.
+  // [remove-only-own-socket]: a closing server removes the path on which it began to listen, whoever has it by then.
   const first = join(dirname(socket), `.${randomBytes(4).toString('hex')}`)
   await listen(server, first)
   renameSync(first, socket)
@@ -65,8 +67,8 @@ export async function serve(
 
   let closing: Promise<void> | undefined
   const close = async (): Promise<void> => {
-    if (identityOf(socket) === own) removeLocation(directory, socket) // S4
-    server.close() // not awaited: S3
+    if (identityOf(socket) === own) removeLocation(directory, socket) // [remove-only-own-socket]
+    server.close() // not awaited: [close-without-waiting]
     server.closeIdleConnections()
     server.unref()
   }
@@ -86,7 +88,10 @@ function listen(server: Server, socket: string): Promise<void> {
   })
 }
 
-/** S1. A worker thread cannot change the mask. There, the mode of the data directory (0700) must protect the socket for a moment. */
+/**
+ * [socket-is-private]. A worker thread cannot change the mask. There, the mode of the data directory (0700) must
+ * protect the socket for a moment.
+ */
 function restrictMode(): number | undefined {
   try {
     return process.umask(0o177)

@@ -6,7 +6,7 @@ import { readLocation } from './location.ts'
 import { ControlError, errorFromWire } from './wire.ts'
 
 /** The expected server, in words for errors. */
-export interface SocketOwner {
+export interface SocketDelegate {
   /** `the node in ./data`. */
   readonly what: string
   /** The whole sentence for the case that nobody answers. */
@@ -22,12 +22,12 @@ interface Listener {
 
 export class ControlSocket {
   readonly #path: string
-  readonly #owner: SocketOwner
+  readonly #delegate: SocketDelegate
 
   /** `directory`: where the socket is served. */
-  constructor(directory: string, owner: SocketOwner) {
+  constructor(directory: string, delegate: SocketDelegate) {
     this.#path = readLocation(directory)?.socket ?? resolve(directory, 'control.sock')
-    this.#owner = owner
+    this.#delegate = delegate
   }
 
   /** Resolves with the body of the answer. Rejects with a ControlError: the server's, NOT_RUNNING, NOT_ALLOWED or NO_ANSWER. */
@@ -104,12 +104,12 @@ export class ControlSocket {
       case 'ENOENT':
       case 'ENOTDIR':
       case 'ECONNREFUSED':
-        return new ControlError({ code: 'NOT_RUNNING', message: this.#owner.notRunning })
+        return new ControlError({ code: 'NOT_RUNNING', message: this.#delegate.notRunning })
       case 'EACCES':
       case 'EPERM':
         return new ControlError({
           code: 'NOT_ALLOWED',
-          message: `${this.#owner.what} belongs to another user. Run this command as the user that started it`,
+          message: `${this.#delegate.what} belongs to another user. Run this command as the user that started it`,
         })
       default:
         return this.#noAnswer(`broke off: ${error.message}`)
@@ -119,7 +119,7 @@ export class ControlSocket {
   #noAnswer(what: string): ControlError {
     return new ControlError({
       code: 'NO_ANSWER',
-      message: `${this.#owner.what} ${what}; the request may have taken effect or not`,
+      message: `${this.#delegate.what} ${what}; the request may have taken effect or not`,
     })
   }
 }

@@ -67,21 +67,21 @@ const answer = async (path: string, options?: RequestInit) => {
   return { status: response.status, text: await response.text() }
 }
 
-test('serve-dash D1: without its token, an address shows nothing', async () => {
+test('[dash-needs-token]: without its token, an address shows nothing', async () => {
   const page = new URL(node.dashboard!)
   for (const path of ['/', '/main.js', '/v1/status', `${page.pathname.slice(0, -2)}/`])
     expect((await answer(path)).status, path).toBe(403)
   expect((await answer('')).text).toContain('<title>actor-mesh</title>')
 })
 
-test('serve-dash D2: secrets and files cannot be asked for', async () => {
+test('[dash-allows-listed-requests]: secrets and files cannot be asked for', async () => {
   for (const path of ['v1/invite', 'v1/backup', 'v1/leave', 'v1/kv/put'])
     expect((await answer(path, { method: 'POST' })).status, path).toBe(404)
   for (const path of ['..%2fserve-dash.ts', '.%2e/serve-dash.ts', 'lib/constructor', 'toString'])
     expect((await answer(path)).status, path).not.toBe(200)
 })
 
-test('serve-dash D4: another site gets nothing, even with the token', async () => {
+test('[dash-is-same-origin]: another site gets nothing, even with the token', async () => {
   const statusWith = async (headers: Record<string, string>): Promise<number> =>
     (await once(get(`${node.dashboard}v1/status`, { headers }), 'response'))[0].resume().statusCode
   for (const host of ['example.com', 'localhost.example.com:80', '127.0.0.1.example.com'])
@@ -193,14 +193,14 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     expect(wrong).toEqual([])
   })
 
-  test('an actor with a call that is set aside does not look healthy', PATIENCE, async () => {
+  test('an actor with a call that is quarantined does not look healthy', PATIENCE, async () => {
     await page.route('**/v1/explain*', async (route) => {
       const explained = await node.explainActor('Note', 'b')
-      await route.fulfill({ json: { ...explained, status: { ...explained.status, cause: 'set aside' } } })
+      await route.fulfill({ json: { ...explained, status: { ...explained.status, cause: 'quarantined' } } })
     })
     await open('Actors')
     await page.getByRole('link', { name: 'Note/b' }).click()
-    await see('It answers, but a call is set aside')
+    await see('It answers, but a call is quarantined')
     await page.unroute('**/v1/explain*')
     expect(wrong).toEqual([])
   })

@@ -1,11 +1,12 @@
 // The web page of `mesh dash` (page/), and the requests that it makes: both on loopback, behind a token in the address.
 //
-//  D1 Without the token there is nothing: no file, no answer that says more than that.
-//  D2 The page can do what its buttons do. Requests for secrets, for files on this machine and for the end of a peer are
-//     not passed on.
-//  D3 The browser loads nothing from other hosts, and other pages cannot show this one in a frame.
-//  D4 Other sites get nothing, even with the token: neither by a request from their page, nor by a name of theirs that
-//     leads to this machine (DNS rebinding).
+// - [dash-needs-token] Without the token there is nothing: no file, no answer that says more than that.
+// - [dash-allows-listed-requests] The page can do what its buttons do. Requests for secrets, for files on this machine
+//   and for the end of a peer are not passed on.
+// - [dash-is-self-contained] The browser loads nothing from other hosts, and other pages cannot show this one in a
+//   frame.
+// - [dash-is-same-origin] Other sites get nothing, even with the token: neither by a request from their page, nor by a
+//   name of theirs that leads to this machine (DNS rebinding).
 
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
@@ -54,13 +55,13 @@ const LIBRARIES: Readonly<Record<string, string>> = {
   'lib/uplot.css': 'uplot/dist/uPlot.min.css',
 }
 
-/** Everything that only reads (D2). */
+/** Everything that only reads [dash-allows-listed-requests]. */
 const READS: ReadonlySet<string> = new Set<Route>([
   'GET /v1/status',
   'GET /v1/members',
   'GET /v1/groups',
   'GET /v1/reports',
-  'GET /v1/figures',
+  'GET /v1/metrics',
   'POST /v1/actors',
   'POST /v1/history',
   'POST /v1/state',
@@ -98,7 +99,7 @@ export async function serveDash({ dataDir, port = 0, changed }: DashOptions): Pr
   async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { host = '', origin = `http://${host}` } = request.headers
     if (!THIS_MACHINE.test(host) || origin !== `http://${host}`)
-      // D4
+      // [dash-is-same-origin]
       return send(
         response,
         403,
@@ -107,13 +108,13 @@ export async function serveDash({ dataDir, port = 0, changed }: DashOptions): Pr
       )
     const [, given = '', ...rest] = (request.url ?? '').split('?')[0]!.split('/')
     if (!isSame(given, token))
-      // D1
+      // [dash-needs-token]
       return send(response, 403, 'text/plain', 'This address needs the token that "mesh dash" printed.\n')
     const path = rest.join('/')
     if (!path.startsWith('v1/')) return sendFile(response, path)
     const route = `${request.method} /${path}`
     if (!READS.has(route) && !CHANGES.has(route) && route !== ACTOR_WATCH_ROUTE)
-      // D2
+      // [dash-allows-listed-requests]
       return sendJson(response, 404, {
         error: { code: 'UNKNOWN_ROUTE', message: `the page cannot ask for ${route}` },
       })
@@ -142,8 +143,8 @@ export async function serveDash({ dataDir, port = 0, changed }: DashOptions): Pr
     server.once('error', reject)
     server.listen(port, '127.0.0.1', resolve)
   })
-  const askFigures = (): unknown => node.send('GET /v1/figures', undefined, ANSWER_MS).catch(() => {}) // the page shows errors
-  const counting = setInterval(askFigures, KEEP_COUNTING_MS)
+  const askMetrics = (): unknown => node.send('GET /v1/metrics', undefined, ANSWER_MS).catch(() => {}) // the page shows errors
+  const counting = setInterval(askMetrics, KEEP_COUNTING_MS)
   return {
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/${token}/`,
     close: () => {
@@ -219,6 +220,6 @@ function begin(response: ServerResponse, status: number, type: string): void {
     'cache-control': 'no-store',
     'referrer-policy': 'same-origin', // with 'no-referrer', a browser may hide the page's origin, too
     'x-content-type-options': 'nosniff',
-    'content-security-policy': POLICY, // D3
+    'content-security-policy': POLICY, // [dash-is-self-contained]
   })
 }

@@ -3,7 +3,7 @@
 
 import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { ChannelMessages } from '../../api/channels.ts'
-import { TIME_BOUNDS_MS } from '../../api/figures.ts'
+import { TIME_BOUNDS_MS } from '../../api/metrics.ts'
 import { ByMethod } from '../observe/by-method.ts'
 import type { Attributes, Meter, Observe } from './meter.ts'
 import type { MeasuredNode, PeerState, TypeCalls } from './peer-state.ts'
@@ -106,28 +106,29 @@ const OBSERVED: readonly Observed[] = [
     values: (state) => ofTypes(state, ({ runningMs }) => runningMs / 1000),
   },
   {
-    name: 'actor_mesh.keepers.missing',
-    unit: '{keeper}',
-    description: "Copies that the peer's journals lack, because keepers are lost or there are too few peers.",
-    values: ({ keepersMissing }) => [[keepersMissing]],
+    name: 'actor_mesh.replicas.missing',
+    unit: '{replica}',
+    description:
+      "Copies that the peer's journals lack, because replicas are lost or there are too few peers.",
+    values: ({ replicasMissing }) => [[replicasMissing]],
   },
   {
     name: 'actor_mesh.sends.pending',
     unit: '{call}',
     description: "One-way calls of the peer's actors that are not delivered yet.",
-    values: ({ agenda }) => [[agenda.sends]],
+    values: ({ taskQueue }) => [[taskQueue.sends]],
   },
   {
     name: 'actor_mesh.alarms.pending',
     unit: '{alarm}',
     description: "Alarms of the peer's actors.",
-    values: ({ agenda }) => [[agenda.alarms]],
+    values: ({ taskQueue }) => [[taskQueue.alarms]],
   },
   {
     name: 'actor_mesh.alarms.late',
     unit: '{alarm}',
     description: 'Alarms that were due more than a second ago, and whose run has not ended.',
-    values: ({ agenda }) => [[agenda.late]],
+    values: ({ taskQueue }) => [[taskQueue.late]],
   },
   {
     name: 'actor_mesh.watches',
@@ -194,7 +195,7 @@ export function makeInstruments(meter: Meter, nodes: () => Iterable<MeasuredNode
   })
   const appended = meter.createHistogram('actor_mesh.append.duration', {
     ...TIMES,
-    description: 'From the writing of a block until a majority of its keepers has it.',
+    description: 'From the writing of a block until a majority of its replicas has it.',
   })
   const activated = meter.createHistogram('actor_mesh.activation.duration', {
     ...TIMES,

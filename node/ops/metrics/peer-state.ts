@@ -5,7 +5,7 @@ import type { Member } from '../../../mesh/membership/types.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import type { Runtime } from '../../actors/runtime.ts'
-import type { DiskFigures } from '../../api/figures.ts'
+import type { DiskMetrics } from '../../api/metrics.ts'
 import type { MeshNode } from '../../api/node.ts'
 import type { Risk } from '../../api/status.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
@@ -37,11 +37,11 @@ export interface PeerState {
   /** By type. */
   readonly calls: ReadonlyMap<string, TypeCalls>
   /** Copies that this peer's journals lack. */
-  readonly keepersMissing: number
+  readonly replicasMissing: number
   /** One-way calls that are not delivered yet, and alarms, of the actors here. */
-  readonly agenda: Runtime['agenda']
+  readonly taskQueue: Runtime['taskQueue']
   readonly watches: Runtime['watches']
-  readonly disk: DiskFigures
+  readonly disk: DiskMetrics
 }
 
 /** A peer of this process. */
@@ -54,8 +54,8 @@ export interface MeasuredNode {
 
 export interface PeerStateParts {
   readonly driver: Pick<MeshDriver, 'boot' | 'members' | 'registry' | 'isHead'>
-  readonly runtime: Pick<Runtime, 'activity' | 'agenda' | 'watches'>
-  readonly disk: () => Promise<DiskFigures>
+  readonly runtime: Pick<Runtime, 'activity' | 'taskQueue' | 'watches'>
+  readonly disk: () => Promise<DiskMetrics>
   readonly warnings: { readonly texts: readonly string[] }
   readonly risks: () => readonly Risk[]
   readonly headChanges: () => number
@@ -84,18 +84,18 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
     risks: parts.risks(),
     members: living.length,
     wrongClocks: living.filter(({ description }) => description.clockAheadMs !== undefined).length,
-    actorsHere: livingIn(shards.filter(({ home }) => home === driver.boot)),
+    actorsHere: livingIn(shards.filter(({ owner }) => owner === driver.boot)),
     registered: byStanding(shards),
     calls: callsByType(runtime),
-    keepersMissing: keepersMissing(driver, living),
-    agenda: runtime.agenda,
+    replicasMissing: replicasMissing(driver, living),
+    taskQueue: runtime.taskQueue,
     watches: runtime.watches,
   }
 }
 
-/** A daemon without a home only waits for its own peer. */
+/** A daemon without an owner only waits for its own peer. */
 const standingOf = (actor: PlacedActor): string =>
-  actor.home === null && actor.options.placement?.peer !== undefined ? actor.status.kind : stateOf(actor)
+  actor.owner === null && actor.options.placement?.peer !== undefined ? actor.status.kind : stateOf(actor)
 
 function byStanding(shards: readonly ShardEntry[]): ReadonlyMap<string, number> {
   const counts = new Map([['waiting', 0]])
@@ -120,14 +120,14 @@ function callsByType(runtime: Pick<Runtime, 'activity'>): ReadonlyMap<string, Ty
   return types
 }
 
-function keepersMissing({ registry, boot }: PeerStateParts['driver'], living: readonly Member[]): number {
+function replicasMissing({ registry, boot }: PeerStateParts['driver'], living: readonly Member[]): number {
   const stores = new Set(living.map(({ description }) => description.store))
   let missing = 0
   for (const journal of registry?.journals.values() ?? []) {
     if (journal.boot !== boot || journal.status.kind !== 'open') continue
     missing += Math.max(
       0,
-      journal.class.keepers - journal.keepers.filter(({ store }) => stores.has(store)).length,
+      journal.class.replicas - journal.replicas.filter(({ store }) => stores.has(store)).length,
     )
   }
   return missing

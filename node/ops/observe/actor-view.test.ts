@@ -87,20 +87,20 @@ test('the state of an encrypted actor needs the key', async () => {
   await host.actor(Cart, 'ada').add('tea')
   expect((await host.actorState('Cart', 'ada')).state).toEqual({ lines: ['tea'] })
   await expect(keyless.actorState('Cart', 'ada')).rejects.toThrow('has not the key')
-  await keyless.figures()
+  await keyless.metrics()
   await expect(host.actor(Cart, 'ada').fail()).rejects.toThrow('too many')
-  const figures = JSON.stringify(await keyless.figures())
-  expect(figures).toContain('"text":"RangeError"')
-  expect(figures).not.toContain('too many')
+  const metrics = JSON.stringify(await keyless.metrics())
+  expect(metrics).toContain('"text":"RangeError"')
+  expect(metrics).not.toContain('too many')
 })
 
-test('explains actors that were not created, have no home, or have ended', async () => {
+test('explains actors that were not created, have no owner, or have ended', async () => {
   const { host, other } = await two()
   await expect(host.actor(Broken, 'x').ping()).rejects.toThrow('no database')
   const picky = host.actor(Picky, 'x').with({ timeoutMs: 500 }).ping()
   await expect(picky).rejects.toThrow()
   await host.actor(Cart, 'ada').add('tea')
-  await other.explainActor('Cart', 'ada') // the first question begins the counting
+  await other.explainActor('Cart', 'ada') // the first request begins the counting
   await expect(host.call('Cart', 'ada', 'fail', [])).rejects.toThrow()
   expect((await other.explainActor('Cart', 'ada')).sentences.slice(1, 3)).toEqual([
     'Methods of Cart that failed on host: fail 1 time (mostly RangeError).',
@@ -110,7 +110,7 @@ test('explains actors that were not created, have no home, or have ended', async
   await vi.waitFor(async () => {
     const first = async (type: string, name: string) => (await other.explainActor(type, name)).sentences[0]
     await expect(first('Broken', 'x')).rejects.toThrow('there is no actor')
-    expect(await first('Picky', 'x')).toContain('because it has no home: needs a peer with gpu=yes')
+    expect(await first('Picky', 'x')).toContain('because it has no owner: needs a peer with gpu=yes')
     expect(await first('Cart', 'ada')).toBe('Cart/ada was stopped, and answers no calls.')
   })
   await expect(other.explainActor('Cart', 'nobody')).rejects.toMatchObject({ code: 'BAD_INPUT' })

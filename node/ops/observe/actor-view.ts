@@ -15,24 +15,24 @@ import { knownNames, withNames } from '../../../mesh/peer-names.ts'
 import { hasKey, hasLabels } from '../../../mesh/placement/candidates.ts'
 import type { Saved } from '../../actors/activation/activation-log.ts'
 import { type ActivityDetails, IDLE } from '../../actors/activation/activity.ts'
-import { DEAD_LETTERS } from '../../actors/agenda/failed-work.ts'
 import type { Runtime } from '../../actors/runtime.ts'
+import { DEAD_LETTERS } from '../../actors/task-queue/failed-work.ts'
 import type { DeadLetter } from '../../api/dead-letters.ts'
 import { BadInputError } from '../../api/errors.ts'
-import type { MethodFigures } from '../../api/figures.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../../api/inspection.ts'
+import type { MethodMetrics } from '../../api/metrics.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
-import { question } from '../../driver/mesh-handle.ts'
+import { requestType } from '../../driver/mesh-handle.ts'
 import { live } from '../../driver/presence.ts'
 import { checkHost } from '../../driver/rights.ts'
 import type { Clock } from '../../ports.ts'
 import { within } from '../../timing.ts'
-import { agendaText, timelines } from './agenda-text.ts'
 import { explain, type SeenActor } from './explain.ts'
-import { ANSWER_MS, FIGURES } from './figures-schema.ts'
-import { roughly } from './lasting-troubles.ts'
+import { roughly } from './lasting-warnings.ts'
+import { ANSWER_MS, METRICS } from './metrics-schema.ts'
 import { actorStatus } from './node-status.ts'
 import { type PlacedActor, placedActor, placedAsFound } from './placed-actor.ts'
+import { taskQueueText, timelines } from './task-queue-text.ts'
 
 /** Actors that wait for each other in a row: more would not help anybody. */
 const MOST_STEPS = 6
@@ -63,18 +63,18 @@ const readLook = object<ActivityDetails>({
 })
 
 /** To an actor's host: what is it doing? */
-const LOOK = question('actor', key, readLook)
-/** To an actor's host, which first writes what it has put off. No answer if the actor is not in memory. */
-const SAVE = question('save', key, optional(object<Saved>({ durable: number, unsaved: number })))
+const LOOK = requestType('actor', key, readLook)
+/** To an actor's host, which first writes what it has deferred. No answer if the actor is not in memory. */
+const SAVE = requestType('save', key, optional(object<Saved>({ durable: number, unsaved: number })))
 /** To the head: what does the recovery of that boot wait for? */
-const RECOVERY = question(
+const RECOVERY = requestType(
   'recovery',
   text<BootId>(),
-  optional(object<WaitingRecovery>({ waitingFor: text(10_000), lacksKeepers: flag })),
+  optional(object<WaitingRecovery>({ waitingFor: text(10_000), lacksReplicas: flag })),
 )
 
 interface Newest {
-  /** The last record that its keepers have, if it is in memory. */
+  /** The last record that its replicas have, if it is in memory. */
   readonly durable: number | undefined
   readonly notes: readonly string[]
   /** Why the host said nothing; empty if it did. */
@@ -105,7 +105,7 @@ export class ActorView {
       record: found,
       at,
       version,
-      agenda,
+      taskQueue,
       doubts,
     } = await runtime.inspection.state(actor, record)
     const why = host?.silence ? [host.silence] : doubts
@@ -117,7 +117,7 @@ export class ActorView {
       record: found,
       at: at === 0 ? undefined : at,
       version,
-      agenda: agendaText(agenda),
+      taskQueue: taskQueueText(taskQueue),
       notes: [...(host?.notes ?? []), ...(isNewest ? [] : [doubt])].map((note) => withNames(note, nameOf)),
     }
   }
@@ -178,13 +178,13 @@ export class ActorView {
   #workflowsOf(actor: ActorKey): Promise<ActorExplained['workflows']> {
     const { runtime, clock } = this.#init
     const read = runtime.inspection.state(actor, undefined).then(
-      ({ agenda }) => timelines(agenda),
+      ({ taskQueue }) => timelines(taskQueue),
       () => undefined,
     )
     return within(clock, read, WORKFLOWS_MS, undefined)
   }
 
-  /** None if the actor that keeps them does not answer: the trouble to explain may be just that. */
+  /** None if the actor that keeps them does not answer: the problem to explain may be just that. */
   async #deadLettersOf(actor: ActorKey): Promise<readonly DeadLetter[]> {
     const { driver, runtime } = this.#init
     if (driver.registry?.shards.get(DEAD_LETTERS)?.notices === undefined) return []
@@ -192,10 +192,10 @@ export class ActorView {
   }
 
   /** What the host of an actor has counted for its type. */
-  async #methodsOf({ entry, calls }: SeenActor): Promise<readonly MethodFigures[]> {
-    if (entry.home === null || calls === undefined) return []
+  async #methodsOf({ entry, calls }: SeenActor): Promise<readonly MethodMetrics[]> {
+    if (entry.owner === null || calls === undefined) return []
     const answer = await this.#init.driver
-      .ask(peerOfBoot(entry.home), FIGURES, null, ANSWER_MS)
+      .ask(peerOfBoot(entry.owner), METRICS, null, ANSWER_MS)
       .catch(() => undefined)
     return answer?.methods.filter(({ type }) => type === typeOfActor(entry.key)) ?? []
   }
@@ -212,10 +212,10 @@ export class ActorView {
   async #see(entry: PlacedActor): Promise<SeenActor> {
     const { driver, runtime } = this.#init
     const status = actorStatus(entry, driver, runtime)
-    const isLost = entry.home !== null && !live(driver).some(({ boot }) => boot === entry.home)
-    const recovery = isLost ? await this.#recoveryOf(entry.home!) : ''
+    const isLost = entry.owner !== null && !live(driver).some(({ boot }) => boot === entry.owner)
+    const recovery = isLost ? await this.#recoveryOf(entry.owner!) : ''
     const seen = { entry, status, calls: undefined, problem: '', silence: '', isLost, recovery }
-    if (entry.home === null || status.cause) return seen
+    if (entry.owner === null || status.cause) return seen
     const nameOf = knownNames(driver)
     try {
       const { problem, unsaved: _unsaved, running, ...calls } = await this.#look(entry)
@@ -236,16 +236,16 @@ export class ActorView {
     return answer?.waitingFor ?? ''
   }
 
-  #look({ key, home }: PlacedActor): Promise<ActivityDetails> {
-    return this.#init.driver.ask(peerOfBoot(home!), LOOK, key, ANSWER_MS)
+  #look({ key, owner }: PlacedActor): Promise<ActivityDetails> {
+    return this.#init.driver.ask(peerOfBoot(owner!), LOOK, key, ANSWER_MS)
   }
 
-  /** Has the host write what it put off, and asks what the log still lacks. Undefined if the actor has no host. */
+  /** Has the host write what it deferred, and asks what the log still lacks. Undefined if the actor has no host. */
   async #newestAt(actor: ActorKey): Promise<Newest | undefined> {
     const { driver } = this.#init
     const entry = placedActor(driver.registry, actor)
-    if (entry === undefined || entry.home === null) return undefined
-    const host: PeerId = peerOfBoot(entry.home)
+    if (entry === undefined || entry.owner === null) return undefined
+    const host: PeerId = peerOfBoot(entry.owner)
     try {
       const saved = await driver.ask(host, SAVE, actor, ANSWER_MS)
       const { running } = await this.#look(entry)
@@ -254,7 +254,7 @@ export class ActorView {
           `${method} has been running for ${roughly(forMs)}. What it changes is not in this state.`,
       )
       if (saved?.unsaved)
-        notes.push(`Changes of ${saved.unsaved} calls are not in this state: they wait for keepers.`)
+        notes.push(`Changes of ${saved.unsaved} calls are not in this state: they wait for replicas.`)
       return { durable: saved?.durable, notes, silence: '' }
     } catch (error) {
       return { durable: undefined, notes: [], silence: `its host ${host} ${messageOf(error)}` }

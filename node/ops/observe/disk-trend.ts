@@ -1,6 +1,6 @@
 // A disk that will be full, or nearly is. A peer whose disk is full stops.
 
-import { roughly, type Trouble } from './lasting-troubles.ts'
+import { roughly, type Warning } from './lasting-warnings.ts'
 
 /** With less, a burst of changes can fill it. */
 const LITTLE_BYTES = 256 * 1024 * 1024
@@ -19,7 +19,7 @@ export class DiskTrend {
     this.#samples = [...this.#samples.filter(({ at }) => now - at <= MOST_MS), { at: now, free }]
   }
 
-  look(): readonly Trouble[] {
+  look(): readonly Warning[] {
     const [first, last] = [this.#samples[0], this.#samples.at(-1)]
     if (first === undefined || last === undefined) return []
     const free = `${Math.round(last.free / 1e6)} MB`

@@ -4,13 +4,13 @@ import { readdir, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import type { LogKey } from '../../../mesh/ids.ts'
-import type { Keeper } from '../../../mesh/log-types.ts'
-import type { DiskFigures } from '../../api/figures.ts'
+import type { Replica } from '../../../mesh/log-types.ts'
+import type { DiskMetrics } from '../../api/metrics.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import type { Clock } from '../../ports.ts'
 import { within } from '../../timing.ts'
 
-/** Whoever asks for figures waits for two seconds. */
+/** Whoever asks for metrics waits for two seconds. */
 const DISK_MS = 1000
 
 /** Journals and logs of the registry that this peer keeps. */
@@ -20,13 +20,13 @@ export interface LogsOnDisk {
 }
 
 export function keptLogs({ self, registry, pointer }: MeshDriver): LogsOnDisk {
-  const isHere = ({ keepers }: { readonly keepers: readonly Keeper[] }): boolean =>
-    keepers.some(({ peer }) => peer === self)
+  const isHere = ({ replicas }: { readonly replicas: readonly Replica[] }): boolean =>
+    replicas.some(({ peer }) => peer === self)
   const journals = [...(registry?.journals.values() ?? [])].filter(isHere).map(({ key }) => key)
   return { journals, registry: pointer ? [pointer.key] : [] }
 }
 
-export async function diskUse(directory: string, store: LogStore, kept: LogsOnDisk): Promise<DiskFigures> {
+export async function diskUse(directory: string, store: LogStore, kept: LogsOnDisk): Promise<DiskMetrics> {
   const sizeOf = async (logs: readonly LogKey[]): Promise<number> =>
     (await Promise.all(logs.map((log) => store.size(log)))).reduce((sum, size) => sum + size, 0)
   const [all, free, journals, registry] = await Promise.all([
@@ -40,14 +40,14 @@ export async function diskUse(directory: string, store: LogStore, kept: LogsOnDi
 }
 
 /** A busy disk delays nobody: what it said last counts until it answers, or nothing if it never did. */
-export function inTime(clock: Clock, read: () => Promise<DiskFigures>): () => Promise<DiskFigures> {
-  let last: DiskFigures = { used: { journals: 0, registry: 0, other: 0 }, free: 0 }
-  let reading: Promise<DiskFigures> | undefined
+export function inTime(clock: Clock, read: () => Promise<DiskMetrics>): () => Promise<DiskMetrics> {
+  let last: DiskMetrics = { used: { journals: 0, registry: 0, other: 0 }, free: 0 }
+  let reading: Promise<DiskMetrics> | undefined
   return () => {
     reading ??= read()
-      .then((figures) => {
-        last = figures
-        return figures
+      .then((metrics) => {
+        last = metrics
+        return metrics
       })
       .finally(() => {
         reading = undefined

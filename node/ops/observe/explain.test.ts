@@ -11,12 +11,12 @@ const IDLE: CallsNow = { waiting: 0, waitingMs: 0, saving: 0, savingMs: 0, runni
 const entry = (name: string, more: Partial<PlacedActor> = {}): PlacedActor => ({
   key: actorKey('Cart', name),
   shard: shardKey('Cart', 7),
-  options: { class: { keepers: 3 }, labels: {} },
-  trials: [],
+  options: { class: { replicas: 3 }, labels: {} },
+  poisonChecks: [],
   notice: undefined,
   epoch: 1,
-  home: bootId(peerId('one'), '00'),
-  sources: [],
+  owner: bootId(peerId('one'), '00'),
+  segments: [],
   restarts: 0,
   status: { kind: 'running' },
   ...more,
@@ -31,8 +31,8 @@ const seen = (name: string, more: Partial<SeenActor> = {}, status: Partial<Actor
     peer: ref('one'),
     epoch: 1,
     restarts: 0,
-    keepers: ['one', 'two', 'three'].map(ref),
-    keepersWanted: 3,
+    replicas: ['one', 'two', 'three'].map(ref),
+    replicasWanted: 3,
     ...status,
   },
   calls: IDLE,
@@ -98,20 +98,20 @@ test('actors that wait for each other are named as such', () => {
   expect(explain(known([a, b, a])).sentences.join(' ')).toContain('They wait for each other.')
 })
 
-test('too few keepers: no change can be saved, so nothing is answered', () => {
+test('too few replicas: no change can be saved, so nothing is answered', () => {
   const { answers, sentences, advice } = explain(known([seen('a')], { isLive: (peer) => peer === 'one' }))
   expect(answers).toBe(false)
   expect(sentences[0]).toBe(
-    'Cart/a answers no calls, because a majority of its 3 keepers must be here: two and three are lost.',
+    'Cart/a answers no calls, because a majority of its 3 replicas must be here: two and three are lost.',
   )
   expect(advice).toEqual(['Start two and three again. The calls that wait are answered then.'])
 })
 
 test('a lost host: what its recovery waits for, and nothing about more copies', () => {
-  const lost = seen('a', { isLost: true, recovery: 'two of its keepers must answer', calls: undefined })
+  const lost = seen('a', { isLost: true, recovery: 'two of its replicas must answer', calls: undefined })
   const { sentences, advice } = explain(known([lost], { canKeep: 1, isLive: (peer) => peer !== 'one' }))
   expect(sentences[0]).toBe(
-    'Cart/a answers no calls, because its host one is lost, and its recovery waits: two of its keepers must answer.',
+    'Cart/a answers no calls, because its host one is lost, and its recovery waits: two of its replicas must answer.',
   )
   expect(advice).toHaveLength(1)
   expect(advice[0]).toMatch(/^Start one again/)

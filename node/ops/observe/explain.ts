@@ -5,10 +5,10 @@ import { majority } from '../../../mesh/quorum.ts'
 import type { Report } from '../../../mesh/registry/types.ts'
 import { START_MOST_MS } from '../../actors/activation/activator.ts'
 import type { DeadLetter } from '../../api/dead-letters.ts'
-import type { MethodFigures } from '../../api/figures.ts'
 import type { ActorExplained, CallsNow } from '../../api/inspection.ts'
+import type { MethodMetrics } from '../../api/metrics.ts'
 import type { ActorStatus } from '../../api/status.ts'
-import { roughly } from './lasting-troubles.ts'
+import { roughly } from './lasting-warnings.ts'
 import type { PlacedActor } from './placed-actor.ts'
 import { errorsOf } from './summary.ts'
 
@@ -40,7 +40,7 @@ export interface Known {
   readonly nameOf: (peer: string) => string
   readonly reports: readonly Report[]
   /** What its host has counted for the methods of its type. */
-  readonly methods: readonly MethodFigures[]
+  readonly methods: readonly MethodMetrics[]
   /** Those to it and from it. */
   readonly deadLetters: readonly DeadLetter[]
   /** Wall-clock milliseconds. */
@@ -86,7 +86,7 @@ export function explain(known: Known): ActorExplained {
     advice: [
       ...(root.advice ? [root.advice] : []),
       ...(known.deadLetters.length > 0 ? [RETRY_OR_DROP] : []),
-      ...moreKeepers(self!, known),
+      ...moreReplicas(self!, known),
     ],
     status,
     ...(calls && { calls }),
@@ -118,10 +118,10 @@ function answering(seen: SeenActor, { isLive }: Known): Answering {
           `${key} answers no calls: ${ended(cause)}`,
           `Correct the cause first. Then run "mesh restart ${key}".`,
         )
-      if (entry.home === null)
+      if (entry.owner === null)
         return no(
-          `${key} answers no calls, because it has no home: ${ended(cause || 'it gets one in a moment')}`,
-          cause ? 'Start a peer that has what is missing. The actor gets its home by itself.' : undefined,
+          `${key} answers no calls, because it has no owner: ${ended(cause || 'it gets one in a moment')}`,
+          cause ? 'Start a peer that has what is missing. The actor gets its owner by itself.' : undefined,
         )
       if (notice === undefined) return no(`${key} answers no calls: ${ended(cause)}`)
       return no(
@@ -132,13 +132,13 @@ function answering(seen: SeenActor, { isLive }: Known): Answering {
     case 'running':
   }
   if (seen.isLost) return lost(seen)
-  const away = status.keepers.filter(({ peerId }) => !isLive(peerId)).map(({ name }) => name)
-  if (status.keepers.length - away.length < majority(status.keepers.length))
+  const away = status.replicas.filter(({ peerId }) => !isLive(peerId)).map(({ name }) => name)
+  if (status.replicas.length - away.length < majority(status.replicas.length))
     return no(
-      `${key} answers no calls, because a majority of its ${status.keepers.length} keepers must be here: ${some(away)} ${are(away)} lost.`,
+      `${key} answers no calls, because a majority of its ${status.replicas.length} replicas must be here: ${some(away)} ${are(away)} lost.`,
       `Start ${some(away)} again. The calls that wait are answered then.`,
     )
-  if (entry.trials.some(({ lost }) => lost > 1))
+  if (entry.poisonChecks.some(({ lost }) => lost > 1))
     return { answers: true, sentence: `${key} answers calls, except for one: ${ended(cause)}` }
   if (cause || problem) return no(`${key} answers no calls: ${ended(cause || problem)}`)
   if (silence)
@@ -182,7 +182,7 @@ function busy(key: string, calls: CallsNow | undefined): Answering {
           'Call it less often, or divide its work among more actors.',
         )
   return saving > 0 && longest === undefined
-    ? { answers: true, sentence: `${key} answers calls as soon as enough keepers have its last changes.` }
+    ? { answers: true, sentence: `${key} answers calls as soon as enough replicas have its last changes.` }
     : { answers: true, sentence: `${key} answers calls.` }
 }
 
@@ -222,7 +222,7 @@ function place({ entry, status }: SeenActor, { able }: Known): readonly string[]
   if (status.peer === null) return []
   const at = `${entry.key} lives on ${status.peer.name}`
   if (status.daemonOf !== undefined) return [`${at}, as this peer's daemon, and nowhere else.`]
-  if (placement.home === 'head') return [`${at}, because its type lives on the head.`]
+  if (placement.owner === 'head') return [`${at}, because its type lives on the head.`]
   const needs = [
     ...Object.entries(labels).map(([name, value]) => `${name}=${value}`),
     ...Object.entries(placement.resources ?? {}).map(([name, amount]) => `${amount} ${name}`),
@@ -236,36 +236,36 @@ function place({ entry, status }: SeenActor, { able }: Known): readonly string[]
 /** Who keeps it, and whether copies are missing. */
 function copies({ entry, status, isUncreated }: SeenActor, { isLive, canKeep }: Known): readonly string[] {
   if (isUncreated) return ['It does not exist until a first call has succeeded.']
-  const { keepers, keepersWanted, status: now } = status
-  const hasState = entry.home !== null || entry.sources.length > 0
+  const { replicas, replicasWanted, status: now } = status
+  const hasState = entry.owner !== null || entry.segments.length > 0
   if (now === 'stopped' || !hasState) return []
-  const here = keepers.filter(({ peerId }) => isLive(peerId)).map(({ name }) => name)
-  const away = keepers.filter(({ peerId }) => !isLive(peerId)).map(({ name }) => name)
+  const here = replicas.filter(({ peerId }) => isLive(peerId)).map(({ name }) => name)
+  const away = replicas.filter(({ peerId }) => !isLive(peerId)).map(({ name }) => name)
   const lost =
     away.length === 0
       ? ''
       : ` ${some(away)} ${away.length === 1 ? 'has one, but is' : 'have one, but are'} lost.`
-  if (here.length >= keepersWanted) return [`Complete copies of it are on ${some(here)}.`]
+  if (here.length >= replicasWanted) return [`Complete copies of it are on ${some(here)}.`]
   const have =
     here.length === 0 ? 'No complete copy of it is here' : `Complete copies of it are only on ${some(here)}`
   const why =
-    canKeep < keepersWanted
-      ? `there should be ${keepersWanted}, but only ${count(canKeep, 'peer')} of this mesh can keep copies`
-      : `there should be ${keepersWanted}, and the others are being made`
+    canKeep < replicasWanted
+      ? `there should be ${replicasWanted}, but only ${count(canKeep, 'peer')} of this mesh can keep copies`
+      : `there should be ${replicasWanted}, and the others are being made`
   return [`${have}: ${why}.${lost}`]
 }
 
 /** A lost peer has to return first. */
-const moreKeepers = ({ status }: SeenActor, { canKeep, isLive }: Known): readonly string[] =>
-  canKeep < status.keepersWanted &&
-  status.keepers.every(({ peerId }) => isLive(peerId)) &&
+const moreReplicas = ({ status }: SeenActor, { canKeep, isLive }: Known): readonly string[] =>
+  canKeep < status.replicasWanted &&
+  status.replicas.every(({ peerId }) => isLive(peerId)) &&
   status.status !== 'stopped'
-    ? [`Start ${count(status.keepersWanted - canKeep, 'more peer')}, so that the loss of one does no harm.`]
+    ? [`Start ${count(status.replicasWanted - canKeep, 'more peer')}, so that the loss of one does no harm.`]
     : []
 
 /** What happened to it. */
 function history({ entry, status }: SeenActor, { reports, nameOf, now }: Known): readonly string[] {
-  const blamed = entry.trials.filter(({ lost }) => lost === 1)
+  const blamed = entry.poisonChecks.filter(({ lost }) => lost === 1)
   const tried = blamed.map(
     ({ method }) =>
       `Its host was lost while ${method || 'it started'}${method ? ' ran' : ''}, so this is tried alone next.`,

@@ -1,6 +1,6 @@
 // A head that changes often: a peer that was lost is replaced once, but machines that are too busy lose it again and again.
 
-import { roughly, type Trouble } from './lasting-troubles.ts'
+import { roughly, type Warning } from './lasting-warnings.ts'
 
 /** So many changes… */
 const OFTEN = 3
@@ -12,7 +12,7 @@ export class HeadChanges {
   #changes: number[] = []
 
   /** To be called every second or so. `head`: the present one, or undefined while there is none. */
-  look(head: string | undefined, now: number): readonly Trouble[] {
+  look(head: string | undefined, now: number): readonly Warning[] {
     if (head !== undefined) {
       if (this.#head !== undefined && this.#head !== head) this.#changes.push(now)
       this.#head = head

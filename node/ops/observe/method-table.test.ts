@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from 'vitest'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Counter, Store } from '../../actors/test-support/types.ts'
-import type { MethodFigures } from '../../api/figures.ts'
+import type { MethodMetrics } from '../../api/metrics.ts'
 import { MethodTable } from './method-table.ts'
 
 const ends: (() => void)[] = []
@@ -9,7 +9,7 @@ afterEach(() => {
   for (const end of ends.splice(0)) end()
 })
 
-async function measuredMesh(): Promise<{ mesh: RuntimeMesh; figures: (method: string) => MethodFigures[] }> {
+async function measuredMesh(): Promise<{ mesh: RuntimeMesh; metrics: (method: string) => MethodMetrics[] }> {
   const mesh = runtimeMesh()
   const tables: MethodTable[] = []
   for (const name of ['a', 'b', 'c']) {
@@ -18,23 +18,23 @@ async function measuredMesh(): Promise<{ mesh: RuntimeMesh; figures: (method: st
     tables.push(table)
     ends.push(() => table.stop())
   }
-  const figures = (method: string): MethodFigures[] =>
-    tables.flatMap((table) => table.figures([])).filter((each) => each.method === method)
-  return { mesh, figures }
+  const metrics = (method: string): MethodMetrics[] =>
+    tables.flatMap((table) => table.metrics([])).filter((each) => each.method === method)
+  return { mesh, metrics }
 }
 
 test('a run counts once, on the peer that has the actor, whoever called it', async () => {
-  const { mesh, figures } = await measuredMesh()
+  const { mesh, metrics } = await measuredMesh()
   for (const name of ['a', 'b', 'c', 'a'])
     await mesh.await(mesh.node(name).runtime.ref(Counter, 'x').increment())
-  const [only, ...others] = figures('increment')
+  const [only, ...others] = metrics('increment')
   expect(others).toEqual([])
   expect(only).toMatchObject({ type: 'Counter', calls: 4, errors: {} })
   expect(only!.times.buckets.reduce((sum, count) => sum + count)).toBe(4)
 })
 
 test('what a method throws counts once in the mesh, by its code or class', async () => {
-  const { mesh, figures } = await measuredMesh()
+  const { mesh, metrics } = await measuredMesh()
   const failed = (method: string) =>
     mesh.await(
       mesh
@@ -45,19 +45,19 @@ test('what a method throws counts once in the mesh, by its code or class', async
   await failed('failAfter')
   await failed('failAfter')
   await failed('bad')
-  expect(figures('failAfter').map(({ calls, errors }) => ({ calls, errors }))).toEqual([
+  expect(metrics('failAfter').map(({ calls, errors }) => ({ calls, errors }))).toEqual([
     { calls: 2, errors: { NOPE: 2 } },
   ])
-  expect(figures('bad').map(({ errors }) => errors)).toEqual([{ BAD_STATE_CHANGE: 1 }])
+  expect(metrics('bad').map(({ errors }) => errors)).toEqual([{ BAD_STATE_CHANGE: 1 }])
 })
 
 test('a call that nobody answers counts at its caller', async () => {
-  const { mesh, figures } = await measuredMesh()
+  const { mesh, metrics } = await measuredMesh()
   const { runtime } = mesh.node('a')
   await mesh.await(runtime.call('Counter', 'x', 'get', []))
   mesh.isolate('a')
   const late = runtime.call('Counter', 'new', 'get', [], { timeoutMs: 100 }).catch(() => {})
   await mesh.await(late)
-  const errors = figures('get').flatMap((each) => Object.keys(each.errors))
+  const errors = metrics('get').flatMap((each) => Object.keys(each.errors))
   expect(errors).toEqual(['ACTOR_UNAVAILABLE'])
 })

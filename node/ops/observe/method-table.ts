@@ -4,7 +4,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { isReserved } from '../../actors/type/reserved.ts'
 import type { CallEnded, ChannelMessages, MethodRan } from '../../api/channels.ts'
-import { type MethodFigures, TIME_BOUNDS_MS, type Totals } from '../../api/figures.ts'
+import { type MethodMetrics, TIME_BOUNDS_MS, type Totals } from '../../api/metrics.ts'
 import { ByMethod } from './by-method.ts'
 
 const MAX_ERROR_TEXT = 300
@@ -22,7 +22,7 @@ interface Counts {
   readonly method: string
   calls: number
   readonly errors: Record<string, number>
-  lastError?: MethodFigures['lastError']
+  lastError?: MethodMetrics['lastError']
   sumMs: number
   maxMs: number
   readonly buckets: number[]
@@ -68,7 +68,7 @@ export class MethodTable {
   }
 
   /** `running`: the runs that have not ended. */
-  figures(running: readonly Pick<MethodFigures, 'type' | 'method'>[]): readonly MethodFigures[] {
+  metrics(running: readonly Pick<MethodMetrics, 'type' | 'method'>[]): readonly MethodMetrics[] {
     const now = new Map<Counts, number>()
     for (const { type, method } of running) {
       const counts = this.#countsOf(type, method)

@@ -8,7 +8,7 @@ import { type Attempt, TransportError, type TransportErrorCode } from '../../net
 import { LastingGaps } from './lasting-gaps.ts'
 import { inSentences } from './link-sentences.ts'
 import { missingLinks } from './missing-links.ts'
-import { relayedLinks, relayTroubles } from './relayed-links.ts'
+import { relayedLinks, relayWarnings } from './relayed-links.ts'
 
 const [a, b, c, d, e] = ['a', 'b', 'c', 'd', 'e'].map(peerId) as [PeerId, PeerId, PeerId, PeerId, PeerId]
 
@@ -154,7 +154,7 @@ test('a relay is the only one unless another live peer has direct links to both 
     relayed: far.map((to) => ({ peer: to, relay: c })),
   })
   const three = [behind(a, b), behind(b, a), member(c)]
-  const warnings = (...more: Member[]) => relayTroubles([...three, ...more], []).map(({ code }) => code)
+  const warnings = (...more: Member[]) => relayWarnings([...three, ...more], []).map(({ code }) => code)
   expect(relayedLinks(three)).toMatchObject([{ relay: { name: 'peer-c' }, onlyRelay: true }])
   expect(warnings(member(d))).toEqual([])
   for (const useless of [behind(d, a), member(d, [b]), member(d, [], { liveness: 'dead' })])

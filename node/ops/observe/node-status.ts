@@ -11,23 +11,23 @@ import {
   peerOfBoot,
   typeOfActor,
 } from '../../../mesh/ids.ts'
-import type { Keeper } from '../../../mesh/log-types.ts'
+import type { Replica } from '../../../mesh/log-types.ts'
 import type { PeerDescription } from '../../../mesh/membership/types.ts'
 import { knownNames, withNames } from '../../../mesh/peer-names.ts'
 import { isExpelled, memberOf } from '../../../mesh/registry/access.ts'
-import { wholeKeepers } from '../../../mesh/registry/archived.ts'
 import { sameClass } from '../../../mesh/registry/class.ts'
+import { wholeReplicas } from '../../../mesh/registry/cold-segments.ts'
+import { isQuarantined } from '../../../mesh/registry/poison-checks.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
-import { isSetAside } from '../../../mesh/registry/trials.ts'
-import type { Source } from '../../../mesh/registry/types.ts'
+import type { Segment } from '../../../mesh/registry/types.ts'
 import { amountOf, type Resources } from '../../../mesh/resources.ts'
-import { setAside } from '../../actors/activation/trials.ts'
+import { quarantineReason } from '../../actors/activation/poison-checks.ts'
 import type { Runtime } from '../../actors/runtime.ts'
 import { isReserved } from '../../actors/type/reserved.ts'
 import type { MemberStatus, MissingLink, NodeStatus, ResourceStatus } from '../../api/node.ts'
 import type { ActorStatus, GroupStatus, PeerRef } from '../../api/status.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
-import { live, missingRegistryKeepers } from '../../driver/presence.ts'
+import { live, missingRegistryReplicas } from '../../driver/presence.ts'
 import { encryptionStatus } from '../../encryption-key.ts'
 import type { LibP2pNetwork } from '../../net/transport/index.ts'
 import { missingLinks } from './missing-links.ts'
@@ -70,11 +70,11 @@ export function nodeStatus(parts: StatusParts): NodeStatus {
     generation: generationOf(pointer?.term ?? 0),
     term: pointer ? withinGeneration(pointer.term) : -1,
     members: live(driver).length,
-    actorsHere: livingIn(shards.filter(({ home }) => home === driver.boot)),
+    actorsHere: livingIn(shards.filter(({ owner }) => owner === driver.boot)),
     actorsTotal: livingIn(shards),
     countsComplete: areCountsComplete(driver),
     resources: resourcesOf(driver, driver.boot, registry?.peers.get(driver.self)?.resources),
-    registryKeepers: pointer?.keepers.length ?? 0,
+    registryReplicas: pointer?.replicas.length ?? 0,
     registrySafe: driver.registrySafe,
     admitted: driver.admitted,
     ...(encryption && { encryption }),
@@ -92,16 +92,16 @@ export function nodeStatus(parts: StatusParts): NodeStatus {
 /** The last creations at a lost host are counted when the next owner reads its journal. */
 function areCountsComplete({ admitted, hearsHead, registry }: MeshDriver): boolean {
   if (!admitted || !hearsHead || registry === undefined) return false
-  const isUnread = ({ journal }: Source): boolean => {
-    const { status, archive } = registry.journals.get(journal)!
-    return status.kind === 'sealed' && archive === undefined
+  const isUnread = ({ journal }: Segment): boolean => {
+    const { status, coldSegment } = registry.journals.get(journal)!
+    return status.kind === 'sealed' && coldSegment === undefined
   }
   return registry.shards
     .values()
     .every(
-      ({ key, home, sources }) =>
+      ({ key, owner, segments }) =>
         !isHashed(key) ||
-        ((home === null || registry.boots.get(home)?.status === 'live') && !sources.some(isUnread)),
+        ((owner === null || registry.boots.get(owner)?.status === 'live') && !segments.some(isUnread)),
     )
 }
 
@@ -123,7 +123,7 @@ export function memberStatuses(driver: MeshDriver): MemberStatus[] {
     const relay = driver.reach().relayBetween(driver.self, peer)
     return relay ? { relay: peerRef(driver, relay) } : {}
   }
-  const hosted = Map.groupBy(driver.registry?.shards.values() ?? [], ({ home }) => home)
+  const hosted = Map.groupBy(driver.registry?.shards.values() ?? [], ({ owner }) => owner)
   const { registry } = driver
   const nameOf = knownNames(driver)
   const rightsOf = (peer: PeerId): Pick<MemberStatus, 'role' | 'invitedBy'> => {
@@ -226,36 +226,36 @@ export function actorStatus(actor: PlacedActor, driver: MeshDriver, runtime: Run
     type: typeOfActor(actor.key),
     name: nameOfActor(actor.key),
     status,
-    peer: actor.home && status !== 'stopped' ? peerRef(driver, peerOfBoot(actor.home)) : null,
+    peer: actor.owner && status !== 'stopped' ? peerRef(driver, peerOfBoot(actor.owner)) : null,
     epoch: actor.epoch,
     restarts: actor.restarts,
     ...(cause ? { cause } : {}),
-    keepers: keepersOf(driver, actor).map(({ peer }) => peerRef(driver, peer)),
-    keepersWanted: actor.options.class.keepers,
+    replicas: replicasOf(driver, actor).map(({ peer }) => peerRef(driver, peer)),
+    replicasWanted: actor.options.class.replicas,
     ...(actor.options.placement?.peer && { daemonOf: actor.options.placement.peer }),
-    ...(actor.home === driver.boot ? runtime.savedOf(actor.key) : undefined),
+    ...(actor.owner === driver.boot ? runtime.savedOf(actor.key) : undefined),
   }
 }
 
 function causeOf(actor: PlacedActor, driver: MeshDriver, runtime: Runtime): string {
-  const { key, shard, home, notice, trials } = actor
+  const { key, shard, owner, notice, poisonChecks } = actor
   if (notice?.status === 'halted') return notice.text
-  if (home === null) return driver.whyNoHome(shard)
-  const aside = trials.find(isSetAside)
-  if (aside !== undefined) return setAside(actor, aside)
-  return notice?.text ?? (home === driver.boot ? runtime.problemOf(key) : causeOfLost(home, driver))
+  if (owner === null) return driver.whyNoOwner(shard)
+  const quarantined = poisonChecks.find(isQuarantined)
+  if (quarantined !== undefined) return quarantineReason(actor, quarantined)
+  return notice?.text ?? (owner === driver.boot ? runtime.problemOf(key) : causeOfLost(owner, driver))
 }
 
 /** Why actors on that boot do not answer; empty if no reason is known. */
-function causeOfLost(home: BootId, driver: MeshDriver): string {
+function causeOfLost(owner: BootId, driver: MeshDriver): string {
   const here = new Set(live(driver).map(({ peer }) => peer))
-  const peer = peerOfBoot(home)
+  const peer = peerOfBoot(owner)
   const nameOf = knownNames(driver)
   const name = nameOf(peer)
   // This comes first: a head that has lost its majority still remembers recoveries, but cannot finish any.
-  if (!here.has(peer) && missingRegistryKeepers(driver).length > 0)
+  if (!here.has(peer) && missingRegistryReplicas(driver).length > 0)
     return `its host ${name} is lost, and so is the majority of the registry. "mesh status" says what to do`
-  const waiting = driver.recoveries().get(home)?.waitingFor
+  const waiting = driver.recoveries().get(owner)?.waitingFor
   if (waiting) return withNames(waiting, nameOf)
   if (here.has(peer)) return ''
   const head = driver.head()
@@ -265,30 +265,30 @@ function causeOfLost(home: BootId, driver: MeshDriver): string {
 }
 
 /**
- * The keepers that have everything that a recovery of the actor would need. Between a change of home or of keepers and
+ * The replicas that have everything that a recovery of the actor would need. Between a change of owner or of replicas and
  * the next copy, this can be more than one journal. Then only peers that keep all of them count.
- * Archives are spread over the mesh for good, so no peer needs to have them all. The part that is worst off counts.
+ * Cold segments are spread over the mesh for good, so no peer needs to have them all. The part that is worst off counts.
  */
-function keepersOf(driver: MeshDriver, actor: PlacedActor): readonly Keeper[] {
+function replicasOf(driver: MeshDriver, actor: PlacedActor): readonly Replica[] {
   const { registry } = driver
   if (registry === undefined) return []
   const own = [...registry.journals.values()].filter(
     ({ boot, class: of, status }) =>
-      boot === actor.home && status.kind === 'open' && sameClass(of, actor.options.class),
+      boot === actor.owner && status.kind === 'open' && sameClass(of, actor.options.class),
   )
-  const sources = actor.sources.flatMap(({ journal }) => registry.journals.get(journal) ?? [])
-  const [first, ...others] = [...own, ...sources]
-    .filter(({ archive }) => !archive)
-    .map(({ keepers }) => keepers)
-  const inAll = ({ store }: Keeper): boolean =>
-    others.every((keepers) => keepers.some((keeper) => keeper.store === store))
-  // A peer that returned without its disk keeps nothing until it is chosen as a keeper again.
-  const hasDisk = ({ peer, store }: Keeper): boolean => (registry.peers.get(peer)?.store ?? store) === store
-  const archives = sources.filter(({ archive }) => archive).map(wholeKeepers)
-  const parts = [...(first ? [first.filter(inAll)] : []), ...archives].map((part) => part.filter(hasDisk))
+  const segments = actor.segments.flatMap(({ journal }) => registry.journals.get(journal) ?? [])
+  const [first, ...others] = [...own, ...segments]
+    .filter(({ coldSegment }) => !coldSegment)
+    .map(({ replicas }) => replicas)
+  const inAll = ({ store }: Replica): boolean =>
+    others.every((replicas) => replicas.some((replica) => replica.store === store))
+  // A peer that returned without its disk keeps nothing until it is chosen as a replica again.
+  const hasDisk = ({ peer, store }: Replica): boolean => (registry.peers.get(peer)?.store ?? store) === store
+  const coldSegments = segments.filter(({ coldSegment }) => coldSegment).map(wholeReplicas)
+  const parts = [...(first ? [first.filter(inAll)] : []), ...coldSegments].map((part) => part.filter(hasDisk))
   if (parts.length < 2) return parts[0] ?? []
   const here = new Set(live(driver).map(({ peer }) => peer))
-  const copies = (part: readonly Keeper[]): number => part.filter(({ peer }) => here.has(peer)).length
+  const copies = (part: readonly Replica[]): number => part.filter(({ peer }) => here.has(peer)).length
   return parts.reduce((worst, part) =>
     (copies(part) - copies(worst) || worst.length - part.length) < 0 ? part : worst,
   )

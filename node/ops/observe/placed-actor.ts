@@ -1,18 +1,18 @@
 // What the registry shows about one name: the row of its shard, without what concerns the shard's other actors.
 
 import { type ActorKey, isHashed } from '../../../mesh/ids.ts'
+import { isQuarantined } from '../../../mesh/registry/poison-checks.ts'
 import { sizeOf } from '../../../mesh/registry/shard-table.ts'
-import { isSetAside } from '../../../mesh/registry/trials.ts'
-import type { Notice, RegistryState, ShardEntry, Trial } from '../../../mesh/registry/types.ts'
-import { START } from '../../actors/activation/trials.ts'
+import type { Notice, PoisonCheck, RegistryState, ShardEntry } from '../../../mesh/registry/types.ts'
+import { START } from '../../actors/activation/poison-checks.ts'
 import type { FoundActor } from '../../actors/directory.ts'
 import type { ActorStatus } from '../../api/status.ts'
 
 /** It does not say that the actor exists. */
 export interface PlacedActor
-  extends Pick<ShardEntry, 'key' | 'options' | 'epoch' | 'home' | 'sources' | 'restarts' | 'status'> {
+  extends Pick<ShardEntry, 'key' | 'options' | 'epoch' | 'owner' | 'segments' | 'restarts' | 'status'> {
   readonly shard: ActorKey
-  readonly trials: readonly Trial[]
+  readonly poisonChecks: readonly PoisonCheck[]
   /** Missing if all is well, and if the shard has too many newer ones. */
   readonly notice: Pick<Notice, 'status' | 'text'> | undefined
 }
@@ -22,7 +22,7 @@ export const placedIn = (shard: ShardEntry, key: ActorKey): PlacedActor => ({
   ...shard,
   key,
   shard: shard.key,
-  trials: shard.trials?.filter(({ actor }) => actor === key) ?? [],
+  poisonChecks: shard.poisonChecks?.filter(({ actor }) => actor === key) ?? [],
   notice: shard.notices?.find(({ actor, status }) => actor === key && status !== 'running'),
 })
 
@@ -34,15 +34,20 @@ export function placedActor(registry: RegistryState | undefined, key: ActorKey):
 
 /** The shard's actors that are halted, failing or stopped, or have quarantined work. */
 function remarkableIn(shard: ShardEntry): readonly PlacedActor[] {
-  const { notices = [], trials = [] } = shard
-  const named = [...notices.filter(({ status }) => status !== 'running'), ...trials.filter(isSetAside)]
+  const { notices = [], poisonChecks = [] } = shard
+  const named = [
+    ...notices.filter(({ status }) => status !== 'running'),
+    ...poisonChecks.filter(isQuarantined),
+  ]
   return Array.from(new Set(named.map(({ actor }) => actor)), (actor) => placedIn(shard, actor))
 }
 
-export function stateOf({ notice, home, trials, status }: PlacedActor): ActorStatus['status'] {
+export function stateOf({ notice, owner, poisonChecks, status }: PlacedActor): ActorStatus['status'] {
   if (notice !== undefined) return notice.status === 'stopped' ? 'stopped' : 'waiting'
-  const cannotStart = trials.some((trial) => isSetAside(trial) && trial.method === START.method)
-  return home === null || cannotStart ? 'waiting' : status.kind
+  const cannotStart = poisonChecks.some(
+    (poisonCheck) => isQuarantined(poisonCheck) && poisonCheck.method === START.method,
+  )
+  return owner === null || cannotStart ? 'waiting' : status.kind
 }
 
 /** Divides a shard into its remarkable actors, and all the others. */

@@ -1,21 +1,24 @@
 // Whether a machine may be ended now. Gossip is seconds late, which is good enough for a warning, but not for a program
 // that acts on the answer at once. So this file gathers fresh facts, and risks.ts judges them.
 //
-//  D1 An answer rests only on what was heard after the question: the head has confirmed the registry, and each peer that
-//     hosts or keeps has answered. So a loss counts before the mesh has noticed it.
-//  D2 A copy counts only if its keeper says that it has all that was acknowledged before the question.
-//  D3 A peer that has begun to serve does not stop for a mere risk. Before that, it waits for what the mesh mends by itself.
-//  D4 A peer serves only while a head with a majority answers it, and most actors have the copies that they need.
+// - [readiness-is-fresh] An answer rests only on what was heard after the request: the head has confirmed the
+//   registry, and each peer that hosts or keeps has answered. So a loss counts before the mesh has noticed it.
+// - [count-complete-replicas] A copy counts only if its replica says that it has all that was acknowledged before the
+//   request.
+// - [risk-stops-no-serving] A peer that has begun to serve does not stop for a mere risk. Before that, it waits for
+//   what the mesh mends by itself.
+// - [serving-needs-head] A peer serves only while a head with a majority answers it, and most actors have the copies
+//   that they need.
 
 import { anything, count, list, object, text, tuple } from '../../../checkpoint/shapes.ts'
 import { SharedRun } from '../../../checkpoint/store/shared-run.ts'
 import type { BootId, LogKey, PeerId } from '../../../mesh/ids.ts'
 import { isLive, isLost } from '../../../mesh/membership/facts.ts'
 import { majorityLength } from '../../../mesh/quorum.ts'
-import { isOnDisks } from '../../../mesh/registry/archived.ts'
+import { isOnDisks } from '../../../mesh/registry/cold-segments.ts'
 import type { PeerEntry } from '../../../mesh/registry/types.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
-import { question } from '../../driver/mesh-handle.ts'
+import { requestType } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
 import { sleep } from '../../timing.ts'
 import { type Obstacle, obstaclesOf, outageOf } from './risks.ts'
@@ -30,7 +33,7 @@ interface Copies {
   readonly lengths: readonly (readonly [LogKey, number])[]
 }
 
-export const COPIES = question(
+export const COPIES = requestType(
   'copies',
   anything,
   object<Copies>({ boot: text(), lengths: list(tuple(text(), count)) }),
@@ -46,7 +49,7 @@ export class Readiness {
   readonly #driver: MeshDriver
   readonly #clock: Clock
   readonly #isEnding: () => boolean
-  readonly #checks = new SharedRun(() => this.#check()) // D1
+  readonly #checks = new SharedRun(() => this.#check()) // [readiness-is-fresh]
   #hasServed = false
 
   constructor(driver: MeshDriver, clock: Clock, isEnding: () => boolean) {
@@ -55,7 +58,7 @@ export class Readiness {
     this.#isEnding = isEnding
     driver.answer(COPIES, () => ({
       boot: driver.boot,
-      // There can be thousands of archives, and the registry knows who has them.
+      // There can be thousands of cold segments, and the registry knows who has them.
       lengths: driver.soundCopies().filter(([log]) => {
         const journal = driver.registry?.journals.get(log)
         return journal === undefined || !isOnDisks(journal)
@@ -78,10 +81,10 @@ export class Readiness {
 
   /** Why this peer should get no requests. A rolling deployment that knows only this answer waits for the copies, too. */
   async whyNotServing(): Promise<string | undefined> {
-    const why = this.#hasServed // D3
+    const why = this.#hasServed // [risk-stops-no-serving]
       ? (this.whyAbsent ?? (await this.#whyNoHead()))
       : (await this.#checks.request()).find(({ isPassing }) => isPassing)?.text
-    return why ?? outageOf(this.#driver) // D4
+    return why ?? outageOf(this.#driver) // [serving-needs-head]
   }
 
   #whyNoHead(): Promise<string | undefined> {
@@ -100,7 +103,7 @@ export class Readiness {
 
   async #obstacles(): Promise<readonly Obstacle[]> {
     const deadline = this.#clock.now() + CHECK_MS
-    const noHead = await this.#whyNoHead() // D1
+    const noHead = await this.#whyNoHead() // [readiness-is-fresh]
     if (noHead !== undefined) return [passing(noHead)]
     const first = await this.#survey(deadline)
     const found = this.#judge(first, first)
@@ -136,7 +139,7 @@ export class Readiness {
     const members = new Map(this.#driver.members().map((member) => [member.boot, member]))
     const ofPeers = this.#working().flatMap(({ boot, name, leaving }) => {
       const member = members.get(boot)
-      const hasAnswered = first.has(boot) && last.has(boot) // D1
+      const hasAnswered = first.has(boot) && last.has(boot) // [readiness-is-fresh]
       // Its recovery may wait for a person. If it does not, its journals say so below.
       if (!member || isLost(member.liveness))
         return { text: `${name} is lost, and not recovered yet`, isPassing: hasAnswered }
@@ -145,14 +148,14 @@ export class Readiness {
     })
     const lengthAt = (survey: Survey, peer: PeerId, log: LogKey): number =>
       survey.get(peers.get(peer)?.boot)?.get(log) ?? -1
-    const ofCopies = obstaclesOf(this.#driver, (peer, { key, keepers }) => {
+    const ofCopies = obstaclesOf(this.#driver, (peer, { key, replicas }) => {
       const journal = journals.get(key)
       if (journal && isOnDisks(journal)) return !last.has(peers.get(peer)?.boot)
       const acknowledged =
         journal && journal.status.kind !== 'open'
           ? journal.status.length
-          : Math.max(0, majorityLength(keepers.map((keeper) => lengthAt(first, keeper.peer, key))))
-      return lengthAt(last, peer, key) < acknowledged // D2
+          : Math.max(0, majorityLength(replicas.map((replica) => lengthAt(first, replica.peer, key))))
+      return lengthAt(last, peer, key) < acknowledged // [count-complete-replicas]
     })
     return [...ofPeers, ...ofCopies]
   }

@@ -7,7 +7,7 @@ import { MAX_RELAYED } from '../../../mesh/membership/settings.ts'
 import type { Member } from '../../../mesh/membership/types.ts'
 import type { MissingLink, RelayedLink } from '../../api/node.ts'
 import type { PeerRef } from '../../api/status.ts'
-import type { Trouble } from './lasting-troubles.ts'
+import type { Warning } from './lasting-warnings.ts'
 import { ANOTHER_RELAY, endsOf, inList } from './link-sentences.ts'
 
 /** A link is often relayed for a moment while peers start, or after a cut. */
@@ -34,10 +34,10 @@ export function relayedLinks(members: readonly Member[]): readonly RelayedLink[]
   return [...links.values()]
 }
 
-export function relayTroubles(
+export function relayWarnings(
   members: readonly Member[],
   missing: readonly MissingLink[],
-): readonly Trouble[] {
+): readonly Warning[] {
   const serves = ({ peerId }: PeerRef): boolean =>
     members.some(({ peer, description }) => peer === peerId && (description.canHost || description.canKeep))
   // Two peers that only call have nothing to say to each other.

@@ -1,7 +1,7 @@
 // What one more lost peer would stop or lose. Status, warnings, the page and the metrics all take it from here. It needs
 // only the registry and the gossip, so every peer gives the same answer.
 //
-// There are two kinds: a log that would lack a majority of its keepers, and actors that would find no other home.
+// There are two kinds: a log that would lack a majority of its replicas, and actors that would find no other owner.
 
 import {
   type BootId,
@@ -11,15 +11,15 @@ import {
   peerOfBoot,
   typeOfActor,
 } from '../../../mesh/ids.ts'
-import type { JournalClass, Keeper } from '../../../mesh/log-types.ts'
+import type { JournalClass, Replica } from '../../../mesh/log-types.ts'
 import { Reach } from '../../../mesh/membership/reach.ts'
 import type { Member } from '../../../mesh/membership/types.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import { type HostCandidate, hasRoom, isOpen, suits } from '../../../mesh/placement/fit.ts'
-import { goesOnAlone, mayKeep } from '../../../mesh/placement/keepers.ts'
+import { goesOnAlone, mayKeep } from '../../../mesh/placement/replicas.ts'
 import { majority, meetsEveryMajority } from '../../../mesh/quorum.ts'
-import { isOnDisks, wholeKeepers } from '../../../mesh/registry/archived.ts'
 import { sameClass } from '../../../mesh/registry/class.ts'
+import { isOnDisks, wholeReplicas } from '../../../mesh/registry/cold-segments.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { JournalEntry, RegistryState, ShardEntry } from '../../../mesh/registry/types.ts'
 import { KV_TYPE } from '../../actors/kv/shard.ts'
@@ -28,8 +28,8 @@ import type { Risk } from '../../api/status.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { live } from '../../driver/presence.ts'
 
-/** The fewest keepers that can lose one. */
-const SAFE_KEEPERS = 3
+/** The fewest replicas that can lose one. */
+const SAFE_REPLICAS = 3
 /** A sentence names this many peers or types. */
 const MOST_NAMED = 5
 
@@ -44,8 +44,8 @@ interface Seen {
   readonly lacks?: Lacks
 }
 
-/** Whether a keeper lacks a part of a log, for a caller who knows that better than the gossip. */
-type Lacks = (peer: PeerId, log: Pick<Log, 'key' | 'keepers'>) => boolean
+/** Whether a replica lacks a part of a log, for a caller who knows that better than the gossip. */
+type Lacks = (peer: PeerId, log: Pick<Log, 'key' | 'replicas'>) => boolean
 
 /** A reason not to end another peer. */
 export interface Obstacle {
@@ -70,14 +70,14 @@ interface Finding {
 interface Log {
   readonly key: LogKey
   readonly what: readonly string[]
-  /** The mesh replaces its lost keepers: it is open, or an archive. */
+  /** The mesh replaces its lost replicas: it is open, or a cold segment. */
   readonly isRenewed: boolean
-  /** For an archive: the keepers that have all of it. */
-  readonly whole?: readonly Keeper[]
-  /** The one of two keepers that can do without the other. */
-  readonly alone?: Keeper | undefined
+  /** For a cold segment: the replicas that have all of it. */
+  readonly whole?: readonly Replica[]
+  /** The one of two replicas that can do without the other. */
+  readonly alone?: Replica | undefined
   readonly writer: PeerId
-  readonly keepers: readonly Keeper[]
+  readonly replicas: readonly Replica[]
   readonly class: JournalClass
 }
 
@@ -88,31 +88,31 @@ function look(mesh: MeshHandle): { readonly seen: Seen; readonly logs: readonly 
   const members = live(mesh)
   const here = new Map(members.map((member) => [member.peer, member]))
   const seen: Seen = { registry, here, reach: new Reach(members), nameOf: knownNames(mesh) }
-  const archived = contentOfArchives(registry)
+  const coldContent = contentOfColdSegments(registry)
   const logs: readonly Log[] = [
     {
       key: pointer.key,
       what: [REGISTRY],
       isRenewed: true,
       writer: peerOfBoot(pointer.writer),
-      keepers: pointer.keepers,
-      class: { keepers: Math.max(SAFE_KEEPERS, registry.copies) },
+      replicas: pointer.replicas,
+      class: { replicas: Math.max(SAFE_REPLICAS, registry.copies) },
     },
     ...[...registry.journals.values()].map((journal) => ({
       ...journal,
-      what: journal.archive ? [...archived.get(journal.key)!] : contentOf(journal, registry),
-      isRenewed: journal.status.kind === 'open' || journal.archive !== undefined,
-      // The keepers of a new archive need a moment to report their copies, and that is no risk.
-      ...(isOnDisks(journal) && { whole: wholeKeepers(journal) }),
+      what: journal.coldSegment ? [...coldContent.get(journal.key)!] : contentOf(journal, registry),
+      isRenewed: journal.status.kind === 'open' || journal.coldSegment !== undefined,
+      // The replicas of a new cold segment need a moment to report their copies, and that is no risk.
+      ...(isOnDisks(journal) && { whole: wholeReplicas(journal) }),
       writer: peerOfBoot(journal.boot),
-      alone: goesOnAlone(journal.keepers, pointer.keepers),
+      alone: goesOnAlone(journal.replicas, pointer.replicas),
     })),
   ]
   return { seen, logs }
 }
 
 /**
- * A sentence for each keeper that is there, but whose copies do not count yet. With enough other keepers, that is no
+ * A sentence for each replica that is there, but whose copies do not count yet. With enough other replicas, that is no
  * risk.
  */
 export function unsoundCopiesOf(mesh: MeshHandle): readonly string[] {
@@ -120,9 +120,9 @@ export function unsoundCopiesOf(mesh: MeshHandle): readonly string[] {
   if (found === undefined) return []
   const { seen, logs } = found
   const sentences = logs.flatMap((log) =>
-    log.keepers.flatMap((keeper) => {
-      const flaw = log.what.length > 0 && flawOf(keeper, log, seen)
-      return flaw === 'behind' || flaw === 'damaged' ? `${seen.nameOf(keeper.peer)} ${FLAWS[flaw][0]}` : []
+    log.replicas.flatMap((replica) => {
+      const flaw = log.what.length > 0 && flawOf(replica, log, seen)
+      return flaw === 'behind' || flaw === 'damaged' ? `${seen.nameOf(replica.peer)} ${FLAWS[flaw][0]}` : []
     }),
   )
   return [...new Set(sentences)].sort()
@@ -136,12 +136,12 @@ export function risksOf(mesh: MeshHandle): readonly Risk[] {
   const { registry } = seen
   const keeping = [...registry.peers.values()].filter(({ canKeep }) => canKeep)
   // One peer, perhaps with others that only call or host, is a way to run a mesh. The last of several is not.
-  if (keeping.length !== 1 || leftKeepers(registry).length > 0)
-    return inSentences([...logs.flatMap((log) => ofLog(log, seen)), ...ofHomes(seen)], seen)
+  if (keeping.length !== 1 || leftReplicas(registry).length > 0)
+    return inSentences([...logs.flatMap((log) => ofLog(log, seen)), ...ofOwners(seen)], seen)
   const { peer } = keeping[0]!
   const name = seen.nameOf(peer)
   const text = `only ${name} keeps copies. While it is down, actors wait, and if its disk is lost, so are they. Make backups, or run three peers`
-  const ofHosts = ofHomes(seen).filter(({ peers }) => !peers.includes(peer))
+  const ofHosts = ofOwners(seen).filter(({ peers }) => !peers.includes(peer))
   return [{ peers: [{ peerId: peer, name }], text }, ...inSentences(ofHosts, seen)].map((risk) => ({
     ...risk,
     intended: true,
@@ -154,7 +154,7 @@ export function obstaclesOf(mesh: MeshHandle, lacks: Lacks): readonly Obstacle[]
   const seen = { ...found.seen, lacks }
   // A recovery has to seal the journals without actors, too.
   const logs = found.logs.map((log) => (log.what.length > 0 ? log : { ...log, what: ['a recovery'] }))
-  const findings = [...logs.flatMap((log) => ofLog(log, seen)), ...ofHomes(seen)].filter(
+  const findings = [...logs.flatMap((log) => ofLog(log, seen)), ...ofOwners(seen)].filter(
     ({ intended, isPassing, peers }) =>
       !intended && (isPassing || peers.length !== 1 || peers[0] !== mesh.self),
   )
@@ -175,23 +175,23 @@ export function outageOf(mesh: MeshHandle): string | undefined {
   for (const log of logs) {
     const journal = registry.journals.get(log.key)
     if (journal === undefined) continue
-    const flaws = (log.whole ?? log.keepers).map((keeper) => flawOf(keeper, log, seen))
+    const flaws = (log.whole ?? log.replicas).map((replica) => flawOf(replica, log, seen))
     const present = flaws.filter((flaw) => flaw !== 'lost' && flaw !== 'new disk')
-    if (here.get(log.writer)?.boot === journal.boot) continue // It has a copy, and replaces lost keepers.
+    if (here.get(log.writer)?.boot === journal.boot) continue // It has a copy, and replaces lost replicas.
     if (present.length === 0) unreadable.add(log.key)
     const witnesses = present.filter((flaw) => flaw !== 'damaged').length
     if (
       journal.status.kind === 'open'
         ? witnesses < meetsEveryMajority(flaws.length)
-        : present.length === 0 && !journal.archive
+        : present.length === 0 && !journal.coldSegment
     )
       unrecoverable.add(journal.boot)
   }
   const hasHost = [...here.keys()].some((peer) => registry.peers.get(peer)?.canHost)
-  const waits = ({ home, sources }: ShardEntry): boolean =>
+  const waits = ({ owner, segments }: ShardEntry): boolean =>
     !hasHost ||
-    (home !== null && unrecoverable.has(home)) ||
-    sources.some(({ journal }) => unreadable.has(journal))
+    (owner !== null && unrecoverable.has(owner)) ||
+    segments.some(({ journal }) => unreadable.has(journal))
   const groups = [...registry.shards.values()]
   const [waiting, all] = [livingIn(groups.filter(waits)), livingIn(groups)]
   if (waiting === 0 || 2 * waiting < all) return undefined
@@ -213,7 +213,7 @@ function inSentences(findings: readonly Finding[], { nameOf }: Seen): readonly R
   return risks.sort((a, b) => compareIds(a.text, b.text))
 }
 
-const leftKeepers = ({ access }: RegistryState): readonly PeerId[] =>
+const leftReplicas = ({ access }: RegistryState): readonly PeerId[] =>
   access.members.flatMap(({ peer, left }) => (left?.kept ? peer : []))
 
 /** Whose state may be in the journal. Empty if nobody's is. */
@@ -222,21 +222,26 @@ function contentOf(journal: JournalEntry, { shards }: RegistryState): readonly s
     return shards
       .alikeAt(journal.boot)
       .flatMap(({ type, options }) => (sameClass(options.class, journal.class) ? titleOf(type) : []))
-  // Their homes are copying the others into open journals. Nobody does that for an actor without a home.
+  // Their owners are copying the others into open journals. Nobody does that for an actor without an owner.
   const waiting = shards
     .unusual()
-    .filter(({ home, sources }) => home === null && sources.some((source) => source.journal === journal.key))
+    .filter(
+      ({ owner, segments }) => owner === null && segments.some((segment) => segment.journal === journal.key),
+    )
   return waiting.length > 0 ? waiting.map(({ key }) => titleOf(typeOfActor(key))) : [BEING_COPIED]
 }
 
-/** The same for all archives, in one pass over the shards. */
-function contentOfArchives({ shards, journals }: RegistryState): ReadonlyMap<LogKey, ReadonlySet<string>> {
+/** The same for all cold segments, in one pass over the shards. */
+function contentOfColdSegments({
+  shards,
+  journals,
+}: RegistryState): ReadonlyMap<LogKey, ReadonlySet<string>> {
   const titles = new Map<LogKey, Set<string>>()
-  for (const { key, archive } of journals.values()) if (archive) titles.set(key, new Set())
+  for (const { key, coldSegment } of journals.values()) if (coldSegment) titles.set(key, new Set())
   if (titles.size === 0) return titles
-  for (const { key, sources } of shards.values()) {
+  for (const { key, segments } of shards.values()) {
     const title = titleOf(typeOfActor(key))
-    for (const { journal } of sources) titles.get(journal)?.add(title)
+    for (const { journal } of segments) titles.get(journal)?.add(title)
   }
   return titles
 }
@@ -247,27 +252,27 @@ function titleOf(type: string): string {
 }
 
 function ofLog(log: Log, seen: Seen): readonly Finding[] {
-  const sound = log.keepers.filter((keeper) => !flawOf(keeper, log, seen)).map(({ peer }) => peer)
+  const sound = log.replicas.filter((replica) => !flawOf(replica, log, seen)).map(({ peer }) => peer)
   // Whichever of them writes or recovers the log has to reach a majority.
   const areEnough = (peers: readonly PeerId[]): boolean =>
     peers.some(
       (one) =>
         one === log.alone?.peer ||
-        peers.filter((other) => !seen.reach.areApart(one, other)).length >= majority(log.keepers.length),
+        peers.filter((other) => !seen.reach.areApart(one, other)).length >= majority(log.replicas.length),
     )
   const needed = sound.filter((lost) => !areEnough(sound.filter((peer) => peer !== lost)))
   if (log.what.length === 0 || (needed.length === 0 && sound.length > 0)) return []
-  // Every peer follows the registry, so a rescue finds copies of it beyond its keepers.
+  // Every peer follows the registry, so a rescue finds copies of it beyond its replicas.
   const mayLoseData = log.what[0] !== REGISTRY && (sound.length === 1 || !areEnough(sound))
   return [{ peers: needed, mayLoseData, what: log.what, ...whyTooFew(log, sound, seen) }]
 }
 
 type Flaw = 'lost' | 'left' | 'new disk' | 'damaged' | 'behind'
 
-/** Why a keeper's copy does not count. */
+/** Why a replica's copy does not count. */
 function flawOf(
-  { peer, store }: Keeper,
-  { key, writer, keepers, whole }: Log,
+  { peer, store }: Replica,
+  { key, writer, replicas, whole }: Log,
   { registry, here, lacks }: Seen,
 ): Flaw | undefined {
   const member = here.get(peer)
@@ -276,9 +281,9 @@ function flawOf(
   if (member === undefined) return 'lost'
   if (member.description.store !== store) return 'new disk'
   if (member.description.damaged) return 'damaged'
-  const isIt = (keeper: Keeper): boolean => keeper.store === store
-  if (keepers.some(isIt) && lacks?.(peer, { key, keepers })) return 'behind'
-  if (whole) return keepers.some(isIt) && !whole.some(isIt) ? 'behind' : undefined
+  const isIt = (replica: Replica): boolean => replica.store === store
+  if (replicas.some(isIt) && lacks?.(peer, { key, replicas })) return 'behind'
+  if (whole) return replicas.some(isIt) && !whole.some(isIt) ? 'behind' : undefined
   return here.get(writer)?.behind?.some((copy) => copy.log === key && copy.peer === peer)
     ? 'behind'
     : undefined
@@ -299,20 +304,20 @@ function whyTooFew(
   seen: Seen,
 ): Pick<Finding, 'why' | 'intended' | 'isPassing'> {
   const { registry, here, nameOf } = seen
-  const asked = Math.min(SAFE_KEEPERS, log.class.keepers, log.class.peers?.length ?? SAFE_KEEPERS)
-  if (asked < SAFE_KEEPERS && sound.length >= asked)
-    return { why: 'their options ask for fewer than three keepers', intended: true }
+  const asked = Math.min(SAFE_REPLICAS, log.class.replicas, log.class.peers?.length ?? SAFE_REPLICAS)
+  if (asked < SAFE_REPLICAS && sound.length >= asked)
+    return { why: 'their options ask for fewer than three replicas', intended: true }
   const isPicky = (log.class.labels ?? log.class.peers) !== undefined
   const allowed = [...registry.peers.values()].filter((peer) => mayKeep(peer, log.class))
   const able = allowed.filter(({ peer, leaving }) => here.has(peer) && !leaving).length
   // Five copies stay five, and need four peers to survive a loss.
-  const fixed = Math.min(log.class.keepers, registry.copies)
-  const isShort = able < asked || (fixed > SAFE_KEEPERS && able <= majority(fixed))
-  // A log that began without a missing peer does not name it, but would have it as a keeper.
+  const fixed = Math.min(log.class.replicas, registry.copies)
+  const isShort = able < asked || (fixed > SAFE_REPLICAS && able <= majority(fixed))
+  // A log that began without a missing peer does not name it, but would have it as a replica.
   const flaws = new Map<PeerId, Flaw | undefined>(
-    isShort && !isPicky ? leftKeepers(registry).map((peer) => [peer, 'left']) : [],
+    isShort && !isPicky ? leftReplicas(registry).map((peer) => [peer, 'left']) : [],
   )
-  for (const each of [...(isShort ? allowed : []), ...log.keepers])
+  for (const each of [...(isShort ? allowed : []), ...log.replicas])
     flaws.set(each.peer, flawOf(each, log, seen))
   const having = (...kinds: readonly string[]): readonly string[] =>
     [...flaws].flatMap(([peer, flaw]) => (flaw && kinds.includes(flaw) ? nameOf(peer) : []))
@@ -321,20 +326,20 @@ function whyTooFew(
     return names.length === 0 ? [] : `${listed(names)} ${names.length === 1 ? one : several}`
   })
   const apart = missingLinks(sound, seen)
-  const readable = log.keepers.filter(
+  const readable = log.replicas.filter(
     ({ peer }) => here.has(peer) && [undefined, 'behind', 'left'].includes(flaws.get(peer)),
   )
   const isCopied =
-    (log.isRenewed || log.what[0] === BEING_COPIED) && readable.length >= majority(log.keepers.length)
+    (log.isRenewed || log.what[0] === BEING_COPIED) && readable.length >= majority(log.replicas.length)
   const said = (remedy: string, otherwise = '') => ({
     why: `${[...flawed, ...apart].join('; ') || otherwise}. ${remedy}`,
     intended: false,
     isPassing: isCopied && !isShort && apart.length === 0,
   })
   const away = having('lost', 'left')
-  const another = isPicky ? 'a peer that their options allow as a keeper' : 'a peer'
+  const another = isPicky ? 'a peer that their options allow as a replica' : 'a peer'
   // Without a majority, no new peer can get a copy.
-  if (away.length > 0 && sound.length < majority(log.keepers.length))
+  if (away.length > 0 && sound.length < majority(log.replicas.length))
     return said(`Start ${listed(away)} again`)
   if (away.length > 0 && isShort) {
     const fewer =
@@ -361,7 +366,7 @@ const missingLinks = (peers: readonly PeerId[], { reach, nameOf }: Seen): readon
     )
 
 /** Tries to place the actors of each peer on the others. */
-function ofHomes({ registry, here }: Seen): readonly Finding[] {
+function ofOwners({ registry, here }: Seen): readonly Finding[] {
   const hosts = [...registry.peers.values()]
     .map(
       (peer): HostCandidate => ({
@@ -391,9 +396,9 @@ function ofHomes({ registry, here }: Seen): readonly Finding[] {
       const takesRoom = options.placement?.resources ?? options.placement?.apartFrom
       // A shard takes room once, however many actors it has.
       for (let left = takesRoom ? Math.min(count, lost.occupancy.load) : 1; left > 0; left--) {
-        const home = suitable.find(({ resources, occupancy }) => hasRoom(actor, resources, occupancy))
-        if (home === undefined) return found('the other peers have no room for them. Add a peer that has')
-        home.occupancy.count(actor, { load: 1, room: 1 })
+        const owner = suitable.find(({ resources, occupancy }) => hasRoom(actor, resources, occupancy))
+        if (owner === undefined) return found('the other peers have no room for them. Add a peer that has')
+        owner.occupancy.count(actor, { load: 1, room: 1 })
       }
       return []
     })

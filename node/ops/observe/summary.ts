@@ -1,13 +1,13 @@
-// The figures of several peers as those of one mesh.
+// The metrics of several peers as those of one mesh.
 
-import { type MeasuredPeer, type MethodFigures, type PeerFigures, TIME_BOUNDS_MS } from '../../api/figures.ts'
+import { type MeasuredPeer, type MethodMetrics, type PeerMetrics, TIME_BOUNDS_MS } from '../../api/metrics.ts'
 
-export const measuredPeers = (all: readonly PeerFigures[]): readonly MeasuredPeer[] =>
+export const measuredPeers = (all: readonly PeerMetrics[]): readonly MeasuredPeer[] =>
   all.filter((each): each is MeasuredPeer => each.missing === undefined)
 
 /** Each method once, with what all peers counted. */
-export function methodsOf(all: readonly PeerFigures[]): readonly MethodFigures[] {
-  const methods = new Map<string, MethodFigures>()
+export function methodsOf(all: readonly PeerMetrics[]): readonly MethodMetrics[] {
+  const methods = new Map<string, MethodMetrics>()
   for (const each of measuredPeers(all).flatMap((peer) => peer.methods)) {
     const key = `${each.type}.${each.method}`
     const before = methods.get(key)
@@ -16,7 +16,7 @@ export function methodsOf(all: readonly PeerFigures[]): readonly MethodFigures[]
   return [...methods.values()]
 }
 
-function added(one: MethodFigures, other: MethodFigures): MethodFigures {
+function added(one: MethodMetrics, other: MethodMetrics): MethodMetrics {
   const errors = { ...one.errors }
   for (const [code, count] of Object.entries(other.errors)) errors[code] = (errors[code] ?? 0) + count
   return {
@@ -33,11 +33,11 @@ function added(one: MethodFigures, other: MethodFigures): MethodFigures {
   }
 }
 
-export const errorsOf = ({ errors }: Pick<MethodFigures, 'errors'>): number =>
+export const errorsOf = ({ errors }: Pick<MethodMetrics, 'errors'>): number =>
   Object.values(errors).reduce((sum, count) => sum + count, 0)
 
 /** The time within which this share of the runs ended, rounded up to a bound of the histogram; undefined if none ended. */
-export function quantileMs({ buckets, maxMs }: MethodFigures['times'], share: number): number | undefined {
+export function quantileMs({ buckets, maxMs }: MethodMetrics['times'], share: number): number | undefined {
   const runs = buckets.reduce((sum, count) => sum + count, 0)
   if (runs === 0) return undefined
   let ended = 0

@@ -1,7 +1,7 @@
 // How busy this process is: its event loop and its use of the processor, over the last seconds.
 
 import { monitorEventLoopDelay, performance } from 'node:perf_hooks'
-import type { MeasuredPeer } from '../../api/figures.ts'
+import type { MeasuredPeer } from '../../api/metrics.ts'
 
 type Vital = Pick<MeasuredPeer, 'eventLoop' | 'processor'>
 

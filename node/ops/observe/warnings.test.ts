@@ -4,10 +4,10 @@ import { expect, test } from 'vitest'
 import { parseActorKey } from '../../../mesh/ids.ts'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../api/actor.ts'
-import { CallTroubles } from './call-troubles.ts'
+import { CallWarnings } from './call-warnings.ts'
 import { DiskTrend } from './disk-trend.ts'
 import { HeadChanges } from './head-changes.ts'
-import type { Trouble } from './lasting-troubles.ts'
+import type { Warning } from './lasting-warnings.ts'
 import { Warnings } from './warnings.ts'
 
 interface Watched {
@@ -22,7 +22,7 @@ interface Watched {
 const GB = 2 ** 30
 
 /** A mesh of one peer that has the actors. */
-async function watched(ofMesh: () => readonly Trouble[] = () => []): Promise<Watched> {
+async function watched(ofMesh: () => readonly Warning[] = () => []): Promise<Watched> {
   const mesh = runtimeMesh()
   const sleep = (ms: number): Promise<void> => new Promise((resolve) => void mesh.clock.set(ms, resolve))
   class Ship extends Actor<{ sent: number }> {
@@ -101,16 +101,16 @@ test('a method that waits for another actor is told with what it waits for', asy
   ])
 })
 
-test('an actor that always has reads on their way to its keepers is no trouble, and one whose reads stay there is', () => {
+test('an actor that always has reads on their way to its replicas causes no warning, and one whose reads stay there is', () => {
   const actor = parseActorKey('Ship/x')
   const told = (savingMs: number): number => {
     const reads = { waiting: 0, waitingMs: 0, saving: 5, savingMs, running: [] }
-    const troubles = new CallTroubles({
+    const warnings = new CallWarnings({
       activity: () => [[actor, reads]],
       problemOf: () => '',
       savedOf: () => ({ durable: 7, unsaved: 0 }),
     })
-    return Array.from({ length: 20 }, (_, second) => troubles.look(second * 1000)).flat().length
+    return Array.from({ length: 20 }, (_, second) => warnings.look(second * 1000)).flat().length
   }
   expect(told(3)).toBe(0)
   expect(told(8000)).toBeGreaterThan(0)
@@ -176,7 +176,7 @@ test('an actor that does not get ready is told, with what others may not hear ap
   expect(peer.told).toHaveLength(2)
 })
 
-test('calls that wait for silent keepers are told', async () => {
+test('calls that wait for silent replicas are told', async () => {
   const peer = await watched()
   for (const name of 'bc') await peer.mesh.add(name, [])
   await peer.mesh.await(peer.mesh.node('a').runtime.call('Ship', 'x', 'send', [1]))
@@ -186,17 +186,17 @@ test('calls that wait for silent keepers are told', async () => {
   expect(peer.told).toEqual([expect.stringMatching(/^NOT_SAVED calls of Ship\/x .* for \d s/)])
 })
 
-test('a trouble of the mesh that comes and goes is told once, and one of a moment never', async () => {
-  const trouble = { key: 'x', code: 'X', text: 'it is bad', over: 'it is good' }
-  let present: readonly Trouble[] = []
+test('a warning of the mesh that comes and goes is told once, and one of a moment never', async () => {
+  const warning = { key: 'x', code: 'X', text: 'it is bad', over: 'it is good' }
+  let present: readonly Warning[] = []
   const peer = await watched(() => present)
-  present = [trouble]
+  present = [warning]
   await peer.pass(1)
   present = []
   await peer.pass(20)
   expect(peer.told).toEqual([])
   for (let times = 0; times < 10; times++) {
-    present = [trouble]
+    present = [warning]
     await peer.pass(4)
     present = []
     await peer.pass(4)
@@ -206,7 +206,7 @@ test('a trouble of the mesh that comes and goes is told once, and one of a momen
   expect(peer.told).toEqual(['X it is bad', 'X over: it is good'])
 })
 
-test('a head that changes often is a trouble, and one that is replaced is not', () => {
+test('a head that changes often causes a warning, and one that is replaced is not', () => {
   const changes = new HeadChanges()
   const at = (head: string | undefined, second: number) => changes.look(head, second * 1000)
   expect([at('a', 0), at(undefined, 5), at('b', 10), at('b', 11), at('a', 20)].flat()).toEqual([])

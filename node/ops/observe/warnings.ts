@@ -3,21 +3,21 @@
 import type { Runtime } from '../../actors/runtime.ts'
 import type { Block } from '../../blocked-loop.ts'
 import { Blocks } from './blocks.ts'
-import { CallTroubles, runsOf } from './call-troubles.ts'
+import { CallWarnings, runsOf } from './call-warnings.ts'
 import { DiskTrend } from './disk-trend.ts'
 import { HeadChanges } from './head-changes.ts'
-import { inFull, LastingTroubles, type Trouble } from './lasting-troubles.ts'
+import { inFull, LastingWarnings, type Warning } from './lasting-warnings.ts'
 
 export interface WarningsInit {
   readonly runtime: Pick<Runtime, 'activity' | 'problemOf' | 'savedOf'>
   /** What is wrong with the mesh, as this peer sees it. */
-  readonly ofMesh: () => readonly Trouble[]
+  readonly ofMesh: () => readonly Warning[]
   /** The name of the present head. */
   readonly head: () => string | undefined
   /** Bytes that the peer's disk has left. */
   readonly freeBytes: () => Promise<number>
   readonly busyTimeoutMs: number
-  /** Called once when a trouble has lasted for a moment, and once when it is over. */
+  /** Called once when a warning has lasted for a moment, and once when it is over. */
   readonly warn: (code: string, text: string) => void
 }
 
@@ -25,17 +25,17 @@ const DISK_EVERY_MS = 60_000
 
 export class Warnings {
   readonly #init: WarningsInit
-  readonly #calls: CallTroubles
+  readonly #calls: CallWarnings
   readonly #blocks: Blocks
   readonly #head = new HeadChanges()
   readonly #disk = new DiskTrend()
-  readonly #lasting = new LastingTroubles()
+  readonly #lasting = new LastingWarnings()
   #diskAt = Number.NEGATIVE_INFINITY
-  #ofPeer: readonly Trouble[] = []
+  #ofPeer: readonly Warning[] = []
 
   constructor(init: WarningsInit) {
     this.#init = init
-    this.#calls = new CallTroubles(init.runtime)
+    this.#calls = new CallWarnings(init.runtime)
     this.#blocks = new Blocks(init.busyTimeoutMs)
   }
 
@@ -48,7 +48,7 @@ export class Warnings {
     return this.#present.map(inFull)
   }
 
-  get #present(): readonly Trouble[] {
+  get #present(): readonly Warning[] {
     return [...this.#init.ofMesh(), ...this.#ofPeer]
   }
 

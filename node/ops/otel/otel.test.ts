@@ -205,9 +205,9 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
     actorsHere: runtime.load(),
     registered: new Map(),
     calls: new Map(),
-    keepersMissing: 0,
+    replicasMissing: 0,
     risks: [],
-    agenda: runtime.agenda,
+    taskQueue: runtime.taskQueue,
     watches: runtime.watches,
     disk: { used: { journals: 1, registry: 1, other: 1 }, free: 9 },
   })

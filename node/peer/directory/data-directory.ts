@@ -4,7 +4,7 @@ import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isError } from '../../../checkpoint/realms.ts'
 import { count, list, object, record, text } from '../../../checkpoint/shapes.ts'
-import { hasOlderFormat } from '../../../checkpoint/store/facts-journal.ts'
+import { hasOlderFormat } from '../../../checkpoint/store/hard-state-journal.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import { FEATURES, quoted } from '../../../mesh/features.ts'
 import { DataDirectoryError } from '../../api/errors.ts'
@@ -107,7 +107,7 @@ async function readFeatures(path: string, warn: (text: string) => void): Promise
 }
 
 async function refuseOlder(path: string): Promise<void> {
-  if (!(await hasOlderFormat(join(storeIn(path), 'facts')))) return
+  if (!(await hasOlderFormat(join(storeIn(path), 'hard-state')))) return
   throw new DataDirectoryError(
     'DATA_DIR_UNREADABLE',
     `${path} was written by an older release of actor-mesh, whose files this one cannot read: start the peer with that release, or use a new data directory`,

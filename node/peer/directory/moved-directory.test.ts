@@ -48,7 +48,7 @@ const isWhole = (nodes: readonly MeshNode[]): Promise<void> =>
     async () => {
       for (const node of nodes) {
         expect(node.status()).toMatchObject({ admitted: true, members: nodes.length, registrySafe: true })
-        for (const { keepers } of (await node.actors()).actors) expect(keepers).toHaveLength(nodes.length)
+        for (const { replicas } of (await node.actors()).actors) expect(replicas).toHaveLength(nodes.length)
       }
     },
     { timeout: 30_000, interval: 50 },
@@ -79,12 +79,12 @@ const ways: readonly [string, (from: string, to: string) => void][] = [
   [
     'tar',
     (from, to) => {
-      const archive = `${from}.tar.gz`
-      run('tar', '-czf', archive, '-C', from, '.')
+      const coldSegment = `${from}.tar.gz`
+      run('tar', '-czf', coldSegment, '-C', from, '.')
       away(from)
       mkdirSync(to)
-      run('tar', '-xzf', archive, '-C', to)
-      rmSync(archive)
+      run('tar', '-xzf', coldSegment, '-C', to)
+      rmSync(coldSegment)
     },
   ],
 ]

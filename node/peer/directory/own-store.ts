@@ -1,8 +1,10 @@
 // Opens the store of a data directory, also if it is gone or damaged.
 //
-// O1 A member without its store never founds a mesh: callers would get empty actors in place of theirs.
-// O2 If it knows of other members, it continues with a new store, which has another ID and has promised nothing.
-// O3 A damaged store is never deleted, and the only store of a mesh is not even moved.
+// - [lost-store-never-founds] A member without its store never founds a mesh: callers would get empty actors in place
+//   of theirs.
+// - [lost-store-gets-new-id] If it knows of other members, it continues with a new store, which has another ID and has
+//   promised nothing.
+// - [keep-damaged-store] A damaged store is never deleted, and the only store of a mesh is not even moved.
 
 import { mkdir, readdir, realpath, rename } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -25,7 +27,7 @@ export const storeIn = (dataDir: string): string => join(dataDir, 'store')
 
 export interface StoreOpening {
   readonly moved: boolean
-  /** Other members may have copies of all that the store has (O2). */
+  /** Other members may have copies of all that the store has [lost-store-gets-new-id]. */
   readonly hasOthers: boolean
   readonly warn: (text: string) => void
 }
@@ -44,7 +46,7 @@ export async function openOwnStore(
   const open = () => openHypercoreStore({ directory, random: realRandom.id, moved })
   try {
     return await open().catch(async (error: unknown) => {
-      if (!(error instanceof StoreDamagedError) || !hasOthers) throw error // O3
+      if (!(error instanceof StoreDamagedError) || !hasOthers) throw error // [keep-damaged-store]
       const aside = await setAside(directory, error)
       warn(`${error.what}. It is kept in ${aside}: delete that once "mesh status" has no warning`)
       return open()
@@ -83,7 +85,7 @@ export async function isStoreGone(dataDir: string): Promise<boolean> {
 export const WITHOUT_ANY_STORE =
   'put the store back, or use an empty data directory: for "mesh restore" of a backup, or for a new mesh'
 
-/** O1 */
+/** [lost-store-never-founds] */
 export const storeIsGone = (dataDir: string): DataDirectoryError =>
   unreadable(
     `${dataDir} is of a member of a mesh, but its store is gone, and it knows of no other member. If one runs, start this peer with an invite. Otherwise ${WITHOUT_ANY_STORE}`,

@@ -75,7 +75,10 @@ export function meshOf({ meshId, peers }: RegistryState, self: PeerId): OwnMesh 
   return { id: meshId, addresses: others.slice(0, MOST_PEERS).flatMap(ownAddresses) }
 }
 
-/** Only that peer can answer at these. At any other, a caller could have a stranger pass for a host (doorkeeper D2). */
+/**
+ * Only that peer can answer at these. At any other, a caller could have a stranger pass for a host
+ * [guests-only-without-head].
+ */
 const ownAddresses = ({ peer, addresses }: PeerEntry): readonly string[] =>
   addresses.filter((address) => address.endsWith(`/p2p/${peer}`))
 

@@ -117,7 +117,7 @@ export function decodeSession(header: string): CallSession {
 }
 
 function checkFloor({ n, floor }: Omit<CallSession, 'id'>): void {
-  if (floor > n) throw bad('The floor of a call is above its number.')
+  if (floor > n) throw bad('The low-water mark of a call is above its number.')
 }
 
 /** `path`: what follows the gateway's own. */

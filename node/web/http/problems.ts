@@ -44,7 +44,7 @@ const SHOWN: ReadonlyMap<string, Shown> = new Map([
   ['OVERLOADED', BUSY],
   ['ACTOR_UNAVAILABLE', AWAY],
   ['MESH_UNAVAILABLE', AWAY],
-  ['SET_ASIDE', AWAY],
+  ['QUARANTINED', AWAY],
   ['CALL_CANCELLED', AWAY],
   ['CALL_TIMEOUT', [504, 'CALL_TIMEOUT', 'The actor has not answered in time.']],
 ])

@@ -25,8 +25,8 @@ import {
   RANGE,
   SUMMARY,
   TRACES,
-} from '../../../node/actors/messages/journal-questions.ts'
-import { MEMBER } from '../../../node/actors/messages/member-questions.ts'
+} from '../../../node/actors/messages/journal-requests.ts'
+import { MEMBER } from '../../../node/actors/messages/member-requests.ts'
 import { pack, readBody } from '../../../node/actors/messages/packed.ts'
 import { fromFrame, toFrame } from '../../../node/actors/messages/remote-error.ts'
 import { readWatchFrame } from '../../../node/actors/messages/watch-frames.ts'
@@ -57,7 +57,7 @@ import {
 import { FrameQueue } from '../../../node/net/transport/links/frame-queue.ts'
 import { connect, encrypter, secure } from '../../../node/net/transport/test-support/noise-pair.ts'
 import { boot, commands, fact, log, peer, samples } from '../../../node/net/transport/test-support/samples.ts'
-import { FIGURES } from '../../../node/ops/observe/figures-schema.ts'
+import { METRICS } from '../../../node/ops/observe/metrics-schema.ts'
 import { COPIES } from '../../../node/ops/observe/readiness.ts'
 import { json } from '../envelopes.ts'
 import { type Targets, target } from '../target.ts'
@@ -172,7 +172,7 @@ const call = {
   kind: 'call',
   token,
   id,
-  floors: { own: 1, all: 1 },
+  lowWaterMarks: { own: 1, all: 1 },
   chain: [],
   actor,
   epoch: 2,
@@ -257,7 +257,7 @@ const journalReaders = [FIND, BLOCKS, LENGTH, HISTORY, TRACES, RANGE, NAMES, DUE
   ({ body, answer }) => [body, answer] as Reader<unknown>[],
 )
 
-const figures = {
+const metrics = {
   peer: { peerId: peer, name: 'n' },
   sinceMs: 1,
   trend: [{ agoMs: 0, calls: 2, errors: 1, sumMs: 0.5 }],
@@ -288,15 +288,15 @@ const beginning = [
     entry: { ...sample('admit').entry, ...who },
   })),
   sample('invite'),
-  { ...sample('open'), keepers: [other] },
-  ...['A/b', 'B/c'].map((name) => ({ kind: 'shard', actor: name, home: boot })),
+  { ...sample('open'), replicas: [other] },
+  ...['A/b', 'B/c'].map((name) => ({ kind: 'shard', actor: name, owner: boot })),
 ]
 
 /** Applies commands as the head gets them: after the reader of messages has accepted them. */
 function tableAfter(given: unknown): RegistryTable {
   const table = emptyRegistry(log as LogKey)
   for (const [n, command] of (Array.isArray(given) ? given.slice(0, 1000) : []).entries()) {
-    const message = decodeMeshMessage({ kind: 'cmd', issued: { boot, n, floor: n, command } })
+    const message = decodeMeshMessage({ kind: 'cmd', issued: { boot, n, lowWaterMark: n, command } })
     if (message?.kind === 'cmd') applyIssued(table, message.issued)
   }
   return table
@@ -306,7 +306,7 @@ equal(tableAfter(beginning).shards.at(boot as BootId).load, 2, 'the first comman
 
 const codec = { encode, decode }
 export const registry = tableAfter([...beginning, sample('trying'), sample('recover')])
-const issued = commands.map((command, n) => ({ boot, n, floor: 0, command }) as IssuedCommand)
+const issued = commands.map((command, n) => ({ boot, n, lowWaterMark: 0, command }) as IssuedCommand)
 
 export const network: Targets = {
   'noise-handshake': target({
@@ -405,7 +405,7 @@ export const network: Targets = {
     journalReaders.map((read) => tryRead(read, body)).find((value) => value !== undefined),
   ),
   copies: passedOn([{ boot: 'peer/1', lengths: [['log', 3]] }], (body) => tryRead(COPIES.answer, body)),
-  figures: passedOn([figures], (body) => tryRead(FIGURES.answer, body)),
+  metrics: passedOn([metrics], (body) => tryRead(METRICS.answer, body)),
   commands: target({
     seeds: [...commands.map((command) => [command]), commands].map(plain),
     share: 50,

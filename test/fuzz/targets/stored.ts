@@ -7,7 +7,6 @@ import { join } from 'node:path'
 import { inspect } from 'node:util'
 import Hypercore from 'hypercore'
 import Verifier from 'hypercore/lib/verifier.js'
-import type { AgendaChange, AgendaData } from '../../../checkpoint/records/agenda.ts'
 import {
   BackupUnreadable,
   type PeerHead,
@@ -39,9 +38,10 @@ import {
 import { type MakeRef, Reference } from '../../../checkpoint/records/reference.ts'
 import { replay } from '../../../checkpoint/records/replay.ts'
 import { atOnce } from '../../../checkpoint/records/slices.ts'
+import type { TaskQueueChange, TaskQueueData } from '../../../checkpoint/records/task-queue.ts'
 import { entryHeader } from '../../../checkpoint/store/entries.ts'
 import { InvalidProofError, StoreDamagedError } from '../../../checkpoint/store/errors.ts'
-import { FactsJournal, readFacts } from '../../../checkpoint/store/facts-journal.ts'
+import { HardStateJournal, readHardState } from '../../../checkpoint/store/hard-state-journal.ts'
 import {
   decodeProof,
   encodeProof,
@@ -102,13 +102,13 @@ const none = Uint8Array.of(0x80)
 const calls: CallTableData = [[boot, 1, 1, [[1, '', none, 1]]]]
 const callKey = { name: 'k', digest: 'd', n: 2, floor: 1, isSession: true }
 const keys: KeyTableData = [['k', 9, 1, [[1, 'd', none, false, 1]]]]
-const agenda: AgendaData = [
+const taskQueue: TaskQueueData = [
   2,
   [[1, life.actor, 0, 'm', none, none]],
   [['a', 9, 0, 'm', none, 0, 0, { trace: { a: 'b' }, plannedAt: 8 }]],
   [[false, 'k', 2, callKey, 'm', none, 9]],
 ]
-const changes: readonly AgendaChange[] = [
+const changes: readonly TaskQueueChange[] = [
   ['send', 3, life.actor, 0, 'm', none, none],
   ['threw', 3, 10],
   ['answered', 1],
@@ -128,7 +128,7 @@ const patches = [
   [KEYS, [], 'list', [PIECES, [0, 3], 2, [PIECES, [0, 2, 'new']]], 'set', [ENTRIES, [PIECES, [0, 1, [2]]]]],
   [KEYS, [], 'map', [KEYS, [], 'a', [KEYS, [], 'b', [VALUE, 2]]], 'set', [KEYS, [2], 3, [VALUE, true]]],
 ]
-const rest = { calls, agenda, unrecorded: calls, version: 1, keys, init: none }
+const rest = { calls, taskQueue, unrecorded: calls, version: 1, keys, init: none }
 const large = Buffer.concat(atOnce(encodeLarge({ state, ...rest }, 64)))
 const record = (sequence: number, kind: EncodedRecord['head']['kind'], body: Uint8Array): EncodedRecord => ({
   head: { ...life, sequence, kind },
@@ -138,12 +138,12 @@ const record = (sequence: number, kind: EncodedRecord['head']['kind'], body: Uin
 })
 const snapshot = record(1, 'snapshot', encodeSnapshot({ state: encode(state), ...rest }))
 const deltas = patches.map((each, at) => {
-  const call = { caller: boot, n: 2 + at, path: '', floors: { own: 2, all: 2 }, result: none }
+  const call = { caller: boot, n: 2 + at, path: '', lowWaterMarks: { own: 2, all: 2 }, result: none }
   const line = { ...callKey, until: 9, result: none, isError: false }
   return record(
     2 + at,
     'delta',
-    encodeDelta({ patches: encode(each), calls: [call], agenda: changes, key: line }),
+    encodeDelta({ patches: encode(each), calls: [call], taskQueue: changes, key: line }),
   )
 })
 const blockOf = (records: readonly EncodedRecord[], partBytes?: number): Uint8Array =>
@@ -189,15 +189,15 @@ async function written(write: (path: string) => Promise<unknown>): Promise<Buffe
 }
 
 const peers = pointer.addresses
-const facts = await written(async (file) => {
-  const journal = await FactsJournal.create([file], {
-    facts: { storeId: 's' as StoreId, boots: [boot], logs: {}, peers },
+const hardState = await written(async (file) => {
+  const journal = await HardStateJournal.create([file], {
+    hardState: { storeId: 's' as StoreId, boots: [boot], logs: {}, peers },
     version: 0,
   })
   await journal.append([{ pointer, logs: { [log]: { key: log, class: 'journal', order: 1 } } }])
   await journal.append([
     { logs: { [log]: null }, peers },
-    { journalFloor: 2, copied: 'torn' },
+    { journalLowWaterMark: 2, copied: 'torn' },
   ])
   await journal.close()
 })
@@ -287,12 +287,12 @@ export const stored: Targets = {
       ok(signed[index]?.stored.equals(stored), 'a block that nobody signed was accepted')
     },
   }),
-  'facts-file': target({
-    seeds: [facts],
+  'hard-state-file': target({
+    seeds: [hardState],
     envelope: envelopes.entries,
     share: 20,
     refusal: StoreDamagedError,
-    read: (bytes) => readFacts([asFile(bytes)], 0),
+    read: (bytes) => readHardState([asFile(bytes)], 0),
   }),
   'write-ahead-file': target({
     seeds: [ahead],

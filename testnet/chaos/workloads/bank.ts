@@ -1,10 +1,10 @@
 // The bank: accounts that send each other money, and auditors that read them all while money is on its way. Each
 // account keeps a book, which is a list, so each is checked as a list. Between the accounts there are other rules.
 //
-//  M1 A balance is the sum of the book up to where it was seen, and never negative.
-//  M2 Money leaves before it arrives: if somebody saw it at its receiver, a later look at the sender shows that it
-//     left.
-//  M3 In the end all money that left has arrived, once, and there is as much as at the beginning.
+// - [balance-matches-book] A balance is the sum of the book up to where it was seen, and never negative.
+// - [debit-before-credit] Money leaves before it arrives: if somebody saw it at its receiver, a later look at the
+//   sender shows that it left.
+// - [money-is-conserved] In the end all money that left has arrived, once, and there is as much as at the beginning.
 
 import { checkList, type ListOperation } from '../../check/linearizability.ts'
 import type { Draw, Operation, Problem, Recorded, Workload } from '../workload.ts'
@@ -172,7 +172,7 @@ function checkDeclined(history: readonly Recorded[], moves: readonly Moved[]): r
 
 const placeOf = ({ size }: Balance) => ({ life: 0, size })
 
-/** M1. */
+/** [balance-matches-book]. */
 function checkBalances(looks: readonly Look[], books: ReadonlyMap<string, Book>): readonly Problem[] {
   const sums = new Map([...books].map(([account, { entries }]) => [account, runningSums(entries)]))
   return looks.flatMap(({ account, who, size, balance }): Problem[] => {
@@ -190,7 +190,7 @@ function runningSums(entries: readonly BookEntry[]): readonly number[] {
   return sums
 }
 
-/** M2, between any two answers. */
+/** [debit-before-credit], between any two answers. */
 function checkSent(looks: readonly Look[], moves: readonly Arrived[]): readonly Problem[] {
   const bounds = new Map(
     ACCOUNTS.map((name) => [name, boundsOf(looks.filter(({ account }) => account === name))]),
@@ -244,7 +244,7 @@ function boundsOf(looks: readonly Look[]): Bounds {
   }
 }
 
-/** M2, within an audit: it looks at one account after the other. */
+/** [debit-before-credit], within an audit: it looks at one account after the other. */
 function checkAudits(history: readonly Recorded[], moves: readonly Arrived[]): readonly Problem[] {
   const byPair = Map.groupBy(moves, ({ from, to }) => `${from} ${to}`)
   const lastSent = new Map([...byPair].map(([pair, some]) => [pair, lastSentBySize(some)]))
@@ -274,7 +274,7 @@ function lastSentBySize(moves: readonly Arrived[]): readonly (Arrived | undefine
   return bySize
 }
 
-/** M3. Other checks report accounts that could not be read, and nothing is known about their books. */
+/** [money-is-conserved]. Other checks report accounts that could not be read, and nothing is known about their books. */
 function checkEnd(books: ReadonlyMap<string, Book>, moves: readonly Moved[]): readonly Problem[] {
   const known = ({ from, to }: Moved): boolean => books.has(from) && books.has(to)
   const open = moves.filter(known).flatMap(({ id, from, to, wentAt, cameAt }): Problem[] => {

@@ -28,7 +28,7 @@ const SETTINGS: Partial<MeshSettings> = {
   membership: { ...defaultMembershipSettings, probeIntervalMs: 1000 },
 }
 
-/** A false alarm ends after this time even without a recovery, which may need the abandoned peer as a keeper. */
+/** A false alarm ends after this time even without a recovery, which may need the abandoned peer as a replica. */
 const FALSE_ALARM_MS = 1000
 
 export interface RuntimeNode {
@@ -57,12 +57,12 @@ export class RuntimeMesh extends SimMesh {
     super({
       seed,
       clock: new ExactClock(),
-      // Only the messages take random times. So a seed's actors keep their homes if the protocol sends a message more.
+      // Only the messages take random times. So a seed's actors keep their owners if the protocol sends a message more.
       steady: true,
       settings: SETTINGS,
       onStart: (peer) => this.#started(peer),
       describe: (id) => ({ types: this.node(id).runtime.types }),
-      abilities: (id) => this.node(id).runtime.abilities,
+      capabilities: (id) => this.node(id).runtime.capabilities,
     })
     this.network.maxDelayMs = 0
     this.network.chaos = () => ({ heldMs: this.latencyMs * (0.1 + 0.9 * this.random()) })
@@ -82,10 +82,10 @@ export class RuntimeMesh extends SimMesh {
     if (node === undefined) throw new Error(`no peer ${name} runs`)
     return node
   }
-  /** The peer that is the actor's home, or '' if it has none. */
+  /** The peer that is the actor's owner, or '' if it has none. */
   hostOf(actor: string): string {
-    const home = this.registry.shards.of(actor as ActorKey)?.home
-    return home ? peerOfBoot(home) : ''
+    const owner = this.registry.shards.of(actor as ActorKey)?.owner
+    return owner ? peerOfBoot(owner) : ''
   }
   /** The journals that the peer writes. */
   journalsOf(name: string): JournalEntry[] {

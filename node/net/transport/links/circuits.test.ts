@@ -83,7 +83,7 @@ test('messages and gossip pass a relay, also after new boots of all three', asyn
   expect(relay.of('message')).toEqual([])
 })
 
-test('C4 a relay keeps nothing of what has passed', async () => {
+test('[bounded-relay-buffer] a relay keeps nothing of what has passed', async () => {
   setFlagsFromString('--expose-gc')
   const collect = runInNewContext('gc') as () => void
   const held = (): number => {
@@ -119,7 +119,7 @@ test('another relay takes over, and the loss of the last one proves nothing abou
   expect(ended()).toEqual([used.id, spare.id])
 })
 
-test('peer-ports P1: an announced port counts only if the peer is found there', async () => {
+test('[probe-verified-address]: an announced port counts only if the peer is found there', async () => {
   const neighbour = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')
   await once(neighbour, 'listening')
   onTestFinished(() => void neighbour.close())
@@ -135,7 +135,7 @@ test('peer-ports P1: an announced port counts only if the peer is found there', 
   await expect.poll(() => probe(forwarded), { timeout: 15_000 }).toBe('accepted')
 })
 
-test('link-table N5: a direct link replaces a relayed one', async () => {
+test('[direct-replaces-relayed]: a direct link replaces a relayed one', async () => {
   const [a, b] = await relayedPair([await member()])
   a.network.want(new Map([[b.id, [`127.0.0.1:${b.network.ports()[0]}`]]]))
   await until(() => wayOf(a, b) === 'direct' && wayOf(b, a) === 'direct', [a, b])
@@ -151,24 +151,27 @@ test('a member may open more circuits than a stranger may open streams', async (
   expect(relay.of('disconnected')).toEqual([])
 })
 
-test.each([0, 1])('C1 a peer with a link gets no circuit before it is a member: end %i', async (end) => {
-  const relay = await member()
-  let refusals = 0
-  const debug = (_: object, text: string): void => {
-    if (text.includes('p2p-circuit')) refusals++
-  }
-  const logger = { debug, warn: debug, error: debug }
-  const ends = [await hidden([relay], { logger }), await hidden([relay])] as const
-  const [a, b] = ends
-  members.delete(ends[end]!.id)
-  a.want(relay, b)
-  await until(() => refusals > 1 || a.isLinked(b), [a])
-  expect(a.isLinked(b)).toBe(false)
-  members.add(ends[end]!.id)
-  await until(() => a.isLinked(b), [a])
-})
+test.each([0, 1])(
+  '[relay-only-members] a peer with a link gets no circuit before it is a member: end %i',
+  async (end) => {
+    const relay = await member()
+    let refusals = 0
+    const debug = (_: object, text: string): void => {
+      if (text.includes('p2p-circuit')) refusals++
+    }
+    const logger = { debug, warn: debug, error: debug }
+    const ends = [await hidden([relay], { logger }), await hidden([relay])] as const
+    const [a, b] = ends
+    members.delete(ends[end]!.id)
+    a.want(relay, b)
+    await until(() => refusals > 1 || a.isLinked(b), [a])
+    expect(a.isLinked(b)).toBe(false)
+    members.add(ends[end]!.id)
+    await until(() => a.isLinked(b), [a])
+  },
+)
 
-test('C1 a stranger with libp2p can neither reserve nor connect', async () => {
+test('[relay-only-members] a stranger with libp2p can neither reserve nor connect', async () => {
   const relay = await member()
   const target = await hidden([relay])
   const circuit = `${relay.addresses[0]}/p2p-circuit`

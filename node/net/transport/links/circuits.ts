@@ -2,10 +2,14 @@
 // peer is a relay for those with a direct link to it. A circuit is a connection like any other, with its own encryption
 // and its own handshake, so the relay can neither read nor forge what passes.
 //
-// C1 A relay serves only members, at both ends, and only on the connections of their direct links.
-// C2 A direct link is the reservation. So nothing expires, and a relay is ready before anybody needs it.
-// C3 A peer accepts circuits only over its direct links. Their other end is a stranger until its handshake.
-// C4 A relay holds only what is on its way. The windows of the streams inside the circuit limit that.
+// - [relay-only-members] A relay serves only members, at both ends, and only on the connections of their direct links.
+//   Otherwise strangers reach peers behind firewalls.
+// - [link-is-reservation] A direct link is the reservation. So nothing expires, and a relay is ready before anybody
+//   needs it.
+// - [circuit-over-direct-link] A peer accepts circuits only over its direct links. Their other end is a stranger until
+//   its handshake.
+// - [bounded-relay-buffer] A relay holds only what is on its way. The windows of the streams inside the circuit limit
+//   that.
 
 import { setMaxListeners } from 'node:events'
 import {
@@ -39,7 +43,7 @@ export class Circuits {
   /** The libp2p service for the middle of circuits. */
   readonly relay = (components: CircuitRelayServerComponents): CircuitRelayService => {
     const { direct, isMember } = this.#init
-    const ofMember = (peer: PeerId) => (isMember(peer) ? direct(peer) : undefined) // C1
+    const ofMember = (peer: PeerId) => (isMember(peer) ? direct(peer) : undefined) // [relay-only-members]
     this.#relay = circuitRelayServer({
       maxInboundHopStreams: MAX_CIRCUITS,
       maxOutboundHopStreams: MAX_CIRCUITS,
@@ -47,7 +51,7 @@ export class Circuits {
     })(
       withParts(components, {
         ...confined(components, ofMember),
-        connectionGater: { denyInboundRelayReservation: () => true }, // C2
+        connectionGater: { denyInboundRelayReservation: () => true }, // [link-is-reservation]
       }),
     )
     return this.#relay
@@ -55,12 +59,12 @@ export class Circuits {
 
   /** The libp2p service for their ends. It is not among the transports, because no address leads to a circuit. */
   readonly ends = (components: CircuitRelayTransportComponents): Transport => {
-    const upgrader = distrusting(components.upgrader) // C3
+    const upgrader = distrusting(components.upgrader) // [circuit-over-direct-link]
     const transport = circuitRelayTransport({ maxInboundStopStreams: MAX_CIRCUITS })(
       withParts(components, {
         ...confined(components, this.#init.direct),
         upgrader,
-        transportManager: { listen: async () => {} }, // C2: it would ask for a reservation.
+        transportManager: { listen: async () => {} }, // [link-is-reservation]: it would ask for a reservation.
       }),
     )
     this.#dial = (target, options) => transport.dial(target, { ...options, upgrader })
@@ -69,7 +73,7 @@ export class Circuits {
 
   readonly dial: Dial = (target, options) => this.#dial!(target, options)
 
-  /** A link has opened on this connection (C2). Without a `limit`, circuits have none in bytes or time. */
+  /** A link has opened on this connection [link-is-reservation]. Without a `limit`, circuits have none in bytes or time. */
   reserve({ remotePeer, remoteAddr }: Connection): void {
     const signal = Object.assign(new AbortController().signal, { reset: () => {}, clear: () => {} })
     setMaxListeners(MAX_CIRCUITS, signal)
@@ -114,8 +118,9 @@ function confined(
 }
 
 /**
- * C4: the relay of circuit-relay-v2 4.2 attaches two queues to the dialler's stream, and reads only the first. The second
- * would keep every byte for as long as the circuit lasts. So it gets a view of the stream, which takes one reader only.
+ * [bounded-relay-buffer]: the relay of circuit-relay-v2 4.2 attaches two queues to the dialler's stream, and reads only
+ * the first. The second would keep every byte for as long as the circuit lasts. So it gets a view of the stream, which
+ * takes one reader only.
  */
 function withOneReader(stream: Stream): Stream {
   const addEventListener = (...args: Parameters<Stream['addEventListener']>): void => {

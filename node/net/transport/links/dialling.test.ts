@@ -35,7 +35,7 @@ function dialler() {
   return { connect, closed, link }
 }
 
-it('C1 a silent address delays neither the next one nor the next dial', async () => {
+it('[silent-address-delays-none] a silent address delays neither the next one nor the next dial', async () => {
   const { connect } = dialler()
   const connecting = connect(['silent', 'answers'])
   await vi.advanceTimersByTimeAsync(NEXT_ADDRESS_MS + 1)
@@ -47,7 +47,7 @@ it('C1 a silent address delays neither the next one nor the next dial', async ()
   await failing
 })
 
-it('C2 a machine that has accepted the connection gets the full time', async () => {
+it('[slow-is-not-silent] a machine that has accepted the connection gets the full time', async () => {
   const { connect } = dialler()
   const ended = vi.fn()
   connect(['frozen'], 2).catch(ended)
@@ -57,7 +57,7 @@ it('C2 a machine that has accepted the connection gets the full time', async () 
   expect(ended).toHaveBeenCalled()
 })
 
-it('C3 of two connections the first one stays', async () => {
+it('[one-connection-stays] of two connections the first one stays', async () => {
   const { connect, closed } = dialler()
   const connecting = connect(['slow', 'answers'])
   await vi.advanceTimersByTimeAsync(10 * NEXT_ADDRESS_MS)
@@ -65,7 +65,7 @@ it('C3 of two connections the first one stays', async () => {
   expect(closed).toEqual(['slow'])
 })
 
-it('C4 a dial ends when its peer gets a link, and tries no further address', async () => {
+it('[link-ends-dials] a dial ends when its peer gets a link, and tries no further address', async () => {
   const { connect, link } = dialler()
   const connecting = connect(['silent', 'answers'])
   link()

@@ -1,12 +1,13 @@
 // Connects to a peer with several known addresses.
 //
-// C1 A silent address delays neither the other addresses nor the next dial. If the first packet of a connection is
-//    lost, TCP repeats it after 1, 3 and 7 seconds, but a new dial sends one at once. So a dial that began during a cut
-//    must end soon.
-// C2 An overloaded machine is not silent, because its kernel accepts the connection. The following steps take longer
-//    there, and `patience` multiplies their time-outs.
-// C3 If several connections succeed, only one stays.
-// C4 Dials of a peer end when it gets a link. After a cut, TCP would complete them all, and each costs a handshake.
+// - [silent-address-delays-none] A silent address delays neither the other addresses nor the next dial. If the first
+//   packet of a connection is lost, TCP repeats it after 1, 3 and 7 seconds, but a new dial sends one at once. So a
+//   dial that began during a cut must end soon.
+// - [slow-is-not-silent] An overloaded machine is not silent, because its kernel accepts the connection. The following
+//   steps take longer there, and `patience` multiplies their time-outs.
+// - [one-connection-stays] If several connections succeed, only one stays.
+// - [link-ends-dials] Dials of a peer end when it gets a link. After a cut, TCP would complete them all, and each costs
+//   a handshake.
 
 import type { Connection } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -44,7 +45,7 @@ export class Dialler {
     const attempts: Promise<Connection>[] = []
     let isOpen = false
     for (const target of targets) {
-      if (this.#isLinked(target)) break // C4
+      if (this.#isLinked(target)) break // [link-ends-dials]
       const attempt = this.#connect(target, patience)
       attempts.push(attempt)
       const ended = attempt.then(
@@ -53,18 +54,18 @@ export class Dialler {
         },
         () => {},
       )
-      await Promise.race([ended, pause(NEXT_ADDRESS_MS * patience)]) // C1
+      await Promise.race([ended, pause(NEXT_ADDRESS_MS * patience)]) // [silent-address-delays-none]
       if (isOpen) break
     }
     const first = await Promise.any(attempts)
     const close = (connection: Connection): void => {
-      if (connection !== first) connection.abort(new Error('another address answered before')) // C3
+      if (connection !== first) connection.abort(new Error('another address answered before')) // [one-connection-stays]
     }
     for (const attempt of attempts) attempt.then(close, () => {})
     return first
   }
 
-  /** C4 */
+  /** [link-ends-dials] */
   linkOpened(): void {
     for (const [end, target] of this.#ends) if (this.#isLinked(target)) end.abort()
   }
@@ -83,8 +84,8 @@ export class Dialler {
       if (isSilent) end.abort()
     }
     // What has arrived meanwhile is read first: this process may have been late itself.
-    const silence = setTimeout(() => setImmediate(look), SILENT_MS) // C1
-    const whole = setTimeout(() => end.abort(), DIAL_TIMEOUT_MS * patience) // C2
+    const silence = setTimeout(() => setImmediate(look), SILENT_MS) // [silent-address-delays-none]
+    const whole = setTimeout(() => end.abort(), DIAL_TIMEOUT_MS * patience) // [slow-is-not-silent]
     this.#ends.set(end, target)
     try {
       const onProgress = ({ type }: { readonly type: string }): void => {

@@ -12,7 +12,7 @@ afterEach(async () => {
   await peers.stop()
 })
 
-it('V1, V2 a message is one write, and is not answered with another one', async () => {
+it('[one-write-per-frame], [renew-window-at-half] a message is one write, and is not answered with another one', async () => {
   const [a, b] = await peers.pair()
   const write = vi.spyOn(Socket.prototype, 'write')
   for (let round = 0; round < MESSAGES; round++) {
@@ -24,7 +24,7 @@ it('V1, V2 a message is one write, and is not answered with another one', async 
   expect(write.mock.calls.length).toBeLessThan(1.5 * MESSAGES)
 })
 
-it('V2 the window is renewed when half of it is used, and at once while a stream is being opened', () => {
+it('[renew-window-at-half] the window is renewed when half of it is used, and at once while a stream is being opened', () => {
   const stream = { state: 3, recvWindow: 1000, recvWindowCapacity: 600, renewed: 0 }
   const yamux = Object.assign(stream, {
     sendWindowUpdate: () => {

@@ -1,15 +1,15 @@
 // Saves system calls in libp2p's streams, because writing a small message costs more than encrypting it.
 //
-// V1 an encrypted frame is one write. noise passes on its two bytes of length separately, and tcp writes each piece by
-//    itself, so the other side also reads them one by one.
-// V2 the receive window of a stream is renewed when half of it is used. yamux does that after every frame, so each
-//    message would cause another one.
+// - [one-write-per-frame] An encrypted frame is one write. noise passes on its two bytes of length separately, and tcp
+//   writes each piece by itself, so the other side also reads them one by one.
+// - [renew-window-at-half] The receive window of a stream is renewed when half of it is used. yamux does that after
+//   every frame, so each message would cause another one.
 //
 // Without either, a small message takes at least 1.4 times the processor time.
 
 import type { ConnectionEncrypter, MessageStream, Stream } from '@libp2p/interface'
 
-/** Makes an encrypter pass on each encrypted frame in one piece (V1). */
+/** Makes an encrypter pass on each encrypted frame in one piece [one-write-per-frame]. */
 export function inOnePiece<Encrypter extends ConnectionEncrypter>(encrypter: Encrypter): Encrypter {
   const { secureInbound, secureOutbound } = encrypter
   encrypter.secureInbound = (stream, options) => secureInbound.call(encrypter, joining(stream), options)
@@ -34,7 +34,10 @@ interface Windowed {
 /** `StreamState.Established`: in this state, an update only reports the window. */
 const ESTABLISHED = 3
 
-/** Renews the window of a stream when half of it is used (V2). Returns false for a stream of another muxer, which stays as it is. */
+/**
+ * Renews the window of a stream when half of it is used [renew-window-at-half]. Returns false for a stream of another
+ * muxer, which stays as it is.
+ */
 export function renewWindowLate(stream: Stream): boolean {
   if (!isWindowed(stream)) return false
   const { sendWindowUpdate } = stream

@@ -1,8 +1,10 @@
 // The wire format of a link, outbound side: frames wait per lane and leave as chunks, the most urgent lane first.
 //
-// O1 The frames of one lane leave whole, and in the order in which they came.
-// O2 Handshake, control and membership frames always go first, because they are small and failure detection waits for them.
-// O3 Among the others, the more urgent lane goes first, but a lane that has waited for PATIENCE_CHUNKS gets a turn.
+// - [lane-leaves-in-order] The frames of one lane leave whole, and in the order in which they came.
+// - [control-frames-first] Handshake, control and membership frames always go first, because they are small and failure
+//   detection waits for them.
+// - [no-lane-starves] Among the others, the more urgent lane goes first, but a lane that has waited for PATIENCE_CHUNKS
+//   gets a turn.
 
 import { Fifo } from '../../../fifo.ts'
 import { HEADER_BYTES, LANES, Lane, writeHeader } from '../chunks.ts'
@@ -84,8 +86,8 @@ export class FrameQueue {
     for (const lane of LANES) {
       if (this.#lanes[lane]!.size === 0) continue
       first ??= lane
-      if (first <= Lane.membership) return first // O2
-      if ((this.#waited[lane] ?? 0) >= PATIENCE_CHUNKS) return lane // O3
+      if (first <= Lane.membership) return first // [control-frames-first]
+      if ((this.#waited[lane] ?? 0) >= PATIENCE_CHUNKS) return lane // [no-lane-starves]
     }
     return first
   }

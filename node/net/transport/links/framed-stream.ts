@@ -2,10 +2,11 @@
 // many, which leave earlier (EARLY_FRAMES). The frame queue decides which go first, and the stream's back-pressure is
 // respected.
 //
-// F1 Handlers are attached in the constructor, because unread data resets a stream.
-// F2 Before `open()` only handshake frames are delivered. Others are held, up to a small limit, because a peer may send
-//    right after its `open`. If it sends more before the handshake has ended, the stream is closed.
-// F3 `closed` is called once, and no frame is delivered after it.
+// - [attach-handlers-at-once] Handlers are attached in the constructor, because unread data resets a stream.
+// - [only-handshake-before-open] Before `open()` only handshake frames are delivered. Others are held, up to a small
+//   limit, because a peer may send right after its `open`. If it sends more before the handshake has ended, the stream
+//   is closed.
+// - [no-frame-after-close] `closed` is called once, and no frame is delivered after it.
 
 import type { Stream } from '@libp2p/interface'
 import { ChunkReader, Lane } from '../chunks.ts'
@@ -53,7 +54,7 @@ export class FramedStream {
     renewWindowLate(stream)
     this.#reader = new ChunkReader((lane, payload) => this.#frame(lane, payload))
     stream.addEventListener('message', ({ data }) => {
-      for (const part of data instanceof Uint8Array ? [data] : data) this.#bytes(part) // F1
+      for (const part of data instanceof Uint8Array ? [data] : data) this.#bytes(part) // [attach-handlers-at-once]
     })
     stream.addEventListener('drain', () => this.#schedule())
     stream.addEventListener('remoteCloseWrite', () =>
@@ -123,7 +124,7 @@ export class FramedStream {
   close(end: StreamEnd): void {
     if (this.#end !== undefined) return
     this.#end = end
-    this.#onFrame = undefined // F3
+    this.#onFrame = undefined // [no-frame-after-close]
     this.#onHandshake = undefined
     this.#held = []
     try {
@@ -140,7 +141,7 @@ export class FramedStream {
     const wrong = this.#reader.push(bytes)
     if (wrong !== undefined) this.close({ kind: 'garbage', detail: wrong })
     else if (this.#onFrame === undefined && this.#heldBytes + this.#reader.held > MAX_HELD_BYTES)
-      this.#early() // F2
+      this.#early() // [only-handshake-before-open]
   }
 
   #early(): void {

@@ -58,7 +58,7 @@ test.each([
   ['::ffff:10.0.0.9', 0],
   ['11.0.0.1', 0],
   ['::1', 0],
-])('T1 the lists decide about %s', async (host, expected) => {
+])('[close-excluded-addresses] the lists decide about %s', async (host, expected) => {
   const { connect } = start({ allow: ['10.0.0.0/8', 'fd00::/8'], deny: ['10.0.0.9'] })
   expect(open(await connect(host, 1, ''))).toBe(expected)
 })
@@ -69,7 +69,7 @@ test.each(['', 'localhost', '10.0.0.1:4001', '10.0.0.0/', '10.0.0.0/33', '10.0.0
     expect(() => new AddressFilter({ deny: [entry] })).toThrow(`deny has "${entry}": give an IP address`),
 )
 
-test('T2 silent sockets are limited, push out only their own kind, and never reach libp2p', async () => {
+test('[bounded-waiting-sockets] silent sockets are limited, push out only their own kind, and never reach libp2p', async () => {
   const { accepted, connect } = start()
   const slow = await connect('slow', 1, '')
   const flood = await connect('a', 1300, '')
@@ -80,7 +80,7 @@ test('T2 silent sockets are limited, push out only their own kind, and never rea
   expect(accepted).toEqual(greeting)
 })
 
-test('T2 a socket that begins with more than a greeting is closed', async () => {
+test('[bounded-waiting-sockets] a socket that begins with more than a greeting is closed', async () => {
   const { accepted, connect } = start()
   expect([open(await connect('a', 1, 'x'.repeat(GREETING_COST + 1))), accepted]).toEqual([0, []])
 })
@@ -89,7 +89,7 @@ test.each([
   ['one address', ADDRESS_BUDGET, () => 'a'],
   ['ever new addresses', ALL_STRANGERS_BUDGET, (n: number) => `${n}`],
 ])(
-  'T3 strangers from %s get their budget, and no more',
+  '[handshake-needs-budget] strangers from %s get their budget, and no more',
   async (_, { handshakes, bytesPerSecond }, hostOf) => {
     const { accepted, connect } = start()
     for (let n = 0; n < 600; n++) {
@@ -103,13 +103,13 @@ test.each([
   },
 )
 
-test('T3 members pay nothing, however many share an address', async () => {
+test('[handshake-needs-budget] members pay nothing, however many share an address', async () => {
   const { accepted, connect } = start()
   for (let n = 0; n < 300; n++) prove((await connect('a'))[0]!)
   expect(accepted).toHaveLength(300)
 })
 
-test('T4 during a flood, a member gets in at once, and a new address is next', async () => {
+test('[members-have-own-budget] during a flood, a member gets in at once, and a new address is next', async () => {
   const { accepted, connect, gate } = start()
   gate.metMemberAt('10.0.0.1')
   for (const host of 'abc') await connect(host, 80)
@@ -122,7 +122,7 @@ test('T4 during a flood, a member gets in at once, and a new address is next', a
   expect(accepted[1]).toBe(joiner)
 })
 
-test('T5 only the socket of a member stays open', async () => {
+test('[handshake-time-limit] only the socket of a member stays open', async () => {
   const { connect } = start()
   const [member, ...others] = [...(await connect('a', 2)), ...(await connect('a', 1, ''))]
   prove(member!)

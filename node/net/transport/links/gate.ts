@@ -1,14 +1,18 @@
 // Decides when an incoming socket may go on to libp2p. Until its peer has proven the mesh secret, it is a stranger's.
 // libp2p spends milliseconds on each connection, so sockets wait here, where they cost almost nothing.
 //
-// T1 A socket from an address that the lists exclude is closed at once.
-// T2 A socket waits until it has sent a short greeting. The number of waiting sockets is limited, for each address and
-//    in all. The address with the most of them loses its oldest silent one.
-// T3 A socket goes on when its address, and all strangers together, can pay the most that it may cost. They get back
-//    what it did not use, and everything if it proves the secret.
-// T4 Addresses at which members were met pay only from their own budget, so no flood from elsewhere keeps them out.
-// T5 A socket that has not proven the secret after STRANGER_MS is closed, whatever it does.
-// T6 So is one that has brought STRANGER_SOCKET_BYTES. A WebSocket would collect 100 MB before libp2p sees any of it.
+// - [close-excluded-addresses] A socket from an address that the lists exclude is closed at once. Otherwise it could
+//   use up the budget of all strangers.
+// - [bounded-waiting-sockets] A socket waits until it has sent a short greeting. The number of waiting sockets is
+//   limited, for each address and in all. The address with the most of them loses its oldest silent one.
+// - [handshake-needs-budget] A socket goes on when its address, and all strangers together, can pay the most that it
+//   may cost. They get back what it did not use, and everything if it proves the secret.
+// - [members-have-own-budget] Addresses at which members were met pay only from their own budget, so no flood from
+//   elsewhere keeps them out.
+// - [handshake-time-limit] A socket that has not proven the secret after STRANGER_MS is closed, whatever it does.
+//   Otherwise a stranger stays by beginning one handshake after the other.
+// - [handshake-byte-limit] So is one that has brought STRANGER_SOCKET_BYTES. A WebSocket would collect 100 MB before
+//   libp2p sees any of it.
 
 import type { Server, Socket } from 'node:net'
 import { type TcpTarget, unmapped } from '../addresses.ts'
@@ -145,7 +149,7 @@ export class Gate {
     socket.on('error', () => {}) // `close` follows
     if (socket.remoteAddress === undefined) return void socket.destroy()
     const host = unmapped(socket.remoteAddress)
-    if (!this.allows(host)) return void socket.destroy() // T1
+    if (!this.allows(host)) return void socket.destroy() // [close-excluded-addresses]
     const address = this.#addresses.get(host) ?? {
       host,
       budget: new Budget(ADDRESS_BUDGET),
@@ -154,7 +158,7 @@ export class Gate {
     }
     const receive = (data: Buffer): void => this.#receive(visitor, data)
     const close = (): void => this.#close(visitor)
-    const deadline = setTimeout(close, STRANGER_MS).unref() // T5
+    const deadline = setTimeout(close, STRANGER_MS).unref() // [handshake-time-limit]
     const unwatch = (): void => {
       clearTimeout(deadline)
       socket.off('data', receive).off('close', close)
@@ -175,7 +179,7 @@ export class Gate {
     this.#makeRoom(address)
   }
 
-  /** T2 */
+  /** [bounded-waiting-sockets] */
   #makeRoom(newest: Address): void {
     if (newest.waiting.length <= ADDRESS_BUDGET.waiting && this.#waiting <= ALL_STRANGERS_BUDGET.waiting)
       return
@@ -190,13 +194,13 @@ export class Gate {
   #receive(visitor: Visitor, data: Buffer): void {
     visitor.cost += costOf(data)
     if (visitor.paidBy.length > 0) return this.#limitBytes(visitor)
-    if (visitor.cost > visitor.entrance.greetingCost) return this.#close(visitor) // T2
+    if (visitor.cost > visitor.entrance.greetingCost) return this.#close(visitor) // [bounded-waiting-sockets]
     visitor.greeting.push(data)
     if (this.#canPay(visitor.address)) this.#letIn(visitor)
     else this.#lookSoon()
   }
 
-  /** T6. TLS reads without any event at the socket, so this is also checked from time to time. */
+  /** [handshake-byte-limit]. TLS reads without any event at the socket, so this is also checked from time to time. */
   #limitBytes(visitor: Visitor): void {
     if (visitor.socket.bytesRead <= STRANGER_SOCKET_BYTES) return this.#lookSoon()
     visitor.cost = DEPOSIT
@@ -204,13 +208,13 @@ export class Gate {
   }
 
   #budgetsOf({ host, budget }: Address): readonly Budget[] {
-    return this.#memberHosts.has(host) ? [budget] : [budget, this.#all] // T4
+    return this.#memberHosts.has(host) ? [budget] : [budget, this.#all] // [members-have-own-budget]
   }
 
   /** The last deposit is for the socket that `#look` chooses. Otherwise whoever connects most often would get it. */
   #canPay(address: Address, isChosen = false): boolean {
     const needed = isChosen ? DEPOSIT : 2 * DEPOSIT
-    return this.#budgetsOf(address).every(({ left }) => left >= needed) // T3
+    return this.#budgetsOf(address).every(({ left }) => left >= needed) // [handshake-needs-budget]
   }
 
   #letIn(visitor: Visitor): void {

@@ -51,7 +51,7 @@ const table = (): { links: LinkTable; story: string[]; activate: (link: FakeLink
 }
 
 describe('link table', () => {
-  it('accepts the first stream, and refuses a second one of the same boot while the first answers: N1', async () => {
+  it('accepts the first stream, and refuses a second one of the same boot while the first answers: [one-link-per-peer]', async () => {
     const { links, activate, story } = table()
     const release = await links.decide(peer, introduction(0))
     activate(new FakeLink(0))
@@ -60,7 +60,7 @@ describe('link table', () => {
     expect(story).toEqual(['opened 0'])
   })
 
-  it('replaces a silent link, and at once a link of an older boot: N1 N2', async () => {
+  it('replaces a silent link, and at once a link of an older boot: [one-link-per-peer] [close-before-next-open]', async () => {
     const { links, activate, story } = table()
     activate(new FakeLink(0, false))
     ;(await links.decide(peer, introduction(0)))?.()
@@ -72,7 +72,7 @@ describe('link table', () => {
     expect(story).toEqual(['opened 0', 'closed 0', 'opened 0', 'closed 0', 'opened 1'])
   })
 
-  it('lets the second of two simultaneous decisions wait for the first: N3', async () => {
+  it('lets the second of two simultaneous decisions wait for the first: [serial-link-decisions]', async () => {
     const { links, activate } = table()
     const first = await links.decide(peer, introduction(0))
     let decided = false
@@ -87,7 +87,7 @@ describe('link table', () => {
     expect(await second).toBeUndefined()
   })
 
-  it('drops the links of its own former boot, and leaves their streams open until others replace them: N4', () => {
+  it('drops the links of its own former boot, and leaves their streams open until others replace them: [new-boot-new-links]', () => {
     const { links, activate, story } = table()
     const [former, next] = [new FakeLink(0), new FakeLink(0)]
     activate(former)
@@ -97,7 +97,7 @@ describe('link table', () => {
     expect(story).toEqual(['opened 0', 'closed 0', 'opened 0'])
   })
 
-  it('reports a closed link once, and never a stream that had already ended: N2', async () => {
+  it('reports a closed link once, and never a stream that had already ended: [close-before-next-open]', async () => {
     const { links, activate, story } = table()
     const [dead, link] = [new FakeLink(0), new FakeLink(0)]
     dead.close({ kind: 'remote', detail: '' })

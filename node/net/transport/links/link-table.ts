@@ -1,13 +1,16 @@
 // The open links, and the choice between two streams to one peer.
 //
-// N1 There is at most one link per peer. The lower ID decides (handshake H4): a stream of a newer boot replaces the old
-//    link at once. A stream of the same boots replaces it only if the old link no longer answers, so that one of two
-//    simultaneous dials wins.
-// N2 `closed` is called once for every link that was `opened`, before the next link of that peer is.
-// N3 Decisions about one peer follow each other: from `decide` until its release, nobody else decides.
-// N4 A new boot of this peer has none of the earlier links. Their streams stay open until others replace them, because
-//    the other side would take the end of a stream for the end of its connection.
-// N5 A direct stream replaces a relayed link at once.
+// - [one-link-per-peer] There is at most one link per peer. The lower ID decides [lower-id-picks-stream]: a stream of a
+//   newer boot replaces the old link at once. A stream of the same boots replaces it only if the old link no longer
+//   answers, so that one of two simultaneous dials wins.
+// - [close-before-next-open] `closed` is called once for every link that was `opened`, before the next link of that
+//   peer is. Otherwise the end of an old link is mistaken for that of the new one.
+// - [serial-link-decisions] Decisions about one peer follow each other: from `decide` until its release, nobody else
+//   decides. Otherwise two streams both win.
+// - [new-boot-new-links] A new boot of this peer has none of the earlier links. Their streams stay open until others
+//   replace them, because the other side would take the end of a stream for the end of its connection.
+// - [direct-replaces-relayed] A direct stream replaces a relayed link at once. Otherwise a short cut leaves a relay in
+//   the way for ever.
 
 import type { BootId, PeerId } from '../../../../mesh/ids.ts'
 import type { Introduction } from '../handshake.ts'
@@ -42,7 +45,7 @@ export class LinkTable {
     return link?.relay === undefined ? link : undefined
   }
 
-  /** The link that makes another one needless, which would be relayed or not (N5). */
+  /** The link that makes another one needless, which would be relayed or not [direct-replaces-relayed]. */
   asGoodAs(peer: PeerId, isRelayed: boolean): Link | undefined {
     return isRelayed ? this.get(peer) : this.direct(peer)
   }
@@ -54,7 +57,7 @@ export class LinkTable {
   /** On the lower ID: a function to call when the new stream is the link or has failed; undefined when it is a duplicate. */
   async decide(peer: PeerId, remote: Introduction, isRelayed = false): Promise<(() => void) | undefined> {
     for (let other = this.#deciding.get(peer); other !== undefined; other = this.#deciding.get(peer))
-      await other // N3
+      await other // [serial-link-decisions]
     const mine = Promise.withResolvers<void>()
     this.#deciding.set(peer, mine.promise)
     const release = (): void => {
@@ -63,7 +66,7 @@ export class LinkTable {
     }
     const link = this.asGoodAs(peer, isRelayed)
     const same = link !== undefined && link.boot === remote.boot && link.localBoot === this.#events.boot()
-    if (!same || !(await link.verify(VERIFY_TIMEOUT_MS))) return release // N1
+    if (!same || !(await link.verify(VERIFY_TIMEOUT_MS))) return release // [one-link-per-peer]
     release()
     return undefined
   }
@@ -78,7 +81,7 @@ export class LinkTable {
     link.start()
   }
 
-  /** This peer has a new boot (N4). */
+  /** This peer has a new boot [new-boot-new-links]. */
   retireAll(end: StreamEnd): readonly Link[] {
     const former = this.all().filter(({ stream }) => stream.end === undefined)
     for (const link of former) {
@@ -94,7 +97,7 @@ export class LinkTable {
   }
 
   #drop(link: Link, end: StreamEnd, replacedBy?: Link): void {
-    if (this.#links.get(link.peer) !== link) return // N2
+    if (this.#links.get(link.peer) !== link) return // [close-before-next-open]
     this.#links.delete(link.peer)
     link.close(end)
     this.#events.closed(link, end, replacedBy)

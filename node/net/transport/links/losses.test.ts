@@ -44,7 +44,7 @@ describe('losses', () => {
     return { losses, reports, asked: () => asked }
   }
 
-  it('are reported as refused once: L1', async () => {
+  it('are reported as refused once: [report-refusal-once]', async () => {
     const { losses, reports } = lossesAnswering('refused')
     await losses.begin(high, boot, [target])
     await losses.check(high)
@@ -65,7 +65,7 @@ describe('losses', () => {
     expect(reports).toEqual([boot])
   })
 
-  it('are never reported if a newer link is open, or if nobody wants the peer: L1', async () => {
+  it('are never reported if a newer link is open, or if nobody wants the peer: [report-refusal-once]', async () => {
     const { losses, reports } = lossesAnswering('refused')
     const looking = losses.begin(high, boot, [target])
     losses.found(high)
@@ -103,7 +103,7 @@ describe('redial', () => {
     expect(pauseBefore(1_000, REDIAL_EAGER_MS)).toBe(REDIAL_PATIENT_CAP_MS)
   })
 
-  it('dials wanted and lost peers at once and for ever, but neither connected nor unwanted ones: redial D1 D2', async () => {
+  it('dials wanted and lost peers at once and for ever, but neither connected nor unwanted ones: [one-dial-per-peer] [dial-only-wanted]', async () => {
     let connected = false
     const dials: (readonly string[])[] = []
     const redialer = new Redialer({

@@ -1,8 +1,8 @@
 // Finds out what happened when a link ends: is the process dead, or only the stream? This is the fast path of failure
 // detection.
 //
-// L1 A refused connection is reported for the boot whose link was lost, once, and never after a newer link of that peer
-//    has opened.
+// - [report-refusal-once] A refused connection is reported for the boot whose link was lost, once, and never after a
+//   newer link of that peer has opened. Otherwise the death of an old process is attributed to its successor.
 
 import type { BootId, PeerId } from '../../../../mesh/ids.ts'
 import type { ProbeResult } from '../../../../mesh/input.ts'
@@ -60,7 +60,7 @@ export class Losses {
   async #look(peer: PeerId, loss: Loss): Promise<ProbeResult> {
     if (this.#lost.get(peer) !== loss) return 'unknown'
     const result = await this.#probe(loss.targets)
-    if (this.#lost.get(peer) !== loss) return 'unknown' // L1
+    if (this.#lost.get(peer) !== loss) return 'unknown' // [report-refusal-once]
     if (result === 'refused') {
       this.#lost.delete(peer)
       this.#report(peer, loss.boot)

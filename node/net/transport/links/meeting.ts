@@ -1,7 +1,8 @@
 // Turns a connection into a link: dials, opens the one stream, shakes hands, and passes it to the link table.
 //
-// M1 A connection without a link is closed after CONNECTION_GRACE_MS, so strangers cannot occupy any.
-// M2 A refused peer learns the reason before its connection is closed.
+// - [close-linkless-connection] A connection without a link is closed after CONNECTION_GRACE_MS, so strangers cannot
+//   occupy any.
+// - [reason-before-close] A refused peer learns the reason before its connection is closed.
 
 import type { Connection, Libp2p, Stream } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -122,7 +123,7 @@ export class Meeting {
     for (const [stream, connection] of [...this.#shaking]) if (isMeant(peerOf(connection))) stream.close(end)
   }
 
-  /** Resolves when refused peers have read the reason, or took too long (M2). */
+  /** Resolves when refused peers have read the reason, or took too long [reason-before-close]. */
   async farewells(): Promise<void> {
     await Promise.all(this.#farewells)
   }
@@ -228,7 +229,7 @@ export class Meeting {
       remote: peer,
       trust: this.#init.trust,
       isGiven,
-      // handshake H2: asked only once the other side has shown that it belongs.
+      // [reveal-nothing-before-proof]: asked only once the other side has shown that it belongs.
       introduce: () => {
         trust(connection)
         return { ...this.#init.introduce(), boot: localBoot }
@@ -272,7 +273,7 @@ export class Meeting {
     return verdict
   }
 
-  /** M2: the refusing side waits until the other one has read the reason and closes the connection. */
+  /** [reason-before-close]: the refusing side waits until the other one has read the reason and closes the connection. */
   async #farewell(framed: FramedStream, connection: Connection, verdict: Verdict): Promise<void> {
     const { self } = this.#init
     const ours =
@@ -295,7 +296,7 @@ export class Meeting {
       .catch((error: Error) => connection.abort(error))
   }
 
-  /** M1 */
+  /** [close-linkless-connection] */
   #watch(connection: Connection): void {
     const timer = setTimeout(() => this.#leave(connection), CONNECTION_GRACE_MS)
     timer.unref()

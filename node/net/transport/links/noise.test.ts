@@ -33,7 +33,7 @@ const PAIRS: readonly (readonly [Kind, Kind])[] = [
 ]
 
 it.each(PAIRS)(
-  'E1 a peer with noise %s understands one with noise %s, and is understood',
+  '[sodium-encrypts] a peer with noise %s understands one with noise %s, and is understood',
   async (one, other) => {
     const { near, far } = await secure(ends, one, other)
     for (const [from, to] of [
@@ -65,7 +65,7 @@ const FORGERIES: Readonly<Record<string, (sealed: Uint8Array) => Uint8Array>> = 
 }
 
 it.each(Object.keys(FORGERIES).flatMap((how) => [100, 2_000].map((size) => [how, size] as const)))(
-  'E1 a packet with %s, of %i bytes, ends the connection',
+  '[sodium-encrypts] a packet with %s, of %i bytes, ends the connection',
   async (how, size) => {
     for (const kind of ['as libp2p has it', 'cheaper'] as const) {
       const { raw, near, far } = await secure(ends, 'cheaper', kind)
@@ -79,7 +79,7 @@ it.each(Object.keys(FORGERIES).flatMap((how) => [100, 2_000].map((size) => [how,
   },
 )
 
-it('E2 reading a packet throws no error', async () => {
+it('[reader-stops-without-throw] reading a packet throws no error', async () => {
   const { near, far } = await secure(ends, 'cheaper', 'cheaper')
   const thrown = vi.spyOn(globalThis, 'RangeError')
   const received = arrived(far, 100)
@@ -88,7 +88,7 @@ it('E2 reading a packet throws no error', async () => {
   expect(thrown).not.toHaveBeenCalled()
 })
 
-it('E2 a length can arrive byte by byte', async () => {
+it('[reader-stops-without-throw] a length can arrive byte by byte', async () => {
   const { raw, near, far } = await secure(ends, 'cheaper', 'cheaper')
   const { send } = raw
   raw.send = (data) => [...data.subarray()].every((byte) => send.call(raw, Uint8Array.of(byte)))

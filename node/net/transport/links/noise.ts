@@ -1,12 +1,14 @@
 // libp2p's noise with less processor time per packet, and the same bytes on the wire.
 //
-// E1 libsodium encrypts and decrypts, through noise's option `crypto`. By default, noise gives its key to Node's cipher
-//    as bytes, for which Node throws and catches two errors per packet. Below 1200 bytes it uses WebAssembly, which is
-//    slower as well.
-// E2 The reader of packets stops when it has read everything. noise's own reader throws a RangeError there, after each
-//    packet, which doubles the processor time of a small one.
-// E3 libsodium also computes the shared keys of a handshake. Node spends far longer on parsing the keys than on that.
-// E4 Node derives the keys of a handshake. noise does that in JavaScript, which takes several times as long.
+// - [sodium-encrypts] libsodium encrypts and decrypts, through noise's option `crypto`. By default, noise gives its key
+//   to Node's cipher as bytes, for which Node throws and catches two errors per packet. Below 1200 bytes it uses
+//   WebAssembly, which is slower as well.
+// - [reader-stops-without-throw] The reader of packets stops when it has read everything. noise's own reader throws a
+//   RangeError there, after each packet, which doubles the processor time of a small one.
+// - [sodium-exchanges-keys] libsodium also computes the shared keys of a handshake. Node spends far longer on parsing
+//   the keys than on that.
+// - [native-key-derivation] Node derives the keys of a handshake. noise does that in JavaScript, which takes several
+//   times as long.
 
 import { hkdfSync } from 'node:crypto'
 import type { ConnectionEncrypter, MessageStream } from '@libp2p/interface'
@@ -61,7 +63,10 @@ export function cheaperNoise(components: NoiseComponents): ConnectionEncrypter {
   return encrypter
 }
 
-/** A field of a connection in noise 17. It is not part of its interface. Without it, a packet only costs more (E2). */
+/**
+ * A field of a connection in noise 17. It is not part of its interface. Without it, a packet only costs more
+ * [reader-stops-without-throw].
+ */
 interface Decoding {
   readonly decoder?: { lengthDecoder?: (held: Parts) => number }
 }

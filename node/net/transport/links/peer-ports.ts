@@ -1,10 +1,12 @@
 // The ports at which a plain connection says something about a peer's process (probe.ts). The address of a peer behind a
 // router leads to some other machine here, or even to this one. What accepts or refuses there proves nothing.
 //
-// P1 An announced address counts if the peer's link has its other end at that host, or if the peer has answered there
-//    with its key.
-// P2 Only plain TCP counts. A proxy in front of a WebSocket accepts for a dead peer, and refuses for a live one.
-// P3 A peer with a relayed link has no such port: it was dialled in vain.
+// - [probe-verified-address] An announced address counts if the peer's link has its other end at that host, or if the
+//   peer has answered there with its key. Otherwise a neighbour with the same private address answers for the peer.
+// - [probe-only-plain-tcp] Only plain TCP counts. A proxy in front of a WebSocket accepts for a dead peer, and refuses
+//   for a live one.
+// - [no-probe-behind-relay] A peer with a relayed link has no such port: it was dialled in vain. Otherwise the loss of
+//   a relay looks like the end of the peers behind it.
 
 import type { Connection } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -30,8 +32,8 @@ export class PeerPorts {
   }
 
   opened({ peer, relay, remote, connection: { remoteAddr } }: Link): void {
-    const announced = relay === undefined ? dialable(peer, remote.addresses).filter(isPlainTcp) : [] // P2, P3
-    const ports: Ports = { addresses: announced.filter((address) => isAtEnd(address, remoteAddr)) } // P1
+    const announced = relay === undefined ? dialable(peer, remote.addresses).filter(isPlainTcp) : [] // [probe-only-plain-tcp], [no-probe-behind-relay]
+    const ports: Ports = { addresses: announced.filter((address) => isAtEnd(address, remoteAddr)) } // [probe-verified-address]
     this.#ports.set(peer, ports)
     if (ports.addresses.length > 0 || announced.length === 0) return
     const answered = (connection: Connection): void => {

@@ -1,9 +1,9 @@
 // Dials wanted peers again and again: at once when they are wanted or lost, then with growing, random pauses, without
 // end. libp2p itself gives up after five attempts.
 //
-// D1 There is at most one dial per peer at a time, and none while the peer has a direct link.
-// D2 A peer that is no longer wanted is not dialled again.
-// D3 A peer with a relayed link is still dialled, less and less often.
+// - [one-dial-per-peer] There is at most one dial per peer at a time, and none while the peer has a direct link.
+// - [dial-only-wanted] A peer that is no longer wanted is not dialled again.
+// - [redial-relayed-peers] A peer with a relayed link is still dialled, less and less often.
 
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { compareIds, type PeerId } from '../../../../mesh/ids.ts'
@@ -27,7 +27,10 @@ export const pauseBefore = (attempt: number, sinceMs: number): number =>
     sinceMs < REDIAL_EAGER_MS ? REDIAL_EAGER_CAP_MS : REDIAL_PATIENT_CAP_MS,
   )
 
-/** The same for a peer with a relayed link: the end of a cut is noticed within a quarter of its length (D3). */
+/**
+ * The same for a peer with a relayed link: the end of a cut is noticed within a quarter of its length
+ * [redial-relayed-peers].
+ */
 const relayedPause = (sinceMs: number): number =>
   Math.min(Math.max(REDIAL_EAGER_CAP_MS, sinceMs / 4), REDIAL_RELAYED_CAP_MS)
 
@@ -87,7 +90,7 @@ export class Redialer {
     for (const [peer, target] of this.#targets) {
       if (peers.has(peer)) continue
       clearTimeout(target.timer)
-      this.#targets.delete(peer) // D2
+      this.#targets.delete(peer) // [dial-only-wanted]
     }
     for (const [peer, addresses] of peers) {
       if (peer === this.#init.self) continue
@@ -143,7 +146,7 @@ export class Redialer {
   }
 
   async #attempt(peer: PeerId, target: Target): Promise<void> {
-    if (target.dialling || this.#targets.get(peer) !== target || this.#init.isDirect(peer)) return // D1
+    if (target.dialling || this.#targets.get(peer) !== target || this.#init.isDirect(peer)) return // [one-dial-per-peer]
     target.dialling = true
     const began = performance.now()
     const attempt = await this.#init.dial(peer, target.addresses, target.patience)

@@ -27,7 +27,7 @@ function start() {
   return { bring, taken: () => Buffer.concat(taken), ends, prove }
 }
 
-test('N1 a connection is cut off with the first byte too many, which nobody reads', async () => {
+test('[unauthenticated-byte-limit] a connection is cut off with the first byte too many, which nobody reads', async () => {
   const { bring, taken, ends } = start()
   const allowed = Buffer.concat([bring(STRANGER_BYTES - PACKET_COST), bring(1)])
   expect(ends).toEqual([])
@@ -36,7 +36,7 @@ test('N1 a connection is cut off with the first byte too many, which nobody read
   await expect.poll(() => taken().equals(allowed)).toBe(true)
 })
 
-test('N1 the connection of a member has no limit, and keeps its order', () => {
+test('[unauthenticated-byte-limit] the connection of a member has no limit, and keeps its order', () => {
   const { bring, taken, ends, prove } = start()
   const before = bring(STRANGER_BYTES)
   prove()
@@ -44,7 +44,7 @@ test('N1 the connection of a member has no limit, and keeps its order', () => {
   expect([taken().equals(all), ends]).toEqual([true, []])
 })
 
-test('N2 all strangers together get a part of each turn, and a short message does not wait for long ones', async () => {
+test('[unauthenticated-reads-yield] all strangers together get a part of each turn, and a short message does not wait for long ones', async () => {
   const [first, second, short] = [start(), start(), start()]
   first.bring(STRANGER_BYTES)
   second.bring(STRANGER_BYTES)

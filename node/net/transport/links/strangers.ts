@@ -1,8 +1,10 @@
 // Limits the data from a connection before its peer has proven the mesh secret. Until then libp2p's own parts read it,
 // some of them byte by byte: 400 kB of 0xff blocked the event loop for seconds.
 //
-// N1 All streams of such a connection together may bring STRANGER_BYTES. A packet beyond that ends the connection.
-// N2 In one turn of the event loop, libp2p reads STRANGER_TURN_BYTES of all such connections. They take turns.
+// - [unauthenticated-byte-limit] All streams of such a connection together may bring STRANGER_BYTES. A packet beyond
+//   that ends the connection.
+// - [unauthenticated-reads-yield] In one turn of the event loop, libp2p reads STRANGER_TURN_BYTES of all such
+//   connections. They take turns.
 
 import type { Socket } from 'node:net'
 import { setImmediate } from 'node:timers'
@@ -58,7 +60,7 @@ export function distrust(given: MultiaddrConnection, socket?: Socket): Multiaddr
   connection.onData = (parts) => {
     const data = parts.subarray()
     left -= costOf(data)
-    if (left < 0) return connection.abort(new Error('too much from a peer that has not proven the secret')) // N1
+    if (left < 0) return connection.abort(new Error('too much from a peer that has not proven the secret')) // [unauthenticated-byte-limit]
     for (let at = 0; at < data.length; at += SLICE_BYTES)
       backlog.slices.push(data.subarray(at, at + SLICE_BYTES))
     backlogs.add(backlog)
@@ -75,7 +77,7 @@ export function distrust(given: MultiaddrConnection, socket?: Socket): Multiaddr
 
 function readBacklogs(): void {
   for (const backlog of backlogs) {
-    if (readInTurn >= STRANGER_TURN_BYTES) return // N2
+    if (readInTurn >= STRANGER_TURN_BYTES) return // [unauthenticated-reads-yield]
     backlogs.delete(backlog)
     const slice = backlog.slices.shift()
     if (slice === undefined) continue

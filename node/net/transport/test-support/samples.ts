@@ -30,7 +30,7 @@ const successor = {
   term: 2,
   writer: boot,
   key: log,
-  keepers: [{ peer, store: 's' }],
+  replicas: [{ peer, store: 's' }],
   parent: null,
   lineage: { depth: 2, ancestors: [['abababababab', 3]], authors: [[peer, 1]] },
 }
@@ -42,7 +42,7 @@ export const pointer = {
   addresses: { [peer]: ['/ip4/1.2.3.4/tcp/1'] },
 }
 const bytes = Uint8Array.of(1, 2, 3)
-const journalClass = { keepers: 3, labels: { a: 'b' } }
+const journalClass = { replicas: 3, labels: { a: 'b' } }
 /** That of `B/c`. */
 const shard = 'B shard 99'
 const options = { class: journalClass, labels: {} }
@@ -51,10 +51,10 @@ const placement = {
   preferLabels: { zone: 'a' },
   spread: 'zone',
   apartFrom: ['C'],
-  home: 'head',
+  owner: 'head',
   peer,
 }
-const ability = { version: 2, methods: ['m'], creates: ['m'] }
+const capability = { version: 2, methods: ['m'], creates: ['m'] }
 export const commands = [
   {
     kind: 'admit',
@@ -66,9 +66,9 @@ export const commands = [
       addresses: [],
       labels: {},
       types: ['A', 'B'],
-      abilities: {
-        A: { ...ability, layout: 'dedicated', options: { ...options, placement } },
-        B: { ...ability, layout: 'hashed', options },
+      capabilities: {
+        A: { ...capability, layout: 'dedicated', options: { ...options, placement } },
+        B: { ...capability, layout: 'hashed', options },
       },
       resources: { gpu: 2 },
       keyId: 'c0ffee',
@@ -81,14 +81,14 @@ export const commands = [
   { kind: 'leaving', peer, boot },
   { kind: 'left', peer, boot },
   { kind: 'remove', peer },
-  { kind: 'open', journal: log, boot, class: journalClass, keepers: [] },
+  { kind: 'open', journal: log, boot, class: journalClass, replicas: [] },
   { kind: 'close', journal: log, length: 3 },
   { kind: 'retire', journals: [log] },
   { kind: 'trim', journal: log, boot, shards: [{ shard: 'A/b', epoch: 1, upTo: 1 }] },
-  { kind: 'archive', journal: log, bytes: 9 },
-  { kind: 'rekeep', journal: log, keepers: successor.keepers },
+  { kind: 'markCold', journal: log, bytes: 9 },
+  { kind: 'rekeep', journal: log, replicas: successor.replicas },
   { kind: 'stored', journal: log, store: 's' },
-  { kind: 'shard', actor: 'B/c', home: boot },
+  { kind: 'shard', actor: 'B/c', owner: boot },
   { kind: 'counted', shards: [{ shard, tally: [1, 2, 1] }] },
   { kind: 'occupy', shard: 'A/b', epoch: 1, by: 'tombstone' },
   { kind: 'ended', senders: ['digest'] },
@@ -98,21 +98,21 @@ export const commands = [
     boot,
     journal: log,
     length: 2,
-    shards: [{ shard, epoch: 1, home: null, version: 1 }],
+    shards: [{ shard, epoch: 1, owner: null, version: 1 }],
   },
   {
     kind: 'recover',
     boot,
-    journals: { [log]: { length: 2, hash: '', loss: { answered: 1, keepers: 3 } } },
+    journals: { [log]: { length: 2, hash: '', loss: { answered: 1, replicas: 3 } } },
     cause: 'gone',
     at: 5,
-    homes: { 'A/b': boot },
+    owners: { 'A/b': boot },
   },
-  { kind: 'assign', shards: [{ shard: 'A/b', epoch: 1, home: boot }] },
+  { kind: 'assign', shards: [{ shard: 'A/b', epoch: 1, owner: boot }] },
   { kind: 'move', shard: 'A/b', epoch: 2 },
   { kind: 'trying', boot, works: [{ actor: 'A/b', epoch: 2, method: 'm', args: '0f' }] },
   { kind: 'tried', boot, lostAt: 5, works: [{ actor: 'A/b', epoch: 2, method: '', args: '' }] },
-  { kind: 'released', boot, journal: log, length: 2, shards: [{ shard: 'A/b', epoch: 1, home: null }] },
+  { kind: 'released', boot, journal: log, length: 2, shards: [{ shard: 'A/b', epoch: 1, owner: null }] },
   { kind: 'noop' },
   { kind: 'useKey', keyId: 'c0ffee' },
   { kind: 'erase', at: 1, answers: true },
@@ -182,13 +182,13 @@ export const samples = [
   { kind: 'pointer', pointer },
   { kind: 'records', log, from: 0, blocks: [bytes], signature: 'k.s', commit: 1, round: 4 },
   { kind: 'follow', log, from: 0 },
-  ...commands.map((command) => ({ kind: 'cmd', issued: { boot, n: 1, floor: 1, command } })),
+  ...commands.map((command) => ({ kind: 'cmd', issued: { boot, n: 1, lowWaterMark: 1, command } })),
   { kind: 'done', n: 1, boot, result: { ok: true }, log, term: 3, position: 4 },
   {
     kind: 'done',
     n: 1,
     boot,
-    result: { ok: false, why: 'not-home', detail: 'd' },
+    result: { ok: false, why: 'not-owner', detail: 'd' },
     log,
     term: 3,
     position: 4,

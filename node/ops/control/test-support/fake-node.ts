@@ -4,10 +4,10 @@
 import type { ActorClass } from '../../../api/actor.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../../../api/actor-options.ts'
 import type { DeadLetter } from '../../../api/dead-letters.ts'
-import type { PeerFigures } from '../../../api/figures.ts'
 import type { ActorHistory, RewindOptions } from '../../../api/history.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../../../api/inspection.ts'
 import type { KeyValueStore } from '../../../api/kv.ts'
+import type { PeerMetrics } from '../../../api/metrics.ts'
 import type {
   ActorsRescue,
   BackupOutcome,
@@ -35,7 +35,7 @@ export const FAKE_STATUS: NodeStatus = {
   actorsTotal: 2,
   countsComplete: true,
   resources: { gpu: { offered: 2, used: 1 } },
-  registryKeepers: 1,
+  registryReplicas: 1,
   registrySafe: true,
   admitted: true,
   missingLinks: [],
@@ -76,8 +76,8 @@ const actor = (name: string, status: ActorStatus['status']): ActorStatus => ({
   peer: status === 'running' ? { peerId: '12D3KooWFakePeerTwo', name: 'shop-2' } : null,
   epoch: 1,
   restarts: 2,
-  keepers: [{ peerId: '12D3KooWFakePeerOne', name: 'shop-1' }],
-  keepersWanted: 3,
+  replicas: [{ peerId: '12D3KooWFakePeerOne', name: 'shop-1' }],
+  replicasWanted: 3,
 })
 
 export const groupOfOne = ({ name, ...status }: ActorStatus): GroupStatus => ({
@@ -95,7 +95,7 @@ const FAKE_RESCUE: RegistryRescue = {
   term: 3,
   records: 17,
   holder: { peerId: FAKE_STATUS.peerId, name: FAKE_STATUS.name },
-  keepers: [lost],
+  replicas: [lost],
   missing: [lost],
   reports: [],
 }
@@ -105,7 +105,7 @@ const FAKE_RECOVER: ActorsRescue = {
   boot: `${lost.peerId}/00ff`,
   peer: lost,
   actors: ['Counter/visits'],
-  waitingFor: '2 of 3 keepers of its journal must answer',
+  waitingFor: '2 of 3 replicas of its journal must answer',
   reports: [],
 }
 
@@ -154,7 +154,7 @@ export class FakeNode implements MeshNode {
   currentStatus: NodeStatus = FAKE_STATUS
   currentMembers: readonly MemberStatus[] = FAKE_MEMBERS
   currentActors: readonly ActorStatus[] = FAKE_ACTORS
-  currentFigures: readonly PeerFigures[] = []
+  currentMetrics: readonly PeerMetrics[] = []
   onCall: (type: string, name: string, method: string, args: readonly unknown[]) => unknown = () => undefined
   onLeave: () => Promise<void> = () => Promise.resolve()
   readonly #listeners: Listeners = {}
@@ -202,8 +202,8 @@ export class FakeNode implements MeshNode {
   groups: MeshNode['groups'] = () => this.currentActors.map(groupOfOne)
   hasActor = async (): Promise<boolean> => true
   reports = (): ReturnType<MeshNode['reports']> => []
-  figures = async (): Promise<readonly PeerFigures[]> => this.currentFigures
-  currentState: ActorState = { state: {}, record: 1, at: undefined, version: 0, agenda: [], notes: [] }
+  metrics = async (): Promise<readonly PeerMetrics[]> => this.currentMetrics
+  currentState: ActorState = { state: {}, record: 1, at: undefined, version: 0, taskQueue: [], notes: [] }
   async actorState(type: string, name: string, { record }: StateOptions = {}): Promise<ActorState> {
     this.asked.push(`state ${type}/${name} ${record}`)
     return this.currentState

@@ -32,7 +32,7 @@ export function Actor({ mesh, type, name }) {
   if (explained.error?.code === 'BAD_INPUT')
     return html`${title}<section class="empty">There is no such actor.</section>`
   const { status, workflows } = explained.value ?? {}
-  const { state: value, record, notes = [], agenda = [] } = state.value ?? {}
+  const { state: value, record, notes = [], taskQueue = [] } = state.value ?? {}
   const restart = () =>
     setAsked({
       text: `Interrupt ${type}/${name}? It resumes from its last change, and its waiting calls run then.`,
@@ -54,10 +54,10 @@ export function Actor({ mesh, type, name }) {
           ${notes.map((text) => html`<p class="soft">${text}</p>`)}
         </section>
         ${
-          agenda.length > 0 &&
+          taskQueue.length > 0 &&
           html`<section>
             <h2>Alarms and sends</h2>
-            <ul class="lines">${agenda.map((text) => html`<li>${withLocalTimes(text)}</li>`)}</ul>
+            <ul class="lines">${taskQueue.map((text) => html`<li>${withLocalTimes(text)}</li>`)}</ul>
           </section>`
         }
         <${CallForm} type=${type} name=${name} setAsked=${setAsked} done=${look} />
@@ -69,7 +69,8 @@ export function Actor({ mesh, type, name }) {
 }
 
 function verdictOf({ answers, status, calls }) {
-  if (answers) return status.cause ? ['warn', 'It answers, but a call is set aside'] : ['good', 'It answers']
+  if (answers)
+    return status.cause ? ['warn', 'It answers, but a call is quarantined'] : ['good', 'It answers']
   return calls?.running.length > 0 && !status.cause
     ? ['active', 'It is working']
     : ['warn', 'It does not answer now']

@@ -2,20 +2,19 @@
 
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { actorLink, badge, html } from './html.js'
-import { actorsIn, ask, liveKeepers } from './mesh.js'
+import { actorsIn, ask, liveReplicas } from './mesh.js'
 import { workingActors } from './overview.js'
 import { plural } from './words.js'
 
 const PAGE = 100
 
-export const toneOf = (status) =>
-  ({ running: 'good', waiting: 'warn', busy: 'active' })[status] ?? 'soft'
+export const toneOf = (status) => ({ running: 'good', waiting: 'warn', busy: 'active' })[status] ?? 'soft'
 
 /** A dot for each copy that there should be. More than those, after a move, are no news. */
 function copiesOf(mesh, actor) {
-  const names = liveKeepers(mesh, actor).map(({ name }) => name)
+  const names = liveReplicas(mesh, actor).map(({ name }) => name)
   const dots = Array.from(
-    { length: actor.keepersWanted },
+    { length: actor.replicasWanted },
     (_, n) => html`<span class=${`dot ${n < names.length ? 'good' : 'warn hollow'}`}></span>`,
   )
   return html`<span role="img" aria-label=${plural(names.length, 'copy', 'copies')} title=${names.join(', ')}>${dots}</span>`
@@ -81,7 +80,7 @@ export function Actors({ mesh, type: first = '' }) {
     prefix: typed ? prefix.slice(typed.length + 1) : prefix,
     after: starts.at(-1),
   }
-  // The few with an unusual status are not searched for among millions: the registry and the figures name them.
+  // The few with an unusual status are not searched for among millions: the registry and the metrics name them.
   const listed = usePage(status === '' ? query : undefined, mesh)
   const named = new Map([...(listed.actors ?? []), ...mesh.actors].map((actor) => [keyOf(actor), actor]))
   const busy = workingActors(mesh).map((actor) => ({
@@ -137,7 +136,7 @@ export function Actors({ mesh, type: first = '' }) {
             <td>${actorLink(actor)}</td>
             <td>${badge(toneOf(statusOf(actor)), statusOf(actor))}</td>
             <td class="wide">${actor.peer?.name}</td>
-            <td class="number">${actor.keepers && copiesOf(mesh, actor)}</td>
+            <td class="number">${actor.replicas && copiesOf(mesh, actor)}</td>
             <td class="number wide">${actor.restarts}</td>
           </tr>`,
           )}

@@ -1,4 +1,4 @@
-// One figure: its present value, and its last minutes.
+// One metric: its present value, and its last minutes.
 
 import { useEffect, useRef, useState } from 'preact/hooks'
 import Plot from 'uplot'
@@ -51,7 +51,7 @@ export function Chart({ title, times, values, colour, inWords }) {
   const value = values.at(pointed ?? -1) ?? null
   return html`<section>
     <h2 class="label">${title}</h2>
-    <p class="figure">
+    <p class="metric">
       ${value === null ? '–' : inWords(value)}
       <small>${times[pointed] ? time(times[pointed] * 1000) : `peak ${inWords(Math.max(...values))}`}</small>
     </p>

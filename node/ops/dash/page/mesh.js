@@ -5,7 +5,7 @@ import { useEffect, useMemo, useState } from 'preact/hooks'
 const EVERY_MS = 1000
 /** These are larger, and change less. */
 const ACTORS_EVERY = 3
-/** Figures are those of this many seconds. */
+/** Metrics are those of this many seconds. */
 const WINDOW = 30
 /** The charts go back this far, with a point for each step. In seconds. */
 const KEPT = 600
@@ -26,7 +26,7 @@ export async function ask(path, body) {
   throw Object.assign(new Error(answer.error.message), answer.error)
 }
 
-/** What the mesh says now, with the figures of the last minutes. */
+/** What the mesh says now, with the metrics of the last minutes. */
 export function useMesh() {
   const [mesh, setMesh] = useState({
     samples: [],
@@ -35,7 +35,7 @@ export function useMesh() {
     actors: [],
     members: [],
     reports: [],
-    figures: [],
+    metrics: [],
   })
   useEffect(() => {
     let round = 0
@@ -43,21 +43,21 @@ export function useMesh() {
     const look = async () => {
       try {
         const isLong = round++ % ACTORS_EVERY === 0
-        const [status, figures] = await Promise.all([ask('status'), ask('figures')])
+        const [status, metrics] = await Promise.all([ask('status'), ask('metrics')])
         const [groups, members, reports] = isLong
           ? await Promise.all([ask('groups'), ask('members'), ask('reports')])
           : []
-        const sample = { at: Date.now() / 1000, figures }
+        const sample = { at: Date.now() / 1000, metrics }
         if (isOver) return
         setMesh((before) => ({
           status,
-          figures,
+          metrics,
           groups: groups ?? before.groups,
           actors: groups?.filter(({ name }) => name !== undefined) ?? before.actors,
           members: members ?? before.members,
           reports: reports ?? before.reports,
           samples: [...before.samples, sample].slice(-1 - WINDOW),
-          trends: withTrends(before.trends, figures, sample.at),
+          trends: withTrends(before.trends, metrics, sample.at),
         }))
       } catch (error) {
         if (!isOver) setMesh((before) => ({ ...before, error }))
@@ -132,16 +132,15 @@ export function useWatch({ type, name }, changed) {
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms))
 
 /** The type has more actors than `mesh.actors` names. */
-export const hasUnnamed = ({ groups }, type) =>
-  groups.some((group) => group.type === type && group.shard)
+export const hasUnnamed = ({ groups }, type) => groups.some((group) => group.type === type && group.shard)
 
 /** How many actors these groups, or lines of a report, stand for. */
 export const actorsIn = (groups) => groups.reduce((sum, { count = 1 }) => sum + count, 0)
 
 /** The counts of all peers together, by `Type.method`. */
-function methodsOf(figures) {
+function methodsOf(metrics) {
   const methods = new Map()
-  for (const { methods: own = [] } of figures)
+  for (const { methods: own = [] } of metrics)
     for (const { type, method, calls, errors, lastError, running, times } of own) {
       const name = `${type}.${method}`
       const sum = methods.get(name) ?? { name, calls: 0, failed: 0, codes: {}, running: 0, ms: 0 }
@@ -161,18 +160,18 @@ function methodsOf(figures) {
 const NOTHING = { calls: 0, failed: 0, ms: 0, codes: {} }
 
 /** What each method did in the last half minute; until that is over, since the peers began to count. */
-export function recentMethods({ samples, figures }) {
+export function recentMethods({ samples, metrics }) {
   const last = samples.at(-1)
   if (last === undefined) return { methods: [], since: '' }
   const first = samples.at(-1 - WINDOW)
   const seconds = first
     ? last.at - first.at
-    : Math.max(1, ...figures.map(({ sinceMs = 0 }) => sinceMs)) / 1000
+    : Math.max(1, ...metrics.map(({ sinceMs = 0 }) => sinceMs)) / 1000
   // What a peer had counted is gone when it is lost, or starts again.
   const stillCounts = ({ peer, sinceMs }) =>
-    figures.some((now) => now.peer.peerId === peer.peerId && now.sinceMs >= sinceMs)
-  const earlier = methodsOf(first?.figures.filter(stillCounts) ?? [])
-  const methods = [...methodsOf(figures).values()].map((now) => {
+    metrics.some((now) => now.peer.peerId === peer.peerId && now.sinceMs >= sinceMs)
+  const earlier = methodsOf(first?.metrics.filter(stillCounts) ?? [])
+  const methods = [...methodsOf(metrics).values()].map((now) => {
     const before = earlier.get(now.name) ?? NOTHING
     const calls = Math.max(0, now.calls - before.calls)
     return {
@@ -189,14 +188,14 @@ export function recentMethods({ samples, figures }) {
 }
 
 /** Those of all peers: a stuck actor is known to its host only. */
-export const warningsOf = ({ status, figures }) => [
-  ...new Set([...status.warnings, ...figures.flatMap(({ warnings = [] }) => warnings)]),
+export const warningsOf = ({ status, metrics }) => [
+  ...new Set([...status.warnings, ...metrics.flatMap(({ warnings = [] }) => warnings)]),
 ]
 
 /** The totals of each peer over time. What a peer has forgotten in a crash stays on the page. */
-function withTrends(before, figures, now) {
+function withTrends(before, metrics, now) {
   const trends = new Map(before)
-  for (const { peer, trend } of figures.filter(({ missing }) => !missing)) {
+  for (const { peer, trend } of metrics.filter(({ missing }) => !missing)) {
     const told = trend.map((totals) => ({ ...totals, at: now - totals.agoMs / 1000 }))
     const older = (before.get(peer.peerId) ?? []).filter(({ at }) => at > now - KEPT && at < told[0].at - 1)
     trends.set(peer.peerId, [...older, ...told])
@@ -234,8 +233,8 @@ export function ratesOf({ trends, samples }) {
   }
 }
 
-/** Those of its keepers that are there. */
-export const liveKeepers = ({ members }, { keepers }) =>
-  keepers.filter(({ peerId }) => members.some((member) => member.peerId === peerId && isThere(member)))
+/** Those of its replicas that are there. */
+export const liveReplicas = ({ members }, { replicas }) =>
+  replicas.filter(({ peerId }) => members.some((member) => member.peerId === peerId && isThere(member)))
 
 export const isThere = ({ liveness }) => liveness !== 'dead' && liveness !== 'left'

@@ -3,7 +3,7 @@
 import { Chart } from './chart.js'
 import { DeadLetters } from './dead-letters.js'
 import { actorLink, html } from './html.js'
-import { actorsIn, hasUnnamed, isThere, liveKeepers, ratesOf, recentMethods, warningsOf } from './mesh.js'
+import { actorsIn, hasUnnamed, isThere, liveReplicas, ratesOf, recentMethods, warningsOf } from './mesh.js'
 import { PeerCard } from './peers.js'
 import { duration, plural, rate, sentence } from './words.js'
 
@@ -43,8 +43,8 @@ function verdictOf(mesh, copies) {
 function copiesOf(mesh) {
   const living = mesh.groups.filter(({ status, count }) => count > 0 && status !== 'stopped')
   const rated = living.map((group) => {
-    const copies = Math.min(group.keepersWanted, liveKeepers(mesh, group).length)
-    return { ...group, copies, tone: copies === group.keepersWanted ? 'good' : copies > 0 ? 'warn' : 'bad' }
+    const copies = Math.min(group.replicasWanted, liveReplicas(mesh, group).length)
+    return { ...group, copies, tone: copies === group.replicasWanted ? 'good' : copies > 0 ? 'warn' : 'bad' }
   })
   return [...Map.groupBy(rated, ({ copies, tone }) => copies + tone).values()]
     .map((groups) => ({ ...groups[0], count: actorsIn(groups) }))
@@ -79,8 +79,8 @@ function Linked({ text, mesh }) {
 }
 
 /** The longest first. That is no fault: their hosts know what is usual, and warn of the rest. */
-export function workingActors({ figures }) {
-  const working = figures
+export function workingActors({ metrics }) {
+  const working = metrics
     .flatMap(({ actors = [] }) => actors)
     .map(({ type, name, running, waiting, waitingMs, isStarting }) => {
       const forMs = Math.max(running?.forMs ?? 0, waiting > 0 ? waitingMs : 0)

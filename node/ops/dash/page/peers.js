@@ -14,9 +14,9 @@ export const Peers = ({ mesh }) => html`<h1>${plural(mesh.members.length, 'peer'
 export function PeerCard({ mesh, member, isWhole }) {
   const { peerId, name, liveness, head, expelled, sinceMs, actors, role, relay, labels, addresses } = member
   const { processor, eventLoop, memory, disk, missing } =
-    mesh.figures.find(({ peer }) => peer.peerId === peerId) ?? {}
+    mesh.metrics.find(({ peer }) => peer.peerId === peerId) ?? {}
   const kept = actorsIn(
-    mesh.groups.filter(({ keepers }) => keepers.some((keeper) => keeper.peerId === peerId)),
+    mesh.groups.filter(({ replicas }) => replicas.some((replica) => replica.peerId === peerId)),
   )
   const load = [
     ['Actors', actors.toLocaleString('en')],

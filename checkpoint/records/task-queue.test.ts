@@ -1,0 +1,96 @@
+import fc from 'fast-check'
+import { describe, expect, test } from 'vitest'
+import { logKey, parseActorKey } from '../../mesh/ids.ts'
+import { ActorLog } from './actor-log.ts'
+import { CallTable } from './call-table.ts'
+import { decode, encode } from './codec.ts'
+import type { ActorLife } from './journal-index.ts'
+import { cut, encodeBlock } from './records.ts'
+import { replay } from './replay.ts'
+import { numbersFrom, TaskQueue, type TaskQueueChange } from './task-queue.ts'
+
+const life: ActorLife = { actor: parseActorKey('T/x'), incarnation: 1, epoch: 3 }
+const target = parseActorKey('T/y')
+const bytes = new Uint8Array([1, 2])
+const J = logKey('J')
+
+const traces = fc.constantFrom<[] | [Readonly<Record<string, string>>]>([], [{ traceparent: '00-1-2-01' }])
+const change: fc.Arbitrary<TaskQueueChange> = fc.oneof(
+  fc
+    .tuple(fc.integer({ min: 1, max: 9 }), fc.nat(2), traces)
+    .map(
+      ([n, life, trace]): TaskQueueChange => [
+        'send',
+        n,
+        target,
+        life,
+        'm',
+        bytes,
+        new Uint8Array(),
+        ...trace,
+      ],
+    ),
+  fc.nat(9).map((n): TaskQueueChange => ['answered', n]),
+  fc
+    .tuple(fc.constantFrom('a', 'b', 'c'), fc.nat(100), fc.constantFrom(0, 1000), traces)
+    .map(([id, at, every, trace]): TaskQueueChange => ['set', id, at, every, 'm', bytes, at % 2, ...trace]),
+  fc.tuple(fc.constantFrom('a', 'b', 'c'), fc.nat(99)).map(([id, n]): TaskQueueChange => ['begun', id, n]),
+  fc.tuple(fc.constantFrom('a', 'b', 'c'), fc.nat(99)).map(([id, at]): TaskQueueChange => ['failed', id, at]),
+  fc.constantFrom('a', 'b', 'c').map((id): TaskQueueChange => ['gone', id]),
+)
+
+const makeLog = (): ActorLog =>
+  new ActorLog({
+    life,
+    state: {},
+    calls: new CallTable(),
+    taskQueue: new TaskQueue(),
+    sequence: 0,
+    isGone: () => false,
+    mark: () => {},
+  })
+
+describe('taskQueue', () => {
+  test('[task-queue-replays]: a replay of deltas, or of a snapshot, gives the task queue that the live actor had', () => {
+    fc.assert(
+      fc.property(
+        fc.array(fc.array(change, { minLength: 1, maxLength: 3 }), { maxLength: 60 }),
+        (records) => {
+          const log = makeLog()
+          void log.writeSnapshot().catch(() => {})
+          const blocks = [encodeBlock(log.take(J).flatMap((record) => cut(record)))]
+          for (const changes of records) {
+            void log.commitTaskQueue(changes).catch(() => {})
+            blocks.push(encodeBlock(log.take(J).flatMap((record) => cut(record, 16))))
+            expect(replay(life, blocks)!.taskQueue.toData()).toEqual(log.taskQueue.toData())
+          }
+          void log.writeSnapshot().catch(() => {})
+          const snapshot = encodeBlock(log.take(J).flatMap((record) => cut(record)))
+          expect(replay(life, [snapshot])!.taskQueue.toData()).toEqual(log.taskQueue.toData())
+          const again = TaskQueue.from(
+            decode(encode(log.taskQueue.toData())) as ReturnType<TaskQueue['toData']>,
+          )
+          expect(again.toData()).toEqual(log.taskQueue.toData())
+          expect(again.sendBytes).toBe(log.taskQueue.sendBytes)
+        },
+      ),
+      { numRuns: 60 },
+    )
+  })
+
+  test('[task-numbers-increase]: the numbers of an owner lie above those of every owner and every generation before it', () => {
+    const first = [numbersFrom(0, 1), numbersFrom(0, 2), numbersFrom(0, 4_000_000), numbersFrom(1, 1)]
+    expect([...first].sort((a, b) => a - b)).toEqual(first)
+    expect(Number.isSafeInteger(numbersFrom(63, 2 ** 22 - 1) + 2 ** 25 - 1)).toBe(true)
+  })
+
+  test('the first alarm is the one that is due first, in whatever order they were set', () => {
+    const taskQueue = new TaskQueue()
+    taskQueue.apply(['set', 'late', 50, 0, 'm', bytes, 0])
+    taskQueue.apply(['set', 'soon', 10, 0, 'm', bytes, 0])
+    expect(taskQueue.first()?.id).toBe('soon')
+    taskQueue.apply(['failed', 'soon', 90])
+    expect(taskQueue.first()?.id).toBe('late')
+    expect(taskQueue.alarm('soon')).toMatchObject({ at: 90, failures: 1 })
+  })
+})

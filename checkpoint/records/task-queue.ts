@@ -1,0 +1,529 @@
+// An actor's pending work: calls to other actors, calls to itself at a certain time, and workflows. It is as durable as
+// the state, because it changes in the same records and is part of every snapshot.
+//
+// - [task-queue-replays] The task queue after a record depends only on the task queue before it and on the record's
+//   changes, so a replay gives the task queue that the live actor had.
+// - [task-numbers-increase] A number is given once in the life of an incarnation, and later numbers are higher, even if
+//   records of a lost host are gone. The numbers of an owner begin at its epoch, so they are above those of every owner
+//   before it.
+// - [alarm-numbered-at-start] An alarm gets its number only when it begins. So an alarm that is due in a year holds no
+//   low number, and the low-water marks that depend on the numbers (call-table.ts) keep rising.
+// - [due-time-from-tasks] When a sleeping actor is due follows from its task queue alone. Whatever holds work back at one
+//   owner, such as a peer that leaves, is not stored.
+
+import type { ActorKey } from '../mesh-types.ts'
+import {
+  bytes,
+  count,
+  flag,
+  list,
+  number,
+  object,
+  oneOf,
+  optional,
+  type Reader,
+  record,
+  text,
+  tuple,
+  where,
+} from '../shapes.ts'
+import { type CallId, callId } from './call-table.ts'
+import { kept } from './kept.ts'
+import { type CallKey, callKey } from './key-table.ts'
+import { type StepEntry, stepEntry, type WorkflowHead, WorkflowTable, workflowHead } from './workflows.ts'
+
+/** Names the trace of whoever wanted a call, for an app that makes traces: headers, as HTTP has them. */
+type Trace = Readonly<Record<string, string>>
+
+/** Who wanted a call first, if that was not the actor in whose task queue it is. */
+export interface Origin {
+  /** Left out: the app. */
+  readonly from?: ActorKey | undefined
+  /** The ID of the alarm, if it was one. */
+  readonly alarm?: string | undefined
+  /** The ID and the key of the workflow, if it was one. */
+  readonly workflow?: readonly [id: string, key: string] | undefined
+  /** Names its first attempt, from which its idempotency key follows. */
+  readonly first?: string | undefined
+  /** Its name, if it was a call that its actor could not finish. */
+  readonly call?: string | undefined
+  /** The key of that call. */
+  readonly key?: CallKey | undefined
+  /** The ID of its last run, if that was interrupted. The calls of the next run follow from it, too (ADR 0051). */
+  readonly resumes?: CallId | undefined
+}
+
+/** What few sends have. */
+interface SendExtras {
+  readonly trace?: Trace | undefined
+  /** How often its method has thrown. */
+  readonly failures?: number | undefined
+  /** The time of the next attempt, in wall-clock milliseconds. */
+  readonly retryAt?: number | undefined
+  readonly origin?: Origin | undefined
+}
+
+/** What few alarms have. */
+interface AlarmExtras {
+  readonly trace?: Trace | undefined
+  /** Its time before it failed, from which an interval continues. */
+  readonly plannedAt?: number | undefined
+  /** The number of its first attempt, once that has thrown. */
+  readonly firstN?: number | undefined
+}
+
+/** Milliseconds between two runs, or the times of a calendar. 0: it runs once. */
+export type Rhythm = number | readonly [cron: string, timeZone: string]
+
+/** A call to another actor, made once the record that contains it is acknowledged. */
+export interface SendEntry extends SendExtras {
+  readonly n: number
+  readonly target: ActorKey
+  /** The only incarnation of the target that may get it. 0: any. */
+  readonly incarnation: number
+  readonly method: string
+  /** Encoded. */
+  readonly args: Uint8Array
+  /** Encoded arguments for the target's first start; empty: none. */
+  readonly init: Uint8Array
+}
+
+/** A call of the actor to itself. */
+export interface AlarmEntry extends AlarmExtras {
+  readonly id: string
+  /** Wall-clock milliseconds. */
+  readonly at: number
+  readonly every: Rhythm
+  readonly method: string
+  /** Encoded. */
+  readonly args: Uint8Array
+  /** 0 until it begins [alarm-numbered-at-start], and again after each attempt that threw. */
+  readonly n: number
+  /** How often it has run and thrown. */
+  readonly failures: number
+}
+
+/** A call with a key, or below a step, that has begun to call others, and has not ended. Those calls have its number. */
+export interface CallEntry {
+  readonly id: string
+  readonly n: number
+  readonly key: CallKey | undefined
+  /** Its own ID, if it stems from a step. */
+  readonly by: CallId | undefined
+  readonly method: string
+  /** Encoded. */
+  readonly args: Uint8Array
+  /** When it expires, in wall-clock milliseconds. */
+  readonly until: number
+  /** It runs again only if somebody repeats it. */
+  readonly isInterrupted: boolean
+}
+
+/** How an actor's starts have gone. */
+export interface Health {
+  /** Failed starts, kills and crashes of its host in a row. */
+  readonly failures: number
+  /** Why it starts no more until a person restarts it; empty unless it is halted. */
+  readonly haltedBy: string
+  readonly kills: number
+  /** Its shard's number of crashes when the last of them was counted here. */
+  readonly countedCrashes: number
+}
+
+const HEALTHY: Health = { failures: 0, haltedBy: '', kills: 0, countedCrashes: 0 }
+const health = object<Health>({ failures: count, haltedBy: text(), kills: count, countedCrashes: count })
+
+export type TaskQueueChange =
+  | readonly ['health', health: Health]
+  /** Adds a send, and replaces any other with its number. */
+  | readonly ['send', ...entry: SendLine]
+  /** The send's method threw, and will be tried again at that time. */
+  | readonly ['threw', n: number, at: number]
+  /** The send was answered. */
+  | readonly ['answered', n: number]
+  /** Sets an alarm, and replaces any other with its ID. `drawn`: the number from which the ID was made, else 0. */
+  | readonly ['set', ...entry: SetLine]
+  | readonly ['begun', id: string, n: number]
+  /** The alarm's method threw, and will be tried again at that time. */
+  | readonly ['failed', id: string, at: number]
+  /** The alarm has run, or was cancelled. */
+  | readonly ['gone', id: string]
+  /** Adds a call, and replaces any other with its ID. */
+  | readonly ['entered', ...entry: CallLine]
+  | readonly ['interrupted', id: string]
+  | readonly ['ended', id: string]
+  /** Adds a workflow, or changes it. `drawn`: the number from which a new key was made. */
+  | readonly ['workflow', head: WorkflowHead, drawn?: number]
+  /** Adds a name to a workflow, or changes it. */
+  | readonly ['step', id: string, step: StepEntry]
+  /** Removes a workflow. */
+  | readonly ['finished', id: string]
+  /** The actor ends with this record. */
+  | readonly ['deleted', keepsName?: boolean]
+
+type CallLine = readonly [
+  id: string,
+  n: number,
+  key: CallKey | undefined,
+  method: string,
+  args: Uint8Array,
+  until: number,
+  by?: CallId | undefined,
+]
+type SendLine = readonly [
+  n: number,
+  target: ActorKey,
+  incarnation: number,
+  method: string,
+  args: Uint8Array,
+  init: Uint8Array,
+  extras?: SendExtras,
+]
+type SetLine = readonly [
+  id: string,
+  at: number,
+  every: Rhythm,
+  method: string,
+  args: Uint8Array,
+  drawn: number,
+  extras?: AlarmExtras,
+]
+type AlarmLine = readonly [
+  id: string,
+  at: number,
+  every: Rhythm,
+  method: string,
+  args: Uint8Array,
+  n: number,
+  failures: number,
+  extras?: AlarmExtras,
+]
+
+/** The task queue as a snapshot stores it: the last number that was given, and the entries. */
+export type TaskQueueData = readonly [
+  last: number,
+  sends: readonly SendLine[],
+  alarms: readonly AlarmLine[],
+  calls?: readonly (readonly [isInterrupted: boolean, ...CallLine])[],
+  workflows?: readonly (readonly [WorkflowHead, readonly StepEntry[]])[],
+  health?: Health | undefined,
+]
+
+const name = text()
+/** Not only finite ones: a sum of very long intervals may be infinite. */
+const time = where<number>((value) => typeof value === 'number', 'a time')
+const trace = optional(record(name, name))
+const origin = object<Origin>({
+  from: optional(text<ActorKey>()),
+  alarm: optional(name),
+  first: optional(name),
+  call: optional(name),
+  key: optional(callKey),
+  resumes: optional(callId),
+  workflow: optional(tuple<readonly [string, string]>(name, name)),
+})
+const sendExtras = optional(
+  object<SendExtras>({ trace, failures: optional(count), retryAt: optional(time), origin: optional(origin) }),
+)
+const alarmExtras = optional(
+  object<AlarmExtras>({ trace, plannedAt: optional(time), firstN: optional(number) }),
+)
+const calendar = tuple<[string, string]>(name, name)
+const rhythm: Reader<Rhythm> = (value) => (typeof value === 'number' ? value : calendar(value))
+const send = [number, name, number, name, bytes, bytes, sendExtras]
+const alarm = [name, time, rhythm, name, bytes, number]
+const call = [name, number, optional(callKey), name, bytes, time, optional(callId)]
+export const taskQueueData = tuple<TaskQueueData>(
+  number,
+  list(tuple(...send)),
+  list(tuple(...alarm, number, alarmExtras)),
+  optional(list(tuple(flag, ...call))),
+  optional(list(tuple(workflowHead, list(stepEntry)))),
+  optional(health),
+)
+
+const CHANGES: { readonly [Kind in TaskQueueChange[0]]: Reader<TaskQueueChange> } = {
+  send: tuple(name, ...send),
+  threw: tuple(name, number, time),
+  answered: tuple(name, number),
+  set: tuple(name, ...alarm, alarmExtras),
+  begun: tuple(name, name, number),
+  failed: tuple(name, name, time),
+  gone: tuple(name, name),
+  entered: tuple(name, ...call),
+  interrupted: tuple(name, name),
+  ended: tuple(name, name),
+  workflow: tuple(name, workflowHead, optional(number)),
+  step: tuple(name, name, stepEntry),
+  finished: tuple(name, name),
+  deleted: tuple(name, optional(flag)),
+  health: tuple(name, health),
+}
+const anyChange = tuple<TaskQueueChange>(oneOf(...Object.keys(CHANGES)))
+export const taskQueueChange: Reader<TaskQueueChange> = (value) => CHANGES[anyChange(value)[0]](value)
+
+/**
+ * More sends and alarms than one owner has time for. If there were still more, they would only reach into the next
+ * epoch's numbers.
+ */
+const NUMBERS_PER_EPOCH = 2 ** 25
+/** More changes of owner than an actor will see, but few enough that 64 rescues of the registry fit into a safe integer. */
+const EPOCHS_PER_GENERATION = 2 ** 22
+
+/**
+ * All numbers that an owner gives are above this one [task-numbers-increase]. `generation`: rescues, each of which may
+ * take epochs back.
+ */
+export const numbersFrom = (generation: number, epoch: number): number =>
+  (generation * EPOCHS_PER_GENERATION + epoch) * NUMBERS_PER_EPOCH
+
+/** The end of a line. Most have no extras. */
+export const ending = <Extras extends object>(extras: Extras): [] | [Extras] =>
+  Object.values(extras).every((value) => value === undefined) ? [] : [extras]
+
+export const sendLine = ({ n, target, incarnation, method, args, init, ...extras }: SendEntry): SendLine => [
+  n,
+  target,
+  incarnation,
+  method,
+  args,
+  init,
+  ...ending(extras),
+]
+
+const NO_WORKFLOWS = new WorkflowTable()
+
+export class TaskQueue {
+  #last = 0
+  #sendBytes = 0
+  #health: Health | undefined
+  // Most actors never have any.
+  #sends: Map<number, SendEntry> | undefined
+  #alarms: Map<string, AlarmEntry> | undefined
+  #alarmList: readonly AlarmEntry[] | undefined
+  #calls: Map<string, CallEntry> | undefined
+  #workflows: WorkflowTable | undefined
+
+  static from(data: TaskQueueData | undefined): TaskQueue {
+    const taskQueue = new TaskQueue()
+    if (data === undefined) return taskQueue
+    const [last, sends, alarms, calls = [], workflows = [], health] = data
+    taskQueue.#health = health
+    for (const line of sends) taskQueue.#send(line)
+    for (const [id, at, every, method, args, n, failures, extras] of alarms)
+      taskQueue.#alarm({ id, at, every, method, args, n, failures, ...extras })
+    for (const [isInterrupted, ...line] of calls) taskQueue.#call(line, isInterrupted)
+    for (const [head, steps] of workflows) {
+      taskQueue.apply(['workflow', head])
+      for (const step of steps) taskQueue.apply(['step', head.id, step])
+    }
+    taskQueue.#last = last
+    return taskQueue
+  }
+
+  /** Undefined if it was never used. */
+  toData(): TaskQueueData | undefined {
+    const workflows = this.workflows.all().map(({ head, steps }) => [head, [...steps.values()]] as const)
+    if (this.#last === 0 && this.alarmCount === 0 && workflows.length === 0 && !this.#health) return undefined
+    const calls = [...this.calls()].map(
+      ({ isInterrupted, id, n, key, method, args, until, by }) =>
+        [isInterrupted, id, n, key, method, args, until, by] as const,
+    )
+    return [
+      this.#last,
+      [...this.sends()].map(sendLine),
+      [...this.alarms()].map(({ id, at, every, method, args, n, failures, ...extras }) => [
+        id,
+        at,
+        every,
+        method,
+        args,
+        n,
+        failures,
+        ...ending(extras),
+      ]),
+      ...(calls.length + workflows.length > 0 || this.#health
+        ? ([calls, workflows, this.#health] as const)
+        : ([] as const)),
+    ]
+  }
+
+  /** The highest number given so far. */
+  get last(): number {
+    return this.#last
+  }
+  get health(): Health {
+    return this.#health ?? HEALTHY
+  }
+  get sendCount(): number {
+    return this.#sends?.size ?? 0
+  }
+  /** Size of all sends' arguments. */
+  get sendBytes(): number {
+    return this.#sendBytes
+  }
+  get alarmCount(): number {
+    return this.#alarms?.size ?? 0
+  }
+  get callCount(): number {
+    return this.#calls?.size ?? 0
+  }
+  get workflows(): Pick<WorkflowTable, 'heads' | 'bytes' | 'get' | 'all' | 'openNames'> {
+    return this.#workflows ?? NO_WORKFLOWS
+  }
+  /** Those to one target are in the order in which they were added. */
+  sends(): Iterable<SendEntry> {
+    return this.#sends?.values() ?? []
+  }
+  /** Later changes do not affect it. */
+  get alarmList(): readonly AlarmEntry[] {
+    this.#alarmList ??= this.#alarms && [...this.#alarms.values()]
+    return this.#alarmList ?? []
+  }
+  alarms(): Iterable<AlarmEntry> {
+    return this.#alarms?.values() ?? []
+  }
+  /** The oldest first. */
+  calls(): Iterable<CallEntry> {
+    return this.#calls?.values() ?? []
+  }
+  call(id: string): CallEntry | undefined {
+    return this.#calls?.get(id)
+  }
+  send(n: number): SendEntry | undefined {
+    return this.#sends?.get(n)
+  }
+  alarm(id: string): AlarmEntry | undefined {
+    return this.#alarms?.get(id)
+  }
+
+  /** The alarm that is due first. */
+  first(): AlarmEntry | undefined {
+    let first: AlarmEntry | undefined
+    for (const alarm of this.alarms()) if (first === undefined || alarm.at < first.at) first = alarm
+    return first
+  }
+
+  /**
+   * The time of its first alarm, retry or end of a wait, in wall-clock milliseconds. Infinity if it has none
+   * [due-time-from-tasks].
+   */
+  get dueAt(): number {
+    const times = this.workflows.openNames().map(({ dueAt = Infinity }) => dueAt)
+    return times.reduce((a, b) => Math.min(a, b), this.first()?.at ?? Infinity)
+  }
+
+  apply(change: TaskQueueChange): void {
+    switch (change[0]) {
+      case 'send': {
+        const [, ...line] = change
+        this.#send(line)
+        break
+      }
+      case 'threw': {
+        const [, n, retryAt] = change
+        const entry = this.send(n)
+        if (entry) this.#sends?.set(n, { ...entry, retryAt, failures: (entry.failures ?? 0) + 1 })
+        break
+      }
+      case 'answered':
+        this.#drop(change[1])
+        break
+      case 'set': {
+        const [, id, at, every, method, args, drawn, extras] = change
+        this.#alarms?.delete(id) // the newest comes last
+        this.#alarm({ id, at, every, method, args: kept(args), n: 0, failures: 0, ...extras })
+        this.#raise(drawn)
+        break
+      }
+      case 'begun': {
+        const [, id, n] = change
+        this.#change(id, (alarm) => ({ ...alarm, n }))
+        this.#raise(n)
+        break
+      }
+      case 'failed': {
+        const [, id, at] = change
+        this.#change(id, (alarm) => ({
+          ...alarm,
+          at,
+          plannedAt: alarm.plannedAt ?? alarm.at,
+          firstN: alarm.firstN ?? alarm.n,
+          n: 0,
+          failures: alarm.failures + 1,
+        }))
+        break
+      }
+      case 'gone':
+        this.#alarms?.delete(change[1])
+        this.#alarmList = undefined
+        break
+      case 'entered': {
+        const [, ...line] = change
+        this.#call(line, false)
+        break
+      }
+      case 'interrupted': {
+        const entry = this.call(change[1])
+        // Its repeat brings the arguments again.
+        if (entry) this.#calls?.set(entry.id, { ...entry, args: new Uint8Array(), isInterrupted: true })
+        break
+      }
+      case 'ended':
+        this.#calls?.delete(change[1])
+        break
+      case 'workflow':
+        this.#workflows ??= new WorkflowTable()
+        this.#workflows.set(change[1])
+        this.#raise(change[2] ?? 0)
+        break
+      case 'step':
+        this.#workflows?.setStep(change[1], change[2])
+        this.#raise(change[2].n)
+        break
+      case 'health':
+        this.#health = change[1]
+        break
+      case 'finished':
+        this.#workflows?.delete(change[1])
+    }
+  }
+
+  #call([id, n, key, method, args, until, by]: CallLine, isInterrupted: boolean): void {
+    this.#calls ??= new Map()
+    this.#calls.delete(id) // the newest comes last
+    this.#calls.set(id, { id, n, key, method, args: kept(args), until, by, isInterrupted })
+    this.#raise(n)
+  }
+
+  #send([n, target, incarnation, method, args, init, extras]: SendLine): void {
+    this.#drop(n)
+    this.#sends ??= new Map()
+    const copied = { args: kept(args), init: kept(init) }
+    this.#sends.set(n, { n, target, incarnation, method, ...copied, ...extras })
+    this.#sendBytes += args.length + init.length
+    this.#raise(n)
+  }
+
+  #drop(n: number): void {
+    const entry = this.#sends?.get(n)
+    if (entry === undefined) return
+    this.#sends?.delete(n)
+    this.#sendBytes -= entry.args.length + entry.init.length
+  }
+
+  #alarm(alarm: AlarmEntry): void {
+    this.#alarms ??= new Map()
+    this.#alarms.set(alarm.id, alarm)
+    this.#alarmList = undefined
+  }
+
+  #change(id: string, changed: (alarm: AlarmEntry) => AlarmEntry): void {
+    const alarm = this.alarm(id)
+    if (alarm !== undefined) this.#alarm(changed(alarm))
+  }
+
+  #raise(n: number): void {
+    this.#last = Math.max(this.#last, n)
+  }
+}

@@ -1,0 +1,100 @@
+// The hard state of an open store. Patches are merged into them; snapshots of them go to the journal.
+
+import { readPlain } from '../cbor-reader.ts'
+import { writePlain } from '../cbor-writer.ts'
+import type { HardStatePatch, LogHardState, LogKey, StoreHardState } from '../mesh-types.ts'
+
+export class HardStateTable {
+  readonly #logs: Map<string, LogHardState>
+  readonly #peers: Map<string, readonly string[]>
+  #boots: StoreHardState['boots']
+  #stopped: StoreHardState['stopped']
+  #vote: StoreHardState['vote']
+  #pointer: StoreHardState['pointer']
+  #journalLowWaterMark: StoreHardState['journalLowWaterMark']
+  #storeId: StoreHardState['storeId']
+  #copied: StoreHardState['copied']
+
+  constructor(hardState: StoreHardState) {
+    this.#storeId = hardState.storeId
+    this.#copied = hardState.copied
+    this.#boots = hardState.boots
+    this.#stopped = hardState.stopped
+    this.#vote = hardState.vote
+    this.#pointer = hardState.pointer
+    this.#journalLowWaterMark = hardState.journalLowWaterMark
+    this.#logs = new Map(Object.entries(hardState.logs))
+    this.#peers = new Map(Object.entries(hardState.peers))
+  }
+
+  apply(patch: HardStatePatch): void {
+    if (patch.storeId !== undefined) this.#storeId = patch.storeId
+    if (patch.copied !== undefined) this.#copied = patch.copied ?? undefined
+    if (patch.boots !== undefined) this.#boots = patch.boots
+    if (patch.stopped !== undefined) this.#stopped = patch.stopped
+    if (patch.vote !== undefined) this.#vote = patch.vote
+    if (patch.pointer !== undefined) this.#pointer = patch.pointer
+    if (patch.journalLowWaterMark !== undefined) this.#journalLowWaterMark = patch.journalLowWaterMark
+    for (const [log, hardState] of Object.entries(patch.logs ?? {})) {
+      if (hardState === null) this.#logs.delete(log)
+      else this.#logs.set(log, hardState)
+    }
+    for (const [peer, addresses] of Object.entries(patch.peers ?? {})) this.#peers.set(peer, addresses)
+  }
+
+  get copied(): StoreHardState['copied'] {
+    return this.#copied
+  }
+  get pointer(): StoreHardState['pointer'] {
+    return this.#pointer
+  }
+  get journalLowWaterMark(): StoreHardState['journalLowWaterMark'] {
+    return this.#journalLowWaterMark
+  }
+  get storeId(): StoreHardState['storeId'] {
+    return this.#storeId
+  }
+
+  log(log: LogKey): LogHardState | undefined {
+    return this.#logs.get(log)
+  }
+
+  snapshot(): StoreHardState {
+    return {
+      storeId: this.#storeId,
+      boots: this.#boots,
+      ...(this.#stopped === undefined ? {} : { stopped: this.#stopped }),
+      ...(this.#vote === undefined ? {} : { vote: this.#vote }),
+      ...(this.#pointer === undefined ? {} : { pointer: this.#pointer }),
+      logs: Object.fromEntries(this.#logs),
+      ...(this.#journalLowWaterMark === undefined ? {} : { journalLowWaterMark: this.#journalLowWaterMark }),
+      peers: Object.fromEntries(this.#peers),
+      ...(this.#copied === undefined ? {} : { copied: this.#copied }),
+    }
+  }
+}
+
+/** One entry of the journal: first a snapshot, then patches. Patches that share a sync share an entry. */
+export type HardStateEntry =
+  | { readonly kind: 'snapshot'; readonly hardState: StoreHardState }
+  | { readonly kind: 'patches'; readonly patches: readonly HardStatePatch[] }
+
+export const encodeHardStateEntry = (entry: HardStateEntry): Uint8Array => writePlain(entry)
+
+/** Undefined for any other bytes; never throws. Call it only on bytes with a correct checksum. */
+export function decodeHardStateEntry(bytes: Uint8Array): HardStateEntry | undefined {
+  try {
+    const entry = readPlain(bytes) as HardStateEntry
+    const isEntry =
+      entry.kind === 'snapshot'
+        ? typeof entry.hardState.storeId === 'string' &&
+          Array.isArray(entry.hardState.boots) &&
+          [entry.hardState.logs, entry.hardState.peers].every(
+            (each) => typeof each === 'object' && each !== null,
+          )
+        : entry.kind === 'patches' && Array.isArray(entry.patches)
+    return isEntry ? entry : undefined
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,44 @@
+// What a peer can do with the actors of a type. During an upgrade, peers have different classes of the same name.
+
+import type { JournalClass } from './log-types.ts'
+import type { Placement } from './placement/occupancy.ts'
+
+/** What a class asks of the owners and replicas of its shards. */
+export interface ClassOptions {
+  readonly class: JournalClass
+  /** Only peers with all these labels may host. */
+  readonly labels: Readonly<Record<string, string>>
+  /** Other demands on an owner, if it has any. */
+  readonly placement?: Placement
+}
+
+export interface TypeEntry {
+  /** `hashed`: names share shards. `dedicated`: each has its own. `daemon`: the same, on the peer whose ID is the name. */
+  readonly layout: 'hashed' | 'dedicated' | 'daemon'
+  readonly options: ClassOptions
+}
+
+/** Describes one peer's class. */
+export interface Capability extends TypeEntry {
+  /** Version of the states that it writes. It can migrate older states, but not read newer ones. */
+  readonly version: number
+  /** Names of its methods, including those that only its alarms call. */
+  readonly methods: readonly string[]
+  /** Those of them whose call creates an actor that does not exist. */
+  readonly creates: readonly string[]
+}
+
+/** By type. If a type is missing, its version is 0 and its methods are unknown. */
+export type Capabilities = Readonly<Record<string, Capability>>
+
+interface Able {
+  readonly capabilities?: Capabilities
+}
+
+export const capabilityAt = ({ capabilities }: Able, type: string): Capability | undefined =>
+  capabilities && Object.hasOwn(capabilities, type) ? capabilities[type] : undefined
+
+export const versionAt = (peer: Able, type: string): number => capabilityAt(peer, type)?.version ?? 0
+
+export const hasMethod = (peer: Able, type: string, method: string): boolean =>
+  capabilityAt(peer, type)?.methods.includes(method) === true

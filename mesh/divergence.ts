@@ -1,0 +1,159 @@
+// Decides whether a pointer from another peer belongs to this store's history (ADR 0048). A peer with another history is
+// *diverged*: the two sides exchange no data, and people get a warning. It does not matter who carries a pointer,
+// because an honest member that was away may have been shown a false one.
+//
+// - [follow-own-history] A store follows only a history that has its own log, with all that it knows to be committed
+//   there. Otherwise an old copy with a higher term replaces the mesh.
+// - [no-expelled-history] It follows no history that an expelled peer has continued. Otherwise a member that was away
+//   carries a thief's registry in.
+// - [head-outranks-rescue] A peer that has a head follows no rescue, and no writer that it does not know as a host.
+//   After its start, it first listens for a head. A head answers such a pointer with a new term, so that
+//   [follow-own-history] refuses it from then on.
+
+import { generationOf } from './generation.ts'
+import type { BootId, PeerId } from './ids.ts'
+import { authorsSince, continued, MAX_ANCESTORS } from './lineage.ts'
+import type { Pointer } from './log-types.ts'
+import { soundLength } from './logs/kept-logs.ts'
+import { type MeshMessage, pointerIn } from './messages.ts'
+import type { Parts } from './parts.ts'
+import { majority } from './quorum.ts'
+import { SLOWEST_STEP } from './settings.ts'
+
+/** A pointer that is neither followed nor refused yet [head-outranks-rescue]. */
+interface Doubt {
+  readonly from: PeerId
+  readonly boot: BootId
+  readonly pointer: Pointer
+}
+
+const JOIN_AGAIN = 'stop the node, move its data directory away, and join again'
+const CHOOSE = `The two can't be merged, so decide which one to keep. On each peer of the other, ${JOIN_AGAIN}`
+const REFUSED =
+  'refuses the history of the mesh that this peer follows. "mesh status" there says why, and what to do'
+
+export class Divergence {
+  readonly #parts: Parts
+  readonly #hearsHead: () => boolean
+  readonly #peers = new Map<PeerId, string>()
+  readonly #doubts = new Map<PeerId, Doubt>()
+  #listensUntil = 0
+
+  constructor(parts: Parts, hearsHead: () => boolean) {
+    this.#parts = parts
+    this.#hearsHead = hearsHead
+  }
+
+  /** The peers that are refused at present, each with the reason in words. */
+  get peers(): ReadonlyMap<PeerId, string> {
+    return this.#peers
+  }
+  has(peer: PeerId): boolean {
+    return this.#peers.has(peer)
+  }
+  /** It has diverged, or may turn out to have. */
+  ignores(peer: PeerId): boolean {
+    return this.#peers.has(peer) || this.#doubts.has(peer)
+  }
+  get hasDoubts(): boolean {
+    return this.#doubts.size > 0
+  }
+  get isListening(): boolean {
+    return this.#parts.env.now < this.#listensUntil
+  }
+
+  /** A rescuer asks around for as long, so those who took part from the beginning follow it at once. */
+  start(): void {
+    const { now, settings } = this.#parts.env
+    this.#listensUntil = now + settings.stepTimeoutMs
+  }
+
+  /** A peer with a new connection may have changed sides. */
+  connected(peer: PeerId): void {
+    this.#peers.delete(peer)
+    this.#doubts.delete(peer)
+  }
+
+  /** Has each pointer that is in doubt arrive again. */
+  reconsider(receive: (from: PeerId, boot: BootId, message: MeshMessage) => void): void {
+    for (const { from, boot, pointer } of [...this.#doubts.values()]) {
+      this.#doubts.delete(from)
+      receive(from, boot, { kind: 'pointer', pointer })
+    }
+  }
+
+  /** True if the message must be ignored, because of its pointer or an earlier one of its sender. */
+  refuses(from: PeerId, boot: BootId, message: MeshMessage): boolean {
+    const pointer = pointerIn(message)
+    if (pointer && !this.#peers.has(from))
+      this.#judge({ from, boot, pointer }, message.kind === 'pointer' && message.diverged)
+    // Probes go on during a doubt. A rescue would otherwise give up the copies of this peer.
+    return 'facts' in message ? this.has(from) : this.ignores(from)
+  }
+
+  #judge(told: Doubt, isRefused = false): void {
+    const { env, pointers } = this.#parts
+    const { from, pointer } = told
+    const known = pointers.newest
+    if (!known) return
+    const objection = this.#objection(pointer, known) ?? (isRefused ? REFUSED : undefined)
+    this.#doubts.set(from, told) // Its sender does not count for this side.
+    if (objection !== undefined || !this.#isDoubtful(pointer, known)) this.#doubts.delete(from)
+    if (objection === undefined) return
+    const text = `${from} ${objection}`
+    this.#peers.set(from, text)
+    env.event({ kind: 'warning', code: pointer.meshId === known.meshId ? 'FORKED' : 'OTHER_MESH', text })
+    // So the other side refuses this peer too, whichever of them found out first.
+    if (pointers.current) env.send(from, { kind: 'pointer', pointer: pointers.current, diverged: true })
+  }
+
+  #objection(pointer: Pointer, known: Pointer): string | undefined {
+    const { door, store } = this.#parts.env
+    if (pointer.meshId !== known.meshId)
+      return `belongs to another mesh (${pointer.meshId.slice(0, 8)}, here ${known.meshId.slice(0, 8)}) and is ignored`
+    const isNewer = pointer.term > known.term
+    const expelled = isNewer && authorsSince(pointer, known.term).find((peer) => door.isExpelled(peer)) // [no-expelled-history]
+    if (expelled)
+      return `follows a history of this mesh that ${expelled} has continued after it was expelled. On the peer that follows it, ${JOIN_AGAIN}`
+    const length = continued(pointer, known)
+    if (length === 'too-far') {
+      const hasStake = this.#hasHead(known) || known.replicas.some((replica) => replica.store === store)
+      return isNewer && hasStake
+        ? `is more than ${MAX_ANCESTORS} terms ahead, so nothing shows that it has this peer's history. If this peer was away for long, ${JOIN_AGAIN}. Otherwise do that on the other one`
+        : undefined
+    }
+    const isRescued = pointer.rescues.at(-1) !== known.rescues.at(-1)
+    if (length !== 'forked' && (!isNewer || length >= this.#committed(known, isRescued))) return undefined // [follow-own-history]
+    const cause = isRescued
+      ? 'one side was rescued without what the other has'
+      : 'one side was started from old copies of data directories'
+    return `follows another history of this mesh: ${cause}. ${CHOOSE}`
+  }
+
+  /** A head appends a block only when the one before is committed. A rescue cannot ask for what others have in memory. */
+  #committed({ key }: Pointer, isRescued: boolean): number {
+    const { logs, follower } = this.#parts
+    const log = logs.get(key)
+    return Math.max(log ? soundLength(log) - 1 : 0, follower.log === key && !isRescued ? follower.applied : 0)
+  }
+
+  /** Also between two heads, while most replicas are here and on this side. */
+  #hasHead({ replicas }: Pointer): boolean {
+    const { env, follower, membership } = this.#parts
+    if (this.#hearsHead()) return true
+    const loyal = replicas.filter(({ peer, store }) => {
+      const described = membership.get(peer)?.description
+      return env.reaches(peer) && !this.ignores(peer) && described?.store === store && !described.damaged
+    })
+    const isRecent = env.now - follower.heardAt < SLOWEST_STEP * env.settings.stepTimeoutMs
+    return isRecent && loyal.length >= majority(replicas.length)
+  }
+
+  /** [head-outranks-rescue] */
+  #isDoubtful(pointer: Pointer, known: Pointer): boolean {
+    const { env } = this.#parts
+    if (pointer.term <= known.term || !(this.#hasHead(known) || this.isListening)) return false
+    const isRescued = generationOf(pointer.term) > generationOf(known.term)
+    return isRescued || !authorsSince(pointer, known.term).every((peer) => env.isHost(peer))
+  }
+}

@@ -1,0 +1,84 @@
+// Plans owners for the shards of one registry. Each placed shard counts before the next one is placed.
+
+import type { ActorKey, BootId, PeerId } from '../ids.ts'
+import { type HostCandidate, type HostedShard, Places } from '../placement/replicas.ts'
+import { neededVersion } from '../registry/owners.ts'
+import { occupantOf } from '../registry/shard-table.ts'
+import { asPlacedNext } from '../registry/shards.ts'
+import type { RegistryState, ShardEntry } from '../registry/types.ts'
+
+export const hostedShardOf = (shard: ShardEntry): HostedShard => ({
+  ...occupantOf(shard),
+  key: shard.key,
+  labels: shard.options.labels,
+  ...(shard.options.keyId === undefined ? {} : { keyId: shard.options.keyId }),
+  version: neededVersion(shard),
+})
+
+export class OwnerPlan {
+  readonly #state: RegistryState
+  readonly #candidates: () => readonly HostCandidate[]
+  readonly #holders: (shard: ShardEntry) => readonly PeerId[]
+  #made: Places | undefined
+
+  constructor(
+    state: RegistryState,
+    candidates: () => readonly HostCandidate[],
+    holders: (shard: ShardEntry) => readonly PeerId[],
+  ) {
+    this.#state = state
+    this.#candidates = candidates
+    this.#holders = holders
+  }
+
+  /** The places after all running moves have ended. */
+  get places(): Places {
+    if (this.#made) return this.#made
+    const places = new Places(this.#candidates())
+    for (const shard of this.#state.shards.unusual()) {
+      const to = this.#target(shard)
+      if (shard.owner !== null && to) places.send(occupantOf(shard), shard.owner, to)
+    }
+    this.#made = places
+    return places
+  }
+
+  /** New owners, also for shards that are about to lose theirs. Shards that nobody can run are missing. */
+  place(shards: readonly ShardEntry[]): ReadonlyMap<ActorKey, BootId> {
+    const owners = new Map<ActorKey, BootId>()
+    for (const shard of shards) {
+      const owner = this.#placeOne(shard)
+      if (owner !== undefined) owners.set(shard.key, owner)
+    }
+    return owners
+  }
+
+  /** A better owner than the present one, which has everything that the shard needs. */
+  betterFor(shard: ShardEntry, may = (_candidate: HostCandidate): boolean => true): PeerId | undefined {
+    const { places } = this
+    const found = places.choose(
+      hostedShardOf(shard),
+      this.#holders(shard),
+      ({ candidate }) => candidate.boot !== shard.owner && may(candidate),
+    )
+    if (found && shard.owner !== null) places.send(occupantOf(shard), shard.owner, found.candidate.boot)
+    return found?.candidate.peer
+  }
+
+  #placeOne(shard: ShardEntry): BootId | undefined {
+    const { places } = this
+    const asked = hostedShardOf(asPlacedNext(this.#state, shard))
+    const to = this.#target(shard)
+    if (shard.owner !== null && to) places.callBack(occupantOf(shard), shard.owner, to)
+    if (shard.owner !== null) places.withdraw(occupantOf(shard), shard.owner)
+    // The target of its move, unless the shard cannot live there.
+    const owner =
+      to && places.allows(asked, to) ? to : places.choose(asked, this.#holders(shard))?.candidate.boot
+    if (owner !== undefined) places.settle(asked, owner)
+    return owner
+  }
+
+  #target({ status }: ShardEntry): BootId | undefined {
+    return status.kind === 'moving' && status.to ? this.#state.peers.get(status.to)?.boot : undefined
+  }
+}

@@ -1,0 +1,53 @@
+// Chooses the stores that keep the registry: as many as the mesh has copies, and more once enough peers are present
+// (docs/adr/0047). Of two peers, the one that had it keeps it, whoever is head: a second peer must not take the mesh
+// along when it goes (docs/adr/0046). The other peer follows the log like everybody, so `mesh rescue` can use its copy.
+
+import type { PeerId } from '../ids.ts'
+import type { Replica } from '../log-types.ts'
+import { copiesFor, majority } from '../quorum.ts'
+import {
+  asReplica,
+  byScore,
+  canKeepNow,
+  isAmong,
+  type ReplicaCandidate,
+  takeSpread,
+  withAbsent,
+} from './candidates.ts'
+
+export interface RegistryRequest {
+  readonly candidates: readonly ReplicaCandidate[]
+  readonly current: readonly Replica[]
+  /** The stored number of copies: there are never fewer replicas. */
+  readonly copies: number
+  /** The number up to which it may grow. */
+  readonly most: number
+  /** The writer of the next term. Without one, the answer differs from `current` only if that needs a change. */
+  readonly head?: PeerId
+}
+
+/**
+ * The head's store first, where it may keep (it writes the log), then current replicas (their disks have it already),
+ * then others, and last those that are absent; within each, spread over zones. A single replica is a current one if
+ * possible, and there is none if nobody may keep.
+ */
+export function chooseRegistryReplicas(request: RegistryRequest): readonly Replica[] {
+  const { candidates, current, copies, most, head } = request
+  const able = byScore('registry', candidates.filter(canKeepNow))
+  const size = Math.max(copies, copiesFor(Math.min(most, able.length)))
+  // A replica that may be restarting holds its place.
+  const keeping = byScore('registry', candidates).filter(
+    (each) => isAmong(each, current) && canKeepNow({ ...each, away: false }),
+  )
+  const own = able.filter(({ peer }) => peer === head)
+  if (size === 1) {
+    const order = [...own.filter((each) => keeping.includes(each)), ...keeping, ...own, ...able]
+    // With a single replica that cannot be head, the loss of either peer would stop the mesh.
+    const one = order.find(({ onlyKeeps }) => !onlyKeeps) ?? order[0]
+    return one ? [asReplica(one)] : []
+  }
+  const chosen = withAbsent(takeSpread(takeSpread(own, keeping, size), able, size), candidates, current, size)
+  const answering = candidates.filter((each) => isAmong(each, chosen) && (each.live || each.stopping))
+  // Whoever can end the present term can begin one with the same replicas.
+  return chosen.length === size && answering.length >= majority(size) ? chosen : current
+}

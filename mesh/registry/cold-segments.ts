@@ -1,0 +1,79 @@
+// The commands about cold segments: journals that have ended, and stay because actors sleep in them.
+// mesh/cold-segments.ts makes their copies.
+//
+// - [copy-before-replica-swap] A store becomes a replica only when it has the whole cold segment on its disk. Replicas are
+//   dropped only when all wanted ones have. So a majority of the replicas always has all of it, as when it ended
+//   [end-covers-acked].
+
+import type { Replica } from '../log-types.ts'
+import { majority } from '../quorum.ts'
+import type { RegistryTable } from './state.ts'
+import type { ColdSegment, Command, CommandResult, JournalEntry } from './types.ts'
+
+const done: CommandResult = { ok: true }
+
+type Of<Kind extends Command['kind']> = Command & { kind: Kind }
+
+/** A cold segment of which a majority has reported complete copies. */
+export const isOnDisks = ({ coldSegment, replicas }: JournalEntry): boolean =>
+  coldSegment !== undefined && coldSegment.whole.length >= majority(replicas.length)
+
+/** The replicas, without those that still have to complete their copy of a cold segment. */
+export const wholeReplicas = ({ coldSegment, replicas }: JournalEntry): readonly Replica[] =>
+  coldSegment === undefined ? replicas : replicas.filter(({ store }) => coldSegment.whole.includes(store))
+
+export function markCold(table: RegistryTable, { journal: key, bytes }: Of<'markCold'>): CommandResult {
+  const journal = table.journals.get(key)
+  if (journal !== undefined && journal.status.kind !== 'open' && journal.coldSegment === undefined)
+    table.journals.set(key, { ...journal, coldSegment: { bytes, wanted: journal.replicas, whole: [] } })
+  return done
+}
+
+export function rekeep(
+  table: RegistryTable,
+  { journal: key, replicas: wanted }: Of<'rekeep'>,
+): CommandResult {
+  const journal = table.journals.get(key)
+  if (journal?.coldSegment !== undefined && wanted.length > 0)
+    settle(table, journal, { ...journal.coldSegment, wanted })
+  return done
+}
+
+export function stored(table: RegistryTable, { journal: key, store }: Of<'stored'>): CommandResult {
+  const journal = table.journals.get(key)
+  const replica = journal?.coldSegment?.wanted.find((each) => each.store === store)
+  if (
+    journal?.coldSegment === undefined ||
+    replica === undefined ||
+    journal.coldSegment.whole.includes(store)
+  )
+    return done
+  const replicas = [...journal.replicas.filter((each) => each.store !== store), replica]
+  settle(
+    table,
+    { ...journal, replicas },
+    { ...journal.coldSegment, whole: [...journal.coldSegment.whole, store] },
+  )
+  return done
+}
+
+function settle(table: RegistryTable, journal: JournalEntry, next: ColdSegment): void {
+  const whole = next.wanted.map(({ store }) => store)
+  const isComplete = whole.every((store) => next.whole.includes(store)) // [copy-before-replica-swap]
+  const changes = isComplete
+    ? { replicas: next.wanted, coldSegment: { ...next, whole } }
+    : { coldSegment: next }
+  table.journals.set(journal.key, { ...journal, ...changes })
+}
+
+export function woken(table: RegistryTable, { journal, dueFrom, shards }: Of<'woken'>): CommandResult {
+  for (const { shard: key, epoch } of shards) {
+    const shard = table.shards.get(key)
+    if (shard?.epoch !== epoch) continue
+    const segments = shard.segments.map((segment) =>
+      segment.journal === journal ? { ...segment, dueFrom } : segment,
+    )
+    table.shards.set(key, { ...shard, segments })
+  }
+  return done
+}

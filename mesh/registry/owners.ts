@@ -1,0 +1,56 @@
+// Which boots can own a shard.
+
+import { versionAt } from '../capabilities.ts'
+import { type BootId, typeOfActor } from '../ids.ts'
+import { hasKey } from '../placement/candidates.ts'
+import { hasRoom } from '../placement/fit.ts'
+import { occupantOf } from './shard-table.ts'
+import type { PeerEntry, RegistryState, ShardEntry } from './types.ts'
+
+/** The peer of that boot, if it is admitted, neither recovered nor replaced nor leaving, and runs actors. */
+function ablePeer(state: RegistryState, boot: BootId): PeerEntry | undefined {
+  if (state.boots.get(boot)?.status !== 'live') return undefined
+  for (const peer of state.peers.values())
+    if (peer.boot === boot) return !peer.leaving && peer.canHost ? peer : undefined
+  return undefined
+}
+
+/** The lowest version of the class that can read the shard's states. Without an owner and segments, it has none. */
+export const neededVersion = ({ owner, segments, version = 0 }: ShardEntry): number =>
+  owner === null && segments.length === 0 ? 0 : version
+
+/**
+ * Whether the shard, which holds no resources there yet, may live on that boot [registry-checks-placement],
+ * [owner-can-read-state].
+ */
+export function canMoveIn(state: RegistryState, boot: BootId, shard: ShardEntry): boolean {
+  const peer = ablePeer(state, boot)
+  const occupant = occupantOf(shard)
+  if (peer === undefined || (occupant.placement?.peer ?? peer.peer) !== peer.peer) return false
+  if (!peer.types.includes(occupant.type) || !hasKey(peer, shard.options.keyId)) return false
+  if (versionAt(peer, occupant.type) < neededVersion(shard)) return false
+  return hasRoom(occupant, peer.resources, state.shards.at(boot))
+}
+
+/** Its owner cannot read its states, which the registry did not know before [owner-can-read-state]. */
+export function isMisplaced(state: RegistryState, { key, owner, version = 0 }: ShardEntry): boolean {
+  const peer = owner === null || version === 0 ? undefined : ablePeer(state, owner)
+  return peer !== undefined && versionAt(peer, typeOfActor(key)) < version
+}
+
+/** The shard with that owner, if it may live there; otherwise without one, so that it waits for another. */
+export function movedIn(
+  state: RegistryState,
+  shard: ShardEntry,
+  owner: BootId | null | undefined,
+): ShardEntry {
+  if (!owner || !canMoveIn(state, owner, shard)) return shard
+  // The text in the command is a copy for this shard alone, which would stay in memory.
+  if (shard.segments.length > 0) return { ...shard, owner: state.boots.get(owner)!.boot }
+  // Its first record will have the version of the class there [owner-can-read-state].
+  const { version: _, ...fresh } = shard
+  const version = versionAt(ablePeer(state, owner)!, typeOfActor(shard.key))
+  return { ...fresh, owner, ...(version > 0 && { version }) }
+}
+
+export const needsOwner = ({ owner }: ShardEntry): boolean => owner === null

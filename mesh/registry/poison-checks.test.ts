@@ -1,0 +1,118 @@
+import { expect, test } from 'vitest'
+import { actorKey, bootId, logKey, peerId, storeId } from '../ids.ts'
+import { applyValidated } from '../test-support/apply-validated.ts'
+import { withClasses } from '../test-support/classes.ts'
+import { isQuarantined } from './poison-checks.ts'
+import { emptyRegistry } from './state.ts'
+import type { Command, ShardEntry, Work } from './types.ts'
+
+const KILLER: Work = { method: 'parse', args: 'poison' }
+const INNOCENT: Work = { method: 'parse', args: 'a book' }
+
+/** One actor, owned by one boot of peer a after the other. */
+function lostAgainAndAgain() {
+  const key = actorKey('Parser', 'a')
+  const table = emptyRegistry(logKey('log-0'))
+  let n = 0
+  let boots = 0
+  let boot = bootId(peerId('a'), '0')
+  const apply = (command: Command): void => {
+    expect(applyValidated(table, { boot, n: ++n, lowWaterMark: n, command })).toEqual({ ok: true })
+  }
+  const admit = (): void => {
+    const previous = boots === 0 ? [] : [boot]
+    boot = bootId(peerId('a'), `${++boots}`)
+    n = 0
+    apply({
+      kind: 'admit',
+      entry: {
+        peer: peerId('a'),
+        name: 'a',
+        store: storeId('a'),
+        boot,
+        addresses: [],
+        labels: {},
+        ...withClasses({ Parser: {} }),
+        canHost: true,
+        canKeep: true,
+      },
+      previous,
+    })
+  }
+  admit()
+  apply({ kind: 'shard', actor: key, owner: boot })
+  const shard = (): ShardEntry => table.shards.get(key)!
+  const works = (...all: readonly Work[]) =>
+    all.map((work) => ({ actor: key, epoch: shard().epoch, ...work }))
+  return {
+    shard,
+    lost: () => Object.fromEntries((shard().poisonChecks ?? []).map(({ args, lost }) => [args, lost])),
+    trying: (...all: readonly Work[]) => apply({ kind: 'trying', boot, works: works(...all) }),
+    tried: (work: Work, isLost = false) =>
+      apply({ kind: 'tried', boot, ...(isLost && { lostAt: 0 }), works: works(work) }),
+    /** Its host ends, is started again, and is its owner again. */
+    loseHost: (isCutOff = false) => {
+      const gone = boot
+      admit()
+      const how = { journals: {}, cause: 'gone', at: 0, ...(isCutOff && { hostLives: true as const }) }
+      apply({ kind: 'recover', boot: gone, ...how, owners: { [key]: boot } })
+    },
+  }
+}
+
+test('[blame-only-running-work] blamed is what was on record when the host was lost, and not what was done or waits', () => {
+  const { trying, tried, loseHost, lost, shard } = lostAgainAndAgain()
+  trying(KILLER, INNOCENT)
+  tried(INNOCENT)
+  loseHost()
+  expect(lost()).toEqual({ poison: 1 })
+  // Nobody has begun it again when the next one is lost.
+  loseHost()
+  expect(lost()).toEqual({ poison: 1 })
+  expect(shard().poisonChecks!.some(isQuarantined)).toBe(false)
+})
+
+test('[blame-only-running-work] a host that was cut off, and lives, is nobody’s fault', () => {
+  const { trying, loseHost, lost } = lostAgainAndAgain()
+  trying(INNOCENT)
+  loseHost(true)
+  expect(Object.values(lost())).toEqual([0])
+})
+
+test('[suspect-runs-alone] what is blamed again is quarantined, until it ends well', () => {
+  const { trying, tried, loseHost, lost, shard } = lostAgainAndAgain()
+  for (let time = 0; time < 2; time++) {
+    trying(KILLER)
+    loseHost()
+  }
+  expect(shard().poisonChecks!.map(isQuarantined)).toEqual([true])
+  loseHost()
+  expect(lost()).toEqual({ poison: 2 })
+  trying(KILLER)
+  loseHost()
+  expect(lost()).toEqual({ poison: 3 })
+  trying(KILLER)
+  tried(KILLER)
+  expect(shard().poisonChecks).toBeUndefined()
+})
+
+test('a lost thread counts as a lost host; work that ends well is cleared', () => {
+  const { trying, tried, lost, shard } = lostAgainAndAgain()
+  trying(KILLER)
+  tried(KILLER, true)
+  expect(lost()).toEqual({ poison: 1 })
+  trying(KILLER)
+  tried(KILLER)
+  expect(shard().poisonChecks).toBeUndefined()
+})
+
+test('what was quarantined outlives a crowd of other work on record', () => {
+  const { trying, loseHost, lost } = lostAgainAndAgain()
+  for (let time = 0; time < 2; time++) {
+    trying(KILLER)
+    loseHost()
+  }
+  for (let n = 0; n < 1500; n++) trying({ method: 'parse', args: `${n}` })
+  expect(lost()['poison']).toBe(2)
+  expect(Object.keys(lost()).length).toBeLessThan(1002)
+})

@@ -1,0 +1,304 @@
+// Runs work whose last host was lost while it ran, and which may have caused that. Such work begins only when the
+// registry has it on record. If it was blamed before, it also runs alone [blame-only-running-work],
+// [suspect-runs-alone]. All other work begins at once.
+
+import { type BootId, typeOfActor } from '../../../mesh/ids.ts'
+import { isSame, MOST_LOST } from '../../../mesh/registry/poison-checks.ts'
+import type { ActorWork, PoisonCheck, Work } from '../../../mesh/registry/types.ts'
+import { QuarantinedError } from '../../api/errors.ts'
+import { Batches } from '../../command-batches.ts'
+import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import type { Clock } from '../../ports.ts'
+import { Backoff, Debounce, sleep, within } from '../../timing.ts'
+import { digestOf } from '../call/unanswered.ts'
+import type { CallFrame } from '../messages/frames.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
+import { isReserved } from '../type/reserved.ts'
+
+/** Work that ends its host usually does so within this time. Longer work can meet two lost hosts by chance. */
+const POISON_CHECK_MS = 10_000
+/** After a first loss, work does not wait longer than this for a registry without a head: usually it is innocent. */
+const PATIENCE_MS = 1000
+/** Short, because calls wait for it. */
+const GATHER_MS = 2
+/** Work that has ended stays on record for up to this long, so that its command does not delay work that still waits. */
+const LINGER_MS = 100
+/** Work that was quarantined may be innocent, or repaired by now. So it is tried again after this time… */
+const QUARANTINE_FIRST_MS = 30_000
+/** …and after twice as long for each further lost host, up to this. */
+const QUARANTINE_MAX_MS = 24 * 3600_000
+/**
+ * Calls that are on record before their actors have started. If this host is lost, each of them runs alone at its next
+ * owner, one after the other.
+ */
+const MOST_EXPECTED = 100
+const AGAIN_FIRST_MS = 50
+const AGAIN_MOST_MS = 1000
+
+const BLAMELESS = { lost: 0, lostAt: 0 }
+
+export const START: Work = { method: '', args: '' }
+
+/**
+ * Equal calls are the same work, whoever makes them. For encrypted actors there is no hash, from which somebody could
+ * guess the arguments.
+ */
+export const workOf = (
+  { options }: ActorEntry,
+  { method, args }: Pick<CallFrame, 'method' | 'args'>,
+): Work => ({
+  method,
+  args: options.keyId === undefined ? digestOf(args) : '',
+})
+
+function itemOf(
+  { key: actor, epoch }: ActorEntry,
+  work: Work,
+): { readonly item: ActorWork; readonly name: string } {
+  const { method, args } = work
+  return { item: { actor, epoch, method, args }, name: `${epoch} ${args} ${method.length} ${method}${actor}` }
+}
+
+/** The work has ended, and its host is still there. `isLost`: its thread is not. Can be called again without effect. */
+export type EndPoisonCheck = (isLost?: boolean) => void
+
+type Stage = 'trying' | 'tried' | 'lost'
+
+export interface PoisonChecksInit {
+  readonly mesh: MeshHandle
+  readonly clock: Clock
+  readonly boot: BootId
+}
+
+/** One for all equal work that runs at the same time. */
+interface OpenPoisonCheck {
+  readonly item: ActorWork
+  /** Shared by all work of one command. */
+  readonly recorded: Promise<void>
+  /** When it ends by itself. */
+  readonly until: number
+  /** Resolves when the registry no longer has it on record. Only work that runs alone has it. */
+  over?: PromiseWithResolvers<void>
+  users: number
+}
+
+export class PoisonChecks {
+  readonly #init: PoisonChecksInit
+  readonly #batches: Batches<Stage, ActorWork>
+  readonly #open = new Map<string, OpenPoisonCheck>()
+  /** One timer for all open poison checks, because thousands begin when a host is lost. */
+  readonly #expiry: Debounce
+  /** Open poison checks whose work has ended. Equal work can use them again meanwhile. */
+  readonly #lingering = new Map<string, OpenPoisonCheck>()
+  readonly #linger: Debounce
+  /** For each command: resolves with false when it is committed, or with true after {@link PATIENCE_MS}. */
+  readonly #patience = new WeakMap<Promise<void>, Promise<boolean>>()
+  /** Commands with work that has ended, but is still on record. */
+  readonly #ending = new Set<Promise<void>>()
+  /** Work that was quarantined, and since when this peer knows it, because clocks differ. */
+  readonly #quarantined = new Map<string, number>()
+  /** The queue of work that was blamed before: resolves when the last one has ended. */
+  #turn: Promise<void> = Promise.resolve()
+  /** The registry did not answer for a while, so that others need not find that out again. */
+  #isHeadless = false
+  #stopped = false
+
+  constructor(init: PoisonChecksInit) {
+    this.#init = init
+    this.#batches = new Batches(init.clock, (stage, works) => this.#report(stage, works), GATHER_MS)
+    this.#expiry = new Debounce(init.clock, POISON_CHECK_MS, () => this.#expire())
+    this.#linger = new Debounce(init.clock, LINGER_MS, () => this.#endLingering())
+  }
+
+  /** How many hosts were lost with this work on record; nearly always 0. */
+  lostWith(entry: ActorEntry, work: () => Work): number {
+    return this.#blameOf(entry, work).lost
+  }
+
+  #blameOf({ key }: ActorEntry, work: () => Work): Pick<PoisonCheck, 'lost' | 'lostAt'> {
+    const poisonChecks = this.#init.mesh.registry?.shards
+      .of(key)
+      ?.poisonChecks?.filter(({ actor }) => actor === key)
+    if (!poisonChecks?.length) return BLAMELESS
+    const wanted = work()
+    return poisonChecks.find((poisonCheck) => isSame(poisonCheck, wanted)) ?? BLAMELESS
+  }
+
+  /**
+   * The actor has lost its host, and has not run steadily since. `wasServing`: its object had started there, so its start
+   * did not cause that loss [proven-start-skips-check].
+   */
+  isSuspectStart(entry: ActorEntry, wasServing: boolean): boolean {
+    if (isReserved(typeOfActor(entry.key))) return false
+    const crashes = this.#init.mesh.registry?.shards.of(entry.key)?.crashes
+    const isCleared = crashes === undefined || (wasServing && crashes === 1)
+    return !isCleared || this.lostWith(entry, () => START) > 0
+  }
+
+  /**
+   * Puts work on record while the state of its actor is being read, because each takes a round trip. The returned
+   * function ends this poison check if the work has not begun. So does the end of {@link POISON_CHECK_MS}.
+   */
+  expect(entry: ActorEntry, work: () => Work): (() => void) | undefined {
+    if (this.#open.size >= MOST_EXPECTED || isReserved(typeOfActor(entry.key))) return undefined
+    if (this.lostWith(entry, work) > 0) return undefined // [waiting-call-blamed-once]: a call that only waits must not be blamed twice
+    const { item, name } = itemOf(entry, work())
+    const open = this.#open.get(name) ?? this.#start(name, item)
+    return () => this.#endSoon(name, open)
+  }
+
+  /** Resolves when the work may begin, or with undefined if it is quarantined. Rejects if this boot is over. */
+  async begin(entry: ActorEntry, work: Work): Promise<EndPoisonCheck | undefined> {
+    const lost = (): number => this.lostWith(entry, () => work)
+    const leave = lost() > 0 ? await this.#takeTurn() : undefined
+    const { item, name } = itemOf(entry, work)
+    if (this.#waits(entry, work, name)) {
+      leave?.()
+      return undefined
+    }
+    const open = this.#open.get(name) ?? this.#start(name, item)
+    open.users++
+    if (leave !== undefined) open.over ??= Promise.withResolvers()
+    try {
+      if (lost() > 0) await open.recorded
+      else if (!this.#isHeadless) this.#isHeadless = await this.#isLate(open.recorded)
+    } catch (error) {
+      leave?.()
+      throw error
+    }
+    if (leave !== undefined) void open.over?.promise.then(leave)
+    let isOver = false
+    return (isLost = false) => {
+      if (isOver) return
+      isOver = true
+      open.users--
+      if (isLost || (open.users === 0 && open.over !== undefined)) this.#end(name, open, isLost)
+      else this.#endSoon(name, open)
+    }
+  }
+
+  /**
+   * This host ends in good order, so its running work is not to blame [blame-only-running-work]. Resolves when none of
+   * it is on record any more.
+   */
+  async close(): Promise<void> {
+    for (const [name, open] of this.#open) this.#end(name, open, false)
+    await Promise.allSettled(this.#ending)
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#batches.stop()
+    this.#expiry.stop()
+    this.#linger.stop()
+  }
+
+  #waits(entry: ActorEntry, work: Work, name: string): boolean {
+    const { lost, lostAt } = this.#blameOf(entry, () => work)
+    if (lost < MOST_LOST) return false
+    const now = this.#init.clock.now()
+    const since = this.#quarantined.get(name) ?? now
+    this.#quarantined.set(name, since)
+    const passed = Math.max(now - since, this.#init.clock.wall() - lostAt)
+    const waits = passed < Math.min(QUARANTINE_MAX_MS, QUARANTINE_FIRST_MS * 2 ** (lost - MOST_LOST))
+    if (!waits) this.#quarantined.delete(name)
+    return waits
+  }
+
+  #start(name: string, item: ActorWork): OpenPoisonCheck {
+    const recorded = this.#batches.add('trying', item)
+    const open: OpenPoisonCheck = {
+      item,
+      recorded,
+      until: this.#init.clock.now() + POISON_CHECK_MS,
+      users: 0,
+    }
+    void this.#isLate(recorded)
+    this.#open.set(name, open)
+    if (!this.#stopped) this.#expiry.ask()
+    return open
+  }
+
+  #isLate(recorded: Promise<void>): Promise<boolean> {
+    const known = this.#patience.get(recorded)
+    if (known !== undefined) return known
+    const committed: Promise<boolean> = recorded.then(() => {
+      this.#patience.set(recorded, committed) // it may have been late, but holds up nobody any more
+      return false
+    })
+    const isLate = within(this.#init.clock, committed, PATIENCE_MS, true)
+    isLate.catch(() => {}) // who waits for it hears of it
+    this.#patience.set(recorded, isLate)
+    return isLate
+  }
+
+  #expire(): void {
+    const now = this.#init.clock.now()
+    for (const [name, open] of this.#open) {
+      if (open.until > now) return this.#expiry.ask(open.until - now)
+      this.#end(name, open, false)
+    }
+  }
+
+  #endSoon(name: string, open: OpenPoisonCheck): void {
+    if (this.#open.get(name) !== open || this.#stopped) return
+    this.#lingering.set(name, open)
+    this.#linger.ask()
+  }
+
+  #endLingering(): void {
+    for (const [name, open] of this.#lingering) if (open.users === 0) this.#end(name, open, false)
+    this.#lingering.clear()
+  }
+
+  #end(name: string, open: OpenPoisonCheck, isLost: boolean): void {
+    if (this.#open.get(name) !== open) return
+    this.#open.delete(name)
+    // If it stays on record and this host is lost, the work just has one more poison check.
+    const ended = this.#batches.add(isLost ? 'lost' : 'tried', open.item)
+    if (open.over !== undefined) ended.then(open.over.resolve, () => open.over?.resolve())
+    if (this.#ending.has(ended)) return
+    this.#ending.add(ended)
+    void ended.catch(() => {}).then(() => this.#ending.delete(ended))
+  }
+
+  async #takeTurn(): Promise<() => void> {
+    const before = this.#turn
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#turn = promise
+    await before
+    return resolve
+  }
+
+  /** Resolves once the work is on record. Rejects if this boot is over. */
+  async #record(works: readonly ActorWork[]): Promise<void> {
+    const { mesh, boot, clock } = this.#init
+    const pause = new Backoff(AGAIN_FIRST_MS, AGAIN_MOST_MS)
+    for (;;) {
+      try {
+        await mesh.command({ kind: 'trying', boot, works })
+        this.#isHeadless = false
+        return
+      } catch (error) {
+        if (this.#stopped) throw error
+        await sleep(clock, pause.next())
+      }
+    }
+  }
+
+  async #report(stage: Stage, works: readonly ActorWork[]): Promise<void> {
+    if (stage === 'trying') return this.#record(works)
+    const { mesh, boot, clock } = this.#init
+    const lostAt = stage === 'lost' ? { lostAt: clock.wall() } : {}
+    await mesh.command({ kind: 'tried', boot, ...lostAt, works })
+  }
+}
+
+/** An explanation for people, with what to do. */
+export function quarantineReason({ key }: Pick<ActorEntry, 'key'>, { method }: Work): string {
+  const what = method === '' ? `the start of ${key}` : `${key}.${method} with these arguments`
+  return `${what} is quarantined: its peer or its thread ended three times while it ran. Look for an endless loop, a full heap or a crash of native code in it. It may run again after a pause, or at once after \`mesh restart ${key}\`. Correct it first, or it ends another peer`
+}
+
+export const quarantinedError = (entry: ActorEntry, work: Work): QuarantinedError =>
+  new QuarantinedError(quarantineReason(entry, work))

@@ -1,0 +1,96 @@
+// Writes what some actors have in older journals into the present one: their states, the history that their types promise,
+// and tombstones. compactor.ts says when. An actor that sleeps gets no object for that.
+//
+// - [copied-means-acked] A name counts as copied only when its copy is acknowledged, because the old journals are
+//   deleted afterwards.
+// - [copy-latest-incarnation] A name is copied as it is known in its turn. Otherwise an earlier life of it could take
+//   the place of the present one.
+// - [copy-without-object] A log is copied whether or not it has an object, because its start may fail for a long time.
+// - [tombstone-outlives-records] A tombstone stays while it answers repeats or keeps its name, and as long as an older
+//   segment has a record of its name.
+
+import { isTombstone } from '../../../checkpoint/records/records.ts'
+import { type ActorKey, isHashed, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
+import type { JournalClass } from '../../../mesh/log-types.ts'
+import { isOnDisks } from '../../../mesh/registry/cold-segments.ts'
+import { within } from '../../timing.ts'
+import { isExpired } from '../journal/passive.ts'
+import { newestOf } from '../journal/restore.ts'
+import { entryIn } from '../type/actor-entry.ts'
+import { carryHistories, newKeyFor, type Promised } from './history-carrier.ts'
+import type { HostParts, Resident } from './residents.ts'
+import { needsRevisit, type Revisits } from './revisits.ts'
+
+/** If an actor cannot be copied within this time, the others go on without it. It continues to try. */
+const PATIENCE_MS = 5000
+/** Each roll in between makes the next journal larger, so few tries are enough. */
+const MOST_TRIES = 8
+
+export class CompactionWriter {
+  readonly #init: HostParts
+  readonly #revisits: Revisits
+
+  constructor(init: HostParts, revisits: Revisits) {
+    this.#revisits = revisits
+    this.#init = init
+  }
+
+  /**
+   * Afterwards these names need nothing in that journal, apart from those with which it resolves. It begins again if the
+   * current journal is rolled, so that one journal has a whole history. Rejects if nothing can be copied.
+   */
+  async copy(wanted: JournalClass, names: readonly ActorKey[], from: LogKey): Promise<ReadonlySet<ActorKey>> {
+    const { reader, journals, residents, mesh, cipher, slicing, clock } = this.#init
+    const room = { bytes: 0 }
+    for (let tries = 0; tries < MOST_TRIES; tries++) {
+      const journal = await journals.current(wanted)
+      const to = journal.key
+      const promised: Promised[] = []
+      const open = new Set(names)
+      const copies = names.map(async (key) => {
+        await residents.with(key, (resident) => this.#copyOne(resident, from, to, promised)) // [copy-latest-incarnation]
+        open.delete(key) // [copied-means-acked]
+      })
+      await within(clock, Promise.allSettled(copies), PATIENCE_MS, undefined)
+      const failed = new Set(open)
+      const newKey = cipher && newKeyFor(to, mesh.registry!, { keys: cipher, pause: slicing.pause })
+      const carriage = { side: journals.side(wanted), from, to, newKey, room }
+      if (!journal.rolled && (await carryHistories(reader, promised, carriage)) && !journal.rolled)
+        return failed
+    }
+    throw new Error('no journal took the copies')
+  }
+
+  /** [tombstone-outlives-records]. Throws SegmentUnreachable. */
+  async needsTombstone({ key, shard, last }: Resident, journal: LogKey): Promise<boolean> {
+    const { journals, reader, clock } = this.#init
+    if (last?.absence !== 'deleted' || !isExpired(last, clock.wall()) || !isHashed(shard.key)) return true
+    if (!journals.olderAreClosed(journal)) return true // they are no segments yet
+    const others = shard.segments.filter((segment) => segment.journal !== journal)
+    return (await newestOf(reader, key, others)) !== undefined
+  }
+
+  async #copyOne(resident: Resident, from: LogKey, to: LogKey, promised: Promised[]): Promise<void> {
+    const { types, mesh, residents } = this.#init
+    const { key, shard, last, activation, journal: at } = resident
+    if (last === undefined) return
+    const kept = types.find(typeOfActor(key))?.history
+    if (kept && !isTombstone(last)) promised.push({ entry: entryIn(shard, key, last.incarnation), kept })
+    if (activation === undefined) {
+      const journal = mesh.registry!.journals.get(at!)
+      // A shard that has returned to its owner has the current journal as a segment, so `from` can be `to`.
+      if (at !== from && (at === to || (journal !== undefined && isOnDisks(journal)))) return
+      if (at === from && isExpired(last, this.#init.clock.wall()))
+        return (await this.needsTombstone(resident, from))
+          ? residents.with(key, (now) => this.#write(now, to))
+          : undefined
+    }
+    await this.#write(resident, to)
+    if (needsRevisit(resident)) this.#revisits.addActor(key)
+  }
+
+  #write(resident: Resident, to: LogKey): Promise<void> {
+    if (resident.shard.status.kind !== 'running') throw new Error(`${resident.key} is leaving`)
+    return this.#init.residents.activationOf(resident).copyTo(to) // [copy-without-object]
+  }
+}

@@ -1,0 +1,202 @@
+// Everything that belongs to one boot of this peer: its host and its journals. When the peer is fenced, it drops all
+// of this and makes a new one.
+
+import type { OnChange } from '../../../checkpoint/records/actor-log.ts'
+import { encode } from '../../../checkpoint/records/codec.ts'
+import type { Keyring } from '../../../checkpoint/records/keyring.ts'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import type { ActorClass, ActorContext, AnyRef } from '../../api/actor.ts'
+import type { KeyValueStore } from '../../api/kv.ts'
+import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import type { Clock } from '../../ports.ts'
+import { type RuntimeEvents, type RuntimeLogger, reportSend, whatFollows } from '../../runtime-events.ts'
+import type { RuntimeLimits } from '../../runtime-limits.ts'
+import { Backlog } from '../activation/backlog.ts'
+import { isOver } from '../activation/callers.ts'
+import { Elsewhere } from '../activation/elsewhere.ts'
+import { PoisonChecks } from '../activation/poison-checks.ts'
+import { ShardReports } from '../activation/shard-reports.ts'
+import { ActorTurns } from '../activation/turns.ts'
+import { Versions } from '../activation/versions.ts'
+import type { Target } from '../call/target.ts'
+import { type LookForCycle, Waits } from '../call/waits.ts'
+import { Context } from '../execute/context.ts'
+import type { OpenExecutor } from '../execute/executor.ts'
+import type { HistoryReader } from '../journal/history-reader.ts'
+import type { JournalReader } from '../journal/journal-reader.ts'
+import { JournalWriter } from '../journal/journal-writer.ts'
+import type { ReportUse } from '../messages/limit-reports.ts'
+import { plainError, toFrame } from '../messages/remote-error.ts'
+import { WakeUps } from '../task-queue/alarm-clock.ts'
+import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
+import { StepPlaces } from '../task-queue/places.ts'
+import type { TaskQueueServices } from '../task-queue/services.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
+import type { ActorTypes } from '../type/known-types.ts'
+import { HostedWatches } from '../watch/hosted-watches.ts'
+import { Host } from './host.ts'
+import type { HostInit } from './residents.ts'
+
+export interface HostingInit extends Pick<HostInit, 'isOnDisk' | 'heapUsed'> {
+  readonly mesh: MeshHandle
+  readonly clock: Clock
+  readonly reader: JournalReader
+  readonly history: HistoryReader
+  readonly types: ActorTypes
+  readonly limits: RuntimeLimits
+  readonly pause: () => Promise<void>
+  readonly logger: RuntimeLogger
+  readonly events: RuntimeEvents
+  /** A target by its key, with encoded arguments for its first start. */
+  readonly target: (key: ActorKey, init: Uint8Array) => Target
+  readonly deliver: TaskQueueServices['deliver']
+  readonly eraseLetters: TaskQueueServices['eraseLetters']
+  readonly reportUse: ReportUse
+  readonly holdAlarm: TaskQueueServices['holdAlarm']
+  readonly isLeaving: TaskQueueServices['isLeaving']
+  readonly makeRef: MakeRef
+  readonly cipher: Keyring | undefined
+  readonly openExecutor: OpenExecutor
+  /** For a test mesh. */
+  readonly onChange: OnChange | undefined
+  /** Called for a run that has waited for a while, because it may be waiting for itself. */
+  readonly look: LookForCycle
+  readonly kv: KeyValueStore
+  readonly ref: (type: string | ActorClass, name: string, init: readonly unknown[]) => AnyRef
+}
+
+export interface Hosting {
+  readonly host: Host
+  readonly journals: JournalWriter
+  readonly watches: HostedWatches
+}
+
+export function makeHosting(init: HostingInit): Hosting {
+  const { mesh, clock, logger, events } = init
+  const { boot } = mesh
+  const actor = ((type: string | ActorClass, name: string, ...args: unknown[]) =>
+    init.ref(type, name, args)) as ActorContext['actor']
+  const journals = new JournalWriter({
+    mesh,
+    clock,
+    // The states in memory may depend on records that are lost, so this boot must not answer anything more.
+    failed: (cause) => {
+      if (mesh.boot !== boot) return
+      logger.warn(
+        { err: cause },
+        'a journal failed. The actors here pause until this peer has joined the mesh again',
+      )
+      host.stop(cause)
+    },
+  })
+  const reachable = { actor, kv: init.kv, present: (key: ActorKey) => watches.presentAt(key) }
+  let runs = 0
+  const context = ({ key, restarts, epoch }: ActorEntry, restored: boolean): Context =>
+    new Context(
+      { meshId: mesh.registry?.meshId ?? '', key, peer: mesh.self, boot, restarts, restored, epoch },
+      reachable,
+    )
+  const wakeUps = new WakeUps(clock, (actor) => host.wake(actor))
+  const warn = ({ key }: Pick<ActorEntry, 'key'>, text: string, error: unknown): void =>
+    logger.warn({ actor: key, err: plainError(toFrame(error)) }, text)
+  const turns = new ActorTurns(clock, init.pause)
+  const watches: HostedWatches = new HostedWatches({
+    ...init.limits,
+    clock,
+    makeRef: init.makeRef,
+    admit: (frame) => host.admitWatch(frame),
+    watchable: (entry, frame) => host.watchable(entry, frame),
+    statusOf: (watcher) => mesh.registry?.boots.get(watcher)?.status,
+  })
+  const host: Host = new Host({
+    watches,
+    boot,
+    wakeUps,
+    taskQueue: taskQueueServices(init, wakeUps),
+    mesh,
+    clock,
+    journals,
+    types: init.types,
+    reader: init.reader,
+    history: init.history,
+    limits: init.limits,
+    slicing: { ...init.limits, pause: init.pause },
+    makeRef: init.makeRef,
+    cipher: init.cipher,
+    warn,
+    strayed: (entry, error) => {
+      events.strayed?.({ actor: entry.key, epoch: entry.epoch, error })
+      warn(entry, 'nobody caught an error of this actor', error)
+    },
+    context,
+    openExecutor: init.openExecutor,
+    onChange: init.onChange,
+    isGone: (caller) => isOver(mesh.registry, caller),
+    turns,
+    backlog: new Backlog(clock, turns, init.limits),
+    isOnDisk: init.isOnDisk,
+    heapUsed: init.heapUsed,
+    reports: new ShardReports({ mesh, clock, boot }),
+    poisonChecks: new PoisonChecks({ mesh, clock, boot }),
+    versions: new Versions({ mesh, clock, boot }),
+    elsewhere: new Elsewhere({ mesh, clock }),
+    waits: (actor) => new Waits(actor, boot, ++runs, clock, init.look),
+    events,
+    reportRecovered: ({ key, epoch }: ActorEntry, { sequence, segment }) => {
+      logger.info({ actor: key, epoch, sequence }, 'actor restored')
+      events.recovered?.({ actor: key, epoch, sequence, journal: segment.journal })
+    },
+  })
+  return { host, journals, watches }
+}
+
+function taskQueueServices(
+  {
+    mesh,
+    clock,
+    logger,
+    events,
+    makeRef,
+    target,
+    deliver,
+    holdAlarm,
+    isLeaving,
+    reportUse,
+    eraseLetters,
+  }: HostingInit,
+  wakeUps: WakeUps,
+): TaskQueueServices {
+  const toDeadLetters =
+    (method: string) =>
+    (n: number, argument: unknown): TaskQueueChange => [
+      'send',
+      n,
+      DEAD_LETTERS,
+      0,
+      method,
+      encode([argument]),
+      new Uint8Array(),
+    ]
+  return {
+    clock,
+    makeRef,
+    generation: () => mesh.registry?.lostOrders.length ?? 0,
+    target,
+    deliver,
+    holdAlarm,
+    wakeAt: (actor, at) => wakeUps.set(actor, at),
+    isLeaving,
+    places: new StepPlaces(clock, mesh.boot, reportUse),
+    meshId: () => mesh.registry?.meshId ?? '',
+    deadLetter: toDeadLetters('keep'),
+    eraseLetters,
+    withdrawLetter: toDeadLetters('withdraw'),
+    sendFailed: (event) => reportSend(logger, events, event),
+    alarmFailed: (event) => {
+      logger.warn({ ...event, err: event.error }, `the method of an alarm failed, and ${whatFollows(event)}`)
+      events.alarmFailed?.(event)
+    },
+  }
+}

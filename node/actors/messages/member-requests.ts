@@ -1,0 +1,24 @@
+// A request to the owner of a shard, which alone knows its actors. It is refused unless the peer owns the shard in that epoch.
+
+import { absence, type Tags } from '../../../checkpoint/records/records.ts'
+import { count, nullable, object, optional } from '../../../checkpoint/shapes.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import { requestType } from '../../driver/mesh-handle.ts'
+import { singleActor } from '../../registry-shapes.ts'
+
+export interface Name {
+  readonly actor: ActorKey
+  readonly epoch: number
+}
+
+export interface Member extends Pick<Tags, 'absence'> {
+  readonly incarnation: number
+}
+
+/** What the name's newest record said at some moment after the request was made. Null: it had none. */
+export const MEMBER = requestType(
+  'member',
+  object<Name>({ actor: singleActor, epoch: count }),
+  nullable(object<Member>({ incarnation: count, absence: optional(absence) })),
+  'call',
+)

@@ -1,0 +1,179 @@
+// The alarms of one actor at one owner. Each runs at its time, as a call of the actor to itself.
+//
+// - [alarm-start-is-recorded] A run begins with a record of its own, which gives it a number [alarm-numbered-at-start].
+//   So the calls of its method have the same IDs at every owner. The record's acknowledgement, or a confirmation, also
+//   proves that this owner was not replaced.
+// - [alarm-commits-once] The record with the method's change also removes the alarm from the task queue, or sets its next
+//   time. So it takes effect once, whatever else happens.
+// - [cancelled-alarm-never-runs] An alarm that was cancelled or replaced does not run: its entry is checked again when
+//   it has its turn. Otherwise an actor does what it has just cancelled.
+// - [alarms-follow-mesh-time] Alarms follow the mesh's time once that has settled [wrong-clock-defers],
+//   [follow-settled-time]. If that time is wrong, they are early or late. But an interval or a retry is never further
+//   away than its own length, whatever clock set it. And a run that has begun is due at once, here and at the next
+//   owner.
+// - [alarm-retry-is-new-call] A run that throws gives its number back. So its retry is a new call, and gets no answers
+//   of the failed one. When the attempts are used up, or the next time of the alarm comes first, one record ends the
+//   run and makes its dead letter.
+
+import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
+import type { AlarmEntry, TaskQueue, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import { type ActorKey, actorCaller } from '../../../mesh/ids.ts'
+import { STEP_MS } from '../../../mesh/membership/clocks.ts'
+import { nameOfCall } from '../call/keys.ts'
+import type { Answer } from '../messages/frames.ts'
+import { fromFrame } from '../messages/remote-error.ts'
+import { pauseAfter, type RetryPolicy } from '../type/retry-policy.ts'
+import { causeOf, isQuarantined, retryInMs } from './failed-work.ts'
+import { MAX_SENDS } from './limits.ts'
+import type { OpenNumbers } from './open-numbers.ts'
+import { nextTime } from './rhythm.ts'
+import type { TaskQueueServices } from './services.ts'
+
+export interface AlarmsInit {
+  readonly services: TaskQueueServices
+  readonly actor: ActorKey
+  readonly incarnation: number
+  readonly retry: RetryPolicy
+  readonly log: ActorLog
+  readonly open: OpenNumbers
+  /** Commits changes of the task queue, and reports them back like all others. */
+  readonly commit: (changes: readonly TaskQueueChange[]) => Promise<void>
+  readonly confirm: () => Promise<void>
+  /** Asks the host to wake the actor for what is due next. */
+  readonly arm: () => void
+  /**
+   * Runs the method when it has its turn. `isBegun`: not for the first time. An answer that is neither result nor error
+   * means that it did not run.
+   */
+  readonly run: (alarm: AlarmEntry, isBegun: boolean) => Promise<Answer>
+}
+
+export class Alarms {
+  readonly #init: AlarmsInit
+  #ringing = false
+  #stopped = false
+
+  constructor(init: AlarmsInit) {
+    this.#init = init
+  }
+
+  /** An alarm is running, or about to run. */
+  get isRinging(): boolean {
+    return this.#ringing
+  }
+
+  /** Runs the alarms that are due, and asks to be woken for the next one. */
+  ring(): void {
+    if (this.#ringing || this.#stopped) return
+    if (this.#due() === undefined) this.#init.arm()
+    else void this.#ring()
+  }
+
+  stop(): void {
+    this.#stopped = true
+  }
+
+  async #ring(): Promise<void> {
+    this.#ringing = true
+    try {
+      for (let due = this.#due(); due !== undefined && !this.#stopped; due = this.#due()) {
+        const held = this.#init.services.holdAlarm?.(due.at)
+        if (held !== undefined) await held
+        else if (!(await this.#runOne(due))) break
+      }
+    } catch {
+      // The actor has ended here.
+    }
+    this.#ringing = false
+    this.#init.arm()
+  }
+
+  #due(): AlarmEntry | undefined {
+    const { log, services } = this.#init
+    const wall = services.clock.wall()
+    const first = log.taskQueue.first()
+    if (first === undefined || first.at <= wall) return first
+    for (const alarm of log.taskQueue.alarms())
+      if (isBegun(alarm) || this.#isTooFar(alarm, wall)) return alarm // [alarms-follow-mesh-time]
+    return undefined
+  }
+
+  /** False if the actor runs nothing at present. */
+  async #runOne(due: AlarmEntry): Promise<boolean> {
+    const { log, open, commit, confirm, run, services } = this.#init
+    const wall = services.clock.wall()
+    if (typeof due.every === 'number' && due.failures === 0 && !isBegun(due) && this.#isTooFar(due, wall)) {
+      await commit([setTo(due, wall + due.every)]) // [alarms-follow-mesh-time]
+      return true
+    }
+    const alarm = due.n > 0 ? due : { ...due, n: open.take() }
+    await (due.n > 0 ? confirm() : commit([['begun', alarm.id, alarm.n]])) // [alarm-start-is-recorded]
+    const answer = await run(alarm, due.n > 0)
+    if (answer.kind === 'result') return true
+    if (answer.kind !== 'error') return false
+    if (isWanted(log.taskQueue, alarm))
+      await this.#failed(alarm, fromFrame(answer.error, this.#init.services.makeRef))
+    return true
+  }
+
+  /** [alarm-retry-is-new-call] */
+  async #failed(alarm: AlarmEntry, error: unknown): Promise<void> {
+    const { services, actor, retry, commit } = this.#init
+    const { id, method, every, at, plannedAt = at } = alarm
+    const attempt = alarm.failures + 1
+    const wall = services.clock.wall()
+    const again = wall + (retryInMs(retry, attempt, error) ?? Number.POSITIVE_INFINITY)
+    const willRetry = again < (nextTime(every, plannedAt, wall) ?? Number.POSITIVE_INFINITY)
+    await commit(
+      willRetry ? [['failed', id, again]] : [afterRun(alarm, wall), ...this.#deadLetter(alarm, error)],
+    )
+    const event = { actor, id, method, attempt, willRetry, error }
+    void Promise.resolve(event).then(services.alarmFailed) // an error of a listener must not end the task queue
+  }
+
+  /**
+   * An interval would fill the task queue without end while nobody takes its letters. Then the earlier ones speak for
+   * it.
+   */
+  #deadLetter(
+    { id, n, firstN = n, every, method, args, failures }: AlarmEntry,
+    error: unknown,
+  ): readonly TaskQueueChange[] {
+    const { services, actor, incarnation, log } = this.#init
+    if (every !== 0 && log.taskQueue.sendCount >= MAX_SENDS) return []
+    const call = { target: actor, incarnation, method, args, init: new Uint8Array() }
+    const run = { caller: actorCaller(actor, incarnation), n, path: '' }
+    const first = nameOfCall({ ...run, n: firstN })
+    const origin = { from: actor, alarm: id, first, ...(isQuarantined(error) && { resumes: run }) }
+    return [services.deadLetter(n, { origin, ...call, attempts: failures + 1, ...causeOf(error) })]
+  }
+
+  /** It was set by a clock that was ahead of the present one. */
+  #isTooFar({ at, every, failures }: AlarmEntry, wall: number): boolean {
+    const intervalMs = typeof every === 'number' && every > 0 ? every : Number.POSITIVE_INFINITY
+    return at > wall + (failures > 0 ? pauseAfter(this.#init.retry, failures) : intervalMs) + STEP_MS
+  }
+}
+
+/** Its method is running, or was running when its owner was lost. */
+export const isBegun = ({ n }: AlarmEntry): boolean => n > 0
+
+/** Whether the entry is still the one that began: neither cancelled nor replaced [cancelled-alarm-never-runs]. */
+export const isWanted = (taskQueue: TaskQueue, { id, n }: AlarmEntry): boolean => taskQueue.alarm(id)?.n === n
+
+/** The change after a run: the alarm is removed, or gets its next time in the future [alarm-commits-once]. */
+export function afterRun(alarm: AlarmEntry, wall: number): TaskQueueChange {
+  const { id, every, at, plannedAt = at } = alarm
+  const next = nextTime(every, plannedAt, wall)
+  return next === undefined ? ['gone', id] : setTo(alarm, next)
+}
+
+export const setTo = ({ id, every, method, args }: AlarmEntry, at: number): TaskQueueChange => [
+  'set',
+  id,
+  at,
+  every,
+  method,
+  args,
+  0,
+]

@@ -1,0 +1,54 @@
+// What becomes of a send or an alarm that fails: another attempt, or a dead letter. A dead letter is an ordinary send to
+// the actor that keeps them all (../dead-letters.ts), so it gets there exactly once.
+
+import type { Origin } from '../../../checkpoint/records/task-queue.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import { actorKey } from '../../../mesh/ids.ts'
+import { MeshError } from '../../api/errors.ts'
+import { textOf } from '../messages/remote-error.ts'
+import { DEAD_LETTERS_TYPE } from '../type/reserved.ts'
+import { pauseAfter, type RetryPolicy } from '../type/retry-policy.ts'
+
+export const DEAD_LETTERS = actorKey(DEAD_LETTERS_TYPE, 'all')
+
+/** Characters of a cause. */
+const CAUSE_LENGTH = 1000
+
+/** A call that did not succeed, with all that another attempt needs. */
+export interface FailedWork {
+  readonly origin: Origin
+  readonly target: ActorKey
+  /** Of an alarm: only the actor that set it may run it. */
+  readonly incarnation?: number | undefined
+  readonly method: string
+  /** Encoded, like `init`, the arguments for the target's first start. */
+  readonly args: Uint8Array
+  readonly init: Uint8Array
+  readonly attempts: number
+  /** Of the last error. */
+  readonly cause: string
+  readonly code: string | undefined
+}
+
+export const causeOf = (error: unknown): Pick<FailedWork, 'cause' | 'code'> => ({
+  cause: textOf(error).slice(0, CAUSE_LENGTH).toWellFormed(),
+  code: error instanceof MeshError ? error.code : undefined,
+})
+
+/** Such work has not thrown, so it has undone none of its calls (ADR 0051). */
+export const isQuarantined = (error: unknown): boolean => causeOf(error).code === 'QUARANTINED'
+
+/** These do not pass by themselves, or leave open whether the method has run. Later sends must not wait for them. */
+const FOR_GOOD: ReadonlySet<string | undefined> = new Set([
+  'UNKNOWN_METHOD',
+  'ACTOR_DIED',
+  'NOT_FOUND',
+  'CALL_EXPIRED',
+  'QUARANTINED',
+])
+
+/** Milliseconds until the next attempt. Undefined if the work has failed for good. */
+export function retryInMs(policy: RetryPolicy, failures: number, error: unknown): number | undefined {
+  const isOver = failures >= policy.attempts || FOR_GOOD.has(causeOf(error).code)
+  return isOver ? undefined : pauseAfter(policy, failures)
+}

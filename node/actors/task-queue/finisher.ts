@@ -1,0 +1,140 @@
+// Runs the calls in the task queue that were left half done, until each has returned or thrown
+// [enqueued-call-finishes], [step-call-is-postponed].
+
+import type { CallEntry } from '../../../checkpoint/records/task-queue.ts'
+import { actorCaller, type CallerId } from '../../../mesh/ids.ts'
+import type { Clock } from '../../ports.ts'
+import { Backoff } from '../../timing.ts'
+import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
+import { type ErrorFrame, plainError } from '../messages/remote-error.ts'
+import { ownCall, type TaskQueueDelegate } from './task-queue-runner.ts'
+
+/** The path of a call that its actor finishes by itself [enqueued-call-finishes]. No nested call has such a path. */
+export const FROM_TASK_QUEUE = 'taskQueue'
+/** A run from the task queue has this long. Without a limit, it could block its actor for ever. */
+export const FINISH_MS = 5 * 60_000
+/** Pauses between runs. They grow, because each run may hold up the actor for as long as a call waits. */
+const AGAIN_FIRST_MS = 2000
+const AGAIN_MOST_MS = 5 * 60_000
+
+interface Delegate extends Pick<TaskQueueDelegate, 'entry' | 'log'> {
+  readonly services: {
+    readonly clock: Clock
+    warn(entry: Delegate['entry'], text: string, error: Error): void
+  }
+}
+
+interface Pending {
+  readonly entry: CallEntry
+  readonly pause: Backoff
+  timer?: { cancel(): void }
+}
+
+export type Receive = (frame: CallFrame, reply: Reply) => void
+
+/** The call cannot run, as after a release that has removed its method. */
+type Refused = (entry: CallEntry, error: ErrorFrame) => void
+
+export class Finisher {
+  readonly #init: Delegate
+  readonly #receive: Receive
+  readonly #refused: Refused
+  /** By the number of the entry. */
+  readonly #pending = new Map<number, Pending>()
+
+  constructor(init: Delegate, receive: Receive, refused: Refused) {
+    this.#refused = refused
+    this.#init = init
+    this.#receive = receive
+  }
+
+  get isQuiet(): boolean {
+    return this.#pending.size === 0
+  }
+
+  /** Runs the calls that the last object has left. */
+  resume(): void {
+    for (const entry of [...this.#init.log.taskQueue.calls()]) this.#run(this.#add(entry))
+  }
+
+  /** Runs the call after a pause, unless a repeat has finished it by then. */
+  postpone(entry: CallEntry): void {
+    if (!this.#pending.has(entry.n)) this.#runLater(this.#add(entry))
+  }
+
+  stop(): void {
+    for (const { timer } of this.#pending.values()) timer?.cancel()
+    this.#pending.clear()
+  }
+
+  /** Undefined if the call with that number needs no further run. */
+  entryOf(n: number): CallEntry | undefined {
+    const pending = this.#pending.get(n)
+    const entry = pending && this.#init.log.taskQueue.call(pending.entry.id)
+    return entry?.n === n && !entry.isInterrupted ? entry : undefined
+  }
+
+  /** True if the call could overtake an unfinished one of the same caller, which it may be meant to undo. */
+  holdsBack({ id, chain, actor }: CallFrame): boolean {
+    // The unfinished call may be waiting for this one.
+    if (chain.length > 1 && chain.includes(actor)) return false
+    if (id.caller === this.#self && this.#pending.has(id.n)) return false
+    return this.#pending.keys().some((n) => {
+      const by = this.entryOf(n)?.by
+      return by?.caller === id.caller && by.n <= id.n
+    })
+  }
+
+  #add(entry: CallEntry): Pending {
+    const pending = { entry, pause: new Backoff(AGAIN_FIRST_MS, AGAIN_MOST_MS) }
+    this.#pending.set(entry.n, pending)
+    return pending
+  }
+
+  #runLater(pending: Pending): void {
+    pending.timer = this.#init.services.clock.setTimer(pending.pause.next(), () => this.#run(pending))
+  }
+
+  #run(pending: Pending): void {
+    const { n } = pending.entry
+    if (this.entryOf(n) === undefined) this.#pending.delete(n)
+    else this.#receive(this.#frameOf(pending.entry), (answer) => this.#answered(pending, answer))
+  }
+
+  #answered(pending: Pending, answer: Answer): void {
+    const { entry: actor, services } = this.#init
+    const { n, method } = pending.entry
+    if (answer.kind === 'waiting' || !this.#pending.has(n)) return
+    const unfinished = this.entryOf(n)
+    const goesOn = unfinished !== undefined && isTemporary(answer)
+    if (goesOn) this.#runLater(pending)
+    else this.#pending.delete(n)
+    if (answer.kind !== 'error') return
+    if (unfinished !== undefined && !goesOn) this.#refused(unfinished, answer.error)
+    const next = goesOn ? 'will be retried' : 'may stay half done'
+    services.warn(actor, `an interrupted call of ${method} failed, and ${next}`, plainError(answer.error))
+  }
+
+  #frameOf({ n, key, method, args, by }: CallEntry): CallFrame {
+    return {
+      ...ownCall(this.#init.entry, n, FROM_TASK_QUEUE),
+      lowWaterMarks: { own: 0, all: 0 },
+      method,
+      args,
+      key,
+      ofStep: by && true,
+      lost: 1, // it may have ended its last host
+      leftMs: FINISH_MS,
+    }
+  }
+
+  get #self(): CallerId {
+    const { key, incarnation } = this.#init.entry
+    return actorCaller(key, incarnation)
+  }
+}
+
+const isTemporary = (answer: Answer): boolean =>
+  answer.kind === 'error'
+    ? answer.isPostponed === true || answer.error.code === 'QUARANTINED'
+    : answer.kind !== 'result'

@@ -1,0 +1,68 @@
+// Limits of an actor's task queue, which is in every snapshot of the actor.
+
+import { BadInputError, TooLargeError } from '../../api/errors.ts'
+import { encodeArguments } from '../call/target.ts'
+
+/** Waiting sends. A method may reach thousands of actors, but a target that is away for long must not fill the journals. */
+export const MAX_SENDS = 10_000
+/** Bytes of their arguments. */
+export const MAX_SEND_BYTES = 16 * 1024 * 1024
+/** Alarms and intervals. With more of them, an app should keep a table of jobs in the state, behind one alarm. */
+export const MAX_ALARMS = 1000
+/** Bytes of the arguments of one alarm or workflow. */
+export const MAX_ALARM_BYTES = 64 * 1024
+/** Each run costs two records at a majority of the replicas. More frequent work belongs into a loop of the app. */
+export const MIN_INTERVAL_MS = 1000
+/** Length of an ID that the app chooses. */
+export const MAX_ID_LENGTH = 256
+/** Open and failed workflows. Each start of the actor runs the open ones. */
+export const MAX_WORKFLOWS = 100
+/** Names of one workflow. More are probably a loop without an end. */
+export const MAX_NAMES = 1000
+/** Bytes of the results of all workflows. */
+export const MAX_RESULT_BYTES = 16 * 1024 * 1024
+
+/** Sends to one target that are on their way at once. More of them would not make its blocks cheaper. */
+export const MAX_UNDER_WAY = 256
+/** Bytes of their arguments. A larger send goes alone. */
+export const MAX_UNDER_WAY_BYTES = 1024 * 1024
+/** Sends that take longer only wait in the mailbox of a slow target, so fewer of them leave at once. */
+export const PROMPT_ANSWER_MS = 500
+
+/** An answered send is removed by the actor's next record, or after this time by a record of its own. */
+export const SETTLE_MS = 200
+/** The pause between two attempts to deliver a send to an unreachable target. */
+export const DELIVERY_PAUSE_FIRST_MS = 100
+export const DELIVERY_PAUSE_MOST_MS = 10_000
+
+/** An alarm that waits for its actor to move to a peer with its method looks again after this time. */
+export const MOVE_PAUSE_MS = 1000
+/** An actor that is being stopped delivers its sends until none has been answered for this long. */
+export const LAST_SENDS_MS = 5000
+
+/** Metrics count an alarm as late this long after its time. */
+export const ALARM_LATE_MS = 1000
+
+type Planned = 'an alarm' | 'a workflow'
+
+export function checkId(what: Planned, id: string): void {
+  const isText = typeof id === 'string' && id.isWellFormed()
+  if (isText && id !== '' && id.length <= MAX_ID_LENGTH && !id.startsWith('#')) return
+  throw new BadInputError(
+    `${what} can't have the id ${JSON.stringify(id)}: give a text of 1 to ${MAX_ID_LENGTH} characters that does not begin with #`,
+  )
+}
+
+/** Encodes them. Throws TooLargeError. */
+export function storedArguments(
+  what: Planned,
+  type: string,
+  method: string,
+  values: readonly unknown[],
+): Uint8Array {
+  const args = encodeArguments(values, `${type}.${method}`)
+  if (args.length <= MAX_ALARM_BYTES) return args
+  throw new TooLargeError(
+    `the arguments of ${what} of ${type} take ${args.length} bytes, over the limit of ${MAX_ALARM_BYTES}. Keep them in the state`,
+  )
+}

@@ -1,0 +1,42 @@
+import { describe, expect, test } from 'vitest'
+import { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
+import { parseActorKey } from '../../../mesh/ids.ts'
+import { OpenNumbers } from './open-numbers.ts'
+
+const none = new Uint8Array()
+const a = parseActorKey('T/a')
+const b = parseActorKey('T/b')
+
+describe('numbers of an actor’s own calls', () => {
+  test('[task-numbers-increase]: an owner that lacks records of the last one does not reuse its numbers', () => {
+    const before = new TaskQueue()
+    const numbers = new OpenNumbers(before, () => 0, 1)
+    const kept = numbers.take()
+    before.apply(['send', kept, a, 1, 'm', none, none])
+    const known = before.toData()
+    const lost = [numbers.take(), numbers.take()]
+    const next = new OpenNumbers(TaskQueue.from(known), () => 0, 2).take()
+    expect(next).toBeGreaterThan(Math.max(kept, ...lost))
+    // A rescue of the registry may have reset the epoch.
+    expect(new OpenNumbers(TaskQueue.from(known), () => 1, 1).take()).toBeGreaterThan(next)
+  })
+
+  test('the lowest open number, in total and for one target; above all given numbers if none is open', () => {
+    const taskQueue = new TaskQueue()
+    const numbers = new OpenNumbers(taskQueue, () => 0, 0)
+    expect(numbers.lowest()).toBe(1)
+    const [one, two, three, alarm] = Array.from({ length: 4 }, () => numbers.take())
+    numbers.openSend(one!, a)
+    numbers.openSend(two!, b)
+    numbers.openSend(three!, a)
+    numbers.openRun(alarm!)
+    expect([numbers.lowest(), numbers.lowestTo(a), numbers.lowestTo(b)]).toEqual([1, 1, 2])
+    numbers.close(one!)
+    expect([numbers.lowest(), numbers.lowestTo(a)]).toEqual([2, 3])
+    numbers.close(two!)
+    numbers.close(three!)
+    expect([numbers.lowest(), numbers.lowestTo(a)]).toEqual([4, 5])
+    numbers.close(alarm!)
+    expect(numbers.lowest()).toBe(5)
+  })
+})

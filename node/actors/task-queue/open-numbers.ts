@@ -1,0 +1,85 @@
+// The numbers of an actor's own calls that somebody may still ask for, and the next number to give.
+
+import { numbersFrom, type TaskQueue } from '../../../checkpoint/records/task-queue.ts'
+import { numbersIn } from '../../../checkpoint/records/workflows.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import { Ascending, type Place } from '../call/ascending.ts'
+
+interface OpenSend {
+  readonly target: ActorKey
+  readonly amongAll: Place
+  readonly amongOwn: Place
+}
+
+export class OpenNumbers {
+  readonly #taskQueue: TaskQueue
+  readonly #first: () => number
+  #next = 0
+  /**
+   * Numbers of sends, ascending, because they are opened in this order. The dead letter of an alarm may come late, and its
+   * number is still among those of the alarms.
+   */
+  readonly #all = new Ascending()
+  readonly #byTarget = new Map<ActorKey, Ascending>()
+  readonly #sends = new Map<number, OpenSend>()
+  #runs: Set<number> | undefined
+
+  /** `generation` and `epoch` belong to the owner [task-numbers-increase]. */
+  constructor(taskQueue: TaskQueue, generation: () => number, epoch: number) {
+    this.#taskQueue = taskQueue
+    this.#first = () => numbersFrom(generation(), epoch)
+    for (const { n, target } of [...taskQueue.sends()].sort((a, b) => a.n - b.n)) this.openSend(n, target)
+    for (const { n } of taskQueue.alarms()) if (n > 0) this.openRun(n)
+    for (const { n } of taskQueue.calls()) this.openRun(n)
+    for (const n of taskQueue.workflows.all().flatMap(numbersIn)) this.openRun(n)
+  }
+
+  /** Returns a new number, higher than all before [task-numbers-increase]. Some numbers are never used. */
+  take(): number {
+    this.#next = Math.max(this.#next, this.#taskQueue.last, this.#first()) + 1
+    return this.#next
+  }
+
+  /** A number that is open already keeps its place, and gets another target. */
+  openSend(n: number, target: ActorKey): void {
+    const known = this.#sends.get(n)
+    if (known !== undefined) this.#leaveTarget(known)
+    const own = this.#byTarget.get(target) ?? new Ascending()
+    this.#byTarget.set(target, own)
+    this.#sends.set(n, { target, amongAll: known?.amongAll ?? this.#all.add(n), amongOwn: own.add(n) })
+  }
+
+  /** For the run of an alarm, a step, or a call with a key. */
+  openRun(n: number): void {
+    this.#runs ??= new Set()
+    this.#runs.add(n)
+  }
+
+  close(n: number): void {
+    this.#runs?.delete(n)
+    const send = this.#sends.get(n)
+    if (send === undefined) return
+    this.#sends.delete(n)
+    this.#all.remove(send.amongAll)
+    this.#leaveTarget(send)
+  }
+
+  #leaveTarget({ target, amongOwn }: OpenSend): void {
+    const own = this.#byTarget.get(target)!
+    own.remove(amongOwn)
+    if (own.lowest === undefined) this.#byTarget.delete(target)
+  }
+
+  /** The lowest open number; if none is open, a number above all that were given. */
+  lowest(): number {
+    return Math.min(this.#all.lowest ?? this.#above(), ...(this.#runs ?? []))
+  }
+
+  lowestTo(target: ActorKey): number {
+    return this.#byTarget.get(target)?.lowest ?? this.#above()
+  }
+
+  #above(): number {
+    return Math.max(this.#next, this.#taskQueue.last) + 1
+  }
+}

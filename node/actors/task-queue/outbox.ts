@@ -1,0 +1,226 @@
+// The outbox of one actor at one owner: delivers its sends. Each is an ordinary call whose caller is the actor itself.
+//
+// - [send-after-commit] An entry is sent only after its record is acknowledged. So every later owner knows the entry
+//   under the same number, and each number stands for one call.
+// - [sender-is-incarnation] The caller of an entry is the actor's incarnation, whatever its boot. So a target's call
+//   table recognises deliveries of former owners [exactly-once-in-state], and keeps them while the incarnation may
+//   repeat them.
+// - [send-open-until-removed] A number counts as open in the low-water marks until the record that removes its entry is
+//   acknowledged. So if another owner delivers the entry again, it gets the first answer, and never `expired`.
+// - [sends-in-order] Entries take effect at their target in the order in which they were added, and no target waits for
+//   another. No record of the target mentions an error. So after an error, the next entry waits until the failed one
+//   has succeeded, or is a dead letter for good. Otherwise a repetition could take effect later.
+// - [failed-send-is-dead-letter] An entry that fails for good becomes a dead letter in the record that removes it. The
+//   letter keeps its number, so that number stays open. It may be lower than those of earlier letters, so their
+//   low-water mark is the lowest of all.
+// - [send-retry-keeps-number] A retry is another attempt under the same number: the target's state changes once,
+//   whichever attempt succeeds. But it gets no remembered error, neither of the target nor of the actors that the
+//   target calls.
+// - [send-names-predecessor] An entry that leaves before the one in front of it is answered names that one. The target
+//   begins it only if that one is in its call table, or below the low-water mark. So [sends-in-order] holds whatever is
+//   lost, refused or overtaken (send-queue.ts).
+
+import type { CallLowWaterMarks } from '../../../checkpoint/records/call-table.ts'
+import type { SendEntry, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import { type ActorCaller, type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
+import { Backoff, Debounce, NO_LIMIT_MS, Signal } from '../../timing.ts'
+import { nameOfCall } from '../call/keys.ts'
+import { attemptOf } from '../messages/frames.ts'
+import { DEFAULT_RETRY, pauseAfter } from '../type/retry-policy.ts'
+import { causeOf, DEAD_LETTERS, isQuarantined, retryInMs } from './failed-work.ts'
+import { DELIVERY_PAUSE_FIRST_MS, DELIVERY_PAUSE_MOST_MS, MAX_UNDER_WAY, SETTLE_MS } from './limits.ts'
+import type { OpenNumbers } from './open-numbers.ts'
+import { type Deliver, SendQueue } from './send-queue.ts'
+import type { TaskQueueServices } from './services.ts'
+
+export interface OutboxInit {
+  readonly services: TaskQueueServices
+  readonly actor: ActorKey
+  readonly caller: ActorCaller
+  readonly open: OpenNumbers
+  /**
+   * A lost owner may have delivered entries up to this number, and the host of the target may have been lost with one of
+   * them.
+   */
+  readonly deliveredUpTo: number
+  /** Resolves when the record is acknowledged. Throws or rejects if the actor has ended here. */
+  readonly commit: (changes: readonly TaskQueueChange[]) => Promise<void>
+}
+
+const CALLS_AGAIN = 'It may be half done, and another retry repeats its calls to other actors.'
+
+/** The entries of a line wait for each other. */
+type Line = ActorKey | number
+
+/** A failed send of the app has lost its place in any order. In one line, thousands would fail one after the other. */
+const lineOf = ({ n, target, origin, failures }: SendEntry): Line => (origin && failures ? n : target)
+
+export class Outbox {
+  readonly #init: OutboxInit
+  /** Entries that may be sent, by line. The first one of each is on its way, or waits for its retry. */
+  readonly #queues = new Map<Line, SendQueue>()
+  /** Ends all pauses. */
+  readonly #stopping: Signal
+  #answered: number[] = []
+  readonly #settle: Debounce
+  #stopped = false
+
+  constructor(init: OutboxInit) {
+    this.#init = init
+    this.#stopping = new Signal(init.services.clock)
+    this.#settle = new Debounce(init.services.clock, SETTLE_MS, () => this.#commitAnswered())
+  }
+
+  /** True if nothing is on its way, and nothing has to be written. */
+  get isQuiet(): boolean {
+    return this.#queues.size === 0 && this.#answered.length === 0
+  }
+
+  /** Takes an entry whose record is acknowledged [send-after-commit]. */
+  add(entry: SendEntry): void {
+    const line = lineOf(entry)
+    const queue = this.#queues.get(line)
+    if (queue === undefined) void this.#serve(line, entry)
+    else queue.push(entry)
+  }
+
+  /** Returns the changes for the next record: the entries that were answered. */
+  settled(): readonly TaskQueueChange[] {
+    const answered = this.#answered
+    this.#answered = []
+    this.#settle.stop()
+    return answered.map((n) => ['answered', n])
+  }
+
+  /** Sends nothing more. One more record can contain the answered entries. */
+  stop(): void {
+    if (this.#stopped) return
+    this.#stopped = true
+    this.#stopping.raise()
+    this.#commitAnswered()
+  }
+
+  /** Ends when the queue is empty, or when the actor has ended here. */
+  async #serve(line: Line, first: SendEntry): Promise<void> {
+    const queue = new SendQueue(this.#init.services.clock, this.#attempt)
+    queue.push(first)
+    this.#queues.set(line, queue)
+    try {
+      for (let entry = queue.first; entry !== undefined && !this.#stopped; entry = queue.first) {
+        await this.#carryOut(queue, entry)
+        queue.shift() // [sends-in-order]
+      }
+    } catch {
+      // The actor has ended here, and its next owner has the entries.
+    }
+    this.#queues.delete(line)
+  }
+
+  /** Resolves when the first entry was answered, or is a dead letter. Rejects if the actor has ended here. */
+  async #carryOut(queue: SendQueue, entry: SendEntry): Promise<void> {
+    const { services, actor } = this.#init
+    const { n, target, init, method, origin = { from: actor } } = entry
+    const ofClass = services.target(target, init).info?.retry ?? DEFAULT_RETRY
+    // The first results of a resumed run may be gone. Only a person can decide to make its calls again then.
+    const policy = origin.resumes ? { ...ofClass, attempts: 1 } : ofClass
+    let { failures = 0, retryAt } = entry
+    for (;;) {
+      // The time may be that of another clock.
+      if (retryAt !== undefined)
+        await this.#stopping.wait(Math.min(retryAt - services.clock.wall(), pauseAfter(policy, failures)))
+      const error = await this.#deliver(queue, failures)
+      if (this.#stopped) return
+      if (error === undefined) break
+      failures++
+      const pauseMs =
+        target === DEAD_LETTERS ? pauseAfter(policy, failures) : retryInMs(policy, failures, error)
+      retryAt = pauseMs === undefined ? undefined : services.clock.wall() + pauseMs
+      const change: TaskQueueChange =
+        retryAt === undefined ? deadLetterOf(this.#init, entry, failures, error) : ['threw', n, retryAt] // [failed-send-is-dead-letter]
+      await this.#commit(change) // [sends-in-order]
+      const about = { from: origin.from, type: typeOfActor(target), name: nameOfActor(target), method }
+      const event = { ...about, attempt: failures, willRetry: retryAt !== undefined, error }
+      void Promise.resolve(event).then(services.sendFailed) // an error of a listener must not end the task queue
+      if (retryAt === undefined || this.#stopped) return
+    }
+    this.#answered.push(n)
+    // The target keeps a result for each until then, also in its snapshots [send-open-until-removed].
+    if (this.#answered.length >= MAX_UNDER_WAY) this.#commitAnswered()
+    else this.#settle.ask()
+  }
+
+  /** Resolves with the error of the first entry, or with undefined for a result. Rejects if the actor has ended here. */
+  async #deliver(queue: SendQueue, failures: number): Promise<unknown> {
+    const pause = new Backoff(DELIVERY_PAUSE_FIRST_MS, DELIVERY_PAUSE_MOST_MS)
+    for (;;) {
+      if (this.#stopped) throw new Error(`${this.#init.actor} has left this peer`)
+      const answer = await queue.answer(failures)
+      if (answer !== undefined) return answer.error
+      if (!this.#stopped) await this.#stopping.wait(pause.next()) // there was no answer, so the same number is sent again
+    }
+  }
+
+  readonly #attempt: Deliver = (entry, { after, isSuspect, onLost, isAbandoned }) => {
+    const { services, caller, open, deliveredUpTo } = this.#init
+    const { n, target, incarnation, method, args, init, trace, failures, origin } = entry
+    const own = (): number => (target === DEAD_LETTERS ? open.lowest() : open.lowestTo(target)) // [failed-send-is-dead-letter]
+    const lowWaterMarks = (): CallLowWaterMarks => ({ own: own(), all: open.lowest() }) // [send-open-until-removed]
+    const call = {
+      target: services.target(target, init),
+      incarnation,
+      method,
+      args,
+      chain: [],
+      identity: { id: { caller, n, path: '' }, lowWaterMarks }, // [sender-is-incarnation]
+      timeoutMs: NO_LIMIT_MS,
+      retries: -1,
+      signal: undefined,
+      lost: isSuspect || n <= deliveredUpTo ? 1 : 0,
+      onLost,
+      trace,
+      failures, // [send-retry-keeps-number]
+      first: origin?.first ?? (failures ? nameOfCall({ caller, n, path: '' }) : undefined),
+      resumes: origin?.resumes,
+      key: origin?.key,
+      after, // [send-names-predecessor]
+      ...((origin?.alarm ?? origin?.workflow) !== undefined && { alarm: true as const }),
+    }
+    return services.deliver(call, () => this.#stopped || isAbandoned())
+  }
+
+  #commitAnswered(): void {
+    this.#commit().catch(() => {}) // the actor has ended here, and its next owner delivers them again
+  }
+
+  async #commit(...more: readonly TaskQueueChange[]): Promise<void> {
+    const changes = [...this.settled(), ...more]
+    if (changes.length > 0) await this.#init.commit(changes)
+  }
+}
+
+/** The change that replaces the entry by its dead letter [failed-send-is-dead-letter]. */
+export function deadLetterOf(
+  { services, actor, caller }: Pick<OutboxInit, 'services' | 'actor' | 'caller'>,
+  { n, target, incarnation, method, args, init, origin = { from: actor } }: SendEntry,
+  attempts: number,
+  error: unknown,
+): TaskQueueChange {
+  const life = (origin.alarm ?? origin.workflow ?? origin.call) === undefined ? {} : { incarnation }
+  const id = { caller, n, path: '' }
+  const first = origin.first ?? nameOfCall(id)
+  const resumes = isQuarantined(error)
+    ? (origin.resumes ?? attemptOf({ id, failures: attempts - 1 }))
+    : undefined
+  const { cause, code } = causeOf(error)
+  return services.deadLetter(n, {
+    origin: { ...origin, first, resumes },
+    target,
+    ...life,
+    method,
+    args,
+    init,
+    attempts,
+    cause: origin.resumes && !resumes ? `${CALLS_AGAIN} ${cause}` : cause,
+    code,
+  })
+}

@@ -1,0 +1,137 @@
+// The steps of one boot that wait for a place under a limit, or have one. However many they are, each limit has one call
+// to its actor under way (../workflow/limiter.ts). Nothing here is stored: at another owner, a step asks again.
+
+import type { BootId } from '../../../mesh/ids.ts'
+import { outside } from '../../api/running-call.ts'
+import type { StepLimit } from '../../api/workflow-types.ts'
+import type { Clock } from '../../ports.ts'
+import { Backoff, Signal } from '../../timing.ts'
+import type { ReportUse } from '../messages/limit-reports.ts'
+
+/** A place that another host has freed is found after about half the time that was waited for it, within these bounds. */
+const ASK_FIRST_MS = 5
+const ASK_MOST_MS = 500
+/** Under a slow rate, a release with a faster one is noticed after this time. */
+const FULL_MOST_MS = 60_000
+
+/** The claim of one attempt. */
+export interface Place {
+  readonly isGranted: () => boolean
+  /** Its function has begun. */
+  readonly begun: () => void
+  /** Ends the claim, granted or not. Can be called again. */
+  readonly free: () => void
+  /** The same after that time at the latest. */
+  readonly freeWithin: (ms: number) => void
+}
+
+interface Queue {
+  /** As the newest step has it. */
+  limit: StepLimit
+  /** In their order, each with the function that hears of its grant. */
+  readonly waiting: Map<Place, () => void>
+  readonly holding: Set<Place>
+  readonly starting: Set<Place>
+  /** The actor has not heard of the last change. */
+  hasNews: boolean
+  readonly news: Signal
+  /** On the wall clock. */
+  asksAt: number
+}
+
+export class StepPlaces {
+  readonly #clock: Clock
+  readonly #boot: BootId
+  readonly #report: ReportUse
+  readonly #queues = new Map<string, Queue>()
+  readonly #stopping: Signal
+  #stopped = false
+
+  constructor(clock: Clock, boot: BootId, report: ReportUse) {
+    this.#clock = clock
+    this.#stopping = new Signal(clock)
+    this.#boot = boot
+    this.#report = report
+  }
+
+  /** No step that waits gets a place before this time of the wall clock, unless another one here ends. */
+  get next(): number {
+    const at = this.#queues.values().reduce((first, { asksAt }) => Math.min(first, asksAt), Infinity)
+    return Math.max(at, this.#clock.wall())
+  }
+
+  claim(limit: StepLimit, granted: () => void): Place {
+    const queue = this.#queues.get(limit.name) ?? this.#open(limit)
+    const { waiting, holding, starting } = queue
+    const changed = (): void => {
+      queue.hasNews = true
+      queue.news.raise()
+    }
+    const place: Place = {
+      isGranted: () => holding.has(place),
+      begun: () => {
+        if (starting.delete(place) && queue.limit.perSecond !== undefined) changed()
+      },
+      free: () => {
+        starting.delete(place)
+        if (waiting.delete(place) || holding.delete(place)) changed()
+      },
+      freeWithin: (ms) => void this.#stopping.wait(this.#stopped ? 0 : ms).then(place.free),
+    }
+    queue.limit = limit
+    waiting.set(place, granted)
+    changed()
+    return place
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#stopping.raise()
+    for (const { news } of this.#queues.values()) news.raise()
+  }
+
+  #open(limit: StepLimit): Queue {
+    const queue: Queue = {
+      limit,
+      waiting: new Map(),
+      holding: new Set(),
+      starting: new Set(),
+      hasNews: true,
+      news: new Signal(this.#clock),
+      asksAt: 0,
+    }
+    this.#queues.set(limit.name, queue)
+    outside(() => queueMicrotask(() => void this.#serve(queue)))
+    return queue
+  }
+
+  async #serve(queue: Queue): Promise<void> {
+    const { waiting, holding, starting, news } = queue
+    const pause = new Backoff(ASK_FIRST_MS, ASK_MOST_MS)
+    while (!this.#stopped && (queue.hasNews || waiting.size + holding.size > 0)) {
+      queue.hasNews = false
+      queue.asksAt = 0
+      const use = { waiting: waiting.size, holding: holding.size, starting: starting.size }
+      const grant = await this.#report(queue.limit, this.#boot, use).catch(() => undefined)
+      if (this.#stopped) break
+      if (grant === undefined) {
+        queue.hasNews = true // The actor is out of reach, and may have given places that nobody has got.
+        await this.#stopping.wait(pause.next())
+        continue
+      }
+      if (grant.places > 0) pause.reset()
+      for (const [place, granted] of [...waiting.entries().take(grant.places)]) {
+        waiting.delete(place)
+        holding.add(place)
+        starting.add(place)
+        granted()
+      }
+      if (queue.hasNews || waiting.size + holding.size === 0) continue
+      const ms =
+        waiting.size === 0 ? FULL_MOST_MS : Math.min(FULL_MOST_MS, Math.ceil(grant.fullForMs) || pause.next())
+      queue.asksAt = this.#clock.wall() + ms
+      await news.wait(ms)
+    }
+    this.#queues.delete(queue.limit.name)
+  }
+}

@@ -1,0 +1,25 @@
+// The times of alarms that repeat: at a fixed interval, or by the calendar of a time zone.
+
+import { Cron } from 'croner'
+import type { Rhythm } from '../../../checkpoint/records/task-queue.ts'
+import { BadInputError } from '../../api/errors.ts'
+import { textOf } from '../messages/remote-error.ts'
+
+export const isSameRhythm = (a: Rhythm, b: Rhythm): boolean => String(a) === String(b)
+
+/**
+ * The first time after both `last`, a time of the rhythm, and `wall`. Undefined if there is none. All in wall-clock
+ * milliseconds. Throws BadInputError for a calendar that cannot be read.
+ */
+export function nextTime(every: Rhythm, last: number, wall: number): number | undefined {
+  if (every === 0) return undefined
+  if (typeof every === 'number') return last + (Math.max(0, Math.floor((wall - last) / every)) + 1) * every
+  const [expression, timezone] = every
+  try {
+    return new Cron(expression, { timezone }).nextRun(new Date(Math.max(last, wall)))?.getTime()
+  } catch (error) {
+    throw new BadInputError(
+      `${JSON.stringify(expression)} in ${JSON.stringify(timezone)} is no schedule: write for example cron('30 2 * * *', { timeZone: 'Europe/Berlin' }, this.method). ${textOf(error)}`,
+    )
+  }
+}

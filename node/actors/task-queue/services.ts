@@ -1,0 +1,41 @@
+// Everything that task queues need from outside their actor.
+
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import type { Clock } from '../../ports.ts'
+import type { AlarmFailed, SendFailed } from '../../runtime-events.ts'
+import type { Delivered } from '../call/client.ts'
+import type { OutgoingCallInit } from '../call/outgoing-call.ts'
+import type { Target } from '../call/target.ts'
+import type { FailedWork } from './failed-work.ts'
+import type { StepPlaces } from './places.ts'
+
+/** Lets a test mesh hold back an alarm that is due at this time of the wall clock. Undefined: it may run now. */
+export type HoldAlarm = (at: number) => Promise<void> | undefined
+
+export interface TaskQueueServices {
+  readonly clock: Clock
+  /** Makes references in arguments and errors usable. */
+  readonly makeRef: MakeRef
+  /** Rescues of the registry so far [task-numbers-increase]. */
+  readonly generation: () => number
+  readonly target: (key: ActorKey, init: Uint8Array) => Target
+  /** Makes one attempt to get an answer to a call. Rejects if there was none. `over` ends it early. */
+  readonly deliver: (call: OutgoingCallInit, over: () => boolean) => Promise<Delivered>
+  /** Sets when the actor's next alarm is due, in wall-clock milliseconds; undefined: it has none. */
+  readonly wakeAt: (actor: ActorKey, at: number | undefined) => void
+  readonly holdAlarm?: HoldAlarm | undefined
+  /** The change that makes a dead letter of the send, the run of an alarm, or the workflow, under that number. */
+  readonly deadLetter: (n: number, work: FailedWork) => TaskQueueChange
+  /** The change that removes the dead letter of the workflow with that key, or of the call with that name. */
+  readonly withdrawLetter: (n: number, key: string) => TaskQueueChange
+  /** Removes the dead letters for an actor that is being deleted. Never rejects. */
+  readonly eraseLetters: (actor: ActorKey) => Promise<void>
+  readonly places: StepPlaces
+  readonly meshId: () => string
+  /** This peer is leaving, so a step that began now would be interrupted. */
+  readonly isLeaving: () => boolean
+  readonly sendFailed: (event: SendFailed) => void
+  readonly alarmFailed: (event: AlarmFailed) => void
+}

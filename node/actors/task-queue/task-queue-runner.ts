@@ -1,0 +1,345 @@
+// Carries out the task queue of one live actor, and records the results.
+
+import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
+import { isEnding } from '../../../checkpoint/records/records.ts'
+import { type AlarmEntry, sendLine, type TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import { numbersIn } from '../../../checkpoint/records/workflows.ts'
+import { actorCaller } from '../../../mesh/ids.ts'
+import { NO_LIMIT_MS } from '../../timing.ts'
+import { hashOf, nameOfCall } from '../call/keys.ts'
+import type { JournalSide } from '../journal/journal-writer.ts'
+import type { Answer, CallFrame } from '../messages/frames.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
+import type { TypeInfo } from '../type/type-info.ts'
+import { Alarms, afterRun } from './alarms.ts'
+import { OpenNumbers } from './open-numbers.ts'
+import { Outbox } from './outbox.ts'
+import type { TaskQueueServices } from './services.ts'
+import { TaskQueueDraft, type TaskQueueDraftInit } from './task-queue-draft.ts'
+
+/** Runs the alarm's method when it has its turn; see {@link Alarms}. */
+export type AlarmRun = (frame: CallFrame, alarm: AlarmEntry) => Promise<Answer>
+
+const OF_ALARMS: ReadonlySet<TaskQueueChange[0]> = new Set(['set', 'begun', 'failed', 'gone'])
+
+/** The parts of the actor that its task queue needs. */
+export interface TaskQueueDelegate {
+  readonly entry: ActorEntry
+  readonly info: TypeInfo
+  readonly log: ActorLog
+  readonly journal: Pick<JournalSide, 'confirm'>
+  readonly services: {
+    readonly taskQueue: TaskQueueServices
+    readonly watches: { of(actor: ActorEntry['key']): { changed(): void } | undefined }
+  }
+}
+
+/** Runs the workflows in the task queue (../workflow/runs.ts). */
+export interface WorkflowRunner {
+  readonly isQuiet: boolean
+  /** The end of the first wait, in wall-clock milliseconds. Infinity if none has an end. */
+  readonly dueAt: number
+  /** Workflows were started, changed or removed. */
+  follow(): void
+  ring(): void
+  stop(): void
+}
+
+export const changesWorkflows = (changes: readonly TaskQueueChange[]): boolean =>
+  changes.some(([kind]) => kind === 'workflow' || kind === 'finished')
+
+export const changesAlarms = (changes: readonly TaskQueueChange[]): boolean =>
+  changes.some(([kind]) => OF_ALARMS.has(kind))
+
+/** The addresses of a call that an actor's task queue makes to the actor itself. */
+export function ownCall({ key: actor, incarnation, epoch }: ActorEntry, n: number, path: string) {
+  const id = { caller: actorCaller(actor, incarnation), n, path }
+  return { kind: 'call', token: '', id, chain: [], actor, incarnation, epoch } as const
+}
+
+export class TaskQueueRunner {
+  readonly #init: TaskQueueDelegate
+  readonly #run: AlarmRun
+  readonly #makeWorkflows: () => WorkflowRunner
+  readonly #deleteActor: () => void
+  // Made on demand, because most actors have no task queue.
+  #numbers: OpenNumbers | undefined
+  #outbox: Outbox | undefined
+  #alarms: Alarms | undefined
+  #workflows: WorkflowRunner | undefined
+  /** The same for all calls. */
+  #drafts: TaskQueueDraftInit | undefined
+  #hasStarted = false
+  #stopped = false
+  /** Numbers up to this one were given before. */
+  readonly #before: number
+
+  constructor(
+    init: TaskQueueDelegate,
+    run: AlarmRun,
+    makeWorkflows: () => WorkflowRunner,
+    deleteActor: () => void,
+  ) {
+    this.#deleteActor = deleteActor
+    this.#makeWorkflows = makeWorkflows
+    this.#init = init
+    this.#run = run
+    this.#before = init.log.taskQueue.last
+  }
+
+  /**
+   * Continues with the entries from before, all of which are acknowledged. Entries that onActivate has added follow
+   * once their record is acknowledged, too [send-after-commit].
+   */
+  start(): void {
+    if (this.#hasStarted || this.#init.log.absence !== undefined) return
+    this.#hasStarted = true
+    const { taskQueue } = this.#init.log
+    for (const entry of taskQueue.sends()) if (entry.n <= this.#before) this.#neededOutbox.add(entry)
+    this.#resume()
+  }
+
+  /** The next record creates the actor. What its `onActivate` has planned has waited for that ([first-success-creates]). */
+  created(): void {
+    const { log } = this.#init
+    const held = Array.from(log.taskQueue.sends(), (send): TaskQueueChange => ['send', ...sendLine(send)])
+    this.#hasStarted = true
+    log.whenDurable(log.sequence + 1).then(
+      () => {
+        this.#acknowledged(held, [])
+        this.#resume()
+      },
+      () => {}, // the actor has ended here
+    )
+  }
+
+  #resume(): void {
+    const { taskQueue } = this.#init.log
+    if (taskQueue.alarmCount > 0) this.ring()
+    if (taskQueue.workflows.heads.length > 0) this.#followWorkflows()
+  }
+
+  /** Nothing has to be delivered or written. Only alarms and waiting workflows may be left, which wake the actor. */
+  get isQuiet(): boolean {
+    if (this.#isHeld) return true
+    const isSent = this.#init.log.taskQueue.sendCount === 0 && (this.#outbox?.isQuiet ?? true)
+    return isSent && this.#alarms?.isRinging !== true && this.#workflows?.isQuiet !== false
+  }
+
+  get #isHeld(): boolean {
+    return this.#init.log.absence === 'provisional'
+  }
+
+  /** For one call. The draft of an alarm's run begins with the change of the alarm itself. */
+  draft(alarm: AlarmEntry | undefined): TaskQueueDraft {
+    return new TaskQueueDraft(this.#neededDrafts, alarm && afterRun(alarm, this.#services.clock.wall()))
+  }
+
+  /** For onActivate. */
+  draftOfStart(): TaskQueueDraft {
+    return new TaskQueueDraft(this.#neededDrafts, undefined, true)
+  }
+
+  get #neededDrafts(): TaskQueueDraftInit {
+    const { clock, makeRef, withdrawLetter, meshId } = this.#services
+    const { key, incarnation } = this.#init.entry
+    this.#drafts ??= {
+      taskQueue: this.#init.log.taskQueue,
+      info: this.#init.info,
+      makeRef,
+      take: () => this.#neededNumbers.take(),
+      wall: () => clock.wall(),
+      withdrawLetter,
+      keyOf: (n) => hashOf(`${meshId()} ${incarnation} ${n} ${key}`),
+    }
+    return this.#drafts
+  }
+
+  /** Changes of the task queue that the next record must contain in addition to the call's own. */
+  settled(): readonly TaskQueueChange[] {
+    const answered = this.#outbox?.settled() ?? []
+    return this.#init.log.taskQueue.callCount === 0 ? answered : [...answered, ...this.#expiredCalls()]
+  }
+
+  /**
+   * Interrupted calls that nobody has repeated while their keys lasted. Their numbers would keep the low-water marks
+   * down.
+   */
+  *#expiredCalls(): Iterable<TaskQueueChange> {
+    const wall = this.#services.clock.wall()
+    for (const { id, until, by, isInterrupted } of this.#init.log.taskQueue.calls()) {
+      if (until > wall) return
+      if (isInterrupted || by === undefined) yield ['ended', id] // a step's call outlasts any outage
+    }
+  }
+
+  /**
+   * The number for a step or the run of a call with a key, and the low-water mark of the calls that it makes
+   * [enqueue-before-calling-out].
+   */
+  numberOf(entry: { readonly n: number } | undefined): { readonly n: number; readonly lowWaterMark: number } {
+    const open = this.#neededNumbers
+    const n = entry?.n || open.take()
+    return { n, lowWaterMark: Math.min(n, open.lowest()) }
+  }
+
+  /** Must surround every commit with changes of the task queue. */
+  record<Result>(changes: readonly TaskQueueChange[], commit: () => Result): Result {
+    if (changes.length === 0) return commit()
+    const { log } = this.#init
+    const closing = this.#closedBy(changes)
+    const result = commit()
+    for (const change of changes) {
+      if (change[0] === 'send') this.#neededNumbers.openSend(change[1], change[2])
+      else if (change[0] === 'begun' || change[0] === 'entered') this.#neededNumbers.openRun(change[2])
+      else if (change[0] === 'step' && change[2].n > 0) this.#neededNumbers.openRun(change[2].n)
+    }
+    const released = this.#isHeld ? [] : changes
+    void log.whenDurable(log.sequence).then(
+      () => this.#acknowledged(released, closing),
+      () => {}, // the actor has ended here
+    )
+    if (isEnding(log)) this.#end()
+    if (changesAlarms(changes)) this.ring()
+    if (changesWorkflows(changes)) this.#followWorkflows()
+    return result
+  }
+
+  /** The deletion delivers the sends that are left (last-sends.ts). */
+  #end(): void {
+    this.stop()
+    this.#deleteActor()
+  }
+
+  /** Something may be due. */
+  ring(): void {
+    if (this.#stopped || this.#isHeld) return
+    this.#workflows?.ring()
+    this.#neededAlarms.ring()
+  }
+
+  /** Asks the host to wake the actor for what is due next. Alarms that are ringing look for the next one themselves. */
+  arm(): void {
+    if (!this.#stopped) this.#services.wakeAt(this.#init.entry.key, this.#ringsAt)
+  }
+
+  get #ringsAt(): number | undefined {
+    const alarm = this.#alarms?.isRinging ? undefined : this.#init.log.taskQueue.first()
+    const at = Math.min(alarm?.at ?? Infinity, this.#workflows?.dueAt ?? Infinity)
+    return at === Infinity ? undefined : at
+  }
+
+  #followWorkflows(): void {
+    if (this.#stopped || !this.#hasStarted) return
+    this.#workflows ??= this.#makeWorkflows()
+    this.#workflows.follow()
+  }
+
+  /** Sends and runs nothing more. The log may still get a last record. */
+  stop(): void {
+    if (this.#stopped) return
+    this.#alarms?.stop()
+    this.#workflows?.stop()
+    this.#outbox?.stop()
+    this.#stopped = true
+  }
+
+  #acknowledged(changes: readonly TaskQueueChange[], closing: readonly number[]): void {
+    for (const n of closing) this.#neededNumbers.close(n) // [send-open-until-removed]: no later owner can deliver them again
+    for (const [kind, n] of changes) {
+      const entry = kind === 'send' ? this.#init.log.taskQueue.send(n) : undefined
+      // Only now does every later owner know the send under this number [send-after-commit].
+      if (entry !== undefined && !this.#stopped) this.#neededOutbox.add(entry)
+    }
+  }
+
+  /** Numbers that nobody needs any more once these changes are acknowledged. */
+  #closedBy(changes: readonly TaskQueueChange[]): readonly number[] {
+    const { taskQueue } = this.#init.log
+    return changes.flatMap((change) => {
+      if (change[0] === 'answered') return change[1]
+      if (change[0] === 'ended') return taskQueue.call(change[1])?.n ?? []
+      if (change[0] === 'finished') return numbersIn(taskQueue.workflows.get(change[1]))
+      if (change[0] === 'step') {
+        const before = taskQueue.workflows.get(change[1])?.steps.get(change[2].name)?.n
+        return before && before !== change[2].n ? before : []
+      }
+      if (change[0] !== 'gone' && change[0] !== 'set' && change[0] !== 'failed') return []
+      const n = taskQueue.alarm(change[1])?.n ?? 0
+      // A dead letter keeps the number of its alarm [failed-send-is-dead-letter].
+      return n === 0 || changes.some(([kind, letter]) => kind === 'send' && letter === n) ? [] : n
+    })
+  }
+
+  #commit(changes: readonly TaskQueueChange[]): Promise<void> {
+    const { log, entry } = this.#init
+    if (this.#stopped) return Promise.reject(new Error(`${entry.key} has left this peer`))
+    const durable = this.record(changes, () => log.commitTaskQueue(changes))
+    if (changesAlarms(changes)) this.#init.services.watches.of(entry.key)?.changed()
+    return durable
+  }
+
+  get #services(): TaskQueueServices {
+    return this.#init.services.taskQueue
+  }
+
+  get #neededNumbers(): OpenNumbers {
+    const { log, entry } = this.#init
+    this.#numbers ??= new OpenNumbers(log.taskQueue, this.#services.generation, entry.epoch)
+    return this.#numbers
+  }
+
+  get #neededOutbox(): Outbox {
+    const { entry } = this.#init
+    this.#outbox ??= new Outbox({
+      services: this.#services,
+      actor: entry.key,
+      caller: actorCaller(entry.key, entry.incarnation),
+      open: this.#neededNumbers,
+      commit: (changes) => this.#commit(changes),
+      deliveredUpTo: entry.crashes === undefined ? 0 : this.#before,
+    })
+    return this.#outbox
+  }
+
+  get #neededAlarms(): Alarms {
+    const { entry, info, log, journal } = this.#init
+    this.#alarms ??= new Alarms({
+      services: this.#services,
+      actor: entry.key,
+      incarnation: entry.incarnation,
+      retry: info.retry,
+      log,
+      open: this.#neededNumbers,
+      commit: (changes) => this.#commit(changes),
+      confirm: journal.confirm,
+      arm: () => this.arm(),
+      // If it began at an earlier owner, that may have been lost with it.
+      run: (alarm, isBegun) => this.#run({ ...this.#frameOf(alarm), lost: isBegun ? 1 : 0 }, alarm),
+    })
+    return this.#alarms
+  }
+
+  /** The alarm's run as a call of the actor to itself. */
+  #frameOf({ n, firstN, method, args, trace }: AlarmEntry): CallFrame {
+    const call = ownCall(this.#init.entry, n, '')
+    const open = this.#neededNumbers
+    // Evaluated when the method has its turn: until then, an earlier call may have taken numbers that are not recorded
+    // yet [send-open-until-removed].
+    const lowWaterMarks = {
+      own: 0,
+      get all() {
+        return open.lowest()
+      },
+    }
+    return {
+      ...call,
+      ...(firstN !== undefined && { first: nameOfCall({ ...call.id, n: firstN }) }),
+      lowWaterMarks,
+      method,
+      args,
+      leftMs: NO_LIMIT_MS,
+      ...(trace && { trace }),
+    }
+  }
+}

@@ -1,0 +1,97 @@
+// The public types of what peers measure. Only types and the bounds of the histogram are here.
+
+import type { ActorName, PeerRef } from './status.ts'
+
+/** Upper bounds of the buckets in {@link MethodMetrics.times}, in milliseconds. Longer runs are in one more bucket. */
+export const TIME_BOUNDS_MS: readonly number[] = [
+  0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000, 30_000,
+]
+
+/** The measurements of one peer, or why there are none. Durations are in milliseconds. */
+export type PeerMetrics = MeasuredPeer | MissingPeer
+
+/** A peer that did not answer. */
+export interface MissingPeer {
+  readonly peer: PeerRef
+  /** Why there are no metrics. */
+  readonly missing: string
+}
+
+export interface MeasuredPeer {
+  readonly peer: PeerRef
+  readonly missing?: undefined
+  /** For how long the peer has been counting calls and errors. */
+  readonly sinceMs: number
+  /** The app's methods that ran there, or whose calls from there failed without running. */
+  readonly methods: readonly MethodMetrics[]
+  /** The sums of all methods at moments of the last ten minutes, about five seconds apart. The last one is now. */
+  readonly trend: readonly Totals[]
+  /** The actors whose mailbox is longest, or whose call has run longest: at most 100. */
+  readonly actors: readonly BusyActor[]
+  /** Sentences for people, as in `status()`, but without the errors of apps. */
+  readonly warnings: readonly string[]
+  /** How late the peer's timers were in the last seconds. If that is long, the process was busy or stopped. */
+  readonly eventLoop: { readonly p50Ms: number; readonly p99Ms: number; readonly maxMs: number }
+  /** Processor cores that the process used in the last seconds. */
+  readonly processor: number
+  /** Bytes. */
+  readonly memory: { readonly rss: number; readonly heapUsed: number }
+  readonly disk: DiskMetrics
+}
+
+/** What a peer had counted `agoMs` before its answer: see {@link MethodMetrics}. */
+export interface Totals {
+  readonly agoMs: number
+  readonly calls: number
+  readonly errors: number
+  readonly sumMs: number
+}
+
+/** Bytes. */
+export interface DiskMetrics {
+  /** By the data directory's content. */
+  readonly used: Readonly<Record<'journals' | 'registry' | 'other', number>>
+  /** The free space of the file system for this peer. */
+  readonly free: number
+}
+
+/** One method on one peer. */
+export interface MethodMetrics {
+  readonly type: string
+  readonly method: string
+  /** Runs that have ended, of calls, sends and alarms. */
+  readonly calls: number
+  /**
+   * Errors by code, or by class name if an error has no code. Those that the method threw count where it ran. Those of
+   * calls that did not get that far, such as `CALL_TIMEOUT`, count at the caller.
+   */
+  readonly errors: Readonly<Record<string, number>>
+  /**
+   * The last error that it threw: the name of the actor, the wall-clock time in milliseconds, and the first 300
+   * characters of the message. For an encrypted actor, `text` is only the code or class.
+   */
+  readonly lastError?: { readonly name: string; readonly at: number; readonly text: string }
+  /** Runs at this moment. */
+  readonly running: number
+  /** How long the runs took, without the wait before. */
+  readonly times: {
+    readonly sumMs: number
+    readonly maxMs: number
+    /** Runs up to each of {@link TIME_BOUNDS_MS}, but above the one before; and those that took longer. */
+    readonly buckets: readonly number[]
+  }
+}
+
+/** An actor with calls. */
+export interface BusyActor extends ActorName {
+  /** Calls that wait for their turn. */
+  readonly waiting: number
+  /** How long the first of them has been waiting. */
+  readonly waitingMs: number
+  /** Calls that have run, and are answered once enough replicas have their changes. */
+  readonly saving: number
+  /** The call that has run longest; missing if none runs. `awaits`: the actor (`type/name`) whose answer it waits for. */
+  readonly running?: { readonly method: string; readonly forMs: number; readonly awaits?: string }
+  /** It is being loaded: nothing runs before that has worked. */
+  readonly isStarting?: true
+}

@@ -1,0 +1,135 @@
+// What is wrong with the calls of the actors here: methods that run for too long, mailboxes that are too full, actors that
+// are not ready, and calls that wait for replicas.
+
+import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
+import type { Activity } from '../../actors/activation/activity.ts'
+import type { Runtime } from '../../actors/runtime.ts'
+import { isReserved } from '../../actors/type/reserved.ts'
+import { roughly, type Warning } from './lasting-warnings.ts'
+import { type LongRun, UsualTimes } from './usual-times.ts'
+
+/** So many calls in one mailbox… */
+const CROWD = 10
+/** …are too many if the first of them waits for longer than this. */
+const CROWD_MS = 2000
+/** Loading an actor takes milliseconds, or longer if its state is large. */
+const READY_MS = 5000
+/** A change reaches its replicas in milliseconds. */
+const SAVED_MS = 5000
+
+type Actors = Pick<Runtime, 'activity' | 'problemOf' | 'savedOf'>
+
+interface Found extends Warning {
+  /** Of several with the same key, the worst is told. */
+  readonly badness: number
+}
+
+export class CallWarnings {
+  readonly #actors: Actors
+  readonly #usual = new UsualTimes()
+  /** Actors with calls that wait for replicas: the last durable record, and since when it has been the last. */
+  #saving = new Map<ActorKey, { readonly durable: number; readonly since: number }>()
+
+  constructor(actors: Actors) {
+    this.#actors = actors
+  }
+
+  /** What is wrong at this moment. To be called every second or so; `now` in monotonic milliseconds. */
+  look(now: number): readonly Warning[] {
+    const actors = [...this.#actors.activity()]
+    this.#usual.look(actors.flatMap(runsOf))
+    const saving = this.#saving
+    this.#saving = new Map()
+    const found = actors.flatMap(([actor, activity]) => {
+      const since = activity.saving > 0 ? this.#savingSince(actor, saving.get(actor), now) : now
+      const savingMs = Math.min(activity.savingMs, now - since)
+      return this.#warningOf(actor, activity) ?? (savingMs > SAVED_MS ? unsaved(actor, savingMs) : [])
+    })
+    return [...Map.groupBy(found, ({ key }) => key).values()].map(worst)
+  }
+
+  #savingSince(
+    actor: ActorKey,
+    before: { readonly durable: number; readonly since: number } | undefined,
+    now: number,
+  ): number {
+    const durable = this.#actors.savedOf(actor)?.durable ?? 0
+    const last = before?.durable === durable ? before : { durable, since: now }
+    this.#saving.set(actor, last)
+    return last.since
+  }
+
+  #warningOf(actor: ActorKey, activity: Activity): Found | undefined {
+    const { waiting, waitingMs, isStarting } = activity
+    const [longest] = runsOf([actor, activity]).sort((a, b) => b.forMs - a.forMs)
+    if (longest !== undefined && this.#usual.isTooLong(longest)) return this.#tooLong(longest, waiting)
+    if (isStarting === true && waitingMs > READY_MS) {
+      const problem = this.#actors.problemOf(actor) || 'its constructor or onActivate has not returned'
+      return notReady(actor, waiting, waitingMs, problem)
+    }
+    return waiting >= CROWD && waitingMs > CROWD_MS ? crowded(actor, waiting, waitingMs, longest) : undefined
+  }
+
+  #tooLong({ actor, method, forMs, awaits }: LongRun, waiting: number): Found {
+    const usualMs = this.#usual.usualMs(method)
+    const usually = usualMs === undefined ? '' : ` (usually ${roughly(usualMs)})`
+    const others = waiting === 0 ? '' : `, and ${calls(waiting)} for it`
+    const help =
+      awaits === undefined
+        ? `If it hangs, "mesh restart --force ${actor}" ends it: the actor resumes from its last change`
+        : `It waits for an answer of ${awaits}`
+    return {
+      key: `long ${method}`,
+      code: 'LONG_CALL',
+      badness: forMs,
+      text: `${method} has been running on ${actor} for ${roughly(forMs)}${usually}${others}. ${help}`,
+      over: `${method} runs no longer than usual on any actor here`,
+    }
+  }
+}
+
+/** Without those of the mesh's own actors: a watch of the key-value store waits there for news. */
+export function runsOf([actor, { running }]: readonly [ActorKey, Activity]): LongRun[] {
+  const type = typeOfActor(actor)
+  return isReserved(type) ? [] : running.map((run) => ({ ...run, actor, method: `${type}.${run.method}` }))
+}
+
+const calls = (waiting: number): string => (waiting === 1 ? '1 call waits' : `${waiting} calls wait`)
+
+const crowded = (
+  actor: ActorKey,
+  waiting: number,
+  waitingMs: number,
+  longest: LongRun | undefined,
+): Found => ({
+  key: `crowd ${typeOfActor(actor)}`,
+  code: 'LONG_MAILBOX',
+  badness: waiting,
+  text: `${calls(waiting)} for ${actor}, the first one for ${roughly(waitingMs)}: more come than it can run one after the other. Make ${longest?.method ?? 'its methods'} faster, spread the calls over more actors, or name methods that only read in readOnly`,
+  over: `no actor of the type ${typeOfActor(actor)} has many waiting calls here`,
+})
+
+const notReady = (actor: ActorKey, waiting: number, waitingMs: number, problem: string): Found => ({
+  key: `start ${typeOfActor(actor)}`,
+  code: 'NOT_READY',
+  badness: waitingMs,
+  text: `${actor} has not been ready for ${roughly(waitingMs)}, and ${calls(waiting)} for it`,
+  cause: problem,
+  over: `no calls wait for an actor of the type ${typeOfActor(actor)} to be ready here`,
+})
+
+const unsaved = (actor: ActorKey, forMs: number): Found => ({
+  key: 'unsaved',
+  code: 'NOT_SAVED',
+  badness: forMs,
+  text: `calls of ${actor} have run, but have been waiting for its replicas for ${roughly(forMs)}. Start the peers again that "mesh members" shows as lost, or look for a full disk or an overloaded machine among the replicas that "mesh actors" shows`,
+  over: 'calls do not wait for replicas any more',
+})
+
+/** The worst one of a kind, and how many there are. */
+function worst(found: readonly Found[]): Warning {
+  const [first, ...others] = found.toSorted((a, b) => b.badness - a.badness)
+  const { badness: _badness, text, ...warning } = first!
+  const more = others.length === 0 ? '' : ` (and the like with ${others.length} more actors here)`
+  return { ...warning, text: `${text}${more}` }
+}

@@ -1,0 +1,65 @@
+// Warnings that a person should know of. The log gets each once when it has lasted for a moment, and once when it is
+// over. A warning that comes and goes lasts all the time.
+
+export interface Warning {
+  /** Several warnings with the same key are one for the log. */
+  readonly key: string
+  /** For programs: the same for all warnings of a kind. */
+  readonly code: string
+  /** What is wrong, since when, and what to do. */
+  readonly text: string
+  /** Told on this peer only, because it can contain the error of an app. */
+  readonly cause?: string
+  /** What is well again when it is over. */
+  readonly over: string
+  /** A shorter warning is not told. Default: {@link LASTING_MS}. */
+  readonly afterMs?: number
+}
+
+export type News = Pick<Warning, 'code' | 'text'>
+
+/** Moments in which a peer starts, moves or catches up cause no warning. */
+const LASTING_MS = 2000
+/** After so much time without it, a warning is over. */
+const CALM_MS = 10_000
+
+interface Known {
+  readonly since: number
+  seen: number
+  /** As it was told; undefined if it was not. */
+  reported: Warning | undefined
+}
+
+export class LastingWarnings {
+  readonly #known = new Map<string, Known>()
+
+  /** Returns what the log has to say now. To be called every second or so; `now` in monotonic milliseconds. */
+  news(present: readonly Warning[], now: number): readonly News[] {
+    const news: News[] = []
+    for (const [key, warnings] of Map.groupBy(present, (warning) => warning.key)) {
+      const [first] = warnings
+      const known = this.#known.get(key) ?? { since: now, seen: now, reported: undefined }
+      this.#known.set(key, known)
+      known.seen = now
+      if (known.reported !== undefined || now - known.since < (first!.afterMs ?? LASTING_MS)) continue
+      known.reported = first
+      news.push({ code: first!.code, text: warnings.map(inFull).join('; ') })
+    }
+    for (const [key, { seen, reported }] of this.#known) {
+      if (seen === now || (reported !== undefined && now - seen < CALM_MS)) continue
+      this.#known.delete(key)
+      if (reported !== undefined) news.push({ code: reported.code, text: `over: ${reported.over}` })
+    }
+    return news
+  }
+}
+
+export const inFull = ({ text, cause }: Warning): string => (cause === undefined ? text : `${text}: ${cause}`)
+
+/** `14 s`, `3 min`, `2 h`. */
+export function roughly(ms: number): string {
+  const seconds = Math.round(ms / 1000)
+  if (seconds < 120) return `${seconds} s`
+  const minutes = Math.round(seconds / 60)
+  return minutes < 120 ? `${minutes} min` : `${Math.round(minutes / 60)} h`
+}

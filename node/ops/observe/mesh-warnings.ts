@@ -1,0 +1,182 @@
+// What is wrong with the mesh, as this peer sees it: lost majorities, and actors that wait.
+
+import { whoLacks } from '../../../mesh/features.ts'
+import { isHashed, peerOfBoot, typeOfActor } from '../../../mesh/ids.ts'
+import { describeDamage } from '../../../mesh/logs/damage.ts'
+import { knownNames, withNames } from '../../../mesh/peer-names.ts'
+import { isQuarantined } from '../../../mesh/registry/poison-checks.ts'
+import { actorsIn } from '../../../mesh/registry/reports.ts'
+import { quarantineReason } from '../../actors/activation/poison-checks.ts'
+import { DEAD_LETTERS } from '../../actors/task-queue/failed-work.ts'
+import type { MeshDriver } from '../../driver/driver.ts'
+import { live, missingRegistryReplicas } from '../../driver/presence.ts'
+import { count } from './explain.ts'
+import { roughly, type Warning } from './lasting-warnings.ts'
+import { type PlacedActor, partsOf } from './placed-actor.ts'
+import { risksOf } from './risks.ts'
+
+/** The first peer that returns has to reach the others. After this long it shows which ones are missing. */
+const REACHING_MS = 5000
+/** A missing peer is often just being started. */
+const ALONE_MS = 10_000
+
+/** What is wrong with the mesh, as this peer sees it. */
+export function meshWarnings(driver: MeshDriver, uptimeMs: number): readonly Warning[] {
+  const nameOf = knownNames(driver)
+  const { registry, pointer } = driver
+  const warnings: Warning[] = [...driver.diverged()].map(([peer, text]) => ({
+    key: `diverged ${peer}`,
+    code: 'REFUSED',
+    text,
+    over: `${nameOf(peer)} is refused no more, or is gone`,
+  }))
+  const features = [...(registry?.peers.values() ?? [])].flatMap((peer) => peer.features ?? [])
+  const lacking = features.map((feature) => whoLacks(registry!, feature)).find(Boolean)
+  if (lacking !== undefined)
+    warnings.push({
+      key: 'releases',
+      code: 'OLDER_PEERS',
+      text: `some features are off, because ${lacking}`,
+      over: 'all peers have the same features',
+    })
+  const missing = missingRegistryReplicas(driver)
+  if (pointer && missing.length > 0 && uptimeMs >= REACHING_MS) {
+    const isHere = new Set(live(driver).map(({ peer }) => peer))
+    const names = missing.map(({ peer }) => {
+      const name = nameOf(peer)
+      return isHere.has(peer) ? `the data directory that ${name} had before` : name
+    })
+    warnings.push({
+      key: 'registry',
+      code: 'NO_MAJORITY',
+      text: `only ${pointer.replicas.length - missing.length} of the registry's ${pointer.replicas.length} replicas are here. Until a majority is, no actor can be created or recovered. Start ${names.join(', ')} again. If too many of their disks are gone for good, "mesh rescue" on one peer says what can be saved`,
+      over: "a majority of the registry's replicas is here again",
+    })
+  }
+  for (const [boot, { waitingFor, lacksReplicas }] of driver.recoveries()) {
+    // Accepting a loss is a command of the registry, so it needs the registry's own majority.
+    const canGiveUp = lacksReplicas && missing.length === 0
+    const help = canGiveUp
+      ? `. If their disks are gone for good, "mesh rescue ${boot}" says what can be saved`
+      : ''
+    const actors = `actors of ${nameOf(peerOfBoot(boot))}`
+    if (waitingFor)
+      warnings.push({
+        key: `recovery ${boot}`,
+        code: 'ACTORS_WAIT',
+        text: `${actors} wait: ${waitingFor}${help}`,
+        over: `${actors} do not wait any more`,
+      })
+  }
+  const letters = registry?.shards.get(DEAD_LETTERS)?.notices?.[0]?.text
+  if (letters !== undefined)
+    warnings.push({
+      key: 'dead letters',
+      code: 'DEAD_LETTERS',
+      text: letters,
+      over: 'there are no dead letters any more',
+    })
+  return [
+    ...warnings,
+    ...busyPeers(driver),
+    ...wrongClocks(driver),
+    ...damagedCopies(driver),
+    ...waitingActors(driver),
+    ...unintendedRisks(driver),
+  ].map((warning) => ({
+    ...warning,
+    text: withNames(warning.text, nameOf),
+  }))
+}
+
+const busyPeers = (driver: MeshDriver): readonly Warning[] =>
+  driver
+    .members()
+    .filter(({ liveness }) => liveness === 'busy')
+    .map(({ peer, description: { name } }) => ({
+      key: `busy ${peer}`,
+      code: 'PEER_BUSY',
+      text: `${name} is busy or frozen: its process is there, but does not answer. Calls to its actors wait, and the actors move after ${roughly(driver.settings.busyTimeoutMs)} of silence. When it continues, its own log names the cause`,
+      over: `${name} is not busy any more`,
+      afterMs: 0,
+    }))
+
+const wrongClocks = (driver: MeshDriver): readonly Warning[] =>
+  live(driver).flatMap(({ peer, description: { name, clockAheadMs } }) =>
+    clockAheadMs === undefined
+      ? []
+      : {
+          key: `clock ${peer}`,
+          code: 'WRONG_CLOCK',
+          text: `the clock of ${name} is ${roughly(Math.abs(clockAheadMs))} ${clockAheadMs > 0 ? 'ahead of' : 'behind'} the mesh's time, so it gets no actors that another peer can run. Check "date -u" on all machines, and turn on NTP where it is wrong`,
+          over: `the clock of ${name} agrees with the others again, or that peer is gone`,
+        },
+  )
+
+const damagedCopies = (driver: MeshDriver): readonly Warning[] =>
+  driver.damagedCopies().map((copy) => {
+    const command = copy.class === 'registry' ? 'mesh rescue' : `mesh rescue ${copy.writer}`
+    const when =
+      copy.holders.length > 0 ? 'If their disks are gone for good' : 'If actors wait because of that'
+    // Nobody can give up the journal of a boot that is still running.
+    const restart = copy.writer === driver.boot ? 'restart this peer. Then ' : ''
+    return {
+      key: 'damaged copies',
+      code: 'COPY_DAMAGED',
+      text: `${describeDamage(copy)}. ${when}, ${restart}"${command}" says what can be saved, and "mesh restore" goes back to a backup`,
+      over: 'all copies on this disk are sound again. If it damages more of them, replace it',
+    }
+  })
+
+const unintendedRisks = (driver: MeshDriver): readonly Warning[] =>
+  risksOf(driver)
+    .filter(({ intended }) => !intended)
+    .map(({ text }) => ({
+      key: 'risks',
+      code: 'AT_RISK',
+      text,
+      over: 'the mesh is as safe again as it was set up to be',
+      afterMs: ALONE_MS,
+    }))
+
+/** A daemon only ever waits for its own peer, and the list of members shows whether that is away. */
+const isBound = ({ options }: PlacedActor): boolean => options.placement?.peer !== undefined
+
+/** `mesh status` names this many waiting actors; `mesh actors` lists all. */
+const WAITING_LISTED = 3
+
+function waitingActors(driver: MeshDriver): readonly Warning[] {
+  const waiting = (driver.registry?.shards.unusual() ?? [])
+    .flatMap(partsOf)
+    .map((part) => ({ ...part, why: whyItWaits(part.actor, driver) }))
+    .filter(({ why, count }) => why !== '' && count > 0)
+  // The shards of a type usually wait for the same reason, and share one sentence.
+  const alike = Map.groupBy(waiting, ({ actor: { key }, why }) =>
+    isHashed(key) ? `${typeOfActor(key)} ${why}` : key,
+  )
+  const lines = Array.from(alike.values(), (parts) => {
+    const { actor, why } = parts[0]!
+    const size = actorsIn(parts)
+    const type = typeOfActor(actor.key)
+    const who = isHashed(actor.key)
+      ? count(size, `${type} actor waits`, `${type} actors wait`)
+      : `${actor.key} waits`
+    return { count: size, text: actor.owner === null ? `${who} for an owner: ${why}` : why }
+  })
+  const listed = lines.slice(0, WAITING_LISTED).map(({ text }) => text)
+  const more = actorsIn(lines.slice(WAITING_LISTED))
+  if (more > 0) listed.push(`${more} more actors wait. "mesh actors" lists them`)
+  const warning = { key: 'waiting', code: 'ACTORS_WAIT', over: 'no actor waits any more' }
+  return listed.map((text) => ({ ...warning, text }))
+}
+
+/** Empty if it does not, or is about to get an owner. */
+function whyItWaits(actor: PlacedActor, driver: MeshDriver): string {
+  const { key, shard, owner, poisonChecks, notice } = actor
+  if (notice?.status === 'stopped') return ''
+  if (owner === null) return isBound(actor) ? '' : driver.whyNoOwner(shard)
+  if (notice?.status === 'halted') return `${key} waits: ${notice.text}`
+  const quarantined = poisonChecks.find(isQuarantined)
+  if (quarantined !== undefined) return quarantineReason(actor, quarantined)
+  return notice ? `${key} does not start: ${notice.text}` : ''
+}

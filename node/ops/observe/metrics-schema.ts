@@ -1,0 +1,52 @@
+// The request for a peer's metrics, with their shape, which is checked before anybody shows them.
+
+import { amount, anything, list, object, oneOf, optional, record, text } from '../../../checkpoint/shapes.ts'
+import type { BusyActor, MeasuredPeer, MethodMetrics } from '../../api/metrics.ts'
+import { requestType } from '../../driver/mesh-handle.ts'
+
+const name = text(1024)
+const number = amount()
+
+const method = object<MethodMetrics>({
+  type: name,
+  method: name,
+  calls: number,
+  errors: record(name, number),
+  lastError: optional(object({ name, at: number, text: name })),
+  running: number,
+  times: object({ sumMs: number, maxMs: number, buckets: list(number, 100) }),
+})
+const run = object<NonNullable<BusyActor['running']>>({
+  method: name,
+  forMs: number,
+  awaits: optional(name),
+})
+const actor = object<BusyActor>({
+  type: name,
+  name,
+  waiting: number,
+  waitingMs: number,
+  saving: number,
+  running: optional(run),
+  isStarting: optional(oneOf(true)),
+})
+const metrics = object<Omit<MeasuredPeer, 'missing'>>({
+  peer: object({ peerId: name, name }),
+  sinceMs: number,
+  methods: list(method, 10_000),
+  trend: list(object({ agoMs: number, calls: number, errors: number, sumMs: number }), 1000),
+  actors: list(actor, 1000),
+  warnings: list(text(10_000), 1000),
+  eventLoop: object({ p50Ms: number, p99Ms: number, maxMs: number }),
+  processor: number,
+  memory: object({ rss: number, heapUsed: number }),
+  disk: object({
+    used: object({ journals: number, registry: number, other: number }),
+    free: number,
+  }),
+})
+
+export const METRICS = requestType('metrics', anything, metrics, 'call')
+
+/** Somebody is looking at a screen, and a healthy peer answers from memory. */
+export const ANSWER_MS = 2000

@@ -1,0 +1,125 @@
+// What this peer measures, and what the others answer when they are asked for the same.
+
+import { nameOfActor, type PeerId, typeOfActor } from '../../../mesh/ids.ts'
+import type { Runtime } from '../../actors/runtime.ts'
+import { isReserved } from '../../actors/type/reserved.ts'
+import type { BusyActor, DiskMetrics, MeasuredPeer, PeerMetrics } from '../../api/metrics.ts'
+import type { PeerRef } from '../../api/status.ts'
+import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import { MethodTable } from './method-table.ts'
+import { ANSWER_MS, METRICS } from './metrics-schema.ts'
+import { Vitals } from './vitals.ts'
+import type { Warnings } from './warnings.ts'
+
+export interface MetricsInit {
+  readonly mesh: Pick<MeshHandle, 'self' | 'members' | 'answer' | 'ask'>
+  readonly runtime: Pick<Runtime, 'activity'>
+  readonly refOf: (peer: PeerId) => PeerRef
+  readonly disk: () => Promise<DiskMetrics>
+  readonly warnings: Pick<Warnings, 'texts'>
+}
+
+/** When nobody has asked for this long, measuring ends. */
+const ASKED_MS = 60_000
+/** Half of {@link MeasuredPeer.actors}: those with the longest mailboxes, and as many whose call runs longest. */
+const MOST_ACTORS = 50
+
+interface Counting {
+  readonly table: MethodTable
+  readonly since: number
+}
+
+export class Metrics {
+  readonly #init: MetricsInit
+  #methods: Counting | undefined
+  #vitals: Vitals | undefined
+  #askedAt = 0
+  #isKept = false
+
+  constructor(init: MetricsInit) {
+    this.#init = init
+    init.mesh.answer(METRICS, () => this.own())
+  }
+
+  /** Counts runs and errors from now on, whether anybody asks or not. */
+  keep(): void {
+    this.#isKept = true
+    this.#count()
+  }
+
+  /** Keeps the trend, and ends what nobody wants any more. To be called now and then. */
+  look(): void {
+    this.#methods?.table.sample(performance.now())
+    if (this.#askedAt + ASKED_MS > performance.now()) return
+    this.#vitals?.stop()
+    this.#vitals = undefined
+    if (!this.#isKept) this.#endCount()
+  }
+
+  stop(): void {
+    this.#vitals?.stop()
+    this.#endCount()
+  }
+
+  /** Of this peer. The first answer begins the measuring, unless it is kept up. */
+  async own(): Promise<MeasuredPeer> {
+    const { mesh, runtime, refOf, disk, warnings } = this.#init
+    const { table, since } = this.#count()
+    this.#vitals ??= new Vitals()
+    this.#askedAt = performance.now()
+    const { rss, heapUsed } = process.memoryUsage()
+    const actors: BusyActor[] = []
+    const running: { type: string; method: string }[] = []
+    for (const [key, activity] of runtime.activity()) {
+      const type = typeOfActor(key)
+      if (isReserved(type)) continue
+      const { running: runs, savingMs: _savingMs, ...others } = activity
+      for (const { method } of runs) running.push({ type, method })
+      const [longest] = runs.toSorted((a, b) => b.forMs - a.forMs)
+      actors.push({ type, name: nameOfActor(key), ...others, ...(longest && { running: longest }) })
+    }
+    return {
+      peer: refOf(mesh.self),
+      sinceMs: this.#askedAt - since,
+      methods: table.metrics(running),
+      trend: table.trend(this.#askedAt),
+      actors: busiest(actors),
+      warnings: warnings.texts,
+      ...this.#vitals.read(),
+      memory: { rss, heapUsed },
+      disk: await disk(),
+    }
+  }
+
+  /** Of every peer that this one knows, itself first. Resolves within about two seconds, whoever does not answer. */
+  async all(): Promise<readonly PeerMetrics[]> {
+    const { mesh, refOf } = this.#init
+    const others = mesh.members().filter(({ peer, liveness }) => peer !== mesh.self && liveness !== 'left')
+    return Promise.all([
+      this.own(),
+      ...others.map(({ peer, liveness }): Promise<PeerMetrics> | PeerMetrics =>
+        liveness === 'dead' || liveness === 'busy'
+          ? { peer: refOf(peer), missing: liveness === 'busy' ? 'is busy' : 'is lost' }
+          : mesh
+              .ask(peer, METRICS, null, ANSWER_MS)
+              .catch((error: Error) => ({ peer: refOf(peer), missing: error.message })),
+      ),
+    ])
+  }
+
+  #count(): Counting {
+    this.#methods ??= { table: new MethodTable(this.#init.mesh.self), since: performance.now() }
+    return this.#methods
+  }
+
+  #endCount(): void {
+    this.#methods?.table.stop()
+    this.#methods = undefined
+  }
+}
+
+function busiest(actors: readonly BusyActor[]): readonly BusyActor[] {
+  const most = (amount: (actor: BusyActor) => number): readonly BusyActor[] =>
+    actors.toSorted((a, b) => amount(b) - amount(a)).slice(0, MOST_ACTORS)
+  return [...new Set([...most(({ waiting }) => waiting), ...most(({ running }) => running?.forMs ?? 0)])]
+}
