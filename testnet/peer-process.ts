@@ -176,7 +176,7 @@ process.on('message', (request: PeerRequest) => {
     )
     .catch((error: unknown) => send({ kind: 'failure', id: request.id, error: errorToWire(error) }))
 })
-// For whoever has set NODE_COMPILE_CACHE. Node.js does this only when a process ends by itself. Peers are killed,
+// Flushes NODE_COMPILE_CACHE, if set. Node.js does this only when a process ends by itself. Peers are killed,
 // and the next ones are about to load the same code.
 flushCompileCache()
 surviveFullDisk()

@@ -77,7 +77,7 @@ export function groupOf({ groups }: SeenMesh, type: string, name: string): Group
 }
 
 /**
- * The groups that lack something, as one peer sees it: they should run but have no live host, or have fewer live copies
+ * The shards that lack something, as one peer sees it: they should run but have no live host, or have fewer live copies
  * than they ask for and could have, or so few that no other copy may be lost. Daemons whose peer is away do not count.
  */
 export function notWhole({ members, groups }: SeenMesh): readonly GroupStatus[] {
@@ -106,12 +106,12 @@ export const isWhole = ({ status, ...seen }: Pick<PeerSnapshot, keyof SeenMesh |
 export const isWholeNow = (views: readonly PeerView[]): boolean =>
   isSettled(views) && answering(views).every(({ seen }) => isWhole(seen))
 
-/** Live peers that keep the group. */
+/** The number of the shard's live replicas. */
 export const copiesOf = ({ replicas }: Pick<GroupStatus, 'replicas'>, members: SeenMesh['members']): number =>
   replicas.filter(({ peerId }) => members.some((each) => each.peerId === peerId && each.liveness === 'alive'))
     .length
 
-/** A majority of the group's replicas remains without these peers, so it can be recovered while they are away. */
+/** A majority of the shard's replicas remains without these peers, so it can be recovered while they are away. */
 export const recoversWithout = (group: GroupStatus, lost: readonly (string | undefined)[]): boolean =>
   group.replicas.filter(({ peerId }) => !lost.includes(peerId)).length * 2 > group.replicas.length
 

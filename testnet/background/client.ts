@@ -65,7 +65,7 @@ async function refuseTaken(dir: string): Promise<void> {
   const refuse = (message: string): never => {
     throw new ControlError({ code: 'DATA_DIR_IN_USE', message })
   }
-  // In a shared folder, somebody else may have made it first, and could then plant links and keys in it.
+  // In a shared folder, another user may have made it first, and could then plant links and keys in it.
   const { uid } = statSync(dir)
   if (uid !== (process.geteuid?.() ?? uid)) refuse(`${dir} belongs to another user: name another with --dir`)
   if (readTestnet(dir) !== undefined) {

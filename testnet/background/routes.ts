@@ -20,7 +20,7 @@ const cut = object<BackgroundMethods['POST /v1/cut']['request']>({ from: index, 
 
 /** `net` refuses while the peers are still starting; `down` ends everything. */
 export function backgroundRoutes(net: () => Testnet, down: () => Promise<void>): Handlers {
-  /** Returns the peer's number if its process is in one of these states, else throws a sentence. */
+  /** Returns the peer's number if its process is in one of these states, and throws otherwise. */
   const inState = (index: number, ...wanted: readonly string[]): number => {
     const { peers } = net()
     const found = peers[index]

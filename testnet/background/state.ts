@@ -24,7 +24,7 @@ import { readLocation, removeLocation } from '../../node/ops/control/location.ts
 export interface TestnetFile {
   /** Of the supervisor. */
   readonly pid: number
-  /** How many. */
+  /** The number of peers. */
   readonly peers: number
   /** URL of the module with their actors. */
   readonly actors: string
@@ -55,7 +55,7 @@ export function strangersIn(dir: string): readonly string[] {
   }
 }
 
-/** [one-supervisor]. False if somebody else has just claimed the directory. */
+/** [one-supervisor]. False if another supervisor has just claimed the directory. */
 export function claim(dir: string, file: TestnetFile): boolean {
   mkdirSync(dir, { recursive: true, mode: 0o700 })
   try {

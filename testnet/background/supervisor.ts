@@ -1,5 +1,5 @@
 // The process of a testnet in the background. It receives over IPC what to start, and answers how that went. Then it serves
-// the socket in its directory until somebody ends it. The peers are its children, and none of them outlives it.
+// the socket in its directory until it is stopped. The peers are its children, and none of them outlives it.
 
 import { RequestError, serve } from '../../node/ops/control/serve.ts'
 import { createTestnet, type Testnet } from '../testnet.ts'

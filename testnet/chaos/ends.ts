@@ -11,7 +11,7 @@ const REST_MS = 30_000
 const READS_AT_ONCE = 8
 const AGAIN_AFTER_MS = 500
 
-/** Resolves with a sentence for each actor that did not answer and each workload whose effects did not arrive. */
+/** Resolves with a message for each actor that did not answer and each workload whose effects did not arrive. */
 export async function readEnds(
   net: Testnet,
   workloads: readonly Workload[],
@@ -23,7 +23,7 @@ export async function readEnds(
 }
 
 class EndReader {
-  /** Each sentence once, however often the actors are read. */
+  /** Each message once, however often the actors are read. */
   readonly stuck = new Set<string>()
   readonly #net: Testnet
   readonly #history: History

@@ -2,7 +2,7 @@
 
 import type { Workload } from './workload.ts'
 
-/** Rejects with a sentence that says what the module should have. */
+/** Rejects with an error that says what the module should have. */
 export async function loadWorkloads(url: string, names: readonly string[]): Promise<readonly Workload[]> {
   const exported: Readonly<Record<string, unknown>> = await import(url)
   const all = [exported['workloads'] ?? exported['workload']].flat().filter(isWorkload)

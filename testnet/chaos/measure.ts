@@ -44,7 +44,7 @@ function acknowledgedByActor(
 }
 
 /**
- * By kind of fault, for every actor that was hit and that somebody was calling: the time from the fault to the first
+ * By kind of fault, for every actor that was hit and that a client was calling: the time from the fault to the first
  * answer that a client on another peer got, without answers that may have been on their way before.
  */
 export function recoveries(
@@ -100,7 +100,7 @@ export function detections(
   return byKind
 }
 
-/** The stretches of more than a second in which an actor gave no answer although somebody waited for one. */
+/** The stretches of more than a second in which an actor gave no answer although a client waited for one. */
 export function unavailable(history: readonly Recorded[]): readonly number[] {
   const asked = new Map<string, number[]>()
   for (const operation of history) {

@@ -1,4 +1,4 @@
-// The result of a run as plain metrics, for programs and texts.
+// The result of a run as plain data, for JSON and text output.
 
 import type { PacketCounts } from '../links/links.ts'
 import type { JudgedFault } from './availability.ts'
@@ -53,7 +53,7 @@ export interface ChaosSummary {
   readonly problems: readonly string[]
   readonly stuck: readonly string[]
   readonly faults: readonly FaultSummary[]
-  /** Stretches of more than a second in which an actor gave no answer although somebody waited. */
+  /** Stretches of more than a second in which an actor gave no answer although a client waited. */
   readonly unavailableMs?: Spread
   /** With `--netns`: the faults that happened alone. */
   readonly availability?: readonly JudgedFault[]

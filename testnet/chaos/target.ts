@@ -33,7 +33,7 @@ export interface Attack {
   end?(net: Testnet): Promise<void>
 }
 
-/** Decides with eight numbers from 0 to 1. Returns a sentence if the fault cannot happen at the moment. */
+/** Decides with eight numbers from 0 to 1. Returns the reason if the fault cannot happen at the moment. */
 export type Choose = (target: Target, draws: readonly number[]) => Attack | string
 
 export const at = <Item>(items: readonly Item[], draw: number): Item | undefined =>

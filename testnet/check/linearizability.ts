@@ -1,12 +1,12 @@
 // Is a history of calls to one list linearizable? Every answer says how long the list was, so there is only one
 // candidate for the order. It is checked without a search.
 //
-//  1. Answers agree on the value at each place, and no value is twice in one life.
+//  1. Answers agree on the value at each position, and no value occurs twice in one incarnation.
 //  2. A call that was answered before another one began comes before it: a read sees it, an append follows it.
-//  3. An append without an answer may have happened at any time after it began, or never. If somebody saw it, it
+//  3. An append without an answer may have happened at any time after it began, or never. If a call saw it, it
 //     counts.
-//  4. Nobody sees a value before its append began. Places that nobody saw are filled by appends without an answer, each
-//     begun before anybody saw a later place.
+//  4. No call sees a value before its append began. Unobserved positions are filled by appends without an answer, each
+//     begun before any call saw a later position.
 
 /** `life` distinguishes lists of the same name: a later one begins empty. */
 export interface ListPlace {
@@ -44,7 +44,7 @@ interface Placed {
 
 export interface Checked {
   readonly wrong: readonly string[]
-  /** The known values of each life's list; places that nobody saw are holes. */
+  /** The known values of each incarnation's list; unobserved positions are holes. */
   readonly lists: ReadonlyMap<number, readonly string[]>
 }
 
@@ -130,7 +130,7 @@ function placedOf(operation: ListOperation, seenAt: ReadonlyMap<string, ListPlac
   return place ? [{ kind, who, start, end: operation.end ?? Number.POSITIVE_INFINITY, place }] : []
 }
 
-/** Rule 2, in one sweep. Keeps the furthest place that any operation had seen which ended before the next one began. */
+/** Rule 2, in one sweep. Keeps the highest position that any operation had seen which ended before the next one began. */
 function checkOrder(placed: readonly Placed[], wrong: string[]): void {
   const byEnd = placed.toSorted((a, b) => a.end - b.end)
   let next = 0

@@ -67,7 +67,7 @@ class Demo {
   #net: Testnet | undefined
   #views: readonly PeerView[] = []
   #phase = ''
-  /** The usual duration of the steps that have not begun, and the usual end of the present one. */
+  /** The usual duration of the steps that have not begun, and the usual end of the current one. */
   readonly #plan = { laterMs: 0, stepEndsAt: 0 }
 
   constructor(options: DemoOptions) {

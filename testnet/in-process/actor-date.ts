@@ -10,7 +10,7 @@ interface Dated {
   readonly now: number
 }
 
-/** By the key-value store of each peer, because the context of every actor has it. */
+/** Keyed by each peer's `kv` object, because every actor's context refers to that. */
 const meshes = new WeakMap<KeyValueStore, Dated>()
 const open = new Set<Dated>()
 /** The Date behind each proxy. */

@@ -1,4 +1,4 @@
-// The truth about who reaches whom in a simulated mesh, which no peer knows: since when, without interruption. Times
+// The true connectivity of a simulated mesh: since when peers have reached each other without interruption. Times
 // are virtual. NEVER means that the condition does not hold at present. So the latest of several times stands for
 // "and", the earliest for "or". A majority of peers has been reachable since the time of the last one that it needs.
 
@@ -7,7 +7,7 @@ import { majority } from '../../mesh/quorum.ts'
 
 export const NEVER = Number.POSITIVE_INFINITY
 
-/** The present causes that prevent something, or the time since which there are none. */
+/** The current causes that prevent something, or the time since which there are none. */
 interface Condition {
   readonly causes: Set<string>
   since: number

@@ -18,7 +18,7 @@ import type { Saboteur, Victim } from './saboteur.ts'
 /**
  * A fault at a record. The records of all actors are counted together, from 1.
  *
- * - `before`, `after`: its host crashes before it is written, or when it is durable and nobody has heard of that.
+ * - `before`, `after`: its host crashes before it is written, or when it is durable but not yet answered.
  * - `together`: all actors are on that host.
  * - `with caller`: the scenario's open calls reject with MESH_UNAVAILABLE, and nobody repeats them.
  * - `deployment`: its host hands over and restarts. `asleep`: its actor is passivated meanwhile.
@@ -95,7 +95,7 @@ class CrashRun implements Saboteur {
   /** …and of those after which their actor has nothing to do. */
   readonly idle: number[] = []
   readonly hosts = new Set<Victim>()
-  /** Some actor has rules for its owner, which one peer may not fulfil. */
+  /** Some actor has placement rules, so a single peer may be unable to host all actors. */
   hasPlacement = false
   happened: string | undefined
   readonly #crash: Crash | undefined
@@ -140,7 +140,7 @@ class CrashRun implements Saboteur {
     return this.isTogether ? ', with all actors on one peer' : ''
   }
 
-  /** A call that is aborted once its host is dead leaves the same behind as one whose process has died, and the references stay usable. */
+  /** Aborting a call after its host has died simulates a crash of the caller, and keeps the references usable. */
   readonly invoke = (invoke: Invoke): Invoke => ({
     ...invoke,
     call: (method, args, options) => {

@@ -56,7 +56,7 @@ interface Stall {
 
 /**
  * `noticed`: the streams are closed within a second. `unnoticed`: packets are dropped, and the streams look open until
- * somebody closes them. The transport does that after {@link LINK_DEAD_MS}.
+ * a peer closes them. The transport does that after {@link LINK_DEAD_MS}.
  */
 export type Cut = 'noticed' | 'unnoticed'
 

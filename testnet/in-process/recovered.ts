@@ -6,7 +6,7 @@ import { placedIn } from '../../node/ops/observe/placed-actor.ts'
 import { copiesOf } from '../view.ts'
 import type { PeerNode } from './peer-node.ts'
 
-/** These peers, which reach each other and nobody else, are the whole mesh in each one's view, and have nothing to move or copy. */
+/** Whether each peer of this partition sees exactly the partition as its mesh, and nothing is left to move or replicate. */
 export function isRecovered(side: readonly PeerNode[]): boolean {
   const drivers = side.map(({ peer }) => peer.driver)
   const boots = String(drivers.map(({ boot }) => boot).sort())

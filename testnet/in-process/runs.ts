@@ -32,7 +32,7 @@ export const executorFor = (init: LocalExecutorInit, runs: Runs): LocalExecutor 
 
 class ReportingExecutor extends LocalExecutor {
   readonly #runs: Runs
-  /** Each takes one report back. */
+  /** Each function reports the end of one run. */
   readonly #open = new Set<() => void>()
 
   constructor(init: LocalExecutorInit, runs: Runs) {

@@ -19,6 +19,6 @@ export interface Victim {
   node(): PeerNode | undefined
   /** Ends it in that way. It returns when the others have taken over. */
   end(how: 'crash' | 'leave'): void
-  /** Runs `work` after the present event, and before any message arrives. */
+  /** Runs `work` after the current event, and before any message arrives. */
   soon(work: () => void): void
 }

@@ -1,7 +1,7 @@
 // The time of a test mesh. It has two virtual clocks: that of the protocol, the network and the disks, and that of the
 // actors. Each turn of the event loop runs one event of either.
 //
-// - [time-passes-on-demand] Time passes only while somebody waits for the mesh, or the mesh is busy. Otherwise no real
+// - [time-passes-on-demand] Time passes only while the test waits for the mesh, or the mesh is busy. Otherwise no real
 //   timer is set.
 // - [real-time-for-outside-work] While a method waits for something outside the mesh, time passes no faster than real
 //   time, so the method meets no time-out that it would not meet on a real peer.
@@ -49,7 +49,7 @@ const ROUNDING_MS = 0.001
 const LONGEST_PAUSE_MS = 50
 
 /**
- * Why somebody waits, which decides how long a method can slow the time down [real-time-for-outside-work].
+ * Why the test waits, which decides how long a method can slow the time down [real-time-for-outside-work].
  *
  * - `call`: until the method returns, also after its own call has timed out, because other calls wait behind it.
  * - `patient`: for `patienceMs`.

@@ -1,4 +1,4 @@
-// One direction of one proxied connection: reads from one socket and writes to the other, as the present condition allows.
+// One direction of one proxied connection: reads from one socket and writes to the other, as the current condition allows.
 
 import type { Socket } from 'node:net'
 import type { Condition } from './condition.ts'

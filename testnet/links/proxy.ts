@@ -36,7 +36,7 @@ export class LinkProxy {
     this.#init = init
   }
 
-  /** The port to connect to. {@link open} changes it if somebody else has taken it. */
+  /** The port to connect to. {@link open} changes it if another process has taken it. */
   get port(): number {
     return this.#port
   }

@@ -20,7 +20,7 @@ const deviceOf = (peer: number): string => `peer${peer}`
 export class RoutedLinks extends TestnetLinks {
   readonly #router: Namespace
   readonly #peers: readonly Namespace[]
-  /** The present `tc` commands for each peer with slow directions. */
+  /** The current `tc` commands for each peer with slow directions. */
   readonly #queues = new Map<number, string>()
   readonly #isPublished: boolean
   /** The last part of each peer's address. */

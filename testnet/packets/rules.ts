@@ -59,7 +59,7 @@ ${rulesOf(({ inside, host }) => `ip saddr ${inside} snat to ${host}`)}  }
 /** Packets are queued by the number of the peer that sent them, from 1: each has its own class. */
 const queueOf = (from: number): string => `1:${from + 1}`
 
-/** The rules of all directions, which replace the present ones at one moment. */
+/** The rules of all directions, which replace the current ones at one moment. */
 export function rules(ways: readonly Way[]): string {
   const lines = ways.flatMap(({ from, to, condition }) => {
     const { cut, loss } = condition

@@ -53,7 +53,7 @@ export class ChaosRegister extends Actor<{ version: number; value: string }> {
 /** The balance of a new account. */
 export const OPENING_BALANCE = 100
 
-/** One line of an account's book: money that came from another account, or went there. */
+/** One entry of an account's book: money that came from another account, or went there. */
 export interface BookEntry {
   /** ID of the transfer. */
   readonly id: string

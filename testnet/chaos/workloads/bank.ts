@@ -2,7 +2,7 @@
 // account keeps a book, which is a list, so each is checked as a list. Between the accounts there are other rules.
 //
 // - [balance-matches-book] A balance is the sum of the book up to where it was seen, and never negative.
-// - [debit-before-credit] Money leaves before it arrives: if somebody saw it at its receiver, a later look at the
+// - [debit-before-credit] Money leaves before it arrives: if a client saw it at its receiver, a later read of the
 //   sender shows that it left.
 // - [money-is-conserved] In the end all money that left has arrived, once, and there is as much as at the beginning.
 
@@ -28,7 +28,7 @@ interface Look extends Balance {
   readonly end: number
 }
 
-/** The places of a transfer in the two books, counted from 1; missing if a book does not have it. */
+/** The positions of a transfer in the two books, counted from 1; missing if a book does not have it. */
 interface Moved {
   readonly id: string
   readonly from: string
@@ -96,7 +96,7 @@ function booksOf(history: readonly Recorded[]): ReadonlyMap<string, Book> {
   return books
 }
 
-/** If a book has a transfer twice, its first place; {@link checkBooks} reports the second one. */
+/** If a book has a transfer twice, its first position; {@link checkBooks} reports the second one. */
 function movesOf(books: ReadonlyMap<string, Book>): readonly Moved[] {
   const moves = new Map<string, Moved>()
   for (const [account, { entries }] of books)
@@ -209,7 +209,7 @@ const leaked = (id: string, seenBy: string, to: string, missedBy: string, from: 
 })
 
 interface Bounds {
-  /** Of the looks that saw this entry, the one that ended first. */
+  /** Of the reads that saw this entry, the one that ended first. */
   earliestWith(entry: number): Look | undefined
   /** Of those that did not see it, the one that began last. */
   latestWithout(entry: number): Look | undefined
@@ -228,7 +228,7 @@ function boundsOf(looks: readonly Look[]): Bounds {
     earliest.push(before && before.end < look.end ? before : look)
   }
   earliest.reverse()
-  /** How many looks saw less than this entry. */
+  /** How many reads saw less than this entry. */
   const without = (entry: number): number => {
     let [low, high] = [0, bySize.length]
     while (low < high) {

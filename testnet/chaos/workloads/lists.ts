@@ -61,7 +61,7 @@ function listOperation(
     : [{ kind: 'append', value: appended, start, end, place }]
 }
 
-/** The checker speaks of places and orders. Its words show which promise was broken. */
+/** The wording of the checker's message shows which promise was broken. */
 export function promiseOf(text: string): Problem['promise'] {
   if (text.includes('applied twice')) return 'twice'
   if (text.includes(' there is ') || text.includes('no append can have filled')) return 'lost'
