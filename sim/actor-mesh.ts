@@ -116,11 +116,11 @@ export class ActorMesh {
   registry(at = this.head): RegistryState {
     return this.mesh.peers.get(at)!.driver.registry!
   }
-  /** The shard of that name. It does not say that the actor exists. */
+  /** The shard that the name belongs to. The actor need not exist. */
   entry(name: string, at?: PeerId): ShardEntry | undefined {
     return this.registry(at).shards.of(this.key(name))
   }
-  /** Asks the owner of its shard, from the head or the given peer. Lets time pass. */
+  /** Asks the shard's owner about the actor, from the head or the given peer. Advances virtual time. */
   exists(name: string, from = this.head): Promise<boolean> {
     return this.mesh.await(this.runtimes.get(from)!.has(typeOfActor(this.key(name)), name), 90_000)
   }
@@ -135,7 +135,7 @@ export class ActorMesh {
     const { owner } = this.entry(name)!
     return [...this.registry().journals.values()].filter(({ boot }) => boot === owner)
   }
-  /** Peers that keep the newest journal of the actor's host. */
+  /** The replicas of the newest journal of the actor's host. */
   replicas(name: string): PeerId[] {
     return this.journals(name)
       .at(-1)!

@@ -1,9 +1,9 @@
 // Checks the statements of committed registries about shards, boots and terms, on all peers and at all times
-// [seal-or-release], [new-owner-new-epoch], [seal-or-release], [one-writer], [nothing-silent].
+// [seal-or-release], [new-owner-new-epoch], [one-writer], [nothing-silent].
 //
 //  1. An epoch of a shard has one owner, for ever and on every peer.
 //  2. In the registry of one process, epochs only grow, also if a shard is dropped [epoch-never-repeats].
-//  3. A dead boot stays dead and is nobody's owner. A report names every shard that it had.
+//  3. A dead boot stays dead and owns no shard. A report names every shard that it had.
 //  4. A term is one log, written by one boot.
 //  5. No boot has more actors than its peer has room for, or two actors that must be apart (room.ts).
 

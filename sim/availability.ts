@@ -1,8 +1,8 @@
-// Checks what a mesh owes to peers that a fault did not touch, against the truth about who reaches whom (contact.ts).
+// Checks availability for peers that a fault did not touch, against the network's true connectivity (contact.ts).
 // This is not about safety (invariants.ts): nothing would be lost, but callers would wait. The bounds are in
 // testnet/bounds.ts.
 //
-// - [reachable-is-not-dead] A peer is not considered dead by anybody who has reached it directly for SETTLED_MS.
+// - [reachable-is-not-dead] A peer is not considered dead by any peer that has reached it directly for SETTLED_MS.
 //   Earlier verdicts, and those of others, change nothing. Boots that were fenced are exceptions.
 // - [connected-is-not-fenced] No boot is fenced that has reached all running peers for SETTLED_MS, including those that
 //   ended meanwhile.
@@ -18,7 +18,7 @@
 //   actor moves there. A peer that can write reaches a majority of the actor's replicas; one that can be head reaches a
 //   majority of the registry's. Callers reach other peers directly or over one hop, because no message is passed on
 //   twice. So nothing is promised while two connected peers are further apart, as in a ring of six. A peer that can be
-//   head must also reach somebody who knows that term: the first replicas of a term learn of it once it is chosen, and
+//   head must also reach a peer that knows that term: the first replicas of a term learn of it once it is chosen, and
 //   cannot know it if they were cut off before. Nothing is promised either in the first half second of a mesh, when one
 //   peer keeps the registry. Whoever the replicas are, the same bound holds for callers among enough machines that all
 //   reach each other [serves-without-minority]. No actor moves to a peer that is leaving. For
@@ -234,7 +234,7 @@ export class Availability {
     )
   }
 
-  /** Some peer is connected to this one, but further away than over one other. */
+  /** Whether some peer is reachable from this one, but only over two or more intermediate peers. */
   #isStretched(from: PeerId): boolean {
     const { contact } = this.#mesh.network
     const connected = new Set([from])

@@ -10,7 +10,7 @@ import { Lives } from './lives.ts'
 /** An entry of an actor's task queue, which must still take effect. */
 export interface Owed {
   readonly kind: 'send' | 'alarm'
-  /** It is owed as long as none of these ends. */
+  /** The entry must take effect unless one of these actors is stopped or deleted. */
   readonly needs: readonly string[]
   readonly by: string
   readonly to: string
@@ -164,7 +164,7 @@ export class LedgerHistory {
     }
   }
 
-  /** A call takes effect once over all lives of a name ([repeat-outlives-actor]). */
+  /** A call takes effect once over all incarnations of a name ([repeat-outlives-actor]). */
   #checkLives(lives: ReadonlyMap<string, readonly string[]>): void {
     const where = new Map<string, string>()
     for (const [key, tokens] of lives)

@@ -64,7 +64,7 @@ export class Invariants {
       )
   }
 
-  /** Number of blocks of that registry log that somebody has reported as committed. */
+  /** Number of blocks of that registry log that any peer has reported as committed. */
   committed(log: LogKey): number {
     return this.#committed.get(log) ?? 0
   }
@@ -152,7 +152,7 @@ export class Invariants {
 
   #pointer(from: PeerId, pointer: Pointer, stored: Pointer | undefined): void {
     this.#assignments.pointer(from, pointer)
-    // A peer sends its pointer to whom it refuses. Without a rescue or a forgotten promise, nothing forks.
+    // A peer sends its pointer to a diverged peer. Only a rescue or lost hard state can cause a fork.
     for (const why of this.#mesh.peers.get(from)!.driver.diverged().values())
       this.#fail(`${from}: [follow-own-history] ${why}`)
     if (comparePointers(pointer, stored) > 0)

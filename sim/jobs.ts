@@ -17,7 +17,7 @@ export async function meshWithJobs(peers: number, own: ActorOptions = {}, more: 
     static readonly options: ActorOptions = { readOnly: ['done', 'slowly'], ...own }
     override state = { done: [] as string[] }
 
-    /** Does not heed its signal. */
+    /** Ignores its abort signal. */
     async work(job: string, ms = 0): Promise<string> {
       begun.push(job)
       this.context.signal.addEventListener('abort', () => aborted.push(job))

@@ -5,12 +5,12 @@ import { hash } from 'node:crypto'
 import { Actor } from '../node/api/actor.ts'
 import type { ActorOptions, CheckpointPolicy } from '../node/api/actor-options.ts'
 
-/** `life` is the epoch in which the first state was made. Seeds tell the lives of one epoch apart, too (lives.ts). */
+/** `life` identifies the incarnation: the epoch of its creation. Seeds also distinguish those of one epoch (lives.ts). */
 export interface LedgerState {
   life: number
   tokens: string[]
 }
-/** The `life` that a read of a ledger sees which does not exist. */
+/** The `life` in the answer to a read of a ledger that does not exist. */
 export const ABSENT = 0
 export const NOBODY: Listed = { life: ABSENT, size: 0, tokens: [] }
 
@@ -84,7 +84,7 @@ export class Ledger extends Actor<LedgerState> {
     this.state.tokens.push(`${token}.b`)
     return { ...this.#seen(), other }
   }
-  /** Reports the present state to another ledger, so that state must never be lost [output-gate]. */
+  /** Reports the current state to another ledger, so that state must never be lost [output-gate]. */
   async mirror(token: string, type: string, name: string): Promise<Seen> {
     const { life, tokens } = this.state
     const base = JSON.stringify([this.context.key, life, tokens.length, brief(tokens.at(-1) ?? '')])
@@ -107,7 +107,7 @@ export class Ledger extends Actor<LedgerState> {
     await this.context.actor(type, name).send.add!(`${token}.sent`)
     return this.#seen()
   }
-  /** The last write of this life, and perhaps its last send. */
+  /** The last write of this incarnation, and perhaps its last send. */
   async addAndEnd(token: string, to?: readonly [type: string, name: string]): Promise<Seen> {
     this.context.deleteSelf()
     return to ? this.post(token, ...to) : this.add(token)

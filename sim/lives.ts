@@ -1,14 +1,14 @@
-// Checks to which life an answer belongs if names are deleted or stopped, and created again (ADR 0052,
-// [no-acknowledged-call-is-lost]). A life begins with each first state. It may stay provisional: reads and calls that
-// throw see it, and it ends unasked.
+// Checks incarnations when names are deleted or stopped, and created again (ADR 0052, [no-acknowledged-call-is-lost]). A
+// `life` is the number that a ledger's constructor puts into its initial state. The actor may stay provisional: then only
+// reads and calls that throw see it, and it ends without a deletion.
 //
 //  1. Each life of a ledger, as its state names it, belongs to one incarnation at its hosts, and a later life to a
 //     higher one. A second life in one incarnation would have lost acknowledged calls.
-//  2. No more actors of a name have ended than somebody has asked for.
-//  3. After the answer to a deletion, nobody sees a life that was seen before the request, or by the deleting call.
+//  2. No more actors of a name have ended than clients have asked for.
+//  3. After the answer to a deletion, no call sees a life that was seen before the request, or by the deleting call.
 //  4. A read finds no actor only before the first one or between two.
 //  5. No host starts a name that is only read [only-creators-create].
-//  6. A stopped name stays stopped, unless somebody has asked to free it.
+//  6. A stopped name stays stopped, unless a client has asked to free it.
 
 import type { ActorKey } from '../mesh/ids.ts'
 import type { ListOperation } from '../testnet/check/linearizability.ts'
@@ -64,7 +64,7 @@ export class Lives {
     return life
   }
 
-  /** Hears of each object that a host has started. */
+  /** Called for each actor object that a host has started. */
   started({
     actor,
     incarnation,
@@ -83,15 +83,15 @@ export class Lives {
     return this.#asked.has(actor)
   }
 
-  /** Somebody has requested the end of the actor's life. */
+  /** A client has asked to stop or delete the actor. */
   asked(actor: string): void {
     this.#asked.set(actor, (this.#asked.get(actor) ?? 0) + 1)
   }
-  /** Somebody has requested something that frees a stopped name. */
+  /** A client has made a request that frees a stopped name. */
   freed(actor: string): void {
     this.#freed.add(actor)
   }
-  /** Its dedicated shard was deleted without an owner, so it has no tombstone (docs/guarantees.md, limits). */
+  /** The actor's dedicated shard was deleted without an owner, so it has no tombstone (docs/guarantees.md, limits). */
   dropped(actor: string): void {
     this.#dropped.add(actor)
   }

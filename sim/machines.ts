@@ -1,5 +1,5 @@
-// Counts machines, as a user does. The other checks compare a log with its replicas of the moment, so they cannot see that
-// there are too few of these. This one asks for replicas only to learn that the mesh has become whole.
+// Checks durability by counting machines. The other checks trust a log's current replica set, so they cannot see that it
+// is too small. This one reads replica sets only to learn that the mesh is whole (fully replicated).
 //
 // - [answered-on-two-disks] Once a mesh has been whole with three copies, every answered change is synced on two disks;
 //   with five, on three. The check searches the disks for the bytes of the change. A lost disk counts with what it had,
@@ -28,9 +28,9 @@ export class Machines {
   readonly #mesh: SimMesh
   readonly #invariants: Invariants
   readonly #copies: number
-  /** What the disks had that were lost since the mesh was last whole. */
+  /** The contents of the disks that were lost since the mesh was last whole. */
   readonly #lost = new Map<PeerId, DiskImage>()
-  /** What each disk had when its files were last cut. */
+  /** What each disk had when its files were last truncated. */
   readonly #uncut = new Map<PeerId, DiskImage>()
   #wasWhole = false
 
@@ -59,7 +59,7 @@ export class Machines {
     if (!this.#lost.has(id)) this.#lost.set(id, this.#mesh.disks.get(id)!.image())
   }
 
-  /** Files of the machine are about to be cut. An answer that rests on their synced blocks may be on its way. */
+  /** Files of the machine are about to be truncated. An answer that rests on their synced blocks may be on its way. */
   cuts(id: PeerId): void {
     this.#uncut.set(id, this.#mesh.disks.get(id)!.image())
   }

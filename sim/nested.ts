@@ -46,7 +46,7 @@ export const firstState = (): NestedState => ({
   tree: { items: [], below: new Map() },
 })
 
-/** What a change works with. `item` is new, and `at` is a place in the list. */
+/** What a change works with. `item` is new, and `at` is an index into the list. */
 interface Drawn {
   readonly key: string
   readonly item: Item
@@ -69,7 +69,7 @@ function branchAt(branch: Branch, [key, ...rest]: readonly string[]): Branch {
   return branchAt(branch.below.get(key)!, rest)
 }
 
-/** None leaves an object in two places, which would come back as two objects. */
+/** No change leaves an object in two places, which would come back as two objects. */
 const CHANGES: readonly ((state: NestedState, drawn: Drawn) => unknown)[] = [
   ({ list }, { item }) => list.push(item) > MOST_ITEMS && list.shift(),
   ({ list }, { item }) => list.unshift(item) > MOST_ITEMS && list.pop(),
@@ -139,7 +139,7 @@ export function* changesOf(state: NestedState, step: number): Generator<string> 
   }
 }
 
-/** The whole state. Whoever pauses between two lines is in the middle of a container. */
+/** The whole state, line by line. A reader that pauses between two lines is in the middle of an iteration. */
 export function* linesOf(state: NestedState): Generator<string> {
   for (const item of state.list) yield show(item)
   for (const entry of state.map) yield show(entry)

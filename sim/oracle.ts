@@ -12,7 +12,7 @@ export class Oracle {
   readonly wrong: string[] = []
   /** Journals that may lose data, because their hosts and a majority of their replicas have lost unsynced writes. */
   readonly excused = new Set<LogKey>()
-  /** The last acknowledged write of each peer's present process. */
+  /** The last acknowledged write of each peer's current process. */
   readonly lastWrite = new Map<SimPeer, number>()
   readonly journalClass: JournalClass
   /** Called for every block when it is acknowledged. */

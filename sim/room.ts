@@ -28,7 +28,7 @@ export function overcommitted({ shards, peers, keyId, keyChange }: RegistryState
       for (const [name, amount] of Object.entries(options.placement?.resources ?? {}))
         sums[name] = (sums[name] ?? 0) + amount
     const peer = peerAt.get(owner)
-    // Nobody knows any more what a replaced boot offered.
+    // The registry no longer has the resources that a replaced boot offered.
     if (peer)
       for (const [name, sum] of Object.entries(sums))
         if (sum > (peer.resources?.[name] ?? 0) + 1e-9)

@@ -12,7 +12,7 @@ import { Oracle } from './oracle.ts'
 
 export const threeCopies: JournalClass = { replicas: 3 }
 
-/** These peers have no runtime, so the shards of their only type ask for a label that nobody has. */
+/** These peers have no runtime, so the shards of their only type ask for a label that no peer has. */
 const COUNTER: Capability = {
   layout: 'dedicated',
   options: { class: threeCopies, labels: { runtime: 'yes' } },
@@ -83,7 +83,7 @@ export class Stage {
   get driver() {
     return (id: PeerId) => this.mesh.peers.get(id)!.driver
   }
-  /** The present content of the peer's disk. */
+  /** The current content of the peer's disk. */
   image(id: PeerId): DiskImage {
     return this.mesh.disks.get(id)!.image()
   }

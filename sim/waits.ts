@@ -25,7 +25,7 @@ class WaitTimes {
     for (const client of this.#clients) this.#ask(client)
   }
 
-  /** The longest wait of any client so far, including the present ones. */
+  /** The longest wait of any client so far, including the current ones. */
   get longestMs(): number {
     const waits = this.#clients.map(({ longestMs, isWaiting, since }) =>
       isWaiting ? Math.max(longestMs, this.#clock.now - since) : longestMs,

@@ -99,7 +99,7 @@ export async function runTests(sandbox: Sandbox, { file, title = '' }: Detector)
   return { kind: 'nothing', after: counted(tests.length) }
 }
 
-/** The witnesses that pass on the sandbox's present sources. Each runs once, however many bugs it found. */
+/** The tests and seeds that pass on the sandbox's current sources. Each runs once, however many bugs it found. */
 export async function passing(
   sandbox: Sandbox,
   witnesses: readonly Witness[],

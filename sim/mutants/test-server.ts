@@ -1,5 +1,5 @@
 // Runs tests on request, so that vitest starts once and not for each planted bug. Every request gets new worker
-// processes. They load the segments with Node itself, which is faster than Vite and leaves no cache to invalidate.
+// processes. They load the sources with Node itself, which is faster than Vite and leaves no cache to invalidate.
 // With `--vite`, Vite loads them, as mocks of modules require. Such a server is good for one request.
 
 import { relative } from 'node:path'

@@ -31,7 +31,7 @@ export interface Range {
   readonly max: number
 }
 
-/** The seed decides all of it. Times are in milliseconds of virtual time. */
+/** Deterministic for a seed. Times are in milliseconds of virtual time. */
 export interface CrowdResult {
   readonly size: number
   readonly seed: number

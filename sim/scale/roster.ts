@@ -1,4 +1,4 @@
-// A table of members that shares its lines with all other peers until this peer learns something else. It answers like
+// A table of members that shares its entries with all other peers until this peer learns something else. It answers like
 // a MemberTable with the same facts. `--tables own` uses real tables, for comparison.
 
 import { type BootId, bootId, compareIds, type PeerId, peerId, storeId } from '../../mesh/ids.ts'
@@ -49,7 +49,7 @@ export function ownTable(roster: Roster, self: Fact): Table {
 export class SharedTable implements Table {
   readonly #roster: Roster
   readonly #self: PeerId
-  /** Lines that differ from the roster. */
+  /** Entries that differ from the roster. */
   readonly #changed = new Map<PeerId, { readonly fact: Fact; readonly member: Member }>()
   #liveCount: number
 

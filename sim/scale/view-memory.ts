@@ -9,7 +9,7 @@ import type { Fact } from '../../mesh/membership/types.ts'
 import { seededRandom } from '../../testnet/random.ts'
 import { Roster } from './roster.ts'
 
-/** Total number of lines in all measured views. Large enough to make the noise of the heap insignificant. */
+/** Total number of entries in all measured views. Large enough to make the noise of the heap insignificant. */
 const LINES = 50_000
 
 /** Bytes of heap for one peer's membership after it has met `size` members and probed for a while. */

@@ -13,7 +13,7 @@ export interface WholeOptions {
   readonly steadyMs: number
 }
 
-/** The seed decides all of it. */
+/** Deterministic for a seed. */
 export interface WholeResult {
   readonly size: number
   /** Average number of facts that a peer sent in views until all were admitted. */
@@ -22,7 +22,7 @@ export interface WholeResult {
   readonly messages: number
   readonly messagesByKind: Readonly<Record<string, number>>
   readonly headMessages: number
-  /** Terms that began in the steady time, because the head lost its place without a reason. */
+  /** Terms that began in the steady time, because the head was replaced without a reason. */
   readonly needlessTerms: number
   /**
    * Time in ms from the end of the head's process until the first and the last peer follow another head, and the terms

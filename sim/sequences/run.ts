@@ -1,7 +1,7 @@
 // Runs one sequence of events on a whole mesh. After each event, every running peer writes. The next event follows as soon
-// as the answers are there that the mesh owes [serves-without-minority], so it meets repairs that are under way.
+// as the required answers have arrived [serves-without-minority], so it meets repairs that are under way.
 //
-// In the end the machines that know most are killed, and those that were away longest have to serve alone. Then all
+// In the end the most up-to-date machines are killed, and those that were away longest have to serve alone. Then all
 // return, and the mesh has to become whole.
 
 import { actorKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
@@ -34,8 +34,8 @@ const MINORITY_MS = 500
 /** The default time limit of a call. */
 const SERVED_MS = 30_000
 /**
- * Three hosts in a row may end just as they start the same actor. Nobody can tell that from an actor that ends its
- * hosts, so it pauses for this long [suspect-runs-alone].
+ * Three hosts in a row may end just as they start the same actor. That looks like an actor that crashes its
+ * hosts, so it is quarantined for this long [suspect-runs-alone].
  */
 const QUARANTINE_MS = 30_000
 
@@ -199,7 +199,7 @@ class SequenceRun {
     if (!this.mesh.peers.has(id)) await this.mesh.start(id)
   }
 
-  /** Kills as many machines as the mesh can spare, those first that were there last. The others return. */
+  /** Kills as many machines as the mesh can spare, the most up-to-date ones first. The others return. */
   async #keepStalest(): Promise<void> {
     const spared: PeerId[] = []
     const present = this.#ids.filter((id) => !this.#away.has(id))

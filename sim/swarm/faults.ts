@@ -69,7 +69,7 @@ const powerTears = (world: World) => {
   return { loseUnsynced: true, keepInFlight, keepUnsynced, keepWhole }
 }
 
-/** Often one of the last, which few others have yet. */
+/** Prefers the last blocks of a log, which few other replicas have yet. */
 const someBlock = (world: World, length: number): number =>
   length - 1 - Math.floor(world.random() ** 3 * length)
 
@@ -195,7 +195,7 @@ const FAULTS: Readonly<Record<FaultKind, Inject>> = {
     const index = someBlock(world, disk.writtenLogs.get(log)!.length)
     disk.rot(log, index)
     world.say(`${id} has a rotten block ${index} in ${log.slice(0, 6)}`)
-    // The loss of a writer makes the others read what they only kept.
+    // The loss of a writer makes the replicas read its blocks, and so find the damage.
     if (world.random() < 0.5) void FAULTS.kill(world)
     return true
   },
@@ -273,8 +273,8 @@ async function putOldDiskBack(world: World): Promise<boolean> {
   const id = expendable(world)
   const [old, peer] = [id && world.images.get(id), id && mesh.peers.get(id)]
   if (!isCalm || !old || !peer) return false
-  // Nobody can distinguish the disk of the present run from an older one, or prevent a replica of the registry from
-  // voting (limits).
+  // A disk state from the current boot cannot be detected as old, and a registry replica cannot be kept from voting
+  // (docs/guarantees.md, limits).
   const keepsRegistry = [peer.driver.pointer, old.image.hardState?.pointer].some((each) =>
     each?.replicas.some((replica) => replica.peer === id),
   )
@@ -331,7 +331,7 @@ function joinAs(world: World, place: 'lowest' | 'highest'): boolean {
   return true
 }
 
-/** A person takes a peer out. Its machine works until that is done, or it has just died for good. */
+/** An operator removes a peer. Its machine works until that is done, or it has just died for good. */
 function remove(world: World): boolean {
   if (world.members.length <= COPIES) return false
   const id = world.pick(world.members)!

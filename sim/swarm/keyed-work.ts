@@ -26,7 +26,7 @@ interface Request {
   readonly does: 'calls' | 'returns' | 'throws'
 }
 
-/** The token's place at each of the two actors; -1 if it is not there, and undefined if it may be there once. */
+/** The token's index at each of the two actors; -1 if it is not there, and undefined if it may be there once. */
 type Places = readonly [number, number | undefined]
 
 export class KeyedWork {

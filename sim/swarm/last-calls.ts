@@ -1,9 +1,9 @@
-// The calls with which a seed is checked after its faults. Two refusals can still be late effects of these.
+// The calls that check a seed after its faults. Two kinds of refusal can be late effects of the faults, and are retried.
 
 import { MeshError } from '../../node/api/errors.ts'
 import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
 
-/** Repeats a call of that peer after such a refusal. Its user limits the time. */
+/** Repeats a call of that peer after such a refusal. The caller sets the time limit. */
 export async function lastCall<Result>(
   { clock }: SimMesh,
   { driver }: SimPeer,

@@ -14,7 +14,7 @@ export interface Looker {
 
 export class LookingBack {
   readonly #history: LedgerHistory
-  /** Records by life and number. */
+  /** Records by incarnation and number. */
   readonly #listed = new Map<string, string>()
 
   constructor(history: LedgerHistory) {

@@ -129,7 +129,7 @@ export class NestedWork {
       watcher.isOver = true
       watch.close()
       presence.end()
-      // Only hosts that are lost before they have answered end a watch, because it may be what ends them.
+      // A watch fails only if hosts are lost before they answer it: it is then suspected of crashing them.
       const isExpected =
         error instanceof MeshError &&
         ['QUARANTINED', 'ACTOR_UNAVAILABLE', 'MESH_UNAVAILABLE'].includes(error.code)
@@ -250,7 +250,7 @@ export class NestedWork {
   }
 }
 
-/** No fault is a reason for these. */
+/** Errors that no injected fault can explain. */
 const isOfState = ({ code }: MeshError): boolean =>
   code === 'BAD_STATE_CHANGE' || code === 'UNSERIALISABLE_STATE'
 

@@ -87,7 +87,7 @@ export function ledgersOf(
   ]
 }
 
-/** A subclass with further options, whose lives can be checked. */
+/** A subclass with further options, whose incarnations lives.ts can check. */
 export const ledgerOf = (
   type: string,
   Base: typeof Ledger,

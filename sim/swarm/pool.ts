@@ -1,4 +1,4 @@
-// Runs seeds in several processes. If a process ends or hangs, only its present seed is lost. It is reported as a
+// Runs seeds in several processes. If a process ends or hangs, only its current seed is lost. It is reported as a
 // crash, and another process continues.
 
 import { type ChildProcess, fork } from 'node:child_process'

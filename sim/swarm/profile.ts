@@ -48,7 +48,7 @@ const RARE_FAULT_KINDS = [
   'absence',
   'remove',
 ] as const
-/** Faults of partly broken networks, which nobody reports. They have their own seeds, see `halfBroken`. */
+/** Faults of partly broken networks, in which connections still look open. They have their own seeds, see `halfBroken`. */
 const NETWORK_FAULT_KINDS = ['cut', 'isolate', 'bridge', 'ring', 'grey', 'flap'] as const
 /** Other faults that can happen in these seeds. */
 const BESIDE_KINDS = ['reset', 'kill', 'pause', 'slow-loop', 'join', 'join-lower', 'stop', 'remove'] as const

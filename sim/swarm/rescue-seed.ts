@@ -37,7 +37,7 @@ const ATTEMPT_MS = 15_000
 /** Number of attempts during the faults. After all repairs, a few more must be enough. */
 const TROUBLED_ATTEMPTS = 12
 const MAX_ATTEMPTS = TROUBLED_ATTEMPTS + 8
-/** Rules that hold even after somebody has accepted a loss. */
+/** Rules that hold even after an operator has accepted a loss. */
 const STILL_RULES = [
   '[one-registry-history]',
   '[one-successor]',

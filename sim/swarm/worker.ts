@@ -6,7 +6,7 @@ process.on('message', async (seed: number) => {
   process.send?.(await MODES[process.argv[2] as Mode](seed))
 })
 
-// Ctrl-C in a terminal interrupts all processes of the run, but the present seed should still be reported.
+// Ctrl-C in a terminal interrupts all processes of the run, but the current seed should still be reported.
 process.on('SIGINT', () => {})
 
 // Nobody needs the results any more.

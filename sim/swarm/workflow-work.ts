@@ -184,7 +184,7 @@ export class WorkflowWork {
       this.wrong.push(`[attempt-after-commit]: the step ${step} ran once too often, as attempt ${attempt}`)
     known.numbers.add(attempt)
     if (paidIn !== undefined) this.#paidIn.set(order, paidIn)
-    // A frozen host may begin an earlier attempt late, but nobody a later one.
+    // A frozen host may begin an earlier attempt late, but no host may begin a later one.
     if (
       Math.max(...(this.#attempts.get(`pay ${order}`)?.numbers ?? [])) > (this.#paidIn.get(order) ?? Infinity)
     )

@@ -166,7 +166,7 @@ export class Workload {
         const { callTimeoutMs: timeoutMs, proven } = this.#profile
         const options = { timeoutMs, ...(proven > 0 && this.#random() < proven && SYNCED) }
         const result = await runtime.call(actor.type, actor.name, method, args, options)
-        // Nobody gets an answer that a dead process has computed.
+        // An answer that a dead process has computed reaches no client.
         return alive() ? (result as Result) : undefined
       } catch (error) {
         if (alive()) this.#failed(peer, boot, actor.key, token, error, start, now())
@@ -312,7 +312,7 @@ export class Workload {
       // If an alarm of another ledger caused a change in a loose one, only that other ledger knows of it. The change is
       // no more durable than its answer.
       const certain = owed.filter(([to, what]) => !this.#isLoose(to) || !what.endsWith('.other'))
-      // An actor that ends takes its tokens and alarms along, but not its sends.
+      // A deleted actor loses its tokens and alarms, but not its sends.
       const needs = owed.map(([to]) => to.key)
       for (const [to, what] of certain) history.owes({ kind, by: actor.key, needs, to: to.key, what })
     }

@@ -35,7 +35,7 @@ const FIRST = 10
 /** Never the founder of the mesh, which decides on the key. */
 const KEYLESS = nameOf(FIRST + 1)
 
-/** What most classes ask for. At least so many peers stay. */
+/** The replica count of most classes. At least so many peers stay. */
 export const COPIES = 3
 
 const REMOVE_AGAIN_MS = 500
@@ -81,9 +81,9 @@ export class World {
   readonly departed = new Set<PeerId>()
   /** Peers in a planned stop. */
   readonly leaving = new Set<PeerId>()
-  /** Peers that a person is taking out of the mesh. */
+  /** Peers that an operator is removing. */
   readonly removing = new Set<PeerId>()
-  /** The present shares of messages with each fate. */
+  /** The current shares of messages with each fate. */
   readonly share = { lost: 0, again: 0, late: 0 }
   /** Old states of disks, each with the boot under which it was saved. */
   readonly images = new Map<PeerId, { readonly image: DiskImage; readonly boot: BootId }>()
@@ -150,7 +150,7 @@ export class World {
     })
     this.invariants = new Invariants(this.mesh)
     this.machines = new Machines(this.mesh, this.invariants, COPIES)
-    // An ended actor takes its tokens along, and encrypted ones cannot be found.
+    // A deleted actor's tokens are gone, and encrypted ones cannot be found on disk.
     this.history.onWrote = (actor, token) => {
       if (!profile.encrypted && !this.history.lives.mayHaveEnded(actor)) this.machines.answered(token)
     }
@@ -490,7 +490,7 @@ export class World {
     return whole.length >= majority(replicas.length)
   }
 
-  /** Copies that are needed and not mended, whether their peers have noticed that or not. */
+  /** Damaged replicas that are still needed, whether their peers have noticed that or not. */
   #damaged(): readonly string[] {
     return this.live.flatMap(({ id, disk, driver: { pointer, registry } }) =>
       [...disk.writtenLogs.keys()].flatMap((log) => {

@@ -21,7 +21,7 @@ export class Names {
   /** The actors that the script has called. */
   readonly actors = new Set<ActorKey>()
 
-  /** A shard goes by its actors. */
+  /** A shard is named after its actors. */
   shard(key: ActorKey, { shards }: RegistryState): string {
     const names = [...this.actors].filter((actor) => shards.keyOf(actor) === key).map(nameOfActor)
     return names.length === 0 ? key : `the shard of ${names.join(' and ')}`

@@ -26,7 +26,7 @@ interface Line {
 
 export interface RecorderInit {
   readonly now: () => number
-  /** The present pointer of a peer. A message with the same pointer is not shown. */
+  /** The current pointer of a peer. A message with the same pointer is not shown. */
   readonly pointerOf: (peer: PeerId) => Pointer | undefined
 }
 

@@ -21,7 +21,7 @@ export interface Witness {
   readonly ended: Map<string, readonly string[]>
   /** By name: how often it may move its cent. A call without a key is a new one after each throw. */
   readonly allowed: Map<string, number>
-  /** The attempts that have a place under the limit. */
+  /** The attempts that have a slot under the concurrency limit. */
   readonly limited: Map<Step, SimPeer>
   isAlive(peer: SimPeer): boolean
   /** Code of an actor runs on that peer, which is a good moment for a fault. */

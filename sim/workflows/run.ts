@@ -1,5 +1,5 @@
-// Runs generated workflows on three peers, under crashes, deployments and passivation, and holds them against the model.
-// Nobody calls an actor to find out whether its workflows have ended, because that would wake it.
+// Runs generated workflows on three peers, under crashes, deployments and passivation, and compares them with the model.
+// No actor is called to find out whether its workflows have ended, because that would wake it.
 
 import type { PeerId } from '../../mesh/ids.ts'
 import { Runtime } from '../../node/actors/runtime.ts'
@@ -18,7 +18,7 @@ const PEERS = [0, 1, 2].map(nameOf)
 const JOBS = ['x', 'x', 'y']
 const FAULTS = ['crash', 'crash', 'crash of all', 'deployment', 'deployment'] as const
 const MOST_FAULTS = 3
-/** The share of the moments in actors' code that a fault follows. */
+/** The probability of a fault each time that an actor's code runs. */
 const FAULT_CHANCE = 0.12
 /** Enough for work that was quarantined because it ran on each host that crashed. */
 const END_MS = 180_000
@@ -42,7 +42,7 @@ class WorkflowsRun {
   readonly #random: () => number
   readonly #trace: Shown['trace']
   readonly #runtimes = new Map<PeerId, Runtime>()
-  /** Each resolves when the present process of its peer ends. */
+  /** Each resolves when the current process of its peer ends. */
   readonly #ends = new Map<PeerId, PromiseWithResolvers<undefined>>()
   readonly #witness: Witness = {
     wrong: [],
@@ -159,7 +159,7 @@ class WorkflowsRun {
     this.#ends.get(id)?.resolve(undefined)
   }
 
-  /** Sends, dead letters and calls that the mesh finishes may still be on their way, so only what lasts is wrong. */
+  /** Sends, dead letters and calls that the mesh finishes may still be on their way, so only a lasting mismatch fails. */
   async #check(orders: readonly Order[]): Promise<void> {
     await this.#fault
     let problems: readonly string[] = []
@@ -180,7 +180,7 @@ class WorkflowsRun {
       ...ACCOUNTS.map((name) => this.#call<Booking[]>('Account', name, 'bookings')),
       ...new Set(JOBS).values().map((name) => this.#call<Booking[]>('Job', name, 'bookings')),
     ])
-    // A send that has met three crashes is blamed for them, and waits for a person.
+    // A send that was running during three crashes is quarantined, and waits for an operator.
     const letters = await this.#ask(({ deadLetters }) => deadLetters.list())
     const listed = letters.flatMap(({ kind, code, args }) =>
       kind === 'send' && code === 'QUARANTINED' ? [args[0]] : [],
