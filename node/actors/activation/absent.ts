@@ -1,8 +1,8 @@
 // What a call gets if its actor is halted, stopped, or does not exist.
 //
-// - [repeat-outlives-actor] A repeat gets its first answer, also from a tombstone, and from the next actor of the name.
-// - [only-creators-create] Only a method that may create the actor gets an object. A read goes to a stand-in, so nobody
-//   can fill the mesh by asking for names.
+// - [repeat-outlives-actor] A repeat gets its first answer, also from a tombstone, and from the next incarnation.
+// - [only-creators-create] Only a method that may create the actor gets an object. A read goes to a stand-in, a temporary
+//   object with the initial state. So reading arbitrary names cannot fill the disks.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { isTombstone } from '../../../checkpoint/records/records.ts'

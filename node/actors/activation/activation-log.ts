@@ -1,7 +1,7 @@
-// The log of one name at its owner, from one incarnation to the next: an actor, its tombstone, the next actor. Each passes
-// its answers on ([repeat-outlives-actor]).
+// The log of one actor name across incarnations: an actor, its tombstone, the next actor. Each inherits the stored answers
+// of the previous one ([repeat-outlives-actor]).
 //
-// - [no-segment-skipped] A name has no actor only if all segments of its shard say so. If one cannot be read, it waits.
+// - [no-segment-skipped] A name is absent only if all segments of its shard say so. An unreadable one blocks the load.
 
 import { isError } from '../../../checkpoint/realms.ts'
 import { ActorLog, type ActorLogOptions } from '../../../checkpoint/records/actor-log.ts'
@@ -23,7 +23,7 @@ import type { HostServices } from './services.ts'
 /** Pauses between attempts to read a segment: a missing peer returns in seconds, or not for a long time. */
 const RETRY_FIRST_MS = 50
 const RETRY_MOST_MS = 5000
-/** A deletion waits this long for the log. It is also the remedy for one that cannot be read. */
+/** After this long, a deletion goes ahead without the log, so that an unreadable actor can be deleted. */
 const LAST_READ_MS = 10_000
 
 export interface ActivationLogInit {
@@ -51,7 +51,7 @@ export class ActivationLog {
   readonly #init: ActivationLogInit
   #loading: Promise<void> | undefined
   #log: ActorLog | undefined
-  /** The number of the record from which that log was read. */
+  /** The log's sequence number when it was loaded. */
   #loadedAt: number | undefined
   #recovered: Pick<RestoredFrom, 'sequence' | 'segment' | 'endsWithCall' | 'kind'> | undefined
   #failure: { readonly error: unknown } | undefined
@@ -65,7 +65,7 @@ export class ActivationLog {
   get now(): ActorLog | undefined {
     return this.#log
   }
-  /** The same, unless it is a tombstone. */
+  /** Like {@link now}, but undefined for a tombstone. */
   get living(): ActorLog | undefined {
     return isTombstone(this.#log) ? undefined : this.#log
   }
@@ -73,7 +73,7 @@ export class ActivationLog {
     const log = this.living
     return log && { durable: log.durable, unsaved: log.sequence - log.durable }
   }
-  /** Whether it has made a record since it was loaded. */
+  /** Whether a record was added since the load. */
   get hasWritten(): boolean {
     return this.#log?.sequence !== this.#loadedAt
   }
@@ -82,11 +82,11 @@ export class ActivationLog {
     const log = this.#log
     return log === undefined || log.whole !== undefined || (!this.hasWritten && log.wakeAt !== undefined)
   }
-  /** Its last record at its former owner was a call. False once it has served here. */
+  /** The last record at the former owner was a call. False once the actor has served here. */
   get endedWithCall(): boolean {
     return this.#recovered?.endsWithCall === true
   }
-  /** It was awake at a former owner, which did not release it. False once it has served here. */
+  /** The actor was awake at a former owner, which did not release it. False once it has served here. */
   get wasLost(): boolean {
     return this.#recovered !== undefined && this.#recovered.kind !== 'release'
   }
@@ -100,15 +100,15 @@ export class ActivationLog {
     return this.#loading
   }
 
-  /** Resolves when no record is on its way, not even one that was deferred. Rejects after {@link fail}. */
+  /** Resolves when all records are acknowledged, deferred ones too. Rejects after {@link fail}. */
   async written(): Promise<void> {
     const log = this.#log
     while (log !== undefined && log.durable < log.sequence) await log.whenDurable(log.sequence)
   }
 
-  /** The same, and replicas have confirmed that this peer is still the owner. */
+  /** Resolves when the records so far are acknowledged, and a quorum has confirmed that this peer is still the owner. */
   async confirmed(): Promise<void> {
-    // A round fails only if this boot is over. The eviction follows, and answers whoever waits.
+    // Confirmation fails only if this boot is over. The eviction then answers the waiting calls.
     const round = this.side.confirm().catch(() => new Promise<never>(() => {}))
     await Promise.all([this.#log?.whenDurable(this.#log.sequence), round])
   }
@@ -118,12 +118,12 @@ export class ActivationLog {
     this.#log?.fail(error)
   }
 
-  /** For the next actor of the name. */
+  /** The entry for the next incarnation. */
   nextEntry(): ActorEntry {
     return { ...this.entry, incarnation: this.#init.services.reports.nextIncarnation(this.entry) }
   }
 
-  /** Makes the log of a provisional actor with a state of about that size. It counts only after {@link begin}. */
+  /** Makes the log of a provisional actor. `bytes` estimates its state. Nothing is written before {@link begin}. */
   fresh({ incarnation }: ActorEntry, first: StoredState & Pick<Replayed, 'init'>, bytes: number): ActorLog {
     const { calls, keys, unrecorded } = this.#log ?? {}
     return this.#make(incarnation, {
@@ -153,7 +153,7 @@ export class ActivationLog {
   async writeTombstone(signal: AbortSignal): Promise<void> {
     const { clock } = this.#init.services
     const log = this.#log!
-    while (log.durable < log.sequence) await this.written() // A copy may begin at any time.
+    while (log.durable < log.sequence) await this.written() // Compaction may add a snapshot meanwhile.
     signal.throwIfAborted()
     const { calls, keys, unrecorded, sequence, absence, incarnation } = log
     this.#replace(

@@ -1,5 +1,5 @@
-// A name in memory at the owner of its shard. life.ts decides what happens to it. This file turns requests into events,
-// and has the task of each phase. A task gets a signal, and writes nothing once that is aborted.
+// The in-memory entry of one actor name, whether or not the actor exists. life.ts decides its phases. This file turns
+// requests into events, and runs each phase's task. A task writes nothing once its signal is aborted.
 
 import { eraseAnswers } from '../../../checkpoint/records/erased.ts'
 import { isEnding, isTombstone, NEVER } from '../../../checkpoint/records/records.ts'
@@ -61,13 +61,13 @@ export class Activation {
   /** An effect can cause events. They wait until all effects of the current one have begun. */
   readonly #events: LifeEvent[] = []
   #task: AbortController | undefined
-  /** Defined while it serves or stops. */
+  /** Defined in the phases `serving` and `stopping`. */
   #live: LiveActor | undefined
-  /** The last record before its newest object began to serve. Undefined if it has had none. */
+  /** The log's sequence number when the latest object began to serve. Undefined if none has. */
   #servedFrom: number | undefined
   /** The order that comes before everything else in the mailbox, as long as it is there. */
   #urgent: Job | undefined
-  /** What running calls hear if the object is killed. */
+  /** The answer for running calls if the object is killed. */
   #killed: Answer = MOVING
   #departure: (Departure & PromiseWithResolvers<void>) | undefined
   #serving: PromiseWithResolvers<void> | undefined
@@ -92,12 +92,12 @@ export class Activation {
   get isLeaving(): boolean {
     return this.#life.isLeaving
   }
-  /** False if it was only loaded. */
+  /** False if the log was loaded, but no object has started. */
   get hasServed(): boolean {
     return this.#servedFrom !== undefined
   }
 
-  /** Of an actor that is not ready: the hook that waits for other actors. */
+  /** The running methods, or the lifecycle hook if that is waiting for other actors. */
   runs(): readonly RunDetails[] {
     const waitsFor = this.jobs.hook?.actors ?? []
     if (this.#receiver !== undefined || waitsFor.length === 0) return this.jobs.runs()
@@ -122,7 +122,7 @@ export class Activation {
     this.#send('call')
   }
 
-  /** The object that takes calls. One that leaves still takes reads [drain-before-leaving]. */
+  /** The object that takes calls. During a move it still takes reads [drain-before-leaving]. */
   get #receiver(): LiveActor | undefined {
     return this.#life.phase === 'serving' || this.#life.isLeaving ? this.#live : undefined
   }
@@ -166,7 +166,7 @@ export class Activation {
     this.#send(event)
   }
 
-  /** Something is due. Resolves when the actor serves, or will not. */
+  /** Starts the actor without a call. Resolves once it serves, or is known not to start. */
   async wake(): Promise<void> {
     if (this.#life.phase === 'serving') return this.#live!.taskQueue.ring()
     this.#serving ??= Promise.withResolvers()
@@ -175,7 +175,7 @@ export class Activation {
     await promise
   }
 
-  /** Rejects if the actor gets no object. One that stops still shows its last change. */
+  /** Rejects if the actor does not start. A stopping object still gives watches its last change. */
   async forWatches(work: WatchWork): Promise<void> {
     if (this.#live === undefined) await this.wake()
     if (this.#live === undefined) throw new MeshUnavailableError(`${this.entry.key} does not serve`)
@@ -190,7 +190,7 @@ export class Activation {
     return promise
   }
 
-  /** Whether nobody has called it for the idle time of its class. `isUrgent`: it is enough that nothing is going on. */
+  /** Whether the actor may be passivated. `isUrgent`: memory is short, so its idle timeout need not have passed. */
   mayRest(isUrgent: boolean): boolean {
     const { info, services } = this.#init
     const { phase } = this.#life
@@ -202,7 +202,7 @@ export class Activation {
     return isIdle && services.watches.of(this.entry.key)?.catchingUp === undefined
   }
 
-  /** It is on its way out of memory. */
+  /** The actor is on its way out of memory. */
   get isFallingAsleep(): boolean {
     return this.#life.phase === 'stopping' || this.#life.phase === 'saving'
   }
@@ -230,12 +230,12 @@ export class Activation {
     this.#send('evict')
   }
 
-  /** From the object: it has recorded the actor's end. */
+  /** Called by the live actor when it has recorded its own deletion. */
   deleted(): void {
     this.#send('deleted')
   }
 
-  /** From the object: it cannot be used any more. */
+  /** Called when the object has become unusable, for example because its thread has ended. */
   lost(cause: string): void {
     this.#killed = { kind: 'lost', why: cause }
     this.#send('failed')
@@ -368,7 +368,7 @@ export class Activation {
     await this.log.load()
     if (this.isLeaving) return
     this.#activator.loaded()
-    // It was awake at its last owner, and may have work to do.
+    // The actor was awake at its last owner, and may have work to do.
     if (this.log.living !== undefined && this.log.living.wakeAt === undefined) this.#send('due')
   }
 
@@ -407,7 +407,7 @@ export class Activation {
     this.#live = live
     live.pause()
     if (isEnding(log))
-      await shown() // The last change may say who has won.
+      await shown() // Watchers must see the final state.
     else if (reason === 'moving' && !this.isLeaving) await live.workflows?.finishSteps()
     if (reason === 'passivated') live.taskQueue.stop()
     else await live.drain()
@@ -442,7 +442,7 @@ export class Activation {
     const { taskQueue } = log.now!
     this.#tellWakers()
     await deliverLastSends(entry, log.now!, services.taskQueue, signal)
-    // The letters of sends that have failed to create it are no data of a deleted actor.
+    // Keep the dead letters of sends that failed to create the actor: they were never its data.
     if (log.now!.absence !== 'discarding') await services.taskQueue.eraseLetters(entry.key)
     await log.writeTombstone(signal)
     this.jobs.report('')
@@ -455,7 +455,7 @@ export class Activation {
     const log = this.log.now
     if (log === undefined || this.log.isSaved) return
     const { log: stored } = this.#situation()
-    // The call for which it was made has not come back.
+    // The creating call was not retried, so discard the provisional actor.
     if (stored === 'provisional') return void log.commit(undefined, undefined, endOf(log))
     const dueAt = stored === 'actor' && log.absence === undefined ? log.taskQueue.dueAt : NEVER // [due-time-from-tasks]
     const wakeAt = Math.min(NEVER, Math.max(0, Math.ceil(dueAt)))

@@ -64,9 +64,9 @@ interface Failure {
 
 export class Activator {
   readonly #init: ActivatorInit
-  /** The object of a start that has worked, until it is taken. */
+  /** The result of a successful start, until {@link take}. */
   #started: LiveActor | undefined
-  /** The last one, until it is counted. */
+  /** The latest failure, until {@link pause} counts it. */
   #failure: Failure | undefined
   #streak: { count: number; readonly pause: Backoff } | undefined
   #servedAt = Number.POSITIVE_INFINITY
@@ -80,7 +80,7 @@ export class Activator {
     return this.#failure?.what === 'its object'
   }
 
-  /** Counts the crash of its last owner, if it was awake there. */
+  /** Counts a crash of the former owner against `maxRestarts`, if the actor was awake there. */
   loaded(): void {
     const { info, services, log } = this.#init
     const { entry, living } = log
@@ -105,7 +105,7 @@ export class Activator {
       // The new object takes all earlier records as acknowledged [send-open-until-removed].
       await (living ? living.whenDurable(living.changed) : services.reports.reserve(entry, signal))
       endPoisonCheck = await this.#clearance(entry, () => signal.throwIfAborted())
-      // Hundreds may have waited for the same block, and their code must not all run at once.
+      // Hundreds of actors may have waited for the same block, and their code must not all run at once.
       live = await services.turns.take(() => this.#make(entry, init, signal))
       signal.addEventListener('abort', () => live?.end())
       signal.throwIfAborted()
@@ -130,7 +130,7 @@ export class Activator {
     return live
   }
 
-  /** Counts the failure, tells who waits, and resolves when the next attempt may begin. */
+  /** Counts the failure, reports it to waiting callers, and resolves when the next attempt may begin. */
   async pause(signal: AbortSignal): Promise<undefined> {
     const { info, services, log, jobs } = this.#init
     const { entry, living } = log
@@ -157,13 +157,13 @@ export class Activator {
     await (living?.taskQueue.health.haltedBy ? told : sleep(services.clock, this.#streak.pause.next()))
   }
 
-  /** Without a limit, nothing depends on the count, and a start that always fails would fill the history. */
+  /** Only with `maxRestarts`. Otherwise the count is unused, and a start that always fails would fill the history. */
   #record(health: Health): void {
     const { info, log } = this.#init
     if (info.maxRestarts >= 0) log.living!.commit(undefined, undefined, [['health', health]])
   }
 
-  /** A start may have crashed the last hosts. Then it waits, and is put on record (poison-checks.ts). */
+  /** If this start may have crashed earlier hosts, backs off and registers it for a poison check (poison-checks.ts). */
   async #clearance(entry: ActorEntry, check: () => void): Promise<EndPoisonCheck | undefined> {
     const { info, services, log, jobs } = this.#init
     const { poisonChecks, clock, warn } = services
@@ -172,7 +172,7 @@ export class Activator {
       jobs.report(`its host was lost again and again; it is started in ${pauseMs} ms`)
       await sleep(clock, pauseMs)
     }
-    // A class with its own fields gets a new object after each call that throws, and no record tells of that.
+    // With `ownState`, each call that throws restarts the object without a record, so the last record proves nothing.
     const wasServing = log.endedWithCall && !info.ownState
     for (let looks = 0; poisonChecks.isSuspectStart(entry, wasServing); looks++) {
       check()
@@ -258,7 +258,7 @@ export class Activator {
     if (present !== log) log.migrate(present)
   }
 
-  /** Runs onActivate. Others may hear of a new actor only once its log has begun. */
+  /** Runs onActivate. A new actor's first record is written before the hook's first outgoing call. */
   #activate(live: LiveActor, signal: AbortSignal): Promise<void> {
     const leaves = (): void => {
       signal.throwIfAborted()
@@ -298,11 +298,11 @@ export class Activator {
     })
     const recovered = log.takeRecovered()
     if (recovered !== undefined) services.reportRecovered(entry, recovered)
-    signal.throwIfAborted() // by a listener
+    signal.throwIfAborted() // An event listener may have aborted the start.
     this.#started = live
   }
 
-  /** Gives a live actor a new object, because the fields of its own one differ from the log [failure-discards-object]. */
+  /** Replaces a live actor's object, whose fields may differ from the log [failure-discards-object]. */
   async #renew(live: LiveActor): Promise<void> {
     const { log, delegate } = this.#init
     let what: Failure['what'] = 'its constructor'
@@ -322,7 +322,7 @@ export class Activator {
 
   #lost(executor: Executor, failure: Failure): void {
     const { services, log, delegate } = this.#init
-    if (delegate.live?.executor !== executor) return // A start notices it by itself.
+    if (delegate.live?.executor !== executor) return // During a start, `start` catches the loss.
     this.#failure = failure
     services.warn(log.entry, 'an actor is restarted', new ExecutorLost(failure.cause))
     delegate.lost(failure.cause)

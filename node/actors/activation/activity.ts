@@ -1,4 +1,4 @@
-// What the calls of one actor are doing at a moment. It is looked up when somebody asks, and never counted.
+// What the calls of one actor are doing, for diagnostics. It is computed on request, so calls pay nothing for it.
 
 import type { ActorKey, PeerId } from '../../../mesh/ids.ts'
 
@@ -11,9 +11,9 @@ export interface Activity {
   readonly saving: number
   /** How long ago the first of them arrived. */
   readonly savingMs: number
-  /** Those whose method has not returned. */
+  /** Calls whose method has not returned. */
   readonly running: readonly Running[]
-  /** It has no object yet, or its object is being replaced. */
+  /** The actor has no object yet, or its object is being replaced. */
   readonly isStarting?: true
 }
 
@@ -24,7 +24,7 @@ export interface Running {
   readonly awaits?: ActorKey
 }
 
-/** The same for people who ask about this actor. */
+/** A running call, as shown when one actor is inspected. */
 export interface RunDetails extends Running {
   /** The actor or the peer that called it. */
   readonly by: ActorKey | PeerId
@@ -32,7 +32,7 @@ export interface RunDetails extends Running {
   readonly waitsFor: readonly ActorKey[]
 }
 
-/** One actor at its host, for people who ask about it. */
+/** The result of inspecting one actor at its host. */
 export interface ActivityDetails extends Activity {
   /** The longest first. */
   readonly running: readonly RunDetails[]

@@ -14,7 +14,7 @@ import { isSend } from './callers.ts'
 import type { ActorParts } from './live-actor-init.ts'
 import { OPEN, type OutputGate } from './output-gate.ts'
 
-/** Once this many callers have answers in the log's `unrecorded`, those that are over are removed. */
+/** Once `unrecorded` has this many callers, the answers for ended callers are removed. */
 const MIN_CALLERS_TO_SWEEP = 64
 
 export class AnsweredCalls {
@@ -53,13 +53,13 @@ export class AnsweredCalls {
     const known = rememberedAnswer(this.#log, frame)
     if (known === undefined) return false
     const { answer, sequence } = known
-    // A result that was given before its record was durable is given so again.
+    // Under relaxed durability the first answer did not wait for the record, so the retry does not either.
     const isEarly = answer.kind === 'result' && this.#gate.relaxed(frame) !== undefined
     this.#gate.answer(answer, sequence === undefined || isEarly ? OPEN : this.#gate.written(sequence), reply)
     return true
   }
 
-  /** Remembers the answer, so that a copy of the call cannot run later [cache-unwritten-answers]. */
+  /** Remembers the answer, so that a duplicate cannot run later [cache-unwritten-answers]. */
   addUnrecorded(frame: CallFrame, base: number, answer: Answer): void {
     this.#log.unrecorded ??= new CallTable()
     const { unrecorded } = this.#log
@@ -77,7 +77,7 @@ export class AnsweredCalls {
 
 export interface Remembered {
   readonly answer: Answer
-  /** The record that has it, if one does. */
+  /** The sequence number of the answer's record, if it has one. */
   readonly sequence?: number
 }
 
@@ -85,7 +85,7 @@ export interface Remembered {
 export function rememberedAnswer(log: ActorLog | undefined, frame: CallFrame): Remembered | undefined {
   if (log === undefined) return undefined
   const unrecorded = log.unrecorded?.lookup(attemptOf(frame))
-  // A copy must not run after its caller had an answer [cache-unwritten-answers].
+  // A duplicate must not run after its caller had an answer [cache-unwritten-answers].
   if (unrecorded?.kind === 'settled') return { answer: answerIn(unrecorded.result, frame) }
   const known = log.calls.lookup(frame.id)
   if (known.kind === 'new') return undefined

@@ -1,4 +1,4 @@
-// When a host refuses new calls because it is behind: if they would wait too long (call/patience.ts), or fill its memory.
+// Load shedding: a host refuses new calls that would wait too long (call/patience.ts), or fill its memory.
 //
 // - [shed-only-app-calls] Only calls from apps are refused for waiting. Refusing those of a method would waste the work
 //   that it has done.

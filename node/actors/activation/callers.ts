@@ -1,5 +1,4 @@
-// Which callers count: a caller is accepted while the committed registry has it as live, and refused for ever once it
-// is over.
+// Fences callers: a caller is accepted while the committed registry lists it as live, and refused for ever afterwards.
 //
 // - [ended-caller-is-final] A boot is over when it is dead. An actor's incarnation is over when the registry lists it
 //   among the ended senders. Both are committed and final, so the results that were kept for such a caller can go.

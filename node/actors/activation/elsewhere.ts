@@ -10,16 +10,13 @@ import type { ActorEntry } from '../type/actor-entry.ts'
 import { SYSTEM_CALLS } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 
-/**
- * An actor that returns within this time stays for the rest of it, because a move costs its callers a pause, and the
- * mesh a copy of the state.
- */
+/** The least time between two move requests for a shard, because each move pauses callers and copies state. */
 const AGAIN_MS = 1000
 
 export class Elsewhere {
   readonly #mesh: MeshHandle
   readonly #clock: Clock
-  /** Actors with a move requested a moment ago. */
+  /** Shards whose move was requested within {@link AGAIN_MS}. */
   readonly #asked = new Set<ActorKey>()
 
   constructor({ mesh, clock }: { readonly mesh: MeshHandle; readonly clock: Clock }) {

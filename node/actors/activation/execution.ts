@@ -65,7 +65,7 @@ export interface ExecutionInit extends HookParts {
   readonly stateChanged: () => void
 }
 
-/** What all measured runs of an actor need. Listeners compare the texts, which is fast if they are the very same strings. */
+/** Cached labels for metrics. Listeners compare them, which is fastest for identical string instances. */
 const measuredOf = ({ entry, info, services }: ExecutionInit) => ({
   peer: services.mesh.self,
   type: info.name,
@@ -90,7 +90,7 @@ export class Execution {
   get running(): number {
     return this.#running
   }
-  /** Those of them that may change the state. */
+  /** Running methods that may change the state. */
   get writing(): number {
     return this.#writing
   }
@@ -123,7 +123,7 @@ export class Execution {
     const { log, isOver, info, lost, gate } = this.#init
     const { sequence } = log
     const failed = (error: unknown): void => {
-      if (isOver() || error instanceof ExecutorLost) return // whoever lost it answers the callers
+      if (isOver() || error instanceof ExecutorLost) return // the activation answers the callers
       if (job.isRecorded) lost(`it failed: ${textOf(error)}`)
       else {
         const explained = toFrame(explain(info, job.frame.method, error))
@@ -150,7 +150,7 @@ export class Execution {
     gate.begin()
   }
 
-  /** Records a change that nobody has called for. */
+  /** Records a change that belongs to no call, such as that of a hook. */
   recordOwn(patches: Uint8Array | undefined, changes: readonly TaskQueueChange[], did: string): void {
     this.#record(changes, patches, () => this.#init.log.commit(patches, undefined, changes, false, did))
   }
@@ -180,7 +180,7 @@ export class Execution {
     log.create()
     taskQueue.created()
     gate.begin(log.sequence + 1)
-    services.watches.of(entry.key)?.check() // those of its stand-in
+    services.watches.of(entry.key)?.check() // ends the watches on its stand-in
   }
 
   #read(job: Job): Later {
@@ -280,7 +280,7 @@ export class Execution {
     const lists = kind === 'read' && !info.localReads ? listsOf(log.taskQueue, services.makeRef) : undefined
     const scope = {
       id,
-      lowWaterMarks: resumes ? { own: 0, all: 0 } : lowWaterMarks, // those of the frame are about another caller
+      lowWaterMarks: resumes ? { own: 0, all: 0 } : lowWaterMarks, // the frame's marks belong to another caller
       chain,
       deadline,
       cancellation,
@@ -315,7 +315,7 @@ export class Execution {
     return outcome
   }
 
-  /** A method that does not heed its signal counts as if it had thrown. Its code may go on, on a draft that nobody takes. */
+  /** A method that ignores its abort signal counts as having thrown. It may keep running, but its draft is discarded. */
   async #unlessDropped(job: Job, returned: Promise<Outcome>): Promise<Outcome> {
     const { jobs, entry, services } = this.#init
     const outcome = await jobs.whileWanted(job, returned)
@@ -475,7 +475,7 @@ export class Execution {
       this.recordOwn(undefined, endOf(log), `#threw ${method}`)
   }
 
-  /** Returns the record. */
+  /** Returns the record's sequence number. */
   #recordError(job: Job, { line, call, changes }: Ending): number {
     const { log } = this.#init
     const did = `#threw ${job.frame.method}`
@@ -483,10 +483,7 @@ export class Execution {
     return log.sequence
   }
 
-  /**
-   * Remembers the answer [cache-unwritten-answers], except for runs from the task queue: when that repeats them, they
-   * run again.
-   */
+  /** Caches the answer [cache-unwritten-answers]. Not for runs from the task queue, whose retries must run again. */
   #answerUnrecorded(job: Job, answer: Answer, base: number, gate: Gate): void {
     if (hasCaller(job)) this.#init.answeredCalls.addUnrecorded(job.frame, base, answer)
     this.#answer(job, answer, gate)

@@ -20,9 +20,9 @@ export type Hook =
   | { readonly name: 'onActivate'; readonly argument: boolean }
   | { readonly name: 'onDeactivate'; readonly argument: DeactivateReason }
 
-/** The hook's place in the life of its actor. */
+/** Ties a hook to the activation that runs it. */
 export interface HookLife {
-  /** False once the actor's life here is over. */
+  /** False once the hook's object is discarded. */
   readonly goesOn: () => boolean
   /** Aborted if nobody waits for the hook any more. */
   readonly signal?: AbortSignal
@@ -49,7 +49,7 @@ export async function runHook(
   { goesOn, leaves, signal }: HookLife,
 ): Promise<HookChange> {
   const limitMs = name === 'onActivate' ? ACTIVATE_MS : DEACTIVATE_MS
-  // At the end of an object, nobody would carry out new entries.
+  // The task queue has stopped before `onDeactivate`, so that hook can add no tasks.
   const draft = name === 'onActivate' ? taskQueue.draftOfStart() : undefined
   const waits = services.waits(entry.key)
   jobs.hook = waits

@@ -1,5 +1,5 @@
-// The unanswered calls of one activation, with everybody who waits for each. Calls queue up here whether or not the actor
-// has an object. Objects come and go, and only the one that serves takes calls.
+// The unanswered calls of one activation, each with the attempts that wait for it. Calls queue here whether or not the
+// actor has an object. Only the serving object takes them out.
 //
 // - [recheck-queued-calls] A call that was queued without an object is unchecked: the answered calls are a part of the
 //   state, which may not be loaded yet. So a new object takes all of them out and checks each, before it runs any.
@@ -46,7 +46,7 @@ export interface Job {
   deadline: number
   /** Set while its method waits for something; see {@link Jobs.whileWanted}. */
   timer?: { cancel(): void } | undefined
-  /** Set if it is the run of an alarm, not somebody's call. */
+  /** Set if the job runs an alarm, not a call. */
   readonly alarm: AlarmEntry | undefined
   /** It waits in the mailbox. */
   isQueued: boolean
@@ -56,17 +56,17 @@ export interface Job {
   isRecorded: boolean
   /** Its method has ended with a result. */
   hasReturned?: boolean
-  /** Set while the registry has it on record (poison-checks.ts). */
+  /** Set while the call is registered for a poison check (poison-checks.ts). */
   endPoisonCheck?: EndPoisonCheck
   /** The calls for which its run waits, once it has begun. */
   waits?: Waits
-  /** Set once it runs as a write with a key, or below a step. */
+  /** Set once the call runs as a write that has a key, or stems from a workflow step. */
   keyed?: KeyedScope
   /** It is in the task queue, so its callers cannot cancel it any more [enqueued-call-finishes]. */
   isEntered?: true
 }
 
-/** Sends the answer to all who wait for the job. */
+/** Sends the answer to every waiting attempt. */
 export function tell({ replies }: Job, answer: Answer): void {
   for (const reply of replies.values()) reply(answer)
 }
@@ -85,7 +85,7 @@ export class Jobs {
   readonly #clock: Clock
   readonly #hasObject: () => boolean
   readonly #jobs = new Map<string, Job>()
-  /** Those with a key or a session, by its place. Made on demand. */
+  /** Calls with an idempotency key or a session, by `placeOf(key)`. Made on demand. */
   #keyed: Map<string, readonly Job[]> | undefined
   readonly #mailbox = new Mailbox<Job>()
   readonly #patience = new Patience()
@@ -108,11 +108,11 @@ export class Jobs {
   get size(): number {
     return this.#jobs.size
   }
-  /** Number of those in the mailbox. */
+  /** Number of calls in the mailbox. */
   get queued(): number {
     return this.#mailbox.size
   }
-  /** Those in the mailbox, in the order of their turns. */
+  /** The calls in the mailbox, in the order of their turns. */
   get waiting(): Iterable<Job> {
     return this.#mailbox
   }
@@ -197,12 +197,12 @@ export class Jobs {
     return this.withKey(key).filter((other) => other !== job && other.frame.key?.digest === key.digest)
   }
 
-  /** Those of them that wait in the mailbox. */
+  /** The queued calls with the same key, method and arguments. */
   repeatsOf(job: Job): readonly Job[] {
     return this.#twinsOf(job).filter(({ isQueued }) => isQueued)
   }
 
-  /** Takes them out of the mailbox, because they get the answer of that call. */
+  /** Dequeues the job's repeats, which share its answer. */
   takeRepeats(job: Job): readonly Job[] {
     const repeats = this.repeatsOf(job)
     for (const repeat of repeats) this.#unqueue(repeat)
@@ -273,13 +273,13 @@ export class Jobs {
 
   /** Whether a call that has waited for the state may still run. If not, it has been answered. */
   mayRun(job: Job): boolean {
-    // The results of callers that are over were removed. So the call may have run before, and must not run again.
+    // The results for ended callers are dropped, so a duplicate could not be detected.
     if (this.#services.isGone(job.frame.id.caller)) this.answer(job, callerGone(job.frame, 'unknown'))
     else if (job.deadline <= this.#clock.now()) this.answer(job, TOO_LATE)
     return this.has(job)
   }
 
-  /** Tells those who wait for an object why, also those that come later. Empty: nothing is wrong any more. */
+  /** Tells queued and future calls why the actor has no object. An empty text clears the problem. */
   report(problem: string): void {
     if (problem === this.#problem) return
     this.#problem = problem
@@ -359,7 +359,10 @@ export class Jobs {
     return true
   }
 
-  /** Ends all calls: those that run with `begun`, the others with `answer`. `isLost`: their thread is gone, too. `stays` spares waiting ones. */
+  /**
+   * Answers all calls: running ones with `begun`, others with `answer`. `isLost`: their thread has died. Queued calls that
+   * match `stays` are kept.
+   */
   answerAll(answer: Answer, begun = answer, isLost = false, stays?: (job: Job) => boolean): void {
     for (const job of this.takeAll()) if (stays?.(job)) this.queue(job)
     for (const job of this.#calls()) {
@@ -409,7 +412,7 @@ export class Jobs {
     return this.#hasObject() ? activity : { ...activity, isStarting: true }
   }
 
-  /** The calls that have begun. If none has, one stands for those that wait, unless the actor cannot start. */
+  /** The calls that have begun. If none has, one entry represents the queued calls, unless the actor cannot start. */
   unfinished(): readonly Unfinished[] {
     const now = this.#clock.now()
     if (!this.#hasObject()) {
@@ -425,7 +428,7 @@ export class Jobs {
     return begun.length > 0 || calls.length === 0 ? begun : [{ forMs: 0, isHalfDone: false }]
   }
 
-  /** Those that run, the longest first. */
+  /** The running calls, the longest first. */
   runs(): readonly RunDetails[] {
     const now = this.#clock.now()
     return this.running()

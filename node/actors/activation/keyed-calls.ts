@@ -1,31 +1,29 @@
-// Calls with an idempotency key or a session, at one live actor (docs/adr/0038). Each is an ordinary call of the peer
-// that makes it. Its key adds that other calls, from any peer, are its repeats.
+// Calls with an idempotency key or a session, at one live actor (docs/adr/0038). Calls with the same key are repeats of
+// each other, from whichever peer they come.
 //
-// - [keyed-write-once] A keyed write that returns gets a record with its line [key-commits-with-change], even if it
-//   changed nothing. A write looks for its line when it has its turn. So of a call and its repeats, only one takes
-//   effect.
+// - [keyed-write-once] A keyed write that returns commits an entry in the key table [key-commits-with-change], even if it
+//   changed nothing. Each write checks that table in its turn, so only one of a call and its repeats takes effect.
 // - [repeats-share-answer] Repeats that wait while a call runs get its answer, and it is not cancelled while one of
 //   them waits.
-// - [enqueue-before-calling-out] Before its first call to others leaves, a keyed write enters the task queue, with a
-//   number. Its calls get their IDs from that number, whoever has called and wherever it runs. The number is open until
-//   the record that ends the call is acknowledged, so targets keep their results for just that long
-//   [send-open-until-removed].
-// - [enqueued-call-finishes] A call that has entered is finished, whether or not anybody waits. A new object runs it
-//   before all others, so on the same state.
-// - [throw-frees-key] A call that throws leaves no key, and gives its number back: it may have undone what its calls
-//   did. But its own retries get its error at any owner, and so do the repeats in a session, which only a lost answer
+// - [enqueue-before-calling-out] Before its first outgoing call, a keyed write is stored in the task queue ("enters") under
+//   a number. Its outgoing calls derive their IDs from that number, so every rerun uses the same IDs. Their targets keep
+//   the results until the record that ends the write is acknowledged [send-open-until-removed].
+// - [enqueued-call-finishes] An entered call runs to its end, even if no caller waits. A new object runs it first, so it
+//   sees the same state.
+// - [throw-frees-key] A call that throws frees its key and its number, because it may have undone its outgoing calls.
+//   Retries under its call ID still get the error, at any owner. So do repeats in a session, which only a lost answer
 //   causes.
-// - [interrupted-call-keeps-number] A call that was interrupted keeps its number for its repeat: it was cancelled. So
-//   does one with a key if the mesh has failed the last of its calls, or nobody waits for its error.
-// - [keyed-read-stores-nothing] A read leaves nothing, and its repeat reads again. The calls that it makes get keys
-//   that follow from its own.
+// - [interrupted-call-keeps-number] An interrupted call keeps its number for its repeat. A call is interrupted if it is
+//   cancelled. With a key, it also is if its last outgoing call failed in the mesh, or no caller waits for its error.
+// - [keyed-read-stores-nothing] A read stores nothing, and its repeat reads again. Its outgoing calls get keys derived from
+//   its own.
 // - [step-calls-finish] [enqueue-before-calling-out] and [enqueued-call-finishes] also hold for a write without a key
 //   that stems from a step, which may get no further attempt. If it has entered, the table of calls gets its result or
-//   its error, whoever has run it. It has no line.
+//   its error, also after a run from the task queue. The key table gets no entry.
 // - [step-call-is-postponed] An entered call that stems from a step is postponed if its caller's time ends, or it fails
 //   for an outage. Later sends and calls from steps of the same caller wait for it.
 //
-// No failure goes unheard: if a run from the task queue fails, the record that says so makes a dead letter. A repeat takes
+// No failure is silent: if a run from the task queue fails, the record that says so makes a dead letter. A repeat takes
 // the call over, and withdraws the letter.
 
 import type { CallId, SettledCall } from '../../../checkpoint/records/call-table.ts'
@@ -66,9 +64,9 @@ const MINUTE_MS = 60_000
 const KEY_MS = 24 * 60 * MINUTE_MS
 /** Three times as long as a client resends. */
 const SESSION_MS = 15 * MINUTE_MS
-/** Lines are kept this much longer, because the clock of the next owner may be ahead. */
+/** Keys are kept this much longer, because the clock of the next owner may be ahead. */
 const CLOCKS_DIFFER_MS = 5 * MINUTE_MS
-/** Failures of a call that pass by themselves [step-call-is-postponed]. */
+/** Codes of transient failures [step-call-is-postponed]. */
 const OUTAGES: ReadonlySet<string | undefined> = new Set([
   'ACTOR_UNAVAILABLE',
   'CALL_TIMEOUT',
@@ -81,13 +79,13 @@ const OUTAGES: ReadonlySet<string | undefined> = new Set([
 /** What the end of a keyed write adds to the log. */
 export interface Ending {
   readonly line?: SettledKey
-  /** In place of a line [step-calls-finish]. */
+  /** For a call without a key: its entry in the call table [step-calls-finish]. */
   readonly call?: SettledCall
   readonly changes: readonly TaskQueueChange[]
 }
 
 /** What keyed calls ask of their live actor. */
-interface Owner {
+interface KeyedCallsDelegate {
   readonly receive: Receive
   /** Drops the work if the actor leaves first. */
   inTurn(work: () => void): void
@@ -97,7 +95,7 @@ interface Owner {
 
 const entryIdOf = (key: CallKey): string => `${placeOf(key)} ${key.digest}`
 
-/** The name of the line with the error of this very call [throw-frees-key]. */
+/** The name under which the key table stores the error for this call ID [throw-frees-key]. */
 function errorNameOf(frame: CallFrame): string {
   const { caller, n, path } = attemptOf(frame)
   return hashOf(`threw ${n} ${path} ${caller}`)
@@ -108,11 +106,16 @@ export class KeyedCalls {
   readonly #init: LiveActorInit
   readonly #gate: OutputGate
   readonly #taskQueue: TaskQueueRunner
-  readonly #owner: Owner
+  readonly #delegate: KeyedCallsDelegate
 
-  constructor(init: LiveActorInit, gate: OutputGate, taskQueue: TaskQueueRunner, owner: Owner) {
-    this.finisher = new Finisher(init, owner.receive, (entry, error) => this.#giveUp(entry, error))
-    this.#owner = owner
+  constructor(
+    init: LiveActorInit,
+    gate: OutputGate,
+    taskQueue: TaskQueueRunner,
+    delegate: KeyedCallsDelegate,
+  ) {
+    this.finisher = new Finisher(init, delegate.receive, (entry, error) => this.#giveUp(entry, error))
+    this.#delegate = delegate
     this.#init = init
     this.#gate = gate
     this.#taskQueue = taskQueue
@@ -160,7 +163,7 @@ export class KeyedCalls {
     const { log } = this.#init
     const threw = log.calls.lookup(errorIdOf(frame.id))
     if (threw.kind !== 'settled') return false
-    this.#owner.commit([this.#withdrawal(nameOfCall(frame.id))])
+    this.#delegate.commit([this.#withdrawal(nameOfCall(frame.id))])
     this.#gate.answer(answerIn(threw.result, frame), this.#gate.written(log.sequence), reply)
     return true
   }
@@ -171,8 +174,8 @@ export class KeyedCalls {
   }
 
   /**
-   * The same for a write. Call it before the method can take numbers: they must not be below the low-water mark of its
-   * calls.
+   * The scope of a keyed write. Call this before the method can take task numbers, which must not be below the low-water
+   * mark of its outgoing calls.
    */
   scopeOfWrite(job: Job, goesOn: () => boolean, isGivenUp: () => boolean): Partial<CallScopeInit> {
     const { log, services } = this.#init
@@ -191,7 +194,7 @@ export class KeyedCalls {
       job.deadline = Math.max(job.deadline, deadline)
       const id = key ? entryIdOf(key) : nameOfCall(by!)
       const changes = [['entered', id, n, key, method, args, this.#until(key), by] as const, ...takeover]
-      await this.#taskQueue.record(changes, () => log.commitTaskQueue(changes)) // which proves that this is still its owner
+      await this.#taskQueue.record(changes, () => log.commitTaskQueue(changes)) // the commit also proves ownership
     }
     // A run that ends without a record may be repeated by this very object [interrupted-call-keeps-number].
     const isOver = (): boolean => !goesOn() && (!job.isRecorded || isGivenUp())
@@ -217,7 +220,7 @@ export class KeyedCalls {
   postpones({ frame, keyed, cancellation }: Job, error: ErrorFrame, isLate: boolean): boolean {
     const entry = this.#entryOf(frame)
     if (entry?.by === undefined || entry.isInterrupted) return false
-    // A method for which even the time of the task queue is too short would block its actor again and again.
+    // A run from the task queue that times out is not postponed: it would block its actor again and again.
     const goesOn =
       isLate || cancellation.isCancelled
         ? !isFromTaskQueue(frame.id)
@@ -230,15 +233,15 @@ export class KeyedCalls {
   threw(job: Job, error: ErrorFrame, isLate: boolean): Ending | undefined {
     const ending = this.#endingOf(job, error, isLate)
     const entry = isFromTaskQueue(job.frame.id) ? this.#entryOf(job.frame) : undefined
-    // A line is for a repeat that waits, or for a session, whose client resends by itself.
+    // No dead letter if the key table keeps the error: a waiting repeat or the session's client will get it.
     if (ending === undefined || entry === undefined || ending.line !== undefined) return ending
     return { ...ending, changes: [...ending.changes, this.#letter(entry, error, ending.call === undefined)] }
   }
 
   #giveUp(entry: CallEntry, error: ErrorFrame): void {
-    this.#owner.inTurn(() => {
+    this.#delegate.inTurn(() => {
       if (this.#init.log.taskQueue.call(entry.id) !== entry) return
-      this.#owner.commit([['interrupted', entry.id], this.#letter(entry, error, true)])
+      this.#delegate.commit([['interrupted', entry.id], this.#letter(entry, error, true)])
     })
   }
 
@@ -266,12 +269,12 @@ export class KeyedCalls {
     })
   }
 
-  /** For the first record of a repeat. */
+  /** A repeat that resumes an interrupted call withdraws that call's dead letter. */
   #takeover(entry: CallEntry | undefined): readonly TaskQueueChange[] {
     return entry?.isInterrupted ? [this.#withdrawal(entry.id)] : []
   }
 
-  /** Has no effect if the call has no letter. */
+  /** Has no effect if the call has no dead letter. */
   #withdrawal(entryId: string): TaskQueueChange {
     const { n } = this.#taskQueue.numberOf(undefined)
     return this.#init.services.taskQueue.withdrawLetter(n, this.#letterName(entryId))
@@ -336,7 +339,7 @@ export class KeyedCalls {
     return entry === undefined ? [] : [[kind, entry.id], ...(kind === 'ended' ? this.#takeover(entry) : [])]
   }
 
-  /** `callId` is made of this. */
+  /** The ID behind `callId`, which is the same for all repeats. */
   #idOf({ name, n, digest }: CallKey): CallFrame['id'] {
     return { caller: `${name} ${digest} ${this.#init.entry.key}` as CallerId, n, path: '' }
   }

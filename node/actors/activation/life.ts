@@ -10,20 +10,22 @@
 //                            ├─▶ releasing ─▶ released
 //                            └─▶ asleep
 //
-// One mailbox lasts through all phases. So a call that arrives while the actor
+// The "object" is the instance of the actor's class. An "order" is a restart, a deletion or a restore. One mailbox lasts
+// through all phases. So a call that arrives while the actor
 //
 // - falls asleep waits for `onDeactivate`, and then gets a new object;
 // - moves is sent back, and its caller repeats it at the next owner. Only reads are answered until the last write returns;
-// - is deleted waits for the tombstone. A repeat then gets its first answer, and any other call finds no actor.
+// - is deleted waits for the tombstone. A repeat then gets its first answer. Any other call may create the actor anew,
+//   unless its name was kept (absent.ts).
 //
 // - [one-object] An object starts only after the previous one has stopped, or was killed.
 // - [nothing-after-release] Once the actor leaves, nothing begins but its stop and its release.
-// - [sleep-only-saved] It leaves memory only with an empty mailbox, and when one acknowledged record has everything.
-// - [tombstone-before-next-life] No tombstone is being written while the next actor of the name begins. It could land
+// - [sleep-only-saved] The actor leaves memory only with an empty mailbox, and when one acknowledged record has everything.
+// - [tombstone-before-next-life] No tombstone is being written while the next incarnation begins. It could land
 //   behind that actor's first record, and delete it.
 
 export type Phase =
-  /** It is not in memory. */
+  /** The actor is not in memory. */
   | 'asleep'
   /** Its newest records are looked up and read. */
   | 'loading'
@@ -50,7 +52,7 @@ export type Phase =
 
 export interface Life {
   readonly phase: Phase
-  /** It needs an object even without a call. */
+  /** An alarm, a workflow, a watch or a restart needs an object, even if no call waits. */
   readonly isDue: boolean
   readonly isLeaving: boolean
   /** A copy into the current journal runs beside the phases, so that compaction never waits for an actor's code. */
@@ -64,16 +66,16 @@ export type LifeEvent =
   | 'call'
   /** An alarm, a workflow or a watch needs the object. */
   | 'due'
-  /** An order has its turn. With `kill`, it does not wait for running code. */
+  /** An order is next in the mailbox. `kill` is an order that does not wait for running code. */
   | 'order'
   | 'kill'
   /** The object has recorded the actor's end. */
   | 'deleted'
-  /** Nothing is going on, and its memory is wanted. */
+  /** The actor is idle, and should leave memory. */
   | 'passivate'
   | 'copy'
   | 'copied'
-  /** Its shard moves, or its peer closes. `hurry`: running calls have had their time. */
+  /** Its shard moves, or its peer closes. `hurry`: the grace period for running calls is over. */
   | 'leave'
   | 'hurry'
   /** This peer no longer owns its shard. */
@@ -166,7 +168,7 @@ function whileLeaving(life: Life, event: LifeEvent): Step {
   return stay(life, isStopping && event === 'hurry' ? 'interrupt' : 'redirect')
 }
 
-/** Something new is wanted. A phase with a task finds it when that is done, but nobody waits for a snapshot. */
+/** New work has arrived. It waits for the current phase's task, except for the snapshot of `saving`. */
 function wake(life: Life, situation: Situation): Step {
   if (life.phase === 'asleep') return enter(life, 'loading')
   return life.phase === 'idle' || life.phase === 'saving' ? decide(life, situation) : stay(life)

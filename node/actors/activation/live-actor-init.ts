@@ -18,7 +18,7 @@ export interface LiveActorInit {
   readonly restored: boolean
   readonly log: ActorLog
   readonly journal: JournalSide
-  /** Those of the activation, which outlive this object. */
+  /** The activation's calls, which outlive this object. */
   readonly jobs: Jobs
   readonly delegate: {
     /** An order has its turn, and is back in the mailbox. */

@@ -6,9 +6,9 @@
 //
 // - [one-write-at-a-time] Writes run one at a time, each on a draft of the state that the previous one left. The next
 //   one starts when the previous one has returned, not when its record is acknowledged.
-// - [durable-before-output] No result, error or call to another actor leaves before all records that its base depends
-//   on are acknowledged [output-gate]. What its own record does not prove is confirmed: the journal was not sealed
-//   after the call arrived. So a host that was replaced without knowing it answers nothing.
+// - [durable-before-output] No result, error or outgoing call leaves before the state that it saw is acknowledged
+//   [output-gate]. A call without a record of its own asks a quorum to confirm that the journal was still unsealed after
+//   the call arrived. So a deposed host answers nothing.
 // - [retry-joins-call] A call that is running or waiting is never started again: a retry attaches to it. Otherwise it
 //   takes effect twice.
 // - [cache-unwritten-answers] An error, or a result without a change, is remembered until the caller has it. So a copy
@@ -24,7 +24,7 @@
 //   The call ends with the error. If it has a record already, this live actor ends, and its successor has the answer
 //   from the log.
 // - [drain-before-leaving] An actor that has to leave begins no more writes, and answers reads until the running writes
-//   have returned. Reads get a moment more then, and start again at the next owner.
+//   have returned. Reads then get `LAST_READS_MS`, after which they start again at the next owner.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { isEnding } from '../../../checkpoint/records/records.ts'
@@ -58,7 +58,7 @@ import { runWatched, type WatchedParts } from './watched-run.ts'
 
 /** When an actor has to leave, its reads may run for this long after the last write. Most end by then. */
 export const LAST_READS_MS = 1000
-/** An actor with a longer call stays where it is, unless it has to leave. */
+/** A call that runs longer than this keeps its shard from optional moves. */
 export const LONG_CALL_MS = 200
 /** Sends and alarms have no time limit. A restore waits this long for a method, and then interrupts it. */
 const HANGING_MS = 10_000
@@ -66,7 +66,7 @@ const HANGING_MS = 10_000
 export class LiveActor {
   readonly log: ActorLog
   readonly taskQueue: TaskQueueRunner
-  /** Undefined until it has one. */
+  /** Undefined until the actor has a workflow. */
   workflows: WorkflowRuns | undefined
   readonly #init: LiveActorInit
   readonly #jobs: Jobs
@@ -76,11 +76,11 @@ export class LiveActor {
   /** Made on demand. */
   #knownKeyed: KeyedCalls | undefined
   #pumping = false
-  /** Nothing until it serves, and less again when it has to leave [drain-before-leaving]. */
+  /** `nothing` before {@link serve}. A drain goes through `reads` back to `nothing` [drain-before-leaving]. */
   #accepts: 'everything' | 'reads' | 'nothing' = 'nothing'
-  /** The mailbox is for its successor. */
+  /** Queued calls are left for the next object. */
   #isPaused = false
-  /** It was given up [dropped-object-is-silent]. */
+  /** This object was discarded [dropped-object-is-silent]. */
   #isOver = false
   /** Called whenever a method has returned. */
   #returned: () => void = () => {}
@@ -193,14 +193,14 @@ export class LiveActor {
     return this.isSpoiled || now - (this.#jobs.turn?.runsSince ?? now) >= HANGING_MS
   }
 
-  /** Nothing has happened since then, and nothing is going on. Only alarms may be left, which wake the actor in time. */
+  /** Whether the actor has been idle since `time`. Pending alarms do not count, because they wake it. */
   isIdleSince(time: number): boolean {
     if (this.#knownKeyed?.finisher.isQuiet === false) return false
     const isBusy = this.#jobs.size > 0 || this.#execution.running > 0 || this.#pumping
     return this.#jobs.usedAt <= time && !isBusy && this.taskQueue.isQuiet
   }
 
-  /** Begins with the calls that have waited for it. All records from before are written, or about to be. */
+  /** Starts serving, queued calls first. All earlier records are written, or about to be. */
   serve(): void {
     const jobs = this.#jobs
     this.#gate.begin()
@@ -208,12 +208,12 @@ export class LiveActor {
     jobs.touch()
     const waiting = jobs.takeAll()
     if (this.log.taskQueue.callCount > 0)
-      // These have called others already, so they run first, on the same state [enqueued-call-finishes].
+      // Unfinished calls have called other actors, so they run first, on the same state [enqueued-call-finishes].
       this.#keyed.finisher.resume()
     for (const job of waiting) {
       const reply: Reply = (answer) => jobs.answer(job, answer)
-      // It was queued before the answered calls were loaded [recheck-queued-calls]. An earlier call may have ended this
-      // object.
+      // The call was queued before deduplication was possible [recheck-queued-calls]. An earlier call in this loop may have
+      // ended this object.
       if (this.#isPaused || isEnding(this.log)) jobs.queue(job)
       else if (jobs.mayRun(job) && !this.#answersAtOnce(job.frame, reply)) this.#accept(job)
     }
@@ -248,7 +248,7 @@ export class LiveActor {
     this.#pump()
   }
 
-  /** Takes nothing more from the mailbox. Runs from its task queue leave it, because the next object makes its own. */
+  /** Stops taking calls. Queued runs of the task queue are dropped, because the next object schedules them again. */
   pause(): void {
     this.#isPaused = true
     for (const job of [...this.#jobs.waiting])
@@ -298,7 +298,7 @@ export class LiveActor {
     this.executor.end()
   }
 
-  /** Does the same, except that onDeactivate can still run. */
+  /** Like {@link abandon}, but keeps the executor, so that onDeactivate can still run. */
   giveUp(answer: Answer, begun: Answer, isLost = false): void {
     if (this.#isOver) return
     this.#isOver = true
@@ -311,7 +311,7 @@ export class LiveActor {
     this.#jobs.answerAll(answer, begun, isLost, ({ frame }) => isOrder(frame))
     this.executor.notify(true)
     this.#returned()
-    for (const work of this.#between?.splice(0) ?? []) void work() // It finds that it may do nothing.
+    for (const work of this.#between?.splice(0) ?? []) void work() // Lets the work see that this object is over.
   }
 
   /** True if the call was answered before, or is refused. */
@@ -445,7 +445,7 @@ export class LiveActor {
     if (this.#isMadeForAnother) this.#execution.recordOwn(undefined, endOf(this.log), `${DELETE} `)
     const job = this.#hasCalls ? this.#jobs.next() : undefined
     if (job === undefined) return undefined
-    // Its caller has given up. So after a jam, the actor catches up at once.
+    // Skip calls whose callers have given up, so that a backlog clears quickly.
     // Alarms are not in the table of calls, although the actor may be its own caller there.
     const isExpired = job.alarm === undefined && this.#answeredCalls.isExpired(job.frame.id)
     if (isExpired || this.#init.services.clock.now() > job.deadline) {
@@ -484,14 +484,17 @@ export class LiveActor {
     this.#init.delegate.order(order)
   }
 
-  /** The first call may be waiting for a read of its own actor ([only-creators-create]). */
+  /**
+   * Whether a provisional actor may run the call. Its creating call may be waiting for a read of it
+   * ([only-creators-create]).
+   */
   #mayRunUncreated(frame: CallFrame): boolean {
     const { info } = this.#init
     if (mayCreate(info, frame) || isOrder(frame)) return true
     return info.readOnly.has(frame.method) && (info.hasStandIns || frame.chain.includes(frame.actor))
   }
 
-  /** The call for which it was made is lost or cancelled, and the next creator has other arguments for the constructor. */
+  /** A provisional actor's creating call is gone, and the next one brings other constructor arguments. */
   get #isMadeForAnother(): boolean {
     const { absence, taskQueue, init } = this.log
     if (absence !== 'provisional' || taskQueue.callCount > 0 || !this.#hasCalls) return false

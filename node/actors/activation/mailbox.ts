@@ -55,7 +55,7 @@ export class Mailbox<Call> {
     return true
   }
 
-  /** Removes a call to make room for this caller; undefined if nobody has more waiting calls than it would have. */
+  /** Sheds the newest call of the largest caller. Undefined if this caller would then be the largest. */
   giveWay(caller: CallerId): Call | undefined {
     let most: Call[] = []
     for (const waiting of this.#callers.values()) if (waiting.length > most.length) most = waiting

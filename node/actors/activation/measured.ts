@@ -1,4 +1,4 @@
-// Tells those who listen (api/channels.ts) how long the methods of actors here run, and how they end.
+// Publishes the duration and outcome of each method on the diagnostics channels (api/channels.ts).
 
 import { nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { type MethodRan, methodRan } from '../../api/channels.ts'

@@ -67,7 +67,7 @@ async function record(job: Job, parts: Parts, signal: AbortSignal): Promise<void
     if (!job.isQueued) return // It was cancelled.
   }
   if (method === DELETE) {
-    // An actor that has ended while the order waited is the one that was meant.
+    // If the actor was deleted while this order waited, the order succeeds too.
     const isMeant = living !== undefined || now?.absence === 'stopped' || job.arrivedAt <= log.endedAt
     if (!isMeant) throw noSuchActor(actor)
     return commit(job, now!, endOf(now!, keepName))
@@ -105,7 +105,7 @@ async function restore(job: Job, parts: Parts, signal: AbortSignal): Promise<voi
   ]
   commit(job, target, changes, did, target.state === stored.state ? undefined : patches)
   const watches = services.watches.of(entry.key)
-  if (watches?.check()) watches.changed() // The check ends those of a stand-in.
+  if (watches?.check()) watches.changed() // The check ends the watches on a stand-in.
 }
 
 /** [order-is-a-record] */

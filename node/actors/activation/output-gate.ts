@@ -22,7 +22,7 @@ export interface ReadState {
   readonly base: Version
   /** For its answer. */
   readonly gate: Gate
-  /** Resolves when it may call others. */
+  /** Resolves when the read may call other actors. */
   readonly leave: () => Promise<void>
 }
 
@@ -62,12 +62,12 @@ export class OutputGate {
     return this.relaxed(frame) === undefined ? this.confirmed(needed) : journal.confirm()
   }
 
-  /** For a call with this record. */
+  /** Opens when that record is durable. */
   written(record: number): Gate {
     return (open) => this.#init.log.onceDurable(record, open, () => {})
   }
 
-  /** For a call with the newest record, if writing that is deferred. */
+  /** Opens when the relaxed policy allows an answer ahead of the newest record. */
   defer(relaxed: Relaxed): Gate {
     const { log, services } = this.#init
     this.#checkpoints ??= new Checkpoints(log, services.clock)

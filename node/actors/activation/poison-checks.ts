@@ -1,6 +1,6 @@
-// Runs work whose last host was lost while it ran, and which may have caused that. Such work begins only when the
-// registry has it on record. If it was blamed before, it also runs alone [blame-only-running-work],
-// [suspect-runs-alone]. All other work begins at once.
+// Detects poison messages. Work that was running when its host was lost may have crashed it. So it is registered in the
+// registry before it runs again, and another crash is blamed on it [blame-only-running-work]. Work that was blamed before
+// also runs alone [suspect-runs-alone]. All other work begins at once.
 
 import { type BootId, typeOfActor } from '../../../mesh/ids.ts'
 import { isSame, MOST_LOST } from '../../../mesh/registry/poison-checks.ts'
@@ -15,21 +15,21 @@ import type { CallFrame } from '../messages/frames.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
 
-/** Work that ends its host usually does so within this time. Longer work can meet two lost hosts by chance. */
+/** Poison usually crashes its host within this time. Longer work could see two crashes by chance. */
 const POISON_CHECK_MS = 10_000
 /** After a first loss, work does not wait longer than this for a registry without a head: usually it is innocent. */
 const PATIENCE_MS = 1000
-/** Short, because calls wait for it. */
+/** The batching delay for registrations. Short, because calls wait for it. */
 const GATHER_MS = 2
-/** Work that has ended stays on record for up to this long, so that its command does not delay work that still waits. */
+/** Finished work stays registered for up to this long, so that deregistering does not delay pending registrations. */
 const LINGER_MS = 100
 /** Work that was quarantined may be innocent, or repaired by now. So it is tried again after this time… */
 const QUARANTINE_FIRST_MS = 30_000
 /** …and after twice as long for each further lost host, up to this. */
 const QUARANTINE_MAX_MS = 24 * 3600_000
 /**
- * Calls that are on record before their actors have started. If this host is lost, each of them runs alone at its next
- * owner, one after the other.
+ * Limits the calls that are registered before their actors have started. If this host is lost, all of them are blamed, and
+ * run one at a time at the next owner.
  */
 const MOST_EXPECTED = 100
 const AGAIN_FIRST_MS = 50
@@ -39,10 +39,7 @@ const BLAMELESS = { lost: 0, lostAt: 0 }
 
 export const START: Work = { method: '', args: '' }
 
-/**
- * Equal calls are the same work, whoever makes them. For encrypted actors there is no hash, from which somebody could
- * guess the arguments.
- */
+/** Identifies work by method and arguments. Encrypted actors get no hash, because it would help to guess the arguments. */
 export const workOf = (
   { options }: ActorEntry,
   { method, args }: Pick<CallFrame, 'method' | 'args'>,
@@ -59,7 +56,7 @@ function itemOf(
   return { item: { actor, epoch, method, args }, name: `${epoch} ${args} ${method.length} ${method}${actor}` }
 }
 
-/** The work has ended, and its host is still there. `isLost`: its thread is not. Can be called again without effect. */
+/** Reports that the work has ended without crashing its host. `isLost`: its thread has died. Idempotent. */
 export type EndPoisonCheck = (isLost?: boolean) => void
 
 type Stage = 'trying' | 'tried' | 'lost'
@@ -75,9 +72,9 @@ interface OpenPoisonCheck {
   readonly item: ActorWork
   /** Shared by all work of one command. */
   readonly recorded: Promise<void>
-  /** When it ends by itself. */
+  /** When the check expires. */
   readonly until: number
-  /** Resolves when the registry no longer has it on record. Only work that runs alone has it. */
+  /** Resolves when the work is deregistered. Set only for work that runs alone. */
   over?: PromiseWithResolvers<void>
   users: number
 }
@@ -93,13 +90,13 @@ export class PoisonChecks {
   readonly #linger: Debounce
   /** For each command: resolves with false when it is committed, or with true after {@link PATIENCE_MS}. */
   readonly #patience = new WeakMap<Promise<void>, Promise<boolean>>()
-  /** Commands with work that has ended, but is still on record. */
+  /** Deregistrations in flight. */
   readonly #ending = new Set<Promise<void>>()
-  /** Work that was quarantined, and since when this peer knows it, because clocks differ. */
+  /** When this peer first saw each quarantine, on its own clock, because wall clocks differ. */
   readonly #quarantined = new Map<string, number>()
   /** The queue of work that was blamed before: resolves when the last one has ended. */
   #turn: Promise<void> = Promise.resolve()
-  /** The registry did not answer for a while, so that others need not find that out again. */
+  /** A registration has timed out, so further unblamed work does not wait for its own. */
   #isHeadless = false
   #stopped = false
 
@@ -110,7 +107,7 @@ export class PoisonChecks {
     this.#linger = new Debounce(init.clock, LINGER_MS, () => this.#endLingering())
   }
 
-  /** How many hosts were lost with this work on record; nearly always 0. */
+  /** How many hosts were lost while this work was registered; nearly always 0. */
   lostWith(entry: ActorEntry, work: () => Work): number {
     return this.#blameOf(entry, work).lost
   }
@@ -136,8 +133,8 @@ export class PoisonChecks {
   }
 
   /**
-   * Puts work on record while the state of its actor is being read, because each takes a round trip. The returned
-   * function ends this poison check if the work has not begun. So does the end of {@link POISON_CHECK_MS}.
+   * Registers work while its actor loads, so that the two round trips overlap. The returned function ends the check if the
+   * work has not begun. So does the end of {@link POISON_CHECK_MS}.
    */
   expect(entry: ActorEntry, work: () => Work): (() => void) | undefined {
     if (this.#open.size >= MOST_EXPECTED || isReserved(typeOfActor(entry.key))) return undefined
@@ -177,10 +174,7 @@ export class PoisonChecks {
     }
   }
 
-  /**
-   * This host ends in good order, so its running work is not to blame [blame-only-running-work]. Resolves when none of
-   * it is on record any more.
-   */
+  /** Deregisters all work at a graceful shutdown, so that none is blamed [blame-only-running-work]. */
   async close(): Promise<void> {
     for (const [name, open] of this.#open) this.#end(name, open, false)
     await Promise.allSettled(this.#ending)
@@ -223,11 +217,11 @@ export class PoisonChecks {
     const known = this.#patience.get(recorded)
     if (known !== undefined) return known
     const committed: Promise<boolean> = recorded.then(() => {
-      this.#patience.set(recorded, committed) // it may have been late, but holds up nobody any more
+      this.#patience.set(recorded, committed) // once committed, it no longer counts as late
       return false
     })
     const isLate = within(this.#init.clock, committed, PATIENCE_MS, true)
-    isLate.catch(() => {}) // who waits for it hears of it
+    isLate.catch(() => {}) // `begin` handles the rejection
     this.#patience.set(recorded, isLate)
     return isLate
   }
@@ -254,7 +248,7 @@ export class PoisonChecks {
   #end(name: string, open: OpenPoisonCheck, isLost: boolean): void {
     if (this.#open.get(name) !== open) return
     this.#open.delete(name)
-    // If it stays on record and this host is lost, the work just has one more poison check.
+    // If deregistering fails and this host is lost, the work just has one more poison check.
     const ended = this.#batches.add(isLost ? 'lost' : 'tried', open.item)
     if (open.over !== undefined) ended.then(open.over.resolve, () => open.over?.resolve())
     if (this.#ending.has(ended)) return
@@ -270,7 +264,7 @@ export class PoisonChecks {
     return resolve
   }
 
-  /** Resolves once the work is on record. Rejects if this boot is over. */
+  /** Resolves once the work is registered. Rejects if this boot is over. */
   async #record(works: readonly ActorWork[]): Promise<void> {
     const { mesh, boot, clock } = this.#init
     const pause = new Backoff(AGAIN_FIRST_MS, AGAIN_MOST_MS)

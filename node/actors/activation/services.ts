@@ -39,7 +39,7 @@ export interface HostServices {
   readonly clock: Clock
   /** Reports an error that no caller gets. */
   readonly warn: (about: Pick<ActorEntry, 'key'>, text: string, error: unknown) => void
-  /** Reports an error of the actor's code that nobody has caught. */
+  /** Reports an uncaught error of the actor's code. */
   readonly strayed: (entry: ActorEntry, error: unknown) => void
   readonly context: (entry: ActorEntry, restored: boolean) => Context
   readonly openExecutor: OpenExecutor

@@ -1,5 +1,5 @@
 // What an owner tells the registry about the actors in its shards. Only the reservation of a dedicated shard is needed for
-// an actor to run. All else is for people, or saves memory, so nothing waits long for it.
+// an actor to run. All else is for operators, or saves memory, so nothing waits long for it.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { numbersFrom } from '../../../checkpoint/records/task-queue.ts'
@@ -15,7 +15,7 @@ import { unlessAborted } from '../call/cancellation.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 
-/** People look at the numbers of a small shard at once. For larger ones, one command a second is enough. */
+/** Counts of smaller shards are reported at once, because a lag would be noticed. Others go once a second. */
 const FEW_ACTORS = 8
 const COUNT_MS = 1000
 /** An order is answered after this time, even if `status()` does not show its effect yet. */
@@ -115,7 +115,7 @@ export class ShardReports {
     const status = haltedBy ? 'halted' : log?.absence === 'stopped' ? 'stopped' : 'failing'
     const text = haltedBy || (status === 'stopped' ? wasStopped(key).message : failure)
     const shown = this.#noticing.get(key) ?? this.#shardOf(actor)?.notices?.find((each) => each.actor === key)
-    // An actor that runs makes its own notice.
+    // A `running` notice comes from the actor itself, and is not cleared here.
     if (this.#stopped || text === (shown?.status === 'running' ? '' : (shown?.text ?? ''))) return undefined
     const notice = { actor: key, epoch, status, text } as const
     this.#noticing.set(key, notice)
@@ -132,7 +132,7 @@ export class ShardReports {
     return this.#briefly(this.#orders.add(null, { action, actor, by }))
   }
 
-  /** A person has restarted, restored or deleted the actor, so its quarantined work gets another chance. */
+  /** An operator has restarted, restored or deleted the actor, so its quarantined work gets another chance. */
   async ordered(actor: Place, log: ActorLog | undefined): Promise<void> {
     const { key, epoch } = actor
     const works = (this.#shardOf(actor)?.poisonChecks ?? [])
@@ -143,7 +143,7 @@ export class ShardReports {
     await told
   }
 
-  /** Its tombstone is acknowledged. `hasCalled`: other actors may remember it as a sender. */
+  /** Reports a deletion whose tombstone is acknowledged. `hasCalled`: other actors may remember it as a sender. */
   async ended(actor: ActorEntry, tombstone: ActorLog, hasCalled: boolean): Promise<void> {
     const { key, incarnation } = actor
     const shard = this.#mesh.registry!.shards.keyOf(key)

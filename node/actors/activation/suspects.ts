@@ -1,5 +1,5 @@
-// Calls whose last host was lost while it had them, and which may have caused that. Each is put on record before it
-// begins (poison-checks.ts), so that a call that ends its hosts is quarantined.
+// A suspect is a call that may have crashed its last host. It is registered for a poison check before it runs
+// (poison-checks.ts), so that a call that keeps crashing hosts is quarantined.
 
 import { sleep } from '../../timing.ts'
 import type { CallFrame, Reply } from '../messages/frames.ts'
@@ -26,7 +26,7 @@ export function isSuspect(actor: Actor, job: Job): boolean {
 const isBlamed = ({ entry, services }: Actor, { frame }: Job): boolean =>
   services.poisonChecks.lostWith(entry, () => workOf(entry, frame)) > 0
 
-/** Puts a suspect on record while it waits for its actor to start. Returns the function for its answers. */
+/** Registers a suspect while its actor starts. Returns `reply`, wrapped to end the check. */
 export function expecting(
   entry: ActorEntry,
   { poisonChecks }: Actor['services'],
@@ -41,10 +41,7 @@ export function expecting(
   }
 }
 
-/**
- * Resolves when the call is on record, or with the reason why it was quarantined. Calls that wait behind it are put on
- * record with it.
- */
+/** Registers the call, in one batch with the suspects queued behind it. Resolves with an error if it is quarantined. */
 export async function putOnRecord(
   actor: Actor,
   job: Job,
@@ -64,7 +61,7 @@ export async function putOnRecord(
   return job.endPoisonCheck === undefined ? quarantinedError(entry, workOf(entry, job.frame)) : undefined
 }
 
-/** A workflow has no caller who could count its lost hosts. So each is a suspect after its actor has lost one. */
+/** A workflow has no caller to count its lost hosts. So every workflow is a suspect after its shard has lost one. */
 export const workflowPoisonChecks =
   ({ entry, services: { poisonChecks, clock, warn } }: Actor): WorkflowParts['beginPoisonCheck'] =>
   async (query, isWanted) => {

@@ -55,7 +55,7 @@ export function optionsOfOrder(frame: CallFrame): OrderOptions {
 
 export const isRewind = (frame: CallFrame): boolean => typeof smallArgumentOf(frame) === 'number'
 
-/** The changes that end an actor. A provisional one takes the sends of its `onActivate` with it. */
+/** The changes that delete an actor. For a provisional one, they also drop the sends of its `onActivate`. */
 export function endOf({ absence, taskQueue }: ActorLog, keepName = false): readonly TaskQueueChange[] {
   const held =
     absence === 'provisional' ? [...taskQueue.sends()].filter(({ target }) => target !== DEAD_LETTERS) : []
@@ -67,7 +67,7 @@ export interface SentState extends Omit<StoredState, 'state'> {
   readonly state: Uint8Array
   /** The encoded arguments of its constructor, if it has any. */
   readonly init?: Uint8Array | undefined
-  /** Sets the alarms and workflows of a former life of the actor. */
+  /** Sets the alarms and workflows of a former incarnation. */
   readonly alarms?: readonly TaskQueueChange[] | undefined
 }
 
@@ -91,7 +91,7 @@ export const toSend = ({
   fields,
 })
 
-/** In an encrypted mesh, only a peer that has the key can give a state. Any peer can claim to have it. */
+/** Encrypts a state for a restore. That proves that the sender has the key, which any peer could merely claim. */
 export const wrapped = (
   actor: ActorKey,
   state: SentState,
@@ -118,7 +118,7 @@ export interface Replacement extends Pick<SentState, 'init'> {
   readonly alarms: readonly TaskQueueChange[]
 }
 
-/** Reads the state that the call names or brings. The present state plays no part. */
+/** Reads the state that the call names or brings. The current state plays no part. */
 export async function replacementIn(
   frame: CallFrame,
   { entry, info, services }: Actor,
@@ -154,7 +154,7 @@ export function encodeWithin({ limits }: HostServices, value: unknown): Uint8Arr
 
 export const replacing = (state: object): Patch => [VALUE, state]
 
-/** An actor that was made again may have set the same alarms again. Those of the former life take their place. */
+/** Restored alarms replace those for the same methods, which a recreated actor may have set again. */
 export function withAlarms(taskQueue: TaskQueue, { alarms }: Replacement): readonly TaskQueueChange[] {
   const methods = new Set(alarms.flatMap((change) => (change[0] === 'set' ? change[4] : [])))
   const doubles = [...taskQueue.alarms()].filter(({ method }) => methods.has(method))

@@ -1,5 +1,5 @@
 // All actors of a host share one event loop with its heartbeats, its links and its app. So their work comes in slices:
-// when a slice is used up, the rest waits until the event loop has gone round. Those who wait then take turns.
+// when a slice is used up, the rest waits until the event loop has gone round. Waiting work runs in order.
 //
 // A slice begins with the first work that takes time, and ends when the event loop has gone round. So a host with little
 // to do runs every call at once, and on virtual time nothing ever waits here.
@@ -10,7 +10,7 @@ import type { Clock } from '../../ports.ts'
 
 /** Far less than any time-out of the protocol, and far more than a round of the event loop costs. */
 const SLICE_MS = 20
-/** What work does after an `await` shows on the clock only when all of it has begun. So a slice begins only this much. */
+/** The most async tasks that one slice starts. Their cost after an `await` cannot be measured in time. */
 const SLICE_PROMISES = 64
 
 export class ActorTurns {
@@ -36,7 +36,7 @@ export class ActorTurns {
     return first === undefined ? 0 : this.#clock.now() - first.since
   }
 
-  /** Runs the work at once, as a part of the present slice. */
+  /** Runs the work at once, as a part of the current slice. */
   run<Result>(work: () => Result): Result {
     const since = this.#slice === undefined ? this.#clock.now() : undefined
     const result = work()

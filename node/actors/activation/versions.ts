@@ -34,7 +34,7 @@ export class Versions {
       try {
         return await this.#batches.add(version, entry)
       } catch {
-        await sleep(clock, backoff.next()) // no head at present
+        await sleep(clock, backoff.next()) // there is no head
         check()
       }
     }

@@ -61,7 +61,7 @@ function run(parts: WatchedParts, feed: Feed): true | Promise<true> {
     return true
   }
   const since = clock.now()
-  // Later runs serve all watchers, and belong to the trace of none.
+  // Only the first run is traced, because later ones serve all watchers.
   const span = trace && tracing.tracer?.run({ type: info.name, method }, trace)
   feed.trace = undefined
   const take = (outcome: Outcome): true => {

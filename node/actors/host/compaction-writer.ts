@@ -1,10 +1,10 @@
-// Writes what some actors have in older journals into the present one: their states, the history that their types promise,
-// and tombstones. compactor.ts says when. An actor that sleeps gets no object for that.
+// Copies live data from older journals into the current one: states, retained history and tombstones. compactor.ts says
+// when. A passivated actor is copied without being started.
 //
 // - [copied-means-acked] A name counts as copied only when its copy is acknowledged, because the old journals are
 //   deleted afterwards.
-// - [copy-latest-incarnation] A name is copied as it is known in its turn. Otherwise an earlier life of it could take
-//   the place of the present one.
+// - [copy-latest-incarnation] A name is looked up right before it is copied. Otherwise an earlier incarnation could
+//   overwrite the current one.
 // - [copy-without-object] A log is copied whether or not it has an object, because its start may fail for a long time.
 // - [tombstone-outlives-records] A tombstone stays while it answers repeats or keeps its name, and as long as an older
 //   segment has a record of its name.
@@ -21,7 +21,7 @@ import { carryHistories, newKeyFor, type Promised } from './history-carrier.ts'
 import type { HostParts, Resident } from './residents.ts'
 import { needsRevisit, type Revisits } from './revisits.ts'
 
-/** If an actor cannot be copied within this time, the others go on without it. It continues to try. */
+/** Compaction goes on without an actor whose copy takes longer. That copy keeps running. */
 const PATIENCE_MS = 5000
 /** Each roll in between makes the next journal larger, so few tries are enough. */
 const MOST_TRIES = 8
@@ -36,8 +36,8 @@ export class CompactionWriter {
   }
 
   /**
-   * Afterwards these names need nothing in that journal, apart from those with which it resolves. It begins again if the
-   * current journal is rolled, so that one journal has a whole history. Rejects if nothing can be copied.
+   * Copies the names out of `from`, and resolves with those that failed. Starts over if the current journal is rolled, so
+   * that one journal has a whole history. Rejects if nothing can be copied.
    */
   async copy(wanted: JournalClass, names: readonly ActorKey[], from: LogKey): Promise<ReadonlySet<ActorKey>> {
     const { reader, journals, residents, mesh, cipher, slicing, clock } = this.#init
@@ -65,7 +65,7 @@ export class CompactionWriter {
   async needsTombstone({ key, shard, last }: Resident, journal: LogKey): Promise<boolean> {
     const { journals, reader, clock } = this.#init
     if (last?.absence !== 'deleted' || !isExpired(last, clock.wall()) || !isHashed(shard.key)) return true
-    if (!journals.olderAreClosed(journal)) return true // they are no segments yet
+    if (!journals.olderAreClosed(journal)) return true // open journals are not yet listed as segments
     const others = shard.segments.filter((segment) => segment.journal !== journal)
     return (await newestOf(reader, key, others)) !== undefined
   }

@@ -1,6 +1,6 @@
 // Decides what becomes of the older journals that the shards here have as segments (ADR 0042). One in which few actors
 // sleep is compacted: what is needed of it is copied, and the shards drop it with `trim`, so that it can be retired. Any
-// other stays as a cold segment, until most of it is history. All this follows from the registry, so it continues after any
+// other stays as a cold segment, until most of it is garbage. All this follows from the registry, so it continues after any
 // interruption.
 //
 // - [copy-before-drop] A shard drops a segment only after each of its names there was copied. A name that fails keeps
@@ -21,18 +21,18 @@ import { sleepingBytes } from './sleeping-bytes.ts'
 
 /** Names that are copied at a time: enough to fill a block and share a sync, few enough to leave room for calls. */
 const NAMES_AT_A_TIME = 128
-/** The same for the states in memory. Those that have to be loaded are no larger than their journal. */
+/** Limits such a batch by the size of its states in memory. Those on disk are bounded by their journal. */
 const BYTES_AT_A_TIME = 2 * 1024 * 1024
 /** Keeps a command much smaller than a registry block. */
 const SHARDS_PER_COMMAND = 500
-/** Copying this share of a full journal costs so little that no cold segment is worth it. */
+/** A journal with less live data than this share of a full one is compacted, because that is cheap. */
 const FEW = 1 / 64
 /**
  * A cold segment is sparse if less than this share of it is needed, or of a full journal. Small actors that were called
  * once need somewhat under a third of their records, and copying them all again would gain little.
  */
 const SPARSE = 1 / 5
-/** One cold segment is weighed again in this time, as long as something may have changed. */
+/** The least time between two estimates of live data ("weighings") in cold segments. */
 const WEIGH_MS = 1000
 /** Tombstones expire without an event, so all cold segments are weighed again in each such period of the wall clock. */
 const PERIOD_MS = 6 * 3600_000
@@ -99,7 +99,7 @@ export class Compactor {
     this.#expiry = new Debounce(init.clock, EXPIRY_LOOK_MS, () => this.look())
   }
 
-  /** Actors have written a journal full, or were deleted. */
+  /** Segments may have more garbage now: a journal was rolled, or an actor deleted. */
   outdated(): void {
     this.#changes++
   }
@@ -143,7 +143,7 @@ export class Compactor {
   async #settle(use: Use): Promise<void> {
     const { mesh, reader } = this.#init
     const { key: journal, status } = use.journal
-    // Without a copy here, its size is unknown. An unreadable one may need no reading: its actors may all be in memory.
+    // Without a local replica, the size is unknown. An unreadable journal is compacted: its actors may all be in memory.
     const bytes = status.kind === 'open' || this.#hasToGo(use) ? 0 : await reader.sizeHere(use.extent)
     const verdict = await this.#weigh(use, bytes).catch(() => 'compact')
     if (verdict === 'compact') await this.#compact(use)
@@ -185,7 +185,7 @@ export class Compactor {
     return [...use.shards.values()].filter(({ key, epoch }) => surveyed.get(key) !== epoch)
   }
 
-  /** It is being erased, or has replicas that a class does not ask for any more. */
+  /** Whether the journal must be compacted: for an erasure, or because a shard's journal class has changed. */
   #hasToGo({ journal, shards }: Use): boolean {
     return (
       isBeforeErasure(this.#init.mesh.registry!, journal) ||
@@ -198,7 +198,7 @@ export class Compactor {
     this.#mayWeighAt = this.#init.clock.now() + WEIGH_MS
     const verdict = await this.#weigh(use, use.journal.coldSegment!.bytes)
     Object.assign(this.#known(use), { verdict, weighedAt })
-    if (verdict === 'compact') this.#changes++ // for the tombstones in the others
+    if (verdict === 'compact') this.#changes++ // tombstones in other segments may become droppable
   }
 
   async #weigh({ extent }: Use, bytes: number): Promise<Verdict> {
@@ -252,7 +252,7 @@ export class Compactor {
         ),
     )
     for (const { options } of unread) this.#init.journals.prepare(options.class) // it opens while the names are read
-    // Those that are known without reading come first, because the journal may be out of reach.
+    // Names that are known without reading come first, because the journal may be out of reach.
     const known = [...left.values()].flatMap((shard) =>
       isHashed(shard.key) ? (unread.includes(shard) ? [] : residents.namesIn(shard)) : shard.key,
     )

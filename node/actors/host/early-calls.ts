@@ -46,7 +46,7 @@ export class EarlyCalls {
     this.#calls.delete(token)
   }
 
-  /** Passes every call on again. Those that are still early come back. */
+  /** Routes every held call again. Calls that are still early are held again. */
   release(again: (frame: CallFrame, reply: Reply) => void): void {
     const calls = this.#calls
     this.#calls = new Map()

@@ -1,5 +1,5 @@
 // A peer that has sealed the journal of a lost host will probably get some of its actors (placement/hosts.ts). While the
-// head commits that, the peer reads what their starts would wait for. Nothing depends on this work.
+// head commits that, the peer indexes the journal, so that they start sooner. This is only a prefetch.
 //
 // It does not open a journal of its own yet. If no actor came, the recovery of this peer would need the replicas of that
 // empty journal all the same.

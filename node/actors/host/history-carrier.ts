@@ -1,9 +1,9 @@
-// Copies the history that types promise to keep into the present journal of their actors' owner, so that older journals
+// Copies the history that types promise to keep into the current journal of their actors' owner, so that older journals
 // can be retired. Records are copied as they were written, and decrypted only when the key changes. Each old block is
 // read once for all actors, because most blocks have records of many.
 //
 // - [carry-before-retire] No journal is retired while it has the only copy of a promised record. It is read to the end
-//   of its segment, and its promised records are acknowledged in the present one. Those of one actor stay together,
+//   of its segment, and its promised records are acknowledged in the current one. Those of one actor stay together,
 //   because deltas need their snapshot.
 // - [history-starts-with-snapshot] The carried history begins with a whole state, so that each of its records can be
 //   restored.
@@ -113,7 +113,7 @@ export interface Carriage {
   readonly from: LogKey
   readonly to: LogKey
   readonly newKey: NewKey | undefined
-  /** What was carried so far, also in vain. The journal makes room for that, so a repeat gets further. */
+  /** Bytes carried so far, failed tries included. The journal's limit grows by this, so a retry gets further. */
   readonly room: { bytes: number }
 }
 

@@ -43,7 +43,7 @@ import { ShardChecks } from './shard-checks.ts'
 import { StandIns } from './stand-ins.ts'
 import { Waker } from './waker.ts'
 
-/** Who looks at an actor waits no longer for its last changes. */
+/** How long an inspection waits for an actor's last changes to become durable. */
 const SAVE_MS = 1000
 /** After a change of the registry, the host checks all of it after this delay. Changes in between share one check. */
 const SCAN_DELAY_MS = 10
@@ -53,9 +53,9 @@ const SCAN_DELAY_MS = 10
  * process managers kill a process.
  */
 const CLOSE_MS = 4000
-/** The part of it for objects with something to do at their end. */
+/** The part of {@link CLOSE_MS} for actors with `onDeactivate`. */
 const CLOSE_HOOKS_MS = 3000
-/** The part of it for running calls. */
+/** The part of {@link CLOSE_MS} for running calls. */
 const CLOSE_CALLS_MS = 1500
 
 export class Host {
@@ -113,7 +113,7 @@ export class Host {
     return Math.min(this.#init.wakeUps.next, this.#waker.next, this.#init.taskQueue.places.next)
   }
 
-  /** Until {@link goOn}, accepts only calls that other calls make. */
+  /** Until {@link goOn}, holds new top-level calls. Nested calls pass, so that running ones can finish. */
   holdCalls(): void {
     this.#isQuiet = true
   }
@@ -171,7 +171,7 @@ export class Host {
     for (const { live } of this.#activations.values()) live?.taskQueue.stop()
   }
 
-  /** What an actor here is doing, and who waits for it; undefined if it is not in memory. */
+  /** What an actor here is doing, and which calls wait; undefined if it is not in memory. */
   look(actor: ActorKey): ActivityDetails | undefined {
     const activation = this.#activations.get(actor)
     if (activation === undefined) return undefined
@@ -180,7 +180,7 @@ export class Host {
     return { ...(jobs.activity() ?? IDLE), running: activation.runs(), problem: jobs.problem, unsaved }
   }
 
-  /** Writes what the actor has deferred, and waits for a moment until it is durable. */
+  /** Writes what the actor has deferred, and waits up to {@link SAVE_MS} until it is durable. */
   async save(actor: ActorKey): Promise<Saved | undefined> {
     const log = this.#activations.get(actor)?.log.now
     if (log !== undefined) await within(this.#init.clock, log.whenDurable(log.sequence), SAVE_MS, undefined)
@@ -205,7 +205,7 @@ export class Host {
       return
     }
     const ended = this.#seen.endOf(frame.token)
-    if (ended === 'cancelled') return // a late copy, for whose answer nobody waits
+    if (ended === 'cancelled') return // a late duplicate of a cancelled attempt
     if (ended !== undefined) return reply(ended)
     const decision = this.#route(frame)
     if (decision === 'hold') this.#early.hold(frame, reply)
@@ -363,7 +363,7 @@ export class Host {
 
   /**
    * Ends the actors here in good order, within {@link CLOSE_MS}: running calls return, `onDeactivate` runs, and
-   * everything is written. The registry keeps the actors at this owner. Those with something to do at their end come
+   * everything is written. The registry keeps the actors at this owner. Actors with that hook come
    * first, because they may call the others.
    */
   async close(reason: DeactivateReason): Promise<void> {
@@ -434,7 +434,7 @@ export class Host {
     return [...(own ? [own] : []), ...this.#standIns.jobs(actor)]
   }
 
-  /** Checks the shard and the caller. All that depends on the actor itself is for its life to decide (life.ts). */
+  /** Checks the shard and the caller. life.ts decides all that depends on the actor itself. */
   #route(frame: CallFrame): Activation | Answer | 'hold' {
     const { actor: key, epoch, id, asOf = 0 } = frame
     const { mesh, boot, types, elsewhere } = this.#init

@@ -1,5 +1,5 @@
-// Decides which actors leave memory: those that nobody has called for their idle time, and those that were used least when
-// too many are awake or the heap fills.
+// Chooses actors to passivate: those past their idle timeout, and the least recently used when too many are awake or the
+// heap fills.
 
 import { Debounce } from '../../timing.ts'
 import type { HostParts } from './residents.ts'
@@ -12,7 +12,7 @@ const ROOM_LOOK_MS = 100
 const FULL_HEAP = 0.6
 /** The share of the actors that leaves each time that the heap is found full. */
 const FOR_HEAP = 0.25
-/** The same beyond those that are too many. Each round sorts all actors, so it should be worth that. */
+/** How far below `maxAwake` a round goes. Each round sorts all actors, so rounds should be rare. */
 const FOR_COUNT = 0.05
 
 export class Passivator {
@@ -42,7 +42,7 @@ export class Passivator {
     this.#room.stop()
   }
 
-  /** Thousands may fall idle together. */
+  /** Yields to the event loop, because thousands of actors may fall idle together. */
   #endIdle(rest = [...this.#init.residents.awake.values()].values()): void {
     const { turns, residents } = this.#init
     for (let next = rest.next(); next.done !== true && !this.#stopped; next = rest.next()) {
@@ -53,7 +53,7 @@ export class Passivator {
     if (residents.awake.size > 0) this.#idle.ask()
   }
 
-  /** The states are weighed only if that can matter. */
+  /** Sums the sizes of the states only if the result depends on them. */
   #isHeapFull(): boolean {
     const { residents, heapUsed } = this.#init
     if (heapUsed(Number.POSITIVE_INFINITY) <= FULL_HEAP) return false
@@ -75,6 +75,6 @@ export class Passivator {
     if (wanted <= 0) return
     const able = all.filter((each) => each.mayRest(true)).sort((a, b) => a.jobs.usedAt - b.jobs.usedAt)
     for (const activation of able.slice(0, wanted)) void turns.take(() => activation.passivate(true))
-    if (forCount > 0) this.#room.ask() // those that are busy now
+    if (forCount > 0) this.#room.ask() // busy actors may be idle by then
   }
 }

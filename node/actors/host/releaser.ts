@@ -1,9 +1,9 @@
 // Hands over the shards that the registry wants elsewhere: their actors leave, and `released` is repeated to whoever is head
 // until the registry shows it [seal-or-release]. Actors that sleep stay where they are, in the shard's segments.
 //
-// - [serve-until-head-answers] A shard that has to move serves until the head answers. The order may have come over a path
-//   that carries nothing back, and if the head does not hear of the release, it gives the shard no other owner.
-// - [slow-actors-leave-first] Actors with long calls leave while the others still serve. Calls that outlast the patience are
+// - [serve-until-head-answers] A moving shard serves until the head answers. The link may work in one direction only, and a
+//   shard whose release does not reach the head gets no new owner.
+// - [slow-actors-leave-first] Actors with long calls leave while the others still serve. Calls that outlast `PATIENCE_MS` are
 //   interrupted, and run again at the next owner.
 
 import { type ActorKey, actorKey, isHashed, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
@@ -15,7 +15,7 @@ import { LONG_CALL_MS } from '../activation/live-actor.ts'
 import { pagesOfNames } from './compactor.ts'
 import type { HostParts } from './residents.ts'
 
-/** For long calls, unless the peer is leaving, which has its own deadline. Slow actors of a shard wait for each other. */
+/** How long a hashed shard waits for its long calls. A leaving peer uses its own deadline instead. */
 const PATIENCE_MS = 10_000
 /** For calls that still run when the whole shard stops. All its callers wait meanwhile. */
 const LAST_CALLS_MS = 1000
@@ -29,12 +29,12 @@ interface Released extends ShardEpoch {
 }
 
 export class Releaser {
-  /** When this peer, which is leaving, waits for no call any more. On the monotonic clock. */
+  /** When a leaving peer interrupts the remaining calls, on the monotonic clock. */
   deadline: number | undefined
   readonly #init: HostParts
   readonly #releasing = new Set<string>()
   readonly #batches: Batches<LogKey, Released>
-  /** The answer of the head that all moving shards wait for at present. */
+  /** One round trip to the head, shared by all moving shards. */
   #answered: Promise<void> | undefined
 
   constructor(init: HostParts) {
@@ -82,11 +82,11 @@ export class Releaser {
   async #awaitSlowActors(shard: ShardEntry, departure: Departure): Promise<void> {
     const { residents, clock } = this.#init
     await Promise.all(residents.awakeIn(shard).map(({ live }) => live?.workflows?.finishSteps()))
-    // An actor with a dedicated shard holds up nobody else.
+    // A dedicated shard has no other actors to hold up.
     const patientUntil = isHashed(shard.key) ? clock.now() + PATIENCE_MS : Number.POSITIVE_INFINITY
     const isRunning = ({ live, isLeaving }: Activation): boolean =>
       live !== undefined && (isLeaving || live.isRunning)
-    // A young call may turn out to be long. But under load, some call is always young.
+    // A call that has just begun may turn out to be long. The wait is bounded, because under load there always is one.
     for (let slowAt = clock.now(); clock.now() - slowAt < 2 * LONG_CALL_MS; await sleep(clock, LOOK_MS)) {
       const running = residents.awakeIn(shard).filter(isRunning)
       const slow = running.filter(({ live, isLeaving }) => isLeaving || live!.isBusy || !isHashed(shard.key))
@@ -100,8 +100,8 @@ export class Releaser {
   }
 
   /**
-   * Converts the sleeping actors if only an older class can own the shard next, because only this one knows how. Resolves
-   * with the version that the shard needs from now on.
+   * Downgrades the passivated actors if the next owner has an older class, because only the newer class has `downgrade`.
+   * Resolves with the version that the shard needs from now on.
    */
   async #convert(shard: ShardEntry, departure: Departure): Promise<number | undefined> {
     const { residents, reader } = this.#init
@@ -139,7 +139,7 @@ export class Releaser {
         length,
         ...(version !== undefined && { version }),
       }
-      await this.#batches.add(journal, released).catch(() => {}) // There is no head at present.
+      await this.#batches.add(journal, released).catch(() => {}) // The loop retries until there is a head.
       await sleep(clock, backoff.next())
     }
   }

@@ -36,7 +36,7 @@ export interface HostParts extends HostInit {
 /** A name's newest record. */
 export type Last = Pick<Passive, 'incarnation' | 'sequence' | 'absence' | 'endedAt'>
 
-/** What is known of a name at this moment. It counts only until the next `await`. */
+/** What is known of a name. Valid only until the next `await`. */
 export interface Resident {
   readonly key: ActorKey
   readonly shard: ShardEntry
@@ -67,7 +67,7 @@ export class Residents {
   readonly #init: HostInit
   readonly #delegate: ResidentsDelegate
   readonly #tenures = new Map<ActorKey, Tenure>()
-  /** Those of all shards. */
+  /** The activations of all shards. */
   readonly #awake = new Map<ActorKey, Activation>()
   /** The journals of this boot, and whether memory still has their names ([memory-has-own-records]). */
   readonly #journals = new Map<LogKey, boolean>()
@@ -88,7 +88,7 @@ export class Residents {
     return shard?.owner === this.#init.boot && !this.#stopped ? shard : undefined
   }
 
-  /** The shards of this boot that stay. */
+  /** The shards of this boot that are not moving. */
   running(): readonly ShardEntry[] {
     const all = [...(this.#init.mesh.registry?.shards.values() ?? [])]
     return all.filter(

@@ -1,6 +1,6 @@
-// Starts each actor once whose workflows fell asleep at a former owner. This peer may run another release, in which their
-// waits end, or which does not fit their records. Nobody can tell without running it: a change may be in any module.
-// Nothing of this is stored. An actor that was not reached is one from a former owner for the next host, too.
+// Starts each actor once that a former owner passivated with waiting workflows. This peer may run newer code, in which
+// their waits end or their replay fails, and only running them shows that. Progress is not stored: the next owner finds the
+// remaining actors in the same way.
 
 import type { Due } from '../../../checkpoint/records/cold-segment-index.ts'
 import { NEVER } from '../../../checkpoint/records/records.ts'
@@ -38,12 +38,12 @@ export class Revisits {
     return this.#visits.size > 0
   }
 
-  /** For an actor that was copied. Its new record looks like one that it has written here. */
+  /** For an actor that compaction has copied, whose new record no longer shows that it came from a former owner. */
   addActor(key: ActorKey): void {
     this.#add(() => this.#start(key, ({ activation }) => activation?.hasServed !== true))
   }
 
-  /** `read` gives the lines of its list by time, and none once the cold segment is gone. */
+  /** `read` pages through the segment's index by due time, and returns nothing once the segment is gone. */
   addColdSegment(
     read: (after: Due, limit: number) => Promise<readonly Due[]>,
     after: Due = [NEVER, parseActorKey('')],

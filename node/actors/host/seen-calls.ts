@@ -1,5 +1,5 @@
 // A host's memory of the calls that reached it. The highest number of each caller often proves that a refused call was
-// not executed before. The attempts that have ended keep a late copy of their frame from running.
+// not executed before. Ended attempts are kept so that a late duplicate does not run.
 
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { type CallerId, isBoot } from '../../../mesh/ids.ts'
@@ -7,7 +7,7 @@ import type { RegistryState } from '../../../mesh/registry/types.ts'
 import { Recent } from '../call/cancellation.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
 
-/** Copies of a frame arrive within moments of each other. So it is enough to remember the newest attempts that have ended. */
+/** Duplicates of a frame arrive close together, so the most recently ended attempts are enough. */
 const MAX_ENDED = 10_000
 
 export class SeenCalls {
@@ -32,7 +32,7 @@ export class SeenCalls {
     return path !== '' || !isBoot(caller) || n <= (this.#newest.get(caller) ?? 0)
   }
 
-  /** Calls of callers that the registry does not know are not refused, but wait. */
+  /** Drops callers that the registry has forgotten. Their calls are held, not refused, so {@link has} is not asked. */
   forget({ boots }: RegistryState): void {
     for (const caller of this.#newest.keys())
       if (isBoot(caller) && !boots.has(caller)) this.#newest.delete(caller)

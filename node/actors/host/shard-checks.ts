@@ -1,5 +1,5 @@
-// Looks at a shard once it has been here for a few seconds. By then it runs steadily, so its crashes no longer count. And
-// the call for which a dedicated shard was placed has arrived, so one without an actor can give its resources back.
+// Checks a shard a few seconds after its arrival. By then it runs steadily, so its crash count is reset. A dedicated shard
+// has had its first call by then, so it is vacated if it has no actor.
 
 import { isTombstone } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, isHashed, typeOfActor } from '../../../mesh/ids.ts'
@@ -17,7 +17,7 @@ export class ShardChecks {
   readonly #soon: Debounce
   readonly #later: Debounce
   #arrivals = new Map<ActorKey, { readonly epoch: number; readonly at: number }>()
-  /** Dedicated shards that agree with their logs, each with the time of its deletion. A change makes another entry. */
+  /** Dedicated shards whose registry entry matches their log. Keyed by that entry, so any change causes a new check. */
   readonly #checked = new WeakMap<ShardEntry, { readonly endedAt?: number | undefined }>()
   #isWorking = false
 

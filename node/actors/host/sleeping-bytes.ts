@@ -1,4 +1,4 @@
-// Estimates how much of a journal would have to be copied only for the sake of retiring it. It looks at a sample of the
+// Estimates the live data in a journal, which compaction would have to copy. It looks at a sample of the
 // records, so the cost does not depend on the journal. Actors that are awake do not count: they write anew anyway.
 
 import type { Extent } from '../../../checkpoint/records/cold-segment-index.ts'

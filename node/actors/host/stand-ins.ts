@@ -1,10 +1,10 @@
 // A stand-in answers the reads of an actor that does not exist (activation/absent.ts). It is an object of the class with the
-// state from its constructor, served like any other, but in no registry and on no journal.
+// state from its constructor, served like any other, but never stored.
 //
 // - [stand-in-only-reads] A stand-in runs only reads and watches, and no hook. So it has nothing to store.
-// - [stand-in-expires] It ends a moment after its last call.
-// - [stand-in-yields-to-actor] Once the actor exists, what still runs here has a moment to end. Then it starts again at
-//   the actor, because it may be waiting for a change, which never comes here.
+// - [stand-in-expires] A stand-in ends shortly after its last call.
+// - [stand-in-yields-to-actor] Once the actor exists, running reads get `LAST_READS_MS` to end. Then they are retried at
+//   the actor, because they may wait for a change, which a stand-in never sees.
 
 import { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { CallTable } from '../../../checkpoint/records/call-table.ts'
@@ -31,7 +31,7 @@ import type { HostParts } from './residents.ts'
 
 /** The interval of the checks for [stand-in-expires] and [stand-in-yields-to-actor]. */
 const LOOK_MS = 100
-/** Each takes some 10 MB. Further callers wait and ask again. */
+/** Each worker thread takes about 10 MB. Further callers retry. */
 const MAX_THREADS = 16
 
 /** A read that has lost so many stand-ins fails. It may crash their hosts, and has no actor to be quarantined in. */

@@ -1,11 +1,11 @@
 // Wakes the actors that are due in cold segments: for an alarm, or because they were awake at a former owner. Each cold
-// segment lists them by time, and memory has only one place in each list. Actors in other journals are in memory, or
+// segment lists them by time, and memory has only a cursor into each list. Actors in other journals are in memory, or
 // the compactor loads them.
 //
-// - [newest-record-sets-due] A line counts only if that cold segment has the actor's newest record. Otherwise the newer one
+// - [newest-record-sets-due] An entry counts only if that cold segment has the actor's newest record. Otherwise the newer one
 //   says when it is due.
-// - [wake-progress-is-durable] The registry learns how far a list has only lines that do not count, so that the next
-//   owner begins there. Only acknowledged records outdate a line. An accepted loss undoes it.
+// - [wake-progress-is-durable] The registry stores up to where a list's entries are all obsolete, so that the next owner
+//   begins there. Only an acknowledged record makes an entry obsolete. An accepted data loss resets that mark.
 
 import { type Due, dueOf } from '../../../checkpoint/records/cold-segment-index.ts'
 import { NEVER } from '../../../checkpoint/records/records.ts'
@@ -26,9 +26,9 @@ const RETRY_MOST_MS = 5000
 /** One pass through the list of a cold segment, for the shards that were here when it began. */
 interface Cursor {
   readonly use: Use
-  /** The last line that was looked at. */
+  /** The last entry that was processed. */
   after: Due
-  /** The same for [wake-progress-is-durable]. */
+  /** All entries up to this one are obsolete [wake-progress-is-durable]. */
   settled: Due
   isWaking: boolean
 }
@@ -149,7 +149,7 @@ export class Waker {
     return failed.size === 0
   }
 
-  /** Without the end of the list, which is for revisits. */
+  /** Omits entries that are never due, which are listed only for revisits.ts. */
   async #linesAfter({ use }: Cursor, after: Due): Promise<readonly Due[]> {
     return (await this.#init.reader.due(use.extent, after, AT_A_TIME)).filter(([at]) => at !== NEVER)
   }
