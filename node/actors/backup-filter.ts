@@ -40,7 +40,7 @@ export class BackupFilter {
   readonly #keys: Keyring | undefined
   readonly #wall: number
   readonly #incarnations = new Map<ActorKey, number>()
-  /** The snapshots before which nothing is kept: tombstones, and that of the dead letters, whose history has removed ones. */
+  /** By actor, the snapshot before which nothing is kept: a tombstone, or the newest one of the dead letters. */
   readonly #firsts = new Map<ActorKey, Version>()
   /** The parts of tombstones whose last part is still to come. */
   readonly #begun = new Map<ActorKey, readonly RecordPart[]>()

@@ -1,5 +1,5 @@
 // Writes a backup of the whole mesh. It finds a consistent cut (consistent-cut.ts), and then copies all journals up to
-// that moment while calls continue, without the deleted actors (backup-filter.ts).
+// that cut while calls continue, without the deleted actors (backup-filter.ts).
 
 import type { BackupHead, BackupPiece } from '../../checkpoint/records/backup-file.ts'
 import { BackupUnreadable, readBackup, writeBackup } from '../../checkpoint/records/backup-file.ts'
@@ -113,7 +113,7 @@ export class Backups {
     )
   }
 
-  /** Gives the actor its state from the consistent cut of the backup. If it was deleted since, it also gets its alarms. */
+  /** Restores the actor's state from the backup. If the actor was deleted since, its alarms and workflows come back too. */
   async restoreActor(file: string, type: string, name: string): Promise<void> {
     const { mesh, client, directory, cipher } = this.#init
     checkHost(mesh, 'restoring an actor')
@@ -124,7 +124,7 @@ export class Backups {
     const isOver = now === undefined || now.isStopped
     // Its sends stay out: they were delivered since, and their targets would take them for new ones.
     const alarms = [...taskQueue.alarms()].map((alarm) => setTo(alarm, alarm.plannedAt ?? alarm.at))
-    // The numbers of steps belong to the former life. A failed workflow fails again, and so gets a new dead letter.
+    // The numbers of steps belong to the old incarnation. A failed workflow fails again, and so gets a new dead letter.
     for (const { head, steps } of taskQueue.workflows.all()) {
       alarms.push(['finished', head.id], ['workflow', { ...head, failure: undefined }])
       for (const step of steps.values()) alarms.push(['step', head.id, { ...step, n: 0 }])

@@ -1,5 +1,4 @@
-// Finds one consistent cut of the whole mesh for a backup: a consistent cut, which has with each record everything that
-// the record depends on.
+// Takes a consistent cut of the whole mesh for a backup: with each record, the cut has everything that it depends on.
 //
 // - [drain-before-cut] First the hosts begin no new calls from outside, and wait until the running ones end, with the
 //   calls that these make. So a call that changes several actors is in the backup as a whole. Peers with calls that
@@ -11,8 +10,8 @@
 //   that the records depend on. Otherwise it names journals and owners that the backup does not have.
 // - [backup-hold-expires] A hold ends by itself after a time, even if the peer that asked for it is lost. A consistent
 //   cut that took longer is not used.
-// - [one-cut-at-a-time] Several backups at once ask the same peer first. It serves one of them, and the others hold
-//   nobody until that one is done.
+// - [one-cut-at-a-time] Concurrent backups all ask the same peer first, which acts as their lock. The losers pause no host
+//   until the winner is done.
 // - [ask-all-before-hold] No host is held before all hosts have answered, so a peer that hangs holds up no calls.
 // - [long-call-holds-nobody] A long call holds up no others: the hosts wait for it while new calls still begin, and
 //   then hold those only briefly. They hold them for longer only in a second round, and only while calls are half done.
@@ -117,12 +116,12 @@ export class ConsistentCuts {
     }
   }
 
-  /** Keeps the journals while they are read, whatever the registry needs. Must be called again and again. */
+  /** Renews a lease of {@link KEEP_MS} that keeps retired journals from being deleted while the backup reads them. */
   keepJournals(): void {
     this.#notifyAll('keep')
   }
 
-  /** Nobody reads the journals any more. */
+  /** Ends the lease on the journals. */
   done(): void {
     this.#notifyAll('done')
   }

@@ -1,4 +1,4 @@
-// Daemons: actors of which every able peer has its own. A daemon's name is the peer's ID, and it lives only there.
+// Daemons: actors of which every eligible peer has its own. A daemon's name is the peer's ID, and it lives only there.
 //
 // - [daemon-is-pinned] A daemon's options in the registry pin it to the peer in its name. While that peer is away, the
 //   daemon waits.

@@ -57,7 +57,7 @@ interface State {
 interface Surroundings {
   readonly mesh: MeshHandle
   readonly clock: Clock
-  /** The object that started last here. A passivated one still publishes its notice, but only until the next starts. */
+  /** The latest instance on this peer. A passivated one still publishes its notice, until the next one starts. */
   newest?: DeadLetterStore
 }
 
@@ -82,7 +82,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     this.#publishing = new Debounce(around.clock, NOTICE_MS, () => void this.#publish())
   }
 
-  /** Its last host may have been lost before the registry had the notice. */
+  /** Publishes the notice again, because the last host may have been lost before it did. */
   protected override onActivate(): void {
     this.#around.newest = this
     this.#note()
@@ -90,8 +90,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   }
 
   /**
-   * It holds as many as can be retried at once. Beyond that it throws, and the letter stays in the task queue of its
-   * sender.
+   * Stores a letter. Throws if there are more than could be retried at once: the letter then stays in its sender's outbox.
    */
   keep(work: FailedWork): void {
     if (work.method === RESOLVE_WORKFLOW) return // The workflow has ended with its actor.
@@ -137,7 +136,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     this.#note()
   }
 
-  /** Removes the letters for a deleted actor or type. Those from after `until` may be for the next actor of the name. */
+  /** Removes the letters for a deleted actor or type. Those from after `until` may be for the next incarnation. */
   async erase(deleted: string, until: number): Promise<void> {
     const own = this.#all().filter(
       ({ target, at }) => (target === deleted || typeOfActor(target) === deleted) && at <= until,
@@ -149,7 +148,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     await outside(() => within(this.#around.clock, this.#publish(), ERASE_MS, undefined))
   }
 
-  /** Retries the letters whose method was missing, if that boot has it: a release that renamed it was taken back. */
+  /** Retries the letters whose method was missing, if that boot has it: for example after a rollback. */
   retryWith(boot: BootId): void {
     const peer =
       [...(this.#around.mesh.registry?.peers.values() ?? [])].find((each) => each.boot === boot) ?? {}
@@ -177,7 +176,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     const unknown = ids.find((id) => !letters.has(id))
     if (unknown !== undefined)
       throw new BadInputError(
-        `there is no dead letter ${JSON.stringify(unknown)}, so nothing was done. Somebody may have retried or dropped it: "mesh dead-letters" lists the present ones`,
+        `there is no dead letter ${JSON.stringify(unknown)}, so nothing was done. It may have been retried or dropped: "mesh dead-letters" lists the current ones`,
       )
     const wanted = new Set(ids)
     const taken = this.#all().filter(({ id }) => wanted.has(id))
@@ -278,7 +277,7 @@ export interface DeadLettersInit {
 /** The dead letters of the mesh, from one peer. */
 export class DeadLetters {
   readonly #init: DeadLettersInit
-  /** The last boot that has offered its methods. */
+  /** The last boot that has called `retryWith`. */
   #offered: BootId | undefined
 
   constructor(init: DeadLettersInit) {
@@ -291,7 +290,7 @@ export class DeadLetters {
     checkNames(query, { actor: true, limit: true }, 'query')
     if (query.limit !== undefined && !(query.limit >= 1))
       throw new BadInputError(`limit is ${query.limit}: give a number of at least 1`)
-    // A request must not create the actor.
+    // Listing must not create the actor.
     if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) await mesh.catchUp(timeoutMs)
     if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) return []
     const letters = (await call('list', [query], timeoutMs)) as readonly Letter[]
@@ -379,7 +378,7 @@ export class DeadLetters {
     reportSend(logger, events, { ...event, willRetry: pauseMs !== undefined })
   }
 
-  /** Each boot offers its methods once, for letters that lack them. */
+  /** Once per boot, retries the letters that failed for lack of a method that this peer has. */
   registryChanged(): void {
     const { mesh, call } = this.#init
     if (this.#offered === mesh.boot || !mesh.admitted || !isHost(mesh)) return

@@ -1,5 +1,5 @@
-// Which actors exist, as any peer can find out. The owner of a shard knows for sure. The indexes of its journals know all but
-// the last moment, also while the owner is away.
+// Lets any peer find out which actors exist. A shard's owner is authoritative. The indexes of its journals may lag
+// slightly, but also answer while the owner is away.
 
 import type { Extent, NameRange, PlacedTrace } from '../../checkpoint/records/cold-segment-index.ts'
 import { isTaken } from '../../checkpoint/records/records.ts'
@@ -28,7 +28,7 @@ import { entryIn } from './type/actor-entry.ts'
 /** If an owner is lost meanwhile, that is noticed, and its shards are recovered, within this time. */
 const TIMEOUT_MS = 30_000
 const ANSWER_MS = 3000
-/** Who only looks waits no longer for an owner or the head, and then reads what there is. */
+/** Inspections and listings wait this long for an owner or the head, and then use what may be stale. */
 const GLANCE_MS = 1000
 const PAUSE_FIRST_MS = 10
 const PAUSE_MOST_MS = 500

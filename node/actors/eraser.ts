@@ -24,7 +24,7 @@ import type { Indexes } from './journal/indexes.ts'
 const DEFAULT_WAIT_MS = 10 * 60_000
 /** Dropping a log takes a few syncs, and no event reports its end. */
 const LOOK_MS = 100
-/** A purge rewrites the whole store, so a disk that is too full for that gets a rest. */
+/** The pause after a failed purge. Long, because a purge rewrites the whole store, and the disk may be full. */
 const RETRY_MS = 60_000
 
 export interface EraserInit {

@@ -1,4 +1,4 @@
-// What people can see of one actor from outside, without running any of its code.
+// Inspects one actor without running any of its code.
 
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import type { ActorKey } from '../../mesh/ids.ts'
@@ -17,7 +17,7 @@ export interface InspectionInit {
   readonly history: HistoryReader
   readonly directory: Directory
   readonly makeRef: MakeRef
-  /** The owner of the present boot. */
+  /** The host and journals of the current boot. */
   readonly hosting: () => Hosting
 }
 

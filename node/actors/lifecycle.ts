@@ -16,7 +16,7 @@ import type { Target } from './call/target.ts'
 import type { DeadLetters } from './dead-letters.ts'
 import { CREATE, DELETE, type RESTART } from './type/reserved.ts'
 
-/** Afterwards `status()` on this peer should show the effect. But an order works without a head. */
+/** A short wait for the registry, so that `status()` shows the order's effect. The order itself needs no head. */
 const CATCH_UP_MS = 1000
 
 interface Parts {
@@ -42,7 +42,7 @@ export async function order(
     await mesh.catchUp(timeoutMs)
     const shard = mesh.registry!.shards.of(key)
     if (shard === undefined) throw noSuchActor(key)
-    // Its owner may never come, like the peer of a daemon. Nobody else is in the shard, so that can go as a whole.
+    // The shard may never get an owner, as when a daemon's peer is gone. It has no other actor, so drop it whole.
     if (shard.owner === null && method === DELETE && !keepName && !isHashed(shard.key)) {
       if (shard.segments.length > 0 && !force)
         throw new MeshUnavailableError(
@@ -68,7 +68,7 @@ export async function order(
       { maxRetries: -1, ...(timeoutMs && { timeoutMs }) },
       'system',
     )
-  // The order has its turn after the actor's running call, which would wait for it here.
+  // The actor is in this call chain, so awaiting the order would deadlock.
   if (method !== CREATE && currentScope()?.chain.includes(key))
     return void outside(call).catch((err: unknown) =>
       logger.warn({ actor: key, err }, 'an actor could not end itself'),

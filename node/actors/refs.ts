@@ -27,7 +27,7 @@ export interface RefsInit {
   readonly reader: JournalReader
   readonly pause: () => Promise<void>
   readonly cipher: Keyring | undefined
-  /** The owner of the present boot. */
+  /** The host and journals of the current boot. */
   readonly hosting: () => Hosting
   readonly client: () => Client
   /** Throws if the node is closed. */

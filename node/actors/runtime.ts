@@ -71,7 +71,7 @@ import type { PeerCalls } from './worker/requests.ts'
 import { type StartThread, startWorkers } from './worker/thread.ts'
 import { limiterOn } from './workflow/limiter.ts'
 
-/** The hooks of a test mesh, which moves its clock only while somebody waits for the mesh. */
+/** The hooks of a test mesh, which moves its clock only while the test waits for the mesh. */
 export interface Harness {
   /** Makes the executor of every object, also of a type with isolation. */
   readonly executor: (init: LocalExecutorInit) => Executor
@@ -132,7 +132,7 @@ export class Runtime {
   /** Backups of the whole mesh. */
   readonly backups: Backups
   readonly eraser: Eraser
-  /** What people can see of single actors. */
+  /** Inspects single actors. */
   readonly inspection: Inspection
   readonly #daemons: Daemons
   readonly #statusOf: NonNullable<RuntimeInit['statusOf']>
@@ -414,7 +414,7 @@ export class Runtime {
     )
   }
 
-  /** Resolves when this boot has no actors in the registry any more. Issue the command `leaving` first. */
+  /** Resolves when this boot has no shards in the registry any more. Issue the command `leaving` first. */
   drained(timeoutMs: number): Promise<boolean> {
     return this.#until(() => this.load() === 0, timeoutMs)
   }
@@ -464,7 +464,7 @@ export class Runtime {
     await until(() => ofApp().length === 0)
   }
 
-  /** The last step of a leave: waits for the running methods of actors that nobody has taken over. */
+  /** The last step of a leave: waits for the running methods of actors that no peer has taken over. */
   async finishMethods(withinMs: number): Promise<void> {
     this.#hosting.host.stopTaskQueues()
     await this.#until(() => !this.#hosting.host.isRunning, withinMs)
@@ -568,7 +568,7 @@ export class Runtime {
     this.#mesh.onSealed((journal) => {
       if (this.#closed) return
       const parts = { mesh: this.#mesh, store, indexes: this.#indexes, types: this.#types }
-      headStart(parts, journal).catch(() => {}) // the starts will report it
+      headStart(parts, journal).catch(() => {}) // only a prefetch: loading an actor reports the error
     })
     this.#mesh.onSuggestedMove((actor) => this.#hosting.host.mayMove(actor))
     this.#mesh.onWay((peer, way) => this.#client.wayChanged(peer, way))

@@ -8,9 +8,9 @@ import { Ascending } from './ascending.ts'
 /** Identifies a call, wherever it is sent. */
 export interface CallIdentity {
   readonly id: CallId
-  /** Returns the present low-water marks. It is called at each sending. */
+  /** Returns the current low-water marks. It is called at each sending. */
   readonly lowWaterMarks: () => CallLowWaterMarks
-  /** The call was answered or abandoned, so its caller will not ask again. Only this peer's own numbers need that. */
+  /** Call it when the call is answered or abandoned, to raise the low-water marks. Only for this peer's own numbers. */
   readonly settle?: () => void
 }
 

@@ -39,13 +39,13 @@ import { CallWindow, type Leave } from './window.ts'
 
 export const DEFAULT_TIMEOUT_MS = 30_000
 
-/** With more open calls, several changes of the registry share one look at them. */
+/** With more open calls, several changes of the registry share one scan of them. */
 const MANY_CALLS = 1000
 
-/** Calls that are due within this time get timers of their own. Otherwise each would cause a look at all the others. */
+/** Calls that are due within this time get timers of their own. Otherwise each would cause a scan of all the others. */
 const DUE_SOON_MS = 100
 
-/** The arguments of a watch stay in memory at both ends, and name it there. */
+/** The arguments of a watch stay in memory at both ends, and are its key. */
 const MAX_QUERY_BYTES = 64 * 1024
 
 /** Arguments as values, or encoded. */
@@ -56,7 +56,7 @@ export class Client {
   readonly #limits: RuntimeLimits
   /** The value is true for those that {@link ofApp} lists. */
   readonly #calls = new Map<OutgoingCall, boolean>()
-  /** Calls of task queues. Their actors wait for them; nobody else here does. */
+  /** Deliveries from outboxes. They do not count as pending calls of this peer. */
   readonly #deliveries = new Map<OutgoingCall, boolean>()
   readonly #unanswered: Unanswered
   readonly #window: CallWindow
@@ -149,7 +149,7 @@ export class Client {
     return (await this.#begin(target, method, args, options, 'call')).result
   }
 
-  /** Throws if the call has no chance, before it is sent. */
+  /** Throws at once for an invalid call. */
   #begin(
     target: Target,
     method: string,
@@ -183,7 +183,7 @@ export class Client {
     }
   }
 
-  /** What a watch asks its host. Throws if it has no chance. */
+  /** Encodes the method and arguments of a watch. Throws if they are invalid. */
   queryOf(target: Target, method: string, values: Arguments): Query {
     try {
       this.#services.checkOpen()
@@ -194,7 +194,7 @@ export class Client {
     }
   }
 
-  /** Prepares a call before it is sent. Throws if it has no chance. */
+  /** Prepares a call before it is sent. Throws if it is invalid. */
   #prepare(
     scope: CallScope | undefined,
     how: How,
@@ -218,7 +218,7 @@ export class Client {
       refuseKey(options, `restoring or copying ${target.key} is no call of a method`, 'Do it without one')
     const key = keyOf(options, method, encoded)
     const leftMs = bounds === undefined ? timeoutMs : bounds.deadline - this.#services.clock.now()
-    // An earlier send that fails now still becomes a dead letter, and a step that ends frees its place.
+    // Calls of the runtime still pass: they store dead letters, and free the slots of step limits.
     const isTooLate = this.#isShut && scope === undefined && !isForRuntime(target.type)
     return {
       target,
@@ -230,8 +230,7 @@ export class Client {
       timeoutMs: Math.min(timeoutMs, leftMs),
       ...(leftMs < timeoutMs && { isForAnother: true as const }),
       retries: options.maxRetries ?? target.info?.maxRetries ?? -1,
-      // A step that is told to stop still waits for its calls, or what undoes them could overtake them
-      // [compensation-waits].
+      // A cancelled step still waits for its calls, or their compensation could overtake them [compensation-waits].
       signal: how === 'call' && scope?.flow !== undefined ? options.signal : signal,
       ...(isTooLate && { isTooLate: true as const }),
       ...(how === 'system' && { system: true as const }),
@@ -268,7 +267,7 @@ export class Client {
     )
   }
 
-  /** A send that has failed must still become a dead letter, and a place be freed. */
+  /** Calls of the runtime are exempt: they store dead letters, and free the slots of step limits. */
   #isFull({ target, timeoutMs }: OutgoingCallInit): boolean {
     if (isForRuntime(target.type)) return false
     return this.#pendingBytes >= this.#limits.pendingBytes || this.#window.refuses(target.key, timeoutMs)
@@ -352,7 +351,7 @@ export class Client {
         else done(result)
         ended()
       })
-    // A method that waits for its call has work to finish, and its own caller has passed a window.
+    // Nested calls skip flow control, because their root call has passed it.
     if (scope !== undefined || init.system || this.#isShut) leave(nothing)
     else this.#enter(init, weight, leave)
   }
@@ -422,7 +421,7 @@ const keyOfNested = (
 ): CallKey | undefined =>
   id && keyed?.ofRead && derivedKey({ ...id, path }, keyed.ofRead.isSession, method, args)
 
-/** Of a call that has not left. If its run has an ID, an earlier run may have made it. */
+/** `executed` for an unsent call. If its method has a call ID, an earlier run may have sent it. */
 const executedBefore = (scope: CallScope | undefined): Executed => (scope?.id ? 'unknown' : 'no')
 
 /**

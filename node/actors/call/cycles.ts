@@ -1,4 +1,4 @@
-// Finds actors that wait for each other, without a central place. A probe follows the calls for which a run waits to
+// Distributed deadlock detection by edge chasing. A probe follows the calls for which a run waits to
 // their hosts, and from there to the calls for which those runs wait. It carries what it has seen.
 //
 // - [no-false-deadlock] A run is stuck only if nothing for which it waits, directly or indirectly, can continue. The

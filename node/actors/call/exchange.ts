@@ -45,7 +45,7 @@ export class Exchange {
   readonly #requestIds: RequestIds
   /** Attempts with a large answer. */
   readonly #large = new Recent(MAX_LARGE)
-  /** The peers of owners. Several tables are asked for each, and would have to hash a new string first. */
+  /** Caches `peerOfBoot`, because a new string would be hashed again for each call's lookups. */
   readonly #peers = new Recent<PeerId>(MAX_OWNERS)
 
   constructor(mesh: MeshHandle, server: CallServer) {

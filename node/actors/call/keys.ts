@@ -1,5 +1,5 @@
 // The caller's side of idempotency keys and sessions: checks the options, and makes the key that a call carries. Hosts
-// get hashes only, so a line has a fixed size, and no record has the name of a user or a session.
+// get hashes only, so an entry has a fixed size, and no record has the name of a user or a session.
 
 import { createHash, hash } from 'node:crypto'
 import { inspect } from 'node:util'

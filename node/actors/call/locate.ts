@@ -106,7 +106,7 @@ export class UnusedShards {
     throw refusal
   }
 
-  /** A text: the cause may pass in a moment. */
+  /** Why the shard must not be placed: an error if that is final, a text if it may be transient. */
   #refusalOf({ key, type, name, info }: Target, method: string): Error | string | undefined {
     const { shards, peers } = this.#mesh.registry!
     const layout = shards.types.get(type)?.layout

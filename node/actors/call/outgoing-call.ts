@@ -4,9 +4,8 @@
 //
 // - [stable-call-id] The ID of a call never changes once it was sent. So the call takes effect once, whoever executes
 //   it.
-// - [latest-attempt-counts] Only the answer to the latest attempt counts. An earlier host may have thrown or changed
-//   nothing, and then its successor runs the call again, on another state. If it did change something, the successor
-//   has the same answer.
+// - [latest-attempt-counts] Only the answer to the latest attempt counts. If the call threw or changed nothing at an
+//   earlier host, the next one runs it again, on another state. If it changed something, both have the same answer.
 // - [new-id-only-if-unexecuted] If the mesh replaced this peer's boot, it refuses the boot's calls. A call that nobody
 //   has executed then gets another ID from the next boot. To be sure of that, it must have been sent to no other host,
 //   and this host must not have received it before.
@@ -22,13 +21,13 @@
 // - [refusal-covers-one-frame] A refusal is about one frame. If that was the only one, the call was not executed,
 //   whatever the host knows [unchecked-may-have-run]. If there were more, an overloaded host may have forgotten its
 //   refusal when the next one arrives.
-// - [abandoned-run-stops-calling] A call of a run that was given up begins no further attempt. The next run makes the
-//   same call, and may have heard that it threw or changed nothing. The target's next owner does not know that answer,
-//   and would run it again.
+// - [abandoned-run-stops-calling] A nested call is not retried once its method's run is discarded. The rerun makes the same
+//   call, and may already have got an unrecorded answer, such as an error. The target's next owner does not know that
+//   answer, and would execute a late retry.
 // - [keyed-call-survives-fencing] A keyed call gets another ID from the next boot even if it may have been executed,
 //   because its key makes it a repeat. This ends long before its actor can forget the key.
-// - [first-calls-keep-order] A shard has its owner a moment before the calls that wait for that go on. A call that begins
-//   then sends them first, or it would overtake them.
+// - [first-calls-keep-order] Calls that wait for a shard's first owner resume shortly after it is known. A new call in that
+//   gap sends them first, or it would overtake them.
 
 import type { CallKey } from '../../../checkpoint/records/key-table.ts'
 import {
@@ -158,7 +157,7 @@ export class OutgoingCall implements Waiting, Listener {
   #hadOthers = false
   /** The replaced boot of this peer that refused the call [new-id-only-if-unexecuted]. */
   #expired: CallerId | undefined
-  /** Only its key keeps it from taking effect twice [keyed-call-survives-fencing]. */
+  /** The call may have run under an earlier ID, so only its key deduplicates it [keyed-call-survives-fencing]. */
   #reliesOnKey = false
   #asking: Promise<void> | undefined
   #sent: Sent | undefined
@@ -175,7 +174,7 @@ export class OutgoingCall implements Waiting, Listener {
   #answer: Answer | undefined
   #isOver = false
   #isFinal = false
-  /** It ran, and what it threw is its answer. */
+  /** The method ran and threw. */
   #hasThrown = false
 
   constructor(services: CallServices, init: OutgoingCallInit) {
@@ -246,7 +245,7 @@ export class OutgoingCall implements Waiting, Listener {
     return this.#send(located.shard, located.owner, true)
   }
 
-  /** Something unusual may have happened. */
+  /** Starts or wakes the retry loop. */
   look(): void {
     if (this.#signal !== undefined) return this.#signal.raise()
     this.#signal = new Signal(this.#services.clock)
@@ -305,7 +304,7 @@ export class OutgoingCall implements Waiting, Listener {
       })
   }
 
-  /** Nobody will ask for the call under its present ID any more. */
+  /** Gives up the call's current ID, so that hosts can drop its result. */
   #forget(): void {
     this.#stopListening()
     this.#identity?.settle?.()
@@ -539,7 +538,7 @@ export class OutgoingCall implements Waiting, Listener {
     if (answer.kind === 'retry' && answer.isHalted) this.#sent!.mayHaveRun--
     if (answer.kind === 'lost') this.#tryAgain(answer.why)
     else if (this.#sent !== undefined) this.#sent.isSentBack = true
-    // This attempt was not executed. The next look at the registry sends the call to the present owner.
+    // This attempt was not executed. The next look at the registry sends the call to the current owner.
     if (this.#sent !== undefined) this.#sent.at = Number.NEGATIVE_INFINITY
     if (answer.kind === 'retry' || answer.kind === 'lost') this.#outage.note(answer.why)
     await this.#wait(this.#outage.pause.next())

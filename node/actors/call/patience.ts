@@ -1,4 +1,4 @@
-// When a queue of calls is too long. A queue absorbs a burst, but under lasting overload it only makes every call late,
+// Decides when a queue is too long. A queue absorbs a burst, but under lasting overload it only makes every call late,
 // until all of them run for callers that have given up. So the measure is how long calls wait, as in CoDel (RFC 8289),
 // and not how many there are.
 //

@@ -35,7 +35,7 @@ const failedSend = object({
   cause: text(),
 })
 
-/** Anybody may leave a failed send of its own among the dead letters. Those of others show their arguments. */
+/** Any peer may store its own failed send as a dead letter. It may not read letters, which show others' arguments. */
 function isFailedSend({ method, args }: CallFrame): boolean {
   if (method !== 'keep' && method !== 'adopt') return false
   try {

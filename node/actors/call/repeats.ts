@@ -7,9 +7,9 @@ import type { Clock } from '../../ports.ts'
 import { Pace } from '../../timing.ts'
 
 const PER_TURN = 100
-/** For calls that their host does not have: those of 4,000 actors a second. */
+/** Paces calls that their host does not have yet: 4,000 actors a second. */
 const MISSING_PAUSE_MS = 25
-/** For calls that are only late, and nearly always there: 100 a second. */
+/** Paces resends of unanswered calls, which their host nearly always has: 100 a second. */
 const LATE_PAUSE_MS = 1000
 
 /** A call that waits for its turn. */

@@ -59,11 +59,11 @@ export type TaskQueueLists = Pick<RunningCall, 'workflows' | 'alarms'>
 
 /** For the calls that a step, a write below it, or a call with a key makes (keyed-calls.ts). */
 export interface KeyedScope {
-  /** Their IDs follow from this one. */
+  /** The IDs of nested calls are derived from this one. */
   readonly root: CallId
-  /** The key of a read, from which their own keys follow. */
+  /** For a keyed read: the key from which its nested calls derive theirs. */
   readonly ofRead?: CallKey
-  /** The mesh has failed one of them, and none was made since. */
+  /** The latest nested call failed in the mesh, not by a throw of its method. */
   isInterrupted: boolean
 }
 
@@ -93,7 +93,7 @@ export interface CallScopeInit {
   readonly cancellation: Cancellation
   /** Resolves when others may see the state that the call has seen [output-gate]. */
   readonly gate: () => Promise<void>
-  /** False once the actor's life here is over. The call may still run, but can make no further calls. */
+  /** False once this run is discarded. The call may still run, but can make no further calls. */
   readonly goesOn?: () => boolean
   /** True once another run may make this one's calls again, with the same IDs [abandoned-run-stops-calling]. */
   readonly isOver?: () => boolean
@@ -181,7 +181,7 @@ export class CallScope implements RunningCall {
     )
   }
 
-  /** The mistake of a workflow that reaches for its actor. `what`: the intended action. */
+  /** The error for a workflow that uses its actor outside of a turn. `what`: the intended action. */
   outsideTurn(what: string): StateError {
     const instead =
       this.flow?.place === 'step'

@@ -16,8 +16,8 @@ export interface Target {
   readonly info: TypeInfo | undefined
   readonly init: Uint8Array
   /**
-   * It was named through a node, so by code that many methods may share, such as a batcher. Its calls take neither the
-   * signal nor the time limit of the method that happens to make them.
+   * The reference came from `node.actor`, so many methods may share it, as in a batcher. Its calls inherit neither the
+   * signal nor the deadline of the method that happens to make them.
    */
   readonly isOfNode?: true
 }
@@ -59,7 +59,7 @@ export function makeTarget(
 /** Smaller arguments of a constructor go with every call, because any call may be the one that creates its actor. */
 const SMALL_INIT_BYTES = 1024
 
-/** Targets with larger ones whose actors have answered. */
+/** Targets with larger arguments whose actors are known to exist, so that calls can omit them. */
 const existing = new WeakSet<Target>()
 
 export function noteExists(target: Target, exists: boolean): void {

@@ -1,6 +1,5 @@
-// Calls that their callers have given up. A host may have been lost with such a call, and if somebody makes the call
-// again, it could end the next host. So the next equal call reports the lost host, and is on record before it begins
-// (activation/poison-checks.ts).
+// Remembers abandoned calls. One may have crashed its host, and would crash the next if the app made it again. So the next
+// equal call reports the lost host, and gets a poison check (activation/poison-checks.ts).
 
 import { hash } from 'node:crypto'
 import type { BootId } from '../../../mesh/ids.ts'

@@ -71,7 +71,7 @@ export class Waits {
     return [...new Set([...(this.#calls ?? [])].map(([{ to }]) => to))]
   }
 
-  /** Until then, the run waits for this peer's own work. */
+  /** Waits for the output gate. Meanwhile the run does not count as blocked by another actor. */
   async leaving(passed: Promise<void>): Promise<void> {
     this.#leaving++
     try {

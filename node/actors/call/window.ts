@@ -13,7 +13,7 @@ import { Fifo } from '../../fifo.ts'
 import type { Clock } from '../../ports.ts'
 import { Patience } from './patience.ts'
 
-/** In weights of calls: about 4,000 small ones. That keeps hosts busy across an ocean, and is read in a tenth of a second. */
+/** About 4,000 small calls, by `weightOfCall`. That keeps hosts busy across an ocean, and is read in a tenth of a second. */
 const WINDOW_BYTES = 8 * 1024 * 1024
 /** A call counts during the period in which it left, and the next one. */
 const PERIOD_MS = 500
@@ -40,7 +40,7 @@ export class CallWindow {
   readonly #patience = new Patience()
   readonly #lines = new Map<ActorKey, Line>()
   readonly #turns = new Fifo<Line>()
-  /** The weights of the unanswered calls that left in the present period, and in the one before. */
+  /** The weights of the unanswered calls that left in the current period, and in the one before. */
   #present = { since: Number.NEGATIVE_INFINITY, bytes: 0 }
   #before = { bytes: 0 }
   #timer: { cancel(): void } | undefined

@@ -9,7 +9,7 @@ import { besideCalls, type CallScope } from '../call/scope.ts'
 import { idOf, signalOf } from './instance.ts'
 import { callOf, namedCall, writingCall } from './open-calls.ts'
 
-/** The facts about an actor's owner, as plain data. */
+/** The part of a context that is plain data, and can be sent to a worker. */
 export interface ContextData {
   /** Not for the app: it makes call IDs unique among meshes that were restored from one backup. */
   readonly meshId: string
@@ -73,7 +73,7 @@ export class Context implements ActorContext, ContextData {
     return call === undefined ? besideCalls(work) : call.run(work)
   }
 
-  /** For another object of the same life, which is made from the log. */
+  /** For another object of the same activation, which is made from the log. */
   static restored(context: Context): Context {
     return new Context({ ...context, restored: true }, context.#reachable)
   }

@@ -59,7 +59,7 @@ const bytesOf = ({ buffer, byteOffset, byteLength }: Binary) => new Uint8Array(b
 const areEqual = (one: string | Binary, other: string | Binary): boolean =>
   typeof one === 'string' ? one === other : Buffer.compare(bytesOf(one), bytesOf(other as Binary)) === 0
 
-/** How far from 0 things agree. It bisects, because the engine compares a range much faster than a loop can. */
+/** The length of the common prefix. It bisects, because the engine compares a range much faster than a loop can. */
 function longest(most: number, agree: (from: number, to: number) => boolean): number {
   let [low, high] = [agree(0, most) ? most : 0, most]
   while (high - low > 1) {
@@ -147,7 +147,7 @@ function originsOf(before: readonly unknown[], after: readonly unknown[]): Int32
     if (after[at] !== before[next]) indexes ??= new Map(Array.from(before, (item, index) => [item, index]))
     take(at, after[at] === before[next] ? next : (indexes?.get(after[at]) ?? NEW))
   }
-  // The others go by their looks. After one that differs, the nearest place where the lists agree again says whether
+  // Match the rest by content. After one that differs, the nearest place where the lists agree again says whether
   // items were changed, dropped or inserted. That search has a limit, for lists that have nothing in common.
   let steps = before.length + after.length
   const agree = (origin: number, at: number): boolean =>

@@ -258,7 +258,7 @@ function visit(
   return -1
 }
 
-/** A search needs no new views: the method has got what it looks for. */
+/** A search makes no new views: an object that the method searches for has its view already. */
 function search(list: ListPart, args: unknown[], name: 'indexOf' | 'includes'): unknown {
   const [item] = args
   if (!isObject(item) && !list.isTouched) return Reflect.apply(Array.prototype[name], list.stored, args)

@@ -70,7 +70,7 @@ export abstract class Part<Stored extends object = object> {
   /** What has changed in a touched part; undefined if nothing has, after all. */
   abstract patch(): Patch | undefined
 
-  /** A plain container with the present members of a touched part. */
+  /** A plain container with the current members of a touched part. */
   abstract toPlain(member: ToPlain): object
 }
 
@@ -85,7 +85,7 @@ export function patchOf(stored: unknown, present: unknown): Patch | undefined {
 /** Replaces the views in a value by plain data. That shares unchanged parts with the state, so it must only be read. */
 export const plain: ToPlain = (value) => (isObject(value) ? new Unviewing(false).value(value) : value)
 
-/** The same, with copies of all that is not a part of the state. So it stays as it is while that state is held. */
+/** Like {@link plain}, but copies all that is not a part of the state. So it is stable while that state is held. */
 export const lasting: ToPlain = (value) => new Unviewing(true).value(value)
 
 let gathered: Set<object> | undefined
@@ -105,7 +105,7 @@ export function putByMethodIn(look: () => unknown): ReadonlySet<object> {
 const MOST_FORGOTTEN = 1_000_000
 
 class Unviewing {
-  /** The containers around the present value. */
+  /** The containers around the current value. */
   readonly #above: object[] = []
   #containers = 0
   /** Those after the first {@link MOST_FORGOTTEN}, with what they became. */
@@ -123,7 +123,7 @@ class Unviewing {
     const part = partOf(value)
     part?.checkOpen()
     if (part?.isTouched === false) return part.stored
-    // Whoever encodes the value refuses both.
+    // Cycles and excessive depth are left for the encoder to refuse.
     if (this.#above.includes(value) || isTooDeep(this.#above.length)) return value
     if (this.#known?.has(value)) return this.#known.get(value)
     this.#above.push(value)
@@ -192,7 +192,7 @@ export type Trapping = Part & Required<Pick<ProxyHandler<object>, 'set' | 'getOw
 export const setOn = (receiver: unknown, key: string | symbol, value: unknown): boolean =>
   Reflect.set(Object.create(null), key, value, receiver)
 
-/** The traps for what only an object itself can do. A record has no place for it. */
+/** Proxy traps that refuse what cannot be stored: freezing, prototypes and accessors. */
 export const REFUSING = {
   preventExtensions(this: Trapping): never {
     return refuse(this, 'be frozen or sealed')

@@ -208,7 +208,7 @@ export class CollectionPart extends TablePart<Collection> {
     return this.stored.size - (this.removed?.size ?? 0) + (this.added?.size ?? 0)
   }
 
-  /** The key in here for one that the method gives. */
+  /** Maps a key from the method, which may be a view, to the stored key. */
   inner(key: unknown): unknown {
     return this.#keys?.stored.get(key) ?? key
   }

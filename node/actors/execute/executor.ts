@@ -15,7 +15,7 @@ import type { ErrorFrame } from '../messages/remote-error.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { Context } from './context.ts'
 
-/** The state after one record. Whoever needs it beyond the present moment holds its copy. */
+/** The state after one record. To use it after an `await`, call `copy.hold()`. */
 export interface Version {
   readonly sequence: number
   readonly copy: StateCopy
@@ -25,7 +25,7 @@ export interface Version {
   readonly durable: number
 }
 
-/** The present version of a log. */
+/** The current version of a log. */
 export const versionOf = ({ sequence, copy, bytes, durable }: Version): Version => ({
   sequence,
   copy,

@@ -52,7 +52,7 @@ interface Copy {
   readonly members: readonly unknown[]
 }
 
-/** The containers that one workflow holds although they were stored: results, and what it has put into the state. */
+/** Detects lost writes to objects that a workflow still holds after they were stored, such as results of turns. */
 export class Copies {
   /** The turns for which the code waits. Any of them may store a changed copy. */
   readonly openTurns = new Set<string>()
@@ -79,7 +79,7 @@ export class Copies {
     for (const [, copy] of this.#changed()) if (copy.isOfState) throw changedCopy(copy)
   }
 
-  /** Runs a function in the present turn. Throws StateError if it changes a copy without putting that into the state. */
+  /** Runs a function in the current turn. Throws StateError if it changes a copy without putting that into the state. */
   during<T>(name: string, kind: 'turn' | 'until' | 'update', work: () => T): T {
     // The code between the names may change its values, because it does so again in each run.
     const forOthers = new Set<object>()

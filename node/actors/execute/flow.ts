@@ -135,7 +135,7 @@ export class Flows {
   }
 }
 
-/** A new one each time, so that whatever waits for it can be collected. */
+/** A new promise each time, so that its waiters can be garbage-collected. */
 const never = (): Promise<never> => new Promise(() => {})
 
 const unlessMissing = (found: unknown): unknown => (found === false || found === null ? undefined : found)

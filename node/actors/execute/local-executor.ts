@@ -192,7 +192,7 @@ export class LocalExecutor implements Executor {
     )
     const given = decodeUser(own, makeRef) as unknown[]
     const ending = this.#flows.start(id, scope, (flow) => call.call(this.#instance, flow, ...given))
-    // This is a race, which the scope of a workflow refuses.
+    // `unlessAborted` uses Promise.race, which the scope of a workflow refuses.
     return besideCalls(() => unlessAborted(scope.signal, ending, () => scope.signal.reason))
   }
 

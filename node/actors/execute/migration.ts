@@ -1,4 +1,4 @@
-// States of other versions of their class. A stored state can be older than the present class, because the app was
+// States of other versions of their class. A stored state can be older than the current class, because the app was
 // upgraded. Or it can be newer, because this peer was not upgraded yet; then the actor waits, and its state stays
 // untouched.
 
@@ -19,7 +19,7 @@ export class UnfitState extends Error {
   override name = 'UnfitState'
 }
 
-/** Converts a state for the present class. Returns `stored` itself if it has that version. Throws UnfitState. */
+/** Converts a state for the current class. Returns `stored` itself if it has that version. Throws UnfitState. */
 export function inPresentVersion(info: TypeInfo, stored: StoredState, makeRef: MakeRef): StoredState {
   if (stored.version === info.version) return stored
   const state = migrated(info, stored.state, stored.version, makeRef)
@@ -47,7 +47,7 @@ function migrated(
   }
 }
 
-/** Converts the log's state into an older version, for an owner that cannot read the present one. */
+/** Converts the log's state into an older version, for an owner that cannot read the current one. */
 export function downgradeState({ type }: TypeInfo, log: ActorLog, to: number, makeRef: MakeRef): void {
   const state = converted(log.state, makeRef, (newer) => type.downgrade!(newer, to))
   log.migrate({ state, version: to, fields: fieldsAfter(log, state) })

@@ -3,7 +3,7 @@
 //
 // - [update-runs-at-once] An update runs at once, on the newest state and the updates before it. Its patch has copies
 //   of the values.
-// - [update-checks-read-set] That patch is stored only if nobody has changed the fields of the state that the update
+// - [update-checks-read-set] That patch is stored only if no other write has changed the fields of the state that the update
 //   has read.
 // - [update-rerun-must-match] Otherwise it runs again. That counts only if it still makes its first patch from its
 //   first state.
@@ -180,7 +180,7 @@ function fieldsIn(draft: Draft, work: () => unknown): Effect {
   }
   const noting = new Proxy(view, {
     get: (_, key) => using(key)[key],
-    // The patch for another number, such as the time, says nothing of the old one.
+    // Assigning a different number is a blind write: its patch does not depend on the old value.
     set: (_, key, value) =>
       Reflect.set(using(key, typeof value !== 'number' || value === view[key]), key, value),
     has: (_, key) => key in using(key),

@@ -27,7 +27,7 @@ export class BlockCache {
     return block
   }
 
-  /** Returns the block as the cache has it, so that everybody uses the same object. */
+  /** Returns the block as the cache has it, so that all readers share the same object. */
   set(journal: LogKey, index: number, block: Uint8Array): Uint8Array {
     const known = this.get(journal, index)
     if (known !== undefined) return known

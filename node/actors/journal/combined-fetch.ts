@@ -1,4 +1,4 @@
-// Fetches things of one kind from one peer, each once, however many restores wait for it. Only one request is on its
+// Batches fetches from one peer: each key is fetched once, however many restores wait for it. Only one request is on its
 // way at a time. What is wanted meanwhile goes into the next one together. The first request waits for a moment, because
 // the restores of a lost host begin together.
 
@@ -20,7 +20,7 @@ export class CombinedFetch<Key, Value> {
     this.#moment = moment
   }
 
-  /** Nobody waits for anything. */
+  /** No fetch is pending. */
   get idle(): boolean {
     return !this.#asking
   }
@@ -62,7 +62,7 @@ export class CombinedFetch<Key, Value> {
   }
 }
 
-/** By name: what is asked together. */
+/** Batched fetches, by a name for the peer and the journal that they ask about. */
 export type Fetches<Key, Value> = Map<string, CombinedFetch<Key, Value>>
 
 /** The running fetch of that name, or a new one. Others that nobody waits for are dropped. */

@@ -5,7 +5,7 @@
 // does [read-only-committed].
 //
 // An actor's records are in the journals of its class, at all the owners that it had. A journal exists as long as
-// anybody needs it. Records that the actor's type promises to keep are copied into the next journal
+// any shard needs it. Records that the actor's type promises to keep are copied into the next journal
 // (history-carrier.ts); others may be gone. The reader reads its segments and all recent journals, and
 // sorts the records by number.
 
@@ -123,7 +123,7 @@ export class HistoryReader {
 
   /**
    * The newest state that can be read, only for people to look at. If the writer of a journal does not answer, this
-   * peer's own copy may have changes that never counted. `doubts` says so.
+   * peer's replica may have uncommitted changes. `doubts` says so.
    */
   async newestState(
     entry: ActorEntry,

@@ -1,4 +1,4 @@
-// What this peer can say about the journals in its store. Recent journals have an index in memory. Cold segments get one on
+// Indexes the journals in this peer's store by actor. Recent journals have an index in memory. Cold segments get one on
 // disk, in the background, as soon as this store has all their blocks.
 //
 // Each answer is undefined if this store lacks blocks that it would depend on.
@@ -54,7 +54,7 @@ export class Indexes {
   #onDisk: ReadonlyMap<LogKey, Extent> = new Map()
   #isLoaded = false
   readonly #adding = new Map<LogKey, Promise<boolean>>()
-  /** Changes of the index on disk take turns. */
+  /** Serialises changes of the index on disk. */
   #turn: Promise<unknown> = Promise.resolve()
   readonly #again: Debounce
   #stopped = false
@@ -96,8 +96,8 @@ export class Indexes {
   }
 
   /**
-   * The traces of these names in that journal, and in any others that are read at no extra cost. An unreadable block
-   * concerns only the names that may depend on it: they are left out. Throws if none remains.
+   * The traces (positions of the newest records) of these names in that journal, and in any others that are read at no
+   * extra cost. Names that may depend on an unreadable block are left out. Throws if none remains.
    */
   async find(extent: Extent, actors: readonly ActorKey[]): Promise<Rows | undefined> {
     try {
@@ -262,7 +262,7 @@ export class Indexes {
 
   #remove(extent: Extent): void {
     this.#onDisk = new Map([...this.#onDisk].filter(([journal]) => journal !== extent.journal))
-    this.#inTurn(() => this.#guarded(this.#disk.remove(extent))).catch(() => {}) // then all of it is gone
+    this.#inTurn(() => this.#guarded(this.#disk.remove(extent))).catch(() => {}) // a failure discards the whole index
   }
 
   async #guarded<Result>(work: Promise<Result>): Promise<Result> {

@@ -1,5 +1,5 @@
-// Reads a journal's records of one actor: from this peer's own copy if that is complete, otherwise block by block from
-// a peer with a copy. Each block is verified against the journal's key. Many actors of a lost host are read at the same
+// Reads a journal's records of one actor: from this peer's replica if that is complete, otherwise block by block from
+// another replica. Each block is verified against the journal's key. Many actors of a lost host are read at the same
 // time: their requests go together, and each block comes once.
 //
 // - [read-only-committed] Only blocks below the length in the registry are read, wherever they come from.
@@ -43,11 +43,11 @@ import { CombinedFetch, type Fetches, fetchOf } from './combined-fetch.ts'
 import { type Indexes, IndexFailed } from './indexes.ts'
 import { MOST_DENSE, MOST_SCATTERED, nextBlocks, runsOf } from './runs.ts'
 
-/** A holder that does not answer within this time is not waited for any more. */
+/** The timeout for one request to a replica. */
 const ANSWER_TIMEOUT_MS = 3000
-/** After this time without an answer, another holder is asked, too: a link may carry nothing, and not be known for it yet. */
+/** After this long, the request is hedged to another replica, because a link may be dead without notice. */
 const SILENT_MS = 1000
-/** The answer has up to some thousand numbers for each of them. */
+/** Actors per request. The answer has up to a few thousand block numbers for each. */
 const ASK_ACTORS = 500
 /** Actors that get their blocks in one turn of the event loop. Each then takes some tenths of a millisecond to start. */
 const READS_PER_TURN = 100
@@ -88,7 +88,7 @@ export class JournalReader {
   readonly #finds: Fetches<Wanted, Found> = new Map()
   /** The same for their traces. Undefined: this peer's own store cannot say. */
   readonly #traces: Fetches<ActorKey, Traced | undefined> = new Map()
-  /** When each holder last answered anything. */
+  /** When each replica last answered anything. */
   readonly #heardAt = new Map<PeerId, number>()
   readonly #moment = (): Promise<void> => sleep(this.#clock, 0)
   readonly #pace: Pace
@@ -115,7 +115,7 @@ export class JournalReader {
     return blocks
   }
 
-  /** The bytes of this store's copy; 0 if it lacks some of the blocks. */
+  /** The bytes of the local replica; 0 if it lacks some of the blocks. */
   async sizeHere({ journal, length }: Extent): Promise<number> {
     return length === 0 || (await this.#store.length(journal)) < length ? 0 : this.#store.size(journal)
   }
@@ -195,7 +195,7 @@ export class JournalReader {
   }
 
   /**
-   * Reads from this peer's own copy. If that lacks something (undefined) or is damaged, asks the replicas. Throws
+   * Reads from the local replica. If that lacks something (undefined) or is damaged, asks the replicas. Throws
    * SegmentUnreachable.
    */
   async fromCopy<T>(
@@ -243,7 +243,7 @@ export class JournalReader {
           askNext()
         })
       }
-      // A holder that has just answered others will come to this request. A second one would send the same blocks again.
+      // Do not hedge while the replica answers other requests: a second one would only send the same blocks again.
       const unlessBusy = (peer: PeerId): void => {
         const silentMs = this.#clock.now() - (this.#heardAt.get(peer) ?? Number.NEGATIVE_INFINITY)
         if (silentMs < ANSWER_TIMEOUT_MS) timer = this.#clock.setTimer(SILENT_MS, () => unlessBusy(peer))

@@ -46,7 +46,7 @@ export function serveRestores(
 
   mesh.answer(FIND, async (asked) => {
     const found: Found[] = []
-    // An unreadable block concerns only those who need it.
+    // An unreadable block fails only the actors that need it.
     for (const wanted of asked.wanted)
       found.push(await held(asked, indexes.blocks(asked, wanted).catch(String)))
     return found

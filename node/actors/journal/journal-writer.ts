@@ -28,13 +28,13 @@ export interface JournalWriterInit {
 export interface JournalSide {
   /** Too many bytes wait for the replicas. */
   readonly congested: () => boolean
-  /** Resolves when a round that started after the call has shown that this boot's journal is not sealed. */
+  /** Resolves when a quorum has confirmed, after this call, that this boot's journal is not sealed. */
   readonly confirm: () => Promise<void>
   /** The source has something to write. */
   readonly mark: (source: RecordSource) => void
   /**
    * Writes records that come from no actor's log. Resolves with the last block, or undefined if `journal` is not the
-   * present one. `room`: as in {@link RecordSource}.
+   * current one. `room`: as in {@link RecordSource}.
    */
   readonly carry: (
     journal: LogKey,
@@ -169,7 +169,7 @@ export class JournalWriter {
     return index
   }
 
-  /** Resolves with the present journal. Retries, and rejects only if this boot may not write any more. */
+  /** Resolves with the current journal. Retries, and rejects only if this boot may not write any more. */
   async current(wanted: JournalClass): Promise<OpenJournal> {
     const backoff = new Backoff(20, 1000)
     for (;;) {
@@ -239,7 +239,7 @@ export class JournalWriter {
           last = index
           resolve()
         },
-        cutOff: () => {}, // it is found rolled
+        cutOff: () => {}, // `#unlessRolled` notices it
       }),
     )
     return (await this.#unlessRolled(journal, written)) ? last : undefined

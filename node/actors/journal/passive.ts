@@ -25,7 +25,7 @@ export function passiveOf(
 
 /** A tombstone answers repeats for as long as an idempotency key lasts, with a margin for clocks. */
 const TOMBSTONE_MS = 25 * 3600_000
-/** How often to look at the wall clock for that. */
+/** How often to check for expired tombstones. */
 export const EXPIRY_LOOK_MS = 60_000
 
 /** Whether it is a tombstone that needs its answers no more. `wall`: milliseconds. */

@@ -1,10 +1,10 @@
-// A pause for which others wait. After it, they continue in the order in which they came.
+// A barrier that releases its waiters in FIFO order.
 
 export class Pause {
   #on: PromiseWithResolvers<void> | undefined
   #waiting = 0
 
-  /** True until everybody who waited has continued, so that nobody overtakes them. */
+  /** True until all waiters have continued, so that no newcomer overtakes them. */
   get isOn(): boolean {
     return this.#on !== undefined || this.#waiting > 0
   }

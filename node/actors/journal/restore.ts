@@ -1,6 +1,5 @@
-// Finds an actor's state at a new owner. It tries the actor's segments: the newest epoch first, and within an epoch the
-// newest journal first. The first segment with a record from its epoch on wins. If there is none, the actor never
-// wrote anything, and begins with its arguments.
+// Finds an actor's state in the segments of its shard: the newest epoch first, and within an epoch the newest journal
+// first. The first segment with a record from its epoch on wins. If there is none, the actor does not exist.
 
 import type { Slicing } from '../../../checkpoint/records/actor-log.ts'
 import type { PlacedTrace } from '../../../checkpoint/records/cold-segment-index.ts'
@@ -45,7 +44,7 @@ export const openSegments = (
     )
     .map(({ key: journal, order }) => ({ journal, order, epoch, length: Number.POSITIVE_INFINITY }))
 
-/** A journal can also have records from an earlier stay at its host, which are outdated, and from a later one. */
+/** A journal can also have records from earlier and later epochs in which its writer owned the shard. */
 export const traceIn = (
   traces: readonly PlacedTrace[],
   { order, epoch, length }: Segment,
@@ -62,7 +61,7 @@ export async function newestOf(
   const answers: Traced[] = []
   for (const segment of newestFirst(segments)) {
     if (segment.length === 0) continue
-    // The answer about one cold segment has all others of its replica, too.
+    // A replica answers for all its cold segments at once.
     const known = answers.find(({ orders }) => orders.size > 1 && orders.has(segment.order))
     const answer = known ?? (await reader.traces(segment, actor))
     if (known === undefined) answers.push(answer)
@@ -89,7 +88,7 @@ export async function restore(
   throw new Error(`record ${sequence} of ${actor} is not where the index of ${segment.journal} has it`)
 }
 
-/** Reads the state of an actor that was passivated here from this store's own copy. */
+/** Reads the state of an actor that was passivated here from the snapshot that it wrote then. */
 export async function readBack(
   { reader, makeRef, slicing }: RestoringServices,
   key: ActorKey,

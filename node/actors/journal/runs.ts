@@ -19,7 +19,7 @@ export function runsOf(indexes: readonly number[]): readonly Run[] {
 export const MOST_SCATTERED = 64
 /** The same if they lie close together. */
 export const MOST_DENSE = 512
-/** Blocks lie close together if the gaps between them make at most this many times as many. */
+/** Blocks count as close together if their span is at most this many times their number. */
 const DENSE_SPAN = 8
 
 /**

@@ -123,7 +123,7 @@ export class KvShard extends Actor<ShardState> {
 
 function newsIn(state: ShardState, query: ShardQuery, asked: number): ShardNews | undefined {
   const { revision, forgotten } = state
-  // Somebody accepted a loss, so the watcher's revision no longer exists, and everything may be different.
+  // After an accepted data loss, the watcher's revision may not exist any more, so it starts over.
   const after = asked > revision ? 0 : asked
   const knowsAll = asked <= revision && after >= forgotten // [changes-since-revision]
   if (knowsAll && after === revision) return undefined

@@ -145,7 +145,7 @@ class Watch {
     }
   }
 
-  /** Waits until there are news. Undefined if the watch was closed. */
+  /** Waits until there are changes. Undefined if the watch was closed. */
   async #ask(shard: string, after: number): Promise<ShardNews | undefined> {
     const options = { signal: this.#over.signal }
     for await (const news of this.#parts.watch(shard, 'news', [this.#query, after], options))

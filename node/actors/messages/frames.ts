@@ -32,7 +32,7 @@ export interface CallFrame {
   readonly lowWaterMarks: CallLowWaterMarks
   readonly chain: readonly ActorKey[]
   readonly actor: ActorKey
-  /** That of the actor's shard, according to the caller's registry. */
+  /** The epoch of the actor's shard, according to the caller's registry. */
   readonly epoch: number
   /** The only incarnation that may get it. Missing: whichever actor has the name. */
   readonly incarnation?: number | undefined
@@ -42,7 +42,7 @@ export interface CallFrame {
   readonly system?: true | undefined
   /** How durable the call's change, or the state that it saw, must be before the answer, if that is more than the type asks for. */
   readonly durability?: 'synced' | undefined
-  /** Calls with the same one are repeats of each other (keyed-calls.ts). */
+  /** Calls with the same key are repeats of each other (keyed-calls.ts). */
   readonly key?: CallKey | undefined
   /** It stems from a step, so it is finished once it has called others [step-calls-finish]. */
   readonly ofStep?: true | undefined
@@ -85,7 +85,7 @@ export type Answer =
     }
   /**
    * Not executed here. Ask again when the registry has changed, or after a moment. `isHalted`: the actor waits for a
-   * person, so only sends ask again. `needsInit`: ask again with the arguments of the constructor.
+   * restart, so only sends ask again. `needsInit`: ask again with the arguments of the constructor.
    */
   | { readonly kind: 'retry'; readonly why: string; readonly isHalted?: true; readonly needsInit?: true }
   /** The thread that ran the call is gone, and its work does not count. The caller may retry. */
@@ -101,7 +101,7 @@ export interface AnswerFrame {
   readonly answer: Answer
 }
 
-/** The caller gives up one attempt. If somebody else waits for the call, it continues. Never answered. */
+/** The caller gives up one attempt. If another attempt waits for the call, it continues. Never answered. */
 export interface CancelFrame {
   readonly kind: 'cancel'
   readonly token: string
@@ -120,7 +120,7 @@ const name = text()
 const yes = optional(oneOf(true))
 const actor = text<ActorKey>()
 
-/** The causes and inner errors of an error have some, too. */
+/** Reads an error with its nested causes, up to a limited depth. */
 function errorAt(depth: number): Reader<ErrorFrame> {
   const inner =
     depth < MAX_CAUSES ? errorAt(depth + 1) : where<ErrorFrame>(() => false, 'left out: too many causes')

@@ -1,4 +1,4 @@
-// Requests about the journals in a peer's store, and their answers. A peer asks them when it restores an actor.
+// Requests about the journals in a peer's store, and their answers. A peer sends them when it restores an actor.
 
 import type {
   Due,
@@ -28,7 +28,7 @@ import {
 import type { ActorKey, CallerId, LogKey } from '../../../mesh/ids.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 
-/** Any record of the name; or with `upTo`, those that the state of a life needs as of one record. */
+/** Any record of the name; or with `upTo`, those that the state of an incarnation needs as of one record. */
 export interface Wanted {
   readonly actor: ActorKey
   readonly upTo?: Omit<ActorLife, 'actor'> & { readonly sequence: number }

@@ -1,4 +1,4 @@
-// What a host and the actor of a limit tell each other (ADR 0041).
+// What a host and the limiter of a step limit tell each other (ADR 0041).
 
 import type { BootId } from '../../../mesh/ids.ts'
 import type { StepLimit } from '../../api/workflow-types.ts'

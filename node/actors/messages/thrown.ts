@@ -59,7 +59,7 @@ export function nameOf(error: Error): string {
 /** Copies the properties of one error, up to the size limit. A value that cannot be sent is replaced by a text. */
 export class PlainCopies {
   #left = MAX_SIZE
-  /** The containers around the present value. */
+  /** The containers around the current value. */
   readonly #above = new Set<unknown>()
 
   text(text: string): string {

@@ -1,5 +1,5 @@
-// The messages between a peer that watches an actor and its host. A stream is one watch between two peers, for one life
-// of the actor. Decoding never throws, and returns undefined for any other frame.
+// The messages between a peer that watches an actor and its host. A stream is one watch between two peers, for one
+// incarnation and epoch. Decoding never throws, and returns undefined for any other frame.
 
 import {
   bytes,
@@ -42,30 +42,30 @@ export const keyOfQuery = ({ method, args }: Query): string =>
 interface Asking {
   /** Names the stream. */
   readonly token: string
-  /** The watcher raises it to ask for news that are as fresh as a read. */
+  /** The watcher raises it to ask for an update that is as fresh as a read. */
   readonly ask: number
-  /** The watcher has heard nothing for a while, so the last news may be lost. */
+  /** The watcher has heard nothing for a while, so the last update may be lost. */
   readonly again?: true | undefined
   /** In a stream of {@link PRESENCE}, until the ask is answered. */
   readonly present?: Announcement | undefined
 }
 
-/** Begins a stream. It is repeated until the first news arrive. */
+/** Begins a stream. It is repeated until the first update arrives. */
 export interface WatchFrame extends Asking, Query {
-  /** That of the actor's shard. */
+  /** The epoch of the actor's shard. */
   readonly epoch: number
   readonly kind: 'watch'
   readonly actor: ActorKey
   /** If the actor may not exist: the encoded arguments of the constructor. */
   readonly init?: Uint8Array | undefined
-  /** Of the value that the watcher has from an earlier stream. */
+  /** The digest of the value that the watcher has from an earlier stream. */
   readonly digest?: string | undefined
   /** A host was lost before it answered this watch, which may be the reason. */
   readonly isSuspect?: true | undefined
   readonly trace?: TraceHeaders | undefined
 }
 
-/** The watcher has the news with the number `n`, and is ready for more. */
+/** Acknowledges update `n`, so that the host may send the next. */
 export interface GotFrame extends Asking {
   readonly kind: 'got'
   readonly n: number
@@ -80,16 +80,16 @@ export interface UnwatchFrame {
 export interface NewsFrame {
   readonly kind: 'news'
   readonly token: string
-  /** No other news of that boot have this number. */
+  /** Unique among the updates of the host's boot. */
   readonly n: number
-  /** The number of the news before, to whose value the patch applies. 0: these are the first. */
+  /** The number of the previous update, to whose value the patch applies. 0 for the first. */
   readonly after: number
   /** Encoded. A whole value is a patch, too. */
   readonly patch?: Uint8Array | undefined
   readonly record: number
   /** Of the actor; 0 for a stand-in. */
   readonly incarnation: number
-  /** Changes whenever somebody accepts that records of the actor may be lost. */
+  /** Changes whenever an operator accepts that records of the actor may be lost. */
   readonly losses: number
   /** After this ask had arrived, the host has proved that the value is the newest. */
   readonly fresh?: number | undefined

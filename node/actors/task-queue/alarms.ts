@@ -131,10 +131,7 @@ export class Alarms {
     void Promise.resolve(event).then(services.alarmFailed) // an error of a listener must not end the task queue
   }
 
-  /**
-   * An interval would fill the task queue without end while nobody takes its letters. Then the earlier ones speak for
-   * it.
-   */
+  /** A repeating alarm adds no dead letter to a full outbox, which would otherwise grow without bound. */
   #deadLetter(
     { id, n, firstN = n, every, method, args, failures }: AlarmEntry,
     error: unknown,
@@ -148,7 +145,7 @@ export class Alarms {
     return [services.deadLetter(n, { origin, ...call, attempts: failures + 1, ...causeOf(error) })]
   }
 
-  /** It was set by a clock that was ahead of the present one. */
+  /** Whether the alarm was set by a clock that was ahead of the current one. */
   #isTooFar({ at, every, failures }: AlarmEntry, wall: number): boolean {
     const intervalMs = typeof every === 'number' && every > 0 ? every : Number.POSITIVE_INFINITY
     return at > wall + (failures > 0 ? pauseAfter(this.#init.retry, failures) : intervalMs) + STEP_MS

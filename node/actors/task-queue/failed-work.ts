@@ -38,7 +38,7 @@ export const causeOf = (error: unknown): Pick<FailedWork, 'cause' | 'code'> => (
 /** Such work has not thrown, so it has undone none of its calls (ADR 0051). */
 export const isQuarantined = (error: unknown): boolean => causeOf(error).code === 'QUARANTINED'
 
-/** These do not pass by themselves, or leave open whether the method has run. Later sends must not wait for them. */
+/** These errors are permanent, or leave open whether the method has run. Later sends must not wait for them. */
 const FOR_GOOD: ReadonlySet<string | undefined> = new Set([
   'UNKNOWN_METHOD',
   'ACTOR_DIED',

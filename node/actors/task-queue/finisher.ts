@@ -32,7 +32,7 @@ interface Pending {
 
 export type Receive = (frame: CallFrame, reply: Reply) => void
 
-/** The call cannot run, as after a release that has removed its method. */
+/** Reports that a call cannot run, for example because a new release has removed its method. */
 type Refused = (entry: CallEntry, error: ErrorFrame) => void
 
 export class Finisher {
@@ -123,7 +123,7 @@ export class Finisher {
       args,
       key,
       ofStep: by && true,
-      lost: 1, // it may have ended its last host
+      lost: 1, // it may have crashed its last host
       leftMs: FINISH_MS,
     }
   }

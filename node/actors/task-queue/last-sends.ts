@@ -1,6 +1,6 @@
-// The sends of an actor that is being stopped or deleted. They were promised with calls that are answered, and nobody
-// accepts them once the actor is over [ended-caller-is-final]. So its end waits until each is delivered, or is a dead
-// letter. No code of the actor is needed for that.
+// Drains the outbox of an actor that is being deleted. Its sends are committed, but targets refuse them once the sender has
+// ended [ended-caller-is-final]. So the tombstone waits until each is delivered, or is a dead letter. This runs no code of
+// the actor.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'

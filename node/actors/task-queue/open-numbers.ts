@@ -1,4 +1,4 @@
-// The numbers of an actor's own calls that somebody may still ask for, and the next number to give.
+// Numbers an actor's own calls. A number is open while its call may be repeated; the lowest is the low-water mark.
 
 import { numbersFrom, type TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import { numbersIn } from '../../../checkpoint/records/workflows.ts'

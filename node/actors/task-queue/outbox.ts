@@ -38,10 +38,7 @@ export interface OutboxInit {
   readonly actor: ActorKey
   readonly caller: ActorCaller
   readonly open: OpenNumbers
-  /**
-   * A lost owner may have delivered entries up to this number, and the host of the target may have been lost with one of
-   * them.
-   */
+  /** A lost owner may have delivered entries up to this number, so each may have crashed its target's host. */
   readonly deliveredUpTo: number
   /** Resolves when the record is acknowledged. Throws or rejects if the actor has ended here. */
   readonly commit: (changes: readonly TaskQueueChange[]) => Promise<void>
@@ -49,10 +46,10 @@ export interface OutboxInit {
 
 const CALLS_AGAIN = 'It may be half done, and another retry repeats its calls to other actors.'
 
-/** The entries of a line wait for each other. */
+/** The key of a FIFO queue: usually the target. */
 type Line = ActorKey | number
 
-/** A failed send of the app has lost its place in any order. In one line, thousands would fail one after the other. */
+/** A failed send of the app needs no order, so it gets its own queue. Otherwise thousands would be retried serially. */
 const lineOf = ({ n, target, origin, failures }: SendEntry): Line => (origin && failures ? n : target)
 
 export class Outbox {
@@ -121,11 +118,11 @@ export class Outbox {
     const { services, actor } = this.#init
     const { n, target, init, method, origin = { from: actor } } = entry
     const ofClass = services.target(target, init).info?.retry ?? DEFAULT_RETRY
-    // The first results of a resumed run may be gone. Only a person can decide to make its calls again then.
+    // The first results of a resumed run may be gone. Only an operator can decide to make its calls again then.
     const policy = origin.resumes ? { ...ofClass, attempts: 1 } : ofClass
     let { failures = 0, retryAt } = entry
     for (;;) {
-      // The time may be that of another clock.
+      // Capped, because another owner's clock may have set `retryAt`.
       if (retryAt !== undefined)
         await this.#stopping.wait(Math.min(retryAt - services.clock.wall(), pauseAfter(policy, failures)))
       const error = await this.#deliver(queue, failures)

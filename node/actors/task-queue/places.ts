@@ -1,5 +1,5 @@
-// The steps of one boot that wait for a place under a limit, or have one. However many they are, each limit has one call
-// to its actor under way (../workflow/limiter.ts). Nothing here is stored: at another owner, a step asks again.
+// The client of a distributed semaphore: this boot's steps that wait for or hold a slot ("place") under a limit. Each limit
+// has one call to its limiter in flight (../workflow/limiter.ts). Nothing is stored: a new owner asks again.
 
 import type { BootId } from '../../../mesh/ids.ts'
 import { outside } from '../../api/running-call.ts'
@@ -8,31 +8,31 @@ import type { Clock } from '../../ports.ts'
 import { Backoff, Signal } from '../../timing.ts'
 import type { ReportUse } from '../messages/limit-reports.ts'
 
-/** A place that another host has freed is found after about half the time that was waited for it, within these bounds. */
+/** Bounds of the backoff with which this host polls for slots that other hosts have freed. */
 const ASK_FIRST_MS = 5
 const ASK_MOST_MS = 500
-/** Under a slow rate, a release with a faster one is noticed after this time. */
+/** The longest pause between polls, so that a release with a higher rate is noticed. */
 const FULL_MOST_MS = 60_000
 
 /** The claim of one attempt. */
 export interface Place {
   readonly isGranted: () => boolean
-  /** Its function has begun. */
+  /** Call it when the step's function begins. */
   readonly begun: () => void
   /** Ends the claim, granted or not. Can be called again. */
   readonly free: () => void
-  /** The same after that time at the latest. */
+  /** Frees the slot after that time at the latest. */
   readonly freeWithin: (ms: number) => void
 }
 
 interface Queue {
   /** As the newest step has it. */
   limit: StepLimit
-  /** In their order, each with the function that hears of its grant. */
+  /** In FIFO order, each with the callback for its grant. */
   readonly waiting: Map<Place, () => void>
   readonly holding: Set<Place>
   readonly starting: Set<Place>
-  /** The actor has not heard of the last change. */
+  /** The limiter does not know the last change. */
   hasNews: boolean
   readonly news: Signal
   /** On the wall clock. */
@@ -115,7 +115,7 @@ export class StepPlaces {
       const grant = await this.#report(queue.limit, this.#boot, use).catch(() => undefined)
       if (this.#stopped) break
       if (grant === undefined) {
-        queue.hasNews = true // The actor is out of reach, and may have given places that nobody has got.
+        queue.hasNews = true // The lost answer may have granted slots. The next report frees them.
         await this.#stopping.wait(pause.next())
         continue
       }

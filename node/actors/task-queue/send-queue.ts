@@ -1,5 +1,4 @@
-// The sends of one actor that wait for each other, and how many of them are on their way [sends-in-order],
-// [send-names-predecessor].
+// Pipelines the sends of one actor to one target [sends-in-order], [send-names-predecessor].
 //
 // Sends follow the first one without waiting for its answer. Each names the one before it, and the target begins it only
 // when that one is in its state. Only a result counts for such a follower. After anything else, all followers are
@@ -40,7 +39,7 @@ export class SendQueue {
   #bytes = 0
   /** How many may be under way. It doubles with each round trip, as long as the target answers promptly. */
   #window = 1
-  /** Numbers of entries that may have ended their host. The next attempt must say so, or it ends another one. */
+  /** Entries that may have crashed their target's host. Their next attempt asks for a poison check. */
   readonly #suspects = new Set<number>()
 
   constructor(clock: Clock, deliver: Deliver) {

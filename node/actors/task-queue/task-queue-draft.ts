@@ -4,8 +4,8 @@
 // Code sets the same alarms again and again, most of all in onActivate, which runs whenever an alarm wakes the actor.
 //
 // - [same-interval-keeps-time] A repeating alarm that is set again with the same rhythm keeps its next time.
-// - [activation-delays-no-alarm] onActivate puts off no alarm that is due. Nor does its `after` put off an equal alarm:
-//   nobody chooses when an actor starts.
+// - [activation-delays-no-alarm] onActivate defers no alarm that is due. Nor does its `after` defer an equal alarm, because
+//   an actor can be started at any time.
 // - [alarms-do-not-multiply] Alarms without an ID do not multiply. One that repeats, or that onActivate sets, is not
 //   added if an equal one is there. Otherwise a repeating one of onActivate replaces what an earlier start has set for
 //   the same method.
@@ -115,7 +115,7 @@ export class TaskQueueDraft {
     const own = known ?? `${this.#setAtStart && every !== 0 ? OF_START : '#'}${drawn}`
     const kept = this.#keepsItsTime(own, wanted, now)
     this.#setAtStart?.add(own)
-    // One that is due rings under another ID, so that the ID is free for its next time [activation-delays-no-alarm].
+    // A due alarm fires under another ID, so that the ID is free for its next time [activation-delays-no-alarm].
     const givesWay = kept !== undefined && id !== undefined && every === 0 && at > now && isReady(kept, now)
     if (givesWay) {
       const n = take()
@@ -211,7 +211,7 @@ const listed = (alarms: readonly AlarmEntry[], makeRef: MakeRef): readonly Sched
       failures,
     }))
 
-/** For a read that begins now, and may ask when they have changed. */
+/** The workflows and alarms as of now, for a read that may list them after they have changed. */
 export const listsOf = (
   { workflows: { heads }, alarmList }: TaskQueue,
   makeRef: MakeRef,

@@ -71,7 +71,7 @@ export class TaskQueueRunner {
   #drafts: TaskQueueDraftInit | undefined
   #hasStarted = false
   #stopped = false
-  /** Numbers up to this one were given before. */
+  /** The highest task number from before this object started. */
   readonly #before: number
 
   constructor(
@@ -99,7 +99,7 @@ export class TaskQueueRunner {
     this.#resume()
   }
 
-  /** The next record creates the actor. What its `onActivate` has planned has waited for that ([first-success-creates]). */
+  /** Call it before the record that creates the actor. Releases the tasks of `onActivate` ([first-success-creates]). */
   created(): void {
     const { log } = this.#init
     const held = Array.from(log.taskQueue.sends(), (send): TaskQueueChange => ['send', ...sendLine(send)])
@@ -161,10 +161,7 @@ export class TaskQueueRunner {
     return this.#init.log.taskQueue.callCount === 0 ? answered : [...answered, ...this.#expiredCalls()]
   }
 
-  /**
-   * Interrupted calls that nobody has repeated while their keys lasted. Their numbers would keep the low-water marks
-   * down.
-   */
+  /** Ends interrupted calls whose keys have expired without a repeat. They would hold down the low-water marks. */
   *#expiredCalls(): Iterable<TaskQueueChange> {
     const wall = this.#services.clock.wall()
     for (const { id, until, by, isInterrupted } of this.#init.log.taskQueue.calls()) {
@@ -253,7 +250,7 @@ export class TaskQueueRunner {
     }
   }
 
-  /** Numbers that nobody needs any more once these changes are acknowledged. */
+  /** The task numbers to close once these changes are acknowledged. */
   #closedBy(changes: readonly TaskQueueChange[]): readonly number[] {
     const { taskQueue } = this.#init.log
     return changes.flatMap((change) => {
@@ -314,7 +311,7 @@ export class TaskQueueRunner {
       commit: (changes) => this.#commit(changes),
       confirm: journal.confirm,
       arm: () => this.arm(),
-      // If it began at an earlier owner, that may have been lost with it.
+      // An alarm that began at an earlier owner may have crashed it.
       run: (alarm, isBegun) => this.#run({ ...this.#frameOf(alarm), lost: isBegun ? 1 : 0 }, alarm),
     })
     return this.#alarms

@@ -51,7 +51,7 @@ export const endOf = ({ id, next }: WorkflowHead): TaskQueueChange[] =>
 
 export class WorkflowsDraft implements WorkflowsView {
   readonly #init: WorkflowsDraftInit
-  /** For onActivate, which runs without anybody's decision. */
+  /** In onActivate, which can run at any time, and so must not replace a failed workflow. */
   readonly #isStart: boolean
   readonly #changes: TaskQueueChange[]
   readonly #heads: Map<string, WorkflowHead>
@@ -89,7 +89,7 @@ export class WorkflowsDraft implements WorkflowsView {
 
   cancel(id: string): boolean {
     const head = this.#heads.get(id)
-    // A second click on "stop" must not remove what undoes the work, even if that has failed.
+    // A second cancellation must not remove the compensation, even if that has failed.
     if (head === undefined || (head.isCancelled && head.next === undefined)) return false
     if (head.failure !== undefined && !head.isCancelled) this.#remove(head)
     else this.#set({ ...head, isCancelled: true, next: undefined })
@@ -108,7 +108,7 @@ export class WorkflowsDraft implements WorkflowsView {
     return head !== undefined
   }
 
-  /** Carries out what somebody has decided about a dead letter, unless its workflow was replaced meanwhile. */
+  /** Retries or drops a failed workflow for its dead letter, unless the workflow was replaced meanwhile. */
   resolve(how: 'retry' | 'drop', id: string, key: string): void {
     const workflow = this.#init.taskQueue.workflows.get(id)
     if (workflow?.head.key !== key || workflow.head.failure === undefined) return

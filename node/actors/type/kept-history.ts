@@ -1,6 +1,6 @@
 // How much of an actor's history its type promises to keep, whatever becomes of its hosts and journals.
 //
-// Days are counted from the times of the records, and never from the present clock. A pause between two records counts
+// Days are counted from the times of the records, and never from the current clock. A pause between two records counts
 // as at most an hour, and a day is added. So a clock that was wrong for a while does not shorten the promise. An actor
 // with few calls therefore keeps more than was promised, which costs little.
 

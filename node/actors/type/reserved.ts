@@ -46,7 +46,7 @@ export const DELETE = '#delete'
 
 export const SYSTEM_CALLS: ReadonlySet<string> = new Set([RESTORE, CREATE, RESTART, DELETE])
 
-/** `['retry' | 'drop', id, key]`: what somebody has decided about the dead letter of a workflow. */
+/** `['retry' | 'drop', id, key]`: retries or drops a failed workflow. */
 export const RESOLVE_WORKFLOW = '#workflow'
 
 /** `[id]`: removes a workflow, and returns whether there was one. It is sent like a system call, but needs the object. */

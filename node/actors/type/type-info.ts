@@ -60,7 +60,7 @@ const HOOKS: ReadonlySet<string> = new Set(['onActivate', 'onDeactivate'])
 const REF_MEMBERS: readonly string[] = ['with', 'status', 'presence', 'history', 'rewind']
 /** A class must have both or neither. */
 const OWN_STATE: readonly string[] = ['getState', 'loadState']
-/** More copies slow down every write, without making anything safer in practice. */
+/** More replicas slow down every write, without making anything safer in practice. */
 const MAX_REPLICAS = 9
 
 /** `given`: the name for which the class was registered, if there is one. Throws BadInputError with the class and the cause. */
@@ -125,7 +125,7 @@ export const capabilityOf = ({ version, allMethods, creates, layout, options }: 
   options,
 })
 
-/** Some options choose an owner for each actor by itself. The mesh's own actors are few, and should spread evenly. */
+/** Per-actor placement options need a shard per actor. The mesh's own actors get one too, so that they spread evenly. */
 const layoutOf = (name: string, { placement = {} }: ClassOptions): TypeEntry['layout'] =>
   (placement.resources ?? placement.spread ?? placement.apartFrom) !== undefined || isReserved(name)
     ? 'dedicated'

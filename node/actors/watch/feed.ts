@@ -76,9 +76,9 @@ export class Feed implements Query {
   readonly method: string
   readonly args: Uint8Array
   readonly #limits: FeedLimits
-  /** Its method may have ended a host or a thread, so the next run is put on record (poison-checks.ts). */
+  /** The method may have crashed a host or a thread, so its next run gets a poison check (poison-checks.ts). */
   isSuspect = false
-  /** Of the watcher for whom the next run is made. */
+  /** The trace of the watcher that causes the next run. */
   trace: TraceHeaders | undefined
   /** The newest result, which may not be durable yet. */
   newest: Result | undefined

@@ -19,11 +19,11 @@ import type { FeedLimits } from './feed.ts'
 import { NOBODY } from './presence.ts'
 import { type Stream, type Watchable, WatchedActor } from './watched-actor.ts'
 
-/** One confirmation of a journal serves all watches. A watcher can miss one beat before it stops being `live`. */
+/** The heartbeat interval. All watches share one quorum confirmation. A watcher stays `live` if it misses one beat. */
 const BEAT_MS = 2000
 /** A watcher answers each beat. Beats are counted, not seconds, because a pause of this process is not its silence. */
 const SILENT_BEATS = 8
-/** On a slow link, so much may still be on its way when the watcher asks for it again. */
+/** A larger update is not resent while its link has a queue, because it may still be in there. */
 const LARGE_BYTES = 64 * 1024
 
 /** The way back to a watching peer. */
@@ -36,7 +36,7 @@ export interface Back {
 
 export interface HostedWatchesInit extends FeedLimits {
   readonly clock: Clock
-  /** Of one actor, and as many presences. */
+  /** The most distinct watches of one actor, and also the most presences. */
   readonly watchLimit: number
   /** Resolves with the actor's entry, or why the watcher has to try again. Rejects if the method cannot be watched. */
   readonly admit: (frame: WatchFrame) => Promise<ActorEntry | string>
@@ -49,7 +49,7 @@ export class HostedWatches {
   readonly #init: HostedWatchesInit
   readonly #actors = new Map<ActorKey, WatchedActor>()
   readonly #streams = new Map<string, Stream>()
-  /** Those whose watcher was in the registry. It can forget a boot before `check` has seen it dead. */
+  /** Streams whose watcher was in the registry, which can forget a boot before `check` has seen it dead. */
   readonly #known = new WeakSet<Stream>()
   /** By token: the newest frames of the streams whose actors are being looked for. */
   readonly #waiting = new Map<string, WatchFrame>()
@@ -136,7 +136,7 @@ export class HostedWatches {
     const { actor, underWay } = stream
     if (got === stream.sent) stream.underWay = undefined
     else if (got !== underWay?.after) {
-      // A late frame. If the watcher insists, it has the news of another stream, which a late frame had begun.
+      // A stale acknowledgement. If it is repeated, the watcher follows an earlier stream with this token, so end this one.
       if (frame.again !== true || got === 0) return
       actor.remove(stream)
       return send({ kind: 'over', token: stream.token, why: 'its host has forgotten this watch' })

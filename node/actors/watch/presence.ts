@@ -1,5 +1,5 @@
-// Who is at an actor. A presence is a watch without a method, whose asks carry a value to the host. So it follows the
-// actor, repeats what is lost, has one value on its way at a time, and ends with its peer, all without rules of its own.
+// A presence tells an actor that a client is there. It is a watch without a method, whose requests carry a value to the
+// host. So it needs no rules of its own for moves, lost frames, flow control and lost peers.
 
 import { decodeUser, encodeUser } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
@@ -11,7 +11,7 @@ import type { Announcement } from '../messages/watch-frames.ts'
 import { type Following, Reader, type ReaderInit } from './reader.ts'
 import { frozen } from './values.ts'
 
-/** A view may show everybody to everybody, so the traffic grows with the square of this. */
+/** Small, because a view may show each presence to each watcher, which makes the traffic quadratic. */
 const MAX_BYTES = 1024
 
 export const NOBODY: ReadonlyMap<string, never> = new Map<string, never>()

@@ -18,11 +18,11 @@ import { NOT_BEGUN } from './subscription.ts'
 type State = WatchState<unknown>
 type Listener = (state: State) => void
 
-/** A reader's place at its source. */
+/** A reader's handle on its subscription. */
 export interface Following {
   /** Resolves after the listener has got a state that is as fresh as a read, or the last one. Not before its first. */
   fresh(): Promise<void>
-  /** Why that takes time. */
+  /** Why no value has arrived, for error messages. */
   why(): string
   stop(): void
 }
@@ -36,7 +36,7 @@ export interface ReaderInit {
   readonly follow: (listener: Listener) => Following
 }
 
-/** The time during which somebody uses the reader. */
+/** Lasts while the reader has at least one listener. */
 interface Use {
   /** Undefined until a method's watch may begin. */
   following: Following | undefined

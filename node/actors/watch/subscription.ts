@@ -1,14 +1,14 @@
-// What this peer knows of one method of one actor with one list of arguments, for all who watch that here. It has one
-// stream from the actor's host at a time, and begins another whenever the actor has a new owner.
+// One watch (actor, method and arguments), shared by all its readers on this peer. It has one stream from the actor's host
+// at a time, and opens another at each new owner. An "ask" is a numbered request for a provably fresh value.
 //
-// - [values-never-go-back] Only the present stream counts, and of it only the news that follow the last ones. Its host
+// - [values-never-go-back] Only the current stream counts, and of it only the next update in sequence. Its host
 //   has at least the records of all earlier hosts. So values never go back, unless records were lost: that counts as a
 //   restart.
 // - [first-value-is-fresh] A follower gets nothing before the host has answered an ask that left after it came. So its
 //   first value is as fresh as a read, even if others have watched for long.
-// - [live-needs-proof] It is live only while the host proves again and again that it has the newest value
-//   [fresh-needs-confirmation]. Otherwise an old value looks like the present one.
-// - [watch-targets-incarnation] With its first value, it belongs to one incarnation of the actor. Until the actor
+// - [live-needs-proof] A watch is live only while the host proves again and again that it has the newest value
+//   [fresh-needs-confirmation]. Otherwise an old value looks like the current one.
+// - [watch-targets-incarnation] With its first value, a watch belongs to one incarnation of the actor. Until the actor
 //   exists, a stand-in has the stream.
 
 import { type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
@@ -68,7 +68,7 @@ interface Stream {
   readonly token: string
   readonly owner: BootId
   readonly shard: ShardEntry
-  /** The number of the last news; 0 before the first. */
+  /** The number of the last update; 0 before the first. */
   got: number
 }
 
@@ -76,7 +76,7 @@ export class Subscription {
   readonly #init: SubscriptionInit
   /** With the ask that each needs [first-value-is-fresh]. */
   readonly #followers = new Map<Follower, number>()
-  /** Those who wait for an ask to be answered. */
+  /** The pending `fresh()` promises, by ask. */
   readonly #asks = new Map<number, PromiseWithResolvers<void>>()
   readonly #pause = new Backoff(PAUSE_FIRST_MS, PAUSE_MOST_MS)
   readonly #retry: Debounce
@@ -84,7 +84,7 @@ export class Subscription {
   #stream: Stream | undefined
   /** Where the value comes from. */
   #origin: (Pick<NewsFrame, 'record' | 'losses'> & { readonly incarnation: number }) | undefined
-  /** Of the value, while no stream brings another. Empty: a patch did not fit, so a whole value is needed. */
+  /** The value's digest, for opening a new stream. Empty: a patch did not fit, so the whole value is needed. */
   #digest: string | undefined
   /** What the registry said at the last look. */
   #seen: ShardEntry | undefined
@@ -111,7 +111,7 @@ export class Subscription {
     if (this.#followers.delete(follower) && this.#followers.size === 0) this.end(undefined)
   }
 
-  /** Resolves when the value is as fresh as a read that begins now, or at the end. All of one moment share an ask. */
+  /** Resolves when the value is as fresh as a read that begins now, or at the end. Concurrent calls share an ask. */
   fresh(): Promise<void> {
     if (this.#state.isOver) return Promise.resolve()
     const ask = this.#asked + 1
@@ -168,7 +168,7 @@ export class Subscription {
     else this.#send(false)
   }
 
-  /** Begins a stream if there is none to the actor's present owner. */
+  /** Begins a stream if there is none to the actor's current owner. */
   #look(): void {
     if (this.#state.isOver) return
     const { services, target } = this.#init
@@ -219,7 +219,7 @@ export class Subscription {
     this.#init.send(peerOfBoot(owner), { kind: 'unwatch', token }, false)
   }
 
-  /** Says what it has, and what it wants. At most one ask is open, so that a crowd of them costs the host little. */
+  /** Opens the stream, or acknowledges its last update. At most one ask is in flight, to limit the host's load. */
   #send(isAgain: boolean): void {
     if (this.#stream === undefined) return
     const { services, target, query, trace, send, present } = this.#init
@@ -294,10 +294,7 @@ export class Subscription {
     }
   }
 
-  /**
-   * [values-never-go-back]. Records can also be lost without anybody's consent: with the power of most of their
-   * replicas.
-   */
+  /** [values-never-go-back]. `losses` counts only accepted losses. A power failure of most replicas can also lose records. */
   #hasLost({ record, losses }: NewsFrame): boolean {
     return this.#origin !== undefined && (losses !== this.#origin.losses || record < this.#origin.record)
   }

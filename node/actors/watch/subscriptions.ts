@@ -27,7 +27,7 @@ import { type Follower, NOT_BEGUN, Subscription, type SubscriptionInit, TICK_MS 
 
 export class Subscriptions {
   readonly #services: CallServices
-  /** Those of the present boot. */
+  /** Those of the current boot. */
   readonly #hosted: () => HostedWatches
   readonly #all = new Map<string, Subscription>()
   readonly #streams = new Map<string, Subscription>()

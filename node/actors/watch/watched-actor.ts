@@ -1,4 +1,4 @@
-// One life of an actor that is watched, at its host (ADR 0037). After a change it runs the watched methods on the newest
+// The watches of one incarnation, at its host (ADR 0037). After a change it runs the watched methods on the newest
 // state, waits until that state is durable, and sends each watching peer what it lacks.
 //
 // - [watch-only-committed] No result leaves before the record of its state is acknowledged. So no failover takes a
@@ -7,13 +7,13 @@
 //   changed after it began. So values never go back, and the newest arrives.
 // - [passes-are-throttled] A pass begins at most every 20 ms, and runs each method with equal arguments once. Otherwise
 //   watchers take the time of calls.
-// - [one-update-in-flight] A stream has at most one frame of news on its way. The next one has all that happened
+// - [one-update-in-flight] A stream has at most one update in flight. The next one has all that happened
 //   meanwhile, as one patch.
-// - [fresh-needs-confirmation] News are `fresh` only if, after the ask had arrived, this peer still served the actor,
-//   its replicas confirmed its journal, and all changes until the ask were shown. A stream begins with such news, and
-//   gets them at each beat.
-// - [watch-lets-actor-sleep] A watch is no use of the actor, and holds nothing of it once it is passivated. Only a
-//   change, or a watcher that lacks the value, wakes it.
+// - [fresh-needs-confirmation] An update is `fresh` only if, after the watcher's request ("ask") arrived, this peer still
+//   served the actor, a quorum confirmed its journal, and all earlier changes were shown. A stream begins with such an
+//   update, and gets one at each heartbeat.
+// - [watch-lets-actor-sleep] A watch does not prevent passivation, and holds no state afterwards. Only a change, or a
+//   watcher that lacks the value, wakes the actor.
 
 import type { BootId } from '../../../mesh/ids.ts'
 import { outside } from '../../api/running-call.ts'
@@ -63,15 +63,15 @@ export interface Stream {
   readonly send: (frame: ToWatcher) => void
   readonly actor: WatchedActor
   readonly feed: Feed
-  /** What the watcher has, once it has got all news. */
+  /** What the watcher has, once it has got all updates. */
   base: Edition | undefined
-  /** The number of the last news; 0 before the first. */
+  /** The number of the last update; 0 before the first. */
   sent: number
-  /** Those news, until the watcher has them [one-update-in-flight]. */
+  /** That update, until the watcher acknowledges it [one-update-in-flight]. */
   underWay: NewsFrame | undefined
   /** The highest ask that has arrived. */
   asked: number
-  /** An ask for which the next news are fresh [fresh-needs-confirmation]. */
+  /** An ask for which the next update is fresh [fresh-needs-confirmation]. */
   proven: number | undefined
   /** Beats since the watcher last said something. */
   silentBeats: number
@@ -95,12 +95,12 @@ export class WatchedActor {
   readonly entry: ActorEntry
   readonly attendance: Attendance
   readonly #init: WatchedActorInit
-  /** Those that new watchers join, by their queries. */
+  /** The feeds that new watchers join, by their queries. */
   readonly #feeds = new Map<string, Feed>()
   readonly #streams = new Map<Feed, Set<Stream>>()
   /** The feeds for the next pass. */
   readonly #stale = new Set<Feed>()
-  /** All feeds are, too. A write only sets this. */
+  /** Marks all feeds as stale, so that a write only sets a flag. */
   #hasChanged = false
   /** Resolves when the changes so far are shown. Undefined if they are. */
   #behind: PromiseWithResolvers<void> | undefined
@@ -129,7 +129,7 @@ export class WatchedActor {
     return this.#feeds.has(keyOfQuery(frame))
   }
 
-  /** The caller has to {@link ask} for its first news. */
+  /** The caller has to {@link ask} for its first update. */
   add(frame: WatchFrame, { watcher, send }: Pick<Stream, 'watcher' | 'send'>): Stream {
     const key = keyOfQuery(frame)
     let feed = this.#feeds.get(key)
@@ -217,7 +217,7 @@ export class WatchedActor {
     return false
   }
 
-  /** Sends news, if there are any and the watcher is ready for them. */
+  /** Sends an update, if there is one and the watcher has acknowledged the last. */
   tell(stream: Stream): void {
     const { feed, token, proven } = stream
     const { shown } = feed
@@ -303,7 +303,7 @@ export class WatchedActor {
     this.#isFollowing = false
   }
 
-  /** Whoever waits for a pass that has failed, waits for the next one. */
+  /** Hands the waiters of a failed pass to the next one. */
   #tryAgain(failed: PromiseWithResolvers<void>): void {
     this.changed()
     failed.resolve(this.#behind!.promise)

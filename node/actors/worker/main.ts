@@ -41,7 +41,7 @@ function ask(syncRequest: SyncRequest): AnswerTo {
   return receiveMessageOnPort(answers)!.message
 }
 
-/** If the module is missing or wrong on this peer, the actor is not to blame, and waits for a better one. */
+/** A module that fails to load is this peer's fault, so it does not count against the actor's restarts. */
 async function load(module: string): Promise<ActorClasses> {
   try {
     return await importActors(module, 'index-in-worker')

@@ -45,7 +45,7 @@ export type ToWorker =
   | { readonly t: 'piece'; readonly bytes: Uint8Array }
   /** Begins with the state from the pieces. `isInitial`: with the state from the constructor. */
   | { readonly t: 'begin'; readonly sequence: number; readonly isInitial: boolean }
-  /** Replaces the object by a new one with the present state. */
+  /** Replaces the object by a new one with the current state. */
   | { readonly t: 'renew' }
   | ({
       readonly t: 'run'

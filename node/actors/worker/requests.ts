@@ -23,7 +23,7 @@ import {
 } from './messages.ts'
 import { RelayedWatch } from './watches.ts'
 
-/** Makes calls from this peer, with encoded arguments and results, in the present scope. */
+/** Makes calls from this peer, with encoded arguments and results, in the current scope. */
 export interface PeerCalls {
   call(target: Referent, method: string, args: Uint8Array, options: CallOptions): Promise<Uint8Array>
   send(target: Referent, method: string, args: Uint8Array, options: CallOptions): Promise<void>
@@ -54,7 +54,7 @@ export class WorkerRequests {
   readonly #init: WorkerRequestsInit
   readonly #aborts = new Map<number, AbortController>()
   readonly #watches = new Map<number, RelayedWatch>()
-  /** What the worker has. */
+  /** The presences that were last sent to the worker. */
   #present: ReadonlyMap<string, unknown> | undefined
 
   constructor(init: WorkerRequestsInit) {
@@ -171,7 +171,7 @@ export class WorkerRequests {
   }
 
   /**
-   * After its end, a run makes no more calls. Callbacks that its method left behind make calls in nobody's name, as
+   * After its end, a run makes no more calls. Callbacks that its method left behind make calls outside of any scope, as
    * they do in this thread.
    */
   async #inScope<T>(run: number | undefined, work: () => Promise<T>): Promise<T> {

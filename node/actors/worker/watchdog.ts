@@ -1,9 +1,9 @@
-// Notices that a worker's event loop is blocked. It counts its own looks instead of time: if the peer itself was
-// blocked, it saw nothing, and the one look after that counts no more than any other.
+// Notices that a worker's event loop is blocked. It counts checks instead of time, so that a pause of the peer's own thread
+// is not blamed on the worker.
 
 import type { Clock } from '../../ports.ts'
 
-/** After this many looks without a beat, the worker is ended. */
+/** After this many checks without a beat, the worker is ended. */
 const LOOKS = 8
 
 export interface WatchdogInit {
@@ -15,7 +15,7 @@ export interface WatchdogInit {
   readonly hangs: () => void
 }
 
-/** How often a worker has to beat so that every look finds a new beat. */
+/** How often a worker has to beat so that every check finds a new beat. */
 export const beatEveryMs = (unresponsiveMs: number): number => unresponsiveMs / LOOKS / 2
 
 export class Watchdog {

@@ -14,7 +14,7 @@ import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import type { Place } from '../task-queue/places.ts'
 import { invoke, NOTED, type WorkflowParts } from './parts.ts'
 
-/** Undoing waits this long for a function that goes on after its time limit. Most clients of HTTP give up within it. */
+/** Compensation waits this long for a function that goes on after its time limit. Most clients of HTTP give up within it. */
 const OVERTIME_MS = 60_000
 
 /** How code of a workflow has ended. The result is encoded. */
@@ -39,9 +39,9 @@ export class Attempt {
    * [interrupted-step-keeps-number].
    */
   isInterrupted = true
-  /** No other attempt of this object has it. */
+  /** Unique among the attempts of this object. */
   id = ''
-  /** Some are not stored yet. */
+  /** The step has made updates that are not stored yet. */
   hasUpdates = false
   isAborted = false
 
@@ -110,7 +110,7 @@ export class Attempt {
     else if (!this.#isOver) this.fail({ error })
   }
 
-  /** Nobody takes its updates any more, or an outcome that it does not have yet. */
+  /** Discards the attempt's updates, and its outcome unless that has arrived. */
   abort(): void {
     this.#close('INTERRUPTED')
     if (this.isAtWork) this.#place?.freeWithin(OVERTIME_MS)

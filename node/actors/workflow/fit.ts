@@ -1,5 +1,5 @@
-// Holds the code of a workflow against the names that earlier runs have stored. The same code asks for all of them before
-// it needs a new one. Code that does not may have renamed a charge, or have left the branch that refunded it.
+// Detects non-determinism in a replay. Unchanged code asks for all stored names (steps, turns and waits) before a new one.
+// Code that does not may have renamed a payment step, and would pay twice.
 
 import { encodeUser } from '../../../checkpoint/records/codec.ts'
 import type { StepEntry } from '../../../checkpoint/records/workflows.ts'
@@ -12,9 +12,9 @@ export const UNDEFINED = encodeUser(undefined, 'result').slice()
 export class Fit {
   /** The stored names that the code has not asked for. */
   readonly #missed: Map<string, StepEntry>
-  /** The tick of the latest beginning among those that it has asked for. */
+  /** The highest start tick among the stored names that the code has asked for. */
   #reached = 0
-  /** The first new name that does not say that it was added. */
+  /** The first new name without `{ added: true }`. */
   #unknown: string | undefined
   /** The code has gone on to a stored name after that, so the new one may stand in for any that it has missed. */
   #isAmongStored = false
@@ -46,7 +46,7 @@ export class Fit {
   }
 }
 
-/** Somebody has retried the workflow at this name, perhaps with code that does without it. */
+/** A retry of the dead letter has reset this name, and the corrected code may omit it. */
 const isReset = ({ kind, end, attempts, errors }: StepEntry): boolean =>
   end === undefined && attempts === 0 && (kind === 'step' || kind === 'turn' || errors.length > 0)
 

@@ -1,4 +1,5 @@
-// The actor that gives out the places of limits. It knows only numbers for each host; the steps wait there (places.ts).
+// The actor that grants the slots ("places") of step limits. It keeps only counts per host; the steps wait there
+// (places.ts).
 //
 // - [slots-never-leak] A place belongs to a boot, and is free once the registry has that as dead. Each report replaces
 //   the last one. So neither a crash nor a lost answer leaks a place.

@@ -38,8 +38,8 @@ export interface WorkflowParts {
   /** True if the class here lacks the method, and the actor moves to a peer that has it. */
   readonly movesFor: (method: string) => boolean
   /**
-   * If the work may have ended the last host, resolves when it is on record, with the function that ends its poison
-   * check. Work that is quarantined waits here while it is wanted.
+   * Registers work that may have crashed the last host, and resolves with the function that ends its poison check.
+   * Quarantined work waits here while it is wanted.
    */
   readonly beginPoisonCheck: (
     work: Query,
@@ -72,5 +72,5 @@ export async function invoke(
   return outcome
 }
 
-/** The answer to a request that is only news. */
+/** The answer to a request that needs no result. */
 export const NOTED = Promise.resolve(new Uint8Array())

@@ -1,17 +1,17 @@
-// One run of a workflow's method, on one object of its actor (ADR 0041). The code asks for names, and waits. Each turn
-// ends a name, lets the code go on to its next ones, and makes one record of all that.
+// One run of a workflow's method, on one object of its actor (ADR 0041). A "name" is a named step, turn, `until` or sleep
+// that the code awaits. Each turn of the run settles one, lets the code reach its next ones, and writes one record.
 //
 // - [outcome-is-final] A name that has an outcome never runs again. Later runs get the outcomes in the order in which
 //   they came about.
 // - [attempt-after-commit] An attempt begins when its record is acknowledged. So all earlier outcomes are durable, this
 //   host was not replaced before, and the next one knows of the attempt.
 // - [turn-is-atomic] A turn's change, its outcome, and the end of the workflow that follows from it, are one record.
-// - [interrupted-step-keeps-number] An attempt that was interrupted leaves its number to the next one, which so finds
-//   its calls again. One that threw gives it back: it may have undone what its calls did (ADR 0051).
+// - [interrupted-step-keeps-number] An interrupted attempt passes its task number to the next, whose calls are thus
+//   deduplicated. After a throw the number is new, because the step may have undone its calls (ADR 0051).
 // - [cancellation-keeps-results] A cancellation is the outcome of all cancellable names, open or later, once their
 //   attempts have ended. It never replaces a result.
 // - [bug-is-no-outcome] A mistake in the program is no outcome. The workflow fails, and its code gets no further.
-// - [compensation-waits] What the code asks for after an error may undo the steps beside it, so it waits for them.
+// - [compensation-waits] A name that follows an error may compensate concurrent steps, so it waits for them.
 // - [changed-code-must-fit] Code that does not fit the stored names begins no new one (fit.ts).
 
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
@@ -67,7 +67,7 @@ interface Open extends PromiseWithResolvers<Uint8Array> {
   attempt?: Attempt | undefined
   /** Its claim under a limit, until an attempt takes that over. */
   place?: Place | undefined
-  /** An `until` has found nothing in the present state. */
+  /** An `until` has found nothing in the current state. */
   hasLooked?: boolean
 }
 
@@ -78,7 +78,7 @@ interface Change {
 }
 
 export class WorkflowRun {
-  /** Those whose outcome is not recorded yet. */
+  /** Attempts whose outcome is not recorded yet. */
   readonly attempts = new Set<Attempt>()
   readonly #parts: WorkflowParts
   readonly #steps: WorkflowEntry['steps']
@@ -89,7 +89,7 @@ export class WorkflowRun {
   readonly #open = new Set<Open>()
   /** Attempts that have failed while their functions went on. */
   #overdue: readonly Attempt[] = []
-  /** While the code answers to an error: the open steps. */
+  /** While the code handles an error: the open steps. */
   #besideError: readonly Open[] | undefined
   #hasThrown = false
   #hasThrownCancellation = false
@@ -99,16 +99,16 @@ export class WorkflowRun {
   readonly #life = new Cancellation()
   #head: WorkflowHead
   #ticks: number
-  /** Names that it has or has asked for. */
+  /** The number of stored and requested names. */
   #names: number
   /** How its method has ended, or the mistake that has stopped it. */
   #ending: Ending | undefined
   #phase: 'starting' | 'waiting' | 'queued' | 'in turn' = 'starting'
-  /** Something has happened during the present turn. */
+  /** Something has happened during the current turn. */
   #isWoken = false
   #turns = 0
   #endPoisonCheck: ((isLost: boolean) => void) | undefined
-  // The record that the present turn is making.
+  // The record that the current turn is making.
   readonly #changedSteps = new Map<string, StepEntry>()
   #change: Change | undefined
 
@@ -134,7 +134,7 @@ export class WorkflowRun {
     return this.#phase === 'waiting' && this.#open.size > 0 && this.attempts.size === 0
   }
 
-  /** Attempts that were given up, and that undoing waits for. The next host would not know of them [compensation-waits]. */
+  /** Abandoned attempts that a compensation waits for. The next host would not know of them [compensation-waits]. */
   get awaited(): readonly Attempt[] {
     const undoes = this.#open.values().some(({ after, request }) => after && request.cancellable === false)
     return undoes ? this.#overdue.filter(({ isAtWork }) => isAtWork) : []
@@ -179,7 +179,7 @@ export class WorkflowRun {
     this.wake()
   }
 
-  /** The key cannot tell: a backup brings a workflow back under the same one, but with other steps. */
+  /** Compares by identity, because a restore brings a workflow back with the same key but other steps. */
   isOf({ steps }: WorkflowEntry): boolean {
     return steps === this.#steps
   }
@@ -302,7 +302,7 @@ export class WorkflowRun {
   }
 
   async #turn(): Promise<void> {
-    // The first name has asked for this turn, and those beside it may be on their way [outcome-is-final],
+    // The first name has triggered this turn. Let concurrent branches reach theirs, too [outcome-is-final],
     // [cancellation-keeps-results].
     if (this.#turns++ === 0) await this.#letCodeRun()
     await this.#replay()
@@ -364,7 +364,7 @@ export class WorkflowRun {
     )
     for (const { attempt, request } of cancelled) attempt?.cancel(this.#cancellationAt(request.name))
     const ended = [...this.#open].find(({ attempt }) => attempt?.ending !== undefined)
-    if (ended?.attempt?.hasUpdates) return this.wake() // It has ended just now. They come first, in the next turn.
+    if (ended?.attempt?.hasUpdates) return this.wake() // Its updates must be stored before its outcome.
     if (ended !== undefined) return this.#attempted(ended, ended.attempt!.ending!) // [cancellation-keeps-results]
     if (cancelled.length > 0 && cancelled.every(({ attempt }) => attempt === undefined)) {
       for (const open of cancelled)
@@ -411,7 +411,7 @@ export class WorkflowRun {
     return isDue
   }
 
-  /** Runs the function of a name like a method. Its change belongs to the present record. */
+  /** Runs the function of a name like a method. Its change belongs to the current record. */
   async #runInTurn({ request: { closure } }: Open): Promise<Ending> {
     const taskQueue = this.#parts.taskQueue.draft(undefined)
     taskQueue.workflows.own = this.#head.key
@@ -437,7 +437,7 @@ export class WorkflowRun {
     if (request.kind !== 'step' || 'result' in ending || isMistake(ending)) return this.#settle(open, ending)
     if (this.#isCancelled(open)) return this.#noteError(open, ending.error, undefined)
     const error = this.#errorOf(ending.error)
-    // The result of an earlier call is gone. Only a person can decide to make that call again.
+    // The result of an earlier call is gone. Only an operator can decide to make that call again.
     const isExpired = (ending.error.cause ?? ending.error).code === 'CALL_EXPIRED'
     if (attempts >= request.retry.attempts || error instanceof PublicError || isExpired)
       return this.#settle(open, ending)
@@ -491,7 +491,7 @@ export class WorkflowRun {
     return true
   }
 
-  /** Claims one if the step has a limit. While it waits, its record says that it is due [due-time-from-tasks]. */
+  /** Claims a slot if the step has a limit. While it waits, its record says that it is due [due-time-from-tasks]. */
   #hasPlace(open: Open): boolean {
     if (open.request.kind !== 'step' || open.request.limit === undefined) return true
     if (this.#stored(open)?.dueAt === undefined) this.#put(open, { dueAt: this.#now })
@@ -521,11 +521,11 @@ export class WorkflowRun {
     if ('error' in ending) {
       const { error } = ending
       if (this.#hasFailed) return this.#fail(error)
-      // It may be a refund in a `catch`, which must not be left out quietly.
+      // The skipped step may be a compensation in a `catch`, which must not be dropped silently.
       const name = this.#skipped.find((name) => this.#cancellationAt(name).message === error.message)
       if (name !== undefined) return this.#fail(toFrame(skipped(name)))
     }
-    // After an error, `Promise.all` leaves waits behind by right.
+    // After an error, `Promise.all` legitimately leaves waits behind.
     const [left] = this.#hasThrown ? [] : this.#open
     if (left !== undefined) return this.#fail(toFrame(notAwaited(left.request.name)))
     const last = this.#skipped.at(-1)
@@ -537,7 +537,7 @@ export class WorkflowRun {
   #fail(frame: ErrorFrame): void {
     const { entry, log, taskQueue, services, events, warn } = this.#parts
     const { id, key, method, args } = this.#head
-    // It may wait for weeks, and an open number makes other actors keep the results of all later calls.
+    // A failed workflow may wait for weeks, and an open number makes other actors keep the results of all later calls.
     // But a step that unfit code has only interrupted must find its calls again.
     const steps = [...new Map([...this.#steps, ...this.#changedSteps]).values()]
     for (const step of steps)

@@ -7,14 +7,14 @@ import type { ErrorFrame } from '../messages/remote-error.ts'
 import type { Attempt } from './attempt.ts'
 import { invoke, type WorkflowParts } from './parts.ts'
 
-/** Tokens look fluent at this pace, and cost twenty records a second. */
+/** Streamed text looks fluent at this interval, and costs twenty records a second. */
 const UPDATE_MS = 50
 
 export class UpdateWriter {
   readonly #parts: WorkflowParts
   readonly #attempts: () => readonly Attempt[]
   readonly #soon: Debounce
-  /** That of a workflow with updates, if there is one. */
+  /** The method of a workflow with pending updates, for the history. */
   #method: string | undefined
   #isStopped = false
 
