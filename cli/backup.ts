@@ -1,4 +1,4 @@
-// `mesh backup`: writes the whole mesh, as of one moment, into one file.
+// `mesh backup`: writes the whole mesh, as a consistent cut, into one file.
 
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'

@@ -45,7 +45,7 @@ export async function main(argv: readonly string[]): Promise<void> {
   process.exitCode = await run(argv, processIo(), realServices)
   // Normally nothing is open any more. If a closed node left something behind, the command must still end.
   setTimeout(() => exitNow(), EXIT_GRACE_MS).unref()
-  // Unlike the usual end, this does not take the heap apart first.
+  // Faster than a natural exit, which tears down the heap first.
   process.once('beforeExit', () => process.exit())
 }
 

@@ -19,7 +19,7 @@ export const membersCommand: CommandSpec = {
   },
 }
 
-/** What the role forbids goes without saying. */
+/** Whether the role allows that duty. Only then is it worth showing that the peer has opted out. */
 const isChoice = ({ liveness, role = 'admin' }: MemberStatus, least: Role): boolean =>
   liveness !== 'left' && allows(role, least)
 

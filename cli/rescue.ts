@@ -1,4 +1,4 @@
-// `mesh rescue`: continues although most copies of the registry, or of a lost peer's actors, are gone for good.
+// `mesh rescue`: continues although most replicas of the registry, or of a lost peer's actors, are gone for good.
 
 import { withNames } from '../mesh/peer-names.ts'
 import type { ActorsRescue, RegistryRescue } from '../node/api/node.ts'

@@ -9,7 +9,7 @@ export const rewindCommand: CommandSpec = {
   usage: 'rewind <actor> <record>',
   summary: 'Give an actor the state of an earlier record.',
   details:
-    '<actor> is <type>/<name>, and "mesh history" lists the records. The state is written as a new record. You can undo that as long as the history has the present one. Calls that were answered stay answered.',
+    '<actor> is <type>/<name>, and "mesh history" lists the records. The state is written as a new record. You can undo that as long as the history has the current one. Calls that were answered stay answered.',
   destroys: true,
   async run(run) {
     const record = parseRecord(argument(run, 1))

@@ -18,7 +18,7 @@ export const rotateSecretCommand: CommandSpec = {
       outcome.hasNewSecret
         ? rotationText(outcome, dataDir)
         : wrap(
-            'Another admin has changed the secret right after this one, and has the present one. The log says who.',
+            'Another admin has changed the secret right after this one, and has the current one. The log says who.',
           ),
     )
     return undefined

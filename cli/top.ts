@@ -6,9 +6,9 @@ import { parseNames } from './helpers/parse.ts'
 import { peerNames } from './helpers/peers.ts'
 import { ORDERS, type Order, type Sample, topText } from './helpers/top-text.ts'
 
-/** Between two pictures. */
+/** The refresh interval. */
 const EVERY_MS = 2000
-/** Rates need two samples: the first picture comes after this time. */
+/** Rates need two samples: the first screen comes after this time. */
 const FIRST_MS = 1000
 
 interface Options extends CommonOptions {

@@ -28,7 +28,7 @@ export interface MeshAnswers {
 export interface Condition {
   /** The condition as the user wrote it. */
   readonly name: string
-  /** The present value, or undefined if the condition holds. */
+  /** The current value, or undefined if the condition holds. */
   readonly lacks: (seen: MeshAnswers) => string | undefined
 }
 

@@ -20,7 +20,7 @@ export interface CommandSpec {
   readonly summary: string
   /** Its heading in the help. */
   readonly group?: string
-  /** It can destroy data. So it has the option --yes, and calls `confirm` first. */
+  /** The command can destroy data. So it has the option --yes, and calls `confirm` first. */
   readonly destroys?: true
   /** Additional text for `mesh help <command>`. */
   readonly details?: string

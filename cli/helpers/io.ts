@@ -11,7 +11,7 @@ import { printableLines } from '../../node/printable.ts'
 export interface Io {
   out(text: string): void
   err(text: string): void
-  /** Writes an escape sequence to stdout. `out` and `err` of a command pass none. */
+  /** Writes an escape sequence to stdout. A command's `out` and `err` escape them. */
   steer(sequence: string): void
   /** Resolves with the first line of standard input, or an empty text if there is none. */
   readLine(): Promise<string>
@@ -69,7 +69,7 @@ export function processIo(): Io {
 /** Errors quote wrong arguments, and an invite in the wrong place is one. */
 const INVITE = /\b(mesh\d+-)[\w-]{64,}/g
 
-/** All output of commands passes here, so none of them can forget to clean a foreign text. */
+/** All output of commands passes here, so none of them can forget to sanitise untrusted text. */
 export const guarded = (io: Io): Io => ({
   ...io,
   out: (text) => io.out(printableLines(text)),

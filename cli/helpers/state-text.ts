@@ -8,7 +8,7 @@ const WIDTH = 100
 const MOST_ITEMS = 20
 /** Texts are shortened to the rest of a line, but not to less than this. */
 const LEAST_TEXT = 30
-/** Room for a name, and for the note of what is left out. */
+/** Columns for a field's name, and for the note of what is left out. */
 const ASIDE = 45
 /** Deeper objects are only counted. */
 const MOST_DEPTH = 6

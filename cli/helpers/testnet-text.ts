@@ -20,7 +20,7 @@ const killJson = (kill: Kill) => ({
   detectionMs: spread(kill.detectedMs.values()),
   /** Milliseconds from the kill, for the lost actors. */
   firstCallMs: spread(kill.answeredMs.values()),
-  /** Milliseconds from the kill until all copies were restored. Null if the demo did not wait for that. */
+  /** Milliseconds from the kill until all replicas were restored. Null if the demo did not wait for that. */
   copiesRestoredMs: kill.wholeMs ?? null,
 })
 

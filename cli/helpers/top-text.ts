@@ -101,7 +101,7 @@ const KEYS: Readonly<Record<Order, (method: Method) => number>> = {
 const inOrder = (methods: readonly Method[], order: Order): readonly Method[] =>
   methods.toSorted((a, b) => KEYS[order](b) - KEYS[order](a))
 
-/** The first rows, but also the worst by every other order: what fails must not hide behind what is busy. */
+/** The top rows, plus the worst by each other order, so that busy methods do not hide failing ones. */
 function notable(methods: readonly Method[], most: number): readonly Method[] {
   if (methods.length <= most) return methods
   const worst = ORDERS.flatMap((order) => inOrder(methods, order).slice(0, 2)).filter(
