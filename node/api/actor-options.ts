@@ -1,4 +1,4 @@
-// The options of actors: what a class can declare, and what a single actor can change.
+// The options that an actor class declares, and those for creating, restarting and deleting an actor.
 
 /**
  * When an actor's changes are written.
@@ -31,20 +31,19 @@ export interface RetryOptions {
 }
 
 /**
- * The options of an actor type. A change of `replicas`, `maxRestarts`, `labels`, `preferLabels` or `owner`
- * reaches existing actors once all hosts have it. Daemons, and actors with `resources`, `spread`, `apartFrom` or options
- * of their own, keep all of these as they were created. The other options follow the class on the actor's host.
+ * The options of an actor type. A change of `replicas` or of the placement reaches existing actors once all live hosts
+ * have it. The other options follow the class on the actor's host.
  */
 export interface ActorOptions {
   /**
    * How many starts in a row may fail before the actor is halted: it keeps its state, and its calls reject with
    * `ActorUnavailableError` until `restartActor`. The loss of the host, a kill, and an error in `onActivate` count;
-   * planned stops and moves do not. Five seconds without trouble reset the count. Default -1: no limit.
+   * planned stops and moves do not. Five seconds without a failure reset the count. Default -1: no limit.
    */
   readonly maxRestarts?: number
   /** Retries of one call after its host was lost. The call takes effect once anyway. Default -1: until the time-out. */
   readonly maxRetries?: number
-  /** How many peers keep copies of the actor, and which ones may. Default 3. */
+  /** How many peers keep replicas of the actor, and which ones may. Default 3. */
   readonly replicas?:
     | number
     | {

@@ -16,7 +16,7 @@ import type { ActorStatus } from './status.ts'
 import type { Presence, Watch } from './watch.ts'
 import type { Workflows } from './workflow-types.ts'
 
-/** Under this key, each copy of the package in a process says where it is. The classes of two copies look the same, but are not. */
+/** Holds the path of the package that defines a class, to detect a second installation in one process. */
 export const COPY = Symbol.for('actor-mesh: copy')
 
 let constructing: ActorContext | undefined
@@ -105,7 +105,7 @@ Object.defineProperty(Actor, COPY, { value: fileURLToPath(PACKAGE_ROOT) })
 /** Why the actor leaves memory: nobody called it, it moves, it was stopped, or its peer leaves the mesh or closes. */
 export type DeactivateReason = 'passivated' | 'moving' | 'stopping' | 'leaving' | 'closing'
 
-/** The facts and services that an actor has in `this.context`. */
+/** The identity and services that an actor has in `this.context`. */
 export interface ActorContext<Present = unknown> {
   /** `<type>/<name>`. */
   readonly key: string
@@ -144,8 +144,8 @@ export interface ActorContext<Present = unknown> {
   actor<A extends AnyActor>(type: ActorClass<A>, name: string, ...init: unknown[]): ActorRef<A>
   actor(type: string, name: string, ...init: unknown[]): AnyRef
   /**
-   * Who is here now: the value of each `ref.presence(value)`, by an ID that it keeps until its end. It is not stored, and
-   * takes a moment to fill again after a move or a failover.
+   * The current presences: the value of each `ref.presence(value)`, by an ID that it keeps until its end. It is not
+   * stored, and takes a moment to fill again after a move or a failover.
    */
   readonly present: ReadonlyMap<string, Present>
   /** The key-value store of the mesh, the same as `node.kv`. */

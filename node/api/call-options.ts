@@ -28,8 +28,8 @@ export interface CallOptions {
    */
   readonly idempotencyKey?: string
   /**
-   * Does the same for a client that numbers its calls. An actor keeps one line for all calls of a session, until 15
-   * minutes after the last one. A repeat also gets the first error. A number below an earlier low-water mark is refused
+   * Does the same for a client that numbers its calls. An actor keeps one entry for all calls of a session, until 15
+   * minutes after the last one. A repeat also gets the first error. A number below an earlier `floor` is refused
    * with `CALL_EXPIRED`.
    */
   readonly session?: CallSession

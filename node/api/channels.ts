@@ -1,5 +1,5 @@
-// What a peer does, for whoever wants to measure it: channels of node:diagnostics_channel. Nothing is measured while
-// nobody listens. All nodes of a process share a channel, so each message says whose it is.
+// The node:diagnostics_channel channels of a peer. Nothing is measured without a subscriber. All nodes of a process
+// share a channel, so each message names its peer.
 
 import { channel } from 'node:diagnostics_channel'
 import type { ActorName } from './status.ts'

@@ -6,7 +6,7 @@ import type { ActorName } from './status.ts'
 export interface DeadLetter extends ActorName {
   /** For `retryDeadLetters` and `dropDeadLetters`. */
   readonly id: number
-  /** `call`: one with a key or below a step. It was interrupted after it had called others, and its actor could not finish it. */
+  /** `call`: a call with a key, or made under a step, that was interrupted after calling others and could not be finished. */
   readonly kind: 'send' | 'alarm' | 'workflow' | 'call'
   readonly method: string
   readonly args: readonly unknown[]

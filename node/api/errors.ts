@@ -62,7 +62,7 @@ export class CallTimeoutError extends MeshError {
 
 /**
  * A late retry. The result was already forgotten, or the mesh declared the calling peer dead during the call, so
- * somebody may have executed it.
+ * the call may have been executed.
  */
 export class CallExpiredError extends MeshError {
   override name = 'CallExpiredError'

@@ -24,9 +24,9 @@ export interface ActorState {
 
 /** One peer's findings about an actor. */
 export interface ActorExplained extends ActorName {
-  /** A call would be answered at once, as far as anybody knows. */
+  /** A call would be answered at once, as far as this peer knows. */
   readonly answers: boolean
-  /** For people, the most important first: whether it answers, where it lives, who keeps it, and what happened to it. */
+  /** For people, the most important first: whether it answers, where it lives, its replicas, and what happened to it. */
   readonly sentences: readonly string[]
   /** The suggested remedy; empty if there is nothing to do. */
   readonly advice: readonly string[]

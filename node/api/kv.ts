@@ -18,7 +18,7 @@ export type KvChange<Value = unknown> =
 
 export type KvSwap<Value = unknown> =
   | { readonly ok: true; readonly version: number }
-  /** Nothing was changed. `current` is the present entry, or undefined if there is none. */
+  /** Nothing was changed. `current` is the current entry, or undefined if there is none. */
   | { readonly ok: false; readonly current: KvEntry<Value> | undefined }
 
 export interface KvDeleteOptions extends CallOptions {
@@ -27,7 +27,7 @@ export interface KvDeleteOptions extends CallOptions {
 }
 
 export interface KvWatchOptions {
-  /** For one key: report only what is newer than this version. Default: the present value comes first. */
+  /** For one key: report only what is newer than this version. Default: the current value comes first. */
   readonly after?: number
   /** Aborting it ends the iteration with `CALL_CANCELLED`. */
   readonly signal?: AbortSignal
@@ -56,7 +56,7 @@ export interface KeyValueStore {
   /** The keys that begin with `prefix`, sorted; all by default. Each of the 16 parts shows a slightly different moment. */
   keys(prefix?: string, options?: CallOptions): Promise<string[]>
   /**
-   * Returns the present value of a key, or of all keys with a prefix, and then every change, without end, whatever
+   * Returns the current value of a key, or of all keys with a prefix, and then every change, without end, whatever
    * fails meanwhile. Versions of one key only grow. If values change faster than you take them, some are left out, but
    * never the newest. With a prefix, the changes of each key are in order, those of different keys are not.
    */

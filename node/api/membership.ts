@@ -5,7 +5,7 @@ import type { PeerRef } from './status.ts'
 
 /** Options of `node.invite`. */
 export interface InviteOptions {
-  /** What peers that join with it may do. Default `host`: everything except deciding who belongs. */
+  /** What peers that join with it may do. Default `host`: everything except changing the membership. */
   readonly role?: Role
   /** How many peers can join with it, from 1 to 10,000. Default 1. */
   readonly uses?: number
@@ -40,7 +40,7 @@ export interface RotateOutcome {
   readonly withdrawn: number
   /** Members that are not running. They hear of the change when they are back. */
   readonly away: readonly PeerRef[]
-  /** All who administer the mesh now. */
+  /** The current admins. */
   readonly admins: readonly PeerRef[]
 }
 
@@ -51,7 +51,7 @@ export interface RoleOutcome extends RotateOutcome {
   readonly missingVotes: number
 }
 
-/** Somebody has changed who belongs to the mesh, or has ended an actor. */
+/** An audit event: a peer has changed the membership, or has ended an actor. */
 export interface Audit {
   readonly action:
     | 'invite'
@@ -72,7 +72,7 @@ export interface Audit {
 /** The result of `node.removePeer`. */
 export interface RemoveOutcome {
   readonly peer: PeerRef
-  /** The number of copies of the registry from now on: 1, 3 or 5. */
+  /** The number of replicas of the registry from now on: 1, 3 or 5. */
   readonly copies: number
 }
 
@@ -87,6 +87,6 @@ export interface ExpelOutcome extends RotateOutcome {
   readonly peer: PeerRef
   /** Members that joined with one of its invites. They stay members. */
   readonly invited: readonly PeerRef[]
-  /** The copies on its disk are encrypted, so it can read them only if it had the encryption key. */
+  /** The replicas on its disk are encrypted, so it can read them only if it had the encryption key. */
   readonly isEncrypted: boolean
 }

@@ -95,7 +95,7 @@ export interface NodeOptions {
   readonly mdns?: boolean
   /** Run actors here. Default true. */
   readonly host?: boolean
-  /** Keep copies of other peers' logs. Default true. */
+  /** Keep replicas of other peers' logs. Default true. */
   readonly keep?: boolean
   /**
    * The most actors that stay in memory here. Beyond that, or when 60% of the heap are in use, those that were used least
@@ -105,7 +105,7 @@ export interface NodeOptions {
   /**
    * Encrypts what actors store (states, arguments, results, task queues) before it leaves this process. `key`: 32 random
    * bytes, 64 hex digits or base64. Every peer that runs actors needs the same key (`WRONG_KEY`). A peer without it
-   * keeps copies that it cannot read. A mesh needs the key from its first actor on. To change the key, restart
+   * keeps replicas that it cannot read. A mesh needs the key from its first actor on. To change the key, restart
    * each peer with the new one as `key` and the old one in `previous` (up to 16), and drop the old one when
    * {@link NodeStatus.encryption} says so.
    */
@@ -137,7 +137,7 @@ export interface Daemon<Ref> {
   readonly ref: Ref
 }
 
-/** The present state of this peer and its mesh, as the peer sees them. */
+/** The current state of this peer and its mesh, as the peer sees them. */
 export interface NodeStatus {
   readonly peerId: string
   readonly name: string
@@ -168,7 +168,7 @@ export interface NodeStatus {
    * a head.
    */
   readonly registrySafe: boolean
-  /** The mesh has accepted this start of the peer, which may now run actors and keep copies. */
+  /** The mesh has accepted this start of the peer, which may now run actors and keep replicas. */
   readonly admitted: boolean
   /** Left out if the mesh is not encrypted. */
   readonly encryption?: EncryptionStatus
@@ -176,7 +176,7 @@ export interface NodeStatus {
   readonly missingLinks: readonly MissingLink[]
   /** Pairs of live peers that reach each other only through a third one. */
   readonly relayedLinks: readonly RelayedLink[]
-  /** A sentence for each live peer whose copies are behind or damaged; empty if all is well. */
+  /** A sentence for each live peer whose replicas are behind or damaged; empty if all is well. */
   readonly unsoundCopies: readonly string[]
   /** What one more lost peer would stop or lose; empty if the mesh survives the loss of any one. */
   readonly risks: readonly Risk[]
@@ -291,7 +291,7 @@ export interface EraseOutcome {
 /** The result of a backup (docs/operating/backup.md). */
 export interface BackupOutcome {
   readonly file: string
-  /** The moment that it shows, in wall-clock milliseconds. */
+  /** The time of its consistent cut, in wall-clock milliseconds. */
   readonly at: number
   readonly actors: number
   readonly bytes: number
@@ -309,7 +309,7 @@ export interface RestoreOutcome {
   /** ID of the new mesh's first peer, or of the restored peer. */
   readonly peerId: string
   readonly meshId: string
-  /** The backup's moment, in wall-clock milliseconds. */
+  /** The time of the backup, in wall-clock milliseconds. */
   readonly at: number
   readonly actors: number
 }
@@ -317,7 +317,7 @@ export interface RestoreOutcome {
 /** The expected or actual result of a rescue of the registry (docs/adr/0009). */
 export interface RegistryRescue {
   readonly done: boolean
-  /** The longest copy of the registry that was found: its generation, term and records, and the peer that has it. */
+  /** The longest replica of the registry that was found: its generation, term and records, and the peer that has it. */
   readonly generation: number
   readonly term: number
   readonly records: number
@@ -344,7 +344,7 @@ export interface ActorsRescue {
 /** The result of {@link MeshNode.leave}. */
 export interface LeaveOutcome {
   /**
-   * False if the hand-over did not finish, so that the others have to recover actors or copies as after a crash. The last
+   * False if the hand-over did not finish, so that the others have to recover actors or replicas as after a crash. The last
    * peer, and peers that all leave at once, have nothing to finish: their disks keep everything.
    */
   readonly handedOver: boolean
@@ -387,7 +387,7 @@ export interface NodeEvents {
   readonly 'actor:passivated': ActorHere
   /**
    * The actor is not on this peer any more. `stopped` comes at each deletion, also at one that frees a kept name. An
-   * actor that has slept for long moves without this event.
+   * actor that was passivated long ago moves without this event.
    */
   readonly 'actor:left': ActorHere & { readonly reason: 'moved' | 'stopped' }
   /**
@@ -479,12 +479,12 @@ export interface MeshNode {
    * listed, too; their types begin with `mesh:`. It reads the logs, also at other peers. Rejects with BAD_INPUT.
    */
   actors(query?: ActorQuery): Promise<ActorPage>
-  /** Where all actors live and who keeps them, from this peer's registry. Asks nobody, so it works in a broken mesh, too. */
+  /** The owners and replicas of all shards, from the local registry. Sends no request, so it works in a broken mesh. */
   groups(): readonly GroupStatus[]
   /**
    * Whether the actor was created and not deleted; a stopped one still has its name. Creates nothing. It asks the
    * owner of the name's shard each time, so the answer was true at some moment during the call. Rejects with
-   * BAD_INPUT for a name that no actor can have, and with MESH_UNAVAILABLE if nobody can tell within 30 s.
+   * BAD_INPUT for a name that no actor can have, and with MESH_UNAVAILABLE if there is no answer within 30 s.
    */
   hasActor(type: ActorClass | string, name: string): Promise<boolean>
   /** Reports on the shards of lost peers, oldest first. Only the newest reports are kept. */
@@ -497,9 +497,9 @@ export interface MeshNode {
   metrics(): Promise<readonly PeerMetrics[]>
   /**
    * Reads an actor's state from its log, on any peer and without running its code: also if this peer lacks the class, or
-   * if the actor is busy, passive, stopped or does not start. `notes` says if it may lack something. Rejects with
+   * if the actor is busy, passivated, stopped or does not start. `notes` says if it may lack something. Rejects with
    * BAD_INPUT if there is no such actor or record, or this peer has not the encryption key, and with MESH_UNAVAILABLE if
-   * nobody who has the log answers.
+   * no replica of the log answers.
    */
   actorState(type: ActorClass | string, name: string, options?: StateOptions): Promise<ActorState>
   /**
@@ -541,16 +541,16 @@ export interface MeshNode {
    */
   setRole(peer: string, role: Role): Promise<RoleOutcome>
   /**
-   * Takes a peer out of the mesh, by its name or ID, whether it runs or not. Resolves once others have all its copies. A
-   * running peer then stops, as by {@link leave}. If too few peers remain, the mesh keeps fewer copies from now on.
+   * Takes a peer out of the mesh, by its name or ID, whether it runs or not. Resolves once others have all its replicas. A
+   * running peer then stops, as by {@link leave}. If too few peers remain, the mesh keeps fewer replicas from now on.
    * Only an admin removes another peer than itself (ROLE_TOO_LOW). Rejects with BAD_INPUT if there is no such peer, and with
-   * MESH_UNAVAILABLE without a majority, if nobody can take its copies, or if copying goes on after ten minutes.
+   * MESH_UNAVAILABLE without a majority, if nobody can take its replicas, or if copying goes on after ten minutes.
    */
   removePeer(peer: string): Promise<RemoveOutcome>
   /**
    * Removes another peer for good, by its name or ID. All invites end, and for an admin the secret changes.
    * Its links are cut, its actors are
-   * recovered, and its copies are replaced. Rejects like {@link invite}, with BAD_INPUT if there is no such peer, and with
+   * recovered, and its replicas are replaced. Rejects like {@link invite}, with BAD_INPUT if there is no such peer, and with
    * MESH_UNAVAILABLE if some log would lack a majority of its replicas.
    */
   expel(peer: string, options?: ExpelOptions): Promise<ExpelOutcome>
@@ -581,7 +581,7 @@ export interface MeshNode {
    */
   erase(options?: EraseOptions): Promise<EraseOutcome>
   /**
-   * Writes a backup of the whole mesh, as of one moment, into a file on this machine. {@link restoreBackup} makes a new
+   * Writes a backup of the whole mesh, as a consistent cut, into a file on this machine. {@link restoreBackup} makes a new
    * mesh from it. Running calls get three seconds to end. New calls wait only briefly, and continue while the
    * file is written. Rejects with MESH_UNAVAILABLE if a lost peer is not recovered within a minute, and with BAD_INPUT
    * if the file cannot be written, or if the mesh is encrypted and this peer lacks the key.
@@ -600,12 +600,12 @@ export interface MeshNode {
    */
   restoreActor(backup: string, type: ActorClass | string, name: string): Promise<void>
   /**
-   * Continues without a lost majority of the registry. Run it on one peer only. Commits that no present peer has are
+   * Continues without a lost majority of the registry. Run it on one peer only. Commits that no reachable peer has are
    * lost. Without `acceptLoss` it only returns what it would do. Rejects with NOT_NEEDED while a majority is there.
    */
   rescueRegistry(options: { readonly acceptLoss: boolean }): Promise<RegistryRescue>
   /**
-   * Continues without a lost majority of a lost peer's journals: its actors are recovered from the copies that are
+   * Continues without a lost majority of a lost peer's journals: its actors are recovered from the replicas that are
    * left. `target`: the ID or name of the peer, or one of its boots. Rejects with NOT_NEEDED if nothing needs to be
    * lost.
    */
@@ -614,12 +614,12 @@ export interface MeshNode {
    * Finishes the calls and sends that this peer makes and runs, hands the actors over to other peers, and
    * closes, after at most `settings.leaveTimeoutMs` and a few seconds. Calls that the app makes too late reject with
    * MESH_UNAVAILABLE and `executed: 'no'`. The last peer, and peers that all leave at once, keep everything on their disks, including the changes of
-   * `onDeactivate`. The peer keeps its vote and its copies, so two of three have to run; see {@link removePeer}.
+   * `onDeactivate`. The peer keeps its vote and its replicas, so two of three have to run; see {@link removePeer}.
    */
   leave(): Promise<LeaveOutcome>
   /**
    * Closes this peer within about four seconds, without handing its actors over. Running calls may return,
-   * `onDeactivate` runs, and answered changes are written. The others recover the actors from their copies, or the peer
+   * `onDeactivate` runs, and answered changes are written. The others recover the actors from their replicas, or the peer
    * returns with its disk. This does not count as a restart.
    */
   close(): Promise<void>

@@ -1,6 +1,6 @@
 import { BadInputError } from './errors.ts'
 
-/** Throws BadInputError for a name in `given` that `known` does not have: mistyped, an option would do nothing. `where` stands before it. */
+/** Throws BadInputError for an unknown name, because a mistyped option would do nothing. `where` prefixes the name. */
 export function checkNames(given: object, known: object, where: string): void {
   for (const name of Object.keys(given))
     if (!Object.hasOwn(known, name))

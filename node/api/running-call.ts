@@ -29,7 +29,7 @@ export interface AlarmsView {
   deleteSelf(): void
 }
 
-/** Receives errors in an object's code that nobody can catch. */
+/** Receives uncaught errors of an actor's code. */
 export type Strayed = (error: unknown) => void
 
 export interface RunningCall {
@@ -42,7 +42,7 @@ export interface RunningCall {
   pass(): Promise<void>
   /** For a method that may change its actor; throws StateError in others. `what`: the intended action, for the error. */
   changing(what: string): AlarmsView
-  /** Throws StateError where the call cannot know them. */
+  /** Throws StateError if this call cannot see the task queue. */
   workflows(): readonly WorkflowStatus[]
   /** Likewise. */
   alarms(): readonly ScheduledCall[]
@@ -94,8 +94,8 @@ const nobody = new AsyncResource('ActorMesh')
 const begin = (): AsyncResource => new AsyncResource('ActorCall')
 
 /**
- * Runs code as a part of that call. It finds nothing that the app keeps in an AsyncLocalStorage for whoever called, maybe another
- * one, and leaves nothing there: actors run in the middle of the app's own code, and of other calls.
+ * Runs `work` as part of `call`, in a fresh async context. Actors run amid the app's code and other calls, so
+ * AsyncLocalStorage values must not leak in or out.
  */
 export const runAs = <T>(call: RunningCall | Beside | undefined, work: () => T): T =>
   nobody.runInAsyncScope(begin).runInAsyncScope(() => running.run(call, work))

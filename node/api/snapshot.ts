@@ -16,7 +16,7 @@ export function snapshot<T>(value: T): T {
   return copyOf(value, new Map()) as T
 }
 
-/** `copies`: by their originals, so that circles end. */
+/** `copies` maps originals to their copies, so that cycles terminate. */
 function copyOf(value: unknown, copies: Map<object, unknown>): unknown {
   if (typeof value !== 'object' || value === null) return value
   if (copies.has(value)) return copies.get(value)

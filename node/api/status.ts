@@ -31,7 +31,7 @@ export interface ActorStatus {
    * which have replicas of their own: those of the part with the fewest live copies.
    */
   readonly replicas: readonly PeerRef[]
-  /** How many copies there should be: its option `replicas`. */
+  /** How many replicas there should be: its option `replicas`. */
   readonly replicasWanted: number
   /** For a daemon: the ID of the peer to which it belongs. */
   readonly daemonOf?: string
@@ -45,7 +45,7 @@ export interface ActorStatus {
 export interface GroupStatus extends Omit<ActorStatus, 'name' | 'durable' | 'unsaved'> {
   /** For a shard: its number, and how many shards a type can have. */
   readonly shard?: { readonly index: number; readonly of: number }
-  /** How many actors it has. This follows new ones by a second. */
+  /** How many actors it has. The count may be a second behind. */
   readonly count: number
   /** For one actor: it has a dedicated shard, or is halted, failing, stopped or quarantined. */
   readonly name?: string

@@ -42,7 +42,7 @@ export interface Watch<T> extends AsyncIterable<T>, Disposable {
 }
 
 /**
- * Says that somebody is at an actor: `const me = room.presence({ name: 'Ada' })`. Its methods find the value in
+ * A client's presence at an actor: `const me = room.presence({ name: 'Ada' })`. Its methods find the value in
  * `this.context.present`, and its watches run again when that changes. Nothing is stored: the value goes with this peer,
  * and follows the actor through moves and failovers.
  */

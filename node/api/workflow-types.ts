@@ -16,9 +16,9 @@ export interface Workflows {
     ...args: Args
   ): boolean
   /**
-   * Running steps get their signal. When they have ended, all open and later names throw WORKFLOW_CANCELLED, except those
-   * with `cancellable: false`. A failed or queued workflow is removed. Returns false if there is none with that ID, or it
-   * was cancelled before.
+   * Running steps get their signal. When they have ended, all open and later operations throw WORKFLOW_CANCELLED,
+   * except those with `cancellable: false`. A failed or queued workflow is removed. Returns false if there is none with
+   * that ID, or it was cancelled before.
    */
   cancel(id: string): boolean
   /** Those that are open or have failed, the oldest first. Reads and watches can use it, too. */
@@ -39,8 +39,8 @@ export interface WorkflowStatus {
 
 /**
  * The first argument of a workflow's method. That method runs again from its top whenever its actor starts, and finished
- * names then give their stored results and errors. So everything that cannot be repeated belongs inside these functions.
- * Each name is used once. Results are plain data, and errors arrive as they do from a call to an actor.
+ * operations then give their stored results and errors. So everything that cannot be repeated belongs inside these
+ * functions. Each name is used once. Results are plain data, and errors arrive as they do from a call to an actor.
  */
 export interface Workflow {
   /** The ID with which it was started. */
@@ -67,14 +67,17 @@ export interface Workflow {
   sleep(name: string, ms: number, options?: TurnOptions): Promise<void>
 }
 
-/** Options of a turn, and of every other name. */
+/** Options of a turn. Steps, waits and sleeps have them, too. */
 export interface TurnOptions {
   /**
    * False: it runs in spite of a cancellation. For work that undoes or saves something. Otherwise it throws then. If the code
    * has caught a cancellation, and is then ended by a step or turn that does not say `true`, the workflow fails.
    */
   readonly cancellable?: boolean
-  /** True: a release has put it before names that open workflows may have. It runs for them, too, and replaces none. */
+  /**
+   * True: a release has inserted this operation before ones that open workflows may have passed. It runs for them, too,
+   * and replaces none.
+   */
   readonly added?: boolean
 }
 
@@ -88,7 +91,7 @@ export interface UntilOptions extends TurnOptions {
 export interface StepOptions extends RetryOptions, TurnOptions {
   /** An attempt fails with STEP_TIMEOUT after this many milliseconds. Default: ten minutes. */
   readonly timeoutMs?: number
-  /** Each attempt first waits for a place under this limit. That uses up neither an attempt nor its time. */
+  /** Each attempt first waits for a slot under this limit. That uses up neither an attempt nor its time. */
   readonly limit?: StepLimit
 }
 
@@ -119,12 +122,12 @@ export interface Step {
   readonly update: (change: () => void) => void
 }
 
-/** A workflow with its names, in the order in which they began. */
+/** A workflow with its operations, in the order in which they began. */
 export interface WorkflowTimeline extends WorkflowStatus {
   readonly steps: readonly StepStatus[]
 }
 
-/** One name of a workflow. Times are milliseconds since 1970, by the clocks of its hosts. */
+/** One named operation of a workflow. Times are milliseconds since 1970, by the clocks of its hosts. */
 export interface StepStatus {
   readonly name: string
   readonly kind: 'step' | 'turn' | 'until' | 'sleep'
