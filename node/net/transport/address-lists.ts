@@ -16,7 +16,7 @@ export interface AddressLists {
 
 const familyOf = (host: string): 'ipv4' | 'ipv6' => (isIPv6(host) ? 'ipv6' : 'ipv4')
 
-/** A connection to every address goes to this machine. */
+/** A connection to a wildcard address goes to this machine. */
 const WILDCARDS: Readonly<Record<string, string>> = { '0.0.0.0': '127.0.0.1', '::': '::1' }
 
 const excluded = (): Error => new Error(EXCLUDED)

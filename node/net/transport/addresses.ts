@@ -119,8 +119,8 @@ export const tcpTarget = (address: Multiaddr): TcpTarget | undefined => {
 }
 
 /**
- * Replaces the name in an address by each of its present IP addresses. Returns the address unchanged if it has no name,
- * or nobody knows the name. Other transports than TCP keep it, because proxies and certificates go by the name.
+ * Replaces the name in an address by each of its current IP addresses. Returns the address unchanged if it has no name,
+ * or the name does not resolve. Other transports than TCP keep it, because proxies and certificates go by the name.
  */
 export const placesOf = async (address: Multiaddr): Promise<readonly Multiaddr[]> => {
   const [host, ...rest] = address.getComponents()
@@ -158,7 +158,7 @@ export const dialable = (peer: PeerId, addresses: readonly string[]): Multiaddr[
 export const isLoopback = (host: string): boolean =>
   host === '::1' || host === 'localhost' || /^127\./.test(host)
 
-/** Whether every machine has this address for itself. */
+/** Whether this is a loopback address. */
 export const isOfOneMachine = (text: string): boolean => {
   const address = readAddress(text)
   return address !== undefined && isLoopback(hostOf(address) ?? '')

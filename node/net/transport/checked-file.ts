@@ -30,7 +30,7 @@ export async function readCheckedFile<Value>(
   }
 }
 
-/** For a file whose content comes back by itself: a damaged one is reported, removed, and counts as missing. */
+/** For a file that can be rebuilt: a damaged one is reported, removed, and counts as missing. */
 export async function readOrDiscard<Value>(
   path: string,
   shape: Reader<Value>,

@@ -28,7 +28,7 @@ export class Discovery {
     }
   }
 
-  /** The peer has a link, or others already look for it. */
+  /** The peer has a link, or the redialer already dials it. */
   drop(peer: PeerId): void {
     this.#peers.delete(peer)
   }

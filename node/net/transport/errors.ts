@@ -38,7 +38,7 @@ const NEW_INVITE = 'run "mesh invite" on an admin of the mesh for a new one'
 /** One sentence per refusal, the same on both sides. */
 export const refusalText: Readonly<Record<RefusalCode, string>> = {
   WRONG_SECRET:
-    'the two peers have different mesh secrets; join with a new invite from an admin of the mesh, or with its present secret',
+    'the two peers have different mesh secrets; join with a new invite from an admin of the mesh, or with its current secret',
   OTHER_MESH:
     'the two peers belong to different meshes; a data directory stays with the mesh it first joined',
   INCOMPATIBLE_VERSION:

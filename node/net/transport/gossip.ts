@@ -4,7 +4,7 @@
 //   when its link opens, on the connection of that link. Incoming streams on other connections wait until then. If the
 //   stream of a new connection came in while the old link is still listed, the end of the old link would make gossipsub
 //   forget the new subscription, and never publish to that peer again.
-// - [gossip-is-signed] Every message has its publisher's signature. A member may pass on that of a stranger, which the
+// - [gossip-is-signed] Every message has its publisher's signature. A member may forward one from a non-member, which the
 //   protocol drops.
 // - [reset-broken-gossip] For a peer with an open link, there must be a stream each way, and it must be subscribed.
 //   Otherwise the streams of gossip are reset, which makes both sides begin again (`tick`). The connection stays,
@@ -83,7 +83,7 @@ export class Gossip {
 
   publish(bytes: Uint8Array): void {
     const pubsub = this.#pubsub
-    // Without a link, nobody would get what is signed here.
+    // Without a link there is no receiver, so the signing is saved.
     if (pubsub === undefined || this.#open.size === 0 || bytes.length > MAX_GOSSIP_BYTES) return
     pubsub
       .publish(TOPIC, bytes)

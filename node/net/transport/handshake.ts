@@ -3,20 +3,20 @@
 // out.
 //
 //   dialler  → hello      version
-//   listener → challenge  version, papers
-//   dialler  → proof      papers, introduction
+//   listener → challenge  version, credentials
+//   dialler  → proof      credentials, introduction
 //   listener → welcome    introduction
 //   lower ID → open       this stream is the link now (or `reject DUPLICATE`: another one is)
 //
-// - [credentials-bound-to-peer] Papers name the peer that shows them, whose key the secure channel has proven. So
+// - [credentials-bound-to-peer] Credentials name the peer that shows them, whose key the secure channel has proven. So
 //   nobody else can use them.
 // - [reveal-nothing-before-proof] Until the other side has shown that it belongs, this peer reveals nothing but its ID
-//   and its papers. Otherwise strangers learn names and addresses.
+//   and its credentials. Otherwise unauthenticated peers learn names and addresses.
 // - [refusal-has-reason] A refusal names its reason, so that people on both sides read the same.
 // - [lower-id-picks-stream] The lower ID alone decides between two streams, and the higher one follows the newest
 //   `open`. So both keep the same stream.
 // - [both-sides-authorize] Each side decides by itself whether the other one belongs: node/net/trust/authorizer.ts has
-//   the rules. Otherwise a stranger at a member's address gets a link.
+//   the rules. Otherwise an impostor at a member's address gets a link.
 
 import {
   integer,
@@ -86,7 +86,7 @@ const message = variants<HandshakeMessage, 'kind'>('kind', {
 })
 
 export const encodeHandshake = (value: HandshakeMessage): Uint8Array => Buffer.from(JSON.stringify(value))
-/** Returns undefined for garbage. JSON, because these are the first bytes of a stranger. */
+/** Returns undefined for garbage. JSON, because the sender is not authenticated yet. */
 export const decodeHandshake = (bytes: Uint8Array): HandshakeMessage | undefined => {
   try {
     return tryRead(message, JSON.parse(Buffer.from(bytes).toString('utf8')))
@@ -100,7 +100,7 @@ export interface HandshakeSide {
   /** As proven by the secure channel. */
   readonly remote: PeerId
   readonly trust: Trust
-  /** This peer dials an address that a person gave. */
+  /** This peer dials a configured address. */
   readonly isGiven?: boolean
   introduce(): Introduction
   /** The features that the mesh has used. A peer that lacks one is refused. */

@@ -21,9 +21,9 @@ export interface Invite {
   /** Eight hex digits: its name in the registry. */
   readonly id: string
   readonly secret: Uint8Array
-  /** Of hosts. The new peer believes whoever answers there [guests-only-without-head]. */
+  /** Addresses of hosts. The new peer trusts any peer that answers there [guests-only-without-head]. */
   readonly addresses: readonly string[]
-  /** Of callers and replicas, which it believes only if it reaches no host. */
+  /** Addresses of callers and replicas, which it trusts only if it reaches no host. */
   readonly spare?: readonly string[]
 }
 

@@ -23,7 +23,7 @@ import { type Guards, guarded } from './links/guarded.ts'
 import { calmYamux } from './links/muxer.ts'
 import { cheaperNoise } from './links/noise.ts'
 
-/** libp2p's own limits cannot tell members from strangers. The gate does that before (links/gate.ts). */
+/** libp2p's own limits cannot tell members from unauthenticated peers. The gate does that before (links/gate.ts). */
 const MANY_CONNECTIONS = {
   inboundConnectionThreshold: 1_000,
   maxIncomingPendingConnections: 1_000,
@@ -95,8 +95,8 @@ export const startLibp2p = async (init: NodeInit): Promise<StartedNode> => {
       outboundStreamProtocolNegotiationTimeout: NEGOTIATION_TIMEOUT_MS,
     },
     services: {
-      // gossipsub requires this service. The handshake of a link does its work, and the real one would tell every stranger
-      // the addresses of this peer.
+      // gossipsub requires this service. The handshake of a link does its work, and the real one would tell every
+      // unauthenticated peer the addresses of this peer.
       identify: () => ({ [serviceCapabilities]: ['@libp2p/identify'] }),
       gossip: init.gossip.service,
       ...(circuits && { relay: circuits.relay, circuits: circuits.ends }),

@@ -33,7 +33,7 @@ export const MAX_QUEUED_BYTES = 192 * 1024 * 1024
 export const MAX_QUEUED_SERVICE_BYTES = MAX_QUEUED_BYTES - MAX_FRAME_BYTES
 /** With more bytes waiting, frames for other peers are refused. They have other paths; this peer's own frames do not. */
 export const MAX_QUEUED_RELAYED_BYTES = 16 * 1024 * 1024
-/** A handshake message has a few hundred bytes. A stranger must not fill more memory. */
+/** A handshake message has a few hundred bytes. An unauthenticated peer must not fill more memory. */
 export const MAX_HANDSHAKE_BYTES = 8 * 1024
 export const MAX_INVITE_ID = 64
 /** A peer may have a secret on its disk, and be started with another one and with an invite. */
@@ -43,7 +43,10 @@ export const MAX_PROOFS = 3
  * MAX_HANDSHAKE_BYTES. libp2p reads some of them at only 100 kB a second.
  */
 export const STRANGER_BYTES = 12 * 1024
-/** Bytes of all strangers that libp2p reads in one turn of the event loop: up to 240 ms of garbage on a slow machine. */
+/**
+ * Bytes of all unauthenticated peers that libp2p reads in one turn of the event loop: up to 240 ms of garbage on a slow
+ * machine.
+ */
 export const STRANGER_TURN_BYTES = 4 * 1024
 /** A smaller packet counts as this many bytes, because each one wakes the process. */
 export const PACKET_COST = 64
@@ -53,9 +56,9 @@ export const CONNECTION_COST = 1024
 export const GREETING_COST = 512
 /** The same for other transports, which begin with TLS, or with an HTTP request and the headers of proxies. */
 export const HTTP_GREETING_COST = 4 * 1024
-/** All bytes at a stranger's socket: STRANGER_BYTES, and as much again for TLS, HTTP and the frames of a WebSocket. */
+/** All bytes at an unauthenticated socket: STRANGER_BYTES, and as much again for TLS, HTTP and the frames of a WebSocket. */
 export const STRANGER_SOCKET_BYTES = 2 * STRANGER_BYTES
-/** A stranger's time from the first packet: for libp2p's handshakes, to open a stream, and for ours, 10 s each. */
+/** Time to authenticate, from the first packet: for libp2p's handshakes, to open a stream, and for ours, 10 s each. */
 export const STRANGER_MS = 30_000
 
 export interface BudgetLimits {
@@ -63,7 +66,7 @@ export interface BudgetLimits {
   readonly waiting: number
   /** Handshakes that may begin at once. */
   readonly handshakes: number
-  /** The refill. A handshake that fails costs about 2 KiB. */
+  /** The token bucket's refill rate. A handshake that fails costs about 2 KiB. */
   readonly bytesPerSecond: number
 }
 /** A testnet starts dozens of peers on one address within a second. */
@@ -79,7 +82,10 @@ export const PATIENCE_CHUNKS = 8
 
 /** Duration of a handshake from the first byte of its stream. It has four messages, so even a slow link is fast enough. */
 export const HANDSHAKE_TIMEOUT_MS = 5_000
-/** The same for the side that was dialled. The dialler decides how long it waits; this only frees what a stranger occupies. */
+/**
+ * The same for the side that was dialled. The dialler decides how long it waits; this only frees what an
+ * unauthenticated peer occupies.
+ */
 export const DIALLED_HANDSHAKE_TIMEOUT_MS = 10_000
 /** A connection that carries no authenticated stream is closed after this. */
 export const CONNECTION_GRACE_MS = 10_000
@@ -119,11 +125,11 @@ export const TICK_MS = 1_000
 export const VERIFY_TIMEOUT_MS = 1_000
 
 /**
- * Times of plain connections after a stream has closed. A dying process may close its listener a moment after its
+ * Delays of the TCP probes after a stream has closed. A dying process may close its listener a moment after its
  * connections.
  */
 export const PROBE_DELAYS_MS: readonly number[] = [0, 20, 60, 150]
-/** Time for one plain connection. On one machine or one LAN, the answer takes about a millisecond. */
+/** Time-out of one TCP probe. On one machine or one LAN, the answer takes about a millisecond. */
 export const PROBE_TIMEOUT_MS = 500
 
 export const REDIAL_FIRST_MS = 100

@@ -39,7 +39,7 @@ async function ask(host: string, name: Name): Promise<readonly LookupAddress[]> 
   }
 }
 
-/** Makes such a function usable for `net.connect`. */
+/** Adapts a resolver to the `lookup` option of `net.connect`. */
 export const lookUpWith =
   (find: typeof addressesOf): LookupFunction =>
   (host, { all, family }, done) => {

@@ -66,12 +66,12 @@ import { WarningThrottle } from './warnings.ts'
 
 export const DEFAULT_LISTEN: readonly string[] = ['/ip4/127.0.0.1/tcp/0']
 
-/** Strangers choose their own IDs, so warnings count all of them as one. */
+/** Unauthenticated peers choose their own IDs, so warnings count all of them as one. */
 const ANY_STRANGER = ''
 
 export interface NetworkOptions extends AddressLists {
   readonly identity: Identity
-  /** This peer's present boot. Call `reboot()` after a change. */
+  /** This peer's current boot. Call `reboot()` after a change. */
   boot(): BootId
   /** `host:port` or multiaddr. Default: {@link DEFAULT_LISTEN}, which is this machine only. */
   readonly listen?: readonly string[]
@@ -84,7 +84,7 @@ export interface NetworkOptions extends AddressLists {
   readonly transports?: NodeInit['transports']
   /** Whether it is worth asking that peer for a circuit to the other one. Default: always. */
   mayRelay?(relay: PeerId, to: PeerId): boolean
-  /** Who belongs to the mesh. Call `useMeshKey()` and `cut()` after a change. */
+  /** Decides on membership. Call `useMeshKey()` and `cut()` after a change. */
   readonly trust: Trust
   /** Undefined until this peer knows its mesh. Peers of different meshes refuse each other once both know theirs. */
   meshId(): string | undefined
@@ -329,7 +329,7 @@ export class LibP2pNetwork implements Network {
   }
 
   /**
-   * Dials addresses that a person gave, whose peers need not be known. Replaces earlier ones, and repeats the dials as
+   * Dials seed addresses, whose peers need not be known. Replaces earlier ones, and repeats the dials as
    * long as a peer is missing. Resolves with the first peer that it meets. Rejects with a TransportError: WRONG_SECRET,
    * OTHER_MESH or INCOMPATIBLE_VERSION at once if a peer answers so and no other accepts this one; BAD_ADDRESS; with
    * `timeoutMs`, also the result of {@link unreached}. While this peer is not `inMesh`, all peers that it has met may
@@ -359,12 +359,12 @@ export class LibP2pNetwork implements Network {
     return await within(seeds.met, timeoutMs, () => seeds.problem())
   }
 
-  /** Who answers at the addresses of {@link connectTo}. */
+  /** The peers that answer at the addresses of {@link connectTo}. */
   rollCall(): RollCall | undefined {
     return this.#seeds?.rollCall(this.addresses().map(parseAddress))
   }
 
-  /** Why nobody was met at the addresses of {@link connectTo}, and what to check: UNREACHABLE or NOT_A_MESH_PEER. */
+  /** Why no peer was reached at the addresses of {@link connectTo}, and what to check: UNREACHABLE or NOT_A_MESH_PEER. */
   unreached(): TransportError | undefined {
     return this.#seeds?.problem()
   }
@@ -411,7 +411,7 @@ export class LibP2pNetwork implements Network {
     const isOutsider = (peer: PeerId): boolean => peers.includes(peer)
     this.#meeting.abortAll(end, isOutsider)
     for (const link of this.#links.all()) if (isOutsider(link.peer)) link.close(end)
-    // A connection can outlive its handshake, and has no limits for strangers then.
+    // A connection can outlive its handshake, and has no limits for unauthenticated peers then.
     for (const connection of this.#node.getConnections())
       if (isOutsider(peerId(connection.remotePeer.toString()))) abort(connection)
   }
@@ -506,7 +506,7 @@ export class LibP2pNetwork implements Network {
     this.#options.logger?.debug({ boot: link.boot, name: link.remote.name, end }, 'link closed')
     for (const frame of link.unsent()) this.#notify((to) => to.unsent?.(frame))
     this.#notify((to) => to.disconnected(link.peer, link.boot, false))
-    // Without its link, the rest of the connection is useless, and a new one is certainly complete.
+    // A connection without its link may be half broken, so the next link gets a new one.
     if (abandoned) abort(link.connection)
     if (this.#stopped !== undefined || replacedBy !== undefined) return
     if (end.kind === 'garbage')
@@ -536,7 +536,7 @@ export class LibP2pNetwork implements Network {
     else this.#notify((to) => to.gossip(peerId(from), facts))
   }
 
-  /** A peer may be there, although nobody misses it. It is dialled now and then, for as long as this is repeated. */
+  /** Dials a peer that is not wanted but may be running, now and then, for as long as this is called again. */
   lookFor(peer: PeerId, addresses: readonly string[]): void {
     if (this.#stopped !== undefined || peer === this.self) return
     if (this.#links.get(peer) !== undefined || this.#redialer.wants(peer)) this.#discovery.drop(peer)

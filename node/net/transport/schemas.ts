@@ -393,6 +393,6 @@ const passedOn = object<ServiceFrame>({ ...content, to: optional(peer), from: op
 export const relayedFrame: Reader<ServiceFrame> = (value) => {
   const frame = passedOn(value)
   if ((frame.to === undefined) === (frame.from === undefined))
-    throw new WrongShape('a frame for somebody, or from somebody')
+    throw new WrongShape('a frame with either a receiver or a sender')
   return frame
 }

@@ -1,5 +1,5 @@
 // The secret of a mesh, or of an invite: 32 random bytes, which are an Ed25519 key. Members know only its public key, so
-// they can check who has it, and cannot pass for one who does.
+// they can verify that a peer has the secret, but cannot forge that proof.
 
 import {
   createHmac,
@@ -81,7 +81,7 @@ export class SigningKey {
   }
 }
 
-/** False also if the key is none. */
+/** False also for a malformed key. */
 export function isSigned(signature: string, publicKey: string, text: string): boolean {
   try {
     const key = createPublicKey({ key: { kty: 'OKP', crv: 'Ed25519', x: publicKey }, format: 'jwk' })
@@ -97,7 +97,7 @@ export const isProof = (proof: string, publicKey: string, peer: PeerId): boolean
 const derive = (meshKey: string, label: string): string =>
   createHmac('sha256', meshKey).update(labelled(label)).digest('hex').slice(0, 32)
 
-/** Shows that a peer knows the mesh's public key, which strangers do not. Former members do, so it admits nobody. */
+/** Shows that a peer knows the mesh's public key, which outsiders do not. Former members do, so it admits nobody. */
 export const markOf = (meshKey: string, from: PeerId, to: PeerId): string =>
   derive(meshKey, `mark ${from} ${to}`)
 

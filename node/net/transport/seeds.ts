@@ -1,8 +1,8 @@
-// Addresses that people gave, where a peer of the mesh is or will be. Its ID is known only when it answers.
+// Seeds: configured addresses where a peer of the mesh is or will be. Its ID is known only when it answers.
 //
 // - [dial-seeds-while-missing] Each address is dialled at least once, and then again as long as a peer is missing, here
 //   or by [leave-members-to-redial].
-// - [dial-all-dns-addresses] A name stands for all its present addresses, because the whole mesh may be behind one
+// - [dial-all-dns-addresses] A name stands for all its current addresses, because the whole mesh may be behind one
 //   name.
 // - [skip-linked-seeds] An address is not dialled while its peer has a link, and an address that hangs delays no other.
 // - [leave-members-to-redial] Once a peer of a mesh was met, the addresses that links/redial.ts dials anyway are left
@@ -41,7 +41,7 @@ export class Seeds {
   readonly #init: SeedsInit
   readonly #met = Promise.withResolvers<PeerId>()
   #places: ReadonlyMap<string, Place> = new Map()
-  /** For each given address, the present ones. */
+  /** For each seed, the addresses to which it resolves. */
   #targets: readonly (readonly Multiaddr[])[]
   #attempt = 0
   #since = 0
@@ -68,7 +68,7 @@ export class Seeds {
     this.#schedule(0)
   }
 
-  /** Who is behind the addresses, apart from this peer, and where nobody answers. Behind a router, a peer may not reach its `own`. */
+  /** The other peers that answer at the seeds, and the silent seeds. Behind NAT, a peer may not reach its `own`. */
   rollCall(own: readonly Multiaddr[]): RollCall {
     const lastAt = (target: Multiaddr) => this.#places.get(target.toString())?.last
     const isSilent = (target: Multiaddr): boolean => {

@@ -5,17 +5,17 @@ import type { RefusalCode } from './errors.ts'
 
 export type Standing = 'member' | 'stranger' | 'expelled'
 
-/** What a peer shows, in case the other side does not know its key. secret.ts makes the parts. */
+/** The credentials that a peer presents, in case the other side does not know its key. secret.ts makes the parts. */
 export interface Papers {
-  /** That it has these secrets, or this invite. */
+  /** Signatures that prove possession of a secret or an invite. */
   readonly proofs: readonly string[]
-  /** That it knows the mesh. */
+  /** HMACs that prove knowledge of the mesh's public key. */
   readonly marks: readonly string[]
   /** The ID of its invite. */
   readonly invite?: string
 }
 
-/** `given`: this peer has dialled an address that a person gave. `found`: it has dialled any other. */
+/** `given`: this peer has dialled a configured address. `found`: it has dialled any other. */
 export type Approach = 'given' | 'found' | 'incoming'
 
 /** The other side of a handshake. */

@@ -1,4 +1,4 @@
-// Says in words who has changed the members of the mesh, or ended an actor.
+// Turns committed commands into audit events: changes of membership, and actors that were ended.
 
 import type { MeshEvent } from '../../../mesh/effect.ts'
 import { isHashed, peerOfBoot } from '../../../mesh/ids.ts'
@@ -7,7 +7,7 @@ import type { Audit } from '../../api/membership.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { refsOf } from './commands.ts'
 
-/** Empty for a command that is nobody's decision, such as an admission. */
+/** Empty for an automatic command, such as an admission. */
 export function auditsOf(
   driver: MeshDriver,
   { by, command }: MeshEvent & { kind: 'deed' },

@@ -1,16 +1,16 @@
-// Decides with whom this peer has links, and in which role it hears them. A peer is *in touch* while it is admitted and
+// Decides with whom this peer has links, and which role each has. A peer is *in touch* while it is admitted and
 // hears the head, so that it can ask the registry. Out of touch, it has only its list, which may be old or empty.
 //
 // - [link-only-listed-keys] In touch, a link opens only for a listed key. A peer with the secret or an invite is listed
 //   first.
 // - [guests-only-without-head] Out of touch, an unlisted peer can be a guest: one that proves the secret, or one that
-//   knows the mesh and answers at an address that a person gave. Otherwise no mesh could be founded, joined, or found
+//   knows the mesh and answers at a configured address. Otherwise no mesh could be founded, joined, or found
 //   again with new members.
-// - [recheck-guests] Back in touch, every guest is checked as by [link-only-listed-keys]. Links to all who are not
+// - [recheck-guests] Back in touch, every guest is checked as by [link-only-listed-keys]. Links to peers that are not
 //   listed any more end.
 // - [member-list-never-goes-back] The list never follows an older state of the registry, such as those that a peer
 //   reads after its start. Otherwise an expelled peer is a member again for a moment.
-// - [expelled-peer-stops] A peer ends when its registry says that it was expelled. Without a link to any host, the word
+// - [expelled-peer-stops] A peer ends when its registry says that it was expelled. Without a link to any host, the report
 //   of two hosts is enough, or that of an admin who is the only other one.
 
 import { createHash } from 'node:crypto'
@@ -133,7 +133,7 @@ export class Authorizer implements Trust, Door {
     const keys = credentials.knownKeys.filter((key) => !credentials.isEarlier(key))
     if (keys.length > 0 && !keys.some((key) => marks.includes(markOf(key, peer, this.#self))))
       return (applicant.invite ?? credentials.inviteId) ? 'INVITE_WITHDRAWN' : 'WRONG_SECRET'
-    // With mDNS, a person has said that the first peer found on this network will do.
+    // By enabling mDNS, the operator has agreed to trust the first peer found on this network.
     const isSought = approach === 'given' || (approach === 'found' && !this.#hasHost)
     if (isSought && credentials.roles.size === 0 && !credentials.isSpare(peer))
       return this.#welcome(applicant, 'host') // [guests-only-without-head]
@@ -176,7 +176,7 @@ export class Authorizer implements Trust, Door {
       const ofInvite = driver.registry!.access.invites.find(({ id }) => id === invite)
       return proofOf(applicant, this.meshKey) ?? (ofInvite && proofOf(applicant, ofInvite.key))
     }
-    // Its entry, its invite or its secret may be a moment ahead of this peer.
+    // This peer's registry may not have the applicant's entry, invite or secret yet.
     if (this.standing(peer) === 'stranger' && !ticket()) await driver.catchUp(ASK_MS)
     if (this.standing(peer) === 'expelled') return 'EXPELLED'
     if (this.standing(peer) === 'member' && !this.#isNewAdmin(applicant)) return undefined
@@ -198,7 +198,7 @@ export class Authorizer implements Trust, Door {
     this.#followed = access
     credentials.follow(access)
     const known = [...roles.keys(), ...this.#guests.keys()]
-    // A guest with the secret may be about to become an admin. Of any other, the list knows better.
+    // A guest with the secret may be about to become an admin. For other guests, the list's role wins.
     for (const [peer, { role }] of this.#guests)
       if (this.standing(peer) === 'expelled' || (role !== 'admin' && this.standing(peer) === 'member'))
         this.#guests.delete(peer)
@@ -251,7 +251,7 @@ export class Authorizer implements Trust, Door {
     return own && { kind: 'redeem', key: own.publicKey, proof: own.proofFor(peer), peer, name, at: 0 }
   }
 
-  /** One request at a time about each peer. If it fails, a later look asks again. */
+  /** One request at a time about each peer. If it fails, the next tick retries. */
   #ask(peer: PeerId, request: () => Promise<unknown>): void {
     if (this.#asking.has(peer)) return
     this.#asking.add(peer)

@@ -1,7 +1,7 @@
 // This peer's list of who belongs to the mesh, and its secret if it has one. The list follows the registry. It is also on
 // disk, because a peer needs links, and has to know whom to believe, before it can read the registry.
 //
-// - [revocations-are-kept] An expulsion is never forgotten, and an earlier secret never becomes the present one again.
+// - [revocations-are-kept] An expulsion is never forgotten, and an earlier secret never becomes the current one again.
 //   A rescue may lose the newest states of the registry.
 // - [secret-never-sent] No secret is ever sent. A peer has one only if it has made it, or was started with it.
 
@@ -55,7 +55,7 @@ export class Credentials {
   #list = NOBODY
   #roles: ReadonlyMap<PeerId, Role> = new Map()
   #secret: SigningKey | undefined
-  /** This peer was started with it. It replaces the one on disk if the registry names it. So do those that it has made. */
+  /** The secret from the options. It, or a proposed one, replaces the one on disk once the registry names it. */
   #given: SigningKey | undefined
   readonly #proposed: SigningKey[] = []
   #invite: (Invite & { readonly key: SigningKey }) | undefined
@@ -96,14 +96,14 @@ export class Credentials {
     this.#use(access)
   }
 
-  /** That of the registry's table from which the list comes; 0 if this peer has not read one. */
+  /** The version of the registry's table from which the list comes; 0 if this peer has not read one. */
   get version(): number {
     return this.#list.version
   }
   get roles(): ReadonlyMap<PeerId, Role> {
     return this.#roles
   }
-  /** The one in the data directory, which the mesh may have replaced since. */
+  /** The secret in the data directory, which the mesh may have replaced since. */
   get secret(): SigningKey | undefined {
     return this.#secret
   }
@@ -114,7 +114,7 @@ export class Credentials {
   get ownKeys(): readonly SigningKey[] {
     return [this.#secret, this.#given, this.#invite?.key].filter((key) => key !== undefined)
   }
-  /** The public key of the present secret, as far as this peer knows; empty if it knows none. */
+  /** The public key of the current secret, as far as this peer knows; empty if it knows none. */
   get meshKey(): string {
     return this.knownKeys[0] ?? ''
   }
@@ -128,7 +128,7 @@ export class Credentials {
     return this.#list.secrets.indexOf(key) > 0
   }
 
-  /** The invite says that it is no host. */
+  /** The invite says that the peer is no host. */
   isSpare(peer: PeerId): boolean {
     return this.#invite?.spare?.some((address) => address.endsWith(peer)) === true
   }
@@ -207,7 +207,7 @@ export class Credentials {
 
 /**
  * The secret in `access`, if the file of the secret is damaged or missing. That file has no checksum, because people
- * copy and write it. A person's new secret has next to nothing in common with the old one, and a rotten one has much.
+ * copy and write it. A person's new secret has next to nothing in common with the old one, and a corrupted one has much.
  */
 export function copyToUse(
   inFile: Uint8Array | typeof DAMAGED | undefined,

@@ -23,9 +23,9 @@ import type { MeshDriver } from '../../driver/driver.ts'
 import { until } from '../../real-world.ts'
 import { checkAdmin, checkRoleName, commit, ownRole, refsOf, type TrustParts } from './commands.ts'
 
-/** After a peer has joined or was lost, the copies are in order again within this time. */
+/** After a peer has joined or was lost, the replicas are in order again within this time. */
 const COPIES_MS = 10_000
-/** How long a removal waits for its copies. They are made all the same if they take longer. */
+/** How long a removal waits for its replicas. They are made all the same if they take longer. */
 const REMOVAL_MS = 600_000
 
 export async function rotateSecret(parts: TrustParts): Promise<RotateOutcome> {

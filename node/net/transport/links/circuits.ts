@@ -3,10 +3,10 @@
 // and its own handshake, so the relay can neither read nor forge what passes.
 //
 // - [relay-only-members] A relay serves only members, at both ends, and only on the connections of their direct links.
-//   Otherwise strangers reach peers behind firewalls.
+//   Otherwise unauthenticated peers reach peers behind firewalls.
 // - [link-is-reservation] A direct link is the reservation. So nothing expires, and a relay is ready before anybody
 //   needs it.
-// - [circuit-over-direct-link] A peer accepts circuits only over its direct links. Their other end is a stranger until
+// - [circuit-over-direct-link] A peer accepts circuits only over its direct links. Their other end is unauthenticated until
 //   its handshake.
 // - [bounded-relay-buffer] A relay holds only what is on its way. The windows of the streams inside the circuit limit
 //   that.

@@ -1,16 +1,16 @@
-// Decides when an incoming socket may go on to libp2p. Until its peer has proven the mesh secret, it is a stranger's.
+// Decides when an incoming socket may go on to libp2p. Until its peer has proven the mesh secret, it is unauthenticated.
 // libp2p spends milliseconds on each connection, so sockets wait here, where they cost almost nothing.
 //
 // - [close-excluded-addresses] A socket from an address that the lists exclude is closed at once. Otherwise it could
-//   use up the budget of all strangers.
+//   use up the budget of all unauthenticated peers.
 // - [bounded-waiting-sockets] A socket waits until it has sent a short greeting. The number of waiting sockets is
 //   limited, for each address and in all. The address with the most of them loses its oldest silent one.
-// - [handshake-needs-budget] A socket goes on when its address, and all strangers together, can pay the most that it
-//   may cost. They get back what it did not use, and everything if it proves the secret.
+// - [handshake-needs-budget] A socket goes on when its address, and all unauthenticated peers together, can pay the
+//   most that it may cost. They get back what it did not use, and everything if it proves the secret.
 // - [members-have-own-budget] Addresses at which members were met pay only from their own budget, so no flood from
 //   elsewhere keeps them out.
 // - [handshake-time-limit] A socket that has not proven the secret after STRANGER_MS is closed, whatever it does.
-//   Otherwise a stranger stays by beginning one handshake after the other.
+//   Otherwise an attacker stays by beginning one handshake after the other.
 // - [handshake-byte-limit] So is one that has brought STRANGER_SOCKET_BYTES. A WebSocket would collect 100 MB before
 //   libp2p sees any of it.
 
@@ -69,7 +69,7 @@ interface Address {
   readonly budget: Budget
   /** The oldest first. */
   readonly waiting: Visitor[]
-  /** The number of its visitors, waiting or not. */
+  /** The number of its unauthenticated sockets, waiting or not. */
   visitors: number
 }
 
@@ -110,7 +110,7 @@ export class Gate {
     this.#init = init
   }
 
-  /** From now on, the server's present listeners get only sockets that have passed. */
+  /** From now on, the server's current listeners get only sockets that have passed. */
   guard(server: Server, greetingCost = GREETING_COST): void {
     const listeners = server.listeners('connection') as ((socket: Socket) => void)[]
     server.removeAllListeners('connection')
@@ -124,7 +124,7 @@ export class Gate {
     return false
   }
 
-  /** The stranger's socket with that other end, for transports that do not show their sockets. */
+  /** The unauthenticated socket with that other end, for transports that do not show their sockets. */
   socketFrom(server: Server, remote: TcpTarget | undefined): Socket | undefined {
     return [...this.#visitors].find(
       ({ entrance, socket, address }) =>
@@ -140,7 +140,7 @@ export class Gate {
     this.#memberHosts.add(unmapped(host))
   }
 
-  /** Closes all sockets of strangers. A server that closes would wait for them. */
+  /** Closes all unauthenticated sockets. A server that closes would wait for them. */
   clear(): void {
     for (const visitor of this.#visitors) this.#close(visitor)
   }
@@ -211,7 +211,7 @@ export class Gate {
     return this.#memberHosts.has(host) ? [budget] : [budget, this.#all] // [members-have-own-budget]
   }
 
-  /** The last deposit is for the socket that `#look` chooses. Otherwise whoever connects most often would get it. */
+  /** The last deposit is reserved for the socket that `#look` chooses. Otherwise the most frequent dialler would win it. */
   #canPay(address: Address, isChosen = false): boolean {
     const needed = isChosen ? DEPOSIT : 2 * DEPOSIT
     return this.#budgetsOf(address).every(({ left }) => left >= needed) // [handshake-needs-budget]

@@ -1,4 +1,5 @@
-// Puts the address lists and the limits for strangers between libp2p and a transport: TCP, or one that the app added.
+// Puts the address lists and the limits for unauthenticated peers between libp2p and a transport: TCP, or one that the
+// app added.
 
 import { Server, type Socket } from 'node:net'
 import type { MultiaddrConnection, Transport, Upgrader } from '@libp2p/interface'
@@ -32,7 +33,7 @@ function tendWebSocket(connection: RawConnection, socket: Socket | undefined): v
   if (connection.websocket === undefined) return
   // Without a listener, one malformed frame from anybody would end the process.
   connection.websocket.addEventListener('error', () => connection.abort(new Error('the WebSocket failed')))
-  // It aborts with a code that no WebSocket may send. That fails, and leaves the socket open.
+  // The library aborts with a code that no WebSocket may send. That fails, and leaves the socket open.
   connection.addEventListener('close', () => {
     if (connection.status !== 'aborted') return
     if (socket !== undefined) socket.destroy()

@@ -19,7 +19,7 @@ import type { StreamEnd } from './framed-stream.ts'
 import type { Link } from './link.ts'
 
 export interface LinkTableEvents {
-  /** This peer's present boot. Links of an older one do not count. */
+  /** This peer's current boot. Links of an older one do not count. */
   boot(): BootId
   opened(link: Link): void
   closed(link: Link, end: StreamEnd, replacedBy: Link | undefined): void
@@ -45,7 +45,10 @@ export class LinkTable {
     return link?.relay === undefined ? link : undefined
   }
 
-  /** The link that makes another one needless, which would be relayed or not [direct-replaces-relayed]. */
+  /**
+   * The link that makes a new one redundant. A relayed link counts only if the new one `isRelayed`
+   * [direct-replaces-relayed].
+   */
   asGoodAs(peer: PeerId, isRelayed: boolean): Link | undefined {
     return isRelayed ? this.get(peer) : this.direct(peer)
   }

@@ -1,5 +1,5 @@
-// A link: the one authenticated stream to one boot of a peer. It turns frames into messages and back, answers signs of
-// life, and knows nothing of other links.
+// A link: the one authenticated stream to one boot of a peer. It turns frames into messages and back, answers pings,
+// and knows nothing of other links.
 
 import type { Connection } from '@libp2p/interface'
 import type { BootId, PeerId } from '../../../../mesh/ids.ts'

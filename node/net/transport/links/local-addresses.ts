@@ -6,7 +6,7 @@ import { networkInterfaces } from 'node:os'
 import type { Connection, MultiaddrConnection } from '@libp2p/interface'
 import { unmapped } from '../addresses.ts'
 
-/** By what libp2p's two objects for one connection have in common. */
+/** Keyed by `timeline`, which libp2p's raw and upgraded connection share. */
 const localHosts = new WeakMap<object, string>()
 
 /** Called for each connection when it opens. */

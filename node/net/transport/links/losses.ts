@@ -48,7 +48,7 @@ export class Losses {
     this.#lost.delete(peer)
   }
 
-  /** Forgets peers that nobody wants to reach. */
+  /** Forgets peers that are no longer wanted. */
   keepOnly(wanted: (peer: PeerId) => boolean): void {
     for (const peer of this.#lost.keys()) if (!wanted(peer)) this.#lost.delete(peer)
   }

@@ -1,7 +1,7 @@
 // Turns a connection into a link: dials, opens the one stream, shakes hands, and passes it to the link table.
 //
-// - [close-linkless-connection] A connection without a link is closed after CONNECTION_GRACE_MS, so strangers cannot
-//   occupy any.
+// - [close-linkless-connection] A connection without a link is closed after CONNECTION_GRACE_MS, so unauthenticated
+//   peers cannot occupy any.
 // - [reason-before-close] A refused peer learns the reason before its connection is closed.
 
 import type { Connection, Libp2p, Stream } from '@libp2p/interface'
@@ -133,7 +133,7 @@ export class Meeting {
     this.#dialler.stop()
   }
 
-  /** A link or a handshake makes another link needless, which would be `relayed` or not. */
+  /** Whether a link or a running handshake makes a new link redundant. `relayed` describes the new one. */
   #busyWith(peer: PeerId, relayed: boolean): boolean {
     return (
       this.#init.links.asGoodAs(peer, relayed) !== undefined ||
@@ -150,7 +150,7 @@ export class Meeting {
     return named === undefined ? undefined : this.#init.links.asGoodAs(peerId(named), isCircuit(target))
   }
 
-  /** Meets any peer at the first of these addresses that answers. `isGiven`: a person gave them. */
+  /** Links to any peer at the first of these addresses that answers. `isGiven`: they are configured seeds. */
   async attempt(targets: readonly Multiaddr[], patience: number, isGiven = false): Promise<Attempt> {
     const where = targets.map(inWords).join(', ')
     if (this.#stopped) return failed(where, 'STOPPED', 'this peer is stopping')

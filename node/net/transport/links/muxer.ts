@@ -4,7 +4,7 @@
 // own. If the connection has closed meanwhile, that would end the process. Streams still learn of the end, by their
 // event `close`.
 //
-// A stranger may open only a few streams. yamux limits only the open ones, but a frame of 12 bytes can open and
+// An unauthenticated peer may open only a few streams. yamux limits only the open ones, but a frame of 12 bytes can open and
 // reset a stream, which takes half a millisecond.
 
 import type { StreamMuxerFactory } from '@libp2p/interface'

@@ -1,4 +1,4 @@
-// The ports at which a plain connection says something about a peer's process (probe.ts). The address of a peer behind a
+// The ports at which a TCP probe says something about a peer's process (probe.ts). The address of a peer behind a
 // router leads to some other machine here, or even to this one. What accepts or refuses there proves nothing.
 //
 // - [probe-verified-address] An announced address counts if the peer's link has its other end at that host, or if the
@@ -18,7 +18,7 @@ import type { Link } from './link.ts'
 
 interface Ports {
   addresses: readonly Multiaddr[]
-  /** The dial that looks for one. */
+  /** The dial that verifies an announced address. */
   search?: Promise<void>
 }
 
@@ -48,7 +48,7 @@ export class PeerPorts {
     return this.#ports.get(peer)?.addresses.flatMap((address) => tcpTarget(address) ?? [])
   }
 
-  /** Whether each of them is found at an address that it announces, so that no router seems to be in the way. */
+  /** Whether each peer is verified at an address that it announces, so that no router seems to be in the way. */
   async areAllKnown(peers: readonly PeerId[]): Promise<boolean> {
     const all = peers.flatMap((peer) => this.#ports.get(peer) ?? [])
     await Promise.all(all.map(({ search }) => search))

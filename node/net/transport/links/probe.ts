@@ -1,4 +1,4 @@
-// The fast path of failure detection: a plain connection to the port on which a peer listened. If the machine is up and
+// The fast path of failure detection: a TCP probe of the port on which a peer listened. If the machine is up and
 // nobody listens there, it refuses at once, which proves that the process is gone. Silence proves nothing.
 // If the port accepts, the process is there, even if it is too busy to answer.
 

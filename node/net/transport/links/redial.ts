@@ -157,7 +157,7 @@ export class Redialer {
     const sinceMs = performance.now() - target.since
     const pause = this.#init.isConnected(peer) ? relayedPause(sinceMs) : pauseBefore(target.attempt, sinceMs)
     target.attempt += 1
-    // A dial into a cut has been a pause itself. A peer that was too busy to answer needs a real one.
+    // Time spent dialling into a partition counts as backoff. An overloaded peer gets the full pause.
     const waited = target.patience > 1 ? 0 : performance.now() - began
     this.#schedule(peer, target, Math.max(REDIAL_FIRST_MS, pause - waited) * (0.5 + Math.random()))
   }

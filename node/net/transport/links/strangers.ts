@@ -29,7 +29,7 @@ interface Backlog {
   readonly read: (slice: Uint8Array) => void
 }
 
-/** Ends the limits of a connection, by what libp2p's two objects for one have in common. */
+/** Callbacks that lift a connection's limits. Keyed by `timeline`, which libp2p's raw and upgraded connection share. */
 const limited = new WeakMap<object, () => void>()
 const watchers = new WeakMap<Socket, () => void>()
 /** In the order of their turns. All peers of a process share them, as they share the event loop. */
@@ -39,7 +39,7 @@ let readInTurn = 0
 /** Calls back when the peer at this socket has proven the secret. */
 export const whenTrusted = (socket: Socket, trusted: () => void): void => void watchers.set(socket, trusted)
 
-/** The number of bytes that a stranger's packet counts as. */
+/** The number of bytes that an unauthenticated packet counts as. */
 export const costOf = (packet: Uint8Array): number => Math.max(PACKET_COST, packet.byteLength)
 
 /** The connection's peer has proven the secret. */

@@ -43,7 +43,7 @@ export const pointer = {
 }
 const bytes = Uint8Array.of(1, 2, 3)
 const journalClass = { replicas: 3, labels: { a: 'b' } }
-/** That of `B/c`. */
+/** The shard of `B/c`. */
 const shard = 'B shard 99'
 const options = { class: journalClass, labels: {} }
 const placement = {
