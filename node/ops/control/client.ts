@@ -11,7 +11,7 @@ export class ControlClient {
   readonly #socket: ControlSocket
   readonly #onSlow: () => void
 
-  /** `onSlow` is called for each order to the node that has no answer after three seconds. */
+  /** `onSlow` is called for each POST to the node that has no answer after three seconds. */
   constructor(dataDir: string, onSlow: () => void = () => {}) {
     this.#onSlow = onSlow
     this.#socket = new ControlSocket(dataDir, {

@@ -86,6 +86,6 @@ export function removeLocation(dataDir: string, socket: string): void {
   try {
     rmdirSync(dirname(socket)) // never recursive, because nobody has checked the path in control.json
   } catch {
-    // The directory is gone already, or has files of somebody else.
+    // The directory is gone already, or has other files.
   }
 }

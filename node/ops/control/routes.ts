@@ -209,7 +209,7 @@ export const ROUTES = {
   'POST /v1/restore-actor': operation({ ...actor, file }, COPY_MS, (node, { file, type, name }) =>
     node.restoreActor(file, type, name),
   ),
-  /** Answers when every boot is recovered, or after half a minute with the present state. */
+  /** Answers when every boot is recovered, or after half a minute with the current state. */
   'POST /v1/rescue-registry': operation({ acceptLoss: flag }, GIVE_UP_MS, (node, options) =>
     node.rescueRegistry(options),
   ),
@@ -248,7 +248,7 @@ export type Route = keyof typeof ROUTES
 export type RequestOf<R extends Route> = Parameters<(typeof ROUTES)[R]['waitMs']>[0]
 export type AnswerOf<R extends Route> = Awaited<ReturnType<(typeof ROUTES)[R]['handle']>>
 
-/** The table for those who treat all routes alike. */
+/** The routes without their individual types, for generic code. */
 export const OPERATIONS: Readonly<Record<Route, AnyOperation>> = ROUTES
 interface AnyOperation {
   read(body: unknown): object

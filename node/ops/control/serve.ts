@@ -47,7 +47,7 @@ export function bodyOf<Body>(read: Reader<Body>, body: unknown): Body {
 /** The handlers, by `<METHOD> <path>`. A handler that begins the response itself must also end it. */
 export type Routes = Readonly<Record<string, (body: unknown, response: ServerResponse) => unknown>>
 
-/** Serves the socket of a directory. `inUse`: the error if somebody already answers on it. */
+/** Serves the socket of a directory. `inUse`: the error if another server already answers on it. */
 export async function serve(
   directory: string,
   routes: Routes,

@@ -79,7 +79,7 @@ const CHANGES: ReadonlySet<string> = new Set<Route>([
 
 /** A call takes this long at most, as on the command line. */
 const ANSWER_MS = 35_000
-/** Peers without a control socket count only while somebody asks. The charts need their last minutes. */
+/** Peers without a control socket count only while they are polled. The charts need their last minutes. */
 const KEEP_COUNTING_MS = 30_000
 /** With any port, because ssh may forward another one. */
 const THIS_MACHINE = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/

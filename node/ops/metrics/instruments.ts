@@ -49,7 +49,7 @@ const OBSERVED: readonly Observed[] = [
   {
     name: 'actor_mesh.warnings',
     unit: '{warning}',
-    description: 'Present warnings of the peer. "mesh status" shows them.',
+    description: 'Current warnings of the peer. "mesh status" shows them.',
     values: ({ warnings }) => [[warnings]],
   },
   {
@@ -102,7 +102,7 @@ const OBSERVED: readonly Observed[] = [
   {
     name: 'actor_mesh.longest_run',
     unit: 's',
-    description: 'How long the longest present run of a method has been going on.',
+    description: 'How long the longest current run of a method has been going on.',
     values: (state) => ofTypes(state, ({ runningMs }) => runningMs / 1000),
   },
   {
@@ -283,7 +283,7 @@ function makeObserved(meter: Meter, nodes: () => Iterable<MeasuredNode>) {
     const all = [...nodes()]
     const observeNode = async (node: MeasuredNode): Promise<void> => {
       const state = await node.state()
-      // Most processes have one node, and whoever collects the metrics knows its name.
+      // Most processes have one node, and the collector knows its name.
       const whose = all.length > 1 ? { 'actor_mesh.peer.name': node.name } : {}
       for (const { instrument, values } of observed)
         for (const [value, attributes] of values(state, node))

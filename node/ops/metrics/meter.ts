@@ -16,7 +16,7 @@ export interface Observer {
   observe(instrument: object, value: number, attributes?: Attributes): void
 }
 
-/** Called whenever somebody reads the metrics. */
+/** Called at each collection of the metrics. */
 export type Observe = (observer: Observer) => Promise<void>
 
 export interface Meter {

@@ -1,4 +1,4 @@
-// The nodes of this process, for whoever reports metrics: a server of a node's own, and OpenTelemetry, which is set up once
+// The nodes of this process, for the exporters of metrics: a node's own server, and OpenTelemetry, which is set up once
 // for the whole process.
 
 import type { Logger } from '../../api/logger.ts'

@@ -1,4 +1,4 @@
-// What metrics show of a peer at a moment. It is looked up when somebody reads them.
+// The state of a peer that gauges report. It is read at each collection.
 
 import { type PeerId, typeOfActor } from '../../../mesh/ids.ts'
 import type { Member } from '../../../mesh/membership/types.ts'

@@ -26,7 +26,7 @@ class Metric {
   readonly #description: string
   readonly #bounds: readonly number[]
   readonly #series = new Map<string, Series>()
-  /** Most values come with an object of attributes that came before. */
+  /** Caches series by the identity of their attributes, because callers reuse those objects. */
   readonly #known = new WeakMap<Attributes, Series>()
   #lastAttributes: Attributes | undefined
   #last: Series | undefined

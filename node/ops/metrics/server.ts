@@ -1,4 +1,4 @@
-// The HTTP server for those who watch a peer: Prometheus, and whatever starts and ends containers. It listens while the
+// The HTTP server for Prometheus and for the health checks of orchestrators. It listens while the
 // peer is still joining, because that can take long.
 
 import { createServer, type ServerResponse } from 'node:http'

@@ -34,7 +34,7 @@ import { actorStatus } from './node-status.ts'
 import { type PlacedActor, placedActor, placedAsFound } from './placed-actor.ts'
 import { taskQueueText, timelines } from './task-queue-text.ts'
 
-/** Actors that wait for each other in a row: more would not help anybody. */
+/** The longest wait-for chain that is followed. */
 const MOST_STEPS = 6
 const DEAD_LETTERS_MS = 2000
 const WORKFLOWS_MS = 5000
@@ -64,7 +64,7 @@ const readLook = object<ActivityDetails>({
 
 /** To an actor's host: what is it doing? */
 const LOOK = requestType('actor', key, readLook)
-/** To an actor's host, which first writes what it has deferred. No answer if the actor is not in memory. */
+/** Asks an actor's host to write deferred changes. No answer if the actor is not in memory. */
 const SAVE = requestType('save', key, optional(object<Saved>({ durable: number, unsaved: number })))
 /** To the head: what does the recovery of that boot wait for? */
 const RECOVERY = requestType(
@@ -166,7 +166,7 @@ export class ActorView {
       const placed = placedActor(driver.registry, actor)
       if (placed === undefined) throw error
       const seen = await this.#see(placed)
-      // What keeps everybody from knowing whether it exists is what has to be explained.
+      // The look-up itself has failed, and that outage is what has to be explained.
       if (!(error instanceof BadInputError)) return seen
       const { calls, status } = seen
       if (!status.cause && !calls?.waiting && !calls?.running.length && !calls?.saving) throw error
@@ -174,7 +174,7 @@ export class ActorView {
     }
   }
 
-  /** From the log, because most actors with workflows sleep. If it cannot be read, the other findings say why. */
+  /** From the log, because most actors with workflows are passivated. If it cannot be read, the other findings say why. */
   #workflowsOf(actor: ActorKey): Promise<ActorExplained['workflows']> {
     const { runtime, clock } = this.#init
     const read = runtime.inspection.state(actor, undefined).then(
@@ -184,7 +184,7 @@ export class ActorView {
     return within(clock, read, WORKFLOWS_MS, undefined)
   }
 
-  /** None if the actor that keeps them does not answer: the problem to explain may be just that. */
+  /** Empty if the dead-letter actor does not answer, which may be part of the outage to explain. */
   async #deadLettersOf(actor: ActorKey): Promise<readonly DeadLetter[]> {
     const { driver, runtime } = this.#init
     if (driver.registry?.shards.get(DEAD_LETTERS)?.notices === undefined) return []

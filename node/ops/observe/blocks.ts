@@ -2,7 +2,7 @@
 
 import type { Block } from '../../blocked-loop.ts'
 
-/** The same cause is told again after this time, or if it has blocked twice as long. */
+/** The same cause is reported again after this time, or if it has blocked twice as long. */
 const REPEAT_MS = 60_000
 /** At most this many methods are named. */
 const MAX_NAMED = 3
@@ -20,7 +20,10 @@ export class Blocks {
     this.#busyTimeoutMs = busyTimeoutMs
   }
 
-  /** Undefined if it is no news. `awaiting`: the methods that have begun and not ended, as `type.method`. */
+  /**
+   * Undefined if the cause was reported recently. `awaiting`: the methods that have begun and not ended, as
+   * `type.method`.
+   */
   news(block: Block, awaiting: readonly string[], now: number): string | undefined {
     const [cause, help] = causeOf(block, awaiting)
     for (const [known, { at }] of this.#told) if (now - at >= REPEAT_MS) this.#told.delete(known)

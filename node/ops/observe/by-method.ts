@@ -7,7 +7,7 @@ export class ByMethod<Value> {
   readonly values: Value[] = []
   readonly #types = new Map<string, Map<string, Value>>()
   readonly #make: (type: string, method: string) => Value
-  /** Calls are cheapest, and a look-up counts most, where one method is called again and again. */
+  /** Caches the last look-up, because its cost matters most where one method is called in a loop. */
   #lastType: string | undefined
   #lastMethod: string | undefined
   #last: Value | undefined

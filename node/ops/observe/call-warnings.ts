@@ -20,7 +20,7 @@ const SAVED_MS = 5000
 type Actors = Pick<Runtime, 'activity' | 'problemOf' | 'savedOf'>
 
 interface Found extends Warning {
-  /** Of several with the same key, the worst is told. */
+  /** Of several with the same key, the worst is reported. */
   readonly badness: number
 }
 
@@ -88,7 +88,7 @@ export class CallWarnings {
   }
 }
 
-/** Without those of the mesh's own actors: a watch of the key-value store waits there for news. */
+/** Leaves out the mesh's own actors, because watches of the key-value store are long polls. */
 export function runsOf([actor, { running }]: readonly [ActorKey, Activity]): LongRun[] {
   const type = typeOfActor(actor)
   return isReserved(type) ? [] : running.map((run) => ({ ...run, actor, method: `${type}.${run.method}` }))

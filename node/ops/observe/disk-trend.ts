@@ -6,7 +6,7 @@ import { roughly, type Warning } from './lasting-warnings.ts'
 const LITTLE_BYTES = 256 * 1024 * 1024
 /** Long enough to do something about it. */
 const FULL_WITHIN_MS = 12 * 3600_000
-/** What the free space does is judged over at least this time, so that a backup or a download does not count… */
+/** The trend of the free space is measured over at least this time, so that a backup or a download does not count… */
 const LEAST_MS = 10 * 60_000
 /** …and at most this one. */
 const MOST_MS = 3600_000

@@ -10,7 +10,7 @@ import type { MeshDriver } from '../../driver/driver.ts'
 import type { Clock } from '../../ports.ts'
 import { within } from '../../timing.ts'
 
-/** Whoever asks for metrics waits for two seconds. */
+/** Must be shorter than the two seconds after which a request for metrics times out. */
 const DISK_MS = 1000
 
 /** Journals and logs of the registry that this peer keeps. */
@@ -39,7 +39,7 @@ export async function diskUse(directory: string, store: LogStore, kept: LogsOnDi
   return { used: { journals, registry, other }, free }
 }
 
-/** A busy disk delays nobody: what it said last counts until it answers, or nothing if it never did. */
+/** Bounds the wait for a busy disk: a late reading is replaced by the previous one, or by zeros. */
 export function inTime(clock: Clock, read: () => Promise<DiskMetrics>): () => Promise<DiskMetrics> {
   let last: DiskMetrics = { used: { journals: 0, registry: 0, other: 0 }, free: 0 }
   let reading: Promise<DiskMetrics> | undefined

@@ -33,7 +33,7 @@ export interface SeenActor {
 export interface Known {
   /** The actor, then one for which it waits, and so on. The last one is a second time in the list if they wait for each other. */
   readonly chain: readonly SeenActor[]
-  /** Names of the live peers that could run it, and the number of those that keep copies. */
+  /** Names of the live peers that could run it, and the number of those that keep replicas. */
   readonly able: readonly string[]
   readonly canKeep: number
   readonly isLive: (peer: string) => boolean
@@ -41,7 +41,7 @@ export interface Known {
   readonly reports: readonly Report[]
   /** What its host has counted for the methods of its type. */
   readonly methods: readonly MethodMetrics[]
-  /** Those to it and from it. */
+  /** Dead letters to and from the actor. */
   readonly deadLetters: readonly DeadLetter[]
   /** Wall-clock milliseconds. */
   readonly now: number
@@ -233,7 +233,7 @@ function place({ entry, status }: SeenActor, { able }: Known): readonly string[]
   return [`${at}.${demand} ${choice}.`]
 }
 
-/** Who keeps it, and whether copies are missing. */
+/** The actor's replicas, and whether any are missing. */
 function copies({ entry, status, isUncreated }: SeenActor, { isLive, canKeep }: Known): readonly string[] {
   if (isUncreated) return ['It does not exist until a first call has succeeded.']
   const { replicas, replicasWanted, status: now } = status
@@ -255,7 +255,7 @@ function copies({ entry, status, isUncreated }: SeenActor, { isLive, canKeep }: 
   return [`${have}: ${why}.${lost}`]
 }
 
-/** A lost peer has to return first. */
+/** Advises more peers, unless a replica is lost: that one has to return first. */
 const moreReplicas = ({ status }: SeenActor, { canKeep, isLive }: Known): readonly string[] =>
   canKeep < status.replicasWanted &&
   status.replicas.every(({ peerId }) => isLive(peerId)) &&

@@ -1,4 +1,4 @@
-// A head that changes often: a peer that was lost is replaced once, but machines that are too busy lose it again and again.
+// Warns of a flapping head. A lost head is replaced once, but overloaded machines cause one election after another.
 
 import { roughly, type Warning } from './lasting-warnings.ts'
 
@@ -11,7 +11,7 @@ export class HeadChanges {
   #head: string | undefined
   #changes: number[] = []
 
-  /** To be called every second or so. `head`: the present one, or undefined while there is none. */
+  /** To be called every second or so. `head`: the current one, or undefined while there is none. */
   look(head: string | undefined, now: number): readonly Warning[] {
     if (head !== undefined) {
       if (this.#head !== undefined && this.#head !== head) this.#changes.push(now)

@@ -1,5 +1,5 @@
 // Warnings that a person should know of. The log gets each once when it has lasted for a moment, and once when it is
-// over. A warning that comes and goes lasts all the time.
+// over. A flapping warning counts as continuous.
 
 export interface Warning {
   /** Several warnings with the same key are one for the log. */
@@ -8,11 +8,11 @@ export interface Warning {
   readonly code: string
   /** What is wrong, since when, and what to do. */
   readonly text: string
-  /** Told on this peer only, because it can contain the error of an app. */
+  /** Shown on this peer only, because it can contain the error of an app. */
   readonly cause?: string
-  /** What is well again when it is over. */
+  /** The text for the log when the warning clears. */
   readonly over: string
-  /** A shorter warning is not told. Default: {@link LASTING_MS}. */
+  /** A shorter warning is not logged. Default: {@link LASTING_MS}. */
   readonly afterMs?: number
 }
 
@@ -26,7 +26,7 @@ const CALM_MS = 10_000
 interface Known {
   readonly since: number
   seen: number
-  /** As it was told; undefined if it was not. */
+  /** The warning as it was logged; undefined if it was not. */
   reported: Warning | undefined
 }
 

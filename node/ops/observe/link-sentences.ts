@@ -1,4 +1,4 @@
-// Tells of missing and relayed links in sentences. Apart, so that `mesh doctor` does not load the transport.
+// Describes missing and relayed links. A separate file, so that `mesh doctor` does not load the transport.
 
 import { namesOf } from '../../../mesh/peer-names.ts'
 import type { MissingLink, RelayedLink } from '../../api/node.ts'

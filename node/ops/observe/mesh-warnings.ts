@@ -118,7 +118,7 @@ const damagedCopies = (driver: MeshDriver): readonly Warning[] =>
     const command = copy.class === 'registry' ? 'mesh rescue' : `mesh rescue ${copy.writer}`
     const when =
       copy.holders.length > 0 ? 'If their disks are gone for good' : 'If actors wait because of that'
-    // Nobody can give up the journal of a boot that is still running.
+    // A loss cannot be accepted for the journal of a running boot.
     const restart = copy.writer === driver.boot ? 'restart this peer. Then ' : ''
     return {
       key: 'damaged copies',
@@ -170,7 +170,7 @@ function waitingActors(driver: MeshDriver): readonly Warning[] {
   return listed.map((text) => ({ ...warning, text }))
 }
 
-/** Empty if it does not, or is about to get an owner. */
+/** Empty if the actor does not wait, or is about to get an owner. */
 function whyItWaits(actor: PlacedActor, driver: MeshDriver): string {
   const { key, shard, owner, poisonChecks, notice } = actor
   if (notice?.status === 'stopped') return ''

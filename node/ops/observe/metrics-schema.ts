@@ -48,5 +48,5 @@ const metrics = object<Omit<MeasuredPeer, 'missing'>>({
 
 export const METRICS = requestType('metrics', anything, metrics, 'call')
 
-/** Somebody is looking at a screen, and a healthy peer answers from memory. */
+/** Short, because a user is waiting, and a healthy peer answers from memory. */
 export const ANSWER_MS = 2000

@@ -1,4 +1,4 @@
-// What this peer measures, and what the others answer when they are asked for the same.
+// Measures this peer, and collects the metrics of the others.
 
 import { nameOfActor, type PeerId, typeOfActor } from '../../../mesh/ids.ts'
 import type { Runtime } from '../../actors/runtime.ts'
@@ -47,7 +47,7 @@ export class Metrics {
     this.#count()
   }
 
-  /** Keeps the trend, and ends what nobody wants any more. To be called now and then. */
+  /** Samples the trend, and stops measuring once requests have ceased. Call it periodically. */
   look(): void {
     this.#methods?.table.sample(performance.now())
     if (this.#askedAt + ASKED_MS > performance.now()) return
@@ -61,7 +61,7 @@ export class Metrics {
     this.#endCount()
   }
 
-  /** Of this peer. The first answer begins the measuring, unless it is kept up. */
+  /** This peer's metrics. The first request starts the measuring, unless `keep` has. */
   async own(): Promise<MeasuredPeer> {
     const { mesh, runtime, refOf, disk, warnings } = this.#init
     const { table, since } = this.#count()
@@ -91,7 +91,7 @@ export class Metrics {
     }
   }
 
-  /** Of every peer that this one knows, itself first. Resolves within about two seconds, whoever does not answer. */
+  /** The metrics of all known peers, this one first. Resolves within about two seconds, even if some are silent. */
   async all(): Promise<readonly PeerMetrics[]> {
     const { mesh, refOf } = this.#init
     const others = mesh.members().filter(({ peer, liveness }) => peer !== mesh.self && liveness !== 'left')

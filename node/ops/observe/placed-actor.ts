@@ -8,7 +8,7 @@ import { START } from '../../actors/activation/poison-checks.ts'
 import type { FoundActor } from '../../actors/directory.ts'
 import type { ActorStatus } from '../../api/status.ts'
 
-/** It does not say that the actor exists. */
+/** The placement of a name. The actor need not exist. */
 export interface PlacedActor
   extends Pick<ShardEntry, 'key' | 'options' | 'epoch' | 'owner' | 'segments' | 'restarts' | 'status'> {
   readonly shard: ActorKey
@@ -17,7 +17,7 @@ export interface PlacedActor
   readonly notice: Pick<Notice, 'status' | 'text'> | undefined
 }
 
-/** With the key of a hashed shard: what its unremarkable actors have in common. */
+/** With the key of a hashed shard: what its healthy actors have in common. */
 export const placedIn = (shard: ShardEntry, key: ActorKey): PlacedActor => ({
   ...shard,
   key,
@@ -50,7 +50,7 @@ export function stateOf({ notice, owner, poisonChecks, status }: PlacedActor): A
   return owner === null || cannotStart ? 'waiting' : status.kind
 }
 
-/** Divides a shard into its remarkable actors, and all the others. */
+/** Splits a shard into the actors of {@link remarkableIn}, one by one, and one part for the rest. */
 export function partsOf(
   shard: ShardEntry,
 ): readonly { readonly actor: PlacedActor; readonly count: number }[] {

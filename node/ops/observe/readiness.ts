@@ -1,13 +1,13 @@
 // Whether a machine may be ended now. Gossip is seconds late, which is good enough for a warning, but not for a program
-// that acts on the answer at once. So this file gathers fresh facts, and risks.ts judges them.
+// that acts on the answer at once. So this file queries the peers, and risks.ts judges them.
 //
 // - [readiness-is-fresh] An answer rests only on what was heard after the request: the head has confirmed the
 //   registry, and each peer that hosts or keeps has answered. So a loss counts before the mesh has noticed it.
 // - [count-complete-replicas] A copy counts only if its replica says that it has all that was acknowledged before the
 //   request.
 // - [risk-stops-no-serving] A peer that has begun to serve does not stop for a mere risk. Before that, it waits for
-//   what the mesh mends by itself.
-// - [serving-needs-head] A peer serves only while a head with a majority answers it, and most actors have the copies
+//   what the mesh repairs by itself.
+// - [serving-needs-head] A peer serves only while a head with a majority answers it, and most actors have the replicas
 //   that they need.
 
 import { anything, count, list, object, text, tuple } from '../../../checkpoint/shapes.ts'
@@ -25,7 +25,7 @@ import { type Obstacle, obstaclesOf, outageOf } from './risks.ts'
 
 /** For all steps of a check together, so that it ends within the five seconds of a usual probe. */
 const CHECK_MS = 4000
-/** Under load, the last copy always lacks the newest blocks. It has this long to get them. */
+/** Under load, the last replica always lacks the newest blocks. It has this long to get them. */
 const LAG_MS = 200
 
 interface Copies {
@@ -40,7 +40,7 @@ export const COPIES = requestType(
   'call',
 )
 
-/** The copies of each boot that has answered. */
+/** The replicas of each boot that has answered. */
 type Survey = ReadonlyMap<BootId | undefined, ReadonlyMap<LogKey, number>>
 
 const passing = (text: string): Obstacle => ({ text, isPassing: true })
@@ -58,7 +58,7 @@ export class Readiness {
     this.#isEnding = isEnding
     driver.answer(COPIES, () => ({
       boot: driver.boot,
-      // There can be thousands of cold segments, and the registry knows who has them.
+      // There can be thousands of cold segments, and the registry knows their replicas.
       lengths: driver.soundCopies().filter(([log]) => {
         const journal = driver.registry?.journals.get(log)
         return journal === undefined || !isOnDisks(journal)
@@ -133,14 +133,14 @@ export class Readiness {
     return new Map((await Promise.all(answers)).flat())
   }
 
-  /** `first` shows what was acknowledged, and `last` who has it. */
+  /** `first` shows what was acknowledged, and `last` which replicas have it. */
   #judge(first: Survey, last: Survey): readonly Obstacle[] {
     const { peers, journals } = this.#driver.registry!
     const members = new Map(this.#driver.members().map((member) => [member.boot, member]))
     const ofPeers = this.#working().flatMap(({ boot, name, leaving }) => {
       const member = members.get(boot)
       const hasAnswered = first.has(boot) && last.has(boot) // [readiness-is-fresh]
-      // Its recovery may wait for a person. If it does not, its journals say so below.
+      // The recovery may need an operator. If it is automatic, the check of the journals below reports it as transient.
       if (!member || isLost(member.liveness))
         return { text: `${name} is lost, and not recovered yet`, isPassing: hasAnswered }
       if (!isLive(member.liveness) || !hasAnswered) return passing(`${name} does not answer`)

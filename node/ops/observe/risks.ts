@@ -50,7 +50,7 @@ type Lacks = (peer: PeerId, log: Pick<Log, 'key' | 'replicas'>) => boolean
 /** A reason not to end another peer. */
 export interface Obstacle {
   readonly text: string
-  /** The mesh removes it by itself. */
+  /** The obstacle is transient: the mesh removes it by itself. */
   readonly isPassing: boolean
 }
 
@@ -63,7 +63,7 @@ interface Finding {
   /** The cause, and what to do about it. */
   readonly why: string
   readonly intended: boolean
-  /** The mesh mends it by itself. */
+  /** The mesh repairs the cause by itself. */
   readonly isPassing?: boolean
 }
 
@@ -135,7 +135,7 @@ export function risksOf(mesh: MeshHandle): readonly Risk[] {
   const { seen, logs } = found
   const { registry } = seen
   const keeping = [...registry.peers.values()].filter(({ canKeep }) => canKeep)
-  // One peer, perhaps with others that only call or host, is a way to run a mesh. The last of several is not.
+  // A mesh set up with one replica is intended. One that has shrunk to a single replica is not.
   if (keeping.length !== 1 || leftReplicas(registry).length > 0)
     return inSentences([...logs.flatMap((log) => ofLog(log, seen)), ...ofOwners(seen)], seen)
   const { peer } = keeping[0]!
@@ -148,7 +148,7 @@ export function risksOf(mesh: MeshHandle): readonly Risk[] {
   }))
 }
 
-/** The risks that the end of another peer would meet, except those that a class has asked for, and all copies under way. */
+/** What makes it unsafe to stop another peer: unintended risks, and re-replication in progress. */
 export function obstaclesOf(mesh: MeshHandle, lacks: Lacks): readonly Obstacle[] {
   const found = look(mesh)!
   const seen = { ...found.seen, lacks }
@@ -216,13 +216,13 @@ function inSentences(findings: readonly Finding[], { nameOf }: Seen): readonly R
 const leftReplicas = ({ access }: RegistryState): readonly PeerId[] =>
   access.members.flatMap(({ peer, left }) => (left?.kept ? peer : []))
 
-/** Whose state may be in the journal. Empty if nobody's is. */
+/** Describes the actors whose state may be in the journal. Empty if there are none. */
 function contentOf(journal: JournalEntry, { shards }: RegistryState): readonly string[] {
   if (journal.status.kind === 'open')
     return shards
       .alikeAt(journal.boot)
       .flatMap(({ type, options }) => (sameClass(options.class, journal.class) ? titleOf(type) : []))
-  // Their owners are copying the others into open journals. Nobody does that for an actor without an owner.
+  // Owners copy their shards out of a closed journal. Unassigned shards stay in it.
   const waiting = shards
     .unusual()
     .filter(
@@ -310,7 +310,7 @@ function whyTooFew(
   const isPicky = (log.class.labels ?? log.class.peers) !== undefined
   const allowed = [...registry.peers.values()].filter((peer) => mayKeep(peer, log.class))
   const able = allowed.filter(({ peer, leaving }) => here.has(peer) && !leaving).length
-  // Five copies stay five, and need four peers to survive a loss.
+  // A set of five replicas does not shrink, and needs four peers to survive a loss.
   const fixed = Math.min(log.class.replicas, registry.copies)
   const isShort = able < asked || (fixed > SAFE_REPLICAS && able <= majority(fixed))
   // A log that began without a missing peer does not name it, but would have it as a replica.
@@ -392,7 +392,7 @@ function ofOwners({ registry, here }: Seen): readonly Finding[] {
         return found(
           'no other peer can run them. Start one with their class, and the labels and key that they need',
         )
-      // One actor stands for all, unless they use something up.
+      // Placing one shard is enough, unless the type has resources or anti-affinity.
       const takesRoom = options.placement?.resources ?? options.placement?.apartFrom
       // A shard takes room once, however many actors it has.
       for (let left = takesRoom ? Math.min(count, lost.occupancy.load) : 1; left > 0; left--) {

@@ -1,5 +1,5 @@
-// How long the long runs of each method usually take. It is learnt from looks at what runs, so it costs no call anything:
-// short runs are not seen, and need not be.
+// How long the long runs of each method usually take. It is learnt from samples of running calls, so it costs no call
+// anything: short runs are not seen, and need not be.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
 
@@ -23,7 +23,7 @@ export interface LongRun {
 }
 
 export class UsualTimes {
-  /** The longest run of each method on each actor at the last look. */
+  /** The longest run of each method on each actor at the last sample. */
   #running = new Map<string, LongRun>()
   readonly #ended = new Map<string, number[]>()
 

@@ -5,9 +5,9 @@ import type { MeasuredPeer } from '../../api/metrics.ts'
 
 type Vital = Pick<MeasuredPeer, 'eventLoop' | 'processor'>
 
-/** A window ends at the first look after this time… */
+/** A window ends at the first read after this time… */
 const WINDOW_MS = 3000
-/** …and the next one says something after this time. */
+/** …and the next one has enough samples after this time. */
 const SHORTEST_MS = 500
 /** Time between two timers that measure how late they are. */
 const RESOLUTION_MS = 20

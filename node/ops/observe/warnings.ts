@@ -1,4 +1,4 @@
-// Everything that a person should know of about this peer and its mesh: for `status()`, for the log, and for others that ask.
+// Collects the warnings about this peer and its mesh, for `status()`, the log and the metrics.
 
 import type { Runtime } from '../../actors/runtime.ts'
 import type { Block } from '../../blocked-loop.ts'
@@ -12,7 +12,7 @@ export interface WarningsInit {
   readonly runtime: Pick<Runtime, 'activity' | 'problemOf' | 'savedOf'>
   /** What is wrong with the mesh, as this peer sees it. */
   readonly ofMesh: () => readonly Warning[]
-  /** The name of the present head. */
+  /** The name of the current head. */
   readonly head: () => string | undefined
   /** Bytes that the peer's disk has left. */
   readonly freeBytes: () => Promise<number>
@@ -39,11 +39,11 @@ export class Warnings {
     this.#blocks = new Blocks(init.busyTimeoutMs)
   }
 
-  /** At this moment, without the causes that only this peer may tell. */
+  /** The current warnings without their causes, which must not leave this peer. */
   get texts(): readonly string[] {
     return this.#present.map(({ text }) => text)
   }
-  /** At this moment, in full. */
+  /** The current warnings with their causes. */
   get full(): readonly string[] {
     return this.#present.map(inFull)
   }

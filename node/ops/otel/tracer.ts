@@ -14,7 +14,7 @@ import {
 import type { TracedMethod, Tracer } from '../../tracing.ts'
 import { attributesOfCall } from '../metrics/instruments.ts'
 
-/** Among the headers of a call that somebody made for later. */
+/** Marks a deferred call. Its run links to the caller's span instead of being its child. */
 const IS_LATER = 'actor-mesh-later'
 
 function headersOf(within: Context): Record<string, string> | undefined {

@@ -172,7 +172,7 @@ export class FakeNode implements MeshNode {
   daemons(): [] {
     return []
   }
-  /** A reference to look back with; it has no methods. */
+  /** A reference with only `history` and `rewind`. */
   actor(type: string | ActorClass, name: string): never {
     const key = `${String(type)}/${name}`
     const ask = (text: string): void => void this.asked.push(text)

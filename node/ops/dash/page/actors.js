@@ -10,7 +10,7 @@ const PAGE = 100
 
 export const toneOf = (status) => ({ running: 'good', waiting: 'warn', busy: 'active' })[status] ?? 'soft'
 
-/** A dot for each copy that there should be. More than those, after a move, are no news. */
+/** A dot for each wanted replica. Surplus ones, after a move, are not shown. */
 function copiesOf(mesh, actor) {
   const names = liveReplicas(mesh, actor).map(({ name }) => name)
   const dots = Array.from(

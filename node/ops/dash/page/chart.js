@@ -1,4 +1,4 @@
-// One metric: its present value, and its last minutes.
+// One metric: its current value, and its last minutes.
 
 import { useEffect, useRef, useState } from 'preact/hooks'
 import Plot from 'uplot'

@@ -1,4 +1,4 @@
-// The question before anything is changed.
+// The confirmation dialog.
 
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { html } from './html.js'

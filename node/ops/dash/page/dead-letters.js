@@ -17,7 +17,7 @@ export function DeadLetters({ mesh, actor }) {
       (found) => setLetters(found.toReversed()),
       () => {}, // the warnings say what is wrong with the mesh
     )
-  // Whenever the list of actors is new. The first letter of a mesh makes the actor that keeps them.
+  // Reloads with the list of actors, because the first dead letter creates the actor that keeps them.
   useEffect(() => {
     if (mesh.actors.some(({ type }) => type === 'mesh:dead-letters')) look()
   }, [mesh.actors, actor])

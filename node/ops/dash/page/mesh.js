@@ -10,7 +10,7 @@ const WINDOW = 30
 /** The charts go back this far, with a point for each step. In seconds. */
 const KEPT = 600
 const STEP = 5
-/** Something is read again and again for at most this share of the time, because a large state costs its peer much. */
+/** Polling takes at most this share of the time, because a large state costs its peer much. */
 const READING_SHARE = 0.1
 
 /** Resolves with the answer of the node. Rejects with its error, whose `code` and `message` say what to do. */
@@ -93,7 +93,7 @@ export function useAnswer(read) {
             (error) => ({ error }),
           ),
         )
-        // One that waited for a lost peer has cost nothing, so the pause has a limit.
+        // A read that waited for a lost peer has cost nothing, so the pause has a limit.
         await pause(Math.min(10 * EVERY_MS, (performance.now() - began) / READING_SHARE))
       }
       isReading = false
@@ -187,7 +187,7 @@ export function recentMethods({ samples, metrics }) {
   return { methods, since: first ? 'in the last half minute' : 'since the peers started' }
 }
 
-/** Those of all peers: a stuck actor is known to its host only. */
+/** The warnings of all peers: a stuck actor is known to its host only. */
 export const warningsOf = ({ status, metrics }) => [
   ...new Set([...status.warnings, ...metrics.flatMap(({ warnings = [] }) => warnings)]),
 ]
@@ -233,7 +233,7 @@ export function ratesOf({ trends, samples }) {
   }
 }
 
-/** Those of its replicas that are there. */
+/** The live replicas. */
 export const liveReplicas = ({ members }, { replicas }) =>
   replicas.filter(({ peerId }) => members.some((member) => member.peerId === peerId && isThere(member)))
 

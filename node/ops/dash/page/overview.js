@@ -1,4 +1,4 @@
-// The first view: whether the data is safe, who is there, and what the methods do.
+// The first view: whether the data is safe, which peers are live, and what the methods do.
 
 import { Chart } from './chart.js'
 import { DeadLetters } from './dead-letters.js'
@@ -78,7 +78,7 @@ function Linked({ text, mesh }) {
   })
 }
 
-/** The longest first. That is no fault: their hosts know what is usual, and warn of the rest. */
+/** Long calls, the longest first. They need not be faults: hosts warn of unusual ones. */
 export function workingActors({ metrics }) {
   const working = metrics
     .flatMap(({ actors = [] }) => actors)
