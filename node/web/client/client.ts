@@ -79,7 +79,7 @@ function presenceOf(
   }
 }
 
-/** At once, so that each attempt sends the same, whatever the app does to the value later. */
+/** Encodes at once, so that each attempt sends the same, whatever the app does to the value later. */
 function encoded(value: unknown): string {
   try {
     return encodeBody(value)

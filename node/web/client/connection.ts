@@ -2,7 +2,7 @@
 
 import type { ClientMessage, GatewayMessage } from '../http/protocol.ts'
 
-/** It begins with a `welcome`. It tells nothing before `Connect` has returned, and nothing after `close()`. */
+/** Its first message is a `welcome`. It calls back neither before `Connect` has returned nor after `close()`. */
 export interface Connection {
   /** Whether calls arrive in the order in which they were sent. */
   readonly keepsOrder: boolean

@@ -14,7 +14,7 @@ import type { Failure } from './error.ts'
 
 type Message<Kind> = Extract<ClientMessage, { kind: Kind }>
 
-/** A POST has no beats. So it gets this time on top, after which a gateway gives up on a call by default. */
+/** A POST has no heartbeats. So it gets this time on top, after which a gateway gives up on a call by default. */
 const CALL_MS = 30_000
 /** Each open call takes a TCP connection. */
 const MAX_CALLS = 32

@@ -52,13 +52,13 @@ export interface Lasting {
   end(error?: ClientError): void
 }
 
-/** What is true for one connection only. */
+/** The state of one connection. */
 interface Line {
   readonly connection: Connection
-  /** Nothing is sent before it, because it has the limits. */
+  /** Nothing is sent before the welcome, which has the gateway's limits. */
   welcome?: Extract<GatewayMessage, { kind: 'welcome' }>
   welcomedAt?: number
-  /** Beats during which a watch waited for the first value on this connection. */
+  /** Heartbeats during which a watch waited for the first value on this connection. */
   vainBeats: number | 'served'
   /** The actors of unanswered calls. Abandoned calls stay, because the gateway still counts them. */
   readonly sent: Map<number, string>
@@ -248,7 +248,7 @@ export class ClientSession {
   #beat(line: Line): void {
     this.#patienceMs = PATIENCE_MS
     if (this.#isIdle) return this.#hangUp() // so that a script ends by itself
-    // A peer that is cut off still beats, and takes half a minute to give up. A call may be that slow, but no watch.
+    // A partitioned peer still sends heartbeats, and times out only after 30 s. A call may be that slow, but no watch.
     const isWatching = [...this.#lasting.values()].some(({ request }) => request.kind === 'watch')
     if (isWatching && line.vainBeats !== 'served' && ++line.vainBeats * BEAT_MS >= PATIENCE_MS)
       this.#moveSoon()

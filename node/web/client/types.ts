@@ -12,7 +12,7 @@ export interface ClientOptions {
   readonly transport?: 'websocket' | 'http'
 }
 
-/** One user's way to the actors. It is connected only while it has something to do. */
+/** One user's access to the actors. It is connected only while it has something to do. */
 export interface Client<Gateway extends HasApi> {
   actor<Type extends keyof ApiOf<Gateway> & string>(type: Type, name: string): ClientRef<ApiOf<Gateway>[Type]>
   /** Ends all watches and presences, and rejects open and later calls with CLIENT_CLOSED. */

@@ -38,14 +38,14 @@ export class ClientWatches {
     const subscribe = (listener: Listener): (() => void) => {
       const feed = feeds.get(key) ?? { state: NOTHING_YET, listeners: new Set(), id: undefined }
       feeds.set(key, feed)
-      // One that has failed gets another try: the user may have logged in since.
+      // A failed watch gets another try: the user may have logged in since.
       if (feed.id === undefined || feed.state.isOver) this.#begin(feed, target, args)
       const own = guarded(listener)
       feed.listeners.add(own)
       own(feed.state)
       return () => {
         feed.listeners.delete(own)
-        // Later, because React lets one component go just before the next one comes.
+        // Deferred, because React unmounts one component just before it mounts the next.
         queueMicrotask(() => {
           if (feed.listeners.size > 0 || feeds.get(key) !== feed) return
           feeds.delete(key)

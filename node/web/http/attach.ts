@@ -15,7 +15,7 @@ import { Visit } from './visit.ts'
 /** Time for a client to read a refusal while it still sends. A connection that is cut at once loses the answer. */
 const LINGER_MS = 1000
 
-/** Stands for all gateways of a server. Node.js announces upgrades only if somebody listens. */
+/** One listener for all gateways of a server. Node.js emits `upgrade` only if there is one. */
 const wantUpgrades = (): void => {}
 
 export function attach(guard: Guard, server: Server): void {
@@ -27,7 +27,7 @@ export function attach(guard: Guard, server: Server): void {
     handleProtocols: () => SUBPROTOCOL,
   })
   const serve = inTurns((incoming, response) => void respond(guard, incoming, response))
-  // Each listener of a server hears each request, and frameworks add theirs at any time. So ours are taken out before.
+  // All listeners get every request, and frameworks add theirs at any time. So `emit` intercepts the gateway's requests.
   const events: EventEmitter = server
   const emit = events.emit.bind(server)
   const isFirst = !server.listeners('upgrade').includes(wantUpgrades)
@@ -35,7 +35,7 @@ export function attach(guard: Guard, server: Server): void {
   events.emit = (event, ...args) => {
     if (event !== 'request' && event !== 'upgrade') return emit(event, ...args)
     const [incoming, to, head] = args
-    // What nobody else will answer gets our 404.
+    // If the app has no listener, the gateway answers other paths with 404.
     const isWanted = !isFirst || appListens(server, event)
     if (isWanted && !guard.owns(pathOf(incoming))) return emit(event, ...args)
     if (event === 'request') serve(incoming, to)

@@ -155,7 +155,7 @@ export class ClientConnection {
     }
   }
 
-  /** A page drops its guess of a change when the call resolves. It would flicker if its watches lacked the change then. */
+  /** A page drops its optimistic update when the call resolves. It would flicker if its watches lacked the change then. */
   async #showChanges({ type, name }: Wish): Promise<void> {
     const fresh = [...this.#held.values()].flatMap(({ wish, watch }) =>
       watch !== undefined && wish.type === type && wish.name === name ? [watch.fresh()] : [],

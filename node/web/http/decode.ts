@@ -52,7 +52,7 @@ function ofTable(table: unknown): unknown {
   return unflatten(table as unknown[])
 }
 
-/** Visits a shared part as often as it occurs, as everybody after it will. */
+/** Visits a shared part as often as it occurs, as schemas and encoders will. */
 function checkPlain(root: unknown, maxValues: number, maxBytes: number): void {
   let [values, bytes] = [0, 0]
   const visit = (value: unknown, depth: number): void => {
@@ -117,7 +117,7 @@ export function decodeSession(header: string): CallSession {
 }
 
 function checkFloor({ n, floor }: Omit<CallSession, 'id'>): void {
-  if (floor > n) throw bad('The low-water mark of a call is above its number.')
+  if (floor > n) throw bad('The floor of a call is above its number.')
 }
 
 /** `path`: what follows the gateway's own. */

@@ -24,7 +24,7 @@ function forJson(this: Readonly<Record<string, unknown>>, key: string, converted
 
 type State = WatchState<unknown>
 
-// Weak, so that a text goes with the last client that has its value.
+// Weak, so that an encoding is freed once no client holds its value.
 const wholes = { json: new WeakMap<object, string>(), devalue: new WeakMap<object, string>() }
 const patches = new WeakMap<object, WeakMap<object, string | undefined>>()
 

@@ -16,7 +16,7 @@ import type { Settings } from './options.ts'
 import { RequestRefused } from './problems.ts'
 import { Seats } from './seats.ts'
 
-/** What a client asks for, once it is known to be exposed. */
+/** A client's request, once it is known to be exposed. */
 export interface Wish extends Omit<Access, 'exists'> {
   /** Its name in the mesh, which may differ from the one in URLs. */
   readonly type: string
@@ -35,7 +35,7 @@ export class Guard {
   readonly settings: Settings
   readonly seats: Seats
   readonly #types = new Map<string, { readonly exposed: Exposed; readonly info: TypeInfo }>()
-  /** Those whose `allow` has read `exists`. The others are spared a round trip to the actor's host. */
+  /** Classes whose `allow` has read `exists`. The others are spared a round trip to the actor's host. */
   readonly #readsExists = new Set<Exposed>()
 
   /** Throws BadInputError. */

@@ -108,7 +108,7 @@ export class PacedSocket {
     if (this.#paidAt > now + BURST_MS) await sleep(this.#paidAt - now - BURST_MS, undefined, { ref: false })
   }
 
-  /** It says who the client is. Until then, strangers could fill the memory with halves of large messages. */
+  /** Limits the size of the `hello`. Otherwise unauthenticated clients could fill the memory with partial messages. */
   #limitFirstMessage(): void {
     let bytes = 0
     const count = (chunk: Buffer): void => {

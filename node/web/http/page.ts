@@ -19,7 +19,7 @@ export const servePage = (folder: string | undefined, patienceMs = 30_000): Requ
     const found = await send(request, path, { root: folder, dotfiles: 'ignore', onFile }).catch(
       () => undefined,
     )
-    // Strangers do not learn why a path has no file.
+    // Clients do not learn why a path has no file.
     if (found === undefined || [400, 403].includes(found.statusCode))
       return void response.writeHead(404).end()
     // The client has hung up, and `pipeline` would throw.

@@ -18,7 +18,7 @@ const STATUSES = {
   UNAVAILABLE: 503,
 } as const
 
-/** The gateway's own no, before anything has reached an actor. Clients see its text. */
+/** A refusal by the gateway, before anything has reached an actor. Clients see its text. */
 export class RequestRefused extends Error {
   readonly problem: Problem
 

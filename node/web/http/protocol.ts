@@ -8,7 +8,7 @@
 //                                       before; at first it is live, without restarts), `problem` (the last one)
 //
 // Over a WebSocket, at the gateway's URL itself, each message is a text: a line of JSON, and for some kinds a body on a
-// second line, written by devalue. The body is apart so that one encoded patch serves all clients of a watch.
+// second line, written by devalue. The body is separate so that one encoded patch serves all clients of a watch.
 //
 // Both sides answer whatever fails with a Problem.
 

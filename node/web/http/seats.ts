@@ -4,7 +4,7 @@ import type { GatewayLimits } from './options.ts'
 import { RequestRefused } from './problems.ts'
 
 export interface Seat {
-  /** Undefined until the app has said who it is. */
+  /** Undefined until the app has identified the user. */
   user: string | undefined
   /** Ends a connection that would not end by itself. */
   end: ((why: RequestRefused) => void | Promise<void>) | undefined

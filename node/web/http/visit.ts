@@ -73,7 +73,7 @@ export class Visit {
   }
 }
 
-/** Without baggage, which would carry a stranger's data to every peer. */
+/** Without baggage, which would carry untrusted data to every peer. */
 function traceOf(headers: Headers): TraceHeaders {
   const traceparent = headers.get('traceparent')
   return traceparent === null ? {} : { traceparent }
