@@ -1,5 +1,5 @@
-// Finds out what has blocked the event loop. Nothing can look while it is blocked, so methods leave a mark before and after
-// they run, and so does a timer. If the timer is late, the longest stretch between two marks is the cause.
+// Finds out what has blocked the event loop. No monitor can run while it is blocked, so methods leave a mark before and
+// after they run, and so does a timer. If the timer is late, the longest stretch between two marks is the cause.
 //
 // All peers of a process share the marks, as they share the event loop.
 

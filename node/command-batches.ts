@@ -11,7 +11,7 @@ interface Batch<Item> {
   readonly items: Item[]
   readonly sent: Promise<void>
   readonly send: () => void
-  /** Its time for gathering is up. */
+  /** Its batching delay has elapsed. */
   isDue: boolean
 }
 

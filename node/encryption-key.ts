@@ -105,7 +105,7 @@ export function encryptionStatus(registry: RegistryState): EncryptionStatus | un
   if (keyId === undefined) return undefined
   if (keyChange !== undefined) {
     const left = actorsWithOldKey(registry)
-    // Those without an owner come first, because they do not get on by themselves.
+    // Unassigned shards come first, because they make no progress by themselves.
     const unassigned = left.filter(({ owner }) => owner === null)
     const names = [...new Set([...unassigned, ...left])].map(({ key, owner }) =>
       owner === null ? `${key} (has no owner)` : key,

@@ -1,4 +1,4 @@
-// Lets an HTTP server listen where a person has said, with errors for that person.
+// Binds an HTTP server to a configured address, with errors that say what to do.
 
 import type { AddressInfo, Server } from 'node:net'
 import { BadInputError, PortInUseError } from './api/errors.ts'

@@ -1,4 +1,4 @@
-// Names and errors come from others. They must not steer a terminal, or turn the direction of its text.
+// Names and errors are untrusted. They must not inject escape sequences or bidi controls into a terminal.
 
 const STEERING = /[\p{Control}\p{Bidi_Control}]/gu
 

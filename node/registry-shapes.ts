@@ -20,7 +20,7 @@ import { MAX_TEXT } from './net/transport/limits.ts'
 
 export const MAX_ID = 256
 
-/** Some IDs become names in objects, where such as `constructor` are taken. */
+/** Some IDs become object keys, so names on Object.prototype, such as `constructor`, are refused. */
 const matching = <Text extends string>(pattern: RegExp, wanted: string): Reader<Text> =>
   where((value) => typeof value === 'string' && pattern.test(value) && !(value in Object.prototype), wanted)
 const PEER = '[A-Za-z0-9][\\w.-]{0,127}'

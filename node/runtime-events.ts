@@ -17,15 +17,15 @@ export interface RuntimeEvents {
     readonly epoch: number
     readonly restored: boolean
   }) => void
-  /** The actor left memory, except for the place of its record. */
+  /** The actor was passivated. */
   readonly passivated?: (event: { readonly actor: ActorKey; readonly epoch: number }) => void
-  /** The actor's owner is no longer here. */
+  /** The actor has moved away, or was deleted. */
   readonly stopped?: (event: {
     readonly actor: ActorKey
     readonly epoch: number
     readonly reason: StopReason
   }) => void
-  /** Nobody has caught an error of the actor's code. */
+  /** The actor's code has thrown an uncaught error. */
   readonly strayed?: (event: {
     readonly actor: ActorKey
     readonly epoch: number

@@ -4,7 +4,7 @@ import type { Clock } from './ports.ts'
 
 /** The longest time that a timer can wait. */
 export const MAX_TIMEOUT_MS = 2 ** 31 - 1
-/** The time of work for which nobody waits. It is finite, because frames and timers carry it: more than three weeks. */
+/** The time-out of background work. It is finite, because frames and timers carry it: more than three weeks. */
 export const NO_LIMIT_MS = MAX_TIMEOUT_MS
 /** Ten years. A later time is probably a mistake of units. */
 export const MAX_AHEAD_MS = 10 * 366 * 24 * 3600 * 1000
@@ -24,7 +24,7 @@ export function within<T, L>(clock: Clock, work: Promise<T>, ms: number, late: L
   })
 }
 
-/** Wakes everybody who waits, at the next {@link Signal.raise} or after `ms`. */
+/** Wakes all waiters, at the next {@link Signal.raise} or after `ms`. */
 export class Signal {
   readonly #clock: Clock
   readonly #waiting = new Set<() => void>()
@@ -117,14 +117,14 @@ export class Sweep {
   }
 }
 
-/** Lets a crowd go on in turns of a limited size, with a pause after each. A late turn is no larger than others. */
+/** A rate limiter: releases at most `perTurn` waiters per interval. A late turn does not catch up. */
 export class Pace {
   readonly #clock: Clock
   readonly #perTurn: number
   readonly #pauseMs: number
   readonly #next: Debounce
   readonly #waiting = new Set<() => boolean>()
-  /** The places that are left in the present turn, and when it ends. */
+  /** The slots that are left in the current turn, and when it ends. */
   #left = 0
   #until = Number.NEGATIVE_INFINITY
 
@@ -139,7 +139,7 @@ export class Pace {
     return this.#waiting.size === 0 && this.#clock.now() >= this.#until
   }
 
-  /** Calls `go` in its turn, never at once. It returns false to give its place away. */
+  /** Calls `go` in its turn, never at once. If `go` returns false, it uses no slot. */
   add(go: () => boolean): void {
     this.#waiting.add(go)
     this.#ask()
@@ -203,7 +203,7 @@ export class Backoff {
 
 const LOOK_MS = 20
 
-/** Looks until the condition holds (true), or the time is over or `givenUp` says so (false). */
+/** Polls until the condition holds (true), or the time is over or `givenUp` says so (false). */
 export async function pollUntil(
   clock: Clock,
   condition: () => boolean,

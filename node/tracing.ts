@@ -1,4 +1,4 @@
-// The border between the calls of actors and whoever traces them. Without a tracer, a call costs one check more. The
+// The interface between actor calls and a tracer. Without a tracer, a call costs one check more. The
 // tracer of an app with OpenTelemetry is in otel/tracer.ts.
 
 /** Travels with a call, so that its run on another peer belongs to the same trace: headers, as HTTP has them. */
@@ -13,9 +13,9 @@ export interface TracedMethod {
 
 /** One call, with all its retries. */
 export interface CallSpan {
-  /** Undefined if there is nothing to tell. */
+  /** Undefined if there is no trace context. */
   readonly headers: TraceHeaders | undefined
-  /** `error`: what it is called in measurements. */
+  /** `error`: the error's code or class, as in the metrics. */
   end(error: string | undefined): void
 }
 
@@ -29,7 +29,7 @@ export interface RunSpan {
 export interface Tracer {
   /** Begins a call. The code that makes it must be running. */
   call(called: TracedMethod): CallSpan
-  /** For a call that is made later: its run only refers to the code that runs now. */
+  /** Headers for a deferred call, whose run only links to the current span. */
   later(): TraceHeaders | undefined
   run(called: TracedMethod, caller: TraceHeaders | undefined): RunSpan
   /** A request to a gateway. `client`: undefined on a WebSocket, where each message begins a trace. */
@@ -39,7 +39,7 @@ export interface Tracer {
 /** The tracer of all nodes of this process. */
 export const tracing: { tracer: Tracer | undefined } = { tracer: undefined }
 
-/** See {@link Tracer.later}; empty if there is nothing to tell. */
+/** See {@link Tracer.later}; empty if there is no trace context. */
 export function traceForLater(): { readonly trace?: TraceHeaders } {
   const trace = tracing.tracer?.later()
   return trace === undefined ? {} : { trace }

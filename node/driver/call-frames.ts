@@ -42,7 +42,7 @@ export class CallFrames {
     return this.#network()?.sendService(to, frame) === true
   }
 
-  /** A frame that was only passed on here says nothing about this peer's own. */
+  /** Reports an unsent frame to its service, unless this peer was only forwarding it. */
   unsent({ service, body, from }: ServiceFrame): void {
     if (isBytes(body) && from === undefined) this.#services.get(service)?.packing?.unsent(body)
   }

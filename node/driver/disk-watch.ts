@@ -25,14 +25,14 @@ export interface DiskWatchInit {
 
 interface Waiting {
   readonly reject: (error: Error) => void
-  /** The numbers of looks and of answered probes at its beginning. */
+  /** The counts of ticks and of answered probes when the operation began. */
   readonly looks: number
   readonly answers: number
   readonly mayBeLong: boolean
 }
 
 const LOOK_MS = 500
-/** Operations of a usual disk end long before this many looks, so it is never probed. */
+/** Operations of a usual disk end long before this many ticks, so it is never probed. */
 const PROBE_AFTER_LOOKS = 4
 /** [stuck-operation-means-hung], as a multiple of `timeoutMs` on a disk whose syncs are fast. */
 const STUCK_FACTOR = 3
@@ -45,7 +45,7 @@ export class DiskWatch {
   #timer: { cancel(): void } | undefined
   #looks = 0
   #answers = 0
-  /** The look at which the unanswered probe began. */
+  /** The tick at which the unanswered probe began. */
   #probedAt: number | undefined
   #failure: StoreHungError | undefined
 

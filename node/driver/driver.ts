@@ -43,7 +43,7 @@ export interface DriverOptions
   extends Pick<CoreInit, 'self' | 'codec' | 'random' | 'settings' | 'found' | 'expect' | 'moved'> {
   readonly store: LogStore
   readonly clock: Clock
-  /** Left out for peers in one process. */
+  /** Authenticates peers and knows their roles. Left out for peers in one process. */
   readonly door?: Door
   /** For tests: see validate.ts in mesh/registry. */
   readonly validatesRegistry?: boolean
@@ -154,7 +154,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#failAll(new MeshUnavailableError('this node was closed'))
   }
 
-  /** Hands over what it can. Resolves with whether it got to its end. `spentMs`: see input.ts. */
+  /** Hands this peer's work over. Resolves with whether that finished. `spentMs`: see input.ts. */
   leave(spentMs = 0): Promise<boolean> {
     return new Promise((resolve) => {
       if (this.#stopped || !this.#core) return resolve(false)
@@ -373,7 +373,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   service(from: PeerId, boot: BootId, frame: ServiceFrame): void {
     this.#received++
     if (this.#stopped || this.roleOf(from) === undefined || this.#core?.ignores(from)) return
-    // A relay can make up what it passes on [relay-must-be-host].
+    // A relay can forge the frames that it forwards [relay-must-be-host].
     if (frame.from === undefined || (isHost(this, from) && this.roleOf(peerOfBoot(frame.from)) !== undefined))
       this.#frames.received(from, boot, frame)
   }
@@ -465,7 +465,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
         const { registry } = this
         if (!registry) return
         for (const listener of this.#registryListeners) listener(registry)
-        // The next handshake tells them why.
+        // Drops links to peers that lack a used feature. The next handshake tells them why.
         for (const [peer, linked] of this.#linked)
           if (whyTooOld(linked, registry.usedFeatures)) this.#network?.relink(peer, linked.boot)
         return

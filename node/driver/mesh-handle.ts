@@ -60,7 +60,7 @@ export interface OpenJournal {
 
 export interface MeshHandle extends Stoppable {
   readonly self: PeerId
-  /** The present boot; changes when this peer is fenced. */
+  /** The current boot; changes when this peer is fenced. */
   readonly boot: BootId
   /**
    * The committed registry, as far as this peer has applied it; undefined before the first record. A new object after
@@ -96,7 +96,7 @@ export interface MeshHandle extends Stoppable {
   /** This boot's open journal of that class, opened on first use. Rejects with {@link Fenced} or MESH_UNAVAILABLE. */
   journal(wanted: JournalClass): Promise<OpenJournal>
 
-  /** While somebody copies journals, this peer retires none for this time, if it is the head. 0: the copy is finished. */
+  /** While `by` copies journals, this peer, if it is the head, retires none for `ms`. 0 ends the hold. */
   keepJournals(by: string, ms: number): void
 
   /** Answers that request from now on. If `handler` throws, the asker gets the message. */
@@ -143,7 +143,7 @@ export class Fenced extends Error {
   }
 }
 
-/** The peer says nothing at all, so nobody else need ask it either. */
+/** The peer is unreachable or has timed out, so further requests to it are pointless for now. */
 export class SilentPeer extends Error {
   override name = 'SilentPeer'
   readonly wasAsked: boolean

@@ -1,4 +1,4 @@
-// Who is there and who is missing, as this peer sees it.
+// Live peers and missing registry replicas, as this peer sees them.
 
 import type { Replica } from '../../mesh/log-types.ts'
 import { isLive, isLost } from '../../mesh/membership/facts.ts'

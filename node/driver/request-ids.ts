@@ -1,5 +1,5 @@
 // IDs that requests carry and answers repeat. A restarted peer can still get answers to requests of its former process,
-// so an ID contains a part of the present boot's nonce [fence-late-messages].
+// so an ID contains a part of the current boot's nonce [fence-late-messages].
 
 import type { BootId } from '../../mesh/ids.ts'
 
@@ -19,7 +19,7 @@ export class RequestIds {
   }
 }
 
-/** The process that made an ID, and the ID's place among all of that process. */
+/** The process that made an ID, and the ID's sequence number there. */
 export function originOf(id: string): { readonly maker: string; readonly place: number } {
   const dot = id.lastIndexOf('.')
   return { maker: id.slice(0, dot), place: Number(id.slice(dot + 1)) }

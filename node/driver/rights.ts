@@ -19,5 +19,5 @@ export function checkHost(mesh: Roles, what: string): void {
   if (!isHost(mesh)) throw notAllowed(mesh, what, mesh.self)
 }
 
-/** Tokens can be guessed. Under this one, a peer cannot end or take over the call or the watch of another. */
+/** Scopes a token to its peer. Tokens can be guessed, and a peer must not end or hijack another's call or watch. */
 export const tokenOf = (peer: PeerId, token: string): string => `${peer} ${token}`

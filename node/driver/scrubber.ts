@@ -1,4 +1,4 @@
-// Reads all copies in the store, slowly and again and again. Most of them are read only after the loss of a peer, which is
+// Scrubs all replicas in the store, slowly and continuously. Most of them are read only after the loss of a peer, which is
 // the worst moment to find them damaged. The store itself reports what it cannot read (`onDamage`).
 
 import type { LogStore } from '../../checkpoint/store/port.ts'

@@ -20,7 +20,7 @@ export function runInStore(
         return done({ type: 'stored', op, result: null })
       if (error instanceof DamagedCopyError && (type === 'prove' || type === 'read'))
         return done({ type: 'stored', op, result: [] })
-      // The log was retired or found damaged while the operation waited for its turn. Whoever still needs an answer asks again.
+      // The log was retired or found damaged while the operation waited for its turn. The core retries if it needs to.
       if (error instanceof NotHeldError || (error instanceof DamagedCopyError && type === 'hash'))
         return done({ type: 'storeVoid', op })
       return failed(error)

@@ -82,7 +82,7 @@ export function checkOptions(options: NodeOptions): void {
     )
 }
 
-/** The given settings, with defaults for missing ones. A group may shrink to the size that it expects. Throws BadInputError. */
+/** The given settings, with defaults for missing ones. `expect` is the default of `maxCopies`. Throws BadInputError. */
 export const settingsOf = (given: NodeSettings = {}, expect = defaultMeshSettings.maxCopies): MeshSettings =>
   withDefaults(given, { ...defaultMeshSettings, maxCopies: expect }, 'settings')
 

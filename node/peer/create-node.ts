@@ -65,7 +65,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       isJoining: options.invite !== undefined || options.mdns === true || (options.join ?? []).length > 0,
       warn: warnFile,
     })
-    // Also if it opens only after the watch has given up.
+    // Closes the store even if it opens only after the disk watch has timed out.
     undo.push(() => watch.wait(opening.then(({ store }) => store.close())))
     const directory = await watch.wait(opening, true)
     const { store } = directory
@@ -152,8 +152,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
           allow: options.allow,
           deny: options.deny,
           transports: options.transports,
-          // If a caller or replica says that the other end is alive, nobody believes it [only-hosts-accuse]. Only a try
-          // shows it.
+          // Gossip from a non-host that the target is alive is ignored [only-hosts-accuse], so such a relay has to be tried.
           mayRelay: (relay, to) =>
             driver.reach().mayRelay(relay, self, to) ||
             (!isHost(driver, relay) && !live(driver).some(({ peer }) => peer === to)),
@@ -181,7 +180,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       pause: realPause,
       types: options.actors ?? {},
       ciphers,
-      // After a fatal error, the warnings about actors are only its echo, and would hide it.
+      // After a fatal error, the warnings about actors are only its consequences, and would hide it.
       logger: {
         info: logger.info.bind(logger),
         warn: (detail: object, text: string) => fatal ?? logger.warn(detail, text),
@@ -272,7 +271,8 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     undo.push(endMetrics)
     void node.closed.then(endMetrics)
     if (joining.kind === 'found' || joining.kind === 'vote') {
-      // Before the mesh exists. After a crash, the first lets the peer found it still, and the second lets others join.
+      // Saved before the mesh exists. After a crash, peer.json lets the peer still found it, and the secret lets others
+      // join.
       await watch.wait(peerFile.save(undefined))
       await watch.wait(credentials.save())
     }

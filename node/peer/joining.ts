@@ -106,8 +106,8 @@ export function planJoining(
 }
 
 /**
- * A peer that brings no classes to a mesh that has some, and says nothing else, has come to call. As replicas, two such
- * scripts would take the majority of a single server with them. Its first admission decides.
+ * A peer with no classes and no explicit duties that joins a mesh with classes only calls. As replicas, two such
+ * scripts would cost a single server its quorum when they exit. The first admission decides.
  */
 export function onlyCalls(
   { actors, host, keep, expect }: NodeOptions,

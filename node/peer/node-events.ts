@@ -1,4 +1,4 @@
-// The events of a node, in the app's terms, derived from those of the protocol. If the app does not listen to bad news,
+// The events of a node, in the app's terms, derived from those of the protocol. If the app has no listener for a failure,
 // the log gets it, so that no app is cut off, or loses an actor, without a message.
 
 import { EventEmitter } from 'node:events'
@@ -58,7 +58,7 @@ export class NodeEventSource {
   /** When peers that are not alive were first missed, in monotonic milliseconds. */
   readonly #missedAt = new Map<PeerId, number>()
 
-  /** `unheard` gets bad news for which there is no listener. */
+  /** `unheard` gets failures for which there is no listener. */
   constructor(
     self: PeerId,
     describe: (peer: PeerId) => PeerRef,

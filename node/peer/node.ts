@@ -54,7 +54,7 @@ export interface NodeParts extends BaseParts {
 /** How often the node looks for missing links, and updates the load and addresses that others know of it. */
 const LOOK_EVERY_MS = 1000
 
-/** Of the members that have left, it dials this many that kept copies, and as many others. */
+/** Of the members that have left, it dials this many that kept replicas, and as many others. */
 const DEPARTED = 3
 
 export class Node extends BaseNode implements MeshNode {
@@ -169,7 +169,7 @@ export class Node extends BaseNode implements MeshNode {
     for (const text of inSentences(this.#gaps.news(own, performance.now()))) driver.warning('NO_LINK', text)
   }
 
-  /** Its copies move first, without a time limit. Only then does the hand-over of its actors begin. */
+  /** Its replicas move first, without a time limit. Only then does the hand-over of its actors begin. */
   #stopIfRemoved(): void {
     const { registry, self, admitted } = this.#parts.driver
     const own = admitted ? registry?.peers.get(self) : undefined
@@ -185,7 +185,7 @@ export class Node extends BaseNode implements MeshNode {
     const last = [...Map.groupBy(departed, ({ kept }) => kept).values()].flatMap((alike) =>
       alike.slice(-DEPARTED),
     )
-    // One that has stopped with its copies is still in the table of peers.
+    // A peer that has stopped but is still a replica remains in `peers`.
     for (const { peer, addresses } of [...peers.values(), ...last]) network.lookFor(peer, addresses)
   }
 

@@ -1,6 +1,6 @@
 // Makes a data directory from a backup. A backup of a mesh gives the first peer of a new mesh, in which every actor
 // continues from the consistent cut of the backup. The new mesh has a new secret and new identities, so it never mixes
-// with the old one. A backup of a peer gives the same peer with an empty disk, which gets its copies from the others.
+// with the old one. A backup of a peer gives the same peer with an empty disk, which gets its replicas from the others.
 
 import { mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { join, resolve } from 'node:path'

@@ -1,4 +1,4 @@
-// Finds actors whose class no peer of the mesh has. Usually somebody renamed the class, and its actors seem to be gone.
+// Finds actors whose class no peer of the mesh has. Usually the class was renamed, and its actors seem to be gone.
 
 import { type PeerId, typeOfActor } from '../../mesh/ids.ts'
 import { livingIn } from '../../mesh/registry/shard-table.ts'

@@ -65,7 +65,7 @@ export async function openDataDirectory(
   const lastPorts = (await readOrDiscard(ports, byAddress, warn)) ?? {}
   const past = await readMembership(path, warn)
   const { wasMember, hasOthers } = past
-  // Before a new store takes the place where a person would put the old one back.
+  // Fails before an empty store is created where the operator would put the old one back.
   if (wasMember && !hasOthers && !isJoining && (await isStoreGone(path))) throw storeIsGone(path)
   return {
     path,

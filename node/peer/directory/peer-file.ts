@@ -35,7 +35,7 @@ export interface OwnMesh {
 export interface PeerRecord {
   /** The content of `identity.key`, in base64. */
   readonly identity: string
-  /** Absent while the peer is about to found one. */
+  /** Absent while the peer is about to found a mesh. */
   readonly mesh?: OwnMesh
 }
 
@@ -67,7 +67,7 @@ export async function readMembership(path: string, warn: (text: string) => void)
   return { record, wasMember, hasOthers: (record?.mesh?.addresses.length ?? 0) > 0 }
 }
 
-/** One that answers is enough, and the others look for this peer as well. */
+/** Peers whose addresses are stored. One that answers is enough, and the others dial this peer as well. */
 const MOST_PEERS = 16
 
 export function meshOf({ meshId, peers }: RegistryState, self: PeerId): OwnMesh {
@@ -76,7 +76,7 @@ export function meshOf({ meshId, peers }: RegistryState, self: PeerId): OwnMesh 
 }
 
 /**
- * Only that peer can answer at these. At any other, a caller could have a stranger pass for a host
+ * Only addresses that pin the peer's ID. With any other, a caller could have a non-member pass for a host
  * [guests-only-without-head].
  */
 const ownAddresses = ({ peer, addresses }: PeerEntry): readonly string[] =>

@@ -1,7 +1,7 @@
 // Ends the process although some of its threads hang.
 
 /**
- * `process.exit` waits for libuv's threads, and one that a disk has caught never returns. So after the listeners of
+ * `process.exit` waits for libuv's threads, and one that is stuck on a hung disk never returns. So after the listeners of
  * `exit` have run, the process replaces itself by one that only exits with the code. The system ends the threads.
  */
 export function exitNow(code = Number(process.exitCode ?? 0)): never {

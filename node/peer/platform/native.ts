@@ -8,7 +8,7 @@ import { IN_A_BUNDLE, thisSystem, whyNotLoaded } from './system.ts'
 
 /** Resolves with what `load` imports. Rejects with UnsupportedPlatformError. */
 export async function importNative<Module>(load: () => Promise<Module>): Promise<Module> {
-  // It would abort the process at the first call of a function of libuv that it lacks.
+  // Bun would abort the process at the first call of a function of libuv that it lacks.
   if (process.versions['bun'] !== undefined)
     throw new UnsupportedPlatformError(
       'actor-mesh does not run on Bun, which lacks functions that its storage engine needs. Start your app with node',

@@ -23,7 +23,7 @@ export class ReservedPorts {
         own.once('error', reject)
         own.once('close', () => reject(new Error('the port was released before it was reserved')))
         server.on('connection', (socket) => {
-          // Somebody may still be dialling the last owner of the port.
+          // Another process may still be dialling the last owner of the port.
           if (socket.remotePort === own.localPort) resolve(this.#hold(socket))
           else socket.destroy()
         })

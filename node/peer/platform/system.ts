@@ -34,7 +34,7 @@ export function whyNotLoaded(
   error: NodeJS.ErrnoException & { readonly candidates?: readonly URL[] },
   system: System,
 ): string | undefined {
-  // It had nowhere to look, because the addon's code was taken out of its package.
+  // require-addon had nowhere to look, because the addon's code was taken out of its package.
   if (error.candidates?.length === 0) return IN_A_BUNDLE
   if (error.code === 'ADDON_NOT_FOUND')
     return (
