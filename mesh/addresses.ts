@@ -31,7 +31,7 @@ export class Addresses {
     )
   }
 
-  /** Acts on what has changed since the last time. */
+  /** Stores addresses and updates the wanted connections, if their inputs have changed. */
   tick(): void {
     const { membership, pointers, follower } = this.#parts
     const members = membership.members()
@@ -65,7 +65,8 @@ export class Addresses {
       this.#onDisk.set(peer, text)
       changed[peer] = addresses
     }
-    // Those that left while this peer was away, or after its view had forgotten them. An admitted peer's registry is recent.
+    // Forget peers that left while this peer was away, or after its view had forgotten them. An admitted peer's registry
+    // is recent.
     if (registry?.boots.get(env.boot)?.status === 'live')
       for (const [peer, text] of this.#onDisk) {
         if (text === '' || registry.peers.has(peer) || membership.get(peer)) continue
@@ -89,7 +90,7 @@ export class Addresses {
       if (addresses.length > 0) add(peer as PeerId, addresses)
     for (const entry of peers) add(entry.peer, entry.addresses)
     for (const [peer, addresses] of this.#onDisk) if (addresses !== '') add(peer, addresses.split(' '))
-    // It may have left while this peer was away.
+    // A peer may have left while this one was away.
     for (const { peer, left } of registry?.access.members ?? []) if (left) wanted.delete(peer)
     for (const { peer, liveness, description } of members) {
       if (liveness === 'left' && !registry?.peers.has(peer)) wanted.delete(peer)

@@ -4,9 +4,9 @@
 //   continues as a new store, which gets the missing data from the others. Part of [lost-data-never-votes].
 // - [one-process-per-identity] Of two processes with one identity, one ends. A process does not take the place of
 //   another one that it finds alive, and does not take its own place back after it was replaced.
-// - [copy-waits-for-original] A copy takes the place of a process only after that process has ended. Silence proves
-//   nothing, however long it lasts. An address that refuses connections does. If nothing answers at all, a person who
-//   knows has to say so.
+// - [copy-waits-for-original] A copied data directory replaces the original's process only after that process has ended.
+//   Silence proves nothing, however long it lasts. An address that refuses connections does. If nothing answers at all,
+//   an operator has to set `moved`.
 
 import type { Capabilities } from './capabilities.ts'
 import { FEATURES } from './features.ts'
@@ -40,12 +40,12 @@ export class Admission {
   readonly #parts: AdmissionParts
   /** Boots under which this store may have been admitted: the last known one, and those tried since. */
   #boots: readonly BootId[]
-  /** Reported to the registry, which may not have heard of it [only-crashes-count]. */
+  /** The last boot that stopped on purpose. The registry may not know yet [only-crashes-count]. */
   readonly #stopped: BootId | undefined
   #onDisk: BootId | undefined
   #asking = false
   #admittedAs: string | undefined
-  /** The description with which it was admitted. While it is the same object, nothing has changed. */
+  /** The description with which this boot was admitted. While it is the same object, nothing has changed. */
   #admittedFor: PeerDescription | undefined
   /** Another boot of this peer in the registry. Its disk may be the original of this one. */
   #rival: Rival | undefined

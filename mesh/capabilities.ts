@@ -24,7 +24,7 @@ export interface Capability extends TypeEntry {
   readonly version: number
   /** Names of its methods, including those that only its alarms call. */
   readonly methods: readonly string[]
-  /** Those of them whose call creates an actor that does not exist. */
+  /** The methods that create the actor if it does not exist. */
   readonly creates: readonly string[]
 }
 

@@ -1,6 +1,6 @@
-// The copies of cold segments. A journal that has ended has no writer who would bring its replicas up to date, and one
-// in which actors sleep may stay for years. So each replica completes its own copy, and tells the registry. If a
-// replica is lost, the head names another one, which fetches the blocks as they are. No actor is loaded for that.
+// Replication of cold segments. An ended journal has no writer to catch its replicas up, and one with passivated actors
+// may stay for years. So each replica completes its own copy, and tells the registry. If a replica is lost, the head
+// names another one, which fetches the raw blocks. No actor is loaded for that.
 
 import { type LogKey, peerOfBoot } from './ids.ts'
 import { soundLength } from './logs/kept-logs.ts'
@@ -47,7 +47,7 @@ export class ColdSegments {
     if (short.length > 0) this.#fetch(short)
   }
 
-  /** One that makes no progress lets the next have its turn: its holders may all be away. */
+  /** A fetch without progress yields to the next segment, because all its sources may be away. */
   #fetch(short: readonly JournalEntry[]): void {
     const { env, logs } = this.#parts
     const last = this.#fetching
@@ -69,7 +69,7 @@ export class ColdSegments {
     const { store } = env
     if (this.#reporting.has(journal)) return
     this.#reporting.add(journal)
-    // The former replicas are dropped on this word, so it has to be on disk [copy-before-replica-swap].
+    // This report lets the former replicas be dropped, so sync first [copy-before-replica-swap].
     env.sync(() => issuer.issue({ kind: 'stored', journal, store }, () => this.#reporting.delete(journal)))
   }
 }

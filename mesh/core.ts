@@ -55,7 +55,7 @@ export interface CoreInit {
   readonly found: boolean
   /** Found a mesh together with others, if so many are there and none of them knows one. */
   readonly expect?: number | undefined
-  /** Somebody says that the store was copied and that its original will never run again. */
+  /** The operator says that the store was copied and that its original will never run again. */
   readonly moved?: boolean | undefined
   readonly settings: MeshSettings
   readonly codec: Codec
@@ -80,7 +80,7 @@ export class MeshCore {
   readonly #admission: Admission
   readonly #divergence: Divergence
   readonly #clocks: Clocks
-  /** What the node offers, and the role within which this peer describes that. */
+  /** The node's description, before this peer's role restricts it. */
   #offer: PeerDescription
   #role: Role = 'admin'
   #tickedAt: number | undefined
@@ -166,7 +166,7 @@ export class MeshCore {
   get isHead(): boolean {
     return this.#leadership.isHead
   }
-  /** The present head, as far as this peer knows. */
+  /** The current head, as far as this peer knows. */
   get headPeer(): PeerId | undefined {
     return this.#parts.follower.head
   }
@@ -230,7 +230,7 @@ export class MeshCore {
   recoveries(): ReadonlyMap<BootId, WaitingRecovery> {
     return this.#leadership.recoveries()
   }
-  /** Why nobody may give up what is missing of a boot, as far as this peer knows. Null or undefined: no reason. */
+  /** Why the loss of a boot's data cannot be accepted; see head/loss.ts. */
   lossRefusal(boot: BootId): string | null | undefined {
     return this.registry && this.#leadership.lossRefusal(this.registry, boot)
   }
@@ -238,7 +238,7 @@ export class MeshCore {
   get owners(): Pick<Plan, 'whyNoOwner' | 'ownerWith' | 'olderOwner'> {
     return this.#parts.plan
   }
-  /** Which peers pass on frames of calls. */
+  /** The peers that relay call frames. */
   get relays(): CallRelays {
     return this.#env.relays
   }
@@ -361,14 +361,13 @@ export class MeshCore {
         if (this.#journals.handle(message)) return
         return this.#leadership.handle(from, boot, message)
       case 'records':
-        // A newcomer would ask for blocks that it cannot use yet, and then wait for their next copy
-        // [large-resends-back-off].
+        // A joining peer would request blocks that it cannot use yet, then wait for the resend [large-resends-back-off].
         if (from === env.self || this.#parts.pointers.isFirstUnderWay) return
         if (this.#parts.follower.records(from, message).length > 0 || message.blocks.length > 0)
           this.#registryMoved()
         return
       case 'vote':
-        // It may have missed the pointer.
+        // The voter may have missed the pointer.
         this.#parts.pointers.sendTo(from)
         return this.#founding?.heard(from, message)
       case 'follow':
@@ -474,8 +473,7 @@ export class MeshCore {
     this.#leadership.touch()
     const own = this.#parts.follower.state?.boots.get(this.#env.boot)
     const isOver = own !== undefined && own.status !== 'live'
-    // A boot that is over gets only that answer to its commands [command-applies-once], and its successor issues them
-    // again.
+    // An ended boot's commands are all refused [command-applies-once]. The next boot issues them again.
     if (!isOver) this.#parts.issuer.settle()
     // Before any log is retired: early requests are answered with "sealed", which says more than "unknown".
     if (own?.status === 'live') this.#replica.admitted()
@@ -500,7 +498,7 @@ export class MeshCore {
     env.event({ kind: 'fenced', old, boot: env.boot })
   }
 
-  /** Only a log's writer knows that, and every peer warns of it. That a peer is gone, they know already. */
+  /** Gossips lagging replicas, which only a log's writer sees. Peers that are down are known already. */
   #tellWhoIsBehind(): void {
     const { membership } = this.#parts
     const copies = [...this.#journals.behind, ...this.#leadership.behind].filter(

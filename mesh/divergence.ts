@@ -1,11 +1,11 @@
 // Decides whether a pointer from another peer belongs to this store's history (ADR 0048). A peer with another history is
-// *diverged*: the two sides exchange no data, and people get a warning. It does not matter who carries a pointer,
+// *diverged*: the two sides exchange no data, and operators get a warning. It does not matter which peer sends a pointer,
 // because an honest member that was away may have been shown a false one.
 //
 // - [follow-own-history] A store follows only a history that has its own log, with all that it knows to be committed
 //   there. Otherwise an old copy with a higher term replaces the mesh.
-// - [no-expelled-history] It follows no history that an expelled peer has continued. Otherwise a member that was away
-//   carries a thief's registry in.
+// - [no-expelled-history] A store follows no history that an expelled peer has continued. Otherwise a member that was
+//   away brings in an attacker's registry.
 // - [head-outranks-rescue] A peer that has a head follows no rescue, and no writer that it does not know as a host.
 //   After its start, it first listens for a head. A head answers such a pointer with a new term, so that
 //   [follow-own-history] refuses it from then on.
@@ -51,7 +51,7 @@ export class Divergence {
   has(peer: PeerId): boolean {
     return this.#peers.has(peer)
   }
-  /** It has diverged, or may turn out to have. */
+  /** The peer has diverged, or its pointer is in doubt. */
   ignores(peer: PeerId): boolean {
     return this.#peers.has(peer) || this.#doubts.has(peer)
   }
@@ -62,7 +62,7 @@ export class Divergence {
     return this.#parts.env.now < this.#listensUntil
   }
 
-  /** A rescuer asks around for as long, so those who took part from the beginning follow it at once. */
+  /** A rescue's survey lasts as long, so peers that took part from its start follow it at once. */
   start(): void {
     const { now, settings } = this.#parts.env
     this.#listensUntil = now + settings.stepTimeoutMs
@@ -74,7 +74,7 @@ export class Divergence {
     this.#doubts.delete(peer)
   }
 
-  /** Has each pointer that is in doubt arrive again. */
+  /** Redelivers each pointer that is in doubt. */
   reconsider(receive: (from: PeerId, boot: BootId, message: MeshMessage) => void): void {
     for (const { from, boot, pointer } of [...this.#doubts.values()]) {
       this.#doubts.delete(from)
@@ -87,7 +87,7 @@ export class Divergence {
     const pointer = pointerIn(message)
     if (pointer && !this.#peers.has(from))
       this.#judge({ from, boot, pointer }, message.kind === 'pointer' && message.diverged)
-    // Probes go on during a doubt. A rescue would otherwise give up the copies of this peer.
+    // Probes continue while a pointer is in doubt. Otherwise a rescue would give up this peer's replicas.
     return 'facts' in message ? this.has(from) : this.ignores(from)
   }
 
@@ -97,7 +97,7 @@ export class Divergence {
     const known = pointers.newest
     if (!known) return
     const objection = this.#objection(pointer, known) ?? (isRefused ? REFUSED : undefined)
-    this.#doubts.set(from, told) // Its sender does not count for this side.
+    this.#doubts.set(from, told) // So that #hasHead does not count the sender.
     if (objection !== undefined || !this.#isDoubtful(pointer, known)) this.#doubts.delete(from)
     if (objection === undefined) return
     const text = `${from} ${objection}`
@@ -130,14 +130,17 @@ export class Divergence {
     return `follows another history of this mesh: ${cause}. ${CHOOSE}`
   }
 
-  /** A head appends a block only when the one before is committed. A rescue cannot ask for what others have in memory. */
+  /**
+   * The length known to be committed: a head appends a block only after the previous one commits. Blocks in memory do not
+   * count against a rescue, which cannot fetch them.
+   */
   #committed({ key }: Pointer, isRescued: boolean): number {
     const { logs, follower } = this.#parts
     const log = logs.get(key)
     return Math.max(log ? soundLength(log) - 1 : 0, follower.log === key && !isRescued ? follower.applied : 0)
   }
 
-  /** Also between two heads, while most replicas are here and on this side. */
+  /** Also true during an election, while most replicas are connected and follow this history. */
   #hasHead({ replicas }: Pointer): boolean {
     const { env, follower, membership } = this.#parts
     if (this.#hearsHead()) return true

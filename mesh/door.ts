@@ -1,5 +1,5 @@
-// What the core has to know about who belongs, and cannot find out by itself: it has no keys, and after a start it has
-// no registry. node/net/trust/ provides it.
+// The core's port for roles and signatures. The core has no keys, and after a start no registry either. node/net/trust/
+// implements it.
 
 import { type PeerId, peerOfBoot } from './ids.ts'
 import type { Successor } from './log-types.ts'
@@ -8,7 +8,7 @@ import type { Role } from './registry/roles.ts'
 import type { RegistryState } from './registry/types.ts'
 
 export interface Door {
-  /** As far as this peer knows; undefined for a stranger and for an expelled peer. */
+  /** As far as this peer knows; undefined for an unauthenticated or expelled peer. */
   roleOf(peer: PeerId): Role | undefined
   isExpelled(peer: PeerId): boolean
   /** Whether the holder of the secret or invite with that public key has made the proof for that peer. */
@@ -42,7 +42,7 @@ export const signed = (door: Door, successor: Successor): Successor => ({
   signature: door.sign(textOf(successor)),
 })
 
-/** By its writer. */
+/** Whether the log's writer has signed it. */
 export const isSigned = (door: Door, successor: Successor): boolean =>
   door.isSignedBy(peerOfBoot(successor.writer), textOf(successor), successor.signature ?? '')
 

@@ -60,7 +60,7 @@ export interface StoreResults {
   drop: undefined
 }
 
-/** An event for people. */
+/** An event for operators. */
 export type MeshEvent =
   | { readonly kind: 'head'; readonly peer: PeerId; readonly term: number }
   | {
@@ -78,7 +78,7 @@ export type MeshEvent =
 export type Effect =
   | StoreEffect
   | { readonly type: 'send'; readonly to: PeerId; readonly message: MeshMessage }
-  /** Messages to that peer take another way from now on: a relay, or the link again. What it has not answered may be lost. */
+  /** The route to that peer has changed, to a relay or back to the direct link. Unanswered messages may be lost. */
   | { readonly type: 'forwarding'; readonly peer: PeerId }
   | { readonly type: 'publish'; readonly facts: readonly Fact[] }
   /** The link to that boot carries nothing, so it must be closed and replaced. */
@@ -113,8 +113,8 @@ export type Effect =
   | { readonly type: 'storeForeign'; readonly detail: string }
   /** The mesh has another encryption key than this peer. */
   | { readonly type: 'keyRefused'; readonly detail: string }
-  /** Its name, labels or classes are beyond what the registry stores, or a class does not fit its type's shards. */
+  /** This peer's name, labels or classes exceed the registry's limits, or a class does not fit its type's shards. */
   | { readonly type: 'entryRefused'; readonly detail: string }
   | { readonly type: 'stopAnnounced' }
-  /** This peer may stop. `isFinished`: its shards are handed over, or nobody stays who could take them. */
+  /** This peer may stop. `isFinished`: its shards are handed over, or no peer remains to take them. */
   | { readonly type: 'leaveDone'; readonly isFinished: boolean }

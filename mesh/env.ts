@@ -21,7 +21,7 @@ export interface Codec {
   decode(bytes: Uint8Array): unknown
   /** Why a peer would refuse this issued command from the wire; undefined if it would not. */
   whyUnreadable(issued: unknown): string | undefined
-  /** Whose records these blocks of a journal have, each life once. Only a rescue needs to know. */
+  /** The distinct actors and epochs with records in these journal blocks. Only a rescue uses this. */
   livesIn(blocks: readonly Uint8Array[]): readonly RecordedLife[]
 }
 
@@ -34,13 +34,13 @@ export interface Random {
 
 export class Env {
   now = 0
-  /** Wall-clock milliseconds of this step, corrected if the machine's clock is wrong. For people, and for invites. */
+  /** Wall-clock milliseconds of this step, corrected if the machine's clock is wrong. For reports and invites. */
   wall = 0
   boot: BootId
   store: StoreId
   /** How this store was copied, until the registry has admitted it [copied-store-needs-all]. */
   copied: Copied | undefined
-  /** Somebody says that this disk is a copy, and that its original will never run again. */
+  /** The operator says that this disk is a copy, and that its original will never run again. */
   readonly moved: boolean
   readonly self: PeerId
   readonly settings: MeshSettings
@@ -86,7 +86,7 @@ export class Env {
     return this.copied ? { copied: true } : {}
   }
 
-  /** Its role lets it host. Only such peers become head, pass the registry on, and relay. */
+  /** The peer's role lets it host. Only such peers become head, pass the registry on, and relay. */
   isHost(peer: PeerId): boolean {
     return allows(this.door.roleOf(peer), 'host')
   }

@@ -1,11 +1,11 @@
-// Founding a mesh (docs/adr/0045). A peer that has nobody to join founds one at once. Identical peers, which all have the
+// Founding a mesh (docs/adr/0045). A peer without join addresses founds one at once. Identical peers, which all have the
 // same addresses to join, vote on which of them does.
 //
-// - [one-durable-vote] A store has one vote, and it is on the disk before anybody hears of it. Otherwise a peer that
-//   starts again votes for a second founder.
+// - [one-durable-vote] A store has one vote, and syncs it before sending it. Otherwise a peer that starts again votes for
+//   a second founder.
 // - [found-with-all-votes] A peer founds the mesh only with the votes of `expect` peers, and of every peer behind its
-//   addresses. A member of a mesh never votes, so there is no second mesh while an address leads to the first, or to
-//   nobody.
+//   addresses. A member of a mesh never votes, so there is no second mesh while an address leads to the first, or does
+//   not answer.
 // - [vote-stays-until-withdrawal] A vote is taken back only when its candidate has given up for good. Silence proves
 //   nothing: it may have founded.
 
@@ -64,10 +64,10 @@ export class Founding {
   /** Undefined while some address does not answer. */
   #named: readonly PeerId[] | undefined
   #vote: Vote
-  /** It is writing a vote, or the first log. */
+  /** A vote or the first log is being written. */
   #isBusy = false
   #toldAt = Number.NEGATIVE_INFINITY
-  /** When its candidacy ends, or the pause after one. Rivals without a link to each other may have split the votes. */
+  /** When this peer's candidacy ends, or the pause after one. Rivals without a link to each other may have split the votes. */
   #dueAt = 0
 
   constructor(parts: Parts, expect: number, stored: Vote | undefined, found: () => void) {

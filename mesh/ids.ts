@@ -10,7 +10,7 @@ export type PeerId = Brand<string, 'PeerId'>
 export type StoreId = Brand<string, 'StoreId'>
 /** One start of a peer: `<peer>/<128-bit nonce in hex>`. */
 export type BootId = Brand<string, 'BootId'>
-/** The public key of a hypercore log, in hex: the hash of what the log is. */
+/** The public key of a hypercore log, in hex. */
 export type LogKey = Brand<string, 'LogKey'>
 /** `<type>/<name>` of an actor. In the registry it can also be `<type> shard <n>`: no type has a space or a slash. */
 export type ActorKey = Brand<string, 'ActorKey'>

@@ -28,7 +28,7 @@ export type Input =
   | { readonly type: 'stored'; readonly op: number; readonly result: StoreResults[keyof StoreResults] }
   /** The operation was about a log, or blocks of it, that this store does not have (any more). */
   | { readonly type: 'storeVoid'; readonly op: number }
-  /** The store cannot read that block, whoever asked for it. */
+  /** The store cannot read that block. Any read can report this. */
   | { readonly type: 'damaged'; readonly log: LogKey; readonly index: number }
   | { readonly type: 'command'; readonly token: number; readonly command: Command }
   | { readonly type: 'forget'; readonly token: number }
@@ -38,7 +38,7 @@ export type Input =
       readonly token: number
       readonly journal: LogKey
       readonly block: Uint8Array
-      /** About the size of a record of which the block has a part. The journal makes room for all of it. */
+      /** The approximate size of a record that spans several blocks, so that the journal is not rolled in its middle. */
       readonly recordBytes?: number | undefined
     }
   | { readonly type: 'confirmJournal'; readonly token: number; readonly journal: LogKey }
@@ -53,7 +53,7 @@ export type Input =
   | { readonly type: 'leave'; readonly spentMs: number }
   /** This process is about to end on purpose. Answered by `stopAnnounced`. */
   | { readonly type: 'announceStop' }
-  /** Somebody reads journals, so this peer retires none for this time if it is the head. 0: the reader has finished. */
+  /** A reader's lease: as head, this peer retires no journal for `ms`. 0 ends the lease. */
   | { readonly type: 'keepJournals'; readonly by: string; readonly ms: number }
   /** Without `acceptLoss`, only finds out what a rescue would do. */
   | { readonly type: 'rescue'; readonly token: number; readonly acceptLoss: boolean }

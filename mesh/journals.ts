@@ -2,11 +2,11 @@
 // is rolled when a replica is lost or most of it is history, and closed when everything in it is acknowledged
 // (docs/internals/protocol/recovery.md).
 //
-// - [no-append-before-open] Nothing is appended to a journal before its `open` is committed and applied here. Otherwise
-//   nobody recovers what it wrote.
+// - [no-append-before-open] Nothing is appended to a journal before its `open` is committed and applied here. Otherwise a
+//   recovery misses its records.
 // - [seal-fences-boot] If a replica of one of them answers `logSealed`, or the registry ends this boot, the whole boot
 //   is fenced. Otherwise it still answers for actors that have another owner.
-// - [no-append-after-close] Nothing is appended after `close` named a length: the user heard of the roll before, and
+// - [no-append-after-close] Nothing is appended after `close` named a length: the host heard of the roll before, and
 //   continues in the next journal. Otherwise an acknowledged block lies beyond the journal's end.
 // - [close-at-acked-length] A rolled journal is closed in time, at its acknowledged length. The rest of it is void, and
 //   those records go into the next journal.
@@ -30,7 +30,7 @@ interface Written {
   /** Append tokens by block index, answered in order. */
   readonly waiting: { index: number; token: number }[]
   readonly lost: Set<string>
-  /** The upper limit of its live records, and whether it is measured or only the total of its predecessors. */
+  /** An upper bound on the size of the live records. `known`: measured, not just the sum of earlier journals. */
   alive: { readonly size: Size; readonly known: boolean }
   state: 'current' | 'draining' | 'closing'
   /** When it was rolled. */
@@ -63,12 +63,12 @@ export class Journals {
     return [...this.#written.keys()]
   }
 
-  /** The copies of the journals that are behind. */
+  /** The lagging replicas of these journals. */
   get behind(): readonly LogCopy[] {
     return [...this.#written.values()].flatMap(({ writer }) => writer.behind)
   }
 
-  /** Answers `token` with the present journal of the class, and opens one if there is none. */
+  /** Answers `token` with the current journal of the class, and opens one if there is none. */
   want(journalClass: JournalClass, token: number): void {
     const current = this.#current(journalClass)
     if (current)
@@ -80,15 +80,14 @@ export class Journals {
 
   append(key: LogKey, block: Uint8Array, token: number, recordBytes = 0): void {
     const journal = this.#written.get(key)
-    // [no-append-after-close] nothing is appended to a journal that is gone (its user was told) or whose closing length
-    // is already named.
+    // [no-append-after-close] The journal is gone, or its final length is fixed.
     if (!journal || journal.state === 'closing') return
     const slot = { index: -1, token }
     journal.waiting.push(slot)
     journal.writer.append(block, (index) => {
       slot.index = index
     })
-    // A large state is no history. Otherwise its own snapshot would roll the journal half-way, and begin again.
+    // Count a large record as live. Otherwise a large snapshot would roll the journal half-way, and start over.
     const { size, known } = journal.alive
     if (recordBytes > size.bytes) journal.alive = { size: { ...size, bytes: recordBytes }, known }
     const mostlyHistory = isMostlyHistory(sizeOf(journal), journal.alive.size, this.#env.settings)
@@ -127,7 +126,7 @@ export class Journals {
     }
   }
 
-  /** A shard that leaves answers nothing until its older journals are closed, so they get less time then. */
+  /** A moving shard is unavailable until its older journals are closed, so a move shortens their drain time. */
   #hasWaited({ drainingSince }: Written): boolean {
     const { now, settings, boot } = this.#env
     const waitedMs = now - drainingSince
@@ -171,7 +170,7 @@ export class Journals {
     env.createLog((key) => {
       if (env.boot !== boot) return env.drop(key)
       opening.key = key
-      // It gets its order when it is open, and nothing is appended before [no-append-before-open].
+      // The order is assigned by `open`, and nothing is appended before that [no-append-before-open].
       logs.hold(key, 'journal', -1)
       issuer.issue({ kind: 'open', journal: key, boot, class: journalClass, replicas: [] }, (result) => {
         const isOver = () => env.boot !== boot || this.#opening.get(name) !== opening
@@ -212,7 +211,7 @@ export class Journals {
       {
         committed: (length) => this.#committed(key, length),
         sealed: () => this.#fenced(),
-        // Even if it is all of them [unknown-only-rolls].
+        // Never fences, even if every replica is lost [unknown-only-rolls].
         replicaLost: ({ store }) => void lost.add(store),
       },
     )
@@ -233,10 +232,7 @@ export class Journals {
     for (const token of opening.tokens) env.emit({ type: 'journalOpened', token, key, class: entry.class })
   }
 
-  /**
-   * Once all earlier journals are retired or cold, all that has to be copied is in this one, so its size limits
-   * that.
-   */
+  /** Once all earlier journals are retired or cold, this one's size bounds what the next compaction copies. */
   #measure(key: LogKey, journal: Written): void {
     const { state } = this.#parts.follower
     const own = state?.journals.get(key)

@@ -1,9 +1,9 @@
-// Slows down the repeats of large messages. The protocol repeats what has no answer after `resendMs`. A busy peer needs
-// longer than that for megabytes, and each copy would put it further behind, until it seems lost.
+// Exponential back-off for resending large messages. The protocol resends after `resendMs` without an answer. A busy peer
+// needs longer for megabytes, and each resend would put it further behind, until it seems dead.
 //
-// - [large-resends-back-off] The pause before the next copy of a large message doubles each time, up to a limit. Small
-//   messages never wait.
-// - [new-link-resets-backoff] A new link ends all pauses, because the copies on the old one may be lost.
+// - [large-resends-back-off] The pause before resending a large message doubles each time, up to a limit. Small messages
+//   never wait.
+// - [new-link-resets-backoff] A new link ends all pauses, because messages on the old one may be lost.
 
 import type { PeerId } from './ids.ts'
 
@@ -28,7 +28,7 @@ export class LargeMessages {
     this.#time = time
   }
 
-  /** True if it is too early for another copy. */
+  /** True if it is too early to resend. */
   isUnderWay(to: PeerId, name: string): boolean {
     const sent = this.#sent.size === 0 ? undefined : this.#sent.get(`${to} ${name}`)
     return sent !== undefined && this.#time.now - sent.at < sent.pauseMs
@@ -47,7 +47,7 @@ export class LargeMessages {
     this.#sent.set(key, { at: now, pauseMs })
   }
 
-  /** The next message with that name is no copy. */
+  /** Resets the back-off: the next message with that name is a new one. */
   arrived(to: PeerId, name: string): void {
     if (this.#sent.size > 0) this.#sent.delete(`${to} ${name}`)
   }

@@ -2,16 +2,16 @@
 // and waits for successors only where a log would lose its majority (docs/adr/0047). All of it takes at most
 // leaveTimeoutMs. What could not be handed over stays on this disk and returns with it.
 //
-// - [commit-before-departure] A peer departs only once the committed registry has its present boot as leaving. Before
+// - [commit-before-departure] A peer departs only once the committed registry has its current boot as leaving. Before
 //   that, it can become an owner at any moment.
-// - [last-replicas-wait] If no peer that could keep its logs stays, they stay on its disk. But it waits until the
-//   others that are leaving have written what they have: their shards are released and their journals closed. The head
-//   goes last, because it tells them.
+// - [last-replicas-wait] If no other replica stays, a peer's logs remain on its disk. But it waits until the other
+//   leaving peers have released their shards and closed their journals. The head goes last, because they learn of commits
+//   from it.
 // - [headless-leave-ends] Without a head nothing can be handed over. A peer that has had none for longer than a
 //   take-over lasts says so and goes, with everything on its disk. So in the smaller part of a split mesh, leaving does
 //   not last as long as the split.
 // - [no-boot-after-leave] A peer that has left stays away while its process ends: whatever it hears, it takes no new
-//   boot. Otherwise it comes back for a moment, and is then lost without a goodbye.
+//   boot. Otherwise it comes back for a moment, and then looks crashed.
 
 import type { Leadership } from './head/leadership.ts'
 import type { BootId, PeerId } from './ids.ts'
@@ -28,7 +28,7 @@ export interface LeavingParts extends Parts {
   readonly journals: Journals
 }
 
-/** Also while it finishes its last calls, which need a majority. */
+/** Also true while the member finishes its last calls, which need a majority. */
 const isStopping = ({ boots }: RegistryState, { boot }: Member): boolean => boots.get(boot)?.planned === true
 
 export class Leaving {
@@ -47,7 +47,7 @@ export class Leaving {
     return this.#state !== 'staying'
   }
 
-  /** It has said goodbye. Its process may need some seconds to end. */
+  /** This peer has announced that it left. Its process may need some seconds to end. */
   get isGone(): boolean {
     return this.#state === 'gone'
   }
@@ -103,12 +103,12 @@ export class Leaving {
     })
   }
 
-  /** The registry has ended this boot. If everything was handed over, that is what it was waiting for. */
+  /** The registry has ended this boot. If everything was handed over, the departure is complete. */
   bootEnded(): void {
     if (this.#state === 'departing') this.#done()
   }
 
-  /** Once for each boot, unless it is refused. */
+  /** Issues `leaving` once per boot, and again after a refusal. */
   #announce(): void {
     const { env, issuer } = this.#parts
     const { boot } = env
@@ -145,11 +145,11 @@ export class Leaving {
     return this.#parts.membership.live().every(({ peer }) => peer === this.#parts.env.self)
   }
 
-  /** So many replicas of the registry have stopped in good order that no head is to be expected. */
+  /** So many replicas of the registry have stopped gracefully that no head is to be expected. */
   #hasMeshStopped(): boolean {
     const { env, membership, pointers, follower } = this.#parts
     const replicas = pointers.current?.replicas ?? []
-    // Its farewell may have been lost.
+    // The peer's `left` message may have been lost.
     const hasStopped = (peer: PeerId): boolean =>
       membership.get(peer)?.liveness === 'left' ||
       (follower.state?.peers.get(peer)?.leaving === true && !env.reaches(peer))
@@ -166,7 +166,7 @@ export class Leaving {
     return this.#parts.membership.members().some(isLost)
   }
 
-  /** All present peers that keep logs are leaving, or all whose role would let them be the head. */
+  /** The mesh is shutting down: no remaining peer can be a replica, or none can be head. */
   #isEnd(state: RegistryState): boolean {
     const { peers } = state
     const { env, membership } = this.#parts

@@ -4,18 +4,18 @@
 import { type LogKey, type PeerId, peerOfBoot } from './ids.ts'
 import type { Lineage, Pointer, Successor } from './log-types.ts'
 
-/** Every link begins with a pointer, and these take 8 KB of it. With ten new terms a day, they reach back 50 days. */
+/** The pointer is sent on each new link, and 500 ancestors take 8 KB. At ten terms a day, they cover 50 days. */
 export const MAX_ANCESTORS = 500
 /** Only the last writers matter: an honest peer that continues a false history names the one before it. */
 export const MAX_AUTHORS = 16
 
-/** Keys are random, so 48 bits tell the logs at one place of two histories apart. */
+/** Keys are random, so 48 bits distinguish two histories' logs at the same depth. */
 const markOf = (key: LogKey): string => key.slice(0, 12)
 
-/** That of a mesh's first log. */
+/** The lineage of a mesh's first log. */
 export const NO_ANCESTORS: Lineage = { depth: 0, ancestors: [], authors: [] }
 
-/** That of a log which continues the first `length` blocks of this one. */
+/** The lineage of a log that continues the first `length` blocks of this one. */
 export function lineageAfter({ lineage, key, term, writer }: Successor, length: number): Lineage {
   const peer = peerOfBoot(writer)
   return {

@@ -21,7 +21,7 @@ export interface Ballot {
 export interface Lineage {
   /** The number of logs before it. */
   readonly depth: number
-  /** The last of them, newest first: the beginning of each key, and the number of its blocks that were continued. */
+  /** The latest ancestors, newest first: each key's prefix, and how many of its blocks the successor took over. */
   readonly ancestors: readonly (readonly [mark: string, length: number])[]
   /** The last peers that wrote them, newest first, each with its last term. */
   readonly authors: readonly (readonly [peer: PeerId, term: number])[]
@@ -37,7 +37,7 @@ export interface Successor {
   /** The log it follows, cut at `length` blocks with tree hash `hash` (hex). Null only for log 0 and the first one after a rescue. */
   readonly parent: { readonly key: LogKey; readonly length: number; readonly hash: string } | null
   readonly lineage: Lineage
-  /** Its writer's, over the fields above [pointer-needs-signature]. Log 0 has none. */
+  /** The writer's signature over the fields above [pointer-needs-signature]. Log 0 has none. */
   readonly signature?: string
 }
 
@@ -90,14 +90,14 @@ export interface Candidacy extends Replica {
   readonly n: number
 }
 
-/** Who should found the mesh, according to one store (founding.ts). */
+/** One store's vote for the founder of the mesh (founding.ts). */
 export interface Vote {
   /** Higher after each change. */
   readonly n: number
   readonly for?: Candidacy
 }
 
-/** Everything small that a store keeps. Changed atomically and always synced. */
+/** A store's hard state. Changed atomically and always synced. */
 export interface StoreHardState {
   readonly storeId: StoreId
   /** Boot nonces under which this store may have been admitted: the last known one, and those tried since. */
@@ -120,8 +120,8 @@ export interface StoreHardState {
 
 /**
  * A store whose directory was copied may be older than its promises. `whole`: the copy was made after its peer had
- * stopped in good order, so it is either the newest state, or a state that the registry knows to be over. `torn`: not
- * even that is certain.
+ * stopped gracefully, so it is either the newest state, or a state that the registry knows to be stale. `torn`: the peer
+ * may have been running.
  */
 export type Copied = 'whole' | 'torn'
 
@@ -143,16 +143,16 @@ export interface HardStatePatch {
 export interface JournalClass {
   /** The number of replicas. The host's own store counts if it may keep the journal. */
   readonly replicas: number
-  /** Only peers with all these labels may keep. */
+  /** Only peers with all these labels may be replicas. */
   readonly labels?: Readonly<Record<string, string>>
-  /** Only these peers (ids or names) may keep. */
+  /** Only these peers (ids or names) may be replicas. */
   readonly peers?: readonly string[]
 }
 
 /** Replicas of a journal, unless the actors' class asks for another number. */
 export const DEFAULT_REPLICAS = 3
 
-/** A life of an actor that has records in a journal. */
+/** An actor and an epoch for which a journal has records. */
 export interface RecordedLife {
   readonly actor: ActorKey
   readonly epoch: number

@@ -7,7 +7,7 @@ import type { MembershipMessage } from './membership/types.ts'
 import type { CommandResult, IssuedCommand } from './registry/types.ts'
 
 /**
- * The proof that justifies a seal although its writer was heard a moment ago. `cut-off`: the writer has no working link
+ * Why a replica should seal although the log's writer was heard a moment ago. `cut-off`: the writer has no working link
  * to its replicas, as it says itself, or as its replicas say.
  */
 export type Force = 'none' | 'refused' | 'consent' | 'newer-boot' | 'cut-off'
@@ -142,7 +142,7 @@ export type RegistryMessage =
       readonly log: LogKey
       readonly from: number
       readonly blocks: readonly Uint8Array[]
-      /** The writer's, over the log up to the last of these blocks [blocks-from-writer]. */
+      /** The writer's signature over the log up to the last of these blocks [blocks-from-writer]. */
       readonly signature?: string
       readonly commit: number
       /** The writer's last confirmation round that a majority of the replicas answered, as far as the sender knows. */

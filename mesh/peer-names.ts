@@ -44,13 +44,13 @@ const presentPeers = (known: Known): readonly Named[] => [
   ...known.members().map(({ peer, description }) => ({ peer, name: description.name })),
 ]
 
-/** Also those that have left or were expelled. A peer can be listed twice. */
+/** Includes peers that have left or were expelled. A peer can be listed twice. */
 export function knownPeers(known: Known): readonly Named[] {
   const { members = [], expelled = [] } = known.registry?.access ?? {}
   return [...members, ...expelled, ...presentPeers(known)]
 }
 
-/** A peer has its name alone again once its namesakes are gone. */
+/** Like {@link namesOf}, but a current peer needs no ID suffix if only departed peers share its name. */
 export function knownNames(known: Known): (peer: string) => string {
   const present = presentPeers(known)
   const [ofPresent, ofAll] = [namesOf(present), namesOf(knownPeers(known))]

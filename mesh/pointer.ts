@@ -10,7 +10,7 @@ import { invariant } from './invariant.ts'
 import { continued } from './lineage.ts'
 import type { Pointer } from './log-types.ts'
 
-/** Positive if `a` is newer than `b`. Both must belong to one line. */
+/** Positive if `a` is newer than `b`. Both must belong to one lineage. */
 export function comparePointers(a: Pointer, b: Pointer | undefined): number {
   return b === undefined ? 1 : a.term - b.term
 }
@@ -37,7 +37,7 @@ export class PointerStore {
     return this.#current
   }
 
-  /** A newer one is on its way to the disk. */
+  /** A newer pointer is being persisted. */
   get isMoving(): boolean {
     return this.#writing !== undefined
   }

@@ -16,7 +16,7 @@ export function decides(answers: readonly { readonly copied?: true }[], size: nu
   return answers.length === size || answers.filter(({ copied }) => !copied).length >= majority(size)
 }
 
-/** The answers that owe blocks which none of them has [seal-counts-owed-blocks]. */
+/** The replies of damaged replicas that once had more blocks than any reply has [seal-counts-owed-blocks]. */
 export function owing<Answer extends Held>(answers: readonly Answer[]): readonly Answer[] {
   const longest = Math.max(0, ...answers.map(({ length }) => length))
   return answers.filter(({ owed = 0 }) => owed > longest)
@@ -24,7 +24,7 @@ export function owing<Answer extends Held>(answers: readonly Answer[]): readonly
 
 /**
  * Whether the longest of these sealed copies, out of `size`, has all that a majority acknowledged. A later block can have
- * been acknowledged only by replicas that are silent or owe it, so these must be too few.
+ * been acknowledged only by replicas that are silent or have lost it, so these must be no majority.
  */
 export function coversAcknowledged(answers: readonly Held[], size: number): boolean {
   return size - answers.length + owing(answers).length < majority(size)
@@ -47,5 +47,8 @@ export function tolerance(size: number, present = size): number {
   return present - majority(size)
 }
 
-/** The copies for so many peers. Never 2 or 4: one more than 1 or 3 does not survive another failure, and can fail itself. */
+/**
+ * The replication factor for this many peers. Never 2 or 4: one more than 1 or 3 does not survive another failure, and
+ * can fail itself.
+ */
 export const copiesFor = (peers: number): number => (peers >= 5 ? 5 : peers >= 3 ? 3 : 1)

@@ -7,7 +7,7 @@
 //   relayed vote, promise or command shows that two peers can talk to each other, so appending, confirming and failure
 //   detection use links only. A circuit through a relay is such a link (docs/adr/0043).
 // - [relay-names-sender] A relay names the boot at the other end of its own authenticated link. The receiver accepts
-//   the message only if it considers this the peer's present boot, so a restart ends what the earlier boot had relayed.
+//   the message only if it considers this the peer's current boot, so a restart ends what the earlier boot had relayed.
 //   Part of [fence-late-messages].
 // - [forward-one-hop] One hop: `relayed` cannot be relayed itself, so a relay without a link to the receiver drops it,
 //   and says so.
@@ -100,7 +100,7 @@ export class Relays {
     const due: PeerId[] = []
     if (connected.size === 0) return due
     for (const [peer, unlinked] of this.#unlinked) {
-      // A link that was closed because it carried nothing is not back in a moment.
+      // A link that is reported as broken will not be back soon, so relay at once.
       if (now < unlinked.relayedFrom && this.#opinions.reach().areApart(self, peer))
         unlinked.relayedFrom = unlinked.dueAt = now
       if (now < unlinked.dueAt) continue
@@ -145,7 +145,10 @@ export class Relays {
     return this.#port.connected.has(to) ? { to, message } : undefined
   }
 
-  /** The peer that should pass on a frame for `peer`; undefined if there is a link, the peer is gone, or nobody can. */
+  /**
+   * The peer that should pass on a frame for `peer`; undefined if there is a link, the peer is gone, or no relay is
+   * available.
+   */
   to(peer: PeerId): PeerId | undefined {
     return this.answering(peer) ?? (this.#opinions.isGone(peer) ? undefined : this.asking(peer))
   }
@@ -178,7 +181,7 @@ export class Relays {
     return unlinked.relay
   }
 
-  /** A relay for a second copy of a frame that `peer` has not answered: its link may be dead without anybody knowing it yet. */
+  /** A relay for a hedged resend of a frame that `peer` has not answered: the link may be dead, but undetected. */
   around(peer: PeerId): PeerId | undefined {
     if (this.#opinions.isGone(peer)) return undefined
     return this.#choose(
@@ -202,7 +205,7 @@ export class Relays {
     return wasAvoided
   }
 
-  /** Each once in a round. */
+  /** Chooses the next relay. Each is tried once per round. */
   #another(peer: PeerId, unlinked: Unlinked): PeerId | undefined {
     const { now, settings, connected } = this.#port
     const untried = () =>
@@ -216,7 +219,7 @@ export class Relays {
     return relay
   }
 
-  /** Most have a link to that peer. Where many have not, they say so: the others are asked first. */
+  /** Picks a random relay, preferring those with no reported link failure to either end. */
   #choose(peer: PeerId, relays: readonly PeerId[]): PeerId | undefined {
     const { self, random } = this.#port
     const reach = this.#opinions.reach()

@@ -1,16 +1,16 @@
-// Whose messages count. Hosts are believed, because each of them may be the head. Callers and replicas are not.
+// Authorization of messages. Hosts are trusted, because each may be the head. Callers and replicas are not.
 //
 // - [message-needs-role] A message needs the role that the table names. Otherwise a caller seals journals, or feeds a
 //   follower a registry of its own.
 // - [replica-speaks-for-itself] A replica answers only for its own store, and fetches only logs that it keeps. Otherwise
 //   one replica is a majority, and reads everything.
-// - [pointer-needs-signature] A newer registry log counts only with the signature of its writer, whoever tells of it.
-//   From a caller or replica, that has to be a known host: after a cold start, replicas may be the only ones who know the
-//   log.
-// - [only-hosts-accuse] A caller or replica tells facts only about itself, and its doubts about the receiver, who can
-//   refute them. Otherwise a caller has any host recovered.
-// - [relay-must-be-host] A relay can make up what it passes on. So it has to be a host, and commands about members need
-//   an admin.
+// - [pointer-needs-signature] A newer registry log counts only with the signature of its writer, whichever peer sends it.
+//   From a caller or replica, the writer has to be a known host: after a cold start, replicas may be the only peers that
+//   know the log.
+// - [only-hosts-accuse] A caller or replica may gossip only about itself, and about the receiver, which can refute it.
+//   Otherwise a caller could get any host fenced.
+// - [relay-must-be-host] A relay can forge what it passes on. So it has to be a host, and commands about members need an
+//   admin.
 // - [proposal-needs-signature] A proposal counts only if a host has signed it. A replica that was away may have accepted
 //   that of an expelled peer.
 
@@ -67,7 +67,7 @@ export const MESSAGE_ROLES: Readonly<Record<MeshMessage['kind'], Role>> = {
   vote: 'admin',
 }
 
-/** The message as far as it counts; undefined if it does not. */
+/** The message without the parts that its sender may not send; undefined if it is refused. */
 export function believed(parts: Parts, from: PeerId, message: MeshMessage): MeshMessage | undefined {
   const role = parts.env.door.roleOf(from)
   if (!allows(role, MESSAGE_ROLES[message.kind])) return undefined // [message-needs-role]
@@ -143,7 +143,7 @@ function isOwnBusiness(parts: Parts, from: PeerId, message: MeshMessage): boolea
   }
 }
 
-/** A peer with a new disk still says that it lacks its old one, so not only its present store is its own. */
+/** Whether the store is another peer's. A peer with a new disk may still answer `unknown` for its old store. */
 function isOfAnother(
   { follower: { state }, pointers, membership }: Parts,
   from: PeerId,

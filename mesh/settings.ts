@@ -7,8 +7,8 @@ import type { MembershipSettings } from './membership/types.ts'
 export interface MeshSettings {
   readonly membership: MembershipSettings
   /**
-   * A silent peer keeps its shards for this long if its process is there: it computes, collects garbage, or is frozen.
-   * Well below the default time limit of calls, so that they outlast a process that never wakes. 0: no extra time.
+   * A silent peer keeps its shards for this long if its port is open: it computes, collects garbage, or is frozen. Well
+   * below the default time limit of calls, so that they outlast a process that never wakes. 0: no extra time.
    */
   readonly busyTimeoutMs: number
   /** The driver's tick. A tenth of the shortest time-out, so that a time-out is late by 10 % at most. */
@@ -16,7 +16,7 @@ export interface MeshSettings {
   /** The head's heartbeat and confirmation round. */
   readonly heartbeatMs: number
   /**
-   * If the head makes no progress for this long, others try to take over. Five heartbeats, so that one lost packet does
+   * If the head makes no progress for this long, others try to take over. Six heartbeats, so that one lost packet does
    * not matter.
    */
   readonly headTimeoutMs: number
@@ -34,11 +34,11 @@ export interface MeshSettings {
    */
   readonly replicaLostAfterMs: number
   /**
-   * The number of copies grows to this as peers join, 3 or 5, or to what a class asks for. Only a person lowers it, so
-   * it should not exceed the smallest size of a group that grows and shrinks by itself.
+   * The replication factor grows to this as peers join, 3 or 5, or to what a class asks for. Only an operator lowers it,
+   * so it should not exceed the smallest size of an autoscaling group.
    */
   readonly maxCopies: number
-  /** After a take-over, peers in the registry that nobody has heard of have this long to appear. */
+  /** After a take-over, peers in the registry that the head has not heard of have this long to appear. */
   readonly absentPeerGraceMs: number
   /** If a step of a take-over or repair has no answer after this time, it is tried in another way. */
   readonly stepTimeoutMs: number
@@ -48,11 +48,11 @@ export interface MeshSettings {
   /** …and a journal continues in a new one beyond this many blocks or bytes… */
   readonly journalMaxBlocks: number
   readonly journalMaxBytes: number
-  /** …and beyond this many times its live size. At 2, half of it is history, and a copy costs as much as was written. */
+  /** …and beyond this many times its live size. At 2, half of it is history, and a compaction costs as much as was written. */
   readonly journalGrowth: number
   /** Deleted data leaves all files this often. Each time rewrites everything, and laws commonly allow a month. */
   readonly eraseEveryMs: number
-  /** The shards of each type, and so the most hosts that share its actors. The founder's number counts, for ever. */
+  /** The shards of each type, and so the most hosts that share its actors. Fixed when the mesh is founded. */
   readonly shards: number
   /** A store forgets the names of retired logs once it has this many. That takes one sync; until then each costs some 200 bytes. */
   readonly retiredNames: number

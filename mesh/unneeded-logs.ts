@@ -1,7 +1,7 @@
-// Retires the logs of this store that nobody needs any more, according to the committed registry.
+// Retires the logs of this store that are no longer needed, according to the committed registry.
 //
 // - [retain-abandoned-copies] Copies that a rescue, or a recovery with loss, left out are not "unneeded": they are
-//   retained for people, without a time limit. These are registry logs of an earlier generation, journals that only a
+//   retained for operators, without a time limit. These are registry logs of an earlier generation, journals that only a
 //   lost registry knew, and copies that are longer than the end of their journal.
 
 import { generationOf } from './generation.ts'
@@ -29,7 +29,7 @@ export function retireUnneededLogs(
       continue
     }
     const entry = state.journals.get(key)
-    // If the log was first heard of by its seal, the registry has its order, and its ballot the term that still had it.
+    // A log known only from a seal has no order. The registry has it, or else the ballot's term dates the log.
     if (entry && order < 0 && promised) logs.hold(key, logClass, entry.order)
     const known = order > 0 ? order < state.nextOrder : (promised?.n ?? Infinity) < stateTerm
     if (!entry && known && !isRetained(state, log, stateTerm)) logs.retire(key)

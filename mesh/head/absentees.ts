@@ -1,6 +1,6 @@
-// Forgets peers that are gone for good, as when an autoscaler has ended their machines. The head takes the two steps of
-// a planned stop for them, but the second only once others have replaced all their copies. So a replica is never
-// forgotten. One that returns after all is admitted like any peer that has left.
+// Forgets peers that are gone for good, as when an autoscaler has ended their machines. The head takes the two steps of a
+// planned stop for them, but the second only once others have replaced all their copies. So a replica is never forgotten.
+// A peer that returns is admitted like any peer that has left.
 
 import type { BootId } from '../ids.ts'
 import type { Parts } from '../parts.ts'

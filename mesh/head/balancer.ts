@@ -27,10 +27,10 @@ interface Suggestion {
   readonly at: number
 }
 
-/** It is pinned to its peer. */
+/** The shard is pinned to one peer. */
 const isBound = ({ options }: ShardEntry): boolean => options.placement?.peer !== undefined
 
-/** Its type requires it to live on the head. */
+/** The shard's type must run on the head. */
 export const hasToFollow = ({ placement }: ShardEntry['options']): boolean => placement?.owner === 'head'
 
 export class Balancer {
@@ -50,7 +50,7 @@ export class Balancer {
     if ([...state.boots.values()].some((boot) => this.#isToRecover(boot.boot, state))) return [] // [recover-before-balancing]
     this.#lookedAt = env.now
     const moving = state.shards.unusual().filter(({ status }) => status.kind === 'moving').length
-    // Shards that must follow the head do so in any case, one by one.
+    // Shards that must follow the head move even if rebalancing is off, one at a time.
     const { places } = plan.owners(state)
     const most = Math.max(1, rebalanceMoves) - moving - this.#countSuggested(state, places)
     if (most <= 0) return []

@@ -1,4 +1,4 @@
-// Taking over the registry: the replicas K(t) of the present log choose its one successor with single-decree Paxos
+// Taking over the registry: the replicas K(t) of the current log choose its one successor with single-decree Paxos
 // (docs/internals/protocol/registry.md). The states follow each other:
 //
 //     idle → sealing → reading → writing → accepting → idle        (a nack or a time-out leads back to idle)
@@ -13,12 +13,12 @@
 // - [seal-own-copy-last] The candidate seals its own copy last, when that vote decides. So a peer that is partitioned
 //   without knowing it seals nothing, and is still a usable replica when it returns.
 // - [no-seal-over-bad-links] A peer with bad links to most replicas seals nothing: it would stop the head, and hold up
-//   the candidates that can succeed. It tries only when nobody else has succeeded for a while.
-// - [slow-step-continues] A slow step goes on while the peers that it waits for are there and cannot be replaced. A new
-//   attempt would only give their disks the same work again. Meanwhile the candidate tells everybody that it is at work
+//   the candidates that can succeed. It tries only when no other candidate has succeeded for a while.
+// - [slow-step-continues] A slow step goes on while the peers that it waits for are reachable and cannot be replaced. A
+//   new attempt would only give their disks the same work again. Meanwhile the candidate broadcasts `campaigning`
 //   [highest-ballot-goes-first].
-// - [longest-copy-needs-proof] It continues the longest copy only if no longer one can have been committed. A damaged
-//   copy is no witness for that, so the candidate then waits for more answers, or for the repair of that copy. Part of
+// - [longest-copy-needs-proof] The candidate continues the longest copy only if no longer one can have been committed. A
+//   damaged copy cannot prove that, so the candidate then waits for more answers, or for the repair of that copy. Part of
 //   [lost-data-never-votes].
 // - [one-successor] A registry log has one successor. The first three rules are those of a Paxos proposer, and ensure
 //   that.
@@ -76,14 +76,11 @@ type State =
 export interface CandidateDelegate {
   /** Chooses replicas for the next term without those in `avoid` if possible. */
   chooseReplicas(table: RegistryTable, avoid: ReadonlySet<StoreId>): readonly Replica[]
-  /** It has good links to a majority of those. */
+  /** This peer has working links to a majority of the next term's replicas. */
   isWellLinked(state: RegistryState): boolean
-  /** The link to it is down. Only waiting depends on this, never safety. */
+  /** The link to the peer is down. Only waiting depends on this, never safety. */
   isGone(peer: PeerId): boolean
-  /**
-   * Blocks of that registry log are about to come into this store, whether it is a replica or not. Calls `then` once
-   * that is on disk.
-   */
+  /** Records on disk that this store holds the log, as a replica or not, and then calls `then`. */
   holds(log: LogKey, term: number, then: () => void): void
   /** `length` is the length of the chosen log if this peer wrote it. */
   chosen(log: ChosenLog, length: number | undefined): void
@@ -132,7 +129,7 @@ export class Candidate {
     return this.#written.get(log)
   }
 
-  /** Starts a take-over of the present term, unless one is running or the back-off has not ended. */
+  /** Starts a take-over of the current term, unless one is running or the back-off has not ended. */
   campaign(force: Force): void {
     const pointer = this.#pointers.current
     if (this.#pointers.isMoving) return
@@ -143,7 +140,7 @@ export class Candidate {
       this.#cutOffAt = this.#env.now
       return
     }
-    // After a cut, the head's silence means nothing until it has had time for a heartbeat.
+    // After a partition, the head's silence means nothing until it has had time for a heartbeat.
     if (force === 'none' && this.#env.now - this.#cutOffAt < this.#env.settings.heartbeatMs) return
     const { state, progressAt } = this.#follower
     const isOverdue = this.#env.now - progressAt >= OVERDUE_TIMEOUTS * this.#env.settings.headTimeoutMs
@@ -155,7 +152,7 @@ export class Candidate {
     this.#ask()
   }
 
-  /** Somebody tries to take over the present term with this ballot. */
+  /** A candidate is campaigning with this ballot. */
   rivalled(ballot: Ballot): void {
     this.#highest = Math.max(this.#highest, ballot.n)
     this.#rivals.heard(ballot)
@@ -236,7 +233,7 @@ export class Candidate {
     return areSameReplicas(others, state.replicas)
   }
 
-  /** Enough replicas are there that may vote for this attempt. */
+  /** A majority of the replicas is reachable and has not refused this attempt. */
   #hasMajority(): boolean {
     const replicas = this.#pointers.current?.replicas ?? []
     const willing = replicas.filter(({ peer, store }) => this.#isThere(peer) && !this.#refusing.has(store))
@@ -262,7 +259,7 @@ export class Candidate {
     this.#askedAt = this.#env.now
   }
 
-  /** Sends, again if necessary, the messages whose answers the present state needs. */
+  /** Sends, again if necessary, the messages whose answers the current state needs. */
   #ask(): void {
     const pointer = this.#pointers.current
     if (!pointer) return
@@ -335,7 +332,7 @@ export class Candidate {
   #write(ballot: Ballot, best: SealedMessage, pointer: Pointer, table: RegistryTable | undefined): void {
     const replicas = table ? this.#delegate.chooseReplicas(table, this.#slow) : []
     if (!table || replicas.length === 0) return this.#backOff()
-    // Those who know of the expulsion would refuse the term [no-expelled-history].
+    // Peers that know of the expulsion would refuse the term [no-expelled-history].
     if (isExpelled(table, this.#env.self)) return this.#backOff()
     const next = new NextLog(this.#env, {
       table,

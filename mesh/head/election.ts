@@ -1,5 +1,5 @@
-// When this peer tries to become head: the present one is gone or makes no progress, and peers try in the order of their IDs
-// (docs/internals/protocol/registry.md). This is only an opinion. The replicas decide what a candidate may do.
+// When this peer tries to become head: the current one is gone or makes no progress, and peers try in the order of their
+// IDs (docs/internals/protocol/registry.md). Safety does not depend on this, only on the replicas' votes.
 
 import { type BootId, compareIds, peerOfBoot } from '../ids.ts'
 import type { PeerDescription } from '../membership/types.ts'

@@ -1,5 +1,5 @@
-// The head: the writer of the present registry log. It batches commands into blocks, answers them once they are
-// committed, sends the committed blocks to everybody, and keeps proving that it still has its majority.
+// The head: the writer of the current registry log. It batches commands into blocks, answers them once they are
+// committed, sends the committed blocks to all peers, and keeps proving that it still has its majority.
 //
 // - [head-acts-after-commit] The head applies, answers and sends a command only after a majority of the replicas has
 //   acknowledged it. In a new term, a majority must also have stored the pointer first, which the first `append`
@@ -31,7 +31,7 @@ export interface HeadDelegate {
   decide(commands: readonly Command[]): readonly Command[]
   /** Committed commands were applied. */
   applied(applied: readonly Applied[]): void
-  /** Somebody sealed the log, so another term is coming. */
+  /** A candidate sealed the log, so another term is coming. */
   sealed(): void
 }
 
@@ -65,15 +65,15 @@ export class Head {
     this.#delegate = delegate
   }
 
-  /** Writes the present registry log, established or not. */
+  /** This peer writes the current registry log, even if its term is not established yet. */
   get writing(): boolean {
     return this.#term !== undefined
   }
-  /** It is the head: its snapshot is committed and applied here. */
+  /** This peer is the head: its snapshot is committed and applied here. */
   get established(): boolean {
     return this.#term?.established === true && !this.#term.sealed
   }
-  /** Another candidate sealed its log, and may have given up since. Only a new term helps. */
+  /** Another candidate sealed this head's log, and may have given up since. Only a new term helps. */
   get sealed(): boolean {
     return this.#term?.sealed === true
   }
@@ -156,7 +156,7 @@ export class Head {
     const term = this.#term
     if (!term || issued.boot !== boot || peerOfBoot(boot) !== from) return
     const known = this.#follower.state?.issued.get(issued.boot)?.results.get(issued.n)
-    // [head-acts-after-commit]: until then the table is that of the term before, so no position in this log can be named.
+    // [head-acts-after-commit]: until the term is established, the table has no position in this log.
     if (known) return term.established ? this.#answer(issued, known, this.#follower.applied - 1) : undefined
     const { command } = issued
     if (command.kind === 'noop' && command.unlogged && this.established) return this.#confirm(term, issued)
@@ -166,7 +166,7 @@ export class Head {
     this.#queue.push(issued)
   }
 
-  /** Checked only when it is appended, because a new head has no table before. */
+  /** Permissions are checked at the append, because a new head has no table earlier. */
   #isAllowed(issued: IssuedCommand): boolean {
     const refusal = refusalAtHead(this.#env, this.#follower.state!, issued)
     if (refusal === undefined) return true
@@ -201,8 +201,8 @@ export class Head {
   }
 
   /**
-   * A new term that waits for slow replicas has heartbeats, or faster peers would end it before it has begun. It has none
-   * until this peer has read its snapshot: its own disk may hang.
+   * A new term sends heartbeats while it waits for slow replicas, or faster peers would start an election. It sends none
+   * until this peer has read the snapshot, because its own disk may hang.
    */
   #waitsForReplicas({ blocks, startedAt }: Term): boolean {
     const { now, settings } = this.#env

@@ -5,12 +5,11 @@
 //   without one of them, and none will be. Part of [seal-or-release].
 // - [only-sealed-replies-count] Only `sealed` answers of the listed stores count; `unknown` never does. Otherwise an
 //   empty disk ends the journal at length 0. Part of [lost-data-never-votes].
-// - [loss-needs-consent] [end-covers-acked] is given up only if somebody accepted the loss, and only after the present
-//   replicas had time to answer. The committed end says so. If a replica brings more before the commit, that still
-//   counts.
-// - [damaged-copy-proves-nothing] A damaged copy is no witness that the blocks which it owes were never acknowledged.
-//   The recovery waits until another replica has them, or enough sound replicas lack them. Part of
-//   [lost-data-never-votes].
+// - [loss-needs-consent] [end-covers-acked] is given up only if an operator accepted the loss, and only after the
+//   reachable replicas had time to answer. The committed end says so. If a replica brings more before the commit, that
+//   still counts.
+// - [damaged-copy-proves-nothing] A damaged copy cannot prove that its lost blocks were never acknowledged. The recovery
+//   waits until another replica has them, or enough sound replicas lack them. Part of [lost-data-never-votes].
 
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId, StoreId } from '../ids.ts'
@@ -37,14 +36,14 @@ export class JournalRecovery {
   readonly #answers = new Map<StoreId, SealedMessage>()
   readonly #heardAt = new Map<StoreId, number>()
   readonly #holders = new Set<StoreId>()
-  /** The length to repair to, known once enough replicas have sealed. It changes only if nobody present has all of it. */
+  /** The length to repair to, known once enough replicas have sealed. It changes only if no reachable replica has all of it. */
   #goal: Goal | undefined
   /** Counts requests, so that each asks another holder: the last one may be dead, or out of reach of the receiver. */
   #asked = 0
   /** When the replicas that have answered were last asked. */
   #sealedAt: number
 
-  /** When this peer began to wait for its replicas, perhaps as the head of an earlier term. */
+  /** When this peer began to wait for the replicas, perhaps as the head of an earlier term. */
   readonly #waitingSince: number
 
   constructor(
@@ -88,7 +87,7 @@ export class JournalRecovery {
     return this.#goal !== undefined
   }
 
-  /** Some missing replicas must return, or somebody must accept the loss. */
+  /** Some missing replicas must return, or an operator must accept the loss. */
   get lacksReplicas(): boolean {
     return this.#goal === undefined && this.#env.now - this.#waitingSince >= this.#env.settings.stepTimeoutMs
   }
@@ -124,7 +123,7 @@ export class JournalRecovery {
     }
   }
 
-  /** A damaged copy may be mended by now. And a repair that takes long may have found its source damaged. */
+  /** Seal replies can go stale: a damaged replica may be repaired, or a repair's source found damaged. */
   #mayHaveChanged(): boolean {
     if (this.#env.now - this.#sealedAt < this.#env.settings.stepTimeoutMs) return false
     return this.#goal !== undefined || owing([...this.#answers.values()]).length > 0
@@ -191,8 +190,8 @@ export class JournalRecovery {
   }
 
   /**
-   * If no present peer has all of it, nobody can repair the others. A majority lacks the rest, so that was never
-   * acknowledged. The goal is then chosen again from the replicas that are here, or that come back [end-covers-acked],
+   * If no reachable replica has the goal's length, repair is impossible. A majority lacks the tail, so it was never
+   * acknowledged. The goal is then chosen again from the replicas that are reachable, or return [end-covers-acked],
    * [available-with-a-majority].
    */
   #forgetLostTail(): void {
@@ -231,7 +230,7 @@ export class JournalRecovery {
     return able[this.#asked % Math.max(1, able.length)]?.peer ?? this.#goal?.source
   }
 
-  /** It has a link, or has just answered through another peer. */
+  /** The replica is connected, or has just answered through a relay. */
   #isHere({ peer, store }: Replica): boolean {
     const { now, settings } = this.#env
     const heardAt = this.#heardAt.get(store) ?? Number.NEGATIVE_INFINITY

@@ -37,7 +37,7 @@ export class JournalSearch {
     )
     for (const [key, copies] of Map.groupBy(all, ({ log }) => log)) {
       const entry = registry.journals.get(key)
-      // A peer that may only keep could make up a journal, and so write the states of actors.
+      // A peer with the role `keep` could forge a journal, and so the states of actors.
       const order = (entry ?? copies.find(({ peer }) => env.isHost(peer)))?.order
       if (order === undefined || (entry === undefined && order < registry.nextOrder)) continue
       this.#found.set(key, { key, order, copies, length: 0, lives: [] })

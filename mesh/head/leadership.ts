@@ -1,5 +1,5 @@
-// Who writes the registry, and this peer's part in that. It becomes head by an election, or by a rescue that somebody asked
-// for, and works as head until a newer log than its own is chosen.
+// This peer's part in leading the registry. It becomes head by an election or by an operator's rescue, and stays head
+// until a newer log is chosen.
 
 import { foundMesh } from '../founding.ts'
 import { generationOf } from '../generation.ts'
@@ -69,11 +69,11 @@ export class Leadership {
     this.#election = new Election(roles)
   }
 
-  /** It is the head: its log is the newest, and a majority of the replicas has stored that. */
+  /** This peer is the head: its log is the newest, and a majority of the replicas has stored that. */
   get isHead(): boolean {
     return this.#head.established
   }
-  /** It writes the newest registry log, as the head or soon to be. */
+  /** This peer writes the newest registry log, as the head or soon to be. */
   get isWriting(): boolean {
     return this.#head.writing
   }
@@ -86,7 +86,7 @@ export class Leadership {
     const { boot, cause } = membership.verdict(peerOfBoot(writer))
     return boot !== writer || cause !== 'exited'
   }
-  /** The copies of the registry that are behind. Only the head knows. */
+  /** The registry's lagging replicas. Only the head knows them. */
   get behind(): Head['behind'] {
     return this.#head.behind
   }
@@ -115,7 +115,7 @@ export class Leadership {
     this.#reconciler.keepJournals(reader)
   }
 
-  /** This store gave its promise to a candidate, or a candidate says that it is at work. */
+  /** This store has promised the ballot, or its candidate has sent `campaigning`. */
   rivalled(log: LogKey, ballot: Ballot): void {
     if (log === this.#parts.pointers.current?.key) this.#candidate.rivalled(ballot)
   }
@@ -140,7 +140,7 @@ export class Leadership {
       case 'busy':
         return this.#candidate.handle(from, message)
       case 'pointer':
-        // A relayed message may be late, and the disk that it speaks for may be lost by now.
+        // A relayed message may be late, and its sender's disk may be lost by now.
         if (env.connected.get(from) === boot) this.#head.pointerStored(from, message.pointer.key)
         // Another candidate may have completed the take-over that this peer proposed.
         return pointers.adopt(message.pointer, () =>

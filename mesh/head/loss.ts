@@ -1,4 +1,4 @@
-// Whether people may give up the missing data of a lost boot: only if waiting may not be enough.
+// Whether an operator may give up the missing data of a lost boot: only if waiting may not be enough.
 
 import type { Env } from '../env.ts'
 import { type BootId, peerOfBoot } from '../ids.ts'
@@ -17,8 +17,7 @@ export interface LossParts {
 
 /**
  * Why loss cannot be accepted for this boot, in words; null if it can. The registry itself refuses unknown boots.
- * Undefined for the few seconds in which nobody can know: the replicas, or the peer itself, may be about to answer a new
- * head.
+ * Undefined while that is still unknown: the replicas, or the peer itself, may be about to answer a new head.
  */
 export function lossRefusal(state: RegistryState, boot: BootId, parts: LossParts): string | null | undefined {
   const entry = state.boots.get(boot)

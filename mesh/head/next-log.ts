@@ -1,7 +1,7 @@
 // Prepares the registry's next log: a new log whose first records are a snapshot of the table.
 //
-// - [snapshot-before-proposal] The snapshot is on a majority of the listed replicas before the log is proposed or named
-//   to anybody. So every majority that seals it later has a copy.
+// - [snapshot-before-proposal] The snapshot is on a majority of the listed replicas before the log is proposed or
+//   announced. So every majority that seals it later has a copy.
 
 import { signed } from '../door.ts'
 import type { Env } from '../env.ts'
@@ -20,10 +20,7 @@ export interface NextLogInit {
   readonly replicas: readonly Replica[]
   readonly parent: Successor['parent']
   readonly lineage: Successor['lineage']
-  /**
-   * Blocks of that log are about to come into this store, whether it is a replica or not. Calls `then` once that is on
-   * disk.
-   */
+  /** Records on disk that this store holds the log, as a replica or not, and then calls `then`. */
   readonly holds: (log: LogKey, term: number, then: () => void) => void
   /** A majority has the snapshot, of `length` blocks. */
   readonly ready: (successor: Successor, length: number) => void

@@ -31,7 +31,7 @@ export class OwnerPlan {
     this.#holders = holders
   }
 
-  /** The places after all running moves have ended. */
+  /** The hosts' occupancy once all running moves have ended. */
   get places(): Places {
     if (this.#made) return this.#made
     const places = new Places(this.#candidates())
@@ -43,7 +43,7 @@ export class OwnerPlan {
     return places
   }
 
-  /** New owners, also for shards that are about to lose theirs. Shards that nobody can run are missing. */
+  /** New owners, also for shards that are about to lose theirs. Shards that no host can run are missing. */
   place(shards: readonly ShardEntry[]): ReadonlyMap<ActorKey, BootId> {
     const owners = new Map<ActorKey, BootId>()
     for (const shard of shards) {
@@ -53,7 +53,7 @@ export class OwnerPlan {
     return owners
   }
 
-  /** A better owner than the present one, which has everything that the shard needs. */
+  /** A better owner than the current one, which has everything that the shard needs. */
   betterFor(shard: ShardEntry, may = (_candidate: HostCandidate): boolean => true): PeerId | undefined {
     const { places } = this
     const found = places.choose(

@@ -30,7 +30,7 @@ import { journalsOf } from '../registry/recover.ts'
 import type { JournalEntry, PeerEntry, RegistryState, ShardEntry } from '../registry/types.ts'
 import { hostedShardOf, OwnerPlan } from './owner-plan.ts'
 
-/** A peer that only stops keeps its copies, unless the mesh has no quorum to protect (docs/adr/0046). */
+/** A stopping peer stays a replica, unless the mesh has no quorum to protect (docs/adr/0046). */
 const givesUpCopies = (state: RegistryState, { peer, leaving, removed }: PeerEntry): boolean =>
   removed === true || roleIn(state, peer) === 'call' || (leaving && state.copies === 1)
 
@@ -63,7 +63,7 @@ export class Plan {
     }))
   }
 
-  /** `away`: it still counts as present, but gets nothing new meanwhile. */
+  /** `away`: the peer still counts as live, but gets no new replicas. */
   #presence(
     { peer, store, leaving }: PeerEntry,
     patienceMs: number,
@@ -165,13 +165,12 @@ export class Plan {
     for (const { key, class: spec, replicas, coldSegment } of state.journals.values()) {
       if (coldSegment === undefined) continue
       candidates ??= this.#replicaCandidates(state, this.#env.settings.replicaLostAfterMs)
-      // A second peer that has no whole copy yet keeps its place only while it is here.
+      // A second replica that has not caught up stays in the set only while it is live.
       const alone = goesOnAlone(coldSegment.wanted, ofRegistry)
       const isOnlyCopy =
         alone !== undefined && coldSegment.whole.length === 1 && coldSegment.whole[0] === alone.store
       const chosen = coldSegmentReplicas(candidates, spec, isOnlyCopy ? [alone] : coldSegment.wanted, key)
-      // A removed replica goes only when all wanted ones are whole [copy-before-replica-swap], which an absent one may
-      // never be.
+      // A removed replica waits until all new ones are complete [copy-before-replica-swap], so skip absent ones.
       const isAwaited = candidates.some((each) => each.leaving && isAmong(each, replicas))
       const able = candidates.filter(({ live, store }) => live || coldSegment.whole.includes(store))
       const prompt = chosen.filter((each) => isAmong(each, able))
@@ -182,8 +181,8 @@ export class Plan {
   }
 
   /**
-   * Ended journals that need other replicas, and from which no host copies the actors: their shards have no owner. As
-   * cold segments, they get new copies by themselves.
+   * Ended journals that need other replicas, but that no host compacts, because their shards are unassigned. Marking them
+   * cold gets them replicated again.
    */
   stranded(state: RegistryState): readonly LogKey[] {
     const unassigned = state.shards.unusual().filter(({ owner }) => owner === null)
@@ -197,7 +196,7 @@ export class Plan {
     })
   }
 
-  /** Whether this peer, which is stopping, still has a copy that others are taking over, and cannot do without. */
+  /** Whether this stopping peer must wait until another peer has replaced it as a replica. */
   awaitsSuccessor(state: RegistryState): boolean {
     const all = this.#replicaCandidates(state, 0)
     const own = all.find(({ peer }) => peer === this.#env.self)!
@@ -230,8 +229,8 @@ export class Plan {
     })
     const hasToGo = isBeforeErasure(state, journal)
     if (reason === false && !hasToGo) return false
-    // A set that survives fewer losses than the present one is no improvement, so wait until somebody can take the
-    // place. A replica that is leaving does not count as a copy any more, and waits for this.
+    // A set that survives fewer losses than the current one is no improvement, so wait until there is a replacement. A
+    // replica that is leaving does not count as a copy any more, and waits for this.
     const next = this.journalReplicas(state, journal.boot, journal.class, journal.boot)
     const losses = (replicas: readonly Replica[]): number =>
       tolerance(

@@ -56,7 +56,7 @@ export class Reconciler {
    * would be fenced by its next call, however much later.
    */
   readonly #sealed = new Set<LogKey>()
-  /** When each peer was last offered the head, and how often in vain. A peer that cannot take it is asked less and less. */
+  /** When each peer was last offered leadership, and how often in vain, for exponential back-off. */
   readonly #offers = new Map<PeerId, { at: number; count: number }>()
   /** For each reader, until when it needs journals that are otherwise unneeded. */
   readonly #readers = new Map<string, number>()
@@ -276,7 +276,7 @@ export class Reconciler {
     this.#settleRecoveries()
   }
 
-  /** Only an opinion: if a boot is wrongly considered lost, the seals fence it, and its shards never run twice. */
+  /** May be wrong without harm: the seals fence a boot that still runs, so its shards never run twice. */
   #lost(
     state: RegistryState,
     { boot, status, lossAccepted }: BootEntry,
@@ -368,7 +368,7 @@ export class Reconciler {
     if (shards.length > 0) this.#issue('assign', { kind: 'assign', shards })
   }
 
-  /** Moves all of them at once: they cannot work where they are. */
+  /** Moves all misplaced shards at once, because they cannot work where they are. */
   #moveMisplaced(state: RegistryState): void {
     const { membership } = this.#parts
     const cutOff = [...state.boots.keys()].filter(
@@ -389,7 +389,7 @@ export class Reconciler {
     }
   }
 
-  /** A shard that no peer with a right clock can run stays where it is [owner-preference-order]. */
+  /** Moves shards off hosts with a wrong clock, if another host can run them [owner-preference-order]. */
   #leaveWrongClocks(state: RegistryState): void {
     const { membership, plan } = this.#parts
     for (const { boot } of state.peers.values()) {
@@ -437,13 +437,13 @@ export class Reconciler {
     if (journals.length > 0) this.#issue('retire', { kind: 'retire', journals })
   }
 
-  /** A new head first gives the replicas time to be heard of. */
+  /** A new head first waits to hear from the replicas. */
   #replicateColdSegments(state: RegistryState): void {
     const { env, head, plan, membership } = this.#parts
     const isEarly = env.now - this.#workingSince < env.settings.replicaLostAfterMs
     if (isEarly && [...state.peers.keys()].some((peer) => membership.verdict(peer).cause === 'unknown'))
       return
-    // The size is unknown here. Without one, the next host of these shards copies them out.
+    // The size is unknown here. Size 0 makes the next owner of these shards compact the segment.
     for (const journal of plan.stranded(state))
       this.#issue(`markCold ${journal}`, { kind: 'markCold', journal, bytes: 0 })
     for (const [journal, replicas] of plan.rekeeping(state, head.replicas))
@@ -459,7 +459,7 @@ export class Reconciler {
   #erase(state: RegistryState): void {
     const { wall, settings } = this.#parts.env
     const { at, left, term } = state.erasure
-    // A time in the future is from a wrong clock, and must not put off the next erasure for good.
+    // A time in the future is from a wrong clock, and must not defer the next erasure for good.
     const isDue = Math.abs(wall - at) >= settings.eraseEveryMs
     const isRunning = left === undefined || this.#parts.follower.term < term
     if (isCompacted(state)) this.#issue('erase', { kind: 'compacted', term: 0 })
@@ -495,7 +495,7 @@ export class Reconciler {
   #successor(state: RegistryState): PeerId | undefined {
     const { env, head, membership } = this.#parts
     const leaving = this.#isLeaving(state)
-    // It may be head because the peer with the lowest ID could not continue.
+    // Hold down: this peer may be head because the one with the lowest ID has just failed.
     if (!leaving && env.now - head.startedAt < env.settings.membership.holdDownMs) return undefined
     const able = [...state.peers.values()]
       .filter(

@@ -8,11 +8,11 @@ import type { Force, LogMessage } from '../messages.ts'
 import type { JournalEnd, JournalEntry } from '../registry/types.ts'
 import { JournalRecovery } from './journal-recovery.ts'
 
-/** A running recovery, as people see it. */
+/** The status of a running recovery, for operators. */
 export interface WaitingRecovery {
   /** In words; empty if it waits for nothing. */
   readonly waitingFor: string
-  /** Some replicas have been missing for a while. They must return, or somebody must accept the loss. */
+  /** Some replicas have been missing for a while. They must return, or an operator must accept the loss. */
   readonly lacksReplicas: boolean
 }
 

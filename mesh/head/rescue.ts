@@ -1,18 +1,18 @@
-// The rescue of a registry whose majority is lost for good, on one peer and only because somebody decided so (ADR
-// 0009). This peer asks every connected peer what it knows, makes the longest copy the first log of a new generation,
-// and stores it at a set of replicas. The states follow each other:
+// The rescue of a registry whose majority is lost for good, on one peer and only on an operator's command (ADR 0009).
+// This peer asks every connected peer what it knows, makes the longest copy the first log of a new generation, and stores
+// it at a set of replicas. The states follow each other:
 //
 //     idle → asking → reading → writing → storing → idle    (before writing, a refusal leads back to idle at any point)
 //
-// - [no-rescue-with-majority] Never while a majority of the registry's replicas may be there. One that answers, or one
-//   peer that hears a head, is enough for a refusal.
+// - [no-rescue-with-majority] No rescue runs while a majority of the registry's replicas may be alive. A majority that
+//   answers, or one peer that hears a head, is enough for a refusal.
 // - [one-rescue-at-a-time] One rescue at a time among connected peers: of two, the one on the peer with the higher ID
 //   gives up. Otherwise there are two meshes at once.
 // - [rescue-seals-nothing] Nothing is sealed or voted on: peers that return later follow, unless they have more, or a
 //   head [follow-own-history], [head-outranks-rescue]. Otherwise a rescue that fails half-way has spoilt a registry
 //   whose majority may return.
-// - [rescue-done-when-synced] It is done, and reported as done, once its pointer is on this disk. Until then, the end
-//   of this process undoes it. Part of [sync-before-reply].
+// - [rescue-done-when-synced] A rescue is done, and reported as done, once its pointer is on this disk. Until then, the
+//   end of this process undoes it. Part of [sync-before-reply].
 // - [rescue-from-complete-copy] A copy counts only if it may have everything that was committed. For the term of the
 //   pointer, only the log that the pointer names counts, because a candidate that lost that term wrote an older table.
 //   If a copy turns out to be incomplete, the next one is tried.
@@ -35,7 +35,7 @@ import { JournalSearch } from './journal-search.ts'
 import { NextLog } from './next-log.ts'
 import type { RescueAccount, RescueResult } from './rescue-result.ts'
 
-/** `at`: when it arrived. */
+/** `at`: when the reply arrived. */
 type Survey = RegistryMessage & { kind: 'surveyed' } & { readonly at: number }
 
 /** A copy of the registry, and the peer that has it. `follower`: the blocks that this peer has applied, which are only in memory. */
@@ -89,7 +89,7 @@ export class Rescue {
   #since = 0
   #askedAt = 0
   #id = 0
-  /** The most blocks of the pointer's log that anybody has offered. Who has more, was not asked [follow-own-history]. */
+  /** The greatest length offered for the pointer's log. A peer with more missed the survey [follow-own-history]. */
   #longest = 0
   readonly #slow = new Set<StoreId>()
   /** Copies that turned out to be incomplete, by holder and log [rescue-from-complete-copy]. */
@@ -140,7 +140,7 @@ export class Rescue {
     this.#ask()
   }
 
-  /** A newer term is known: either this rescue's own, or somebody else's. */
+  /** A newer term is known: either this rescue's own, or another peer's. */
   reset(): void {
     const state = this.#state
     if (state.kind === 'idle') return
@@ -215,7 +215,7 @@ export class Rescue {
     for (const peer of this.#env.connected.keys()) this.#env.send(peer, { kind: 'survey', id: this.#id })
   }
 
-  /** It had heard the head, perhaps before the request, and has not answered again since. So the head may be gone. */
+  /** The reply may refer to a heartbeat from before the survey, so the head may be gone. */
   #isOldNews({ hearsHead, at }: Survey): boolean {
     return hearsHead && at - this.#since < this.#env.settings.headTimeoutMs
   }
@@ -287,7 +287,7 @@ export class Rescue {
     return other && { why: 'busy', detail: `${other} is already carrying out a rescue. One is enough` }
   }
 
-  /** The replicas that can take part in a new term. A damaged copy would be mended by now if another one had its blocks. */
+  /** The replicas that can take part in a new term. A damaged copy would be repaired by now if another one had its blocks. */
   #present(answers: ReadonlyMap<PeerId, Survey>, pointer: Pointer): ReadonlySet<StoreId> {
     const all = [{ store: this.#env.store, damaged: this.#isDamaged() }, ...answers.values()]
     const here = new Set(all.flatMap(({ store, damaged }) => (damaged ? [] : store)))

@@ -1,10 +1,9 @@
-// When a candidate lets another one finish first. Two that overtake each other get nowhere. This is only an opinion: it
-// delays an attempt, and the replicas decide.
+// Avoids duelling proposers: decides when a candidate lets another one finish first. This only delays attempts, so safety
+// does not depend on it.
 //
-// - [highest-ballot-goes-first] Only the highest ballot has precedence, and only while its candidate is heard. Nobody
-//   waits for one that gave up.
-// - [precedence-expires] Precedence ends, because that candidate may be the slowest peer. It grows whenever a candidate
-//   at work is overtaken, so one of them gets enough time however slow the disks are.
+// - [highest-ballot-goes-first] Only the highest ballot has precedence, and only while its candidate is heard.
+// - [precedence-expires] Precedence expires, because that candidate may be the slowest peer. Its duration grows whenever
+//   an active candidate is pre-empted, so one of them gets enough time however slow the disks are.
 
 import type { Env } from '../env.ts'
 import { type PeerId, peerOfBoot } from '../ids.ts'
@@ -35,7 +34,7 @@ export class Rivals {
     return peerOfBoot(this.#highest.boot)
   }
 
-  /** A replica has given its promise to this ballot, or its candidate says that it is at work. */
+  /** A replica has promised this ballot, or its candidate has sent `campaigning`. */
   heard(ballot: Ballot): void {
     const { now, settings, random, self } = this.#env
     const before = this.#highest
@@ -44,7 +43,7 @@ export class Rivals {
     this.#highest = ballot
     this.#heardAt = now
     if (silentMs >= SLOWEST_STEP * settings.stepTimeoutMs) this.#steps = 1
-    // A candidate that keeps asking without success has had its time.
+    // Retries by the same candidate do not extend its precedence.
     else if (before?.boot === ballot.boot) return
     else if (before && silentMs < settings.headTimeoutMs)
       this.#steps = Math.min(GROWTH * this.#steps, SLOWEST_STEP)

@@ -1,9 +1,9 @@
-// Copies that have less than they had: the store found them short at its opening, or met a block that it cannot read.
-// The replica says so in its answers [seal-counts-owed-blocks], and this file has them fetched again (repairs.ts). A
-// log has one writer and signed blocks, so any other copy is as good as the lost one. See ADR 0033.
+// Local copies that have lost blocks: the store found them short at its opening, or met a block that it cannot read. The
+// replica says so in its answers [seal-counts-owed-blocks], and this file has them fetched again (repairs.ts). A log has
+// one writer and signed blocks, so any other copy is as good as the lost one. See ADR 0033.
 //
-// - [repair-only-needed] A copy is mended only as far as somebody needs it. A journal may have ended before the last
-//   blocks of this copy, and then perhaps nobody else has them.
+// - [repair-only-needed] A copy is repaired only up to the log's end. A journal may have ended before the last blocks of
+//   this copy, and then perhaps no other replica has them.
 // - [damaged-writer-rolls] A log that this boot writes is not fetched again, because the store could not append to the
 //   new copy. The writer continues in a new log instead.
 
@@ -16,7 +16,7 @@ import type { Repairs } from './repairs.ts'
 export interface DamageDelegate {
   /** [damaged-writer-rolls]. Called again and again until the log has ended. */
   replace(log: LogKey): void
-  /** The first copy is damaged, or the last one whole again. */
+  /** Called when the first copy is found damaged, and when the last one is repaired. */
   changed(): void
 }
 
@@ -43,7 +43,7 @@ export class Damage {
     if (!log || log.hardState.retired === true || index >= (log.unreadable ?? Number.POSITIVE_INFINITY))
       return
     log.unreadable = index
-    // Only a replica counts its blocks. A writer that is no replica has a copy, too.
+    // `length` is tracked only at replicas, but a writer that is no replica has a copy too.
     log.length = Math.max(log.length, index + 1)
     this.#check()
   }
@@ -64,7 +64,7 @@ export class Damage {
       if (!before.some(({ log }) => log === copy.log))
         env.event({ kind: 'warning', code: 'COPY_DAMAGED', text: describeDamage(copy) })
       const here = copy.holders.filter((peer) => env.reaches(peer))
-      const holders = here.length > 0 ? here : copy.holders // which may answer through a relay
+      const holders = here.length > 0 ? here : copy.holders // unlinked ones may answer through a relay
       if (this.#isWrittenHere(copy)) this.#delegate.replace(copy.log)
       else this.#repairs.mend(copy.log, copy.needed, holders)
     }
@@ -105,7 +105,7 @@ export class Damage {
   }
 }
 
-/** For people. */
+/** The text of the warning. */
 export function describeDamage({
   log,
   class: logClass,

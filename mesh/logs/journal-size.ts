@@ -16,7 +16,7 @@ export const added = (one: Size, other: Size): Size => ({
   bytes: one.bytes + other.bytes,
 })
 
-/** `alive`: how much of `size` a copy would contain, at most. */
+/** `alive`: an upper bound on the live part of `size`. */
 export function isMostlyHistory(
   size: Size,
   alive: Size,

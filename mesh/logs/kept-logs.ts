@@ -1,10 +1,10 @@
 // The logs of this store, each from the first message about it until nothing of it is left: the hard state on disk, and the
 // operations that are running. replica.ts, promises.ts and repairs.ts decide who may do what to a log.
 //
-// - [forget-only-below-mark] The name of a retired log is forgotten only when its number alone says for ever that it
-//   was retired. For a registry log, the pointer is ahead of it. For a journal, the low-water mark is above its order,
-//   and the low-water mark is on disk first. Every journal below the low-water mark that the registry still has and
-//   this store keeps has hard state on disk, so all others below it are retired. Part of [lost-data-never-votes].
+// - [forget-only-below-mark] A retired log's hard state is deleted only when its order alone proves that it was retired.
+//   For a registry log, the pointer is ahead of it. For a journal, the low-water mark is above its order, and the
+//   low-water mark is on disk first. Every journal below the low-water mark that the registry still has and this store
+//   keeps has hard state on disk, so all others below it are retired. Part of [lost-data-never-votes].
 
 import type { Env } from '../env.ts'
 import { generationOf } from '../generation.ts'
@@ -71,7 +71,7 @@ export class KeptLogs {
     return [...this.#logs.values()].filter(({ hardState }) => hardState.retired !== true)
   }
 
-  /** The same with the retired logs whose blocks are not deleted yet. */
+  /** Like `held`, plus the retired logs whose blocks are not deleted yet. */
   onDisk(): readonly LogHardState[] {
     return [...this.#logs.values()].flatMap(({ hardState }) => (hardState.dropped === true ? [] : hardState))
   }
@@ -95,8 +95,8 @@ export class KeptLogs {
   }
 
   /**
-   * Stores that this store has the log, so that it will be deleted one day. After a crash, nobody would know of blocks
-   * that were written before `then`. Order -1: the order is not known yet, or has not changed.
+   * Persists the log's hard state, so that its blocks can be deleted later. A crash would orphan blocks written before
+   * `then`. Order -1: the order is not known yet, or has not changed.
    */
   hold(key: LogKey, logClass: LogClass, order: number, then: () => void = () => {}): void {
     const log = this.open(key, logClass, order)
@@ -142,11 +142,11 @@ export class KeptLogs {
   /** Forgets a log that was made here and never used. */
   forgo(key: LogKey): void {
     const log = this.#logs.get(key)
-    // A seal that somebody requested meanwhile is a promise [sync-before-reply], and a log with an order is known to the
-    // registry [forget-only-below-mark]. Both are retired like all others.
+    // A seal requested meanwhile is a promise [sync-before-reply], and a log with an order is known to the registry
+    // [forget-only-below-mark]. Both are retired like all others.
     if (!log || log.sealing || log.hardState.order >= 0) return
     this.#logs.delete(key)
-    // The blocks go first: after a crash, nobody would know of blocks without hard state.
+    // Drop the blocks first, or a crash would orphan them.
     this.#env.drop(key, () => {
       if (!this.#logs.has(key)) this.#env.persist({ logs: { [key]: null } }, () => {})
     })
@@ -209,7 +209,7 @@ export class KeptLogs {
   }
 }
 
-/** The blocks from the beginning that the copy has, and that can be read as far as anybody knows. */
+/** The length of the prefix that has no known unreadable block. */
 export const soundLength = ({ length, unreadable }: KeptLog): number => Math.min(length, unreadable ?? length)
 
 /** The most blocks that the copy ever had. If that is more than its sound length, it is damaged. */

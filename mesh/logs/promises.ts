@@ -2,14 +2,14 @@
 // the two halves of Paxos at an acceptor (docs/internals/protocol/logs.md).
 //
 // - [seal-reply-is-stable] A seal's answer never changes: length and hash are stored with it. Blocks that a repair has
-//   added to a journal since are reported beside it, once they are on disk. So the last remaining copy can speak for
-//   all of them.
+//   added to a journal since are reported beside it, once they are on disk. So the last remaining copy can report all of
+//   them.
 // - [live-writer-blocks-seal] If a peer considers a writer dead or late without a proof, replicas that the writer still
-//   answers refuse the seal. It is not enough that they hear the writer, because a peer that hears nobody can still
+//   answers refuse the seal. It is not enough that they hear the writer, because a peer that receives nothing can still
 //   send.
 // - [seal-counts-owed-blocks] A seal counts every block that the copy ever had. If the copy is damaged, the answer says
-//   how many it has and how many it owes, so that nobody takes the missing ones for unacknowledged (quorum.ts). Part of
-//   [lost-data-never-votes].
+//   how many it has and how many it had (`owed`), so that the lost ones are not taken for unacknowledged (quorum.ts).
+//   Part of [lost-data-never-votes].
 // - [no-vote-on-forgotten-log] A replica does not vote on a log that it may have forgotten, together with an acceptance.
 //   It forgets only registry logs that are older than its pointer. If it does not know the log of the pointer itself,
 //   it was away when that term began, and votes with an empty copy. Part of [one-successor] and
@@ -115,7 +115,7 @@ export class Promises {
     })
   }
 
-  /** The only replica of the registry has the blocks in memory, too. A new term is the one way to write them again. */
+  /** A sole registry replica ignores damage: it has the blocks in memory, and only a new term can rewrite them. */
   #heldLength(log: KeptLog): number {
     const pointer = this.#pointers.current
     return pointer?.key === log.hardState.key && pointer.replicas.length === 1 ? log.length : soundLength(log)
@@ -167,7 +167,7 @@ export class Promises {
     log: KeptLog,
     ballot: Ballot,
     successor: Successor | undefined,
-    /** Receives the hard state that is on disk, never later ones that are still being written [sync-before-reply]. */
+    /** Receives the hard state that is on disk, never a later one that is still being written [sync-before-reply]. */
     then: (stored: LogHardState) => void,
   ): void {
     const env = this.#env
@@ -212,7 +212,7 @@ export class Promises {
   }
 }
 
-/** The request repeats one that will be answered. Another write would only keep a slow disk from the next step. */
+/** The request duplicates one that is being persisted. Another write would only delay a slow disk. */
 function isBeingWritten({ promising }: KeptLog, ballot: Ballot, successor: Successor | undefined): boolean {
   const written = successor ? promising?.accepted?.ballot : promising?.promised
   return written !== undefined && compareBallots(written, ballot) === 0

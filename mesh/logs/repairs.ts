@@ -4,7 +4,7 @@
 // - [repair-below-seal] A repair may still add blocks below the seal; nothing else is written to a sealed log.
 //   Otherwise nothing can be repaired.
 // - [keep-last-damaged-copy] A copy with an unreadable block is dropped only after another holder has shown the last
-//   block that is wanted. Until then it may be the only one. What it owes is on disk before it is dropped.
+//   block that is wanted. Until then it may be the only one. Its former length (`owed`) is on disk before it is dropped.
 
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId } from '../ids.ts'
@@ -60,7 +60,7 @@ export class Repairs {
       const before = log.length
       if (length !== null) log.length = Math.max(log.length, length)
       if (log.repair !== repair || length === null) return
-      // If a second copy of an answer led to a request too, every repeat would stay until the end, and cause more.
+      // Ask again only after progress. Otherwise each duplicate reply would start its own chain of requests.
       if (soundLength(log) < repair.upTo) return length > before ? this.#ask(log) : undefined
       log.repair = undefined
       for (const to of repair.waiting) this.#report(log, to)

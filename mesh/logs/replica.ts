@@ -16,10 +16,10 @@
 //   Part of [lost-data-never-votes].
 // - [copied-store-needs-all] A store whose directory was copied may be older than its promises. Until the registry has
 //   admitted it, its answers about registry logs count only together with those of all other replicas (quorum.ts), so
-//   that everybody who remembers more is heard. If the copy may have been made while its peer ran, the store does not
+//   that every replica with newer state is heard. If the copy may have been made while its peer ran, the store does not
 //   answer at all. Part of [lost-data-never-votes].
-// - [lost-data-never-votes] A replica is a store. A peer that lost its disk is a new replica, and never votes for the
-//   old one. A damaged copy says what it owes.
+// - [lost-data-never-votes] A replica is a store. A peer that lost its disk is a new replica, and never votes for the old
+//   one. A damaged copy reports its former length.
 
 import type { Env } from '../env.ts'
 import type { PeerId } from '../ids.ts'
@@ -31,10 +31,7 @@ import { drain, formerLength, type KeptLog, type KeptLogs, soundLength } from '.
 import { Promises, type PromisesDelegate } from './promises.ts'
 import type { Repairs } from './repairs.ts'
 
-/**
- * Messages that are kept until this process is admitted, without their blocks: some hundred KB. Senders repeat the
- * others, and the blocks, until they have an answer.
- */
+/** Limit on messages buffered until admission, without their blocks: some hundred KB. Senders resend the rest. */
 const MAX_EARLY = 1024
 
 export class LogReplica {
@@ -167,7 +164,7 @@ export class LogReplica {
     })
   }
 
-  /** Only as far as the copy can be read: a block is worth little without those before it. */
+  /** Acknowledges only the readable prefix: a block is of little use without those before it. */
   #acknowledge(to: PeerId, log: KeptLog, synced: number): void {
     const length = Math.min(synced, soundLength(log))
     invariant(!log.sealing && log.hardState.seal === undefined, 'no acknowledgement after a seal')

@@ -46,10 +46,7 @@ interface Progress {
   relinkedAt: number
   /** Time of the last message that needs an answer. */
   askedAt: number
-  /**
-   * Its answers in this time had no new block, although more were sent. An answer with a new block ends the stall
-   * [resend-missed-blocks].
-   */
+  /** The period in which acknowledgements did not advance, although more was sent [resend-missed-blocks]. */
   stall?: { readonly from: number; readonly to: number } | undefined
   proving: boolean
   confirmedRound: number
@@ -134,7 +131,7 @@ export class LogWriter {
     return this.#progress.map((progress) => progress.replica)
   }
 
-  /** The copies that have lacked a block for some seconds. */
+  /** The replicas that have lagged for some seconds. */
   get behind(): readonly LogCopy[] {
     return this.#done ? [] : this.#behind
   }

@@ -1,6 +1,6 @@
-// News about other peers that this one found out and wants everybody to know. In a small mesh most of it is published
-// at once. In a large one, many peers find out at the same moment. So each waits for a random while, and stays silent
-// if another peer was first. Then a death costs a few messages, not one per peer.
+// Liveness changes that this peer has detected and will broadcast. In a small mesh most are published at once. In a large
+// one, many peers find out at the same moment. So each waits for a random while, and stays silent if another peer was
+// first. Then a death costs a few messages, not one per peer.
 
 import type { PeerId } from '../ids.ts'
 import type { RandomNumber } from './random.ts'
@@ -29,7 +29,7 @@ export class Announcements {
     this.#waiting.delete(peer)
   }
 
-  /** Removes and returns the news that is due. The caller checks that it is still true. */
+  /** Removes and returns the updates that are due. The caller checks that they still hold. */
   take(now: number): Fact[] {
     const due = [...this.#waiting.values()].filter(({ at }) => at <= now).map(({ fact }) => fact)
     for (const fact of due) this.#waiting.delete(fact.peer)

@@ -9,8 +9,8 @@
 // - [stepped-clock-has-no-vote] A clock that was set has no vote at other peers until it has settled. Its own peer asks
 //   the others again, because a machine that has slept sees the same step, and then its clock is right and its offsets
 //   are wrong.
-// - [follow-settled-time] Actors follow a new setting only when it has settled, or another clock confirms it. So a
-//   clock that is wrong for a moment changes nothing, and one that stays wrong is found out first.
+// - [follow-settled-time] Actors follow a clock step only when it has settled, or another clock confirms it. So a clock
+//   that is wrong for a moment changes nothing, and one that stays wrong is found out first.
 
 import type { PeerId } from '../ids.ts'
 import { isLive } from './facts.ts'
@@ -19,7 +19,7 @@ import type { ClockReading, MembershipMessage } from './types.ts'
 
 /** A smaller difference is a correction of the wall clock. A larger one means that it was set, or that the machine slept. */
 export const STEP_MS = 1000
-/** A new setting counts after it has stayed for this long. */
+/** A clock step counts after it has lasted this long. */
 const SETTLE_MS = 15_000
 /** Clocks that differ by less agree. A wrong one has to come twice as close, so that its verdict does not flap. */
 const TOLERANCE_MS = 10_000
@@ -145,7 +145,7 @@ export class Clocks {
 
   #judge(): void {
     const others = [...this.#votes.values()].filter((vote) => vote !== 'stale')
-    // Without a witness the verdict stays [wrong-clock-defers], unless the clock was set and there is nobody to ask.
+    // Without other readings the verdict stays [wrong-clock-defers], unless the clock stepped and no peer can be asked.
     if (others.length === 0 && (this.#isSettled || this.#votes.size > 0)) return
     const own = { offset: this.#offset, standing: this.#standing }
     const meshOffset = outvoted(own, others)

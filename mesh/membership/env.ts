@@ -1,4 +1,4 @@
-// What the parts of a membership share: the time of the present step, and the effects that it has so far.
+// What the parts of a membership share: the time of the current step, and the effects that it has so far.
 
 import type { PeerId } from '../ids.ts'
 import { LocalHealth } from './health.ts'
@@ -17,7 +17,7 @@ export class MembershipEnv {
     this.random = random
   }
 
-  /** Whether the hold-down time since that moment is still running. */
+  /** Whether the hold-down period that began at `since` is still running. */
   isHeldDown(since = Number.NEGATIVE_INFINITY): boolean {
     return this.now - since < this.settings.holdDownMs
   }

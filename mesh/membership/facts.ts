@@ -3,9 +3,9 @@
 // - [facts-totally-ordered] Facts about one peer are totally ordered by (startedAt, boot, left, incarnation, liveness);
 //   a view keeps the greatest it has seen. So views that saw the same facts in any order, any number of times, are
 //   equal.
-// - [only-self-refutes] Only the peer itself makes facts with a new boot, a higher incarnation or `left`. Others can
-//   only lower its liveness within an incarnation. So only the peer itself can come back to life. For an expelled peer,
-//   everybody else makes the `left`.
+// - [only-self-refutes] Only the peer itself makes facts with a new boot, a higher incarnation or `left`. Others can only
+//   lower its liveness within an incarnation. So only the peer itself can come back to life. For an expelled peer, the
+//   other peers make the `left`.
 // - [left-is-final] Within one boot `left` is final. Otherwise a late fact brings back a peer that has gone.
 
 import { type BootId, compareIds, type PeerId, peerOfBoot } from '../ids.ts'
@@ -51,10 +51,10 @@ export const isSane = (fact: Fact): boolean =>
   (fact.liveness !== 'left' || fact.by === fact.peer) // [only-self-refutes]
 
 /**
- * This peer's next fact about itself, if somebody has one that would replace it; undefined if there is no need. A
- * higher incarnation refutes a suspicion. That is not enough against another boot of this peer that looks newer
- * (because this machine's clock went back between two starts), or against a `left` that it never said. Then it claims a
- * later start: `startedAt` only orders boots, and need not be the real time.
+ * The fact with which this peer refutes `rival`; undefined if `rival` does not supersede its own. A higher incarnation
+ * refutes a suspicion. That is not enough against another boot of this peer that looks newer (because this machine's
+ * clock went back between two starts), or against a `left` that it never said. Then it claims a later start: `startedAt`
+ * only orders boots, and need not be the real time.
  */
 export function outrank(own: Fact, rival: Fact): Fact | undefined {
   if (compareFacts(rival, own) <= 0) return undefined

@@ -1,7 +1,6 @@
-// A peer's opinion of itself (Lifeguard). Most peers that are wrongly declared dead are victims of the accuser's own
-// trouble: its event loop was blocked, and the missing answers lie unread in its sockets. So a peer doubts itself
-// first:
-//  - after a late step, everything that waits may take longer, by the time during which nobody listened;
+// Local health, as in Lifeguard. Most peers that are wrongly declared dead are victims of the accuser's own trouble: its
+// event loop was blocked, and the missing answers lie unread in its sockets. So a peer doubts itself first:
+//  - after a late step, deadlines are extended by the delay;
 //  - after a long stall, all open requests are void, and asked again;
 //  - every sign of trouble makes the time-outs of probes longer, every answer makes them shorter again;
 //  - false suspicions all over the mesh mean overload, and keep the time-outs at their longest for a while. Each
@@ -9,14 +8,14 @@
 
 import type { PeerId } from '../ids.ts'
 
-/** Lateness that counts, in ms. Above eight 25 ms ticks, below the probe time-out that it would otherwise eat. */
+/** A step counts as late above this: eight 25 ms ticks, but less than the probe time-out. */
 export const LATE_MS = 200
 /**
  * After a longer stall, the others may have moved on, so open requests are void. Shorter than the time after which
  * others suspect this peer.
  */
 export const STALL_MS = 1000
-/** After any delay, this peer judges nobody for this long, so that it reads waiting messages first. */
+/** After any delay, this peer suspects no peer for this long, so that it reads waiting messages first. */
 export const GRACE_MS = 100
 /** Time-outs grow to at most (1 + this) times: detection gets slow under overload, but never stops. */
 export const MAX_SCORE = 3

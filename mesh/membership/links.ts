@@ -1,6 +1,6 @@
-// This peer's own links to the others, and how well they work (link-quality.ts). While it doubts a link, it asks the peer at
-// its other end again at once, because a ping or two get lost. Live peers without a working link are reported, so that
-// everybody can take that into account (reach.ts).
+// This peer's own links to the others, and how well they work (link-quality.ts). A link that misses a ping is pinged
+// again at once, because single pings get lost. Live peers without a working link are reported, so that all peers can
+// take that into account (reach.ts).
 //
 // - [busy-is-no-link-fault] A link is not blamed for the silence of a busy peer. It is not reported while the peer may
 //   be busy, and its late pings are forgotten when the peer says that it was.
@@ -15,7 +15,7 @@ import type { Fact, RelayedPeer } from './types.ts'
 export interface LinksDelegate {
   /** Pings the peer if it is live. */
   ask(peer: PeerId): void
-  /** It is silent, but its process is there. */
+  /** The peer is silent, but its port accepts TCP probes. */
   isThere(peer: PeerId): boolean
   unreached(peers: readonly PeerId[]): void
   relayed(links: readonly RelayedPeer[]): void
@@ -73,7 +73,7 @@ export class Links {
     return this.#table.connection(peer) !== undefined
   }
 
-  /** Live others with an open connection. */
+  /** The other live peers with an open connection. */
   reachable(): PeerId[] {
     return this.#table.live().flatMap(({ peer }) => (this.has(peer) ? peer : []))
   }
@@ -83,23 +83,23 @@ export class Links {
     return this.#table.connection(peer) === boot && this.#doubtful.get(peer)?.answers !== false
   }
 
-  /** A working link has ended a moment ago, and may be back in the next. */
+  /** A working link has just closed, and may reconnect at once. */
   wasReset(peer: PeerId): boolean {
     return this.#env.now - (this.#resetAt.get(peer) ?? Number.NEGATIVE_INFINITY) < UNREACHED_MS
   }
 
-  /** Too many of its answers are late. */
+  /** Too many of the peer's pongs are late. */
   isBad(peer: PeerId): boolean {
     return this.#doubtful.get(peer)?.isBad === true
   }
 
-  /** Its answers come too late, but they come. */
+  /** The peer's pongs arrive, but late. */
   isSlow(peer: PeerId): boolean {
     const quality = this.#doubtful.get(peer)
     return this.has(peer) && quality?.isBad === true && !quality.isSilent
   }
 
-  /** It was bad within the hold-down time. A lossy link often works well for a few pings. */
+  /** The link was bad within the hold-down time. A lossy link often works well for a few pings. */
   wasBad(peer: PeerId): boolean {
     return this.#env.isHeldDown(this.#badAt.get(peer))
   }
@@ -129,14 +129,14 @@ export class Links {
     } else if (inTime) this.#delegate.ask(peer)
   }
 
-  /** Others reach the peer, so it lives, and the link to it may not. */
+  /** An indirect probe succeeded, so the peer is alive and the direct link may be broken. */
   forwarded(peer: PeerId): void {
     if (!this.has(peer)) return
     this.#renewIfSilent(peer)
     this.askIfDoubtful(peer)
   }
 
-  /** Nobody had an answer from the peer. If it is not suspect, it has refuted the earlier failures, so it lives. */
+  /** Direct and indirect probes failed. A peer that is still `alive` has refuted earlier failures, so blame the link. */
   failed(peer: PeerId): void {
     if (this.#table.fact(peer)?.liveness === 'alive') this.#renewIfSilent(peer)
   }
@@ -147,7 +147,7 @@ export class Links {
       this.#env.emit({ type: 'relink', peer, boot })
   }
 
-  /** Closes the links to peers that have been dead for a while. After a cut, TCP would take seconds to use them again. */
+  /** Closes the links to peers that have been dead for a while. After a partition, TCP would take seconds to use them again. */
   renewDead(): void {
     const { now } = this.#env
     for (const [peer, { boot, at }] of this.#linked) {
@@ -180,14 +180,14 @@ export class Links {
     this.#delegate.unreached(peers.slice(0, MAX_UNREACHED))
   }
 
-  /** Its pong may come a moment after its refutation. A link that was reported before stays so. */
+  /** A busy peer's pong may trail its refutation. A link that is already reported stays reported. */
   #mayBeBusy(peer: PeerId): boolean {
     const { now } = this.#env
     const isReported = (this.#unreached.get(peer) ?? Number.POSITIVE_INFINITY) <= now
     return !isReported && now - (this.#busyAt.get(peer) ?? Number.NEGATIVE_INFINITY) < UNREACHED_MS
   }
 
-  /** If the link was bad only before the peer's death, it gets a moment to prove itself. */
+  /** When to report a bad link. One that was bad only before the peer's death gets a grace period. */
   #badFrom(peer: PeerId): number {
     const { now } = this.#env
     return this.wasBad(peer) ? now : (this.#unreached.get(peer) ?? now + UNREACHED_MS)

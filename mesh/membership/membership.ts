@@ -42,11 +42,11 @@ export interface MembershipOptions {
   /** This peer's first fact: alive, incarnation 0, `by` itself. */
   readonly self: Fact
   readonly settings: MembershipSettings
-  /** The time that a silent peer gets while its process is there; none when left out. */
+  /** How long a silent peer is waited for while its port accepts connections. Default 0. */
   readonly busyTimeoutMs?: number
   /** Uniform in [0, 1). */
   readonly random: RandomNumber
-  /** Who is known and connected from the start, `self` among them; a table of nobody else when left out. */
+  /** The initial members and connections, including `self`. Default: only `self`. */
   readonly table?: Table
 }
 
@@ -103,7 +103,7 @@ export class Membership {
     this.#verdicts = new Verdicts(env, this.#view, this.#links, () => this.reach())
   }
 
-  /** Everybody known, this peer included (always connected), sorted by peer ID. The same array until it changes. */
+  /** All known peers, this peer included (always connected), sorted by peer ID. The same array until it changes. */
   members(): readonly Member[] {
     return this.#table.members()
   }
@@ -129,13 +129,13 @@ export class Membership {
     return this.#verdicts.of(peer)
   }
 
-  /** It is known to be down, so no message is forwarded to it. */
+  /** The peer is known to be down, so no message is forwarded to it. */
   isGone(peer: PeerId): boolean {
     const { cause } = this.verdict(peer)
     return cause !== undefined && cause !== 'unknown'
   }
 
-  /** That boot answers over its own link, in time. It is asked again, for its last answer may be old. */
+  /** Whether that boot answers in time over its direct link. Also pings it, because its last answer may be old. */
   asks(boot: BootId): boolean {
     const fact = this.#table.fact(peerOfBoot(boot))
     if (fact?.boot !== boot || !this.#links.answers(fact) || this.#links.isBad(fact.peer)) return false
@@ -250,7 +250,7 @@ export class Membership {
     this.#prober.relinked(peer, boot)
     this.#links.connected(peer, boot, relay)
     this.#exchange.forget(peer)
-    // The view says what is thought of that peer too, so one that comes back from the dead learns it and refutes.
+    // The view includes the receiver's own entry, so a peer that is marked dead can refute that.
     this.#exchange.begin(peer)
     if (!alone) return
     this.#own.publish()
@@ -261,7 +261,7 @@ export class Membership {
     this.#links.disconnected(peer, boot)
     this.#exchange.forget(peer)
     const known = this.#table.fact(peer)
-    if (known?.boot !== boot || isLost(known.liveness)) return // [fence-late-messages]: about a boot that is history
+    if (known?.boot !== boot || isLost(known.liveness)) return // [fence-late-messages]: about an earlier boot
     if (refused) this.#view.declareEnded(known)
     else if (isLive(known.liveness)) this.#prober.start(known)
   }
@@ -315,7 +315,7 @@ export class Membership {
 
   // ── time ──────────────────────────────────────────────────────────────────────────────────────────
 
-  /** What happens at intervals is spread a little, so that peers that started together drift apart. */
+  /** Intervals have jitter, so that peers that started together drift apart. */
   #tick(): void {
     const { now, random, settings } = this.#env
     this.#prober.tick()
@@ -355,8 +355,8 @@ export class Membership {
   }
 
   /**
-   * A few of those who hear of a suspicion look for themselves at once. If the suspect lives, the ping tells it what is
-   * said of it, and it refutes; if not, this is the confirmation that shortens the suspicion.
+   * A few of the peers that hear of a suspicion probe the suspect at once. A live suspect learns of it from the ping, and
+   * refutes. A failed probe confirms the suspicion, which shortens it.
    */
   #checkSuspect(fact: Fact): void {
     const others = Math.max(1, this.#table.liveCount - 2) // Without the suspect and its accuser.

@@ -1,4 +1,4 @@
-// What this peer says of itself. It publishes each change soon, but not more often than others can bear.
+// This peer's own gossip fact. Each change is published, with a rate limit.
 
 import { type BootId, compareIds, type PeerId } from '../ids.ts'
 import type { LogCopy } from '../log-types.ts'
@@ -28,7 +28,7 @@ export class OwnFact {
     if (!sameDescription(description, own.description)) this.#change({ ...renew(own), description })
   }
 
-  /** Not published: it rides on every ping and pong, and whoever places a shard counts for itself anyway. */
+  /** Not published: the load is piggybacked on pings and pongs, and placement does its own counting. */
   load(load: number): void {
     const own = this.#view.self
     if (load !== own.load) this.#view.setSelf({ ...own, load })
@@ -41,7 +41,7 @@ export class OwnFact {
     if (peers.join() !== reported.join()) this.#change(peers.length > 0 ? { ...own, unreached: peers } : own)
   }
 
-  /** Of many, it names those whose IDs follow its own. So the two ends of a link do not both leave it out. */
+  /** Over the limit, lists the peers whose IDs follow this one's, so the two ends of a link do not both omit it. */
   relayed(links: readonly RelayedPeer[]): void {
     if (this.hasLeft) return
     const { relayed: _, ...own } = renew(this.#view.self)
@@ -70,12 +70,12 @@ export class OwnFact {
     if (isSane(fact)) this.#change(fact)
   }
 
-  /** Refutes what is said of this peer, if it must be [self-is-alive]. */
+  /** Refutes a fact about this peer that would supersede its own [self-is-alive]. */
   refute(fact: Fact): void {
     const own = this.#view.self
     const answer = this.hasLeft ? undefined : outrank(own, fact)
     if (answer === undefined) return
-    // To be suspected while alive is a sign of being slow oneself.
+    // A false suspicion suggests that this peer is slow.
     if (fact.boot === own.boot && fact.liveness !== 'alive') this.#env.health.worse()
     const { settings, random } = this.#env
     const isStale = fact.boot === own.boot && this.#isBackFromCut(fact.by)
@@ -83,8 +83,8 @@ export class OwnFact {
   }
 
   /**
-   * Such a peer accuses everybody at once. Pongs and views answer it, so the gossip of the accused can be spread out, as
-   * long as it comes before a suspicion ends.
+   * A peer that returns from a partition accuses all others at once. Pongs and views refute that, so the gossiped
+   * refutations can have jitter, within the suspicion time-out.
    */
   #isBackFromCut(accuser: PeerId): boolean {
     const { table } = this.#view

@@ -1,5 +1,5 @@
-// Finds out whether a peer is alive: directly, then through other peers (SWIM). It has no opinions: view.ts decides what a
-// failed probe means.
+// Finds out whether a peer is alive: directly, then through other peers (SWIM). view.ts decides what a failed probe
+// means.
 //
 //   ping ──▶ target, answered by pong                                  for one direct time-out
 //   pingReq ──▶ some others ── ping ──▶ target, answered by pingAck    for INDIRECT_WAIT direct time-outs
@@ -18,7 +18,7 @@ import { INDIRECT_WAIT, MAX_RELAYS } from './settings.ts'
 import type { Fact } from './types.ts'
 import type { View } from './view.ts'
 
-/** The order in which members are probed: a shuffled round, so that nobody waits longer than two rounds. */
+/** The order in which members are probed: a shuffled round, so that no member waits longer than two rounds. */
 export class Rotation {
   readonly #random: RandomNumber
   #round: PeerId[] = []
@@ -29,7 +29,7 @@ export class Rotation {
     this.#random = random
   }
 
-  /** Puts a new member at a random place in the present round. */
+  /** Puts a new member at a random place in the current round. */
   add(peer: PeerId): void {
     if (this.#waiting.has(peer)) return
     this.#waiting.add(peer)
@@ -61,7 +61,7 @@ interface Probe {
   /** The peers that were asked for help, and how many of them have answered anything. */
   asked: readonly PeerId[]
   answers: number
-  /** It began again over a new link. That happens once, so that a flapping link cannot prolong it. */
+  /** The probe restarted over a new link. That happens once, so that a flapping link cannot prolong it. */
   isRepeated?: true
 }
 
@@ -183,7 +183,7 @@ export class Prober {
     for (const [seq, relay] of [...this.#relays]) if (relay.deadline <= now) this.#answer(seq, relay, false)
   }
 
-  /** This peer did not listen for `ms`, so all open probes may take that much longer. */
+  /** This peer was stalled for `ms`, so all open probes may take that much longer. */
   extend(ms: number): void {
     for (const probe of this.#probes.values()) {
       probe.deadline = Math.max(Math.min(probe.deadline + ms, probe.limit), this.#env.now + GRACE_MS)

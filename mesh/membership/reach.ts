@@ -1,5 +1,5 @@
-// Who has no working link to whom, as the live peers themselves say. One word is enough: a link that carries one way only is
-// no link for the data. The same goes for links that pass through a relay.
+// The missing and relayed links between live peers, as they report them. A report from one end is enough, because a
+// one-way link is useless for data.
 
 import type { PeerId } from '../ids.ts'
 import type { Member, RelayedPeer } from './types.ts'
@@ -28,7 +28,7 @@ export class Reach {
     return this.#apart.size > 0
   }
 
-  /** From whom each of them is apart, and it is one of them for those. */
+  /** For each peer, the peers to which it has no working link. Symmetric. */
   get apart(): ReadonlyMap<PeerId, ReadonlySet<PeerId>> {
     return this.#apart
   }
@@ -52,8 +52,8 @@ export class Reach {
   }
 
   /**
-   * It reaches at most half of what the best connected peer does: what is kept or run there serves few. Three peers are too few to
-   * tell: if one reaches nobody, it is held dead, and until its links are back, the other two have one more than it has.
+   * The peer reaches at most half as many peers as the best connected one. That one must reach three or more, itself
+   * included: otherwise a peer would look cut off while it reconnects to the only two others.
    */
   isCutOff(peer: PeerId): boolean {
     if (this.#apart.size === 0) return false
@@ -70,8 +70,8 @@ export class Reach {
   }
 
   /**
-   * Of the peers that can keep, none has working links to two others, as three replicas would need. Nor is there one pair
-   * that could go on without the rest, because those are isolated.
+   * No possible replica has working links to two others, as three replicas would need. Nor are all isolated except for
+   * one linked pair, which could go on alone.
    */
   get lacksLinks(): boolean {
     if (!this.isAnybodyApart) return false

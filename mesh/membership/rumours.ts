@@ -1,5 +1,5 @@
-// The members whose facts are sent along with pings and pongs. It remembers who has changed and how often that must
-// still be sent, but not the fact itself: a message always has the table's present fact.
+// The members whose facts are piggybacked on pings and pongs. It remembers which member has changed and how often that
+// must still be sent, but not the fact itself: a message always has the table's current fact.
 
 import type { PeerId } from '../ids.ts'
 import { MAX_RUMOURS, RUMOUR_REPEATS, RUMOURS_PER_MESSAGE } from './settings.ts'

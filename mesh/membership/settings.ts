@@ -14,11 +14,11 @@ import type { MembershipSettings } from './types.ts'
  *   suspicion     a suspicion makes about four others probe at once; they confirm it one probe (2.5 P) later, and then
  *                 it lasts suspicionMinMs from its beginning                                          = max(2.5 P, min)
  *
- * With T = 200, P = 280 and min = 1000: 0.55 + 0.7 + 1.0 = 2.3 s (n = 5), 0.82 + 0.7 + 1.0 = 2.5 s (n = 20); 25 ms
- * ticks and gossip add about 0.1 s. The other way round: a peer is declared dead only after 2.5 P + min = 1.7 s in
- * which neither itself answered anybody nor its refutation got out, several times the stalls of several hundred
- * milliseconds that a busy two-core machine shows; and a peer that stalls itself judges nobody (health.ts).
- * Nobody can confirm in a mesh of two: max, 2 s, applies.
+ * With T = 200, P = 280 and min = 1000: 0.55 + 0.7 + 1.0 = 2.3 s (n = 5), 0.82 + 0.7 + 1.0 = 2.5 s (n = 20); 25 ms ticks
+ * and gossip add about 0.1 s. The other way round: a peer is declared dead only after 2.5 P + min = 1.7 s in which it
+ * sent no pong and no refutation, several times the stalls of several hundred milliseconds that a busy two-core machine
+ * shows; and a peer that stalls itself suspects no other (health.ts). No peer can confirm in a mesh of two: max, 2 s,
+ * applies.
  *
  * Traffic: 5 pings and 5 pongs a second sent per peer, in any size of mesh.
  */
@@ -52,10 +52,7 @@ export const EXCUSE_MS = 500
 /** The link to a peer that has been dead for this long is replaced. If the link worked, the peer would have refuted its death. */
 export const DEAD_LINK_MS = 2000
 
-/**
- * After a cut, peers find each other again within this time, one after the other, because attempts to reach silent
- * addresses take long.
- */
+/** After a partition, peers reconnect within this time, one by one, because dialling a silent address is slow. */
 export const LOOK_AGAIN_MS = 2000
 
 /** A live peer is reported as unreached this long after its link was lost, when several attempts to reconnect have failed… */
@@ -123,14 +120,14 @@ export const REPUBLISH_MS = 1500
 export const SWEEP_MS = 5000
 
 /**
- * Up to this many peers announce their news at once. In larger meshes, each waits for a random time of up to
+ * Up to this many peers announce their updates at once. In larger meshes, each waits for a random time of up to
  * ANNOUNCE_SPREAD_MS per peer, and stays silent if another one was first. So only a few publish a death.
  */
 export const ANNOUNCE_AT_ONCE = 8
 export const ANNOUNCE_SPREAD_MS = 5
 export const ANNOUNCE_SPREAD_LIMIT_MS = 500
 /**
- * In a small mesh, each peer sees the end of a process by itself, unless it had no link. So this news waits once to
- * twice this long. Signing and checking it would take the processors from the recovery.
+ * In a small mesh, each peer sees the end of a process by itself, unless it had no link. So this update waits once to
+ * twice this long. Signing and checking it would take CPU time from the recovery.
  */
 export const ANNOUNCE_END_MS = 200

@@ -13,7 +13,7 @@ const PATIENCE = 3
 export function suspicionTimeoutMs(options: {
   /** Number of other peers that also suspect it. */
   readonly confirmations: number
-  /** Number of confirmations for the minimum; 0 if nobody else could confirm, so that the maximum applies. */
+  /** Number of confirmations for the minimum; 0 if no other peer could confirm, so that the maximum applies. */
   readonly expected: number
   readonly minMs: number
   readonly maxMs: number

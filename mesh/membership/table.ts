@@ -11,7 +11,7 @@ interface Entry {
   readonly member: Member
 }
 
-/** What a view needs of its table: the simulator has one whose unchanged lines are shared between peers. */
+/** What a view needs of its table: the simulator has one whose unchanged entries are shared between peers. */
 export type Table = Pick<MemberTable, keyof MemberTable>
 
 export class MemberTable {

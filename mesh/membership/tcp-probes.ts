@@ -1,10 +1,10 @@
 // Tells a busy process from a vanished machine (docs/adr/0036). Both are silent, but the kernel of a busy process still
-// accepts connections. So this peer probes the port of each suspect, again and again, until it speaks or is dead.
+// accepts connections. So this peer probes the port of each suspect, again and again, until it answers or is dead.
 //
 // - [busy-needs-open-port] A silent peer is waited for only while its port accepts every TCP probe in time, and for
 //   `busyTimeoutMs` at most. Otherwise the actors of a vanished machine, or of a process that hangs, wait too long.
-// - [own-stall-not-counted] Time in which this peer did not listen does not count: the other one may have spoken long
-//   ago. Otherwise peers that are busy one after the other lose each other.
+// - [own-stall-not-counted] This peer's own stalls do not count, because an answer may be waiting unread. Otherwise peers
+//   that are busy one after the other declare each other dead.
 // - [bounded-tcp-probes] All peers together probe about MOST_TCP_PROBES times. Each TCP probe stays in the queue of the
 //   busy process, and a full queue is as silent as a vanished machine.
 
@@ -27,7 +27,7 @@ export class TcpProbes {
   readonly #env: MembershipEnv
   readonly #busyTimeoutMs: number
   readonly #size: () => number
-  /** Of the peers that are waited for. */
+  /** The silent peers that are being probed. */
   readonly #silences = new Map<PeerId, Silence>()
 
   /** `size`: the number of live peers. */
@@ -57,12 +57,12 @@ export class TcpProbes {
     silence.hasAccepted = true
   }
 
-  /** Its process may be there. */
+  /** The silent peer is still being probed. */
   waitsFor(peer: PeerId): boolean {
     return this.#silences.has(peer)
   }
 
-  /** Its process is there, and has time left. */
+  /** The peer's port has accepted a probe, and `busyTimeoutMs` has not expired. */
   isThere(peer: PeerId): boolean {
     return this.#silences.get(peer)?.hasAccepted === true
   }
@@ -79,7 +79,7 @@ export class TcpProbes {
     }
   }
 
-  /** This peer did not listen for `ms` [own-stall-not-counted]. */
+  /** This peer was stalled for `ms` [own-stall-not-counted]. */
   extend(ms: number): void {
     for (const silence of this.#silences.values()) {
       silence.since += ms

@@ -33,7 +33,7 @@ export interface PeerDescription {
   readonly clockAheadMs?: number
 }
 
-/** `busy`: silent like a dead peer, but its process is there. It keeps its actors, and has no other duties. */
+/** `busy`: silent like a dead peer, but its port accepts connections. It keeps its actors, and has no other duties. */
 export type Liveness = 'alive' | 'suspect' | 'busy' | 'dead' | 'left'
 
 /** A peer whose link passes through another member. */
@@ -59,11 +59,11 @@ export interface Fact {
   readonly unreached?: readonly PeerId[]
   /** Its relayed links (only some, if there are many); left out if there are none. */
   readonly relayed?: readonly RelayedPeer[]
-  /** Copies of its logs on live peers that have lacked blocks for some seconds; left out if there are none. */
+  /** Its logs' replicas on live peers that have lagged for some seconds; left out if there are none. */
   readonly behind?: readonly LogCopy[]
 }
 
-/** One line of a peer's view. */
+/** One entry of a peer's view. */
 export interface Member extends Fact {
   /** Monotonic time at which this liveness was entered here. */
   readonly since: number

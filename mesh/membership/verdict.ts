@@ -34,7 +34,7 @@ export interface Verdict {
   readonly boot: BootId | undefined
   /** Monotonic time at which the peer last started, was suspected, refuted that, or went down. */
   readonly since: number
-  /** It has been up and unsuspected for the hold-down time. Optional work, such as rebalancing, waits for this. */
+  /** The peer has been up and unsuspected for the hold-down time. Optional work, such as rebalancing, waits for this. */
   readonly isStable: boolean
 }
 

@@ -29,7 +29,7 @@ export class ViewExchange {
 
   /** One message of a view. */
   heard(from: PeerId, facts: readonly Fact[], isLast: boolean): void {
-    // An answer or a farewell has only one part.
+    // A reply or a leave announcement has only one part.
     if (!isLast && facts.length < FACTS_PER_VIEW) return
     const before = this.#parts.get(from) ?? []
     this.#parts.delete(from)
@@ -47,7 +47,7 @@ export class ViewExchange {
     this.#parts.delete(from)
   }
 
-  /** What the other one does not know yet, and this peer's own fact, which comes first. */
+  /** Replies with this peer's own fact, followed by the facts that the sender lacks. */
   #answer(to: PeerId, theirs: readonly Fact[]): void {
     const known = new Map(theirs.map((fact) => [fact.peer, fact]))
     const [own, ...others] = this.#table.facts()

@@ -1,16 +1,16 @@
 // One peer's opinion about the others: it learns facts, runs suspicions, and declares and announces deaths.
 //
 // - [adopt-only-newer] The table changes only through #adopt, and only towards a fact that supersedes the known one
-//   [facts-totally-ordered]. Otherwise old gossip undoes news.
-// - [self-is-alive] In its own table, this peer is always alive until it leaves. Facts about itself go to its user,
+//   [facts-totally-ordered]. Otherwise old gossip undoes newer facts.
+// - [self-is-alive] In its own table, this peer is always alive until it leaves. Facts about itself go to own-fact.ts,
 //   which replaces wrong ones by newer facts.
 // - [own-link-beats-gossip] If others call a peer dead, that is only an accusation. While the peer answers over its own
-//   link, it is at most suspect, and it is asked. So a peer that was cut off, and returns with the opinion that
-//   everybody is dead, changes nothing.
+//   link, it is at most suspect, and is pinged. So a peer that was cut off, and returns with all others marked dead,
+//   changes nothing.
 // - [ignore-cut-off-accuser] The same holds without a link if the verdict's author is dead, or has only just returned.
 //   It was cut off itself, so its verdict says nothing about the accused.
-// - [busy-is-not-dead] A silent peer whose process is there is at most busy, whatever others say (tcp-probes.ts). Otherwise
-//   one peer that cannot reach a busy one has it recovered.
+// - [busy-is-not-dead] A silent peer whose port accepts connections is at most busy, whatever others say (tcp-probes.ts).
+//   Otherwise one peer that cannot reach a busy one has it recovered.
 // - [dead-stays-dead] Only the peer itself can revive a dead boot [only-self-refutes]. The dead are forgotten only
 //   after forgetAfterMs, when no old message about them can still be on its way. If a peer is unknown, its death or
 //   departure is not entered.
@@ -26,7 +26,7 @@ import { MemberTable, type Table } from './table.ts'
 import type { TcpProbes } from './tcp-probes.ts'
 import type { Fact } from './types.ts'
 
-/** Where a fact came from, and whether it is news that should be passed on. */
+/** Where a fact came from, and whether it should be gossiped on. */
 export interface Origin {
   readonly from: PeerId
   readonly spread: boolean
@@ -58,7 +58,7 @@ export class View {
   readonly #rumours = new Rumours()
   /** Boots whose process is gone: its port refused a connection. */
   readonly #ended = new Map<PeerId, BootId>()
-  /** Since when the dead are looked for again: another one that was held dead for its silence turned out to live. */
+  /** When each dead peer's grace period began, after another peer that was marked dead turned out to be alive. */
   readonly #lookedFor = new Map<PeerId, number>()
   /** When a dead peer was last found alive. */
   readonly #returnedAt = new Map<PeerId, number>()
@@ -121,7 +121,7 @@ export class View {
   /** A probe of that boot failed: begins a suspicion, or confirms one. */
   doubt(peer: PeerId, boot: BootId): void {
     const known = this.table.fact(peer)
-    // The probe may be older than the peer's present start, or its loss [fence-late-messages].
+    // The probe may be older than the peer's current start, or its loss [fence-late-messages].
     if (known === undefined || known.boot !== boot || !isLive(known.liveness)) return
     const opinion: Fact = { ...known, liveness: 'suspect', by: this.#self }
     if (known.liveness === 'alive') {
@@ -149,8 +149,8 @@ export class View {
   }
 
   /**
-   * Whether it can be taken for dead. Who was wrong about one peer was cut off itself, and may be wrong about all that it held
-   * dead by then, until it has looked for them again.
+   * Whether the peer's death is reliable. One false death suggests that this peer was partitioned, so its other verdicts
+   * are in doubt until it has had time to reconnect.
    */
   isSurelyDead(peer: PeerId): boolean {
     const since = this.#lookedFor.get(peer) ?? Number.NEGATIVE_INFINITY
@@ -193,7 +193,7 @@ export class View {
     return next
   }
 
-  /** This peer did not listen for `ms`. */
+  /** This peer was stalled for `ms`. */
   extendSuspicions(ms: number): void {
     for (const suspicion of this.#suspicions.values()) suspicion.extend(ms)
   }
@@ -250,13 +250,13 @@ export class View {
     else if (!goesOn) this.#tcpProbes.begin(fact)
   }
 
-  /** A boot that was considered dead is alive. */
+  /** A boot that was marked dead is alive, so the other dead peers get a grace period. */
   #lookForTheDead(): void {
     for (const { peer, liveness } of this.table.members())
       if (liveness === 'dead' && !this.#lookedFor.has(peer)) this.#lookedFor.set(peer, this.#env.now)
   }
 
-  /** A relay is back. Those who fell silent with it have to find it first. */
+  /** A relay is back, so the dead peers that used it get a grace period to reconnect. */
   #lookBehind(returned: PeerId): void {
     for (const { peer, liveness, relayed } of this.table.members())
       if (liveness === 'dead' && relayed?.some(({ relay }) => relay === returned))

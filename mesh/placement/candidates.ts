@@ -12,18 +12,18 @@ export interface ReplicaCandidate {
   readonly canKeep: boolean
   /** Its role never lets it be head. */
   readonly onlyKeeps?: boolean
-  /** Present, or expected back. A replica that is not live is replaced as soon as somebody can take its place. */
+  /** Present, or expected back. A replica that is not live is replaced as soon as another peer can take its place. */
   readonly live: boolean
   /**
-   * It counts as live only because it may be restarting. It keeps its logs, but gets no new ones, and cannot replace
-   * another replica. So a choice, and the later question whether it needs a change, give the same answer.
+   * The peer counts as live only because it may be restarting. It keeps its logs, but gets no new ones, and cannot
+   * replace another replica. So a set that was just chosen needs no change.
    */
   readonly away?: boolean
   /** Its link to the writer of the log passes through a relay. That is slower, and ends with the relay. */
   readonly relayed?: boolean
-  /** It is about to stop, so it does not count as live. But it still answers. */
+  /** The peer is about to stop, so it does not count as live. But it still answers. */
   readonly stopping?: boolean
-  /** It gives up its copies, with or without a successor. */
+  /** The peer stops being a replica, with or without a replacement. */
   readonly leaving: boolean
   /** Number of journals that it keeps. */
   readonly load: number
@@ -58,7 +58,7 @@ export const hasLabels = (
     ([label, value]) => Object.hasOwn(labels, label) && labels[label] === value,
   )
 
-/** Whether it can become a replica of any log. */
+/** Whether the candidate can become a replica of any log. */
 export const canKeepNow = (candidate: ReplicaCandidate): boolean =>
   candidate.canKeep && candidate.live && candidate.away !== true && !candidate.leaving
 
@@ -72,7 +72,7 @@ export const areSameReplicas = (some: readonly Replica[], others: readonly Repli
 
 /**
  * Fills a set up to `count` with peers that cannot take a copy now, so that its quorum stays the same. Those that still
- * answer come first, then the peers of `ofRegistry`. These keep their places even if they no longer offer to keep.
+ * answer come first, then the peers of `ofRegistry`. These keep their places even if they no longer offer to be replicas.
  */
 export function withAbsent(
   chosen: readonly Replica[],

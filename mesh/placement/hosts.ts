@@ -95,7 +95,7 @@ export class Places {
     return this.#byBoot.get(boot)
   }
 
-  /** The shard moves to another boot: it will burden only that one, but needs room at both. */
+  /** Plans a move: the shard counts as load only at the target, but needs room at both boots. */
   send(shard: Occupant, owner: BootId, to: BootId): void {
     this.#byBoot.get(owner)?.occupancy.count(shard, { load: -1, room: 0 })
     this.#byBoot.get(to)?.occupancy.count(shard, WHOLE)
@@ -119,7 +119,7 @@ export class Places {
     return place !== undefined && suits(place.candidate, shard) && this.#hasRoom(place, shard)
   }
 
-  /** Number of shards of its kind on peers with this value of the label. */
+  /** The number of shards of the same type on peers with this value of the spread label. */
   alike(shard: Occupant, value: string | undefined): number {
     let alike = 0
     for (const { candidate, occupancy } of this.#places)

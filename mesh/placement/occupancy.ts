@@ -26,7 +26,7 @@ export interface Placement {
 export interface Occupant {
   readonly type: string
   readonly placement?: Placement
-  /** It has no actor, so nobody has to stay apart from it. */
+  /** The shard has no actor, so `apartFrom` ignores it. */
   readonly isVacant?: true
 }
 

@@ -5,15 +5,12 @@
 //   before it:
 //   1. the shard is pinned to the head and lives elsewhere;
 //   2. it would get more of the labels it prefers;
-//   3. its kind would be spread more evenly: two more of them live at its label's value than at the other one;
-//   4. its owner is busier than the other place by more than the margin; than all others, where its state would be
-//      migrated.
-// - [moves-converge] No flapping: with the same peers there is an end to moves, whoever is asked and however often.
-//   Take the four numbers (pinned shards off the head; labels missed; the squares of how many of a kind share a value,
-//   summed; the squares of how many shards share a peer, summed). A move for reason n makes the n-th smaller and none
-//   before it larger: for 3, a² + b² shrinks when one goes from a to b ≤ a - 2, and for 4 the same with a - b > margin
-//   ≥ 1. Whole numbers of at least 0 in dictionary order can't shrink for ever. A placement chooses by 2 and 3 as well,
-//   so it begins no circle.
+//   3. its type would be spread more evenly: its label value has at least two more such shards than the target's;
+//   4. its owner is busier than the target by more than the margin; also far above the mean, if states would migrate.
+// - [moves-converge] With a fixed set of peers, rebalancing terminates. The potential is the tuple (pinned shards off the
+//   head, missed labels, sum of squared counts per type and label value, sum of squared loads). A move for reason n
+//   lowers the n-th number and raises none before it: a² + b² shrinks when a shard goes from a to b ≤ a - 2. Tuples of
+//   natural numbers cannot fall for ever in lexicographic order. Placement also follows 2 and 3, so it starts no cycle.
 // - [moves-keep-constraints] No move breaks a rule of placement [owner-meets-constraints]: resources and neighbours are
 //   counted at both owners while one is under way. Otherwise two moves overload one host.
 
@@ -24,8 +21,8 @@ import { rendezvousScore } from './hash.ts'
 import { busiestPreferred, type Place, type Places } from './hosts.ts'
 
 /**
- * An owner that has this many shards more than another one is no reason to move any: a move costs its callers a pause, and
- * a few more are within what a placement that prefers the holders of journals does anyway.
+ * The tolerated difference in shards between two owners. A move pauses callers, and placement causes such differences
+ * anyway, because it prefers a journal's replicas.
  */
 const MARGIN_SHARDS = 4
 /** The same for a full mesh, as a share of the mean. */
@@ -43,13 +40,13 @@ export interface Move {
 }
 
 export interface RebalanceRequest {
-  /** Planned on: each move that is proposed is counted in it. */
+  /** Mutated: each proposed move is counted in it. */
   readonly places: Places
   readonly shards: readonly Settled[]
-  /** Boots that may get shards: those there for long enough. */
+  /** The boots that have been stable for long enough to get shards. */
   readonly steady: ReadonlySet<BootId>
   readonly most: number
-  /** Only what is pinned moves. */
+  /** Moves only shards that are pinned to the head. */
   readonly pinnedOnly: boolean
 }
 
@@ -93,7 +90,7 @@ function isBetter(shard: HostedShard, from: Place, to: Place, places: Places): b
   return fewer > 0 || (fewer === 0 && crowding(shard, from, to, places) >= 2)
 }
 
-/** How many more of its kind live at the one's value than at the other's. */
+/** How many more shards of this type have the label value of `from` than that of `to`. */
 function crowding(shard: HostedShard, from: Place, to: Place, places: Places): number {
   const [here, there] = [spreadValue(shard, from.candidate), spreadValue(shard, to.candidate)]
   return here === there ? 0 : places.alike(shard, here) - places.alike(shard, there)
@@ -125,11 +122,11 @@ function overload({ places, shards, steady }: RebalanceRequest): Found {
   return undefined
 }
 
-/** The way back would be barred [owner-preference-order]. */
+/** The target has a newer class, so the shard could not move back [owner-preference-order]. */
 const isMigrated = ({ type }: HostedShard, from: Place, to: Place): boolean =>
   versionAt(to.candidate, type) > versionAt(from.candidate, type)
 
-/** Nothing that comes first gets worse. */
+/** The move is allowed, and makes none of reasons 1 to 3 worse. */
 function mayGo(shard: HostedShard, from: Place, to: Place, places: Places): boolean {
   if (shard.placement?.owner === 'head' || !places.allows(shard, to.candidate.boot)) return false
   if (unmet(shard, to.candidate) > unmet(shard, from.candidate)) return false
@@ -137,7 +134,7 @@ function mayGo(shard: HostedShard, from: Place, to: Place, places: Places): bool
   return isSame || crowding(shard, from, to, places) >= 1
 }
 
-/** Any would do; the hash takes others for each newcomer, and the same ones whoever is asked. */
+/** Any shard would do. Rendezvous hashing is deterministic, and picks different shards for each target. */
 function nearest(shards: readonly Settled[], { candidate }: Place): Settled | undefined {
   let best: Settled | undefined
   let bestScore = 0

@@ -1,6 +1,6 @@
 // Chooses the stores that keep the registry: as many as the mesh has copies, and more once enough peers are present
-// (docs/adr/0047). Of two peers, the one that had it keeps it, whoever is head: a second peer must not take the mesh
-// along when it goes (docs/adr/0046). The other peer follows the log like everybody, so `mesh rescue` can use its copy.
+// (docs/adr/0047). With two peers, the sole replica stays the same even if the head changes, so that losing the second
+// peer cannot stop the mesh (docs/adr/0046). The other peer follows the log too, so `mesh rescue` can use its copy.
 
 import type { PeerId } from '../ids.ts'
 import type { Replica } from '../log-types.ts'
@@ -27,9 +27,9 @@ export interface RegistryRequest {
 }
 
 /**
- * The head's store first, where it may keep (it writes the log), then current replicas (their disks have it already),
- * then others, and last those that are absent; within each, spread over zones. A single replica is a current one if
- * possible, and there is none if nobody may keep.
+ * The head's store first, if eligible (it writes the log), then current replicas (their disks have it already), then
+ * others, and last those that are absent; within each, spread over zones. A single replica is a current one if possible,
+ * and there is none if no peer is eligible.
  */
 export function chooseRegistryReplicas(request: RegistryRequest): readonly Replica[] {
   const { candidates, current, copies, most, head } = request
@@ -48,6 +48,6 @@ export function chooseRegistryReplicas(request: RegistryRequest): readonly Repli
   }
   const chosen = withAbsent(takeSpread(takeSpread(own, keeping, size), able, size), candidates, current, size)
   const answering = candidates.filter((each) => isAmong(each, chosen) && (each.live || each.stopping))
-  // Whoever can end the present term can begin one with the same replicas.
+  // Fall back to the current replicas: the majority that ends this term can also begin the next.
   return chosen.length === size && answering.length >= majority(size) ? chosen : current
 }

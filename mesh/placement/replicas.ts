@@ -35,7 +35,7 @@ export interface ReplicaRequest {
 const isSame = (candidate: ReplicaCandidate, replica: Replica): boolean =>
   candidate.peer === replica.peer && candidate.store === replica.store
 
-/** Whether the journal's class allows it. */
+/** Whether the journal's class allows the candidate as a replica. */
 export const mayKeep = (
   candidate: Pick<ReplicaCandidate, 'peer' | 'name' | 'labels' | 'canKeep'>,
   spec: Pick<JournalClass, 'labels' | 'peers'>,
@@ -44,7 +44,7 @@ export const mayKeep = (
   hasLabels(candidate.labels, spec.labels) &&
   (spec.peers === undefined || spec.peers.includes(candidate.peer) || spec.peers.includes(candidate.name))
 
-/** Whether it can become a replica of this journal now. */
+/** Whether the candidate can become a replica of this journal now. */
 const isEligible = (candidate: ReplicaCandidate, spec: JournalClass): boolean =>
   canKeepNow(candidate) && mayKeep(candidate, spec)
 
@@ -56,8 +56,8 @@ const OUTLIVES_TWO = 5
 
 /**
  * The number of replicas that the class asks for. The head's own journal gets more if possible, so that it survives the
- * loss of two peers instead of one. If the head dies, nobody recovers its shards for a moment, and another peer that
- * dies at the same time must not take the majority of their journal.
+ * loss of two peers instead of one. If the head dies, recovery waits for an election, and another peer that dies at the
+ * same time must not take the majority of the journal.
  */
 function wantedReplicas({ spec, host, head }: ReplicaRequest, able: number): number {
   const wanted = Math.max(1, Math.floor(spec.replicas) || 1)
@@ -66,11 +66,11 @@ function wantedReplicas({ spec, host, head }: ReplicaRequest, able: number): num
 }
 
 /**
- * Up to `wantedReplicas` stores: the host's own first, where it may keep (a record that need not travel is acknowledged
- * sooner, and the host counts through its replica like any other: [commit-by-majority]), then others by rendezvous hashing.
+ * Up to `wantedReplicas` stores: the host's own first, if eligible (a record that need not travel is acknowledged sooner,
+ * and the host counts through its replica like any other: [commit-by-majority]), then others by rendezvous hashing.
  *
- * The head only when nobody else is left: with replicas {host, head, x}, host and head dying together would take the
- * majority of the journal at the very moment when a new head must recover it.
+ * The head comes last: with replicas {host, head, x}, host and head dying together would take the majority of the journal
+ * at the very moment when a new head must recover it.
  *
  * With fewer candidates than wanted, all of them. The plan then adds absent ones, up to the mesh's number of copies.
  */
@@ -101,7 +101,7 @@ export function goesOnAlone(
   return replicas.find(({ store }) => store === ofRegistry[0]!.store)
 }
 
-/** Tells who is a better replica than the head: everybody else, except by [prefer-direct-replicas]. */
+/** Tests whether a candidate ranks before the head. All others do, except by [prefer-direct-replicas]. */
 function beforeHead(able: readonly ReplicaCandidate[], head: PeerId | undefined) {
   const direct = able.filter(({ relayed }) => !relayed)
   const isHeadDirect = direct.some(({ peer }) => peer === head)
@@ -111,12 +111,12 @@ function beforeHead(able: readonly ReplicaCandidate[], head: PeerId | undefined)
     peer !== head && (!relayed || !isHeadDirect || addsZone(labels[ZONE]))
 }
 
-/** Those with direct links are no majority. */
+/** The directly linked replicas are no majority. */
 const needRelay = (replicas: readonly Replica[], candidates: readonly ReplicaCandidate[]): boolean =>
   replicas.filter((replica) => candidates.some((each) => each.relayed && isSame(each, replica))).length >
   replicas.length - majority(replicas.length)
 
-/** Those that stay, and others in the place of those that leave or are lost. A lost one stays until it has a successor. */
+/** A cold segment's next replica set: replaces leaving and lost replicas. A lost one stays until it has a replacement. */
 export function coldSegmentReplicas(
   candidates: readonly ReplicaCandidate[],
   spec: JournalClass,

@@ -2,11 +2,11 @@
 // their public keys. node/net/trust/ turns this table into decisions about links.
 //
 // - [invite-has-limits] An invite admits as many peers as it has uses, in its role, and none after its end. A repeated
-//   attempt of a peer counts once. The present secret admits any number of admins.
+//   attempt of a peer counts once. The current secret admits any number of admins.
 // - [expulsion-is-final] An expulsion is for ever. The peer's commands are refused, it is not admitted again, and its
 //   boots are recovered.
-// - [demotion-revokes-credentials] Whoever loses rights loses the means to get them back: all invites end, and for an
-//   admin the secret, too. Otherwise it returns under a new key.
+// - [demotion-revokes-credentials] A demotion or expulsion revokes all invites, and for an admin the secret, too.
+//   Otherwise the peer returns under a new key.
 // - [first-admin-sets-secret] A mesh has no secret until its first admin has named it, and one in a single process
 //   never has. Meanwhile every peer is an admin.
 // - [hosts-can-appoint-admin] While no admin runs, most of the running hosts can make one. Otherwise a mesh that has
@@ -28,13 +28,13 @@ import type {
   RejectReason,
 } from './types.ts'
 
-/** Invites that are over are kept so that a late peer is told why, and so that people see who used them. */
+/** Ended invites are kept to tell a late peer why it is refused, and to show who used them. */
 const MAX_ENDED_INVITES = 100
 /** Beyond this number, the oldest members that are not in the table of peers are dropped. They then join like new ones. */
 const MAX_MEMBERS = 1000
-/** Of the members that came by the secret and have left, only so many stay listed. The others can use it again. */
+/** Limit on listed members that joined with the secret and have left. Dropped ones can rejoin with the secret. */
 const MAX_LEFT_WITH_SECRET = 10
-/** The present secret, and earlier ones by which members that were away recognise the mesh. */
+/** The current secret, and earlier ones by which members that were away recognise the mesh. */
 export const MAX_SECRETS = 4
 
 const done: CommandResult = { ok: true }
@@ -44,7 +44,7 @@ const unknown = reject('not-allowed', 'that peer is no member. "mesh members" li
 type Table = Pick<RegistryState, 'access'>
 type Of<Kind extends Command['kind']> = Command & { kind: Kind }
 
-/** Every message asks for its sender's role. */
+/** Cached, because the sender's role is looked up for every message. */
 const indexes = new WeakMap<Access, ReadonlyMap<PeerId, MemberEntry>>()
 
 export function memberOf({ access }: Table, peer: PeerId): MemberEntry | undefined {
@@ -60,7 +60,7 @@ export const isExpelled = ({ access }: Table, peer: PeerId): boolean =>
 export const roleIn = (state: Table, peer: PeerId): Role | undefined =>
   memberOf(state, peer)?.role ?? (hasSecret(state) || isExpelled(state, peer) ? undefined : 'admin') // [first-admin-sets-secret]
 
-/** It was recovered. The registry forgets the oldest of such boots. */
+/** The boot is dead. An unknown one counts too, because the registry forgets old dead boots. */
 export const isGone = ({ boots }: RegistryState, boot: BootId): boolean =>
   (boots.get(boot)?.status ?? 'dead') === 'dead'
 
@@ -103,8 +103,8 @@ export function arrive(
 }
 
 /**
- * The peer has left the table of peers, and may return by its key. A machine that came by the secret and has vanished
- * needs no key. It stays listed only if the mesh misses its copies, so that the status can name it.
+ * Marks a departed peer as `left`, so that it can rejoin with its key. A vanished peer that joined with the secret can
+ * use that instead. It stays listed only if the mesh is short of replicas, so that the status can name it.
  */
 export function mayReturn(
   table: RegistryTable,
@@ -119,7 +119,7 @@ export function mayReturn(
   else change(table, { members: table.access.members.filter((each) => each !== member) })
 }
 
-/** A person has removed a peer that had left before, so the status no longer asks for it. */
+/** An operator has removed a peer that had left, so the status no longer reports it as missing. */
 export function notMissed(table: RegistryTable, peer: PeerId): CommandResult {
   const member = memberOf(table, peer)
   return member?.left?.kept ? enter(table, { ...member, left: { ...member.left, kept: false } }) : done
@@ -137,7 +137,7 @@ export function invite(
   return change(table, { invites: [...kept, { id, key, role, by, uses, usedBy: [], endsAt }] })
 }
 
-/** A member can use it too, for a higher role. */
+/** An existing member can redeem an invite too, for a higher role. */
 export function redeem(table: RegistryTable, { key, peer, name, at }: Of<'redeem'>): CommandResult {
   if (isExpelled(table, peer)) return reject('expelled', 'this peer was expelled') // [expulsion-is-final]
   const { invites, secrets } = table.access
@@ -156,7 +156,7 @@ export function redeem(table: RegistryTable, { key, peer, name, at }: Of<'redeem
 export const withdraw = (table: RegistryTable, { id }: Of<'withdraw'>): CommandResult =>
   change(table, { invites: table.access.invites.filter((each) => each.id !== id) })
 
-/** Whoever had the old secret may have made invites. */
+/** Also revokes all invites: a holder of the old secret may have made them. */
 export function rotate(table: RegistryTable, key: string): CommandResult {
   const { secrets } = table.access
   if (secrets.includes(key)) return done
@@ -188,7 +188,7 @@ export function setRole(table: RegistryTable, by: PeerId, { peer, role, key }: O
   const entry = table.peers.get(peer)
   if (entry) table.peers.set(peer, withinRole(entry, role))
   if (!allows(role, 'keep')) lowerCopies(table)
-  if (!allows(role, 'host')) endBoots(table, peer) // Nobody takes its records any more, so it cannot hand over.
+  if (!allows(role, 'host')) endBoots(table, peer) // Replicas now refuse its records, so it cannot hand over.
   return enter(table, { ...member, role })
 }
 

@@ -1,8 +1,8 @@
 // The only way to change the registry: `applyCommand` applies one committed command to the table and returns the
 // result. It is deterministic and never throws, so every peer that applies the same log has the same table.
 //
-// - [seal-or-release] An assignment ends only by `recover` (its boot's journals are sealed) or `released` (its release
-//   is acknowledged). Otherwise it lives twice, and calls answered at one owner are missing at the other.
+// - [seal-or-release] An assignment ends only by `recover` (its boot's journals are sealed) or `released` (its release is
+//   acknowledged). Otherwise the shard has two owners, and calls answered at one owner are missing at the other.
 // - [new-owner-new-epoch] A shard gets an owner only if it has none; every end of an assignment raises its epoch.
 // - [recover-names-all-journals] `recover` names exactly the boot's unretired journals, each sealed or closed. After
 //   it, no record of that boot is accepted.
@@ -64,7 +64,7 @@ export function applyIssued(
   table: RegistryTable,
   { boot, n, lowWaterMark, command }: IssuedCommand,
 ): CommandResult {
-  // The low-water mark of its commands is gone with it, so this command may have been applied before.
+  // A dead boot's deduplication state is gone, so this command may be a duplicate.
   if (table.boots.get(boot)?.status === 'dead')
     return reject('boot-dead', 'the mesh replaced this boot, and ignores its commands')
   const issued = table.issued.get(boot) ?? { lowWaterMark: 0, results: new Map() }
@@ -320,7 +320,7 @@ function trim(table: RegistryTable, { journal, boot, shards }: Command & { kind:
   for (const { shard: key, epoch, upTo } of shards) {
     const shard = table.shards.get(key)
     if (!shard || shard.owner !== boot || shard.epoch !== epoch) continue
-    // Its release is on the way, and may name an earlier part of the present journal than what was copied there.
+    // The shard's pending release may name a journal length from before the compacted records.
     if (shard.status.kind !== 'running') continue
     const segments = shard.segments.filter((segment) => segment.journal !== journal || segment.epoch > upTo)
     table.shards.set(key, { ...shard, segments })

@@ -10,7 +10,7 @@ export function classKey(wanted: JournalClass): string {
   return JSON.stringify([wanted.replicas, labels, peers])
 }
 
-/** A recovery asks this for each actor, so usual classes need no key. */
+/** A recovery calls this for each shard, so the common case avoids building keys. */
 export function sameClass(a: JournalClass, b: JournalClass): boolean {
   if (a.replicas !== b.replicas) return false
   return a === b || (a.labels ?? a.peers ?? b.labels ?? b.peers) === undefined || classKey(a) === classKey(b)

@@ -1,5 +1,5 @@
-// The commands about cold segments: journals that have ended, and stay because actors sleep in them.
-// mesh/cold-segments.ts makes their copies.
+// The commands about cold segments: journals that have ended, and stay because they hold passivated actors.
+// mesh/cold-segments.ts replicates them.
 //
 // - [copy-before-replica-swap] A store becomes a replica only when it has the whole cold segment on its disk. Replicas are
 //   dropped only when all wanted ones have. So a majority of the replicas always has all of it, as when it ended

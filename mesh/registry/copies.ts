@@ -1,5 +1,5 @@
-// The number of copies that the mesh keeps: 1, 3 or 5 (docs/adr/0047). It grows with a term that has more replicas, and
-// only a person's command lowers it. If it followed the peers that are present, each deployment would leave one copy.
+// The mesh's replication factor: 1, 3 or 5 (docs/adr/0047). It grows with a term that has more replicas, and only an
+// operator's command lowers it. If it followed the peers that are present, each deployment would leave one copy.
 
 import type { StoreId } from '../ids.ts'
 import type { Replica } from '../log-types.ts'
@@ -8,7 +8,7 @@ import { copiesFor } from '../quorum.ts'
 import type { RegistryTable } from './state.ts'
 import type { PeerEntry, RegistryState } from './types.ts'
 
-/** The peers that offer to keep copies, and that no person has taken out. Absent ones count: they may return. */
+/** The peers that offer to be replicas and were not removed. Absent ones count: they may return. */
 export const stayingPeers = ({ peers }: RegistryState): readonly PeerEntry[] =>
   [...peers.values()].filter(({ canKeep, removed }) => canKeep && !removed)
 
@@ -25,7 +25,7 @@ export function raiseCopies(table: RegistryTable): void {
   table.copies = Math.max(table.copies, copiesFor(keeping.length))
 }
 
-/** A person has taken a peer out. */
+/** Called when an operator has removed, expelled or demoted a peer. */
 export function lowerCopies(table: RegistryTable): void {
   table.copies = Math.min(table.copies, copiesFor(stayingPeers(table).length))
 }

@@ -1,5 +1,5 @@
-// How a peer goes. `leaving` and `left` are the two steps of a planned stop, which ends a boot. The peer's entry stays
-// for as long as its store keeps anything. `remove` is a person's word that it should keep nothing any more.
+// How a peer departs. `leaving` and `left` are the two steps of a planned stop, which ends a boot. The peer's entry stays
+// for as long as its store is a replica of any log. `remove` is an operator's command to decommission it.
 
 import type { BootId } from '../ids.ts'
 import { mayKeep } from '../placement/replicas.ts'
@@ -34,7 +34,7 @@ export function leaving(table: RegistryTable, { peer, boot }: Of<'leaving'>): Co
   return done
 }
 
-/** The head repeats it for an absent peer, once others have replaced its copies. */
+/** The head also issues this for an absent peer, once its replicas are replaced. */
 export function left(table: RegistryTable, { peer, boot }: Of<'left'>): CommandResult {
   const entry = table.peers.get(peer)
   if (entry?.boot !== boot) return reject('boot-dead', 'not the admitted boot of this peer')
@@ -54,7 +54,7 @@ export function left(table: RegistryTable, { peer, boot }: Of<'left'>): CommandR
 function forget(table: RegistryTable, entry: PeerEntry): void {
   table.peers.delete(entry.peer)
   mayReturn(table, entry)
-  // Its store keeps nothing, so an older state of it could not give wrong answers. No boot speaks for it any more.
+  // The store is no replica any more, so an older copy of it is harmless and need not be detected.
   for (const old of table.boots.values())
     if (old.store === entry.store) table.boots.set(old.boot, { ...old, store: null })
 }
@@ -69,7 +69,7 @@ export function remove(table: RegistryTable, { peer }: Of<'remove'>): CommandRes
   return done
 }
 
-/** Absent peers would take the place of one that runs, and a log that works now could be left without a majority. */
+/** Refuses a removal that would replace a running replica by absent peers, and so cost a log its majority. */
 function whyIrreplaceable(table: RegistryTable, { peer, boot, name }: PeerEntry): string | undefined {
   const others = stayingPeers(table).filter((each) => each.peer !== peer)
   const copies = Math.min(table.copies, copiesFor(others.length))

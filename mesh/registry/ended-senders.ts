@@ -1,8 +1,8 @@
 // An actor remembers each actor that has sent it something, so that it can refuse duplicates. This list says which senders
 // were deleted, so that their entries can go. No deletion waits for it, and it has digests instead of names.
 //
-// - [ended-sender-stays-refused] Calls of a listed sender are refused. The list has only the newest ones, so a call counts
-//   only if its peer knew all that have left the list.
+// - [ended-sender-stays-refused] Calls of a listed sender are refused. The list has only the newest ones, so a call is
+//   accepted only if the sending peer had seen all evicted entries.
 
 import type { ActorCaller } from '../ids.ts'
 import { hash53 } from '../placement/hash.ts'

@@ -1,16 +1,16 @@
 // A follower's copy of the registry: it applies the committed blocks of the newest term in order. Every peer is a
 // follower.
 //
-// - [apply-only-committed] A block is applied only once it is committed: `records` contain only committed blocks, and
-//   the writer applies its own when they are committed. Otherwise it acts on blocks that only a lost head had.
+// - [apply-only-committed] A block is applied only once it is committed: `records` contain only committed blocks, and the
+//   writer applies its own when they are committed. Otherwise a peer acts on blocks that only a lost head had.
 // - [follow-only-pointer] Blocks of any log but the pointer's are ignored. Otherwise a late block of the last term
 //   changes the table of this one.
 // - [one-follow-request] A follower asks for the next blocks after a message that brought new ones. After any other
 //   message, it asks only if an answer is overdue. Otherwise every pushed block and every repeated message would start
 //   another round of requests.
-// - [round-proves-head] The number of the head's last round proves that the head has its majority, whichever peer
-//   reports it. Only a higher number than before counts. So a peer without a link to the head knows that it works, and
-//   old news cannot keep a lost head alive.
+// - [round-proves-head] The number of the head's last round proves that the head has its majority, whichever peer reports
+//   it. Only a higher number than before counts. So a peer without a link to the head knows that it works, and stale
+//   messages cannot keep a lost head alive.
 // - [blocks-from-writer] Blocks count only from the log's writer, or with its signature. A peer that was away takes an
 //   expelled host for a member, and would pass its blocks on, or begin a term with them.
 
@@ -32,7 +32,7 @@ export interface Applied {
   readonly result: CommandResult
 }
 
-/** Nobody has to react to these commands, of which there can be many. */
+/** These frequent commands emit no `registry` effect, because nothing reacts to them. */
 const UNNOTICED: ReadonlySet<Command['kind']> = new Set(['trying', 'tried', 'counted', 'ended', 'audit'])
 
 const DEEDS: ReadonlySet<Command['kind']> = new Set(['acceptLoss', 'audit', 'remove'])
@@ -54,7 +54,7 @@ export class Follower {
   #digests: string[] = []
   readonly #signatures = new Map<number, string>()
   #bytes = 0
-  /** 0 until the snapshot of the present log is applied. */
+  /** 0 until the snapshot of the current log is applied. */
   #snapshotBytes = 0
   #knownCommit = 0
   #askedAt = Number.NEGATIVE_INFINITY
@@ -62,10 +62,10 @@ export class Follower {
   #stateTerm = -1
   /** Monotonic time of the last sign that the head has its majority. */
   #progressAt: number
-  /** When the head last confirmed this. `progressAt` also moves when the head deserves more time. */
+  /** When the head last confirmed its majority. `progressAt` also moves at a start, a stall or a new term. */
   #heardAt = Number.NEGATIVE_INFINITY
   #round = -1
-  /** The peer that ended a cut, and when. Older links may only look open. */
+  /** The last host to connect while no head was heard, and when. Older links may be half-open. */
   #met: { readonly peer: PeerId; readonly at: number } | undefined
 
   constructor(env: Env, validates = false) {
@@ -85,7 +85,7 @@ export class Follower {
   get writer(): BootId | undefined {
     return this.#pointer?.writer
   }
-  /** The present head, as far as this peer knows. */
+  /** The current head, as far as this peer knows. */
   get head(): PeerId | undefined {
     return this.#pointer && this.applied > 0 ? peerOfBoot(this.#pointer.writer) : undefined
   }
@@ -106,7 +106,7 @@ export class Follower {
   get bytes(): number {
     return this.#bytes
   }
-  /** Size of the snapshot with which the present log begins. */
+  /** Size of the snapshot with which the current log begins. */
   get snapshotBytes(): number {
     return this.#snapshotBytes
   }
@@ -126,7 +126,7 @@ export class Follower {
     return this.#env.now - this.#heardAt < this.#env.settings.headTimeoutMs
   }
 
-  /** The boot that writes that log, if it is the present registry log or a journal. */
+  /** The boot that writes that log, if it is the current registry log or a journal. */
   writerOf(log: LogKey): BootId | undefined {
     return log === this.log ? this.writer : this.state?.journals.get(log)?.boot
   }
@@ -134,7 +134,7 @@ export class Follower {
   progressed(): void {
     this.#progressAt = this.#env.now
   }
-  /** The head has confirmed its majority. If this peer is the head, reports of others are no news. */
+  /** The head has confirmed its majority in this round. */
   confirmed(round: number): void {
     this.#round = round
     this.#heardAt = this.#env.now
@@ -182,7 +182,7 @@ export class Follower {
     return door.isSignedBy(writer, commitText(digest), signature)
   }
 
-  /** For `records` that end at this length. A follower has one wherever a message to it has ended. */
+  /** The writer's signature of the log at this length. A follower has one only where a received batch ended. */
   signatureAt(length: number): { readonly signature: string } | undefined {
     const signature =
       this.head === this.#env.self
@@ -213,12 +213,12 @@ export class Follower {
     return applied
   }
 
-  /** Reports who has changed the members or accepted a loss. What came before this boot's admission is history. */
+  /** Emits audit events, such as for changed members or an accepted loss, from this boot's admission on. */
   #applyIssued(table: RegistryTable, issued: IssuedCommand): CommandResult {
     const { boot, command } = issued
     const { access } = table
     const isNews = table.boots.has(this.#env.boot) && hasSecret(table)
-    // An owner drops only an empty shard. One without an owner goes with its actors.
+    // An owner drops only an empty shard, but dropping an unassigned one discards its actors.
     const isDiscard = command.kind === 'occupy' && table.shards.get(command.shard)?.owner === null
     const result = applyIssued(table, issued)
     // All peers compute the same table, so one check is enough.
@@ -251,8 +251,8 @@ export class Follower {
       if (this.#pointer) this.#env.send(to, { kind: 'pointer', pointer: this.#pointer })
       return
     }
-    // A peer that begins may know the log but not its replicas and term, because the pointer that it got on connecting
-    // was lost.
+    // A joining peer may know the log but not its replicas and term, because the pointer that it got on connecting was
+    // lost.
     if (message.from === 0) this.#env.send(to, { kind: 'pointer', pointer: this.#pointer })
     const name = `${message.log} ${message.from}`
     if (this.#env.large.isUnderWay(to, name)) return
@@ -276,7 +276,7 @@ export class Follower {
     })
   }
 
-  /** After a cut, a peer learns the latest decisions from the first peer that it meets. */
+  /** After a partition, a peer learns the latest decisions from the first peer that it meets. */
   reconnected(peer: PeerId): void {
     if (!this.#env.isHost(peer)) return
     if (this.#pointer && !this.hearsHead) this.#met = { peer, at: this.#env.now }
@@ -296,7 +296,7 @@ export class Follower {
     const unheard = !this.#env.reaches(writer) || this.#isUnheard
     const behind = this.#blocks.length < this.#knownCommit || this.#blocks.length === 0 || unheard
     if (!behind || !this.#overdue) return
-    // Whoever has just passed on a message of the head has a link to it. Others may be as far behind as this peer.
+    // A peer that has just relayed a message of the head has a link to it. Others may be as far behind as this peer.
     const nearest = unheard ? this.#env.relays.answering(writer) : writer
     if (nearest && this.#env.random.number() < 0.7) return this.#askFrom(nearest)
     const others = [...this.#env.connected.keys()].filter((peer) => this.#env.isHost(peer))

@@ -1,5 +1,5 @@
 // Brings a rescued registry up to date with the journals that remain (ADR 0049). After the end of its copy, journals may
-// have been opened, and actors created or moved. The epochs in their records say which are the newest.
+// have been opened, and shards created or moved. The epochs in their records say which are the newest.
 
 import { type BootId, type LogKey, typeOfActor } from '../ids.ts'
 import { DEFAULT_REPLICAS, type RecordedLife, type Replica } from '../log-types.ts'
@@ -12,14 +12,14 @@ export interface FoundJournal {
   readonly key: LogKey
   readonly order: number
   readonly copies: readonly (Replica & { readonly length: number })[]
-  /** The blocks that were read, and whose records they have. None if the registry knows all about the journal. */
+  /** The number of blocks read, and the actors and epochs in them. Empty if the registry knows the journal's end. */
   readonly length: number
   readonly lives: readonly RecordedLife[]
 }
 
 type FoundLife = RecordedLife & { readonly journal: FoundJournal }
 
-/** `standIn`, a boot that ends, takes the place of unknown writers and owners. Its recovery reports their actors. */
+/** `standIn`, a boot that ends, takes the place of unknown writers and owners. Its recovery reports their shards. */
 export function addFoundJournals(
   table: RegistryTable,
   found: readonly FoundJournal[],
@@ -48,7 +48,7 @@ export function addFoundJournals(
   for (const journal of found) addReplicas(table, journal)
 }
 
-/** A recovery of the shard's owner would not find that life, or would use its epoch again. */
+/** A recovery of the shard's owner would not find these records, or would use their epoch again. */
 function isNews(table: RegistryTable, shard: ShardEntry, { journal, epoch }: FoundLife): boolean {
   return !table.journals.has(journal.key) || shard.owner === null || epoch > shard.epoch
 }
@@ -67,7 +67,7 @@ function addShards(table: RegistryTable, lives: readonly FoundLife[]): void {
   }
 }
 
-/** One for each epoch in each journal. Then the first segment that has a name has its newest life. */
+/** One segment per epoch and journal, newest first, so the first match for an actor has its newest records. */
 function segmentsOf({ journals }: RegistryTable, lives: readonly FoundLife[]): readonly Segment[] {
   const segments = new Map<string, Segment>()
   for (const { journal, epoch } of lives) {

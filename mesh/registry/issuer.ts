@@ -15,16 +15,16 @@ interface Waiting {
   readonly n: number
   command: Command
   readonly then: (result: CommandResult) => void
-  /** The name of a command that came from outside of the core. */
+  /** Identifies a command that came from outside the core. */
   readonly token: number | undefined
   sentAt: number
   sentTo: PeerId | undefined
-  /** The log to whose head it was sent. With another log, even one of its own, a head forgets commands that are not committed. */
+  /** The log to whose head it was sent. A new term drops uncommitted commands, even under the same head. */
   sentFor: LogKey | undefined
   answer?: { result: CommandResult; log: LogKey; term: number; position: number }
 }
 
-/** A command about so many actors counts as a large message. */
+/** A command about this many actors or shards counts as a large message. */
 const MANY_ACTORS = 50
 
 const actorsIn = (command: Command): number =>
@@ -35,7 +35,7 @@ export class Issuer {
   readonly #pointers: PointerStore
   readonly #follower: Follower
   readonly #waiting = new Map<number, Waiting>()
-  /** Given at the next tick: a caller may issue its next command from the answer. */
+  /** Deferred to the next tick, because a callback may issue the next command. */
   #refusals: (() => void)[] = []
   #next = 1
 
@@ -45,12 +45,12 @@ export class Issuer {
     this.#follower = follower
   }
 
-  /** Issues a command for somebody outside of the core. The result is an effect. */
+  /** Issues a command for a caller outside of the core. The result is an effect. */
   request(token: number, command: Command): void {
     this.issue(command, (result) => this.#env.emit({ type: 'commandDone', token, result }), token)
   }
 
-  /** Nobody waits for the answer any more. The command may still be committed. */
+  /** Stops retrying the command. It may still be committed. */
   forget(token: number): void {
     for (const { n, token: of } of this.#waiting.values()) if (of === token) this.#waiting.delete(n)
   }
@@ -106,7 +106,7 @@ export class Issuer {
     }
   }
 
-  /** The answer may have no way to this peer, and only a logged command leaves its result in the registry. */
+  /** Retries a `noop` as a logged one: the reply may not reach this peer, but the result in the registry can. */
   #repeat(waiting: Waiting): void {
     if (waiting.command.kind === 'noop') waiting.command = { kind: 'noop' }
     this.#send(waiting)

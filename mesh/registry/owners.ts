@@ -32,7 +32,7 @@ export function canMoveIn(state: RegistryState, boot: BootId, shard: ShardEntry)
   return hasRoom(occupant, peer.resources, state.shards.at(boot))
 }
 
-/** Its owner cannot read its states, which the registry did not know before [owner-can-read-state]. */
+/** The shard's owner has too old a class for the shard's state version [owner-can-read-state]. */
 export function isMisplaced(state: RegistryState, { key, owner, version = 0 }: ShardEntry): boolean {
   const peer = owner === null || version === 0 ? undefined : ablePeer(state, owner)
   return peer !== undefined && versionAt(peer, typeOfActor(key)) < version
@@ -45,9 +45,9 @@ export function movedIn(
   owner: BootId | null | undefined,
 ): ShardEntry {
   if (!owner || !canMoveIn(state, owner, shard)) return shard
-  // The text in the command is a copy for this shard alone, which would stay in memory.
+  // Reuse the boot entry's string, so that each shard does not retain its own copy.
   if (shard.segments.length > 0) return { ...shard, owner: state.boots.get(owner)!.boot }
-  // Its first record will have the version of the class there [owner-can-read-state].
+  // The shard's first record will have the owner's class version [owner-can-read-state].
   const { version: _, ...fresh } = shard
   const version = versionAt(ablePeer(state, owner)!, typeOfActor(shard.key))
   return { ...fresh, owner, ...(version > 0 && { version }) }

@@ -1,4 +1,4 @@
-// Who may give which command.
+// Authorization of registry commands.
 //
 // - [command-needs-role] A command needs the role that the table names, at the moment when it is applied. Otherwise a
 //   caller deletes actors, and a host expels an admin.
@@ -8,8 +8,8 @@
 //   declares others dead.
 // - [head-checks-join-proof] The head checks the proof of a new member. The member that passes it on may be stale, or
 //   hostile.
-// - [admitted-before-commands] A boot gives no orders before it is admitted. The head does: its admission may have to
-//   wait for them.
+// - [admitted-before-commands] A boot needs admission for commands above the role `call`. The head is exempt: its
+//   admission may depend on its commands.
 
 import type { Env } from '../env.ts'
 import { type PeerId, peerOfBoot } from '../ids.ts'
@@ -17,7 +17,7 @@ import { hasSecret, isExpelled, isGone, memberOf, roleIn } from './access.ts'
 import { allows, type Role, whyNotAllowed } from './roles.ts'
 import type { Command, CommandResult, IssuedCommand, RegistryState } from './types.ts'
 
-/** `proof`: whoever has one [head-checks-join-proof]. */
+/** `proof`: any peer with a valid join proof [head-checks-join-proof]. */
 export const COMMAND_ROLES: Readonly<Record<Command['kind'], Role | 'head' | 'proof'>> = {
   redeem: 'proof',
 

@@ -1,26 +1,26 @@
-// Finds work that ends its hosts: a call of an actor, or the start of its object. A lost host cannot say what it was
-// doing, and most of that was harmless. So work that is retried is recorded here before it begins. If the next host is
-// lost too, the registry knows what was running there.
+// Detects poison messages: calls or actor starts that crash their host. A lost host cannot say what it was doing, and
+// most of that was harmless. So work that is retried is registered here before it begins. If the next host is lost too,
+// the registry knows what was running there.
 //
-// - [blame-only-running-work] Only work that was on record at a lost host is blamed. Work that had ended there, or had
+// - [blame-only-running-work] Only work that was registered at a lost host is blamed. Work that had ended there, or had
 //   not begun, is not.
 // - [suspect-runs-alone] Work that was blamed before runs alone on its host (node/actors/activation/poison-checks.ts).
 //   So if it is blamed again, it was the cause, or it was chance. Then it is quarantined: it is tried once more after a
 //   pause, and the pause grows each time.
-// - [waiting-call-blamed-once] The exception to [blame-only-running-work]: a call is on record while it waits for its
-//   actor to start, but only if it was never blamed. So a call whose actor waits for its state can be blamed once, and
-//   is never quarantined.
-// - [proven-start-skips-check] A start needs no record after a first loss if the actor's last record there was a call:
-//   it had started. If it ends the next host, that is the first loss with it, as for a new call.
+// - [waiting-call-blamed-once] The exception to [blame-only-running-work]: a call is registered while it waits for its
+//   actor to start, but only if it was never blamed. So a call whose actor waits for its state can be blamed once, and is
+//   never quarantined.
+// - [proven-start-skips-check] After a first crash, a start needs no poison check if the actor's last record was a call,
+//   which proves that it had started. If it crashes the next host, that counts as its first crash.
 
 import type { RegistryTable } from './state.ts'
 import type { ActorWork, Command, CommandResult, PoisonCheck, ShardEntry, Work } from './types.ts'
 
-/** Hosts that were lost while the work was on record. With the first loss, after which it was recorded, that makes three. */
+/** Crashes during a poison check before the work is quarantined. With the crash that began the check, that makes three. */
 export const MOST_LOST = 2
 /**
- * The limit per shard, for work that was quarantined and for other work. The oldest entries go, because each would cost
- * hosts to find again.
+ * The limit per shard, for quarantined and other work each. It is high, because finding an evicted entry again costs
+ * crashes.
  */
 const MAX_POISON_CHECKS = 1000
 
@@ -56,7 +56,7 @@ export function trying(table: RegistryTable, { boot, works }: Command & { kind: 
       epoch: shard.epoch,
       actor: key,
     }
-    // A spread would leave room for 16 more in each of thousands of lists.
+    // `concat`, because V8 over-allocates a spread by 16 slots, in each of thousands of lists.
     table.shards.set(shard.key, withPoisonChecks(shard, newest(others.concat(poisonCheck))))
   }
   return done
@@ -70,7 +70,7 @@ const newest = (poisonChecks: readonly PoisonCheck[]): readonly PoisonCheck[] =>
         ...poisonChecks.filter((poisonCheck) => !isQuarantined(poisonCheck)).slice(-MAX_POISON_CHECKS),
       ]
 
-/** The work has ended, and its host is still there. `lost`: the thread in which it ran is not. */
+/** The work has ended without crashing its host. With `lostAt`, it has crashed its worker thread. */
 export function tried(
   table: RegistryTable,
   { boot, lostAt, works }: Command & { kind: 'tried' },
@@ -96,7 +96,7 @@ const blamedOnce = (poisonCheck: PoisonCheck, lostAt: number): PoisonCheck => ({
   lostAt,
 })
 
-/** Blames what was on record because the actor's host was lost at this time of the wall clock [blame-only-running-work]. */
+/** Blames the work that was registered when the shard's host was lost, at wall time `at` [blame-only-running-work]. */
 export const blamed = (shard: ShardEntry, at: number): ShardEntry =>
   withPoisonChecks(
     shard,

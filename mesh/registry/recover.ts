@@ -1,7 +1,7 @@
 // The `recover` command: the end of a boot. It closes every journal of the boot at its sealed length, gives each shard
 // a new epoch with those journals as segments, and reports the outcome for each [nothing-silent].
 //
-// - [truncation-is-reported] A journal ends shorter than its known length only if somebody accepted the loss for its
+// - [truncation-is-reported] A journal ends shorter than its known length only if an operator accepted the loss for its
 //   boot. Then the report names every shard that has it as a segment.
 // - [only-crashes-count] Only a crash counts against the shards of a boot. A boot whose end was planned says so in the
 //   registry. If it had no majority for that, its disk says so when its peer is admitted again.
@@ -49,7 +49,7 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
   const wereOpen = new Set(due.flatMap(({ key, status }) => (status.kind === 'open' ? key : [])))
   for (const journal of due) endJournal(table, journal, command.journals[journal.key]!)
   const cut = boot.lossAccepted ? cutSegments(table) : new Map<ActorKey, readonly JournalEntry[]>()
-  // This comes before its shards get owners, because the head may have chosen this very boot as their owner.
+  // Mark the boot dead first, because the head may have chosen this very boot as a new owner.
   const { lossAccepted, planned, ...ended } = boot
   table.boots.set(command.boot, { ...ended, status: 'dead' })
   const reports: Outcome[] = []
@@ -82,7 +82,7 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
   return { ok: true }
 }
 
-/** Accepts the loss for a boot: its journals end with the records that their present replicas have. */
+/** Accepts the loss for a boot: its journals end with the records that their reachable replicas have. */
 export function giveUp(boot: BootEntry): BootEntry {
   return { ...boot, status: boot.status === 'dead' ? 'dead' : 'superseded', lossAccepted: true }
 }
@@ -92,7 +92,7 @@ export const needsRecovery = (boot: BootEntry): boolean =>
   boot.status !== 'dead' || boot.lossAccepted === true
 
 /**
- * The journals that a recovery of the boot names: the open ones, or all if somebody accepted the loss
+ * The journals that a recovery of the boot names: the open ones, or all if the loss was accepted
  * [truncation-is-reported].
  */
 export function journalsToEnd(state: RegistryState, boot: BootEntry): readonly JournalEntry[] {
@@ -143,7 +143,7 @@ function cutSegments(table: RegistryTable): ReadonlyMap<ActorKey, readonly Journ
   return cut
 }
 
-/** Older records may be the newest again, and what they have planned is due again. */
+/** After a loss, older records may be the newest again, so their timers are due again. */
 const withLoss = (shard: ShardEntry): ShardEntry => ({
   ...shard,
   losses: (shard.losses ?? 0) + 1,
@@ -206,7 +206,7 @@ function outcomeOf(shard: ShardEntry, loss: string, mayHaveMore: boolean): Shard
   return shard.owner === null ? 'waiting' : 'recovered'
 }
 
-/** An open journal of its owner is no segment yet. */
+/** Whether the owner has an open journal, which may hold records but is no segment yet. */
 const mayHaveWritten = (state: RegistryState, shard: ShardEntry): boolean =>
   shard.owner !== null &&
   journalsOf(state, shard.owner).some((journal) => journal.status.kind === 'open' && mayHold(journal, shard))

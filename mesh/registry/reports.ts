@@ -18,7 +18,7 @@ export function addReport(
 ): void {
   const rank = ({ outcome }: Outcome): number =>
     outcome === 'recovered' ? 4 : outcome === 'uncertain' ? 2 : 0
-  // If not all fit, those that need a person are named first.
+  // If not all fit, those that need an operator are named first.
   const listed = shards.length > MAX_REPORTED_SHARDS ? shards.toSorted((a, b) => rank(a) - rank(b)) : shards
   table.reports.push({
     id: table.nextReport++,
@@ -29,6 +29,6 @@ export function addReport(
   if (table.reports.length > MAX_REPORTS) table.reports.splice(0, table.reports.length - MAX_REPORTS)
 }
 
-/** How many actors these lines stand for. */
+/** The total number of actors in these entries. */
 export const actorsIn = (lines: readonly { readonly count: number }[]): number =>
   lines.reduce((sum, { count }) => sum + count, 0)

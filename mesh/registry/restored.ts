@@ -1,5 +1,5 @@
-// Makes the registry in a backup, and from that the first one of a new mesh. Every shard is as it was, but has no owner
-// yet.
+// Derives a backup's registry, and from that the first registry of a new mesh. Shards keep their data, but are
+// unassigned.
 //
 // - [restore-ends-old-boots] Every boot of the old mesh is dead: its calls are over, and its journals have ended.
 //   Otherwise calls of the old mesh are mistaken for new ones.
@@ -15,7 +15,7 @@ import { NO_ACCESS, noErasure, type RegistryTable } from './state.ts'
 
 export interface Restoration {
   readonly meshId: LogKey
-  /** The replica of all copies. */
+  /** The sole replica of all restored logs. */
   readonly replica: Replica
   /** For each journal in the backup, the new log with its blocks. */
   readonly logs: ReadonlyMap<LogKey, { readonly key: LogKey; readonly length: number; readonly hash: string }>
@@ -74,7 +74,7 @@ export function restoreRegistry(table: RegistryTable, { meshId, replica, logs }:
     table.shards.set(shard.key, { ...shard, segments })
   }
   resetCopies(table, [replica])
-  // The terms begin anew, and only a change of the key has to be finished.
+  // Terms restart, so the erasure is reset. Only a running key change needs a new one.
   table.erasure = noErasure(table.erasure.at)
   if (table.keyChange) erase(table, table.erasure)
 }

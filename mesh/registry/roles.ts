@@ -10,7 +10,7 @@ const RANK: Readonly<Record<Role, number>> = { call: 0, keep: 1, host: 2, admin:
 export const allows = (role: Role | undefined, least: Role): boolean =>
   role !== undefined && RANK[role] >= RANK[least]
 
-/** For the person at a peer that has asked for too much. */
+/** The error text for a peer whose role is too low. */
 export const whyNotAllowed = (what: string, least: Role, name: string, role: Role | undefined): string =>
   role === undefined
     ? `${what} is for members, and the mesh does not list ${name}. Start it with a new invite`

@@ -5,8 +5,8 @@
 //
 // - [shard-never-changes] While a type has a shard in use, each of its names belongs to the same shard.
 // - [epoch-never-repeats] A shard never has the same epoch twice, not even after it was dropped.
-// - [options-follow-class] All shards of a type get the options on which the classes of its live hosts agree. A shard takes
-//   them between two owners, because its records are in journals of the replicas that its options name.
+// - [options-follow-class] All shards of a type get the options on which the classes of its live hosts agree. A shard
+//   adopts them only when it is reassigned, because its records are in journals of the replicas that its options name.
 // - [vacant-shard-holds-nothing] A dedicated shard without an actor holds no resources. It reserves them again before an
 //   actor starts in it.
 
@@ -25,9 +25,9 @@ import { canMoveIn, movedIn } from './owners.ts'
 import type { RegistryTable } from './state.ts'
 import type { Command, CommandResult, PeerEntry, RegistryState, ShardEntry, ShardOptions } from './types.ts'
 
-/** More than a host can hold. A census stops there, so that the sum over all shards stays a whole number. */
+/** More than a host can hold. A census stops there, so that the sum over all shards stays a safe integer. */
 const MAX_COUNTED = 2 ** 32
-/** A broken release can make every actor fail. A few of each shard tell the story. */
+/** A broken release can make every actor fail. A few notices per shard are enough. */
 const MAX_NOTICES = 16
 
 const done: CommandResult = { ok: true }
@@ -181,7 +181,7 @@ export function occupy(
   return done
 }
 
-/** Records carry running totals. So the next owner can repeat a count, or complete it. */
+/** Tallies are running totals, so this is idempotent, and the next owner can complete a count. */
 export function counted(table: RegistryTable, { shards }: Of<'counted'>): CommandResult {
   for (const { shard: key, tally } of shards) {
     const shard = table.shards.get(key)
@@ -208,7 +208,7 @@ export function notice(table: RegistryTable, { boot, notices }: Of<'notice'>): C
     if (shard === undefined) continue
     const { notices: before = [], ...rest } = shard
     const all = [...before.filter(({ actor }) => actor !== next.actor), ...(next.text === '' ? [] : [next])]
-    // A stopped actor needs nobody's help, so it makes room first.
+    // A stopped actor needs no operator, so its notice is evicted first.
     const stopped = all.findIndex(({ status }) => status === 'stopped')
     if (all.length > MAX_NOTICES) all.splice(Math.max(0, stopped), 1)
     table.shards.set(shard.key, all.length > 0 ? { ...rest, notices: all } : rest)

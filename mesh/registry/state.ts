@@ -1,5 +1,5 @@
-// The registry's table as apply.ts edits it, and its form inside a snapshot. Only `apply` and `decodeRegistry` make
-// one; everybody else reads it as a RegistryState.
+// The registry's table as apply.ts edits it, and its form inside a snapshot. Only `apply` and `decodeRegistry` make one;
+// all other code reads it as a RegistryState.
 
 import type { TypeEntry } from '../capabilities.ts'
 import type { BootId, LogKey, PeerId } from '../ids.ts'
@@ -49,7 +49,7 @@ export interface RegistryTable extends RegistryState {
 
 export const NO_ACCESS: Access = { version: 0, members: [], invites: [], expelled: [], secrets: [] }
 
-/** Of a mesh whose files are new at that time. */
+/** The erasure state of a mesh whose files were created at `at`. */
 export const noErasure = (at: number): Erasure => ({ at, order: 0, round: 0, left: 0, term: 0, purged: [] })
 
 export function emptyRegistry(meshId: LogKey, shards = defaultMeshSettings.shards): RegistryTable {

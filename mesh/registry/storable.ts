@@ -14,7 +14,7 @@ import type { CommandResult, IssuedCommand } from './types.ts'
 /** For the commands of one block together. The store takes 14 MiB. */
 export const MAX_COMMAND_BYTES = 12 * 1024 * 1024
 
-/** The size of a command in its block, or the answer that it gets instead of a place there. */
+/** The encoded size of a command, or its refusal. */
 export function sizeOrRefusal(codec: Codec, issued: IssuedCommand): number | CommandResult {
   const refusal = (why: string): CommandResult => ({
     ok: false,

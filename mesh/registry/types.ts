@@ -28,9 +28,9 @@ export interface PeerEntry {
   readonly previousKeyIds?: readonly string[]
   readonly canHost: boolean
   readonly canKeep: boolean
-  /** It is stopping, or has stopped: its actors move away. It keeps its copies until others replace them. */
+  /** The peer is stopping, or has stopped: its shards move away. It stays a replica until it is replaced. */
   readonly leaving: boolean
-  /** A person has taken it out of the mesh. It gives up its copies, and then stops. */
+  /** An operator has removed the peer. It hands over its replicas, and then stops. */
   readonly removed?: true
   /**
    * The entry is from before a rescue. The registry may be older than this peer's disk, and cannot tell whether the
@@ -48,9 +48,9 @@ export interface BootEntry {
   readonly store: StoreId | null
   /** `superseded`: a newer boot of the same peer was admitted; this one waits to be recovered. */
   readonly status: 'live' | 'superseded' | 'dead'
-  /** Somebody accepted the loss: its journals are recovered from the replicas that answer. Removed when that is done. */
+  /** An operator accepted the loss: its journals are recovered from the replicas that answer. Removed when that is done. */
   readonly lossAccepted?: true
-  /** It is being stopped on purpose, or was, so its end is no crash [only-crashes-count]. */
+  /** The boot's stop is planned, so it is no crash [only-crashes-count]. */
   readonly planned?: true
 }
 
@@ -67,7 +67,7 @@ export interface JournalEntry {
     | { readonly kind: 'closed'; readonly length: number }
     /** Sealed by recovery at `length` blocks with tree hash `hash`. */
     | ({ readonly kind: 'sealed' } & JournalEnd)
-  /** It has ended, and stays because actors sleep in it (mesh/cold-segments.ts). */
+  /** Set if the journal has ended and is kept for its passivated actors (mesh/cold-segments.ts). */
   readonly coldSegment?: ColdSegment
 }
 
@@ -94,7 +94,7 @@ export interface Segment {
   readonly length: number
   readonly epoch: number
   readonly order: number
-  /** Of a cold segment: all its actors that were due before this time have newer records elsewhere. */
+  /** Cold segments only: all its actors that were due before this time have newer records elsewhere. */
   readonly dueFrom?: number | undefined
 }
 
@@ -111,13 +111,13 @@ export interface ShardEntry {
   readonly epoch: number
   readonly owner: BootId | null
   readonly segments: readonly Segment[]
-  /** Of a hashed shard. It is only for people, and lags behind the log. */
+  /** A hashed shard's actor count. Informational only: it lags behind the log. */
   readonly census?: Census
-  /** Of a dedicated shard that has only a tombstone. `wanted`: it moves to find resources for its next actor. */
+  /** Set for a dedicated shard that has only a tombstone. `wanted`: it moves to find resources for its next actor. */
   readonly vacancy?: 'vacant' | 'wanted'
   /** How many of its owners have crashed. */
   readonly restarts: number
-  /** The same since it last ran steadily; 0 if left out. */
+  /** Owner crashes since the shard last ran steadily; 0 if left out. */
   readonly crashes?: number
   /** How many recoveries may have lost some of its records; 0 if left out. Its watches then begin anew. */
   readonly losses?: number
@@ -125,22 +125,22 @@ export interface ShardEntry {
   readonly version?: number
   /** Work that is retried because a host was lost with it, or that is quarantined: poison-checks.ts. */
   readonly poisonChecks?: readonly PoisonCheck[] | undefined
-  /** The newest few. They are only for people: the log decides. */
+  /** The newest few notices. Informational only: the log is authoritative. */
   readonly notices?: readonly Notice[]
-  /** `moving`: its owner ends its actors and reports that. Then it gets a new one. */
+  /** `moving`: the owner is releasing the shard, which then gets a new owner. */
   readonly status: { readonly kind: 'running' } | { readonly kind: 'moving'; readonly to?: PeerId }
 }
 
 export interface Census {
   readonly count: number
-  /** The newest one of each epoch that still has segments. */
+  /** The newest tally of each epoch that still has segments. */
   readonly tallies: readonly Tally[]
 }
 
 /** Running totals of a shard's actors in one epoch. */
 export type Tally = readonly [epoch: number, created: number, deleted: number]
 
-/** What every peer shows about an actor, also while it sleeps. */
+/** What every peer shows about an actor, also while it is passivated. */
 export interface Notice {
   readonly actor: ActorKey
   readonly status: 'running' | 'failing' | 'halted' | 'stopped'
@@ -171,7 +171,7 @@ export interface Work {
 
 export interface PoisonCheck extends Work {
   readonly actor: ActorKey
-  /** Hosts that were lost while it was on record. */
+  /** Hosts that were lost while this work was registered. */
   readonly lost: number
   /** Wall-clock milliseconds of the last such loss; 0 before the first one. */
   readonly lostAt: number
@@ -200,7 +200,7 @@ export interface ShardReport {
 }
 export interface Report {
   readonly id: number
-  /** `lost`: a boot, with the outcome for its actors. `rescue`: `boot` rescued the registry itself. */
+  /** `lost`: a boot, with the outcome for its shards. `rescue`: `boot` rescued the registry itself. */
   readonly kind: 'lost' | 'rescue'
   /** Wall-clock milliseconds, for people. */
   readonly at: number
@@ -251,9 +251,9 @@ export interface KeyChange {
 export interface Erasure {
   /** When it began, in wall-clock milliseconds. */
   readonly at: number
-  /** Journals with a lower opening order have to go. */
+  /** Journals with a lower opening order must be compacted and retired. */
   readonly order: number
-  /** A person has ordered it, so its compaction also erases the answers of deleted actors. */
+  /** An operator started the erasure, so its compaction also erases the answers of deleted actors. */
   readonly answers?: true
   /** The number of those journals that stay for shards without an owner. Left out while compaction runs. */
   readonly left?: number
@@ -261,7 +261,7 @@ export interface Erasure {
   readonly term: number
   /** Rises whenever all peers have to purge their files again. */
   readonly round: number
-  /** `retains`: it has older logs that a rescue has left out. */
+  /** `retains`: the peer has older logs that a rescue has left out. */
   readonly purged: readonly { readonly peer: PeerId; readonly retains: boolean }[]
 }
 
@@ -278,14 +278,14 @@ export interface InviteEntry {
   readonly endsAt: number
 }
 
-/** A key that can open links, whether it is in the table of peers or not. */
+/** A peer whose key may open links, whether it is in the table of peers or not. */
 export interface MemberEntry {
   readonly peer: PeerId
   readonly name: string
   readonly role: Role
-  /** Left out if it came by the secret. */
+  /** Left out if the member joined with the secret. */
   readonly invitedBy?: PeerId
-  /** `kept`: it could keep copies when it left, so the others miss it. */
+  /** `kept`: the member could be a replica when it left, so the status may report it as missing. */
   readonly left?: { readonly kept: boolean; readonly addresses: readonly string[] }
   /** The member that this host wants as an admin [hosts-can-appoint-admin]. */
   readonly votesFor?: PeerId
@@ -298,7 +298,7 @@ export interface Access {
   readonly members: readonly MemberEntry[]
   readonly invites: readonly InviteEntry[]
   readonly expelled: readonly { readonly peer: PeerId; readonly name: string; readonly at: number }[]
-  /** The public keys of the present secret, and of a few earlier ones. */
+  /** The public keys of the current secret, and of a few earlier ones. */
   readonly secrets: readonly string[]
 }
 
@@ -329,7 +329,7 @@ export interface RegistryState {
   /** For each generation that ended in a rescue: the first opening order that the registry does not know. */
   readonly lostOrders: readonly number[]
   /**
-   * Journals that ended with possible loss, and at which length. Longer copies are retained for people, and never
+   * Journals that ended with possible loss, and at which length. Longer copies are retained for operators, and never
    * deleted.
    */
   readonly cutJournals: ReadonlyMap<LogKey, number>
@@ -359,9 +359,9 @@ export type Command =
   /** The boot is being stopped on purpose, without a hand-over. */
   | { readonly kind: 'stopping'; readonly boot: BootId }
   | { readonly kind: 'leaving'; readonly peer: PeerId; readonly boot: BootId }
-  /** The boot ends, after its actors moved. If the peer keeps nothing, its entry goes too. */
+  /** The boot ends, after its shards moved. If the peer is no replica, its entry goes too. */
   | { readonly kind: 'left'; readonly peer: PeerId; readonly boot: BootId }
-  /** A person takes the peer out, whether it runs or not. That can lower the number of copies. */
+  /** An operator removes the peer, running or not. That can lower the replication factor. */
   | { readonly kind: 'remove'; readonly peer: PeerId }
   /** `at` and `endsAt`, here and below, are wall-clock milliseconds. */
   | {
@@ -486,7 +486,7 @@ export type Command =
   | { readonly kind: 'erase'; readonly at: number; readonly answers?: true }
   | { readonly kind: 'compacted'; readonly term: number }
   | { readonly kind: 'purged'; readonly round: number; readonly retains: boolean }
-  /** Begins a change to this key, and ends a change from this key. */
+  /** `useKey` begins a change to this key. `dropKey` ends a change from it. */
   | { readonly kind: 'useKey'; readonly keyId: string }
   | { readonly kind: 'dropKey'; readonly keyId: string }
 

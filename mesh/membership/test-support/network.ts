@@ -48,11 +48,11 @@ export interface Process {
   /** Virtual time until which it does nothing; its inputs wait. */
   frozenUntil: number
   readonly inbox: MembershipInput[]
-  /** What it sent: messages and publications. */
+  /** The number of messages and publications that the process sent. */
   sent: number
   /** Messages and publications it got. */
   received: number
-  /** Boots it has seen dead or gone, with the incarnation at which it did. */
+  /** Boots that the process has seen dead or left, each with its incarnation then. */
   readonly buried: Map<BootId, number>
 }
 
@@ -133,7 +133,7 @@ export class TestNetwork {
     return [...this.processes.values()][index]!
   }
 
-  /** The process ends. `silent`: with its machine, so nobody is told; else its port refuses at once. */
+  /** Ends the process. `silent`: the machine vanishes too. Otherwise the port refuses connections at once. */
   kill(process: Process, silent = false): void {
     process.running = false
     for (const other of this.processes.values()) {

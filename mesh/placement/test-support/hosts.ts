@@ -1,5 +1,5 @@
-// Random peers and shards for tests of where shards live, and the rules of placement once more: written from the words of
-// docs/reference/options-and-errors.md, slow, and without anything that is kept up to date.
+// Random peers and shards for placement tests, and a naive second implementation of the rules, written from
+// docs/reference/options-and-errors.md.
 
 import fc from 'fast-check'
 import { type ActorKey, actorKey, type BootId, bootId, type PeerId, peerId } from '../../ids.ts'
@@ -12,7 +12,7 @@ export type Owners = Map<ActorKey, { readonly shard: HostedShard; readonly owner
 
 export interface Peer extends Omit<HostCandidate, 'occupancy' | 'head'> {}
 
-/** Candidates with what is on each, the first one there being the head. */
+/** The candidates with their occupancy. The first available one is the head. */
 export function candidatesOf(peers: readonly Peer[], owners: Owners): HostCandidate[] {
   const head = headOf(peers)
   return peers.map((peer) => {
@@ -55,7 +55,7 @@ export function missed({ placement }: HostedShard, { labels }: Peer): number {
   return count
 }
 
-/** How many of its kind, itself left out, live at the same value as that peer. */
+/** How many other shards of the type share that peer's value of the spread label. */
 export function crowd(shard: HostedShard, peer: Peer, peers: readonly Peer[], owners: Owners): number {
   const spread = shard.placement?.spread
   if (spread === undefined) return 0
