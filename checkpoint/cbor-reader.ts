@@ -83,7 +83,7 @@ export function refuse(why: string): never {
   throw new Error(`bytes that hold no value: ${why}`)
 }
 
-/** The objects of one value that have the same keys. */
+/** The key list shared by objects of the same shape within one value. */
 interface Kind {
   readonly keys: readonly string[]
   readonly isSparse: boolean
@@ -99,7 +99,7 @@ class Reader {
   readonly #ownTag: OwnTag | undefined
   #at = 0
   #depth = 0
-  /** The items that lists may still announce. Each takes at least one byte. */
+  /** Budget for declared list lengths: each item takes at least one byte. */
   #items: number
   readonly #kinds: (Kind | undefined)[] = []
 
@@ -142,7 +142,7 @@ class Reader {
     return value
   }
 
-  /** Passes that many bytes, and returns where they begin. */
+  /** Consumes that many bytes, and returns where they begin. */
   #take(length: number): number {
     const from = this.#at
     if (length > this.#bytes.length - from) refuse('it ends too early')

@@ -47,7 +47,7 @@ const FEW_KEYS = 16
 /** Small values share buffers of this length. A larger one gets its own, which no small one keeps in memory. */
 const SHARED_BYTES = 8192
 
-/** Between two values. A getter that writes another value finds none, and makes its own. */
+/** The pooled writer. Unset while in use, so a getter that encodes another value gets its own. */
 let idle: Writer | undefined
 
 /**
@@ -79,10 +79,10 @@ function write(value: unknown, about: number, ownForm: OwnForm | undefined): Uin
 class Writer {
   #bytes = Buffer.allocUnsafeSlow(SHARED_BYTES)
   #view = new DataView(this.#bytes.buffer)
-  /** The beginning of the present value, and its end so far. */
+  /** The beginning of the current value, and its end so far. */
   #start = 0
   #at = 0
-  /** The keys of each kind of object in the present value. Beyond {@link RECORDS} kinds, the oldest is replaced. */
+  /** The keys of each kind of object in the current value. Beyond {@link RECORDS} kinds, the oldest is replaced. */
   #kinds: (readonly string[])[] = []
   #defined = 0
   /** Undefined for plain data. */
@@ -169,7 +169,7 @@ class Writer {
     }
   }
 
-  /** V8 reads fields in this form of a loop without a search. Returns how many it wrote: all, unless a getter deleted one. */
+  /** V8 reads fields in a `for…in` loop without a lookup. Returns how many it wrote: all, unless a getter deleted one. */
   #fields(record: object, keys: readonly string[]): number {
     let written = 0
     for (const key in record) {

@@ -28,7 +28,10 @@ export function typeOf(value: object): unknown {
 /** Looking a class up by its name takes longer than all other checks of a value. */
 const USUAL: ReadonlySet<unknown> = new Set([Uint8Array, Buffer, Date, Map, Set])
 
-/** `type`: its class here. Fake timers and test meshes replace the global Date, and the dates of both classes count. */
+/**
+ * `type`: the value's class in this realm. Fake timers and test meshes replace the global Date, and the dates of both
+ * classes count.
+ */
 export const isPlainDate = (value: object, type: unknown): boolean =>
   types.isDate(value) && (type === Date || USUAL.has(type) || Object.getPrototypeOf(value) === Date.prototype)
 

@@ -7,19 +7,19 @@
 // - [snapshot-first] The first record in a journal is a snapshot of everything. Otherwise a change refers to a journal
 //   that is gone.
 // - [self-contained-snapshot] A log is whole if its newest record is an acknowledged snapshot with everything in it,
-//   including the low-water marks of callers. Then the log can leave memory, and return from this one record. The
-//   record of a call never counts as whole, so that the next owner can tell whether the actor had an object. A whole
-//   record says until when the actor sleeps. After any other, the next owner starts it at once.
-// - [deferred-gets-written] A change can be deferred: it is written with the next one that is not, or when somebody
-//   wants it durable. So nobody waits for a record that is never written.
-// - [consistent-sliced-snapshot] A snapshot that is made in slices also shows one moment: changes that come meanwhile
+//   including the low-water marks of callers. Then the log can leave memory, and return from this one record. The record
+//   of a call never counts as whole, so that the next owner can tell whether the actor was active. A whole record says
+//   when the actor has to wake. After any other, the next owner starts it at once.
+// - [deferred-gets-written] A change can be deferred: it is written with the next one that is not, or when `whenDurable`
+//   asks for it. So no caller waits for a record that is never written.
+// - [consistent-sliced-snapshot] A snapshot that is made in slices is still consistent: changes that come meanwhile
 //   follow it as deltas. Otherwise they are lost, or applied twice.
-// - [release-is-last] A release is the last record, from which the next owner continues. If somebody asks for a snapshot
-//   after it, that is the release: a record with a higher number would get a number that the next owner gives again. A
-//   release that is written again ends only with its last copy, for the same reason.
+// - [release-is-last] A release is the last record, from which the next owner continues. A later request for a snapshot
+//   only waits for the release, because the next owner reuses higher sequence numbers. A release that is written again
+//   completes only with its last write, for the same reason.
 // - [record-uses-current-key] A record has the key that is in use when it goes into a journal. A snapshot that was
 //   begun in slices under another key is made again.
-// - [rewrite-after-roll] Nobody waits for a rolled journal, whose replicas may be gone. If records there are not
+// - [rewrite-after-roll] No caller waits for a rolled journal, whose replicas may be gone. If records there are not
 //   acknowledged yet, everything is written into the next one at once. The first acknowledgement counts.
 
 import { invariant, type Stoppable } from '../../mesh/invariant.ts'
@@ -51,7 +51,7 @@ import { inSlices, type Sliced } from './slices.ts'
 import { StateCopies, type StateCopy } from './state-copies.ts'
 import { TaskQueue, type TaskQueueChange } from './task-queue.ts'
 
-/** The number of changes that a snapshot lists. After a jam it may contain many more. */
+/** The number of changes that a snapshot lists. After a backlog it may contain many more. */
 const MAX_FOLDED = 100
 /** A few states of this size fill a block. */
 const LARGE_COPY_BYTES = 16 * 1024
@@ -77,10 +77,10 @@ interface Pending {
 
 interface Change {
   readonly patches: Uint8Array
-  /** Undefined if nobody called: the actor ran an alarm, or its task queue changed. */
+  /** Undefined without a caller: the actor ran an alarm, or its task queue changed. */
   readonly call: SettledCall | undefined
   readonly taskQueue: readonly TaskQueueChange[]
-  /** The method that made the change; empty if nobody called one. */
+  /** The method that made the change; empty if there was no call. */
   readonly method: string
   readonly key: SettledKey | undefined
 }
@@ -95,7 +95,7 @@ export interface Slicing {
   readonly pause: () => Promise<void>
 }
 
-/** The moment that a snapshot shows [atomic-log-step], [consistent-sliced-snapshot]. */
+/** A snapshot's metadata, captured with its state [atomic-log-step], [consistent-sliced-snapshot]. */
 interface Snapshot {
   readonly head: RecordHead
   /** The number of changes of the call tables that it contains. */
@@ -123,7 +123,7 @@ interface Waiter {
 
 export interface ActorLogOptions extends Pick<Tags, 'absence' | 'endedAt'> {
   readonly life: ActorLife
-  /** Is stopped if a rule of the log is broken. */
+  /** The peer to stop if an invariant is broken. */
   readonly peer?: Stoppable
   readonly state: object
   /** Version of the class that the state belongs to. Default 0. */
@@ -136,13 +136,13 @@ export interface ActorLogOptions extends Pick<Tags, 'absence' | 'endedAt'> {
   readonly keys?: KeyTable | undefined
   /** The encoded arguments of the constructor, if there are any. */
   readonly init?: Uint8Array | undefined
-  /** Defined if it sleeps. */
+  /** Defined if the actor is passivated. */
   readonly wakeAt?: number | undefined
   /** Default: an empty one. */
   readonly taskQueue?: TaskQueue
   /** Sequence of the record from which the state was restored; 0 for a new actor, whose state is not written yet. */
   readonly sequence: number
-  /** The snapshot from which it was restored, if that is a record of this very life. Then the next record may be a delta. */
+  /** The snapshot that was restored, if it has this incarnation and epoch. Then the next record may be a delta. */
   readonly snapshot?: WrittenSnapshot
   /** About the size of the encoded state, if it is known. */
   readonly bytes?: number
@@ -154,14 +154,14 @@ export interface ActorLogOptions extends Pick<Tags, 'absence' | 'endedAt'> {
   readonly makeRef?: MakeRef
   /** Encrypts its records' bodies. */
   readonly cipher?: Keys | undefined
-  /** Hears that the next record creates or deletes the actor, and returns the tally for it. */
+  /** Called when the next record creates or deletes the actor. Returns that record's tally. */
   readonly count?: (change: 'created' | 'deleted', log: ActorLog) => Tally | undefined
   readonly onChange?: OnChange | undefined
   /** Asks for {@link ActorLog.take} soon. */
   readonly mark: (source: RecordSource) => void
 }
 
-/** Hears of each change before it is written. `method` is empty if only the task queue changes. */
+/** Called with each change before it is written. `method` is empty if only the task queue changes. */
 export type OnChange = (
   actor: ActorLife['actor'],
   change: Change,
@@ -173,19 +173,19 @@ const NOTHING = new Uint8Array()
 export class ActorLog implements RecordSource {
   readonly calls: CallTable
   readonly taskQueue: TaskQueue
-  /** Answers of calls that changed nothing. They are no part of the state, and are written only while it sleeps. */
+  /** Answers of calls that changed nothing. They are no part of the state, and are written only at passivation. */
   unrecorded: CallTable | undefined
   /** Undefined until it is needed: most actors never get a call with a key. */
   keys: KeyTable | undefined
   readonly init: Uint8Array | undefined
-  /** Set by its user when the actor falls asleep, and cleared when it wakes up or changes [self-contained-snapshot]. */
+  /** Set when the actor is passivated, and cleared when it wakes or changes [self-contained-snapshot]. */
   wakeAt: number | undefined
-  /** Of a tombstone. */
+  /** For a tombstone: when the actor ended. */
   readonly endedAt: number | undefined
   #absence: Absence | undefined
-  /** Records have it until the one with that number is acknowledged. */
+  /** Every record carries this tally until record `sequence` is acknowledged. */
   #tally: { readonly tally: Tally | undefined; readonly sequence: number } | undefined
-  /** That of the newest snapshot. */
+  /** The `wakeAt` of the newest snapshot. */
   #wakeAtWritten: number | undefined
   readonly #options: Pick<
     ActorLogOptions,
@@ -197,7 +197,7 @@ export class ActorLog implements RecordSource {
   #sequence: number
   #changed: number
   #durable: number
-  /** Held, from {@link keepDurable} on. */
+  /** The state after the last acknowledged record, once {@link keepDurable} was called. */
   #durableCopy: StateCopy | undefined
   #pending: Pending[] = []
   /** Size of the pending changes. */
@@ -208,14 +208,14 @@ export class ActorLog implements RecordSource {
   #unacknowledged: { readonly sequence: number; readonly copy: StateCopy | undefined }[] = []
   #waiters: Waiter[] = []
   #failure: { readonly error: unknown } | undefined
-  /** The journal with the present chain of records. */
+  /** The journal with the current chain of records. */
   #journal: LogKey | undefined
   #chain = new Chain(0)
   #position: Position | undefined
   #released = false
   /** The number of changes of the call table that the newest snapshot contains. */
   #callsWritten = -1
-  /** The same for {@link unrecorded}, which only the snapshot of a sleeping actor contains. */
+  /** The same for {@link unrecorded}, which only the snapshot of a passivated actor contains. */
   #unrecordedWritten = 0
   /** About the size of the state. Grows with each change, until a snapshot measures it. */
   #stateBytes: number
@@ -310,11 +310,11 @@ export class ActorLog implements RecordSource {
   get durable(): number {
     return this.#durable
   }
-  /** The state after it, once it has reached the record at which {@link keepDurable} was called. */
+  /** The state after record {@link durable}, once that has reached the record at which {@link keepDurable} was called. */
   get durableCopy(): StateCopy | undefined {
     return this.#durableCopy
   }
-  /** Undefined until a record of this life was acknowledged. */
+  /** Undefined until a record of this incarnation and epoch was acknowledged. */
   get position(): Position | undefined {
     return this.#position
   }
@@ -329,7 +329,7 @@ export class ActorLog implements RecordSource {
     return { ...this.#position, bytes: this.#chain.snapshotBytes }
   }
 
-  /** From now on, keeps {@link durableCopy}. That costs memory and time, so it is only for who needs it. */
+  /** From now on, keeps {@link durableCopy}. That costs memory and time, so it is opt-in. */
   keepDurable(): void {
     this.#durableCopy ??= this.copy.hold()
   }
@@ -393,13 +393,13 @@ export class ActorLog implements RecordSource {
     return this.whenDurable(this.#sequence)
   }
 
-  /** Writes everything into the present journal. Resolves when that is durable, like {@link whenDurable}. */
+  /** Writes everything into the current journal. Resolves when that is durable, like {@link whenDurable}. */
   writeSnapshot(): Promise<void> {
     if (!this.#released) this.#push({ sequence: this.#sequence + 1, kind: 'snapshot' }) // [release-is-last]
     return this.whenDurable(this.#sequence)
   }
 
-  /** Writes the last record of this life. Resolves with its place once no copy of it is on its way [release-is-last]. */
+  /** Writes the last record of this epoch. Resolves with its position once no rewrite is in flight [release-is-last]. */
   async release(): Promise<Position> {
     this.#push({ sequence: this.#sequence + 1, kind: 'release' })
     while (this.#durable < this.#sequence) await this.whenDurable(this.#sequence)
@@ -425,7 +425,7 @@ export class ActorLog implements RecordSource {
     return new Promise((resolve, reject) => this.onceDurable(sequence, resolve, reject))
   }
 
-  /** The same for who needs no promise; either may be called at once. */
+  /** {@link whenDurable} with callbacks, which may be called synchronously. */
   onceDurable(sequence: number, resolve: () => void, reject: (error: unknown) => void): void {
     if (this.#failure !== undefined) return reject(this.#failure.error)
     if (sequence <= this.#durable) return resolve()
@@ -433,7 +433,7 @@ export class ActorLog implements RecordSource {
     this.#waiters.push({ sequence, resolve, reject })
   }
 
-  /** Writes and acknowledges nothing more. Everybody who waits gets `error`. */
+  /** Writes and acknowledges nothing more. Every waiter gets `error`. */
   fail(error: unknown): void {
     if (this.#failure !== undefined) return
     this.#failure = { error }
@@ -466,8 +466,8 @@ export class ActorLog implements RecordSource {
   }
 
   /**
-   * The state that an actor began with, and then the calls that came before it was written: so its history begins there.
-   * Undefined where there are none, or one snapshot of all is better.
+   * The initial state as a snapshot, then the pending changes as deltas, so that the history is complete. Undefined if no
+   * change is pending, or a single snapshot is cheaper.
    */
   #fromFirst(
     { copy: { state }, version, fields, calls, keys, tags }: First,
@@ -494,7 +494,7 @@ export class ActorLog implements RecordSource {
     return deltas && [recordOf(snapshot, body), ...deltas]
   }
 
-  /** The pending changes are on their way, up to the present moment. */
+  /** Marks all pending changes as in flight. */
   #taken(sequence: number): void {
     this.#pending = []
     this.#pendingBytes = 0
@@ -503,8 +503,8 @@ export class ActorLog implements RecordSource {
   }
 
   /**
-   * Makes a snapshot of the present moment [atomic-log-step]. If the state is large, it only begins, and the snapshot
-   * is taken when it is ready.
+   * Makes a snapshot of the current state [atomic-log-step]. If the state is large, it only begins, and the snapshot is
+   * taken when it is ready.
    */
   #takeSnapshot(head: RecordHead, pending: readonly Pending[], journal: LogKey): readonly EncodedRecord[] {
     this.calls.forget(this.#options.isGone)
@@ -645,7 +645,7 @@ export class ActorLog implements RecordSource {
     this.#pending.push(item)
     if (!deferred) return this.#ask()
     this.#pendingBytes += sizeOf(item)
-    // So many changes will be written as one snapshot. Until then, the last of them stands for all.
+    // Too many deferred changes collapse into one pending snapshot.
     if (!this.#chain.isTooLongWith(this.#pending.length, this.#pendingBytes)) return
     const isRelease = this.#pending.some(({ kind }) => kind === 'release')
     this.#pending = [{ sequence: item.sequence, kind: isRelease ? 'release' : 'snapshot' }]

@@ -29,7 +29,7 @@ const TAG_BYTES = 32
 const FIRST_TAG: Uint8Array = new Uint8Array(TAG_BYTES)
 
 export interface BackupHead {
-  /** The moment that it shows, in wall-clock milliseconds. */
+  /** The time of the consistent cut, in wall-clock milliseconds. */
   readonly at: number
   /** The registry, encoded as in its own snapshots. */
   readonly registry: unknown
@@ -136,7 +136,7 @@ const FRAMES: Readonly<Record<string, (value: unknown) => unknown>> = {
   frames: object({ frames: count }),
 }
 
-/** Undefined for any other bytes: a checksum shows only that they are as somebody wrote them. */
+/** Undefined for malformed bytes, which can have a valid checksum. */
 const frameIn = (payload: Uint8Array): Frame | undefined =>
   tryRead(() => {
     const value = decode(payload) as Frame

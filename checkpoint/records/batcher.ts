@@ -1,17 +1,17 @@
-// Group commit: puts the records of many actors into one block. While one block is on its way, the next one fills. So
-// batches grow with the load, and a single record never waits for others. A second block on its way would hide the trip
-// but make both smaller, and most of a block's cost does not depend on its size.
+// Group commit: puts the records of many actors into one block. While one block is in flight, the next one fills. So
+// batches grow with the load, and a single record never waits for others. A second block in flight would hide the round
+// trip but make both smaller, and most of a block's cost does not depend on its size.
 //
 // - [take-records-late] Records are taken from an actor only when their block is formed, for the journal of that block.
 //   An actor's first record in a journal must be a snapshot, and the journal may have rolled since the change was made.
 // - [records-in-sequence] The records of one actor are in one journal in the order of their sequence, and the parts of
 //   a record are next to each other. Otherwise a large state is put together wrongly.
-// - [stop-after-failed-append] After a failed append nothing more is written: nobody knows what became of the blocks on
-//   their way, and later records depend on them. Otherwise a record builds on one that may be lost.
-// - [linger-after-full-batch] After a crowded block, the next one waits a moment for the callers that were just
+// - [stop-after-failed-append] After a failed append nothing more is written: the outcome of the blocks in flight is
+//   unknown, and later records depend on them. Otherwise a record builds on one that may be lost.
+// - [linger-after-full-batch] After a block with many changes, the next one lingers for the callers that were just
 //   answered. Otherwise callers would split into two groups that take turns, with twice as many blocks.
-// - [large-copies-yield] Copies of large states take turns with all other records. After a loss there can be hundreds
-//   of megabytes of them, and a call would time out behind those.
+// - [large-copies-yield] Snapshots of large unchanged states alternate with all other records. After a loss there can be
+//   hundreds of megabytes of them, and a call would time out behind those.
 
 import type { LogKey } from '../mesh-types.ts'
 import { cut, type EncodedRecord, encodeBlock, PART_BYTES, type RecordPart } from './records.ts'
@@ -25,9 +25,9 @@ export interface BlockLog {
 
 /** One actor's queue of changes. */
 export interface RecordSource {
-  /** Its records belong to so many bytes that have to be in one journal. */
+  /** The total bytes that must fit into one journal together with these records. */
   readonly room?: number
-  /** It has a large state to write, and no change [large-copies-yield]. */
+  /** The source has a large state to write, and no change [large-copies-yield]. */
   readonly isLargeCopy?: boolean
   /**
    * Returns all pending changes as records for this journal [take-records-late]. They go into the block that is being
@@ -41,7 +41,7 @@ export interface RecordSource {
 }
 
 export interface BatcherOptions {
-  /** Resolves with the present journal. Waits and retries if necessary, and rejects only if this boot may not write any more. */
+  /** Resolves with the current journal. Waits and retries if necessary, and rejects only if this boot may not write any more. */
   readonly journal: () => Promise<BlockLog>
   /** Writing has ended for good [stop-after-failed-append]. Called once. */
   readonly failed: (cause: unknown) => void
@@ -55,13 +55,13 @@ export interface BatcherOptions {
   }
 }
 
-/** Blocks on their way at a time, if they are full anyway: two hide the trip. */
+/** Limit on blocks in flight if they are full anyway: two hide the round trip. */
 const MOST_FULL_BLOCKS = 2
-/** A block with this many changes is crowded [linger-after-full-batch]. */
+/** After a block with this many changes, the next one lingers [linger-after-full-batch]. */
 const CROWD = 8
-/** The next block waits until this share of them has come again… */
+/** It lingers until this share of as many changes has arrived… */
 const AWAITED_SHARE = 0.75
-/** …for as long as the crowded block took, up to this time. */
+/** …or for the last block's round trip, up to this time. */
 const MOST_DELAY_MS = 10
 
 interface Flushed {
@@ -81,7 +81,7 @@ export class Batcher {
   /** Parts of a record that did not fit into the last block. They go first, and into the same journal. */
   #rest: Piece[] = []
   #restJournal: BlockLog | undefined
-  /** The present journal, with its blocks and bytes on their way. Those of a rolled journal delay nobody. */
+  /** The current journal, with its blocks and bytes in flight. Those of a rolled journal do not count. */
   #current: BlockLog | undefined
   #inFlight = 0
   #forming = false
@@ -91,7 +91,7 @@ export class Batcher {
   #changes = 0
   /** The last source was no large copy [large-copies-yield]. */
   #isCopyDue = false
-  /** The next block waits until there are that many [linger-after-full-batch]. */
+  /** The next block waits until there are that many changes [linger-after-full-batch]. */
   #delay: { readonly changes: number; readonly timer: { cancel(): void } } | undefined
 
   constructor(options: BatcherOptions) {
@@ -111,7 +111,7 @@ export class Batcher {
     this.#schedule()
   }
 
-  /** The journal has rolled. Waiting records go into the next one, whatever becomes of the blocks on their way in the old one. */
+  /** The journal has rolled. Waiting records go into the next one, whatever becomes of the blocks in flight in the old one. */
   rolled(): void {
     this.#schedule()
   }
@@ -208,7 +208,7 @@ export class Batcher {
           this.#backlog -= bytes
         }
         if (this.#dead) return
-        // A large block costs little more than its bytes.
+        // Lingering gains little for a large block, whose cost is mostly its bytes.
         if (bytes < blockBytes / 2) this.#awaitCallers(changes, clock.now() - since)
         for (const { done } of pieces) done?.source.acknowledged(done.sequence, journal.key, index, bytes)
         this.#schedule()

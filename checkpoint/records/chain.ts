@@ -5,7 +5,7 @@
 // A chain weighs its own bytes. But a restore reads whole blocks, with the records of other actors in them, so their
 // number and their size have limits, too. Each limit has a part that is free, and grows with the snapshot.
 
-/** A record's line in the header of its block. */
+/** A record's entry in the header of its block. */
 const LINE_BYTES = 64
 /** With fewer bytes of deltas, another snapshot saves nothing. */
 const FREE_BYTES = 1536

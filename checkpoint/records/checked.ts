@@ -30,9 +30,12 @@ const TOO_DEEP = `nested more than ${MAX_DEPTH} levels deep`
  */
 const MAX_REPEATED = 1_000_000
 
-/** The most for a number. A buffer that is too short is copied, and one that is too long makes V8 collect garbage sooner. */
+/**
+ * The largest encoded size of a number. A buffer that is too short is copied, and one that is too long makes V8 collect
+ * garbage sooner.
+ */
 const NUMBER_BYTES = 9
-/** The usual most for the head of anything else. */
+/** The usual upper bound for the header of any other item. */
 const HEAD_BYTES = 4
 
 const ARRAY_TYPES: ReadonlySet<unknown> = new Set([
@@ -97,14 +100,14 @@ class Check {
   readonly #root: Root
   /** Undefined: members are not checked. */
   readonly #levels: number | undefined
-  /** The containers around the present value, up to `#depth`… */
+  /** The containers around the current value, up to `#depth`… */
   readonly #above: object[] = []
   /** …and the place of the next one in each: a key or an index. In a Map, keys and values are counted in turn. */
   readonly #steps: (string | number)[] = []
   #depth = 0
   bytes = 0
   #containers = 0
-  /** Those after the first {@link MAX_REPEATED}: few values have as many, and only theirs are worth remembering. */
+  /** The containers after the first {@link MAX_REPEATED}. Smaller values are spared the tracking. */
   #seen: Set<object> | undefined
 
   constructor(root: Root, levels: number | undefined) {

@@ -2,8 +2,8 @@
 // registry, but not read that data.
 //
 // - [ciphertext-bound-to-place] An encrypted text is bound to its place: an actor's record of one epoch, sequence and
-//   kind, one of the parts of such a record, or a state that is being sent. Nobody can read it in another place, so
-//   somebody with access to a disk cannot exchange two of them.
+//   kind, one of the parts of such a record, or a state that is being sent. It does not decrypt elsewhere, so an attacker
+//   with disk access cannot exchange two of them.
 // - [no-nonce-reuse] No key is used for two texts with one nonce. Each text gets 24 random bytes: 12 derive its own key
 //   from the mesh's key (HMAC-SHA256), and 12 are the AES-GCM nonce under that key. With random nonces alone, one key
 //   would be good for 2^32 texts, which a busy mesh writes in days. A counter would have to survive every crash and
@@ -87,7 +87,7 @@ export class Cipher {
     }
   }
 
-  /** Proves that somebody with the key wrote this frame of a backup, right after the frame with the tag `before`. */
+  /** The MAC of a backup's frame, chained to the previous frame's tag `before`. */
   backupTag(before: Uint8Array, frame: Uint8Array): Uint8Array {
     return this.#derive('backup', Buffer.concat([before, frame]))
   }

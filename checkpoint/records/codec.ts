@@ -47,9 +47,9 @@ export function encodeUser(value: unknown, root: string): Uint8Array {
   return encode(value, checkUser(value, root))
 }
 
-/** In the record of a call that has left the state as it was. */
+/** The patch of a call that did not change the state. */
 export const NO_PATCH = encode(undefined)
 
-/** Whether it is a patch shows when it is applied. */
+/** The patch's shape is checked only when it is applied. */
 export const decodePatch = (bytes: Uint8Array, makeRef: MakeRef | undefined): Patch | undefined =>
   decodeUser(bytes, makeRef) as Patch | undefined

@@ -1,6 +1,6 @@
 // The index of the cold segments in this store, on disk: their actors by name, and by the time when they are due. It is
-// made from the logs and from nothing else, so a damaged index is deleted and made again. A cold segment goes by its
-// opening order.
+// made from the logs and from nothing else, so a damaged index is deleted and made again. A cold segment is identified by
+// its opening order.
 //
 //     n <name>                   its traces in all cold segments, so one read finds an actor among any number of them
 //     j <order> <name>           all blocks of that cold segment with records of the name
@@ -8,8 +8,8 @@
 //     a <order>                  the cold segment's key and length, and whether its rows are complete
 //     s <order>                  its summary
 //
-// - [only-complete-index] The rows of a cold segment count only while they are complete. Its line is written before the
-//   first of them, and deleted after the last, so the remains of a crash are found.
+// - [only-complete-index] The rows of a cold segment count only while they are complete. Its `a` row is written before
+//   the first of them, and deleted after the last, so the remains of a crash are found.
 
 import type { ActorKey, LogKey, Tally } from '../mesh-types.ts'
 import type { Change, SortedTable } from '../store/sorted-table.ts'
@@ -21,7 +21,7 @@ import { type Absence, NEVER } from './records.ts'
 const NAMES_PER_WRITE = 512
 /** Enough for every safe integer. */
 const DIGITS = 11
-/** Comes after every name, because none is as long. */
+/** Sorts after every name, because no name is this long. */
 const LAST = '\uffff'.repeat(513)
 const PRESENT = Uint8Array.of(1)
 
@@ -47,7 +47,7 @@ export interface NameRange {
   readonly limit: number
 }
 
-/** An actor that was awake is due at once. Its time is its last block, so that those that were called first come first. */
+/** An actor that was active is due at once. Its last block's index serves as its time, which keeps the order of calls. */
 export type Due = readonly [at: number, actor: ActorKey]
 
 export const dueOf = ({ wakeAt, blocks }: Trace): number => wakeAt ?? blocks.at(-1)!

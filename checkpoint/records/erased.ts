@@ -2,7 +2,10 @@
 
 /** No value is encoded like this. */
 const ERASED = new Uint8Array()
-/** Enough for `undefined`, a flag or a 32-bit number. Most sends and all orders return no more, so their repeats succeed. */
+/**
+ * Enough for `undefined`, a flag or a 32-bit number. Most sends and all control calls return no more, so their repeats
+ * succeed.
+ */
 const HARMLESS_BYTES = 5
 
 export const erased = (result: Uint8Array): Uint8Array => (result.length > HARMLESS_BYTES ? ERASED : result)

@@ -11,8 +11,7 @@ export type Special =
   | readonly ['holes', items: readonly unknown[], ...indexes: number[]]
 
 /**
- * Holes in one list. With more of them, the index was probably meant as a key, and everybody who reads the list has to
- * visit them all.
+ * Holes in one list. With more of them, the index was probably meant as a key, and every reader has to visit them all.
  */
 export const MAX_HOLES = 10_000
 

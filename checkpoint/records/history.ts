@@ -37,9 +37,9 @@ export interface HistoryLine {
   readonly at: number
   /** Size of its body. */
   readonly bytes: number
-  /** The method that made it; empty if nobody called one. */
+  /** The method that made it; empty if there was no call. */
   readonly method: string
-  /** Null if nobody called, or if the caller cannot be read here. */
+  /** Null if there was no call, or if the caller cannot be read here. */
   readonly caller: CallerId | null
   /** The changes that a snapshot contains, including its own. */
   readonly folded: readonly FoldedChange[]
@@ -53,7 +53,7 @@ interface Parts {
   bytes: number
 }
 
-/** Undefined if the store does not have `length` blocks, which answers nothing. */
+/** Undefined if the store has fewer than `length` blocks. */
 export async function historyOf(
   store: LogStore,
   journal: LogKey,

@@ -1,6 +1,6 @@
-// The index of a recent journal, in memory: where the records of each name are. Most of a journal is history, so the index
-// begins at its end, and reads back only as far as somebody needs. It reads each block's header once. Journals that stay
-// get an index on disk instead (cold-segment-index.ts).
+// The index of a recent journal, in memory: where the records of each name are. Most of a journal is history, so the
+// index begins at its end, and reads back only as far as a request needs. It reads each block's header once. Journals
+// that stay get an index on disk instead (cold-segment-index.ts).
 //
 // A request names the journal's committed length. An answer never contains anything at or beyond it [read-only-committed].
 
@@ -15,7 +15,7 @@ import {
   UnreadableBlock,
 } from './records.ts'
 
-/** One life of an actor at one owner. */
+/** One incarnation of an actor in one epoch of its shard. */
 export interface ActorLife {
   readonly actor: ActorKey
   readonly incarnation: number
@@ -30,14 +30,14 @@ const SCAN_BYTES = 2 * 1024 * 1024
 /** Each step back reads as many blocks as all before it, within these limits. */
 const BACK_LEAST = 16
 const BACK_MOST = 512
-/** Decoding this many lines of headers takes some milliseconds. */
+/** Decoding this many header entries takes some milliseconds. */
 const ENTRIES_PER_SLICE = 4096
 
-/** What one journal has of one life of an actor: all that is known of it without reading its records. */
+/** A journal's index entry for one incarnation and epoch of an actor, built from block headers alone. */
 export interface Trace extends Omit<Tags, 'tally'> {
   readonly incarnation: number
   readonly epoch: number
-  /** Of its last record. */
+  /** The sequence of the last record. */
   readonly sequence: number
   /** The blocks from its last complete snapshot on, ascending. */
   readonly blocks: readonly number[]
@@ -56,7 +56,7 @@ const headers = new WeakMap<Uint8Array, Header>()
 export function headerOf(block: Uint8Array): Header {
   const known = headers.get(block)
   if (known !== undefined) return known
-  // Map.groupBy would leave room for 16 more in each list.
+  // Map.groupBy would over-allocate each list by 16 slots.
   const header = new Map<ActorKey, BlockEntry[]>()
   for (const entry of readHeader(block))
     if (header.get(entry.actor)?.push(entry) === undefined) header.set(entry.actor, [entry])
@@ -64,7 +64,7 @@ export function headerOf(block: Uint8Array): Header {
   return header
 }
 
-/** The lives with a snapshot in these blocks, each once. */
+/** The distinct actors and epochs with a snapshot or a tally in these blocks. */
 export function livesIn(blocks: readonly Uint8Array[]): readonly RecordedLife[] {
   const lives = new Map<string, RecordedLife>()
   for (const block of blocks)
@@ -124,7 +124,7 @@ export class JournalIndex {
     }
   }
 
-  /** Of what was read, newest first. A record counts only with its last part. */
+  /** The actor's traces in the blocks read so far, newest first. A record counts only with its last part. */
   traces(actor: ActorKey, length: number): readonly Trace[] {
     const traces: Trace[] = []
     let last: Mark | undefined
@@ -208,7 +208,7 @@ export class JournalIndex {
           const mark = { block, incarnation, epoch, sequence, kind, part, parts, tags }
           const marks = read.get(actor)
           const before = marks?.at(-1)
-          // Of the deltas in one block, the last says all.
+          // The index needs only the last of consecutive deltas in a block.
           if (
             before?.block === block &&
             before.kind === 'delta' &&

@@ -1,10 +1,9 @@
 // The idempotency keys and sessions that an actor knows, with the answers of their calls (docs/adr/0038). Their names
 // are chosen outside the mesh, so no registry can say when they are over. A key is a session with the one number 0.
 //
-// - [key-commits-with-change] A call's line is in the record with its change, and in every snapshot. So a state has the
-//   change if, and only if, it has the line.
-// - [key-expires-by-time] A line is removed by time alone, and never before its `until`. A full table refuses what is
-//   new.
+// - [key-commits-with-change] A call's entry is in the record with its change, and in every snapshot. So a state has the
+//   change if, and only if, it has the entry.
+// - [key-expires-by-time] An entry is removed by time alone, and never before its `until`. A full table refuses new keys.
 // - [session-confirms-answers] An answer is removed before that only if its session's low-water mark is above it. Such
 //   a number is never executed again.
 
@@ -14,11 +13,11 @@ import { kept } from './kept.ts'
 
 /** Keys and sessions of one actor, and unconfirmed answers of one session. All of them are in each of its snapshots. */
 export const MAX_LINES = 10_000
-/** The answers of all lines may take as much as one result may. */
+/** The limit for all stored answers together, equal to that for one result. */
 export const MAX_ANSWER_BYTES = 64 * 1024 * 1024
 /** The memory of an answer besides its result. */
 const ANSWER_BYTES = 128
-/** A search for old lines reads all of them, so it is rare. */
+/** A sweep for expired entries scans the whole table, so it is rare. */
 const SWEEP_MS = 60_000
 
 /** Says which calls are repeats of each other, whichever peers make them. */
@@ -41,7 +40,7 @@ export const callKey = object<CallKey>({
   digest: text(),
 })
 
-/** The same for a call and its repeats, and for calls that misuse its key. */
+/** The deduplication slot: equal for a call, its retries, and calls that misuse its key. */
 export const placeOf = ({ name, n }: CallKey): string => `${name} ${n}`
 
 /** A call as it is in a record. */
@@ -67,7 +66,7 @@ interface Line {
 
 type AnswerData = readonly [n: number, digest: string, result: Uint8Array, isError: boolean, sequence: number]
 
-/** The lines as a snapshot stores them. */
+/** The entries as a snapshot stores them. */
 export type KeyTableData = readonly (readonly [
   name: string,
   until: number,
@@ -118,7 +117,7 @@ export class KeyTable {
   }
 
   /**
-   * [key-expires-by-time]. A call that confirms an earlier answer takes its room. `reserved`: lines that are promised
+   * [key-expires-by-time]. A call that confirms an earlier answer takes its room. `reserved`: entries that are promised
    * to other calls.
    */
   hasRoom({ name, floor }: CallKey, reserved: number): boolean {
@@ -132,12 +131,12 @@ export class KeyTable {
     this.#lines.set(name, line)
     line.until = Math.max(line.until, until)
     if (floor > line.floor) this.#raise(line, floor)
-    this.#drop(line, n) // a replay still has the lines that the live actor had forgotten
+    this.#drop(line, n) // a replay still has the entries that the live actor had forgotten
     line.answers.set(n, { digest, result: kept(result), isError, sequence })
     this.#bytes += ANSWER_BYTES + result.length
   }
 
-  /** Removes the lines whose time is over [key-expires-by-time]. `wall`: milliseconds. */
+  /** Removes expired entries [key-expires-by-time]. `wall`: milliseconds. */
   forget(wall: number): void {
     if (Math.abs(wall - this.#sweptAt) < SWEEP_MS) return
     this.#sweptAt = wall
@@ -159,7 +158,7 @@ export class KeyTable {
       }
   }
 
-  /** [session-confirms-answers]. An answer that came out of turn goes with those before it. */
+  /** [session-confirms-answers]. An answer stored out of order is dropped later, with those before it. */
   #raise(line: Line, floor: number): void {
     line.floor = floor
     for (const n of line.answers.keys()) {

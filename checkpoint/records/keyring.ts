@@ -1,5 +1,5 @@
 // The keys of one peer. It encrypts with the one that the mesh uses at that moment, and decrypts with any of them. A
-// text does not name its key: with a wrong one, its tag does not match [tampering-throws].
+// ciphertext does not name its key: with a wrong one, its tag does not match [tampering-throws].
 
 import type { Cipher, CipherPlace } from './cipher.ts'
 
@@ -45,7 +45,7 @@ export class Keyring implements Keys {
     }
   }
 
-  /** The same text under the present key: as long as before, and the same bytes whoever does it. Throws like `decrypt`. */
+  /** Encrypts again under the current key, deterministically and at the same length. Throws like `decrypt`. */
   reencrypt(place: CipherPlace, bytes: Uint8Array): Uint8Array {
     return this.present.encrypt(place, this.decrypt(place, bytes), bytes)
   }

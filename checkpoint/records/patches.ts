@@ -144,7 +144,7 @@ function patchedText(text: string, pieces: readonly unknown[]): string {
 function patchedBinary(old: Binary, pieces: readonly unknown[]): Binary {
   const spans = spansOf(old, pieces, isBinary)
   const length = spans.reduce((sum, { from, to }) => sum + to - from, 0)
-  // The species, because the constructor of a Buffer must not be called.
+  // Uses `Symbol.species`, because Buffer's constructor is deprecated.
   const Type: Uint8ArrayConstructor = Reflect.get(old.constructor, Symbol.species)
   const whole = new Type(length)
   let at = 0

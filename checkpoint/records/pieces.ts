@@ -1,8 +1,7 @@
 // Splits a large value into pieces, each small enough to be encoded or decoded between two turns of the event loop. The
-// value stays the same meanwhile, because states are replaced and never changed. The pieces are steps that rebuild the
-// value:
+// caller keeps the value unchanged meanwhile [held-copy-is-immutable]. The pieces are steps that rebuild the value:
 //
-//     [ITEMS, values]    the next values in the container of the moment; in objects and Maps key, value, key, value…
+//     [ITEMS, values]    the next values in the current container; in objects and Maps key, value, key, value…
 //     [OPEN, kind]       the next value is a container with pieces of its own, up to its [CLOSE]
 //     [BYTES, type, n]   the next value is a typed array of n bytes, which follow in [CHUNK, bytes]
 

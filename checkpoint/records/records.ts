@@ -39,7 +39,7 @@ export const PART_BYTES = 1024 * 1024
 /** A `release` is a snapshot after which the actor writes nothing more in this epoch. */
 export type RecordKind = 'snapshot' | 'delta' | 'release'
 
-/** The time of an actor that sleeps until it is called. */
+/** The `wakeAt` of an actor that stays passivated until it is called. */
 export const NEVER = Number.MAX_SAFE_INTEGER
 
 /**
@@ -67,9 +67,9 @@ export const isTaken = (of: Tagged): boolean =>
 
 /** What an index needs to know of a record. It is in the header, because replicas need not have the key. */
 export interface Tags {
-  /** The actor sleeps, and has to be awake at this time of the wall clock. */
+  /** The actor is passivated, and must be activated at this wall-clock time. */
   readonly wakeAt?: number | undefined
-  /** It sleeps, and has workflows that wait. */
+  /** The actor is passivated, and has waiting workflows. */
   readonly hasWorkflows?: boolean | undefined
   /** The actor has just been created or deleted. */
   readonly tally?: Tally | undefined
@@ -117,7 +117,7 @@ export interface DeltaBody {
   readonly key?: SettledKey | undefined
 }
 
-/** A change that has no record of its own, because a snapshot contains it. The caller is null if nobody called. */
+/** A change that has no record of its own, because a snapshot contains it. The caller is null if there was no call. */
 export type FoldedChange = readonly [sequence: number, method: string, caller: CallerId | null]
 
 /** For histories: the method that made a delta, or the changes that a snapshot contains. */
@@ -258,7 +258,7 @@ export function encodeDelta({ patches, calls, taskQueue, key }: DeltaBody): Uint
 }
 
 type CallLine = [SettledCall['caller'], number, string, number, number, Uint8Array]
-/** Without a result, it has that of the call. */
+/** A null result stands for the result of the delta's call. */
 type KeyLine = [string, number, number, string, number, Uint8Array | null, boolean]
 const deltaFields = tuple<[Uint8Array, CallLine[], (readonly TaskQueueChange[])?, KeyLine?]>(
   bytes,
@@ -283,7 +283,7 @@ export function decodeDelta(body: Uint8Array): DeltaBody {
   return { patches, calls, taskQueue, key }
 }
 
-/** Splits a record into the parts that blocks contain. */
+/** One part of a record, as a block contains it. */
 export type RecordPart = EncodedRecord['head'] & {
   readonly part: number
   readonly parts: number
@@ -372,7 +372,7 @@ export function readHeader(block: Uint8Array): readonly BlockEntry[] {
 export interface Piece {
   readonly entries: readonly BlockEntry[]
   readonly bytes: () => Uint8Array
-  /** They come from an older journal. */
+  /** The records come from an older journal. */
   readonly isCarried: boolean
 }
 

@@ -1,5 +1,5 @@
-// Gives the present key to records that are carried into another journal. A ciphertext keeps its length, so it is
-// replaced where it stands, and the headers stay as they are.
+// Re-encrypts, under the current key, records that are carried into another journal. A ciphertext keeps its length, so it
+// is replaced where it stands, and the headers stay as they are.
 //
 // A record that is incomplete, or that no key opens, is overwritten with zeros. It could never be restored, but the old
 // key would still reveal most of its content.

@@ -1,5 +1,5 @@
-// References to actors as values. A stored reference only says which actor it means. The reader makes it usable again,
-// so everybody who decodes passes a function for that.
+// References to actors as values. A stored reference only says which actor it means. The reader makes it usable again, so
+// every decoder passes a function for that.
 
 import { isBytes } from '../realms.ts'
 

@@ -37,12 +37,9 @@ export interface Replayed extends StoredState, Pick<Tags, 'absence' | 'endedAt'>
   readonly kind: RecordKind
   /** The encoded arguments of its constructor, if it has any. */
   readonly init?: Uint8Array | undefined
-  /** Defined if it sleeps; see {@link Tags.wakeAt}. */
+  /** Defined if the actor is passivated; see {@link Tags.wakeAt}. */
   readonly wakeAt?: number | undefined
-  /**
-   * The last record has the change of a call, as far as it tells. So the actor had an object then
-   * [self-contained-snapshot].
-   */
+  /** The last record is known to hold a call's change, so the actor had started [self-contained-snapshot]. */
   readonly endsWithCall: boolean
   /** Approximate size of the encoded state. */
   readonly bytes: number
@@ -57,8 +54,9 @@ interface Whole {
 }
 
 /**
- * Undefined if the blocks have no complete snapshot of that life. Takes the blocks in the order of the journal, and
- * ignores records after `upTo`. With `cipher`, every record must be encrypted. Throws if one is not, or was changed.
+ * Undefined if the blocks have no complete snapshot of that incarnation and epoch. Takes the blocks in the order of the
+ * journal, and ignores records after `upTo`. With `cipher`, every record must be encrypted. Throws if one is not, or was
+ * changed.
  */
 export const replay = (
   life: ActorLife,

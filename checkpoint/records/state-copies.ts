@@ -1,9 +1,9 @@
-// An actor's state in memory. A record changes it in place, so that its cost does not depend on the size of the state.
-// Whoever reads the state for longer than a moment holds it, and the changes then go to another copy.
+// An actor's state in memory. A record changes it in place, so that its cost does not depend on the size of the state. A
+// reader that outlasts a change holds its copy, and the changes then go to another copy.
 //
-// - [held-copy-is-immutable] A copy that somebody holds never changes.
-// - [copy-on-write] Copies share the containers in which they agree. Each changes only those that it owns, and nobody
-//   else has these.
+// - [held-copy-is-immutable] A held copy never changes.
+// - [copy-on-write] Copies share the containers in which they agree. Each changes only those that it owns, which it never
+//   shares.
 //
 // A new copy owns nothing, so its first change of a large Map copies the Map. Reads beside writes would pay that again
 // and again. So a copy that is free again catches up with the changes that it has missed, and becomes the newest.
@@ -15,7 +15,7 @@ import type { MakeRef } from './reference.ts'
 /** Applying a small patch takes about as long as copying containers of a state with this many bytes. */
 const PATCH_WORK_BYTES = 1000
 
-/** The state after some record. It stays that only until the next record, unless it is held. */
+/** The state after some record. The next record mutates it, unless it is held. */
 export interface StateCopy {
   readonly state: object
   /** Keeps `state` as it is, until a {@link release} for each hold. */
@@ -52,12 +52,12 @@ class Copy implements StateCopy {
 
 export class StateCopies {
   #newest: Copy
-  /** Those that are held, or can catch up. Undefined if there are none: a host has many idle actors. */
+  /** Older copies that are held, or can catch up. Undefined if there are none: a host has many idle actors. */
   #older: Copy[] | undefined
-  /** It shares containers with a {@link fork}. */
+  /** The state shares containers with a {@link fork}. */
   #isForked = false
 
-  /** From now on, nobody else may use `state`. */
+  /** Takes ownership of `state`. */
   constructor(state: object) {
     this.#newest = new Copy(state)
   }
@@ -84,7 +84,7 @@ export class StateCopies {
     if (!this.#isForked) this.#newest.owned = undefined
   }
 
-  /** The same state, with changes of its own from now on. One that lags behind needs no copy for each record between. */
+  /** A copy-on-write fork that is patched separately, so a lagging reader need not hold a copy per record. */
   fork(): StateCopies {
     const fork = new StateCopies({})
     fork.#newest = this.#share(this.#newest.state)

@@ -8,8 +8,8 @@
 //   before it.
 // - [alarm-numbered-at-start] An alarm gets its number only when it begins. So an alarm that is due in a year holds no
 //   low number, and the low-water marks that depend on the numbers (call-table.ts) keep rising.
-// - [due-time-from-tasks] When a sleeping actor is due follows from its task queue alone. Whatever holds work back at one
-//   owner, such as a peer that leaves, is not stored.
+// - [due-time-from-tasks] When a passivated actor is due follows from its task queue alone. Whatever holds work back at
+//   one owner, such as a peer that leaves, is not stored.
 
 import type { ActorKey } from '../mesh-types.ts'
 import {
@@ -32,10 +32,10 @@ import { kept } from './kept.ts'
 import { type CallKey, callKey } from './key-table.ts'
 import { type StepEntry, stepEntry, type WorkflowHead, WorkflowTable, workflowHead } from './workflows.ts'
 
-/** Names the trace of whoever wanted a call, for an app that makes traces: headers, as HTTP has them. */
+/** The caller's tracing context, as HTTP headers. */
 type Trace = Readonly<Record<string, string>>
 
-/** Who wanted a call first, if that was not the actor in whose task queue it is. */
+/** The original issuer of a call, if that is not the actor with this task queue. */
 export interface Origin {
   /** Left out: the app. */
   readonly from?: ActorKey | undefined
@@ -53,7 +53,7 @@ export interface Origin {
   readonly resumes?: CallId | undefined
 }
 
-/** What few sends have. */
+/** Optional fields of a send. */
 interface SendExtras {
   readonly trace?: Trace | undefined
   /** How often its method has thrown. */
@@ -63,10 +63,10 @@ interface SendExtras {
   readonly origin?: Origin | undefined
 }
 
-/** What few alarms have. */
+/** Optional fields of an alarm. */
 interface AlarmExtras {
   readonly trace?: Trace | undefined
-  /** Its time before it failed, from which an interval continues. */
+  /** The scheduled time before any retry, from which an interval continues. */
   readonly plannedAt?: number | undefined
   /** The number of its first attempt, once that has thrown. */
   readonly firstN?: number | undefined
@@ -115,15 +115,15 @@ export interface CallEntry {
   readonly args: Uint8Array
   /** When it expires, in wall-clock milliseconds. */
   readonly until: number
-  /** It runs again only if somebody repeats it. */
+  /** The call runs again only if its caller retries it. */
   readonly isInterrupted: boolean
 }
 
-/** How an actor's starts have gone. */
+/** An actor's supervision state. */
 export interface Health {
   /** Failed starts, kills and crashes of its host in a row. */
   readonly failures: number
-  /** Why it starts no more until a person restarts it; empty unless it is halted. */
+  /** Why the actor is halted until an operator restarts it; empty if it is not. */
   readonly haltedBy: string
   readonly kills: number
   /** Its shard's number of crashes when the last of them was counted here. */
@@ -154,7 +154,7 @@ export type TaskQueueChange =
   | readonly ['ended', id: string]
   /** Adds a workflow, or changes it. `drawn`: the number from which a new key was made. */
   | readonly ['workflow', head: WorkflowHead, drawn?: number]
-  /** Adds a name to a workflow, or changes it. */
+  /** Adds a step to a workflow, or changes it. */
   | readonly ['step', id: string, step: StepEntry]
   /** Removes a workflow. */
   | readonly ['finished', id: string]
@@ -271,13 +271,13 @@ const NUMBERS_PER_EPOCH = 2 ** 25
 const EPOCHS_PER_GENERATION = 2 ** 22
 
 /**
- * All numbers that an owner gives are above this one [task-numbers-increase]. `generation`: rescues, each of which may
- * take epochs back.
+ * All numbers that an owner assigns are above this one [task-numbers-increase]. `generation`: rescues, each of which may
+ * reuse epochs.
  */
 export const numbersFrom = (generation: number, epoch: number): number =>
   (generation * EPOCHS_PER_GENERATION + epoch) * NUMBERS_PER_EPOCH
 
-/** The end of a line. Most have no extras. */
+/** The optional last item of an encoded entry, left out if no extra is set. */
 export const ending = <Extras extends object>(extras: Extras): [] | [Extras] =>
   Object.values(extras).every((value) => value === undefined) ? [] : [extras]
 
@@ -297,7 +297,7 @@ export class TaskQueue {
   #last = 0
   #sendBytes = 0
   #health: Health | undefined
-  // Most actors never have any.
+  // Allocated lazily: most actors have no tasks.
   #sends: Map<number, SendEntry> | undefined
   #alarms: Map<string, AlarmEntry> | undefined
   #alarmList: readonly AlarmEntry[] | undefined
@@ -371,11 +371,11 @@ export class TaskQueue {
   get workflows(): Pick<WorkflowTable, 'heads' | 'bytes' | 'get' | 'all' | 'openNames'> {
     return this.#workflows ?? NO_WORKFLOWS
   }
-  /** Those to one target are in the order in which they were added. */
+  /** Sends to one target are in the order in which they were added. */
   sends(): Iterable<SendEntry> {
     return this.#sends?.values() ?? []
   }
-  /** Later changes do not affect it. */
+  /** A snapshot of the alarms, which later changes do not affect. */
   get alarmList(): readonly AlarmEntry[] {
     this.#alarmList ??= this.#alarms && [...this.#alarms.values()]
     return this.#alarmList ?? []
@@ -465,7 +465,7 @@ export class TaskQueue {
       }
       case 'interrupted': {
         const entry = this.call(change[1])
-        // Its repeat brings the arguments again.
+        // Drop the arguments: a retry brings them again.
         if (entry) this.#calls?.set(entry.id, { ...entry, args: new Uint8Array(), isInterrupted: true })
         break
       }

@@ -1,4 +1,4 @@
-// The workflows in an actor's task queue: what each was started with, and how far each of its names has got.
+// The workflows in an actor's task queue: what each was started with, and the progress of its steps.
 
 import { bytes, count, flag, list, number, object, oneOf, optional, record, text } from '../shapes.ts'
 import { kept } from './kept.ts'
@@ -11,7 +11,7 @@ export interface Setback {
 
 export interface WorkflowStart {
   readonly id: string
-  /** No other workflow has it, in any mesh, although later ones may have its ID. */
+  /** Globally unique, unlike `id`, which later workflows may reuse. */
   readonly key: string
   readonly method: string
   /** Encoded. */
@@ -22,10 +22,10 @@ export interface WorkflowStart {
 
 export interface WorkflowHead extends WorkflowStart {
   readonly isCancelled?: boolean | undefined
-  /** It was started under the same ID after the cancellation, and begins when this one has ended. */
+  /** A workflow that was started under the same ID after the cancellation. It begins when this one has ended. */
   readonly next?: WorkflowStart | undefined
   readonly failure?: Setback | undefined
-  /** It has failed because its code does not fit its names. A retry leaves them as they are. */
+  /** The workflow failed because its code does not match its recorded steps. A retry leaves them as they are. */
   readonly isUnfit?: boolean | undefined
 }
 
@@ -39,24 +39,24 @@ export interface StepEnd {
   readonly tick: number
 }
 
-/** One name of a workflow, of whichever kind. */
+/** One named step of a workflow, of any kind. */
 export interface StepEntry {
   readonly name: string
   readonly kind: StepKind
   readonly at: number
-  /** Beginnings and ends of a workflow's names are counted together, because clocks cannot order them. */
+  /** A logical clock over the starts and ends of a workflow's steps, which wall time cannot order. */
   readonly tick: number
-  /** Those that have begun. */
+  /** The number of attempts begun. */
   readonly attempts: number
   /** The number for its calls to actors [task-numbers-increase]. 0 while it can make none. */
   readonly n: number
-  /** The number that it had when it was given up after an interruption. The retry of its workflow takes that again. */
+  /** The step's `n` when it was given up after an interruption. A retry of the workflow reuses it. */
   readonly interruptedN?: number | undefined
   /** The last attempt has no outcome. */
   readonly isRunning: boolean
   /** The time of its next attempt, or of the end of its wait. */
   readonly dueAt?: number | undefined
-  /** The last ones. */
+  /** The most recent errors. */
   readonly errors: readonly Setback[]
   readonly end?: StepEnd | undefined
 }
@@ -123,7 +123,7 @@ export class WorkflowTable {
     return [...this.#all.values()]
   }
 
-  /** The names that have begun and not ended, in workflows that have not failed. */
+  /** The steps that have begun and not ended, in workflows that have not failed. */
   openNames(): readonly StepEntry[] {
     return this.all()
       .filter(({ head }) => head.failure === undefined)

@@ -106,7 +106,7 @@ export function isDamage(error: unknown): boolean {
   )
 }
 
-/** For `catch`, where damaged means not there. */
+/** A `catch` handler that treats damaged data as missing. */
 export function unlessDamage(error: unknown): undefined {
   if (!isDamage(error)) throw error
   return undefined

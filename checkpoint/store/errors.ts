@@ -33,7 +33,7 @@ export class StoreClosedError extends StoreError {
   }
 }
 
-/** The process lacks something. That says nothing about the disk, and may hit all peers at once. */
+/** The process is out of file descriptors or memory. That says nothing about the disk, and may hit all peers at once. */
 export const SHORTAGE = /too many open files|file table overflow|cannot allocate|not enough memory/i
 
 /** A write or a sync failed. The content of the disk is now uncertain, so the store refuses all further operations. */

@@ -107,7 +107,7 @@ export async function readHardState(paths: readonly string[], acknowledged: numb
   )
   const { hardState, version } = files.reduce((one, other) => (other.version > one.version ? other : one))
   if (hardState === undefined || version < Math.max(acknowledged, ...files.map(({ seen }) => seen)))
-    throw new StoreDamagedError(`The hard state in ${paths.join(' and in ')} are damaged`)
+    throw new StoreDamagedError(`The hard state in ${paths.join(' and in ')} is damaged`)
   const least = Math.max(acknowledged, version - 1) // A crash can come between the writes to the two files.
   return { hardState, version, damaged: files.filter((file) => file.version < least).map(({ path }) => path) }
 }
@@ -123,7 +123,7 @@ function frame(version: number, entry: HardStateEntry): Buffer {
   return Buffer.concat([entryHeader(MAGIC, version, [payload]), payload])
 }
 
-/** The hard state up to the first bad entry, with version -1 if there are none. `seen` is the highest version behind it. */
+/** The hard state up to the first bad entry, with version -1 if there is none. `seen` is the highest version behind it. */
 function readOne(bytes: Buffer): { hardState: StoreHardState | undefined; version: number; seen: number } {
   let table: HardStateTable | undefined
   let version = -1

@@ -1,4 +1,4 @@
-// The hard state of an open store. Patches are merged into them; snapshots of them go to the journal.
+// The hard state of an open store. Patches are merged into it, and its snapshots go to the journal.
 
 import { readPlain } from '../cbor-reader.ts'
 import { writePlain } from '../cbor-writer.ts'

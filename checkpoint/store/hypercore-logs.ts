@@ -58,7 +58,7 @@ interface Shared {
 }
 
 export class HypercoreLogs {
-  /** All that touches the corestore passes it. */
+  /** Every corestore operation goes through this gate. */
   readonly gate = new RepairGate()
   readonly #shared: Shared = { gate: this.gate, opened: new Set() }
   readonly #directory: string
@@ -201,7 +201,7 @@ export class HypercoreLogs {
     writer.deleteBlockRange(0, -1)
     writer.deleteTreeNodeRange(0, -1)
     writer.deleteBitfieldPageRange(0, -1)
-    // The name goes first. A crash in between then leaves bytes without a name, never a log without its blocks.
+    // Delete the core's entry first. A crash in between then leaves orphaned bytes, never a log without its blocks.
     await this.#store.storage.deleteCore(storage.core)
     await writer.flush()
     this.#shared.opened.delete(log)
@@ -260,10 +260,7 @@ async function forget(core: Hypercore): Promise<void> {
 const nameOf = (core: Hypercore): LogKey => core.key.toString('hex') as LogKey
 const writerOf = (core: Hypercore): Buffer => core.manifest!.signers[0]!.publicKey
 
-/**
- * Writes what the appends have written, as far as it can be read [salvage-keeps-length]. Returns the first index that
- * could not.
- */
+/** Copies the readable blocks and tree nodes [salvage-keeps-length]. Returns the first unreadable index. */
 async function copyCore(source: Hypercore, target: Hypercore): Promise<number | undefined> {
   const { length, byteLength, roots, signature, storage } = source.core.state
   const tree = treeOf(roots, length)
@@ -376,7 +373,7 @@ export class OpenLog {
   }
 
   /**
-   * Takes a run of proofs that begins at the present length. Throws {@link InvalidProofError} and takes nothing if one
+   * Takes a run of proofs that begins at the current length. Throws {@link InvalidProofError} and takes nothing if one
    * is wrong.
    */
   ingest(run: readonly Proof[]): void {
@@ -420,7 +417,7 @@ export class OpenLog {
       if (signature === null) throw new Error('a log with blocks has no signature')
       const end = this.length - this.#waiting.length + count
       await this.#shared.gate.pass(async () => {
-        // hypercore writes the blocks, and then a note about them. If only the note failed, the blocks are there.
+        // hypercore writes the blocks, and then their metadata. If only the latter failed, the blocks are there.
         if (this.core.length < end) await this.core.append(run, { signature: Buffer.from(signature) })
       })
       this.#waiting.splice(0, count)
@@ -498,8 +495,8 @@ export class OpenLog {
   }
 
   /**
-   * A block after `last` is read only for its seam. If it is damaged, `last` is reported, which has lost its proof. Otherwise
-   * the replica would offer a length that nobody can ever fetch.
+   * A block after `last` is read only for its seam. If it is damaged, `last` is reported, which has lost its proof.
+   * Otherwise the replica would offer a length that no peer can ever fetch.
    */
   async *#stored(from: number, to: number, last = to - 1): AsyncGenerator<[number, Buffer]> {
     let window = windowFor(this.byteLength / Math.max(1, this.length), FIRST_WINDOW)
@@ -538,7 +535,7 @@ function storedPage(index: number, length: number): Buffer {
   return page
 }
 
-/** rocksdb begins a new report at every open, and would keep a thousand old ones that nobody reads. */
+/** rocksdb begins a new info log at every open, and would keep a thousand old ones. */
 async function removeOldReports(directory: string): Promise<void> {
   for (const name of await readdir(directory))
     if (name.startsWith('LOG.old.')) await rm(join(directory, name), { force: true })

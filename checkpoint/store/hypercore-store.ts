@@ -1,7 +1,7 @@
 // The LogStore on a real disk: one corestore with the logs, a file with their newest blocks (write-ahead-file.ts), one
 // with their lengths (lengths-file.ts), and a journal with the hard state. opening.ts compares them.
 //
-// - [serial-log-operations] Operations on one log take turns (turns.ts). Every promise about a log depends on this.
+// - [serial-log-operations] Operations on one log are serialized (turns.ts). Every promise about a log depends on this.
 // - [blocks-before-hard-state] Hard state is written after the logs are synced, so a seal becomes durable together with the
 //   blocks that it counts.
 // - [store-fails-for-good] After a failed write or sync, the content of the disk is uncertain and the store answers

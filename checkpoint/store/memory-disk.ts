@@ -75,7 +75,7 @@ export class MemoryDisk {
     this.#rotten.clear()
   }
 
-  /** The present content of the disk, as a backup would have it. */
+  /** The current content of the disk, as a backup would have it. */
   image(): DiskImage {
     return {
       written: copyOf(this.#written),
@@ -94,7 +94,7 @@ export class MemoryDisk {
     this.#hardState = image.hardState && new HardStateTable(image.hardState)
   }
 
-  /** Flips bits of a block. Nobody notices that before the block is read. */
+  /** Flips bits of a block. That goes unnoticed until the block is read. */
   rot(log: LogKey, index: number): void {
     const block = this.#written.get(log)?.[index]
     if (block) this.#rotten.add(block)
@@ -144,7 +144,7 @@ export class MemoryDisk {
   get durableHardState(): StoreHardState | undefined {
     return this.#hardState?.snapshot()
   }
-  /** A single fact, without a copy of all others. */
+  /** One field, without copying the whole hard state. */
   get durablePointer(): StoreHardState['pointer'] {
     return this.#hardState?.pointer
   }

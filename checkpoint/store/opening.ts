@@ -1,9 +1,9 @@
-// Opens the files of a store, compares them with what the store has promised, and mends what it can.
+// Opens the files of a store, compares them with what the store has promised, and repairs what it can.
 //
-// - [record-owed-blocks] A log that is shorter than promised is `owed` in the hard state before the promise is forgotten.
-//   Otherwise the store would vote as if it had never had more.
-// - [open-despite-one-damage] One damaged file never keeps a store shut. But if the lengths are damaged together with
-//   blocks, nobody can tell what is missing, and the store does not open.
+// - [record-owed-blocks] A log that is shorter than promised gets `owed` in the hard state before the lengths file is
+//   rewritten. Otherwise the store would vote as if it had never had more.
+// - [open-despite-one-damage] One damaged file never stops a store from opening. But if the lengths are damaged together
+//   with blocks, the loss is unknown, and the store does not open.
 
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -154,7 +154,7 @@ class Opening {
   async #create(): Promise<void> {
     const directory = this.#directory
     const { lengths, hardStateVersion } = await readPromised(directory.lengths)
-    const gone = new StoreDamagedError(`The hard state of the store in ${directory.path} are gone`)
+    const gone = new StoreDamagedError(`The hard state of the store in ${directory.path} is gone`)
     if (lengths.size > 0 || hardStateVersion > 0) throw gone
     await forgetPlace(directory)
     const logs = await this.#openLogs(true)
@@ -172,7 +172,7 @@ class Opening {
     blocks: readonly Ahead[],
   ): Promise<Loaded | string> {
     const directory = this.#directory
-    // A salvage that was interrupted counts for nothing [salvage-restarts].
+    // An interrupted salvage starts over [salvage-restarts].
     if (await exists(directory.salvage)) return 'an earlier start has found that'
     if (await exists(join(directory.logs, 'db', 'RECOVERING')))
       return 'hypercore has deleted their last writes'
@@ -198,10 +198,7 @@ class Opening {
     return { logs, unreadable, held: await load(logs, needed, blocks) }
   }
 
-  /**
-   * Makes a copy the store of its new place, or throws {@link StoreCopiedError}. Its hard state first records that it
-   * is a copy.
-   */
+  /** Adopts a copied directory, after marking it as a copy in the hard state, or throws {@link StoreCopiedError}. */
   async #located(found: FoundHardState): Promise<FoundHardState> {
     const directory = this.#directory
     if (await HypercoreLogs.isInPlace(directory.logs)) return found

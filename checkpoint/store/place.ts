@@ -3,8 +3,8 @@
 //
 // - [no-copy-beside-original] A copy is not opened while its original is still in its place. Otherwise two disks each
 //   keep a part of one promise.
-// - [copied-store-is-marked] If its peer was alone in its mesh, a copy counts as the store itself, because nobody else
-//   has a promise of it. In a larger mesh, its votes are marked as those of a copy until the registry has admitted it
+// - [copied-store-is-marked] If its peer was alone in its mesh, a copy counts as the store itself, because it has made no
+//   promise to another peer. In a larger mesh, its votes are marked as those of a copy until the registry has admitted it
 //   [copied-store-needs-all].
 // - [stopped-means-complete] `stopped` is on the disk only while the store is closed and has written everything that it
 //   promised. A copy made then is complete.
@@ -29,7 +29,7 @@ interface Place {
 }
 
 const FILE = 'place.json'
-/** [no-copy-beside-original] holds whatever is said about a stop. */
+/** `stopped` is read leniently, so that a bad value cannot disable [no-copy-beside-original]. */
 const content = object<Omit<Place, 'stopped'> & { readonly stopped: unknown }>({
   store: text(),
   path: text(),

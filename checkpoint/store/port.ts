@@ -8,9 +8,9 @@
 //    failed sync is fatal: the store rejects it and every later operation (StoreFailed).
 //  - A proof carries one block, its Merkle proof and, if it extends the log, the writer's signature. `ingest` accepts a
 //    run of proofs that extends the contiguous blocks of this store, and skips blocks that it already has. For a gap,
-//    it changes nothing and resolves with the present length. For a wrong proof, it changes nothing and rejects with
+//    it changes nothing and resolves with the current length. For a wrong proof, it changes nothing and rejects with
 //    InvalidProof.
-//  - Writer keys exist in memory only. After `close` or a crash, nobody can append to a log, only `ingest`.
+//  - Writer keys exist in memory only. After `close` or a crash, a log can only grow by `ingest`.
 //  - A new log is not on the disk before its first block. Meanwhile its user stores hard state for it, so the disk never
 //    has a log without hard state, whenever the process ends.
 //  - A log that has fewer blocks at the opening than were synced has `owed` in its hard state.

@@ -11,7 +11,7 @@ import RocksDB from 'rocksdb-native'
 import { StoreClosedError } from './errors.ts'
 import type { Change, Row, SortedTable } from './sorted-table.ts'
 
-/** Two of these can be in memory. The default would take as much as ten thousand actors that are awake. */
+/** Two of these can be in memory. The default would take as much as ten thousand active actors. */
 const WRITE_BUFFER_BYTES = 8 * 1024 * 1024
 /** Rows that one trip to RocksDB's threads brings. */
 const ROWS_PER_TRIP = 256
@@ -37,7 +37,7 @@ const keyOf = (bytes: Buffer): string => Buffer.from(bytes.subarray(ROWS.length)
 
 interface Opened {
   readonly db: RocksDB
-  /** That of the last write, once it is done. Rejects for good if the chain is broken, or a write has failed. */
+  /** The link of the last write, once it is done. Rejects for good if the chain is broken, or a write has failed. */
   link: Promise<Buffer | undefined>
   readonly checked: Promise<unknown>
 }

@@ -3,8 +3,8 @@
 //
 // - [keep-damaged-corestore] The damaged corestore is only read, and it is kept as long as a log lacks blocks. It may
 //   have their only copy.
-// - [salvage-restarts] While it has the name `logs.salvage`, the new one counts for nothing. After a crash, the work
-//   begins again.
+// - [salvage-restarts] While `logs.salvage` exists, the new corestore is incomplete. After a crash, the salvage begins
+//   again.
 
 import { readdir, rename, rm, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
@@ -74,11 +74,11 @@ async function keptIn({ path }: StoreDirectory): Promise<string[]> {
 async function openDamaged(path: string): Promise<HypercoreLogs | undefined> {
   const db = join(path, 'db')
   if (!(await exists(db))) return undefined
-  // Two notes without data of their own would keep it shut: hypercore's wish to write, and the name of the manifest.
+  // Two marker files could block the open: hypercore's `RECOVERING`, and `CURRENT`, which names the manifest.
   await rm(join(db, 'RECOVERING'), { force: true })
   const manifests = (await readdir(db)).filter((name) => /^MANIFEST-\d+$/.test(name))
   manifests.sort((one, other) => other.localeCompare(one, 'en', { numeric: true }))
-  // With its best efforts, rocksdb goes back to the last state of which it has all files.
+  // With `bestEffortsRecovery`, rocksdb goes back to the last state of which it has all files.
   for (const bestEffortsRecovery of [false, true]) {
     for (const manifest of manifests) {
       await writeFile(join(db, 'CURRENT'), `${manifest}\n`)

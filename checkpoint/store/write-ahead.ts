@@ -117,7 +117,7 @@ export class WriteAhead {
     this.#preparing ??= this.#prepare()
     const preparing = this.#preparing
     await preparing
-    // Also if that has failed, so that the sync reports it.
+    // Set even after a failed preparation, so that the sync reports the error.
     if (this.#preparing === preparing) this.#isPrepared = true
   }
 
