@@ -128,10 +128,18 @@ export interface Health {
   readonly kills: number
   /** Its shard's number of crashes when the last of them was counted here. */
   readonly countedCrashes: number
+  /** Set by the record of the changes that its first `onActivate` has made. */
+  readonly isSetUp?: boolean | undefined
 }
 
 const HEALTHY: Health = { failures: 0, haltedBy: '', kills: 0, countedCrashes: 0 }
-const health = object<Health>({ failures: count, haltedBy: text(), kills: count, countedCrashes: count })
+const health = object<Health>({
+  failures: count,
+  haltedBy: text(),
+  kills: count,
+  countedCrashes: count,
+  isSetUp: optional(flag),
+})
 
 export type TaskQueueChange =
   | readonly ['health', health: Health]

@@ -3,15 +3,17 @@
 // - [repeat-outlives-actor] A repeat gets its first answer, also from a tombstone, and from the next incarnation.
 // - [only-creators-create] Only a method that may create the actor gets an object. A read goes to a stand-in, a temporary
 //   object with the initial state. So reading arbitrary names cannot fill the disks.
+// - [own-sends-end-with-actor] An actor's sends to itself end with it, as its alarms do. They would bring it back.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { isTombstone } from '../../../checkpoint/records/records.ts'
+import { actorOfCaller } from '../../../mesh/ids.ts'
 import { callerGone, notFound, recreated, wasStopped } from '../call/call-errors.ts'
 import { type Answer, type CallFrame, errorAnswer, refusal } from '../messages/frames.ts'
 import { CREATE } from '../type/reserved.ts'
 import { checkMethod, type TypeInfo } from '../type/type-info.ts'
 import { answerIn, rememberedAnswer } from './answered-calls.ts'
-import { errorIdOf } from './callers.ts'
+import { errorIdOf, isSend } from './callers.ts'
 import { type Job, TOO_LATE } from './jobs.ts'
 import { answerOfKey } from './keyed-calls.ts'
 import type { HostServices } from './services.ts'
@@ -20,6 +22,12 @@ import { optionsOfOrder } from './system-calls.ts'
 /** [only-creators-create] */
 export const mayCreate = (info: TypeInfo, { system, alarm, method }: CallFrame): boolean =>
   system ? method === CREATE : !alarm && info.creates.has(method)
+
+/** The incarnation that has sent this to itself, if it is such a send [own-sends-end-with-actor]. */
+export function ownSenderOf({ id, actor }: CallFrame): number | undefined {
+  const sender = isSend(id) ? actorOfCaller(id.caller) : undefined
+  return sender?.actor === actor ? sender.incarnation : undefined
+}
 
 /** Undefined if the call needs an object. */
 export function answerWithoutObject(
@@ -40,7 +48,7 @@ export function answerWithoutObject(
   if (haltedBy !== '') return { kind: 'retry', why: haltedBy, isHalted: true }
   const takesName = system && method === CREATE && optionsOfOrder(frame).force
   if (log?.absence === 'stopped' && !takesName) return refusal(wasStopped(actor))
-  if (frame.alarm) return refusal(recreated(actor))
+  if (frame.alarm || ownSenderOf(frame) !== undefined) return refusal(recreated(actor))
   try {
     checkMethod(info, method, system ? 'system' : 'call')
   } catch (error) {

@@ -1,10 +1,13 @@
 // Makes the object of an actor: one attempt at a time, and the pause after one that has failed. life.ts says when.
 //
 // - [start-is-a-change] A first state, and one that was migrated, is acknowledged before anything is answered.
+// - [new-until-activated] `onActivate` gets `restored: false` until its changes are recorded, or the actor exists. A log
+//   does not prove that: it begins as soon as the hook calls another actor.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
+import { isEnding } from '../../../checkpoint/records/records.ts'
 import type { Health } from '../../../checkpoint/records/task-queue.ts'
 import { versionAt } from '../../../mesh/capabilities.ts'
 import { actorActivated } from '../../api/channels.ts'
@@ -27,7 +30,7 @@ import type { LiveActorInit } from './live-actor-init.ts'
 import { actorHere } from './measured.ts'
 import { type EndPoisonCheck, quarantineReason, START } from './poison-checks.ts'
 import type { HostServices } from './services.ts'
-import { checkInit, UnreadableArguments } from './system-calls.ts'
+import { checkInit, endOf, UnreadableArguments } from './system-calls.ts'
 
 /** Pauses after starts that throw. The longest is short enough that a repaired actor is soon back. */
 const PAUSE_FIRST_MS = 50
@@ -104,6 +107,7 @@ export class Activator {
     try {
       // The new object takes all earlier records as acknowledged [send-open-until-removed].
       await (living ? living.whenDurable(living.changed) : services.reports.reserve(entry, signal))
+      if (!living) await log.written() // [tombstone-before-next-life]: a roll may have written it again
       endPoisonCheck = await this.#clearance(entry, () => signal.throwIfAborted())
       // Hundreds of actors may have waited for the same block, and their code must not all run at once.
       live = await services.turns.take(() => this.#make(entry, init, signal))
@@ -140,18 +144,21 @@ export class Activator {
     this.#servedAt = Number.POSITIVE_INFINITY
     this.#streak ??= { count: 0, pause: new Backoff(PAUSE_FIRST_MS, START_MOST_MS) }
     const isUsedUp = ++this.#streak.count > info.maxRestarts && info.maxRestarts >= 0
+    const hasDeletedItself = isEnding(living)
+    // A first start that fails leaves nothing, also if its log has begun [first-success-creates].
+    if (creator && living && !hasDeletedItself) living.commit(undefined, undefined, endOf(living))
     // If the very first object cannot be made, no later one can. With a stored state, the cause may be repaired.
-    if (living === undefined && (what === 'its constructor' || isUsedUp)) {
+    if (creator && (what === 'its constructor' || isUsedUp || hasDeletedItself)) {
       this.#streak = undefined
       await log.confirmed()
-      if (!signal.aborted) jobs.answer(creator!, refusal(notCreated(entry.key, cause)))
+      if (!signal.aborted) jobs.answer(creator, refusal(notCreated(entry.key, cause)))
       return
     }
     jobs.report(`${cause} (on ${services.mesh.self})`)
     // The registry is on every disk, and a message can contain parts of an encrypted state.
     const isSecret = entry.options.keyId !== undefined
     const shown = isSecret ? `${what} failed. The log of its host says why` : clipped(cause)
-    if (living !== undefined && !isUnfit)
+    if (living !== undefined && !isEnding(living) && !isUnfit)
       this.#record(afterFailure(living.taskQueue.health, entry.key, info, shown))
     const told = services.reports.status(entry, living, shown)
     await (living?.taskQueue.health.haltedBy ? told : sleep(services.clock, this.#streak.pause.next()))
@@ -192,7 +199,8 @@ export class Activator {
     signal.throwIfAborted()
     checkInit(init, services.makeRef)
     const { living } = stored
-    const restored = living !== undefined
+    const needsSetUp = info.hooks.has('onActivate') && !living?.taskQueue.health.isSetUp // [new-until-activated]
+    const restored = living !== undefined && !(living.absence === 'provisional' && needsSetUp)
     const restarts = entry.restarts + (living?.taskQueue.health.kills ?? 0)
     const executor = await services.openExecutor({
       info,
@@ -226,7 +234,7 @@ export class Activator {
         renew: () => this.#renew(live),
         lost: (cause) => this.#lost(executor, { what: 'its object', cause }),
       })
-      await executor.begin(versionOf(log), !restored)
+      await executor.begin(versionOf(log), living === undefined)
       signal.throwIfAborted()
       return live
     } catch (error) {
@@ -274,7 +282,10 @@ export class Activator {
     const { services, log, jobs, delegate } = this.#init
     signal.throwIfAborted()
     live.executor.check()
+    const isDiscarded = live.log.absence === 'discarding' && !live.restored
     log.begin(live.log)
+    // Otherwise the waiting call would make and delete one actor after the other.
+    if (isDiscarded) throw new Error('it has called deleteSelf() before the actor existed')
     const { entry } = log
     const { restored } = live
     this.#servedAt = services.clock.now()

@@ -140,13 +140,15 @@ export class Execution {
 
   /** Runs a hook if the class has it, and records its change. */
   async runHook(hook: Hook, life: HookLife): Promise<void> {
-    const { info, executor, gate } = this.#init
+    const { info, executor, gate, log } = this.#init
     if (!info.hooks.has(hook.name)) return
     const { patches, taskQueue } = await runHook(this.#init, hook, life)
     if (!life.goesOn()) return
     executor.check() // [uncommitted-work-is-void]: the work of a lost thread must not be committed
+    const isFirst = hook.name === 'onActivate' && !hook.argument // [new-until-activated]
+    const setUp: TaskQueueChange[] = isFirst ? [['health', { ...log.taskQueue.health, isSetUp: true }]] : []
     if (patches !== undefined || taskQueue.length > 0)
-      this.recordOwn(patches, taskQueue, `#hook ${hook.name}`)
+      this.recordOwn(patches, [...setUp, ...taskQueue], `#hook ${hook.name}`)
     gate.begin()
   }
 

@@ -43,7 +43,7 @@ import { DELETE, RESTORE } from '../type/reserved.ts'
 import { checkMethod } from '../type/type-info.ts'
 import type { WatchWork } from '../watch/watched-actor.ts'
 import { WorkflowRuns } from '../workflow/runs.ts'
-import { mayCreate } from './absent.ts'
+import { mayCreate, ownSenderOf } from './absent.ts'
 import { AnsweredCalls } from './answered-calls.ts'
 import { isFromTaskQueue, isSend } from './callers.ts'
 import { Execution, type Later } from './execution.ts'
@@ -333,7 +333,8 @@ export class LiveActor {
       return errorAnswer(error)
     }
     const { key, incarnation } = this.#init.entry
-    if ((frame.incarnation ?? incarnation) !== incarnation) return refusal(recreated(key))
+    if ((frame.incarnation ?? ownSenderOf(frame) ?? incarnation) !== incarnation)
+      return refusal(recreated(key))
     return this.#mayBegin(frame) ? undefined : MOVING
   }
 

@@ -91,7 +91,10 @@ async function restore(job: Job, parts: Parts, signal: AbortSignal): Promise<voi
   const patches = encodeWithin(services, replacing(stored.state))
   // First, so that no older class becomes the owner of this state [owner-can-read-state].
   await services.versions.announce(entry, stored.version, () => signal.throwIfAborted())
-  if (log.living === undefined) await services.reports.reserve(entry, signal)
+  if (log.living === undefined) {
+    await services.reports.reserve(entry, signal)
+    await log.written() // [tombstone-before-next-life]
+  }
   signal.throwIfAborted()
   if (!job.isQueued) return // It was cancelled.
   const target = log.living ?? log.begin(log.fresh(log.nextEntry(), { ...stored, init }, patches.length))

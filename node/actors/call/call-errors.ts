@@ -110,6 +110,12 @@ export const wasStopped = (key: ActorKey): ActorDiedError =>
 export const notCreated = (key: ActorKey, cause: string): ActorDiedError =>
   new ActorDiedError(`${key} was not created: ${cause}. Repair that, and call it again`, { executed: 'no' })
 
+export const leavesWithCaller = (key: ActorKey): MeshUnavailableError =>
+  new MeshUnavailableError(
+    `onDeactivate can't call ${key}, which leaves this peer together with its caller. Call an actor of another class, or make the call in onActivate`,
+    { executed: 'unknown' },
+  )
+
 export const notFound = (key: ActorKey, creates: ReadonlySet<string>): NotFoundError =>
   new NotFoundError(
     `${key} does not exist, or was deleted. Create it first, with ${[...creates, 'node.createActor'].join(' or ')}`,

@@ -18,11 +18,18 @@ import type { Saved } from '../activation/activation-log.ts'
 import { type Activity, type ActivityDetails, IDLE, type Unfinished } from '../activation/activity.ts'
 import { standingOf } from '../activation/callers.ts'
 import type { Jobs } from '../activation/jobs.ts'
-import { callerGone, inCycle, noSuchActor, notFound, wasStopped } from '../call/call-errors.ts'
+import {
+  callerGone,
+  inCycle,
+  leavesWithCaller,
+  noSuchActor,
+  notFound,
+  wasStopped,
+} from '../call/call-errors.ts'
 import type { Holder } from '../call/cycles.ts'
 import type { RefuseFrame } from '../messages/cycle-frames.ts'
 import type { Answer, CallFrame, CancelFrame, Reply } from '../messages/frames.ts'
-import { MOVED, refusal } from '../messages/frames.ts'
+import { errorAnswer, MOVED, refusal } from '../messages/frames.ts'
 import type { Member, Name } from '../messages/member-requests.ts'
 import { isPresence, type WatchFrame } from '../messages/watch-frames.ts'
 import { ALARM_LATE_MS } from '../task-queue/limits.ts'
@@ -445,6 +452,7 @@ export class Host {
     if (registry === undefined || shard === undefined || shard.epoch < epoch) return 'hold'
     // A call with an older epoch is late, and may have been answered elsewhere. Its caller sends it again.
     if (shard.owner !== boot || shard.epoch > epoch) return MOVED
+    if (this.#waitsForItself(frame, shard, awake)) return errorAnswer(leavesWithCaller(key))
     if (awake === undefined && !this.#residents.isOpen(shard)) return MOVED
     if (this.#isQuiet && id.path === '') return 'hold'
     const standing = standingOf(registry, id.caller)
@@ -454,6 +462,19 @@ export class Host {
       return { kind: 'retry', why: 'its caller may have been deleted meanwhile' } // [ended-sender-stays-refused]
     const why = elsewhere.moveFor(shard, types.find(typeOfActor(key))!, frame.method)
     return why === undefined ? this.#residents.activationOf({ key, shard }) : { kind: 'retry', why }
+  }
+
+  /** The call would wait for its shard to move, and the shard waits for the `onDeactivate` that has made it. */
+  #waitsForItself(
+    { id, chain, actor }: CallFrame,
+    shard: ShardEntry,
+    target: Activation | undefined,
+  ): boolean {
+    const hasLeft = target?.isLeaving ?? !this.#residents.isOpen(shard)
+    const [from] = chain
+    if (!hasLeft || from === undefined || chain.length > 1 || target?.jobs.find(id)) return false
+    const caller = this.#residents.inMemory(from, shard)?.activation
+    return caller?.isLeaving === true && caller.jobs.hook?.actors.includes(actor) === true
   }
 
   #deliver(activation: Activation, frame: CallFrame, reply: Reply): void {

@@ -90,11 +90,14 @@ export class Releaser {
     for (let slowAt = clock.now(); clock.now() - slowAt < 2 * LONG_CALL_MS; await sleep(clock, LOOK_MS)) {
       const running = residents.awakeIn(shard).filter(isRunning)
       const slow = running.filter(({ live, isLeaving }) => isLeaving || live!.isBusy || !isHashed(shard.key))
-      for (const each of slow) void each.leave(departure)
+      for (const each of firstToLeave(slow)) void each.leave(departure)
       if (running.length === 0) return
       if (slow.length > 0) slowAt = clock.now()
       if (clock.now() < (this.deadline ?? patientUntil)) continue
-      for (const each of slow) each.hurry()
+      for (const each of slow) {
+        void each.leave(departure)
+        each.hurry()
+      }
       return
     }
   }
@@ -160,4 +163,22 @@ export class Releaser {
   #isPending({ key, epoch }: ShardEntry): boolean {
     return this.#init.residents.shardOf(key)?.epoch === epoch
   }
+}
+
+/**
+ * An actor that has left is out of reach until its shard has moved. So it stays while a neighbour's call needs it, or
+ * while its own calls are short beside one that will hold up the move for much longer.
+ */
+function firstToLeave(slow: readonly Activation[]): readonly Activation[] {
+  const runs = new Map(slow.map((each) => [each.entry.key, each.runs()]))
+  const longestMs = runs.values().reduce((most, [run]) => Math.max(most, run?.forMs ?? 0), 0)
+  const needed = new Set(
+    [...runs].flatMap(([key, its]) =>
+      its.flatMap(({ waitsFor }) => waitsFor.filter((other) => other !== key)),
+    ),
+  )
+  return slow.filter(({ entry: { key } }) => {
+    const forMs = runs.get(key)![0]?.forMs ?? longestMs
+    return !needed.has(key) && forMs >= Math.min(longestMs / 2, LAST_CALLS_MS)
+  })
 }

@@ -24,6 +24,8 @@ export async function deliverLastSends(
   const { taskQueue } = log
   const actor = entry.key
   const caller = actorCaller(actor, entry.incarnation)
+  const own = [...taskQueue.sends()].filter(({ target }) => target === actor) // [own-sends-end-with-actor]
+  if (own.length > 0) await log.commitTaskQueue(own.map(({ n }) => ['answered', n]))
   while (taskQueue.sendCount > 0) {
     await log.whenDurable(log.sequence) // [send-after-commit], [send-open-until-removed]: a later owner must know the same sends
     signal.throwIfAborted()

@@ -1,0 +1,154 @@
+// An actor's first start, its end and its move, while its code calls other actors.
+
+import { expect, test } from 'vitest'
+import type { ActorOptions } from '../node/api/actor-options.ts'
+import { nameOf } from '../testnet/in-process/mesh.ts'
+import { code, meshOf, watch } from './actor-stage.ts'
+import { Ledger, WideLedger } from './ledger.ts'
+
+/** All ledgers share a shard. `app` is the head, and hosts nothing. */
+async function stage(options: ActorOptions = {}) {
+  const app = nameOf(0)
+  const pause = (ms: number) => new Promise<void>((resolve) => at.mesh.clock.set(ms, resolve))
+  class Account extends Ledger {
+    static readonly actorName = 'Ledger'
+    static override readonly options = { ...Ledger.options, ...options }
+    constructor(...tokens: string[]) {
+      super()
+      this.state.tokens = tokens
+    }
+    protected override async onActivate(restored: boolean): Promise<void> {
+      if (this.context.name === 'expired') this.context.deleteSelf()
+      if (this.context.name !== 'asks' || restored) return
+      await this.context.actor('WideLedger', 'wide').add!('asked')
+      await pause(500)
+      if (this.state.tokens.includes('bad')) throw new Error('no such plan')
+      this.add('set up')
+    }
+    protected override async onDeactivate(): Promise<void> {
+      if (this.context.name === 'polite') this.add(await code(this.context.actor('Ledger', 'b').add!('bye')))
+    }
+    async work(ms: number): Promise<void> {
+      await pause(ms)
+      this.add('worked')
+    }
+    async delegate(to: string, ms: number): Promise<void> {
+      for (let n = 0; n < 3; n++) await this.context.actor('Ledger', to).work!(ms + n)
+    }
+    async tick(): Promise<void> {
+      for (let n = 0; n < 2; n++) await this.context.actor('Ledger', this.context.name).send.tick!()
+      await this.work(50)
+    }
+  }
+  const at = await meshOf(4, {
+    types: [Account, WideLedger],
+    settings: { shards: 1, rebalanceMoves: 0 },
+    describe: (id) => ({ canHost: id !== app }),
+  })
+  const { mesh } = at
+  await at.call(app, 'b', 'add', 'first')
+  await at.call(app, 'wide', 'add', 'first')
+  const beginMove = (): Promise<unknown> => {
+    const { key: shard, epoch } = at.entry('b')!
+    const to = at.others(app, at.owner('b'))[0]!
+    return mesh.await(mesh.peers.get(app)!.driver.command({ kind: 'move', shard, epoch, to }))
+  }
+  return { at, app, mesh, beginMove, runtime: at.runtimes.get(app)! }
+}
+
+test.each([
+  ['crash', 200],
+  ['move', 200],
+  ['crash', 800],
+])(
+  '[new-until-activated] a %s after %i ms neither skips nor doubles what the first onActivate does',
+  async (how, ms) => {
+    const { at, app, mesh, beginMove } = await stage()
+    const first = at.send(app, 'asks', 'work', [1000])
+    await mesh.clock.run(ms)
+    if (how === 'crash') mesh.kill(at.owner('asks'))
+    else await beginMove()
+    await mesh.await(first)
+    expect(await at.tokens(app, 'asks')).toEqual(['set up', 'worked'])
+  },
+)
+
+test.each([0, -1])(
+  'a first onActivate that calls others and throws leaves nothing, with maxRestarts %i',
+  async (maxRestarts) => {
+    const { at, app, mesh, runtime } = await stage({ maxRestarts })
+    const refused = runtime.ref('Ledger', 'asks', 'bad').with({ timeoutMs: 2000 }).add!('never')
+    await expect(mesh.await(refused)).rejects.toThrow('no such plan')
+    await mesh.await(runtime.ref('Ledger', 'asks', 'good').add!('x'))
+    expect(await at.tokens(app, 'asks')).toEqual(['good', 'set up', 'x'])
+  },
+)
+
+test('a first onActivate that deletes its actor fails the call at once', async () => {
+  const { at, app, mesh } = await stage()
+  await expect(mesh.await(at.send(app, 'expired', 'add', ['x']), 500)).rejects.toThrow('deleteSelf')
+  expect(await at.exists('expired')).toBe(false)
+})
+
+test('[tombstone-before-next-life] a copy of a tombstone is acknowledged after a roll has written it again', async () => {
+  const { at, app, mesh, runtime } = await stage()
+  const owner = at.owner('b')
+  const roll = (): void =>
+    mesh.peers
+      .get(owner)!
+      .driver.message(app, at.boot(app), { kind: 'roll', journal: at.journals('b').at(-1)!.key })
+  await mesh.await(runtime.delete('Ledger', 'b'))
+  await mesh.clock.run(500)
+  const { live } = at.runtimes.get(owner)!
+  mesh.network.fate = (_from, to, { kind }) => (kind === 'ack' && to === owner ? 200 : 0)
+  roll()
+  await mesh.until('it is being copied', () => at.runtimes.get(owner)!.live > live)
+  const added = at.send(app, 'b', 'add', ['next'])
+  await mesh.clock.run(100)
+  roll()
+  await mesh.await(added)
+  expect(await at.tokens(app, 'b')).toEqual(['next'])
+})
+
+test('[slow-actors-leave-first] a neighbour serves the long call that needs it', async () => {
+  const { at, app, mesh, beginMove } = await stage()
+  const long = at.send(app, 'a', 'delegate', ['b', 500])
+  await mesh.clock.run(100)
+  await beginMove()
+  await mesh.await(long, 2000)
+  expect(await at.tokens(app, 'b')).toHaveLength(4)
+})
+
+test('[slow-actors-leave-first] calls of 300 ms go on beside one that hangs', async () => {
+  const { at, app, mesh, beginMove } = await stage()
+  const before = at.owner('b')
+  watch(at.send(app, 'a', 'work', [50_000]))
+  await mesh.clock.run(1000)
+  await beginMove()
+  for (let n = 0; n < 40; n++) await mesh.await(at.send(app, 'b', 'work', [300]), 1500)
+  expect(at.owner('b')).not.toBe(before)
+})
+
+test('an onDeactivate that calls into its own moving shard is refused at once, and holds up nobody', async () => {
+  const { at, app, mesh, beginMove } = await stage()
+  await at.call(app, 'polite', 'add', 'x')
+  await beginMove()
+  await mesh.clock.run(100)
+  await mesh.await(at.send(app, 'b', 'add', ['x']), 1000)
+  expect(await at.tokens(app, 'polite')).toEqual(['x', 'MESH_UNAVAILABLE'])
+})
+
+test.each([[[]], [['next']]])(
+  '[own-sends-end-with-actor] an actor that keeps sending to itself is deleted for good, before the calls %j',
+  async (tokens) => {
+    const { at, app, mesh, runtime } = await stage()
+    await at.call(app, 'a', 'tick')
+    await mesh.clock.run(300)
+    const deleted = runtime.delete('Ledger', 'a')
+    await mesh.clock.run(10)
+    for (const token of tokens) watch(at.send(app, 'a', 'add', [token]))
+    await mesh.await(deleted, 1000)
+    await mesh.clock.run(1000)
+    expect([await at.tokens(app, 'a'), at.failed]).toEqual([tokens, []])
+  },
+)
