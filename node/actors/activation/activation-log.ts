@@ -19,6 +19,7 @@ import type { ActorEntry } from '../type/actor-entry.ts'
 import { DELETE } from '../type/reserved.ts'
 import type { Jobs } from './jobs.ts'
 import type { HostServices } from './services.ts'
+import { optionsOfOrder } from './system-calls.ts'
 
 /** Pauses between attempts to read a segment: a missing peer returns in seconds, or not for a long time. */
 const RETRY_FIRST_MS = 50
@@ -266,7 +267,11 @@ export class ActivationLog {
     const now = services.clock.now()
     return [...jobs.waiting].some(
       ({ frame, arrivedAt, deadline }) =>
-        frame.system && frame.method === DELETE && now - arrivedAt >= LAST_READ_MS && now < deadline,
+        frame.system &&
+        frame.method === DELETE &&
+        optionsOfOrder(frame).force &&
+        now - arrivedAt >= LAST_READ_MS &&
+        now < deadline,
     )
   }
 

@@ -402,6 +402,6 @@ function tooMany({ actor }: CallFrame): Answer {
 }
 
 function expired({ actor }: CallFrame, { n }: CallKey): Answer {
-  const message = `call ${n} of this session to ${actor} is below the session's low-water mark, so its result is gone. Make a new call`
+  const message = `call ${n} of this session to ${actor} is below the session's floor, so its result is gone. Make a new call`
   return errorAnswer(new CallExpiredError(message, { executed: 'unknown' }))
 }
