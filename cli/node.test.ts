@@ -203,6 +203,7 @@ test.each([
   ['PORT_IN_USE', 6],
   ['JOIN_FAILED', 7],
   ['BAD_INPUT', 2],
+  ['NOT_FOUND', 12],
   ['MESH_UNAVAILABLE', 10],
 ])('a start that fails with %s exits %i', async (code, exit) => {
   const createNode = () => Promise.reject(Object.assign(new Error('do this instead'), { code }))

@@ -7,7 +7,8 @@ import { importNative } from './peer/platform/native.ts'
 /**
  * Starts a peer. Resolves when the peer takes part in the mesh: a founder when its mesh exists, a joiner when it is
  * admitted, and a returning peer at once (its mesh may still be starting). A joiner also waits up to two seconds for the
- * replicas that let the mesh survive a lost peer. Rejects with DATA_DIR_IN_USE,
+ * replicas that let the mesh survive a lost peer. A returning peer with classes that need dedicated shards waits up to five
+ * seconds for the head to accept them; a later refusal closes the node. Rejects with DATA_DIR_IN_USE,
  * DATA_DIR_COPIED, DATA_DIR_UNREADABLE, DATA_DIR_OTHER_MESH, DATA_DIR_TOO_NEW, WRONG_SECRET, WRONG_KEY, PORT_IN_USE,
  * JOIN_FAILED, UNSUPPORTED_PLATFORM or BAD_INPUT.
  */

@@ -339,3 +339,18 @@ test('[vacant-shard-holds-nothing] an absent actor is not found at once, althoug
   await call('a', 'add', 'a1')
   expect(await mesh.await(code(at.send(app, 'b', 'all', [], 2000)))).toBe('NOT_FOUND')
 })
+
+test('a send that is delivered again after a failover succeeds, although its result is not stored', async () => {
+  const { at, mesh, app, call, tokens, crash } = await stage({ spread: 'peer' })
+  for (const name of ['sender', 'inbox']) await call(name, 'open', name)
+  const host = at.owner('sender')
+  expect(at.owner('inbox')).not.toBe(host)
+  at.onFrame = ({ from, to }) => to !== host || from === app
+  await call('sender', 'post', 'x', 'Ledger', 'inbox')
+  await mesh.clock.run(500)
+  expect(await tokens('inbox')).toEqual(['inbox', 'x.sent'])
+  at.onFrame = () => true
+  await crash('sender')
+  await mesh.clock.run(10_000)
+  expect([await tokens('inbox'), at.failed]).toEqual([['inbox', 'x.sent'], []])
+})

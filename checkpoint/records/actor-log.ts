@@ -281,6 +281,9 @@ export class ActorLog implements RecordSource {
   get absence(): Absence | undefined {
     return this.#absence
   }
+  get isHalted(): boolean {
+    return this.taskQueue.health.haltedBy !== ''
+  }
   /** The last record that has created or deleted the actor since it was loaded; else 0. */
   get existenceChanged(): number {
     return this.#tally?.sequence ?? 0
@@ -367,7 +370,8 @@ export class ActorLog implements RecordSource {
     const ending = this.#absence === 'provisional' ? 'discarding' : 'deleting'
     for (const [kind, keepsName] of taskQueue)
       if (kind === 'deleted') this.#setAbsence(keepsName ? 'stopping' : ending)
-    this.#push({ sequence: this.#sequence + 1, change, kind: 'delta', tags: this.#tags(undefined) }, deferred)
+    const tags = this.#tags(undefined, taskQueue.findLast((each) => each[0] === 'health')?.[1])
+    this.#push({ sequence: this.#sequence + 1, change, kind: 'delta', tags }, deferred)
     this.#changed = this.#sequence
     if (call !== undefined) this.calls.settle(call, this.#sequence)
     if (key !== undefined) {
@@ -585,12 +589,19 @@ export class ActorLog implements RecordSource {
     return [made, ...deltas]
   }
 
-  #tags(wakeAt: number | undefined): Tags | undefined {
+  #tags(wakeAt: number | undefined, { haltedBy } = this.taskQueue.health): Tags | undefined {
     const { absence, endedAt } = this
     const tally = this.#tally && this.#durable < this.#tally.sequence ? this.#tally.tally : undefined
-    if ((wakeAt ?? tally ?? absence) === undefined) return undefined
+    if ((wakeAt ?? tally ?? absence) === undefined && haltedBy === '') return undefined
     const hasWorkflows = wakeAt !== undefined && this.taskQueue.workflows.openNames().length > 0
-    return { wakeAt, tally, absence, endedAt, ...(hasWorkflows && { hasWorkflows }) }
+    return {
+      wakeAt,
+      tally,
+      absence,
+      endedAt,
+      ...(hasWorkflows && { hasWorkflows }),
+      ...(haltedBy !== '' && { isHalted: true }),
+    }
   }
 
   #wrote({ calls, unrecorded, tags }: Snapshot, bytes: number, journal: LogKey): void {

@@ -70,6 +70,7 @@ type TraceLine = [
   absence: Absence | null,
   endedAt: number | null,
   hasWorkflows: boolean,
+  isHalted: boolean,
 ]
 
 const digits = (number: number): string => number.toString(36).padStart(DIGITS, '0')
@@ -190,7 +191,19 @@ function rowOf(actor: ActorKey, traces: readonly PlacedTrace[]): Change {
       absence = null,
       endedAt = null,
       hasWorkflows = false,
-    }): TraceLine => [order, incarnation, epoch, sequence, blocks, wakeAt, absence, endedAt, hasWorkflows],
+      isHalted = false,
+    }): TraceLine => [
+      order,
+      incarnation,
+      epoch,
+      sequence,
+      blocks,
+      wakeAt,
+      absence,
+      endedAt,
+      hasWorkflows,
+      isHalted,
+    ],
   )
   return lines.length === 0 ? [`n${actor}`] : [`n${actor}`, encode(lines)]
 }
@@ -199,7 +212,18 @@ const tracesIn = (value: Uint8Array | undefined): readonly PlacedTrace[] =>
   value === undefined
     ? []
     : (decode(value) as TraceLine[]).map(
-        ([order, incarnation, epoch, sequence, blocks, wakeAt, absence, endedAt, hasWorkflows]) => ({
+        ([
+          order,
+          incarnation,
+          epoch,
+          sequence,
+          blocks,
+          wakeAt,
+          absence,
+          endedAt,
+          hasWorkflows,
+          isHalted,
+        ]) => ({
           order,
           incarnation,
           epoch,
@@ -208,5 +232,6 @@ const tracesIn = (value: Uint8Array | undefined): readonly PlacedTrace[] =>
           wakeAt: wakeAt ?? undefined,
           ...(absence && { absence, endedAt: endedAt ?? undefined }),
           ...(hasWorkflows && { hasWorkflows }),
+          ...(isHalted && { isHalted }),
         }),
       )

@@ -147,6 +147,7 @@ export class JournalIndex {
         blocks: blocks.reverse(),
         wakeAt: tags?.wakeAt,
         ...(tags?.hasWorkflows && { hasWorkflows: true }),
+        ...(tags?.isHalted && { isHalted: true }),
         ...(tags?.absence && { absence: tags.absence, endedAt: tags.endedAt }),
       })
       blocks = undefined

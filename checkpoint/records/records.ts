@@ -45,12 +45,20 @@ export const NEVER = Number.MAX_SAFE_INTEGER
 /**
  * Why a name with records has no actor. `provisional`: no call has succeeded yet. `deleting`: it delivers its last sends.
  * `deleted`: the record is a tombstone, which has only the answers for repeats. `stopping` and `stopped`: the same, but the
- * name stays taken. `discarding`: like `deleting`, but it was only provisional.
+ * name stays taken. `discarding` and `discarded`: like `deleting` and `deleted`, but it was only provisional.
  */
-export type Absence = 'provisional' | 'discarding' | 'deleting' | 'deleted' | 'stopping' | 'stopped'
+export type Absence =
+  | 'provisional'
+  | 'discarding'
+  | 'discarded'
+  | 'deleting'
+  | 'deleted'
+  | 'stopping'
+  | 'stopped'
 export const absence = oneOf<Absence>(
   'provisional',
   'discarding',
+  'discarded',
   'deleting',
   'deleted',
   'stopping',
@@ -58,7 +66,9 @@ export const absence = oneOf<Absence>(
 )
 
 type Tagged = Pick<Tags, 'absence'> | undefined
-export const isTombstone = (of: Tagged): boolean => of?.absence === 'deleted' || of?.absence === 'stopped'
+/** A tombstone that does not keep the name. */
+export const isFreed = (of: Tagged): boolean => of?.absence === 'deleted' || of?.absence === 'discarded'
+export const isTombstone = (of: Tagged): boolean => isFreed(of) || of?.absence === 'stopped'
 export const isEnding = (of: Tagged): boolean =>
   of?.absence === 'discarding' || of?.absence === 'deleting' || of?.absence === 'stopping'
 /** Whether lists show the name: it has an actor, or a stopped one. */
@@ -76,6 +86,8 @@ export interface Tags {
   readonly absence?: Absence | undefined
   /** Of a tombstone: when the actor ended, in wall-clock milliseconds. */
   readonly endedAt?: number | undefined
+  /** Its restarts are used up. */
+  readonly isHalted?: boolean | undefined
 }
 
 export interface RecordHead {
@@ -161,7 +173,8 @@ type HeaderLine = [
   (Tally | null)?,
   (boolean | null)?,
   (Absence | null)?,
-  number?,
+  (number | null)?,
+  (boolean | null)?,
 ]
 const KINDS: readonly EncodedRecord['head']['kind'][] = ['snapshot', 'delta', 'release', 'carried']
 
@@ -334,7 +347,7 @@ function lineOf(record: RecordPart): HeaderLine {
   ]
   if (tags !== undefined) {
     const { wakeAt = null, tally = null, hasWorkflows = null, absence = null, endedAt = null } = tags
-    line.push(note ?? null, wakeAt, tally, hasWorkflows, absence, endedAt)
+    line.push(note ?? null, wakeAt, tally, hasWorkflows, absence, endedAt, tags.isHalted ?? null)
     while (line.at(-1) === null) line.pop()
   } else if (note !== undefined) line.push(note)
   return line
@@ -446,7 +459,8 @@ const headerLines = list(
     optional(nullable(tuple(count, count, count))),
     optional(nullable(flag)),
     optional(nullable(absence)),
-    optional(count),
+    optional(nullable(count)),
+    optional(flag),
   ),
 )
 const timed = tuple<[number, ...unknown[]]>(number)
@@ -488,6 +502,7 @@ export function readEntries(block: Uint8Array): readonly AnyEntry[] {
       hasWorkflows,
       absence,
       endedAt,
+      isHalted,
     ] = line
     const entry = {
       actor,
@@ -508,7 +523,8 @@ export function readEntries(block: Uint8Array): readonly AnyEntry[] {
               tally: tally ?? undefined,
               hasWorkflows: hasWorkflows ?? undefined,
               absence: absence ?? undefined,
-              endedAt,
+              endedAt: endedAt ?? undefined,
+              ...(isHalted && { isHalted }),
             },
       at,
     }

@@ -24,7 +24,7 @@ export const EXIT = {
   unavailable: 10,
   /** The peer has stopped, but its hand-over did not finish. */
   notHandedOver: 11,
-  /** The actor does not exist, and this method does not create it. */
+  /** The actor does not exist, and this command does not create it. */
   notFound: 12,
   /** A second Ctrl-C. */
   interrupted: 130,
@@ -88,6 +88,6 @@ export const EXIT_CODE_TABLE: readonly (readonly [ExitCode, string])[] = [
   [EXIT.nodeTooOld, 'Node is too old'],
   [EXIT.unavailable, 'not available now (no majority, no host, time-out): try again later'],
   [EXIT.notHandedOver, 'the peer has stopped, but its hand-over did not finish'],
-  [EXIT.notFound, 'the actor does not exist, and this method does not create it'],
+  [EXIT.notFound, 'the actor does not exist, and this command does not create it'],
   [EXIT.interrupted, 'interrupted'],
 ]

@@ -71,8 +71,11 @@ async function stage() {
   const mesh = runtimeMesh()
   for (const name of ['a', 'b']) await mesh.add(name, [Shelf])
   await mesh.add('bare', [])
-  const blocks = async () =>
-    (await Array.fromAsync(mesh.nodes.keys(), (name) => mesh.blocksOf(name))).filter(Boolean)
+  const blocks = async () => {
+    const all: number[] = []
+    for (const name of mesh.nodes.keys()) all.push(await mesh.blocksOf(name))
+    return all.filter(Boolean)
+  }
   const on = (name: string) => mesh.node(name).runtime
   const listed = async () => {
     const { actors } = await mesh.await(on('a').directory.list({ prefix: '', after: '', limit: 10 }))

@@ -11,6 +11,7 @@ import {
   type AnyEntry,
   encodeBlock,
   encodeSnapshot,
+  isFreed,
   isTombstone,
   type RecordPart,
   readEntries,
@@ -106,7 +107,7 @@ export class BackupFilter {
     eraseAnswers({ calls, keys }, sequence)
     const tables = { calls: calls.toData(), keys: keys?.toData() }
     const mayBeRepeated = (calls.callers > 0 || tables.keys !== undefined) && !isExpired(tags!, this.#wall)
-    if (tags!.absence === 'deleted' && !mayBeRepeated) return []
+    if (isFreed(tags) && !mayBeRepeated) return []
 
     const head = { actor, incarnation, epoch, sequence, kind: 'snapshot' } as const
     const text = encodeSnapshot({

@@ -29,7 +29,14 @@ import { type RuntimeEvents, type RuntimeLogger, reportSend } from '../runtime-e
 import { Debounce, NO_LIMIT_MS, within } from '../timing.ts'
 import { currentScope } from './call/scope.ts'
 import type { Target } from './call/target.ts'
-import { causeOf, DEAD_LETTERS, type FailedWork, retryInMs } from './task-queue/failed-work.ts'
+import {
+  causeOf,
+  DEAD_LETTERS,
+  type FailedWork,
+  isForDeleted,
+  NOT_KEPT,
+  retryInMs,
+} from './task-queue/failed-work.ts'
 import { MAX_SEND_BYTES, MAX_SENDS } from './task-queue/limits.ts'
 import type { TaskQueueDraft } from './task-queue/task-queue-draft.ts'
 import { BUILT_IN, type BuiltInActor, CHANGED, DEAD_LETTERS_TYPE, RESOLVE_WORKFLOW } from './type/reserved.ts'
@@ -354,6 +361,7 @@ export class DeadLetters {
     const event = { from: undefined, type, name, method, attempt: 1, willRetry: false, error }
     if (error instanceof CallCancelledError)
       return reportSend(logger, events, event, 'is not kept, because the app has cancelled it')
+    if (isForDeleted(key, error)) return reportSend(logger, events, event, NOT_KEPT)
     const lost = 'is lost unless its method has run'
     if (closed()) return reportSend(logger, events, event, `${lost}, because this node was closed first`)
     const work: FailedWork = {

@@ -46,6 +46,7 @@ export interface FoundActor extends ActorEntry {
   readonly shard: ShardEntry
   /** It has ended, and only its name is kept. */
   readonly isStopped: boolean
+  readonly isHalted: boolean
 }
 
 export interface Listed {
@@ -69,7 +70,7 @@ export class Directory {
     return (await this.#patiently(actor, TIMEOUT_MS, () => this.#find(actor, ANSWER_MS))) !== undefined
   }
 
-  /** For looking at an actor, also at one whose owner is away. Rejects with BAD_INPUT or MESH_UNAVAILABLE. */
+  /** For looking at an actor, also at one whose owner is away. Rejects with NOT_FOUND or MESH_UNAVAILABLE. */
   async entryOf(actor: ActorKey): Promise<FoundActor> {
     const found = await this.#find(actor, GLANCE_MS).catch(async (error: unknown) => {
       const {
@@ -233,7 +234,12 @@ export class Directory {
 
 const foundIn = (shard: ShardEntry, actor: ActorKey, last: Member | undefined): FoundActor | undefined =>
   last && isTaken(last)
-    ? { ...entryIn(shard, actor, last.incarnation), shard, isStopped: last.absence !== undefined }
+    ? {
+        ...entryIn(shard, actor, last.incarnation),
+        shard,
+        isStopped: last.absence !== undefined,
+        isHalted: last.isHalted === true,
+      }
     : undefined
 
 function notNow(why: string): never {

@@ -102,8 +102,8 @@ export abstract class Actor<State extends object = {}, Present = unknown> {
 }
 Object.defineProperty(Actor, COPY, { value: fileURLToPath(PACKAGE_ROOT) })
 
-/** Why the actor leaves memory: nobody called it, it moves, it was stopped, or its peer leaves the mesh or closes. */
-export type DeactivateReason = 'passivated' | 'moving' | 'stopping' | 'leaving' | 'closing'
+/** Why the actor leaves memory: nobody called it, it moves, restarts or is deleted, or its peer leaves the mesh or closes. */
+export type DeactivateReason = 'passivated' | 'moving' | 'restarting' | 'stopping' | 'leaving' | 'closing'
 
 /** The identity and services that an actor has in `this.context`. */
 export interface ActorContext<Present = unknown> {
@@ -310,7 +310,7 @@ export interface RefMembers<Ref, Present = unknown> {
   readonly status: () => ActorStatus | undefined
   /**
    * Lists the actor's durable records, newest first: those that its type promises to keep (option `history`), and older
-   * ones that still exist. Rejects with BAD_INPUT if the actor does not exist.
+   * ones that still exist. Rejects with NOT_FOUND if the actor does not exist.
    */
   readonly history: (options?: HistoryOptions) => Promise<ActorHistory>
   /**

@@ -33,6 +33,8 @@ export interface CallOptions {
    * with `CALL_EXPIRED`.
    */
   readonly session?: CallSession
+  /** If the actor does not exist, the call fails with `NOT_FOUND` and creates nothing. Not for sends (`BAD_INPUT`). */
+  readonly mustExist?: boolean
 }
 
 /** The place of a call in the session of a client. */

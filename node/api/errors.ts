@@ -31,11 +31,14 @@ export class ActorDiedError extends MeshError {
   }
 }
 
-/** The actor does not exist, and this method does not create it: see the option `creates`. */
+/** The actor does not exist, and this operation does not create it: see the option `creates`. */
 export class NotFoundError extends MeshError {
   override name = 'NotFoundError'
-  constructor(message: string) {
+  /** The call has met the tombstone of a deleted actor, which lasts for at least 25 hours. */
+  readonly wasDeleted: boolean
+  constructor(message: string, wasDeleted = false) {
     super('NOT_FOUND', message, { executed: 'no' })
+    this.wasDeleted = wasDeleted
   }
 }
 

@@ -498,13 +498,13 @@ export interface MeshNode {
   /**
    * Reads an actor's state from its log, on any peer and without running its code: also if this peer lacks the class, or
    * if the actor is busy, passivated, stopped or does not start. `notes` says if it may lack something. Rejects with
-   * BAD_INPUT if there is no such actor or record, or this peer has not the encryption key, and with MESH_UNAVAILABLE if
-   * no replica of the log answers.
+   * NOT_FOUND if there is no such actor, with BAD_INPUT if there is no such record or this peer lacks the encryption key,
+   * and with MESH_UNAVAILABLE if no replica of the log answers.
    */
   actorState(type: ActorClass | string, name: string, options?: StateOptions): Promise<ActorState>
   /**
    * Explains in sentences whether an actor answers and what it waits for, where it lives and why, who keeps it, and what
-   * to do. Rejects with BAD_INPUT if there is no such actor.
+   * to do. Rejects with NOT_FOUND if there is no such actor.
    */
   explainActor(type: ActorClass | string, name: string): Promise<ActorExplained>
   /** The sends, alarms and workflows of the whole mesh that have failed for good, oldest first. Rejects like a call. */
@@ -561,12 +561,12 @@ export interface MeshNode {
   createActor(type: string | ActorClass, name: string, options?: CreateOptions): Promise<void>
   /**
    * Starts an actor again with its state, once its running calls have ended, and forgets its failures. This is how an
-   * actor that is halted by `maxRestarts` continues. Rejects with BAD_INPUT if it does not exist, or is stopped.
+   * actor that is halted by `maxRestarts` continues. Rejects with NOT_FOUND if it does not exist, BAD_INPUT if it is stopped.
    */
   restartActor(type: ActorClass | string, name: string, options?: RestartOptions): Promise<void>
   /**
    * Deletes an actor with its state, once its running calls have ended. The next call makes a new actor. So does one that
-   * was waiting. Rejects like a call, and with BAD_INPUT if it does not exist.
+   * was waiting. Rejects like a call, and with NOT_FOUND if it does not exist.
    */
   deleteActor(type: ActorClass | string, name: string, options?: DeleteOptions): Promise<void>
   /**

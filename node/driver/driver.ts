@@ -503,9 +503,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       case 'keyRefused':
         return this.fail(new WrongKeyError(effect.detail))
       case 'entryRefused':
-        return this.fail(
-          new BadInputError(`${effect.detail}. Change that in the options or classes of this peer`),
-        )
+        return this.fail(new BadInputError(`change the options or classes of this peer: ${effect.detail}`))
       case 'stopAnnounced':
         return this.#stopAnnounced.resolve()
       case 'leaveDone':

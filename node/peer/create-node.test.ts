@@ -401,10 +401,7 @@ test('an idle actor is passivated on a real disk, with its events, and its refer
   expect((await node.actors()).actors).toEqual([])
   expect(await ref.increment(1)).toBe(1)
   expect(told[0]).toBe('actor:activated x false')
-  expect(told.filter((line) => line.startsWith('actor:left'))).toEqual([
-    'actor:left x stopped',
-    'actor:left x stopped',
-  ])
+  expect(told.filter((line) => line.startsWith('actor:left'))).toEqual(['actor:left x stopped'])
 })
 
 test.each([
@@ -468,4 +465,19 @@ test('a server outlives the scripts that join it and end, also one that brings t
   expect(server.members().filter(({ keep }) => keep)).toHaveLength(2)
   await Promise.all(scripts.map((script) => script.close()))
   expect(await server.actor(Counter, 'x').increment()).toBe(4)
+})
+
+test('a class that does not fit its shards fails a restart, and the advice works', async () => {
+  class Spread extends Counter {
+    static readonly options = { spread: 'peer' } as const
+  }
+  const first = await start()
+  const changed = { dataDir: first.dataDir, actors: { Counter: Spread } }
+  await first.actor(Counter, 'x').increment(1)
+  await first.close()
+  expect((await fails(changed)).message).toContain('mesh delete --all Counter')
+  const bare = await start({ ...changed, actors: {} })
+  await vi.waitFor(() => bare.deleteType('Counter'), 10_000)
+  await bare.close()
+  expect(await (await start(changed)).actor(Spread, 'x').increment(1)).toBe(1)
 })

@@ -280,7 +280,15 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     const over = new AbortController()
     undo.push(() => over.abort())
     const { joinTimeoutMs: timeoutMs } = options
-    const joined = join(joining, { driver, network, credentials, logger, timeoutMs, signal: over.signal })
+    const joined = join(joining, {
+      driver,
+      network,
+      credentials,
+      logger,
+      capabilities: runtime.capabilities,
+      timeoutMs,
+      signal: over.signal,
+    })
     await Promise.race([joined, failed.promise])
     await watch.wait(credentials.save())
     // Before the app can call an actor, the directory must know that it is a member's [lost-store-never-founds].

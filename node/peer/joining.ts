@@ -4,6 +4,7 @@
 
 import { existsSync } from 'node:fs'
 import { isError } from '../../checkpoint/realms.ts'
+import type { Capabilities } from '../../mesh/capabilities.ts'
 import type { BootId, PeerId } from '../../mesh/ids.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
 import { mayKeep } from '../../mesh/placement/replicas.ts'
@@ -49,6 +50,8 @@ const REPORT_EVERY_MS = 60_000
  * that the loss of any one peer is survived.
  */
 export const SPREAD_MS = 2_000
+/** A returning peer waits this long for the head to accept its classes. The other peers may be started only after it. */
+const VERDICT_MS = 5000
 
 /** Also gives the credentials the secret or the invite of the options. */
 export function planJoining(
@@ -124,6 +127,7 @@ export interface JoiningParts {
   readonly network: LibP2pNetwork
   readonly credentials: Credentials
   readonly logger: Logger
+  readonly capabilities: Capabilities
   /** For a first join. */
   readonly timeoutMs: number | undefined
   /** Aborted if the start has failed for another reason. */
@@ -149,6 +153,7 @@ export async function join({ kind, addresses }: Joining, parts: JoiningParts): P
       clearInterval(reporting)
       if (isError(refusal) && !isStop(refusal)) logger.warn(refusal.message)
     })
+    if (mayConflict(parts.capabilities)) await until(() => driver.admitted || signal.aborted, VERDICT_MS)
     return
   }
   const calling = kind === 'vote' ? callTheRoll(driver, network) : undefined
@@ -179,6 +184,10 @@ function hasCopies({ registry, pointer, registrySafe }: MeshDriver): boolean {
     return !isLive(boot) || tolerance(replicas.length) >= 1 || tolerance(possible) < 1
   })
 }
+
+/** Whether the head may refuse these classes ([shard-never-changes]). */
+const mayConflict = (capabilities: Capabilities): boolean =>
+  Object.entries(capabilities).some(([type, { layout }]) => layout !== 'hashed' && !isReserved(type))
 
 const callTheRoll = (driver: MeshDriver, network: LibP2pNetwork): NodeJS.Timeout =>
   setInterval(() => {

@@ -70,7 +70,7 @@ test('forbidden actions in a call have an error code and leave the state unchang
   await expect(node.call('Nobody', 'x', 'value', [])).rejects.toMatchObject({ code: 'UNKNOWN_TYPE' })
   await expect(node.call('Counter', '', 'value', [])).rejects.toMatchObject({ code: 'BAD_INPUT' })
   await expect(node.deleteActor('Counter', 'nobody', { keepName: true })).rejects.toMatchObject({
-    code: 'BAD_INPUT',
+    code: 'NOT_FOUND',
   })
   expect(await counter.value()).toBe(5)
 })

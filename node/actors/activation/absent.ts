@@ -20,8 +20,8 @@ import type { HostServices } from './services.ts'
 import { optionsOfOrder } from './system-calls.ts'
 
 /** [only-creators-create] */
-export const mayCreate = (info: TypeInfo, { system, alarm, method }: CallFrame): boolean =>
-  system ? method === CREATE : !alarm && info.creates.has(method)
+export const mayCreate = (info: TypeInfo, { system, alarm, method, mustExist }: CallFrame): boolean =>
+  system ? method === CREATE : !alarm && !mustExist && info.creates.has(method)
 
 /** The incarnation that has sent this to itself, if it is such a send [own-sends-end-with-actor]. */
 export function ownSenderOf({ id, actor }: CallFrame): number | undefined {
@@ -56,5 +56,6 @@ export function answerWithoutObject(
   }
   if (frame.init?.length === 0) return { kind: 'retry', why: 'it does not exist any more', needsInit: true }
   if (mayCreate(info, frame)) return undefined
-  return info.hasStandIns && info.readOnly.has(method) ? 'stand in' : refusal(notFound(actor, info.creates))
+  if (info.hasStandIns && info.readOnly.has(method) && !frame.mustExist) return 'stand in'
+  return refusal(notFound(actor, info.creates, log?.absence === 'deleted'))
 }

@@ -164,7 +164,7 @@ export class ActivationLog {
         keys,
         ...(unrecorded && { unrecorded }),
         sequence,
-        absence: absence === 'stopping' ? 'stopped' : 'deleted',
+        absence: absence === 'stopping' ? 'stopped' : absence === 'discarding' ? 'discarded' : 'deleted',
         endedAt: Math.max(0, Math.ceil(clock.wall())),
         wakeAt: NEVER,
       }),

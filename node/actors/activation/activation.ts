@@ -262,7 +262,7 @@ export class Activation {
     let log: Situation['log'] = 'actor'
     if (living === undefined) log = 'absent'
     else if (isEnding(living)) log = 'deleted'
-    else if (living.taskQueue.health.haltedBy !== '') log = 'halted'
+    else if (living.isHalted) log = 'halted'
     // A call that has called others has to be finished, whoever waits [enqueued-call-finishes].
     else if (living.absence === 'provisional' && living.taskQueue.callCount === 0) log = 'provisional'
     if (first === undefined) return { log, isSaved, mailbox: 'empty' }
@@ -408,7 +408,7 @@ export class Activation {
     live.pause()
     if (isEnding(log))
       await shown() // Watchers must see the final state.
-    else if (reason === 'moving' && !this.isLeaving) await live.workflows?.finishSteps()
+    else if (reason === 'restarting') await live.workflows?.finishSteps()
     if (reason === 'passivated') live.taskQueue.stop()
     else await live.drain()
     const { changed } = log
@@ -433,13 +433,13 @@ export class Activation {
     if (isEnding(this.log.now)) return 'stopping'
     if (this.#departure !== undefined) return this.#departure.reason
     if (this.#urgent === undefined) return 'passivated'
-    return this.#urgent.frame.method === DELETE ? 'stopping' : 'moving'
+    return this.#urgent.frame.method === DELETE ? 'stopping' : 'restarting'
   }
 
   async #end(signal: AbortSignal): Promise<undefined> {
     const { services } = this.#init
     const { entry, log } = this
-    const { taskQueue } = log.now!
+    const { taskQueue, absence, endedAt } = log.now!
     this.#tellWakers()
     await deliverLastSends(entry, log.now!, services.taskQueue, signal)
     // Keep the dead letters of sends that failed to create the actor: they were never its data.
@@ -447,7 +447,9 @@ export class Activation {
     await log.writeTombstone(signal)
     this.jobs.report('')
     services.watches.of(entry.key)?.check()
-    services.events.stopped?.({ actor: entry.key, epoch: entry.epoch, reason: 'stopped' })
+    // A kept name that is freed has left before, and a provisional actor has never existed.
+    if (endedAt === undefined && absence !== 'discarding')
+      services.events.stopped?.({ actor: entry.key, epoch: entry.epoch, reason: 'stopped' })
     await services.reports.ended(entry, log.now!, taskQueue.last > 0)
   }
 

@@ -18,8 +18,11 @@ export function afterFailure(
   const failures = health.failures + 1
   if (failures <= maxRestarts) return { ...health, failures }
   const last = cause === '' ? 'It was killed, or its host was lost' : `The last start: ${cause}`
-  const haltedBy = `it is halted, because its ${maxRestarts} restart(s) are used up. ${last}. Its state is kept: "mesh restart ${key}" or node.restartActor starts it again, and "mesh delete ${key}" or node.deleteActor discards it`
+  const haltedBy = `it is halted, because its ${maxRestarts} restart(s) are used up. ${last}. ${adviceForHalted(key)}`
   return { ...health, failures, haltedBy }
 }
+
+export const adviceForHalted = (key: ActorKey): string =>
+  `Its state is kept: "mesh restart ${key}" or node.restartActor starts it again, and "mesh delete ${key}" or node.deleteActor discards it`
 
 export const forgiven = (health: Health): Health => ({ ...health, failures: 0, haltedBy: '' })

@@ -492,6 +492,7 @@ export class LiveActor {
   #mayRunUncreated(frame: CallFrame): boolean {
     const { info } = this.#init
     if (mayCreate(info, frame) || isOrder(frame)) return true
+    if (frame.mustExist) return false
     return info.readOnly.has(frame.method) && (info.hasStandIns || frame.chain.includes(frame.actor))
   }
 

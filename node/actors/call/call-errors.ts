@@ -5,7 +5,6 @@ import {
   ActorDiedError,
   ActorError,
   ActorUnavailableError,
-  BadInputError,
   CallCancelledError,
   CallTimeoutError,
   type Executed,
@@ -116,9 +115,10 @@ export const leavesWithCaller = (key: ActorKey): MeshUnavailableError =>
     { executed: 'unknown' },
   )
 
-export const notFound = (key: ActorKey, creates: ReadonlySet<string>): NotFoundError =>
+export const notFound = (key: ActorKey, creates: ReadonlySet<string>, wasDeleted = false): NotFoundError =>
   new NotFoundError(
     `${key} does not exist, or was deleted. Create it first, with ${[...creates, 'node.createActor'].join(' or ')}`,
+    wasDeleted,
   )
 
 /**
@@ -172,5 +172,5 @@ export class ActorHookTimeout extends Error {
   }
 }
 
-export const noSuchActor = (actor: ActorKey): BadInputError =>
-  new BadInputError(`there is no actor ${actor}, or it was deleted. "mesh actors" lists those that exist`)
+export const noSuchActor = (actor: ActorKey): NotFoundError =>
+  new NotFoundError(`there is no actor ${actor}, or it was deleted. "mesh actors" lists those that exist`)

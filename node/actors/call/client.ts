@@ -234,6 +234,7 @@ export class Client {
       signal: how === 'call' && scope?.flow !== undefined ? options.signal : signal,
       ...(isTooLate && { isTooLate: true as const }),
       ...(how === 'system' && { system: true as const }),
+      ...(options.mustExist && { mustExist: true as const }),
       ...(options.durability && { durability: options.durability }),
       ...(key && { key }),
     }
@@ -437,6 +438,10 @@ export interface Delivered {
 }
 
 function checkSendOptions(options: CallOptions, method: string): void {
+  if (options.mustExist)
+    throw new BadInputError(
+      `${method} was called by send, which takes no mustExist: give its class the option creates`,
+    )
   if (options.durability !== undefined)
     throw new BadInputError(`${method} was called by send, which returns nothing: call it without durability`)
   refuseKey(

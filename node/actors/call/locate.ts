@@ -59,8 +59,9 @@ export class UnusedShards {
   /**
    * Makes one attempt to place the shard for a call of that method. Resolves with a reason to wait, or an empty text if the
    * caller should look again. Rejects with errors that no further attempt can avoid.
+   * `method` is undefined if the call must not create its actor.
    */
-  place(target: Target, method: string): Promise<string> {
+  place(target: Target, method: string | undefined): Promise<string> {
     const shard = this.#mesh.registry!.shards.keyOf(target.key)
     const running = this.#placing.get(shard)
     if (running !== undefined) return running
@@ -95,7 +96,7 @@ export class UnusedShards {
   }
 
   /** A refusal is final, so it must not rest on an old registry. */
-  async #confirmRefusal(target: Target, method: string): Promise<string> {
+  async #confirmRefusal(target: Target, method: string | undefined): Promise<string> {
     try {
       await this.#mesh.catchUp(ATTEMPT_MS)
     } catch {
@@ -107,7 +108,7 @@ export class UnusedShards {
   }
 
   /** Why the shard must not be placed: an error if that is final, a text if it may be transient. */
-  #refusalOf({ key, type, name, info }: Target, method: string): Error | string | undefined {
+  #refusalOf({ key, type, name, info }: Target, method: string | undefined): Error | string | undefined {
     const { shards, peers } = this.#mesh.registry!
     const layout = shards.types.get(type)?.layout
     const classes = [...peers.values()].flatMap((peer) => capabilityAt(peer, type) ?? [])
@@ -130,6 +131,6 @@ export class UnusedShards {
     if (layout !== 'dedicated' || isReserved(type) || method === CREATE || method === RESTORE)
       return undefined
     const creates = new Set(classes.flatMap((each) => each.creates))
-    return creates.has(method) ? undefined : notFound(key, creates)
+    return method !== undefined && creates.has(method) ? undefined : notFound(key, creates)
   }
 }

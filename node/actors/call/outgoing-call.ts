@@ -92,6 +92,7 @@ export interface OutgoingCallInit extends Outgoing {
   readonly trace?: TraceHeaders | undefined
   /** As in {@link CallFrame}. */
   readonly failures?: number | undefined
+  readonly mustExist?: true | undefined
   readonly ofStep?: true | undefined
   readonly resumes?: CallFrame['resumes']
   readonly first?: string | undefined
@@ -458,6 +459,7 @@ export class OutgoingCall implements Waiting, Listener {
       ...(system && { system }),
       ...(durability && { durability }),
       ...(key && { key }),
+      ...(this.#init.mustExist && { mustExist: true }),
       ...(this.#init.ofStep && { ofStep: true }),
       ...(this.#init.resumes && { resumes: this.#init.resumes }),
       ...(trace && { trace }),
@@ -592,7 +594,7 @@ export class OutgoingCall implements Waiting, Listener {
     const { unused, clock } = this.#services
     const before = this.#sent
     this.#leaveLine = unused.wait(this.to, () => this.#sendAtOnce())
-    const placed = unused.place(this.#init.target, this.method)
+    const placed = unused.place(this.#init.target, this.#init.mustExist ? undefined : this.method)
     // The call ends here only if it is not under way by now ([first-calls-keep-order]).
     const why = await within(clock, placed, this.#deadline - clock.now(), 'the head has not placed it').catch(
       (error) => {

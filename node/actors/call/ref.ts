@@ -88,6 +88,7 @@ const CALL_OPTIONS: Readonly<Record<keyof CallOptions, true>> = {
   durability: true,
   idempotencyKey: true,
   session: true,
+  mustExist: true,
 }
 
 /** Finds options that would otherwise be ignored, or fail with an unclear error. Throws BadInputError. */

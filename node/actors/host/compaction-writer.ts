@@ -9,7 +9,7 @@
 // - [tombstone-outlives-records] A tombstone stays while it answers repeats or keeps its name, and as long as an older
 //   segment has a record of its name.
 
-import { isTombstone } from '../../../checkpoint/records/records.ts'
+import { isFreed, isTombstone } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, isHashed, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { JournalClass } from '../../../mesh/log-types.ts'
 import { isOnDisks } from '../../../mesh/registry/cold-segments.ts'
@@ -64,7 +64,8 @@ export class CompactionWriter {
   /** [tombstone-outlives-records]. Throws SegmentUnreachable. */
   async needsTombstone({ key, shard, last }: Resident, journal: LogKey): Promise<boolean> {
     const { journals, reader, clock } = this.#init
-    if (last?.absence !== 'deleted' || !isExpired(last, clock.wall()) || !isHashed(shard.key)) return true
+    if (last === undefined || !isFreed(last) || !isExpired(last, clock.wall()) || !isHashed(shard.key))
+      return true
     if (!journals.olderAreClosed(journal)) return true // open journals are not yet listed as segments
     const others = shard.segments.filter((segment) => segment.journal !== journal)
     return (await newestOf(reader, key, others)) !== undefined

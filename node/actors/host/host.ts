@@ -257,7 +257,11 @@ export class Host {
   member({ actor, epoch }: Name): Promise<Member | null> {
     return this.#residents.with(actor, async ({ shard, last, activation }) => {
       if (this.#openShard(actor, epoch) === undefined) throw new Error('does not have its shard at present')
-      const member = last && { incarnation: last.incarnation, absence: last.absence }
+      const member = last && {
+        incarnation: last.incarnation,
+        absence: last.absence,
+        ...(last.isHalted && { isHalted: true }),
+      }
       const log = activation?.log.now
       await Promise.all([
         log?.whenDurable(log.existenceChanged),

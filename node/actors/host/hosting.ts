@@ -193,7 +193,7 @@ function taskQueueServices(
     deadLetter: toDeadLetters('keep'),
     eraseLetters,
     withdrawLetter: toDeadLetters('withdraw'),
-    sendFailed: (event) => reportSend(logger, events, event),
+    sendFailed: (event, follows) => reportSend(logger, events, event, follows),
     alarmFailed: (event) => {
       logger.warn({ ...event, err: event.error }, `the method of an alarm failed, and ${whatFollows(event)}`)
       events.alarmFailed?.(event)

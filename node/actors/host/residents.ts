@@ -34,7 +34,7 @@ export interface HostParts extends HostInit {
 }
 
 /** A name's newest record. */
-export type Last = Pick<Passive, 'incarnation' | 'sequence' | 'absence' | 'endedAt'>
+export type Last = Pick<Passive, 'incarnation' | 'sequence' | 'absence' | 'endedAt' | 'isHalted'>
 
 /** What is known of a name. Valid only until the next `await`. */
 export interface Resident {

@@ -1,7 +1,7 @@
 // Checks a shard a few seconds after its arrival. By then it runs steadily, so its crash count is reset. A dedicated shard
 // has had its first call by then, so it is vacated if it has no actor.
 
-import { isTombstone } from '../../../checkpoint/records/records.ts'
+import { isFreed, isTombstone } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, isHashed, typeOfActor } from '../../../mesh/ids.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { Debounce } from '../../timing.ts'
@@ -72,7 +72,7 @@ export class ShardChecks {
     const { reports, clock } = this.#init
     if (last !== undefined && !isTombstone(last)) return void this.#checked.set(shard, {})
     if (activation !== undefined) return // An actor may be starting.
-    const deletion = { endedAt: last?.absence === 'deleted' ? last.endedAt : undefined }
+    const deletion = { endedAt: isFreed(last) ? last?.endedAt : undefined }
     if (last === undefined || isExpired(deletion, clock.wall())) await reports.occupy(shard, 'nothing')
     else if (shard.vacancy === undefined) await reports.occupy(shard, 'tombstone')
     else this.#checked.set(shard, deletion)

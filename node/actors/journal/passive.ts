@@ -7,7 +7,7 @@
 import type { ActorLog, WrittenSnapshot } from '../../../checkpoint/records/actor-log.ts'
 import type { Tags } from '../../../checkpoint/records/records.ts'
 
-export interface Passive extends WrittenSnapshot, Pick<Tags, 'absence' | 'endedAt'> {
+export interface Passive extends WrittenSnapshot, Pick<Tags, 'absence' | 'endedAt' | 'isHalted'> {
   readonly incarnation: number
   readonly epoch: number
   /** Sequence of its record. */
@@ -16,11 +16,20 @@ export interface Passive extends WrittenSnapshot, Pick<Tags, 'absence' | 'endedA
 
 /** With few fields, because a host may have very many of these. */
 export function passiveOf(
-  { incarnation, sequence, absence, endedAt, whole }: ActorLog,
+  { incarnation, sequence, absence, endedAt, isHalted, whole }: ActorLog,
   epoch: number,
 ): Passive {
   const { journal, index, bytes } = whole!
-  return { incarnation, epoch, sequence, journal, index, bytes, ...(absence && { absence, endedAt }) }
+  return {
+    incarnation,
+    epoch,
+    sequence,
+    journal,
+    index,
+    bytes,
+    ...(absence && { absence, endedAt }),
+    ...(isHalted && { isHalted }),
+  }
 }
 
 /** A tombstone answers repeats for as long as an idempotency key lasts, with a margin for clocks. */

@@ -36,6 +36,8 @@ export interface CallFrame {
   readonly epoch: number
   /** The only incarnation that may get it. Missing: whichever actor has the name. */
   readonly incarnation?: number | undefined
+  /** It neither creates its actor, nor goes to a stand-in. */
+  readonly mustExist?: true | undefined
   readonly method: string
   readonly args: Uint8Array
   /** The method is a system call (system-calls.ts), which no app can name. */
@@ -168,6 +170,7 @@ const frame = variants<Frame, 'kind'>('kind', {
     durability: optional(oneOf('synced')),
     key: optional(callKey),
     ofStep: yes,
+    mustExist: yes,
     resumes: optional(id),
     failures: optional(count),
     first: optional(text()),

@@ -61,6 +61,7 @@ const trace = object<PlacedTrace>({
   blocks: indexes,
   wakeAt: optional(count),
   hasWorkflows: optional(flag),
+  isHalted: optional(flag),
   absence: optional(absence),
   endedAt: optional(count),
 })

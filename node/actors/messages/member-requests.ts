@@ -1,7 +1,7 @@
 // A request to the owner of a shard, which alone knows its actors. It is refused unless the peer owns the shard in that epoch.
 
 import { absence, type Tags } from '../../../checkpoint/records/records.ts'
-import { count, nullable, object, optional } from '../../../checkpoint/shapes.ts'
+import { count, flag, nullable, object, optional } from '../../../checkpoint/shapes.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 import { singleActor } from '../../registry-shapes.ts'
@@ -11,7 +11,7 @@ export interface Name {
   readonly epoch: number
 }
 
-export interface Member extends Pick<Tags, 'absence'> {
+export interface Member extends Pick<Tags, 'absence' | 'isHalted'> {
   readonly incarnation: number
 }
 
@@ -19,6 +19,6 @@ export interface Member extends Pick<Tags, 'absence'> {
 export const MEMBER = requestType(
   'member',
   object<Name>({ actor: singleActor, epoch: count }),
-  nullable(object<Member>({ incarnation: count, absence: optional(absence) })),
+  nullable(object<Member>({ incarnation: count, absence: optional(absence), isHalted: optional(flag) })),
   'call',
 )

@@ -50,9 +50,11 @@ const isUsual = ({
   init,
   incarnation,
   resumes,
+  mustExist,
 }: CallFrame): boolean =>
   id.path === '' &&
   chain.length === 0 &&
+  !mustExist &&
   (system ?? durability ?? trace ?? failures ?? first ?? alarm ?? init ?? incarnation ?? resumes) ===
     undefined
 

@@ -180,7 +180,7 @@ const CATALOGUE: ReadonlyMap<string | undefined, Rebuild> = new Map<string, Rebu
     BAD_INPUT: (frame) => new BadInputError(frame.message, because(frame)),
     CALL_EXPIRED: (frame) => new CallExpiredError(frame.message, because(frame)),
     KEY_REUSED: (frame) => new KeyReusedError(frame.message),
-    NOT_FOUND: (frame) => new NotFoundError(frame.message),
+    NOT_FOUND: (frame, data) => new NotFoundError(frame.message, data['wasDeleted'] === true),
     TOO_MANY_KEYS: (frame) => new TooManyKeysError(frame.message),
     MAILBOX_FULL: (frame) => new MailboxFullError(frame.message),
     OVERLOADED: (frame) => new OverloadedError(frame.message),

@@ -4,7 +4,7 @@
 import type { Origin } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { actorKey } from '../../../mesh/ids.ts'
-import { MeshError } from '../../api/errors.ts'
+import { MeshError, NotFoundError } from '../../api/errors.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { DEAD_LETTERS_TYPE } from '../type/reserved.ts'
 import { pauseAfter, type RetryPolicy } from '../type/retry-policy.ts'
@@ -52,3 +52,10 @@ export function retryInMs(policy: RetryPolicy, failures: number, error: unknown)
   const isOver = failures >= policy.attempts || FOR_GOOD.has(causeOf(error).code)
   return isOver ? undefined : pauseAfter(policy, failures)
 }
+
+/** Such a send leaves no letter, whose arguments would outlast the deletion. A nested call's error names another actor. */
+export const isForDeleted = (target: ActorKey, error: unknown): boolean =>
+  error instanceof NotFoundError && error.wasDeleted && error.actor === target
+
+/** For the log, after "and". */
+export const NOT_KEPT = 'is not kept, because that actor was deleted'

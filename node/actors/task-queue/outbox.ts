@@ -13,6 +13,7 @@
 // - [failed-send-is-dead-letter] An entry that fails for good becomes a dead letter in the record that removes it. The
 //   letter keeps its number, so that number stays open. It may be lower than those of earlier letters, so their
 //   low-water mark is the lowest of all.
+//   Only an entry for a deleted actor leaves no letter.
 // - [send-retry-keeps-number] A retry is another attempt under the same number: the target's state changes once,
 //   whichever attempt succeeds. But it gets no remembered error, neither of the target nor of the actors that the
 //   target calls.
@@ -27,7 +28,7 @@ import { Backoff, Debounce, NO_LIMIT_MS, Signal } from '../../timing.ts'
 import { nameOfCall } from '../call/keys.ts'
 import { attemptOf } from '../messages/frames.ts'
 import { DEFAULT_RETRY, pauseAfter } from '../type/retry-policy.ts'
-import { causeOf, DEAD_LETTERS, isQuarantined, retryInMs } from './failed-work.ts'
+import { causeOf, DEAD_LETTERS, isForDeleted, isQuarantined, NOT_KEPT, retryInMs } from './failed-work.ts'
 import { DELIVERY_PAUSE_FIRST_MS, DELIVERY_PAUSE_MOST_MS, MAX_UNDER_WAY, SETTLE_MS } from './limits.ts'
 import type { OpenNumbers } from './open-numbers.ts'
 import { type Deliver, SendQueue } from './send-queue.ts'
@@ -132,12 +133,14 @@ export class Outbox {
       const pauseMs =
         target === DEAD_LETTERS ? pauseAfter(policy, failures) : retryInMs(policy, failures, error)
       retryAt = pauseMs === undefined ? undefined : services.clock.wall() + pauseMs
-      const change: TaskQueueChange =
-        retryAt === undefined ? deadLetterOf(this.#init, entry, failures, error) : ['threw', n, retryAt] // [failed-send-is-dead-letter]
+      const isDropped = isForDeleted(target, error)
+      let change: TaskQueueChange = ['answered', n]
+      if (retryAt !== undefined) change = ['threw', n, retryAt]
+      else if (!isDropped) change = deadLetterOf(this.#init, entry, failures, error) // [failed-send-is-dead-letter]
       await this.#commit(change) // [sends-in-order]
       const about = { from: origin.from, type: typeOfActor(target), name: nameOfActor(target), method }
       const event = { ...about, attempt: failures, willRetry: retryAt !== undefined, error }
-      void Promise.resolve(event).then(services.sendFailed) // an error of a listener must not end the task queue
+      void Promise.resolve().then(() => services.sendFailed(event, isDropped ? NOT_KEPT : undefined)) // an error of a listener must not end the task queue
       if (retryAt === undefined || this.#stopped) return
     }
     this.#answered.push(n)

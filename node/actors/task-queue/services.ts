@@ -36,6 +36,6 @@ export interface TaskQueueServices {
   readonly meshId: () => string
   /** This peer is leaving, so a step that began now would be interrupted. */
   readonly isLeaving: () => boolean
-  readonly sendFailed: (event: SendFailed) => void
+  readonly sendFailed: (event: SendFailed, follows?: string) => void
   readonly alarmFailed: (event: AlarmFailed) => void
 }

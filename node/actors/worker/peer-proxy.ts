@@ -245,7 +245,7 @@ export class PeerProxy {
   }
 
   #calling(target: Referent, method: string, args: readonly unknown[], options: CallOptions): Calling {
-    const { timeoutMs, maxRetries, durability, idempotencyKey, session } = options
+    const { timeoutMs, maxRetries, durability, idempotencyKey, session, mustExist } = options
     return {
       call: this.#next++,
       run: this.#runOfNow(),
@@ -256,6 +256,7 @@ export class PeerProxy {
         ...(timeoutMs === undefined ? {} : { timeoutMs }),
         ...(maxRetries === undefined ? {} : { maxRetries }),
         ...(durability === undefined ? {} : { durability }),
+        ...(mustExist === undefined ? {} : { mustExist }),
         ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
         ...(session === undefined ? {} : { session }),
       },

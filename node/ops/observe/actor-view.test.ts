@@ -77,7 +77,7 @@ test('a peer without the class reads states: of a busy actor, and as of a record
   await late
   expect((await other.actorState('Cart', 'ada')).state).toEqual({ lines: ['tea', 'cups'] })
   expect((await other.actorState('Cart', 'ada', { record })).state).toEqual({ lines: ['tea'] })
-  await expect(other.actorState('Cart', 'nobody')).rejects.toMatchObject({ code: 'BAD_INPUT' })
+  await expect(other.actorState('Cart', 'nobody')).rejects.toMatchObject({ code: 'NOT_FOUND' })
 })
 
 test('the state of an encrypted actor needs the key', async () => {
@@ -113,5 +113,5 @@ test('explains actors that were not created, have no owner, or have ended', asyn
     expect(await first('Picky', 'x')).toContain('because it has no owner: needs a peer with gpu=yes')
     expect(await first('Cart', 'ada')).toBe('Cart/ada was stopped, and answers no calls.')
   })
-  await expect(other.explainActor('Cart', 'nobody')).rejects.toMatchObject({ code: 'BAD_INPUT' })
+  await expect(other.explainActor('Cart', 'nobody')).rejects.toMatchObject({ code: 'NOT_FOUND' })
 })

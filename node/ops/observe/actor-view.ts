@@ -18,7 +18,7 @@ import { type ActivityDetails, IDLE } from '../../actors/activation/activity.ts'
 import type { Runtime } from '../../actors/runtime.ts'
 import { DEAD_LETTERS } from '../../actors/task-queue/failed-work.ts'
 import type { DeadLetter } from '../../api/dead-letters.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { NotFoundError } from '../../api/errors.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../../api/inspection.ts'
 import type { MethodMetrics } from '../../api/metrics.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
@@ -167,7 +167,7 @@ export class ActorView {
       if (placed === undefined) throw error
       const seen = await this.#see(placed)
       // The look-up itself has failed, and that outage is what has to be explained.
-      if (!(error instanceof BadInputError)) return seen
+      if (!(error instanceof NotFoundError)) return seen
       const { calls, status } = seen
       if (!status.cause && !calls?.waiting && !calls?.running.length && !calls?.saving) throw error
       return { ...seen, isUncreated: true }

@@ -6,8 +6,11 @@ import { describeDamage } from '../../../mesh/logs/damage.ts'
 import { knownNames, withNames } from '../../../mesh/peer-names.ts'
 import { isQuarantined } from '../../../mesh/registry/poison-checks.ts'
 import { actorsIn } from '../../../mesh/registry/reports.ts'
+import { livingIn } from '../../../mesh/registry/shard-table.ts'
+import { hostsOf } from '../../../mesh/registry/shards.ts'
 import { quarantineReason } from '../../actors/activation/poison-checks.ts'
 import { DEAD_LETTERS } from '../../actors/task-queue/failed-work.ts'
+import { isReserved } from '../../actors/type/reserved.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { live, missingRegistryReplicas } from '../../driver/presence.ts'
 import { count } from './explain.ts'
@@ -82,6 +85,7 @@ export function meshWarnings(driver: MeshDriver, uptimeMs: number): readonly War
     ...wrongClocks(driver),
     ...damagedCopies(driver),
     ...waitingActors(driver),
+    ...emptiedTypes(driver),
     ...unintendedRisks(driver),
   ].map((warning) => ({
     ...warning,
@@ -127,6 +131,24 @@ const damagedCopies = (driver: MeshDriver): readonly Warning[] =>
       over: 'all copies on this disk are sound again. If it damages more of them, replace it',
     }
   })
+
+/** Only a person may drop their shards: they have answers and kept names, and a count can lack the newest actors. */
+function emptiedTypes({ registry }: MeshDriver): readonly Warning[] {
+  if (registry === undefined) return []
+  const ownerless = registry.shards
+    .unusual()
+    .filter(({ owner, segments }) => owner === null && segments.length > 0)
+  return [...Map.groupBy(ownerless, ({ key }) => typeOfActor(key))]
+    .filter(
+      ([type, shards]) => !isReserved(type) && livingIn(shards) === 0 && hostsOf(registry, type).length === 0,
+    )
+    .map(([type]) => ({
+      key: `emptied ${type}`,
+      code: 'TYPE_WITHOUT_CLASS',
+      text: `no host has the class ${type}. It has no known actors, but its shards hold up erasures, key changes and counts. Start a host with the class, or discard them with "mesh delete --all ${type}" or node.deleteType`,
+      over: `the shards of ${type} hold nothing up any more`,
+    }))
+}
 
 const unintendedRisks = (driver: MeshDriver): readonly Warning[] =>
   risksOf(driver)

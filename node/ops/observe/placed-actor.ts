@@ -4,6 +4,7 @@ import { type ActorKey, isHashed } from '../../../mesh/ids.ts'
 import { isQuarantined } from '../../../mesh/registry/poison-checks.ts'
 import { sizeOf } from '../../../mesh/registry/shard-table.ts'
 import type { Notice, PoisonCheck, RegistryState, ShardEntry } from '../../../mesh/registry/types.ts'
+import { adviceForHalted } from '../../actors/activation/health.ts'
 import { START } from '../../actors/activation/poison-checks.ts'
 import type { FoundActor } from '../../actors/directory.ts'
 import type { ActorStatus } from '../../api/status.ts'
@@ -60,9 +61,13 @@ export function partsOf(
   return [{ actor: placedIn(shard, shard.key), count: Math.max(0, sizeOf(shard) - counted) }, ...singles]
 }
 
-/** The directory knows every stopped name, and the registry only the newest. */
-export function placedAsFound({ shard, key, isStopped }: FoundActor): PlacedActor {
+/** The directory knows every stopped or halted actor, and the registry only the newest. */
+export function placedAsFound({ shard, key, isStopped, isHalted }: FoundActor): PlacedActor {
   const placed = placedIn(shard, key)
   if (isStopped) return { ...placed, notice: { status: 'stopped', text: '' } }
+  if (isHalted && placed.notice?.status !== 'halted') {
+    const text = `it is halted, because its restarts are used up. ${adviceForHalted(key)}`
+    return { ...placed, notice: { status: 'halted', text } }
+  }
   return placed.notice?.status === 'stopped' ? { ...placed, notice: undefined } : placed
 }

@@ -137,11 +137,11 @@ export class ClientConnection {
       const wish = guard.find('call', message)
       visit.concerns(wish)
       checkRoom(this.#calls, guard.settings.limits.maxCalls, 'unanswered calls')
-      await guard.allow(user, wish)
+      const { mustExist } = await guard.allow(user, wish)
       const args = await guard.argumentsOf(user, wish, body, 'devalue')
       if (!this.#socket.isOpen) return visit.answered()
       const call: Promise<void> = visit
-        .reach(() => guard.call(user, wish, args, keys))
+        .reach(() => guard.call(user, wish, args, keys, mustExist))
         .then(async (result) => {
           if (!wish.isRead) await this.#showChanges(wish)
           this.#socket.send({ kind: 'result', n }, encodeBody(result))

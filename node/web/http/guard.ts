@@ -89,13 +89,18 @@ export class Guard {
     return { kind, type: info.name, name, method, isRead, exposed, schemas }
   }
 
-  async allow(user: GatewayUser, wish: Wish): Promise<void> {
-    if ((await this.#verdict(user, wish)) !== true)
-      throw new RequestRefused('FORBIDDEN', 'You may not do this.')
+  /** Resolves with whether the permission rests on the actor's existence. It may be deleted before the call arrives. */
+  async allow(user: GatewayUser, wish: Wish): Promise<{ readonly mustExist: boolean }> {
+    const { verdict, exists = false } = await this.#verdict(user, wish)
+    if (verdict !== true) throw new RequestRefused('FORBIDDEN', 'You may not do this.')
+    return { mustExist: exists }
   }
 
   /** `exists` is never guessed or cached: a stale `true` would let a client create a deleted actor again. */
-  async #verdict(user: GatewayUser, { kind, type, name, method, exposed }: Wish): Promise<boolean> {
+  async #verdict(
+    user: GatewayUser,
+    { kind, type, name, method, exposed }: Wish,
+  ): Promise<{ verdict: boolean; exists?: boolean }> {
     const readers = this.#readsExists
     if (!readers.has(exposed))
       try {
@@ -108,11 +113,12 @@ export class Guard {
             throw new Error('the gateway looks up `exists` now, and then calls `allow` again')
           },
         })
-        if (!readers.has(exposed)) return verdict // Otherwise it may have caught that error.
+        if (!readers.has(exposed)) return { verdict } // Otherwise it may have caught that error.
       } catch (error) {
         if (!readers.has(exposed)) throw error
       }
-    return exposed.allow(user as never, { kind, name, method, exists: await this.node.hasActor(type, name) })
+    const exists = await this.node.hasActor(type, name)
+    return { verdict: await exposed.allow(user as never, { kind, name, method, exists }), exists }
   }
 
   /** What the schemas make of a client's arguments, with the user in its places. The value of a presence is one argument. */
@@ -141,9 +147,16 @@ export class Guard {
   }
 
   /** Keys belong to their user: nobody can get, or block, the result of another. */
-  call(user: GatewayUser, wish: Wish, args: unknown[], { idempotencyKey, session }: Keys): Promise<unknown> {
+  call(
+    user: GatewayUser,
+    wish: Wish,
+    args: unknown[],
+    { idempotencyKey, session }: Keys,
+    mustExist: boolean,
+  ): Promise<unknown> {
     const own = (key: string): string => JSON.stringify(['gateway', user.id, key])
     return this.node.call(wish.type, wish.name, wish.method!, args, {
+      mustExist,
       ...(idempotencyKey !== undefined && { idempotencyKey: own(idempotencyKey) }),
       ...(session !== undefined && { session: { ...session, id: own(session.id) } }),
     })

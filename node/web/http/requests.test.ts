@@ -60,6 +60,19 @@ describe.each(['attach', 'fetch'])('HTTP through %s', (way) => {
     expect((await ask(SAY, '["hi"]')).status).toBe(403)
   })
 
+  it('answers 404, and creates nothing, if the actor is deleted after `allow` has seen it', async () => {
+    const { ask, mesh } = await start({
+      allow: async (_, { exists }): Promise<boolean> => {
+        await mesh.peer(0).deleteActor('Room', 'lobby')
+        return exists
+      },
+    })
+    await mesh.node.createActor('Room', 'lobby')
+    const answer = await ask(SAY, '["hi"]')
+    expect([answer.status, await answer.json()]).toMatchObject([404, { code: 'NOT_FOUND' }])
+    expect(await mesh.node.hasActor('Room', 'lobby')).toBe(false)
+  })
+
   it('refuses each kind of wrong request, and changes nothing', async () => {
     const { ask, mesh, errors } = await start()
     const hidden = ['clear', '_clear', 'nothing', 'constructor', '__proto__', 'rewind', 'say/more']

@@ -64,18 +64,18 @@ async function serve(
   visit.concerns(wish, headers)
   if (isGet && !wish.isRead) throw onlyReads() // any site can make a browser GET, without naming its origin
   const keys = keysOf(headers)
-  await guard.allow(user, wish)
+  const { mustExist } = await guard.allow(user, wish)
   const encoding = encodingOf(request)
   const body = isGet ? url.searchParams.get('args') : await bodyOf(headers, read, limits)
   const args = await guard.argumentsOf(user, wish, body || encodeValue([], encoding), encoding)
   if (wish.kind === 'call') {
-    const result = await visit.reach(() => guard.call(user, wish, args, keys))
+    const result = await visit.reach(() => guard.call(user, wish, args, keys, mustExist))
     return { status: 200, headers: headersFor('application/json'), body: encodeValue(result, encoding) }
   }
   const events = await visit.reach(() =>
     eventStream(guard, seat, guard.watch(wish, args), {
       encoding,
-      renew: async () => guard.allow(await guard.identify(request, user), wish),
+      renew: async () => void (await guard.allow(await guard.identify(request, user), wish)),
       explain: (error) => visit.failed(error, (problem) => problemText(problem, encoding)),
     }),
   )

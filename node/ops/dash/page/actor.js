@@ -29,7 +29,7 @@ export function Actor({ mesh, type, name }) {
     else look()
   }, [mesh.actors])
   const title = html`<h1><a href=${`#/actors/${encodeURIComponent(type)}`}>${type}</a>/${name}</h1>`
-  if (explained.error?.code === 'BAD_INPUT')
+  if (['NOT_FOUND', 'BAD_INPUT'].includes(explained.error?.code))
     return html`${title}<section class="empty">There is no such actor.</section>`
   const { status, workflows } = explained.value ?? {}
   const { state: value, record, notes = [], taskQueue = [] } = state.value ?? {}

@@ -1,0 +1,113 @@
+// What an app sees of actors that are deleted, missing or halted.
+
+import { expect, onTestFinished, test } from 'vitest'
+import { actorKey } from '../../mesh/ids.ts'
+import { shardIndexOf } from '../../mesh/registry/shard-table.ts'
+import { Actor, type ActorOptions } from '../../node/index.ts'
+import { createTestMesh } from './index.ts'
+
+class User extends Actor<{ ends: string[] }> {
+  static readonly options: ActorOptions = { creates: ['open'], maxRestarts: 0, retry: { attempts: 1 } }
+  override state = { ends: [] as string[] }
+  protected override onDeactivate(reason: string): void {
+    this.state.ends.push(reason)
+  }
+  open(isRefused = false): void {
+    if (isRefused) throw new Error('refused')
+  }
+  ends(): string[] {
+    return this.state.ends
+  }
+  async tell(name: string): Promise<void> {
+    await this.context.actor(User, name).send.ends()
+  }
+  async ask(name: string): Promise<void> {
+    await this.context.actor(User, name).ends()
+  }
+}
+
+async function stage(...names: string[]) {
+  const mesh = await createTestMesh({ actors: { User }, log: () => {} })
+  onTestFinished(() => mesh.close())
+  const user = (name: string) => mesh.actor(User, name)
+  for (const name of names) await user(name).open()
+  return { mesh, node: mesh.node, user }
+}
+
+test('a send to a deleted actor is only reported, and every other NOT_FOUND leaves a letter', async () => {
+  const { mesh, node, user } = await stage('deleted', 'sender')
+  const failed: string[] = []
+  node.on('send:failed', ({ name }) => failed.push(name))
+  mesh.on('send:failed', ({ name }) => failed.push(name))
+  await node.deleteActor(User, 'deleted')
+  await expect(user('refused').open(true)).rejects.toThrow('refused')
+  for (const name of ['deleted', 'never', 'refused']) {
+    await user(name).send.ends()
+    await user('sender').tell(name)
+  }
+  await user('sender').send.ask('deleted')
+  await mesh.advance('5 seconds')
+  const kept = ['never', 'never', 'refused', 'refused', 'sender']
+  expect(failed.sort()).toEqual(['deleted', 'deleted', ...kept])
+  expect((await node.deadLetters()).map(({ name }) => name).sort()).toEqual(kept)
+})
+
+test.each(['deleted', 'unused'])(
+  'all that needs the actor of a name that is %s gets NOT_FOUND',
+  async (name) => {
+    const { node, user } = await stage('deleted')
+    await node.deleteActor(User, 'deleted')
+    for (const use of [
+      () => node.deleteActor(User, name),
+      () => node.restartActor(User, name),
+      () => node.actorState('User', name),
+      () => node.explainActor('User', name),
+      () => user(name).history(),
+      () => user(name).rewind({ record: 1 }),
+      () => user(name).with({ mustExist: true }).open(),
+    ])
+      await expect(use()).rejects.toMatchObject({ code: 'NOT_FOUND' })
+  },
+)
+
+test('a restart has its own reason, and only an actor that existed leaves, once', async () => {
+  const { mesh, node, user } = await stage('a')
+  const left: string[] = []
+  mesh.on('actor:left', ({ name }) => left.push(name))
+  await node.restartActor(User, 'a')
+  expect(await user('a').ends()).toEqual(['restarting'])
+  await expect(user('b').open(true)).rejects.toThrow('refused')
+  await node.deleteActor(User, 'a', { keepName: true })
+  await node.deleteActor(User, 'a')
+  expect(left).toEqual(['a'])
+})
+
+test('an emptied type without a class is reported, and the advice lets an erasure end', async () => {
+  const { mesh, node } = await stage('a')
+  await node.deleteActor(User, 'a')
+  for (const peer of mesh.peers) await mesh.restart(peer, { actors: {} })
+  await mesh.advance('1 minute')
+  expect(node.status().warnings).toEqual([expect.stringContaining('mesh delete --all User')])
+  await node.deleteType('User')
+  expect(node.status()).toMatchObject({ countsComplete: true, warnings: [] })
+  expect(await node.erase()).toMatchObject({ done: true })
+})
+
+test('a list shows all halted actors of a shard, though the registry names only a few', async () => {
+  const names: string[] = []
+  for (let n = 0; names.length < 20; n++)
+    if (shardIndexOf(actorKey('User', `${n}`), 128) === 0) names.push(`${n}`)
+  const { mesh, node, user } = await stage(...names)
+  const [first = '', second = ''] = names
+  const running = async () =>
+    (await node.actors({ type: User })).actors.flatMap(({ name, status }) =>
+      status === 'waiting' ? [] : name,
+    )
+  for (const name of names) await node.restartActor(User, name, { force: true })
+  expect(await running()).toEqual([])
+  expect((await node.explainActor('User', second)).status.cause).toContain('halted')
+  await mesh.restart(mesh.hostOf(user(first)))
+  await mesh.advance('5 minutes')
+  await node.restartActor(User, first)
+  expect(await running()).toEqual([first])
+})
