@@ -35,6 +35,13 @@ async function stage(options: ActorOptions = {}) {
     async delegate(to: string, ms: number): Promise<void> {
       for (let n = 0; n < 3; n++) await this.context.actor('Ledger', to).work!(ms + n)
     }
+    async close(): Promise<void> {
+      await this.context.actor('Ledger', 'b').send.peek!(this.context.name)
+      this.context.deleteSelf()
+    }
+    async peek(name: string): Promise<void> {
+      this.add(await code(this.context.actor('Ledger', name).all!()))
+    }
     async tick(): Promise<void> {
       for (let n = 0; n < 2; n++) await this.context.actor('Ledger', this.context.name).send.tick!()
       await this.work(50)
@@ -152,3 +159,15 @@ test.each([[[]], [['next']]])(
     expect([await at.tokens(app, 'a'), at.failed]).toEqual([tokens, []])
   },
 )
+
+test.each<[ActorOptions, string]>([
+  [{}, '"tokens":[]'],
+  [{ creates: ['add'] }, 'NOT_FOUND'],
+])('the target of a last send reads its deleted sender without delay, with %j', async (options, seen) => {
+  const { at, app, mesh } = await stage(options)
+  await at.call(app, 'a', 'add', 'x')
+  await at.call(app, 'a', 'close')
+  await mesh.clock.run(500)
+  expect(await at.tokens(app, 'b')).toEqual(['first', expect.stringContaining(seen)])
+  expect(await at.exists('a')).toBe(false)
+})

@@ -6,7 +6,7 @@
 // - [own-sends-end-with-actor] An actor's sends to itself end with it, as its alarms do. They would bring it back.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import { isTombstone } from '../../../checkpoint/records/records.ts'
+import { isEnding, isTombstone } from '../../../checkpoint/records/records.ts'
 import { actorOfCaller } from '../../../mesh/ids.ts'
 import { callerGone, notFound, recreated, wasStopped } from '../call/call-errors.ts'
 import { type Answer, type CallFrame, errorAnswer, refusal } from '../messages/frames.ts'
@@ -38,7 +38,7 @@ export function answerWithoutObject(
   const { actor, method, key, system } = frame
   if (deadline <= services.clock.now()) return TOO_LATE
   const haltedBy = log?.taskQueue.health.haltedBy ?? ''
-  if (log !== undefined && !isTombstone(log) && haltedBy === '') return undefined
+  if (log !== undefined && !isTombstone(log) && !isEnding(log) && haltedBy === '') return undefined
   if (services.isGone(frame.id.caller)) return callerGone(frame, 'unknown')
   const first =
     rememberedAnswer(log, frame) ?? (key && answerOfKey(log?.keys, frame, key, services.clock.wall()))
@@ -47,7 +47,8 @@ export function answerWithoutObject(
   if (threw?.kind === 'settled') return answerIn(threw.result, frame)
   if (haltedBy !== '') return { kind: 'retry', why: haltedBy, isHalted: true }
   const takesName = system && method === CREATE && optionsOfOrder(frame).force
-  if (log?.absence === 'stopped' && !takesName) return refusal(wasStopped(actor))
+  if ((log?.absence === 'stopped' || log?.absence === 'stopping') && !takesName)
+    return refusal(wasStopped(actor))
   if (frame.alarm || ownSenderOf(frame) !== undefined) return refusal(recreated(actor))
   try {
     checkMethod(info, method, system ? 'system' : 'call')

@@ -3,6 +3,7 @@
 
 import { eraseAnswers } from '../../../checkpoint/records/erased.ts'
 import { isEnding, isTombstone, NEVER } from '../../../checkpoint/records/records.ts'
+import { actorCaller } from '../../../mesh/ids.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
@@ -295,6 +296,8 @@ export class Activation {
         return this.#live!.giveUp(MOVING, { kind: 'lost', why: 'its host could not wait for it any longer' })
       case 'copy':
         return void this.#copy()
+      case 'callbacks':
+        return void this.#answerCallbacks().catch(() => {}) // An eviction has answered them.
       case 'redirect':
         for (const job of this.jobs.takeAll()) this.jobs.answer(job, MOVING)
         this.#copying?.reject(new MeshUnavailableError(`${this.entry.key} is moving`))
@@ -380,11 +383,27 @@ export class Activation {
       if (answer === undefined) break
       const taken = jobs.next()!
       if (answer !== 'stand in') answers.set(taken, answer)
-      else if (jobs.drop(taken)) this.#init.standIn(taken.frame, (its) => tell(taken, its))
+      else this.#passToStandIn(taken)
     }
     // Another owner may have created or restarted the actor by now [durable-before-output].
     if (answers.size > 0) await log.confirmed()
     for (const [job, answer] of answers) jobs.answer(job, answer)
+  }
+
+  async #answerCallbacks(): Promise<void> {
+    const { jobs, log, entry } = this
+    const self = actorCaller(entry.key, entry.incarnation)
+    const callbacks = [...jobs.waiting].filter(({ frame }) => frame.id.caller === self)
+    if (callbacks.length > 0) await log.confirmed() // [durable-before-output]
+    for (const job of callbacks) {
+      const answer = job.isQueued && this.#life.phase === 'ending' ? this.#answerOf(job) : undefined
+      if (answer === 'stand in') this.#passToStandIn(job)
+      else if (answer !== undefined) jobs.answer(job, answer)
+    }
+  }
+
+  #passToStandIn(job: Job): void {
+    if (this.jobs.drop(job)) this.#init.standIn(job.frame, (answer) => tell(job, answer))
   }
 
   #serve(): void {

@@ -102,6 +102,8 @@ export type Effect =
   | 'copy'
   /** Sends back all that waits: calls, copies and watches. */
   | 'redirect'
+  /** Answers the calls that its last sends cause, because the tombstone waits for those. One that would create it stays. */
+  | 'callbacks'
 
 export interface Step {
   readonly life: Life
@@ -121,7 +123,7 @@ function react(life: Life, event: LifeEvent, situation: Situation): Step {
   if (life.isLeaving) return whileLeaving(life, event)
   switch (event) {
     case 'call':
-      return wake(life, situation)
+      return phase === 'ending' ? stay(life, 'callbacks') : wake(life, situation)
     case 'due':
       return phase === 'serving' ? stay(life) : wake({ ...life, isDue: true }, situation)
     case 'copy':
@@ -176,7 +178,7 @@ function wake(life: Life, situation: Situation): Step {
 
 /** What an actor without an object does next ([one-object]), the most urgent thing first. */
 function decide(life: Life, { log, mailbox, isSaved }: Situation): Step {
-  if (log === 'deleted') return enter(life, 'ending')
+  if (log === 'deleted') return enter(life, 'ending', 'callbacks')
   if (log === 'absent' && life.copy !== 'none') return enter(life, 'idle') // [tombstone-before-next-life]
   if (mailbox === 'order') return enter(life, 'ordering')
   if (mailbox === 'answer') return enter(life, 'answering')
