@@ -34,6 +34,11 @@ export interface MeshSettings {
    */
   readonly replicaLostAfterMs: number
   /**
+   * After a planned stop, a peer is expected back for this long, and after its return the next stop is. Meanwhile its
+   * cold segments are not copied, and load is not rebalanced. Longer than a container takes to restart. 0: no wait.
+   */
+  readonly restartGraceMs: number
+  /**
    * The replication factor grows to this as peers join, 3 or 5, or to what a class asks for. Only an operator lowers it,
    * so it should not exceed the smallest size of an autoscaling group.
    */
@@ -87,6 +92,7 @@ export const defaultMeshSettings: MeshSettings = {
   resendMs: 250,
   relayAfterMs: 1000,
   replicaLostAfterMs: 2500,
+  restartGraceMs: 30_000,
   maxCopies: 5,
   absentPeerGraceMs: 4000,
   stepTimeoutMs: 2000,

@@ -13,9 +13,11 @@ import { chooseMoves } from '../placement/rebalance.ts'
 import type { MoveCommand, RegistryState, ShardEntry } from '../registry/types.ts'
 import type { Head } from './head.ts'
 import { hostedShardOf } from './owner-plan.ts'
+import type { RollOut } from './roll-out.ts'
 
 export interface BalancerParts extends Parts {
   readonly head: Head
+  readonly rollOut: RollOut
 }
 
 /** If a host does not move a shard, the head suggests others first, and this one again after so long. */
@@ -44,7 +46,7 @@ export class Balancer {
 
   /** Moves to begin now, or to suggest. */
   moves(state: RegistryState): readonly MoveCommand[] {
-    const { env, head, plan } = this.#parts
+    const { env, head, plan, rollOut } = this.#parts
     const { rebalanceMoves, rebalanceEveryMs } = env.settings
     if (env.now - Math.max(this.#lookedAt, head.startedAt) < rebalanceEveryMs) return []
     if ([...state.boots.values()].some((boot) => this.#isToRecover(boot.boot, state))) return [] // [recover-before-balancing]
@@ -69,6 +71,7 @@ export class Balancer {
       steady: this.#steady(state),
       most,
       pinnedOnly: rebalanceMoves === 0,
+      ignoresLoad: rollOut.isUnderWay, // [balancer-rests-in-roll-out]
     })
     return moves.map(({ shard, to }) => {
       const { epoch, options } = state.shards.get(shard)!

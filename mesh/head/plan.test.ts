@@ -91,7 +91,7 @@ test('a cold segment does not wait for the first copy of a second peer that is g
   const key = logKey('coldSegment')
   const coldSegment = { wanted: replicas, whole: [own.store] }
   table.journals.set(key, { key, class: { replicas: 3 }, replicas, coldSegment } as never)
-  expect([...plan.rekeeping(table, [own])]).toEqual([[key, [own]]])
+  expect([...plan.rekeeping(table, [own], [])]).toEqual([[key, [own]]])
 })
 
 test('the registry takes no new replica that has a degraded link or a torn copy', () => {

@@ -34,6 +34,17 @@ import { hostedShardOf, OwnerPlan } from './owner-plan.ts'
 const givesUpCopies = (state: RegistryState, { peer, leaving, removed }: PeerEntry): boolean =>
   removed === true || roleIn(state, peer) === 'call' || (leaving && state.copies === 1)
 
+/** All replicas are present but one, which is restarting, and they can do without it [cold-copies-await-restart]. */
+function canAwaitRestart(
+  replicas: readonly Replica[],
+  candidates: readonly ReplicaCandidate[],
+  restarting: readonly PeerId[],
+): boolean {
+  const staying = candidates.filter((each) => isAmong(each, replicas) && !each.leaving)
+  const needed = Math.max(replicas.length - 1, majority(replicas.length))
+  return staying.some(({ peer }) => restarting.includes(peer)) && staying.filter(canKeepNow).length >= needed
+}
+
 export class Plan {
   readonly #env: Env
   readonly #membership: Membership
@@ -160,11 +171,14 @@ export class Plan {
   *rekeeping(
     state: RegistryState,
     ofRegistry: readonly Replica[],
+    restarting: readonly PeerId[],
   ): Iterable<readonly [LogKey, readonly Replica[]]> {
     let candidates: ReplicaCandidate[] | undefined
     for (const { key, class: spec, replicas, coldSegment } of state.journals.values()) {
       if (coldSegment === undefined) continue
       candidates ??= this.#replicaCandidates(state, this.#env.settings.replicaLostAfterMs)
+      const isSettled = areSameReplicas(replicas, coldSegment.wanted)
+      if (isSettled && canAwaitRestart(replicas, candidates, restarting)) continue
       // A second replica that has not caught up stays in the set only while it is live.
       const alone = goesOnAlone(coldSegment.wanted, ofRegistry)
       const isOnlyCopy =

@@ -24,6 +24,7 @@ import type { Head } from './head.ts'
 import { lossRefusal } from './loss.ts'
 import type { OwnerPlan } from './owner-plan.ts'
 import { Recovery, type WaitingRecovery } from './recovery.ts'
+import { RollOut } from './roll-out.ts'
 
 export interface ReconcilerParts extends Parts {
   readonly head: Head
@@ -50,6 +51,7 @@ export class Reconciler {
   readonly #balancer: Balancer
   readonly #cutOff: CutOffHosts
   readonly #absentees: Absentees
+  readonly #rollOut: RollOut
   readonly #askedToRoll = new Map<LogKey, number>()
   /**
    * Journals that a replica has sealed. If a recovery is called off, such a journal is rolled. Otherwise an idle host
@@ -67,7 +69,8 @@ export class Reconciler {
 
   constructor(parts: ReconcilerParts) {
     this.#parts = parts
-    this.#balancer = new Balancer(parts)
+    this.#rollOut = new RollOut(parts)
+    this.#balancer = new Balancer({ ...parts, rollOut: this.#rollOut })
     this.#cutOff = new CutOffHosts(parts)
     this.#absentees = new Absentees(parts)
   }
@@ -218,6 +221,7 @@ export class Reconciler {
     if (env.now - this.#checkedAt >= env.settings.headTimeoutMs) this.#workingSince = head.startedAt
     this.#dirty = false
     this.#checkedAt = env.now
+    this.#rollOut.observe(state)
     this.#recoverLostBoots(state)
     this.#assignUnassigned(state)
     this.#moveMisplaced(state)
@@ -446,7 +450,7 @@ export class Reconciler {
     // The size is unknown here. Size 0 makes the next owner of these shards compact the segment.
     for (const journal of plan.stranded(state))
       this.#issue(`markCold ${journal}`, { kind: 'markCold', journal, bytes: 0 })
-    for (const [journal, replicas] of plan.rekeeping(state, head.replicas))
+    for (const [journal, replicas] of plan.rekeeping(state, head.replicas, this.#rollOut.restarting(state)))
       this.#issue(`rekeep ${journal}`, { kind: 'rekeep', journal, replicas })
   }
 

@@ -48,16 +48,19 @@ export interface RebalanceRequest {
   readonly most: number
   /** Moves only shards that are pinned to the head. */
   readonly pinnedOnly: boolean
+  /** Nothing moves for reason 4. */
+  readonly ignoresLoad?: boolean
 }
 
 export function chooseMoves(request: RebalanceRequest): Move[] {
-  const { places, most, pinnedOnly } = request
+  const { places, most, pinnedOnly, ignoresLoad } = request
   const moves: Move[] = []
   const moved = new Set<ActorKey>()
   while (moves.length < most) {
     const shards = request.shards.filter(({ shard, owner }) => !moved.has(shard.key) && places.at(owner))
     const found =
-      misplaced({ ...request, shards }) ?? (pinnedOnly ? undefined : overload({ ...request, shards }))
+      misplaced({ ...request, shards }) ??
+      (pinnedOnly || ignoresLoad ? undefined : overload({ ...request, shards }))
     if (!found) break
     const { shard, owner, to } = found
     places.send(shard, owner, to)
