@@ -2,6 +2,7 @@
 // metrics is added with `program(name, about, [its path])`.
 
 import { calls } from './cases/calls.ts'
+import { type DayOptions, day } from './cases/day.ts'
 import { durable } from './cases/durable.ts'
 import { gateway } from './cases/gateway.ts'
 import { idle, memory } from './cases/idle.ts'
@@ -20,7 +21,7 @@ import { peersCalls } from './peers/calls.ts'
 import { peersDurable } from './peers/durable.ts'
 import { peersRecovery } from './peers/recovery.ts'
 
-export const CASES: readonly Case[] = [
+export const allCases = (dayOptions: DayOptions): readonly Case[] => [
   calls,
   durable,
   reads,
@@ -48,4 +49,5 @@ export const CASES: readonly Case[] = [
   peersCalls,
   peersDurable,
   peersRecovery,
+  day(dayOptions),
 ]

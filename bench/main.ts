@@ -11,13 +11,17 @@
 // --metrics                `calls` and `durable` compare calls with metrics on all peers, and without a listener
 // --beside <checkout>      `start` also measures another checkout, which must be built
 //
+// docs/performance.md has the options of `day`: --size, --rate, --seconds, --phases, --systems, --plot, --host-flag.
+//
 // The tables show the median of the rounds, with their range in brackets.
 // Exits with 1 if a case failed.
 
 import { cpus, loadavg, release, totalmem } from 'node:os'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { CASES } from './cases.ts'
+import { allCases } from './cases.ts'
+import { PHASES } from './day/phases.ts'
+import { SYSTEMS } from './day/report.ts'
 import { type Case, exitOnSignals, type Row, runCase } from './harness/case.ts'
 import { tables } from './harness/table.ts'
 
@@ -37,6 +41,13 @@ const wholeNumber = (name: string, text: string): number => {
     throw new Error(`--${name} ${text}: give a whole number from 1 on, such as --${name} 3`)
   return value
 }
+
+const namesIn = <Name extends string>(flag: string, text: string, known: readonly Name[]): readonly Name[] =>
+  text.split(',').map((given) => {
+    const name = known.find((each) => each === given)
+    if (name === undefined) throw new Error(`--${flag} ${given}: give some of ${known.join()}`)
+    return name
+  })
 
 async function measure(
   it: Case,
@@ -58,8 +69,8 @@ async function measure(
   }
 }
 
-function printed({ case: name, seconds, load, rows, error }: Result): string {
-  const title = `## ${name}: ${CASES.find((each) => each.name === name)?.about}`
+function printed({ name, about }: Case, { seconds, load, rows, error }: Result): string {
+  const title = `## ${name}: ${about}`
   const how = `${seconds} s, load ${load.before.toFixed(1)} to ${load.after.toFixed(1)}`
   return [title, error === undefined ? tables(rows) : `FAILED: ${error}`, how].join('\n\n')
 }
@@ -73,16 +84,32 @@ async function main(): Promise<void> {
       'warm-up-ms': { type: 'string', default: '3000' },
       metrics: { type: 'boolean', default: false },
       beside: { type: 'string' },
+      size: { type: 'string', default: '100000' },
+      rate: { type: 'string', default: '300' },
+      seconds: { type: 'string', default: '30' },
+      phases: { type: 'string', default: PHASES.join() },
+      systems: { type: 'string', default: SYSTEMS.join() },
+      plot: { type: 'string' },
+      'host-flag': { type: 'string', multiple: true, default: [] },
       json: { type: 'boolean', default: false },
       list: { type: 'boolean', default: false },
     },
   })
-  const list = CASES.map(({ name, about }) => `${name.padEnd(16)}${about}`).join('\n')
+  const cases = allCases({
+    size: wholeNumber('size', values.size),
+    rate: wholeNumber('rate', values.rate),
+    seconds: wholeNumber('seconds', values.seconds),
+    phases: namesIn('phases', values.phases, PHASES),
+    systems: namesIn('systems', values.systems, SYSTEMS),
+    plot: values.plot,
+    hostFlags: values['host-flag'],
+  })
+  const list = cases.map(({ name, about }) => `${name.padEnd(16)}${about}`).join('\n')
   if (values.list) {
     process.stdout.write(`${list}\n`)
     return
   }
-  const unknown = positionals.filter((name) => !CASES.some((each) => each.name === name))
+  const unknown = positionals.filter((name) => !cases.some((each) => each.name === name))
   if (unknown.length > 0) throw new Error(`no case is called ${unknown.join(', ')}; there are:\n${list}`)
   const options = {
     rounds: wholeNumber('rounds', values.rounds),
@@ -104,10 +131,10 @@ async function main(): Promise<void> {
     process.stdout.write(
       `${machine.processors} × ${machine.model}, ${machine.memoryGiB} GiB, ${machine.system}, node ${machine.node}\n`,
     )
-  for (const it of CASES.filter(({ name }) => positionals.length === 0 || positionals.includes(name))) {
+  for (const it of cases.filter(({ name }) => positionals.length === 0 || positionals.includes(name))) {
     const result = await measure(it, options)
     results.push(result)
-    if (!values.json) process.stdout.write(`\n${printed(result)}\n`)
+    if (!values.json) process.stdout.write(`\n${printed(it, result)}\n`)
   }
   if (values.json) process.stdout.write(`${JSON.stringify({ machine, ...options, results }, null, 2)}\n`)
   process.exitCode = results.every(({ error }) => error === undefined) ? 0 : 1

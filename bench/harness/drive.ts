@@ -1,6 +1,8 @@
 // A closed loop: a fixed number of calls is open at any time. A slow system therefore gets fewer calls. Latencies with
 // the same number of open calls can be compared between systems, but say nothing about other loads.
+// Only `paced` is an open loop.
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import { type Measured, measured } from './statistics.ts'
 
 export interface Plan {
@@ -50,6 +52,44 @@ export async function each(
   }
   await Promise.all(Array.from({ length: Math.min(inFlight, count) }, lane))
   return measured(times, performance.now() - start)
+}
+
+/** One call: when it was due, from the start of the measurement, and how long after that it ended. */
+export interface Timed {
+  readonly dueMs: number
+  readonly tookMs: number
+}
+
+/**
+ * Calls at a fixed rate until `event` is over. A call is timed from when it was due, so a pause counts for everybody who
+ * waited. `call` must not reject.
+ */
+export async function paced(
+  call: (n: number) => Promise<unknown>,
+  perSecond: number,
+  event: Promise<unknown>,
+): Promise<Measured & { readonly timeline: readonly Timed[] }> {
+  const start = performance.now()
+  const elapsed = (): number => performance.now() - start
+  const calls: Promise<Timed>[] = []
+  const timed = (dueMs: number) => call(calls.length).then(() => ({ dueMs, tookMs: elapsed() - dueMs }))
+  let isOver = false
+  void Promise.allSettled([event]).then(() => {
+    isOver = true
+  })
+  for (let dueMs = 0; !isOver; ) {
+    await sleep(1)
+    for (const now = elapsed(); dueMs <= now; dueMs += 1000 / perSecond) calls.push(timed(dueMs))
+  }
+  const timeline = await Promise.all(calls)
+  await event
+  return {
+    ...measured(
+      timeline.map(({ tookMs }) => tookMs),
+      elapsed(),
+    ),
+    timeline,
+  }
 }
 
 /** Bytes that repeat only after 251, so that they compress badly and a shift is noticed. */

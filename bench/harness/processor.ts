@@ -1,4 +1,4 @@
-// Processor time of other processes, as Linux counts it. Unlike wall time, it is reliable on a busy machine.
+// Processor time and memory of other processes, as Linux counts them. Unlike wall time, they are reliable on a busy machine.
 
 import { readFileSync } from 'node:fs'
 
@@ -18,6 +18,16 @@ function timeUs(pid: number | undefined, field: number): number {
     const [, after = ''] = readFileSync(`/proc/${pid}/stat`, 'latin1').split(') ')
     const fields = after.split(' ')
     return (Number(fields[field]) + Number(fields[field + 1])) * TICK_US
+  } catch {
+    return Number.NaN
+  }
+}
+
+/** Memory of these processes together, with shared pages counted once (PSS). NaN if unknown. */
+export function memoryMiB(processes: readonly { readonly pid: number }[]): number {
+  try {
+    const texts = processes.map(({ pid }) => readFileSync(`/proc/${pid}/smaps_rollup`, 'latin1'))
+    return texts.reduce((sum, text) => sum + Number(/Pss:\s+(\d+)/.exec(text)?.[1]) / 1024, 0)
   } catch {
     return Number.NaN
   }

@@ -2,8 +2,10 @@
 // and ends it.
 
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import { createInterface } from 'node:readline'
+import { ReservedPorts } from '../../node/peer/platform/reserved-ports.ts'
 import type { Bench, NoteRow } from '../harness/case.ts'
 
 /** The first line of its output. Undefined if the program is not installed or does not run. */
@@ -31,6 +33,13 @@ export const freePort = (): Promise<number> =>
       server.close(() => resolve(typeof address === 'object' && address !== null ? address.port : 0))
     })
   })
+
+/** Free ports that nobody else gets during the case, even while their servers restart. */
+export function reservePorts(bench: Bench, count: number): Promise<readonly number[]> {
+  const ports = new ReservedPorts()
+  bench.teardown(() => ports.release())
+  return ports.takeMany(count)
+}
 
 /** Resolves when something listens on that port of this machine. Rejects after ten seconds. */
 export async function listening(port: number): Promise<void> {
@@ -109,10 +118,20 @@ export class Foreign {
     }
   }
 
+  get #hasEnded(): boolean {
+    return this.#child.pid === undefined || this.#child.exitCode !== null || this.#child.signalCode !== null
+  }
+
+  /** Sends the signal to its main process, and waits for the end of that. */
+  async stop(signal: NodeJS.Signals): Promise<void> {
+    if (this.#hasEnded) return
+    this.#child.kill(signal)
+    await once(this.#child, 'exit')
+  }
+
   /** Closes its input, and gives it a moment to end by itself. */
   async end(): Promise<void> {
-    if (this.#child.pid === undefined || this.#child.exitCode !== null || this.#child.signalCode !== null)
-      return
+    if (this.#hasEnded) return
     const gone = new Promise<void>((resolve) => this.#child.once('exit', () => resolve()))
     this.#child.stdin?.end()
     const timer = setTimeout(() => this.kill(), 5000)

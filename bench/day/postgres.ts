@@ -1,0 +1,71 @@
+// PostgreSQL for the day: a primary and two standbys, of which one must have synced each commit.
+
+import { execFile, execFileSync } from 'node:child_process'
+import { appendFileSync, globSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import type { Bench, NoteRow } from '../harness/case.ts'
+import { Foreign, reservePorts, skipped, versionOf } from '../peers/foreign.ts'
+import { ready, SERVERS, type System } from './system.ts'
+
+const HOST = '127.0.0.1'
+const USER = 'postgres'
+const SETTINGS = `listen_addresses = '${HOST}'
+unix_socket_directories = ''
+synchronous_standby_names = 'ANY 1 (*)'
+`
+const STATEMENTS = {
+  insert: 'insert into users values ($1, $2)',
+  read: 'select * from users where name = $1',
+  update:
+    'update users set fields = jsonb_set(fields, $2, $3), changes = changes + 1 where name = $1 returning changes',
+}
+
+export async function postgresSystem(bench: Bench): Promise<System | NoteRow> {
+  const bin = globSync('/usr/lib/postgresql/*/bin').sort().at(-1) ?? '' // Debian keeps it off the PATH
+  const version = versionOf(join(bin, 'postgres'), ['--version'])
+  if (version === undefined) return skipped('PostgreSQL', 'Debian: apt-get install postgresql')
+  const { Pool } = await import('pg')
+  const ports = await reservePorts(bench, SERVERS.length)
+  const pids = await startServers(bench, bin, ports)
+  const pool = new Pool({ host: HOST, port: ports[0], user: USER, max: 16, idleTimeoutMillis: 0 })
+  pool.on('error', () => {}) // of idle connections, when the servers end
+  bench.teardown(() => pool.end())
+  await pool.query('create table users (name text primary key, fields jsonb, changes int default 0)')
+  const query = async (name: keyof typeof STATEMENTS, ...values: unknown[]): Promise<number> =>
+    (await pool.query({ name, text: STATEMENTS[name], values })).rows[0]?.changes
+  const children = () => execFileSync('pgrep', ['-P', pids.join()], { encoding: 'utf8' }).trim().split('\n')
+  return {
+    version,
+    insert: (name, fields) => query('insert', name, JSON.stringify(fields)),
+    read: (name) => query('read', name),
+    update: (name, field, text) => query('update', name, [field], JSON.stringify(text)),
+    processes: () => [...pids, ...children()].map((pid) => ({ pid: Number(pid) })),
+  }
+}
+
+/** Resolves with the IDs of their main processes. */
+async function startServers(bench: Bench, bin: string, ports: readonly number[]): Promise<readonly number[]> {
+  const directory = bench.directory()
+  const isRoot = process.geteuid?.() === 0 // PostgreSQL refuses to run as root
+  if (isRoot) execFileSync('chown', [USER, directory])
+  const command = (program: string, ...args: string[]): [string, string[]] =>
+    isRoot
+      ? ['setpriv', ['--reuid', USER, '--regid', USER, '--clear-groups', join(bin, program), ...args]]
+      : [join(bin, program), args]
+  const run = (program: string, ...args: string[]) =>
+    promisify(execFile)(...command(program, '-U', USER, ...args), { cwd: directory })
+  const pids: number[] = []
+  for (const [n, port] of ports.entries()) {
+    const data = join(directory, `${n}`)
+    if (n === 0) {
+      await run('initdb', '-A', 'trust', '--data-checksums', data)
+      appendFileSync(join(data, 'postgresql.conf'), SETTINGS)
+    } else await run('pg_basebackup', '-h', HOST, '-p', `${ports[0]}`, '-R', '-c', 'fast', '-D', data)
+    const server = Foreign.start(bench, ...command('postgres', '-D', data, '-p', `${port}`))
+    bench.teardown(() => server.stop('SIGQUIT')) // a kill would leave its shared memory behind
+    pids.push(server.pid)
+    await ready(() => run('pg_isready', '-h', HOST, '-p', `${port}`))
+  }
+  return pids
+}
