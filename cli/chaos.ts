@@ -7,8 +7,8 @@ import {
   ALL_FAULT_KINDS,
   FAULT_KINDS,
   type FaultKind,
-  MEMBERSHIP_FAULT_KINDS,
   NETNS_FAULT_KINDS,
+  OPT_IN_FAULT_KINDS,
 } from '../testnet/chaos/plan.ts'
 import { summarise } from '../testnet/chaos/summary.ts'
 import type { Promised } from '../testnet/chaos/workload.ts'
@@ -56,7 +56,7 @@ export const chaosCommand: CommandSpec = {
       .option('--time <duration>', 'how long faults happen, for example 30s or 2m', timed('--time'), 60_000)
       .option(
         '--faults <kinds>',
-        `of ${NETNS_FAULT_KINDS.join(', ')}; or none; all when left out, the last ones only with --netns; also ${MEMBERSHIP_FAULT_KINDS.join(', ')}, if they are named`,
+        `of ${NETNS_FAULT_KINDS.join(', ')}; or none; all when left out, the last ones only with --netns; also ${OPT_IN_FAULT_KINDS.join(', ')}, if they are named`,
         (text: string) => (text === NO_FAULTS ? [] : parseNames(text, '--faults', ALL_FAULT_KINDS)),
       )
       .option('--netns', 'give each peer its own network namespace, where packets get lost (Linux)', false)
@@ -77,7 +77,7 @@ export const chaosCommand: CommandSpec = {
     const { json, time, netns, gap, pace, clients, seed, peers } = options
     const faults = options.faults ?? (netns ? NETNS_FAULT_KINDS : FAULT_KINDS)
     const beyond = faults.filter(
-      (kind) => ![...FAULT_KINDS, ...MEMBERSHIP_FAULT_KINDS].some((each) => each === kind),
+      (kind) => ![...FAULT_KINDS, ...OPT_IN_FAULT_KINDS].some((each) => each === kind),
     )
     if (!netns && beyond.length > 0)
       throw new UsageError(

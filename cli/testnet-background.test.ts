@@ -116,6 +116,43 @@ test('a whole testnet: up, calls, faults, logs, down', async () => {
   })
 }, 120_000)
 
+test('[deploy-stops-at-failure] code that does not start costs one peer, and mended code reaches all', async () => {
+  const dir = newDir()
+  const actors = join(tempDir(), 'actors.mjs')
+  const release = (name: string, first = '') =>
+    writeFileSync(
+      actors,
+      `import { Actor } from 'actor-mesh'
+      ${first}
+      export class A extends Actor { state = { n: 0 }; next() { return '${name} ' + ++this.state.n } }`,
+    )
+  const next = async () => (await mesh(dir, 2, 'call', 'A/a', 'next')).out
+  const pids = async () => (await seen(dir)).peers.map(({ pid }) => pid)
+  release('old')
+  await program(dir, 'up', '--peers', '3', '--actors', actors)
+  expect(await next()).toContain('old 1')
+  const before = await pids()
+
+  release('new', 'not JavaScript')
+  expect(await program(dir, 'deploy')).toMatchObject({ code: 8 })
+  expect(await pids()).toEqual(before)
+
+  release('new', "if (process.send) throw new Error('no database')")
+  expect(await program(dir, 'deploy')).toMatchObject({
+    code: 1,
+    err: 'mesh: the deployment stopped after 0 of 3 peers. Deploy again when this is fixed: peer 0 does not start with the new code: no database\n',
+  })
+  expect(await pids()).toEqual([undefined, ...before.slice(1)])
+  expect(await next()).toContain('old 2')
+
+  release('new')
+  expect(await program(dir, 'deploy')).toMatchObject({
+    code: 0,
+    out: expect.stringMatching(/^(peer \d runs the new code after [\d.]+ s\n){3}$/),
+  })
+  expect(await next()).toContain('new 3')
+}, 120_000)
+
 test('with --http, one address has the gateway and a page, and no other files', async () => {
   const dir = newDir()
   const chat = join(import.meta.dirname, '../examples/chat')
@@ -196,7 +233,7 @@ test('Ctrl-C during the start ends the whole testnet', async () => {
 test('without a testnet, every command says so and creates nothing', async () => {
   const dir = newDir()
   const all = [['ls'], ['kill', '0'], ['freeze', '0'], ['thaw', '0'], ['start', '0'], ['cut', '0', '1']]
-  for (const argv of [...all, ['heal'], ['logs'], ['down']]) {
+  for (const argv of [...all, ['heal'], ['deploy'], ['logs'], ['down']]) {
     const { code, err } = await testnet(dir, ...argv)
     expect({ argv, code }).toEqual({ argv, code: 3 })
     expect(err).toMatch(/^mesh: no testnet is up in .*\n$/)

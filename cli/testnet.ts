@@ -9,6 +9,7 @@ import { MAX_TESTNET_PEERS, parseCount } from './helpers/parse.ts'
 import { warnIfCrowded, withoutDump } from './helpers/testnet-errors.ts'
 import { resultJson, resultText } from './helpers/testnet-text.ts'
 import { downCommand, lsCommand, upCommand } from './testnet-background.ts'
+import { deployCommand } from './testnet-deploy.ts'
 import { FAULT_COMMANDS } from './testnet-faults.ts'
 import { logsCommand } from './testnet-logs.ts'
 
@@ -25,7 +26,7 @@ export const testnetCommand: CommandSpec = {
   details: `Starts peers on this machine under a steady load of durable calls. It kills the busiest host with kill -9, then the head, and starts both again. At the end it compares the acknowledged calls with the state of the actors. It exits with 1 if a call was lost or applied twice, or if an actor did not return.
 
 The commands below are for a testnet that stays in the background: "mesh testnet up" starts one, "mesh testnet down" ends it.`,
-  subcommands: [upCommand, lsCommand, ...FAULT_COMMANDS, logsCommand, downCommand],
+  subcommands: [upCommand, lsCommand, deployCommand, ...FAULT_COMMANDS, logsCommand, downCommand],
   options: (command) => {
     const counted = (flag: string, min: number, max: number) => (text: string) =>
       parseCount(text, flag, min, max)

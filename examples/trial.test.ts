@@ -60,7 +60,7 @@ test('a trial and its alarm survive the loss of their machine', async () => {
 test('an upgrade migrates a running trial, and the new class ends it', async () => {
   await using mesh = await createTestMesh({ peers: 3, actors: { Trial } })
   await mesh.actor(Trial, 'ada').begin()
-  for (const peer of mesh.peers) await mesh.restart(peer, { actors: { Trial: NewTrial } })
+  await mesh.deploy({ actors: { Trial: NewTrial } })
   const trial = mesh.actor(NewTrial, 'ada')
   expect(await trial.plan()).toBe('trial')
   await mesh.advance('1 day')

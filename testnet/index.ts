@@ -3,6 +3,7 @@
 /** @internal Left out of the declarations. */
 import '#node-version'
 
+export type { DeployStep } from './deploy.ts'
 export { canFillDisk } from './disk/full.ts'
 export type { Front, FrontOptions } from './front.ts'
 export type { PeerEvent, PeerSnapshot } from './ipc.ts'

@@ -4,7 +4,7 @@
 import type { Report } from '../mesh/registry/types.ts'
 import type { DeleteOptions } from '../node/api/actor-options.ts'
 import { BadInputError, type Executed } from '../node/api/errors.ts'
-import type { MemberStatus, NodeEvents, NodeOptions, NodeStatus } from '../node/api/node.ts'
+import type { LeaveOutcome, MemberStatus, NodeEvents, NodeOptions, NodeStatus } from '../node/api/node.ts'
 import type { GroupStatus } from '../node/api/status.ts'
 import type { WireError } from '../node/ops/control/wire.ts'
 import type { DrivePlan, OperationEvent } from './chaos/workload.ts'
@@ -89,7 +89,9 @@ export interface PeerRequests {
   routes: { readonly request: readonly Route[]; readonly response: undefined }
   /** Makes every sync take longer. */
   disk: { readonly request: { readonly syncMs: number }; readonly response: undefined }
-  leave: { readonly request: undefined; readonly response: undefined }
+  /** The reason that `/servingz` would give. */
+  whyNotServing: { readonly request: undefined; readonly response: string | undefined }
+  leave: { readonly request: undefined; readonly response: LeaveOutcome }
   close: { readonly request: undefined; readonly response: undefined }
 }
 export type PeerRequestKind = keyof PeerRequests

@@ -9,6 +9,7 @@ import { importActors } from '../node/actors-module.ts'
 import type { MeshNode, NodeEvents } from '../node/api/node.ts'
 import { listenAt, placeOf } from '../node/http-listening.ts'
 import { errorToWire } from '../node/ops/control/wire.ts'
+import { measuredNodes } from '../node/ops/metrics/offer.ts'
 import { exitNow } from '../node/peer/platform/exit.ts'
 import { importNative } from '../node/peer/platform/native.ts'
 import { Clients } from './chaos/clients.ts'
@@ -153,10 +154,13 @@ const handlers: {
     await slowDisk(syncMs)
     return undefined
   },
-  leave: async () => {
+  whyNotServing: () => {
+    const [measured] = measuredNodes
+    return measured === undefined ? 'its node does not run' : measured.readiness.whyNotServing()
+  },
+  leave: () => {
     asked = true
-    await running().leave()
-    return undefined
+    return running().leave()
   },
   close: async () => {
     asked = true

@@ -6,6 +6,7 @@ import { closeSync, copyFileSync, existsSync, mkdirSync, openSync, readFileSync,
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { UnsupportedPlatformError } from '../node/api/errors.ts'
+import type { LeaveOutcome } from '../node/api/node.ts'
 import { entryUrl } from '../node/entries.ts'
 import { ControlError } from '../node/ops/control/wire.ts'
 import { IN_A_BUNDLE } from '../node/peer/platform/system.ts'
@@ -129,11 +130,12 @@ export class Peer {
   }
 
   /** `leave` hands actors over first; `close` keeps everything for the next start. */
-  async stop(how: 'leave' | 'close'): Promise<void> {
-    if (this.#state.kind === 'stopped') return
-    await this.request(how, undefined, CLOSE_MS)
+  async stop(how: 'leave' | 'close'): Promise<LeaveOutcome | undefined> {
+    if (this.#state.kind === 'stopped') return undefined
+    const outcome = await this.request(how, undefined, CLOSE_MS)
     await this.kill()
     this.#state = { kind: 'stopped', why: how === 'leave' ? 'left' : 'closed' }
+    return outcome
   }
 
   /** Sends SIGKILL, which also ends a frozen process. Resolves when the process is gone. */

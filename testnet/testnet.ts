@@ -20,6 +20,7 @@ import { entryUrl } from '../node/entries.ts'
 import { ReservedPorts } from '../node/peer/platform/reserved-ports.ts'
 import type { OperationEvent } from './chaos/workload.ts'
 import { crowding } from './crowding.ts'
+import { type DeployStep, deploy } from './deploy.ts'
 import { fillDisk } from './disk/full.ts'
 import { Front, type FrontOptions } from './front.ts'
 import { chooseIdentity } from './identity.ts'
@@ -132,6 +133,7 @@ export class Testnet {
   /** The newest secret of the mesh; undefined until it is founded. */
   #secret: { readonly text: string; readonly at: number } | undefined
   #ended = false
+  #isDeploying = false
 
   constructor(size: number, options: TestnetOptions, links?: TestnetLinks) {
     this.#options = options
@@ -241,9 +243,9 @@ export class Testnet {
     this.peer(by).request('expel', { peer: this.peer(index).peerId ?? '' })
 
   /** Ends a peer in good order, as for a restart of its machine. It hands nothing over, and its disk stays. */
-  stop = (index: number): Promise<void> => this.peer(index).stop('close')
+  stop = async (index: number): Promise<void> => void (await this.peer(index).stop('close'))
   /** Makes a peer hand its actors over, leave, and end. */
-  leave = (index: number): Promise<void> => this.peer(index).stop('leave')
+  leave = async (index: number): Promise<void> => void (await this.peer(index).stop('leave'))
   kill = (index: number): Promise<void> => this.peer(index).kill()
   freeze = (index: number): void => this.peer(index).freeze()
   thaw = (index: number): void => this.peer(index).thaw()
@@ -266,6 +268,23 @@ export class Testnet {
   async restart(index: number, options: { readonly wipe?: boolean } = {}): Promise<PeerSnapshot> {
     await this.kill(index)
     return this.start(index, options)
+  }
+
+  /**
+   * A rolling deployment: each peer in turn leaves, and starts with the code that is on the disk now. The next one follows
+   * when all serve again. Stopped peers start first. Rejects, and leaves the remaining peers alone, if one does not start
+   * or is not ready within a minute. Rejects at once if a peer is frozen, or another deployment runs.
+   */
+  async deploy(onStep?: (step: DeployStep) => void): Promise<readonly DeployStep[]> {
+    if (this.#isDeploying) throw new Error('a deployment is under way: wait for its end')
+    const frozen = this.peers.find(({ state }) => state.kind === 'frozen')
+    if (frozen) throw new Error(`peer ${frozen.index} is frozen: thaw or kill it before a deployment`)
+    this.#isDeploying = true
+    try {
+      return await deploy(this, onStep)
+    } finally {
+      this.#isDeploying = false
+    }
   }
 
   /** Calls an actor through a peer. Rejects with an error that has the node's `code`. */

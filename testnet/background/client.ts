@@ -13,6 +13,8 @@ import type { BackgroundMethods, BackgroundRoute, BackgroundStatus, UpAnswer, Up
 const ANSWER_MS = 15_000
 /** Starting includes joining. */
 const START_MS = 70_000
+/** For one peer to leave, start and become ready. */
+const DEPLOY_MS = 3 * START_MS
 const DOWN_MS = 30_000
 
 const PROGRAM = fileURLToPath(entryUrl('supervisor'))
@@ -117,6 +119,9 @@ export class BackgroundTestnet {
   }
   async start(peer: number, wipe: boolean): Promise<void> {
     await this.#send('POST /v1/start', { peer, wipe }, START_MS)
+  }
+  deploy(peers: number): Promise<BackgroundMethods['POST /v1/deploy']['response']> {
+    return this.#send('POST /v1/deploy', undefined, peers * DEPLOY_MS)
   }
   async cut(from: number, to: number, oneWay: boolean): Promise<void> {
     await this.#send('POST /v1/cut', { from, to, oneWay })

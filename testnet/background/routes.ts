@@ -50,6 +50,7 @@ export function backgroundRoutes(net: () => Testnet, down: () => Promise<void>):
       await net().start(inState(index, 'stopped'), { wipe })
       return {}
     },
+    'POST /v1/deploy': async () => ({ deployed: await net().deploy() }),
     'POST /v1/cut': (body) => {
       const { from, to, oneWay } = bodyOf(cut, body)
       for (const index of [from, to]) inState(index, 'running', 'frozen', 'stopped')

@@ -1,5 +1,6 @@
 // The requests to a testnet in the background, and their answers: routes on a local socket.
 
+import type { DeployStep } from '../deploy.ts'
 import type { FrontOptions } from '../front.ts'
 
 export interface BackgroundPeer {
@@ -38,6 +39,11 @@ export interface BackgroundMethods {
   'POST /v1/start': {
     readonly request: { readonly peer: number; readonly wipe: boolean }
     readonly response: EmptyAnswer
+  }
+  /** Answers when every peer runs the new code. */
+  'POST /v1/deploy': {
+    readonly request: undefined
+    readonly response: { readonly deployed: readonly DeployStep[] }
   }
   /** Nothing gets from `from` to `to` any more, and nothing back, unless `oneWay`. */
   'POST /v1/cut': {

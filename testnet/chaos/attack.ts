@@ -94,7 +94,7 @@ export class Attacker {
     cut: Promise<void>,
   ): Promise<void> {
     await attack.begin?.(this.#net, () => this.#applyLinks(this.#attacks))
-    const during = attack.during?.(this.#net).finally(() => {
+    const during = attack.during?.(this.#net, this.#started).finally(() => {
       record.tookMs = machineNow() - record.began
     })
     during?.catch(() => {}) // said below

@@ -143,6 +143,15 @@ const CHOOSE: Readonly<Record<FaultKind, Choose>> = {
     begin: (net) => net.leave(peer),
     end: (net) => startAll(net, [peer]),
   })),
+  deploy: ({ net, away }) => {
+    if (away.size > 0) return 'another fault is under way'
+    // It claims all peers, so that no other fault takes a second one away [only-minority-away].
+    const peers = net.peers.map(({ index }) => index)
+    return {
+      peers,
+      during: (_net, started) => net.deploy(({ peer }) => started(peer)).finally(() => startAll(net, peers)),
+    }
+  },
   wipe: replaced((net, peer) => net.kill(peer)),
   expel: replaced(expelled),
   rotate: (target, draws) => {

@@ -29,8 +29,8 @@ export const FAULT_KINDS = [
 /** The same, with those that need a network namespace. */
 export const NETNS_FAULT_KINDS = [...FAULT_KINDS, 'packet-loss', 'bridge', 'ring', 'grey', 'flap'] as const
 /** They happen only if they are named, so that a seed draws what it always has. */
-export const MEMBERSHIP_FAULT_KINDS = ['rotate', 'expel'] as const
-export const ALL_FAULT_KINDS = [...NETNS_FAULT_KINDS, ...MEMBERSHIP_FAULT_KINDS] as const
+export const OPT_IN_FAULT_KINDS = ['rotate', 'expel', 'deploy'] as const
+export const ALL_FAULT_KINDS = [...NETNS_FAULT_KINDS, ...OPT_IN_FAULT_KINDS] as const
 export type FaultKind = (typeof ALL_FAULT_KINDS)[number]
 
 /** The relative frequency of each fault, and its shortest and longest duration in milliseconds. */
@@ -58,6 +58,8 @@ const SHAPES: Readonly<Record<FaultKind, { weight: number; shortest: number; lon
   reset: { weight: 1, shortest: 200, longest: 2000 },
   rotate: { weight: 1, shortest: 100, longest: 500 },
   expel: { weight: 0.7, shortest: 500, longest: 4000 },
+  // It lasts until the last peer is back.
+  deploy: { weight: 0.5, shortest: 100, longest: 500 },
   'packet-loss': { weight: 2, shortest: 1000, longest: 12_000 },
   bridge: { weight: 1, shortest: 2000, longest: 12_000 },
   ring: { weight: 0.5, shortest: 2000, longest: 12_000 },

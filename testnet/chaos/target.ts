@@ -28,8 +28,8 @@ export interface Attack {
   /** What the disk of its peer is afterwards. */
   readonly disk?: 'harmed' | 'new'
   begin?(net: Testnet, linksChanged: () => void): Promise<void> | void
-  /** Runs during the fault, or longer. The record says how long. */
-  during?(net: Testnet): Promise<unknown>
+  /** Runs during the fault, or longer. The record says how long. `started` gives a restarted peer its clients at once. */
+  during?(net: Testnet, started: (peer: number) => void): Promise<unknown>
   end?(net: Testnet): Promise<void>
 }
 

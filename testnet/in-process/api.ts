@@ -32,7 +32,7 @@ export interface TestMeshOptions {
  * A mesh in this process, with disks and a network in memory. Its peers are numbers from 0. Methods throw or reject with
  * BAD_INPUT for a peer that does not exist, and with MESH_UNAVAILABLE after `close`.
  *
- * `crash`, `restart`, `partition` and `heal` resolve when the mesh has recovered. If it cannot, as without a majority,
+ * `crash`, `restart`, `deploy`, `partition` and `heal` resolve when the mesh has recovered. If it cannot, as without a majority,
  * they resolve after ten seconds of its clock.
  */
 export interface TestMesh extends AsyncDisposable {
@@ -77,6 +77,8 @@ export interface TestMesh extends AsyncDisposable {
    * those that it had, for example `{ actors: { Cart: NewCart } }`.
    */
   restart(peer: number, options?: TestMeshPeerOptions): Promise<void>
+  /** A rolling deployment: {@link restart} with these options for one peer after the other, crashed ones first. */
+  deploy(options?: TestMeshPeerOptions): Promise<void>
   /** Cuts these peers off from all others, and from `node`. They still reach each other. */
   partition(...peers: number[]): Promise<void>
   /** Ends all partitions. */

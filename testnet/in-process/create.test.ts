@@ -117,7 +117,7 @@ test('an upgraded class has the name of its type, also if the test has used it b
   await using mesh = await createTestMesh({ actors })
   await mesh.actor(Counter, 'a').add()
   mesh.actor(NewCounter, 'a')
-  for (const peer of mesh.peers) await mesh.restart(peer, { actors: { Counter: NewCounter } })
+  await mesh.deploy({ actors: { Counter: NewCounter } })
   expect(await mesh.actor(NewCounter, 'a').add()).toBe(2)
 })
 
@@ -314,4 +314,12 @@ test('arguments of an actor that exists are not refused by a peer that has not h
   await mesh.actor(Model, 'a').add()
   const called = mesh.peer(1).actor('Model', 'a', new Uint8Array(9e6))['add']!()
   expect(await Promise.all([called, mesh.heal()])).toEqual([2, undefined])
+})
+
+test('a deployment begins with a crashed peer, so that the mesh keeps its majority', async () => {
+  await using mesh = await createTestMesh()
+  await mesh.crash(2)
+  const restart = vi.spyOn(mesh, 'restart')
+  await mesh.deploy()
+  expect(restart.mock.calls.map(([peer]) => peer)).toEqual([2, 0, 1])
 })

@@ -218,6 +218,12 @@ class InProcessMesh implements TestMesh {
     await this.#begin(machine)
   }
 
+  async deploy(options?: TestMeshPeerOptions): Promise<void> {
+    // While a peer is down, the mesh may have no other one to spare.
+    const crashed = this.peers.filter((peer) => this.#machineAt(peer).node === undefined)
+    for (const peer of new Set([...crashed, ...this.peers])) await this.restart(peer, options)
+  }
+
   async #begin(machine: Machine): Promise<void> {
     await this.#time.during('fault', this.#sim.begin(machine.id))
     if (this.#closing !== undefined) this.#machineOf(machine.id).node?.crash()

@@ -76,7 +76,7 @@ test('[failed-send-is-dead-letter]: a send that fails for good is a dead letter,
   await order.tell('main', 'ada', 'bob')
   await mesh.advance('1 hour')
   expect(await sent()).toEqual(['bob'])
-  for (const peer of mesh.peers) await mesh.restart(peer)
+  await mesh.deploy()
   await mesh.crash(...mesh.peers)
   await Promise.all(mesh.peers.map((peer) => mesh.restart(peer)))
   await mesh.advance('1 hour')
@@ -257,7 +257,7 @@ test('work whose method a release has renamed is a dead letter, and runs when th
   class Renamed extends Actor {}
   const { mesh, node, order, sent } = await stage()
   await order.remind(3_600_000, 'ada')
-  for (const peer of mesh.peers) await mesh.restart(peer, { actors: { Mailer, Order: Renamed } })
+  await mesh.deploy({ actors: { Mailer, Order: Renamed } })
   await mesh.advance('2 hours')
   expect(await node.deadLetters()).toMatchObject([{ method: '_remind', code: 'UNKNOWN_METHOD', attempts: 1 }])
   await mesh.restart(1, { actors: { Mailer, Order } })

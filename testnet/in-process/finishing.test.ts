@@ -123,7 +123,7 @@ test('it is finished after a termination and a deployment, without a call that w
   const { mesh, crashIn, runs } = await hangingIn('ada', 3)
   for (const run of [1, 2, 3]) await crashIn(run)
   await mesh.node.terminateWorkflow(Account, 'ada', 'order')
-  for (const peer of mesh.peers) await mesh.restart(peer)
+  await mesh.deploy()
   expect(runs()).toBe(3)
   await mesh.advance('2 minutes')
   expect(runs()).toBe(4)

@@ -33,7 +33,7 @@ test('a rolling upgrade adds one step and removes another, and 1,000 open workfl
   await Promise.all(Array.from({ length: 1000 }, (_, n) => mesh.actor(Order, `${n}`).place()))
   await mesh.settle()
   const actors = { Order: release(['check', 'pay', 'wait', 'ship'], done) }
-  for (const peer of mesh.peers) await mesh.restart(peer, { actors })
+  await mesh.deploy({ actors })
   await mesh.advance('8 days')
   expect(ways(done)).toEqual([1000, 'pay,fax,check,ship'])
   expect(await mesh.node.deadLetters()).toEqual([])

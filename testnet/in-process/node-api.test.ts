@@ -124,7 +124,7 @@ test('the actors of a type can be deleted together once its class is gone, and d
   node.on('actor:recovered', () => {})
   for (const name of 'abcd') await mesh.actor(Counter, name).increment(5)
   await expect(node.deleteType('Counter')).rejects.toThrow('is still on peer-')
-  for (const peer of mesh.peers) await mesh.restart(peer, { actors: {} })
+  await mesh.deploy({ actors: {} })
   await mesh.advance('1 minute')
   expect(node.status().warnings).toEqual([expect.stringMatching(/^4 Counter actors wait for/)])
   await expect(node.deleteActor('Counter', 'a')).rejects.toThrow('mesh delete --all Counter')

@@ -42,7 +42,7 @@ test('a nightly job runs 30 times in 30 nights, through daily deployments, a fai
   await job.look()
   for (let day = 0; day < 30; day++) {
     const noon = mesh.now
-    for (const peer of mesh.peers) await mesh.restart(peer, { actors: { Job: jobWith(nightly) } })
+    await mesh.deploy({ actors: { Job: jobWith(nightly) } })
     if (day === 7) await mesh.crash(mesh.hostOf(job))
     await mesh.advance(noon + DAY - mesh.now)
   }

@@ -92,7 +92,7 @@ test.each(['one by one', 'after a crash'])(
     for (const name of NAMES) await mesh.actor(Sleeper, name).begin('state')
     await mesh.advance(HOUR)
     if (how === 'after a crash') await mesh.crash(...mesh.peers)
-    for (const peer of mesh.peers) await mesh.restart(peer, { actors: { Sleeper: Mended } })
+    await mesh.deploy({ actors: { Sleeper: Mended } })
     await mesh.advance('1m')
     expect(done).toHaveLength(NAMES.length)
   },

@@ -98,7 +98,7 @@ const RESTARTS = Object.entries<(mesh: TestMesh) => Promise<unknown>>({
   crash: (mesh) => mesh.crash(mesh.hostOf(mesh.actor(Job, 'a'))),
   passivation: (mesh) => mesh.advance('1h'),
   deployment: async (mesh) => {
-    for (const peer of mesh.peers) await mesh.restart(peer, { actors: { Job } })
+    await mesh.deploy({ actors: { Job } })
   },
 })
 
@@ -590,11 +590,11 @@ test('new code that has lost the method, or changed the kind of a name, loses no
   const right: Code = (flow) => flow.step('first', does('first')).then(() => flow.sleep('rest', DAY))
   const { mesh, job } = await begin(right)
   class Without extends Actor {}
-  for (const peer of mesh.peers) await mesh.restart(peer, { actors: { Job: Without } })
+  await mesh.deploy({ actors: { Job: Without } })
   await mesh.settle()
   expect(await mesh.node.deadLetters()).toMatchObject([{ code: 'UNKNOWN_METHOD' }])
   code = (flow) => flow.turn('first', () => {})
-  for (const peer of mesh.peers) await mesh.restart(peer, { actors: { Job } })
+  await mesh.deploy({ actors: { Job } })
   await mesh.advance('1m')
   expect(await job.open()).toEqual([expect.stringContaining('Give it a new name')])
   code = right
