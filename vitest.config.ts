@@ -37,7 +37,7 @@ const LONG_MESHES = [
   'examples/{basket,chat,examples,tutorial,workflows}.test.ts',
   'node/{backup,hostile-workers,isolation,type-names}.test.ts',
   'node/net/trust/{roles,trust}.test.ts',
-  'testnet/{taskQueue,backup,faults,history,isolation,kv,missing-links,testnet,upgrade}.test.ts',
+  'testnet/{backup,faults,history,isolation,kv,missing-links,task-queue,testnet,upgrade}.test.ts',
   'testnet/{disk,packets}/*.test.ts',
 ]
 
