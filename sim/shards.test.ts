@@ -166,6 +166,20 @@ test('[no-segment-skipped] calls wait while a segment is out of reach, and then 
   expect(tokens.map((own) => own.toSorted().join())).toEqual(['a1,x,y', 'x,y'])
 })
 
+test('only force deletes an actor whose segment is out of reach, because its last sends would be lost', async () => {
+  const { at, zero, one } = await stage()
+  const runtime = at.runtimes.get(zero)!
+  at.onRestore = () => false
+  await at.move('a', at.others(one, ...at.replicas('a'))[0]!)
+  const gentle = watch(runtime.delete('Ledger', 'a'))
+  await at.mesh.clock.run(15_000)
+  expect(gentle.settled).toBe(false)
+  await at.mesh.await(runtime.delete('Ledger', 'a', { force: true }))
+  at.onRestore = () => true
+  await at.mesh.await(at.send(zero, 'a', 'add', ['anew']))
+  expect(await tokensOf(at, ['a'])).toEqual([['anew']])
+})
+
 test('[memory-has-own-records] actors are found while their journals are closed, indexed and compacted', async () => {
   const { at, zero } = await stage()
   const names = await fill(at)
