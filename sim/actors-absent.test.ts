@@ -38,13 +38,16 @@ test('[catch-up-is-fresh]: a catch-up does not take the confirmation that was as
   await at.mesh.until('the next round is over', () => later.settled)
 })
 
-test('[noop-confirms-head]: a head that was replaced without knowing it confirms no absence', async () => {
+test('[noop-confirms-head]: a head that was replaced without knowing it confirms no catch-up and no absence', async () => {
   const at = await meshOf(3)
   const old = at.head
   const rest = at.others(old)
   at.split([old], rest)
   await at.call(rest[0]!, 'new', 'add', 'first')
   expect(at.entry('new', old)).toBeUndefined()
+  const { driver } = at.mesh.peers.get(old)!
+  expect(driver.isHead).toBe(true)
+  expect(await at.mesh.await(code(driver.catchUp(3000)))).toBe('MESH_UNAVAILABLE')
   expect(await at.mesh.await(code(at.send(old, 'new', 'all', [], 3000)))).toBe('ACTOR_UNAVAILABLE')
 })
 
@@ -101,7 +104,13 @@ test('an owner that was replaced without knowing it confirms no absence', async 
   await at.place('a', old, 'a1')
   at.split([old], at.others(old))
   await at.call(at.head, 'new', 'add', 'first')
-  const answers = [at.send(old, 'new', 'all', [], 3000), at.runtimes.get(old)!.has('Ledger', 'new')]
+  const runtime = at.runtimes.get(old)!
+  // A stand-in, a refusal and a lookup each ask for their own confirmation.
+  const answers = [
+    at.send(old, 'new', 'all', [], 3000),
+    runtime.call('Ledger', 'new', 'all', [], { mustExist: true, timeoutMs: 3000 }),
+    runtime.has('Ledger', 'new'),
+  ]
   for (const answer of await at.mesh.await(Promise.all(answers.map(code))))
     expect(answer).toMatch(/UNAVAILABLE|TIMEOUT/)
 })

@@ -121,7 +121,11 @@ test('a class that asks for five copies gets a registry with five, also in a gro
 
 test.each([1, 2])('a peer stops only when a class with %i replicas can do without it', async (replicas) => {
   const at = await withData(3, { types: keptBy(replicas) })
+  // Copying takes longer than the rest of the hand-over.
+  at.mesh.network.fate = (_from, _to, { kind }) => (kind === 'fill' ? 1000 : 0)
   await stop(at, A)
+  for (const { replicas } of at.registry().journals.values())
+    expect(replicas.filter(({ peer }) => peer !== A).length).toBeGreaterThan(replicas.length / 2)
   await at.call(B, 'a', 'add', 'second')
   expect(await at.tokens(B, 'a')).toEqual(['first', 'second'])
 })

@@ -93,6 +93,19 @@ test('[owner-can-read-state]: a host is lost at any moment of a migration: the n
   }
 })
 
+test('[owner-can-read-state]: an owner that finds a state too new for it loses the shard to a peer that can read it', async () => {
+  const { at, ids } = await mixed(3, new Set([2]))
+  const [zero, , two] = ids
+  await at.place('a', zero, 'a1')
+  const { key: shard, epoch } = at.entry('a')!
+  const { driver } = at.mesh.peers.get(zero)!
+  await at.mesh.await(
+    driver.command({ kind: 'migrating', boot: at.boot(zero), version: 1, shards: [{ shard, epoch }] }),
+  )
+  await at.mesh.clock.run(2000)
+  expect(at.owner('a')).toBe(two)
+})
+
 test('no remaining peer can read its state: the actor waits, says for what, and continues when the class is back', async () => {
   const newer = new Set([2])
   const { at, ids } = await mixed(3, newer)

@@ -18,6 +18,8 @@ class Campaign {
   readonly own: string[] = []
   readonly chosen: string[] = []
   readonly gone: PeerId[] = []
+  /** The replicas whose stores are copies. */
+  readonly copied: string[] = []
   isWellLinked = true
   readonly #candidate: Candidate
 
@@ -62,7 +64,10 @@ class Campaign {
     accepted?: { ballot: Ballot; successor: Successor },
   ): void {
     const answer = { log: pointer.key, store: store(from), ballot, length, hash: '' }
-    const rest = accepted ? { accepted } : {}
+    const rest = {
+      ...(accepted && { accepted }),
+      ...(this.copied.includes(from) && { copied: true as const }),
+    }
     this.#candidate.handle(peer(from), { kind: 'sealed', ...answer, ...rest })
     this.bench.settle(({ kind }) => this.own.push(kind))
   }
@@ -139,6 +144,16 @@ test('[longest-copy-needs-proof] an attempt ends at once if the longest copy tur
   expect([campaign.isReading, campaign.lasts(10)]).toEqual([true, true])
   campaign.fetchedNothing('b', ballot)
   expect(campaign.lasts(10)).toBe(false)
+})
+
+test('[copied-store-needs-all] the seal of a copied store completes no majority', () => {
+  const campaign = new Campaign()
+  campaign.copied.push('c')
+  const ballot = campaign.begin()
+  for (const from of ['a', 'b', 'c']) campaign.sealed(from, ballot, 9)
+  expect(campaign.isReading).toBe(false)
+  campaign.sealed('d', ballot, 9)
+  expect(campaign.isReading).toBe(true)
 })
 
 test('minoritySeal: nothing is read or proposed before a majority answered this very ballot', () => {

@@ -56,6 +56,18 @@ test('[end-covers-acked] a journal ends at the longest seal of a majority, once 
   expect(end()).toEqual({ length: 5, hash: 'hash-5' })
 })
 
+test('[damaged-copy-proves-nothing] if a majority has lost blocks, even the answers of all end a journal only with consent', () => {
+  const [without, withConsent] = [false, true].map((lossAccepted) => {
+    const { answer, end } = recoveryOf({ ...journal, status: { kind: 'open' } }, lossAccepted)
+    answer('a', { length: 3, owed: 5 })
+    answer('b', { length: 3, owed: 5 })
+    answer('c', { length: 3 })
+    return end()
+  })
+  expect(without).toBeUndefined()
+  expect(withConsent).toMatchObject({ length: 3, loss: { answered: 3, replicas: 3 } })
+})
+
 test('[seal-reply-is-stable]: a journal that was recovered whole is not cut where its last copy was when it was sealed', () => {
   const { answer, end } = givenUp(journal)
   answer('c', { length: 3, filled: { length: 5, hash: 'hash-5' } })

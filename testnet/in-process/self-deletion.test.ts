@@ -55,6 +55,10 @@ class Cart extends Actor {
     await later.promise
     return this.checkOut()
   }
+  async askAndCheckOut() {
+    await this.context.actor(Shop, 'main').orders()
+    return this.checkOut()
+  }
   hang() {
     return new Promise(() => {})
   }
@@ -83,14 +87,17 @@ test('the caller gets its answer, and its next call reaches a new actor', async 
   }
 })
 
-test('a call that waits behind the deletion reaches the next actor', async () => {
-  await using mesh = await createTestMesh(options)
-  const cart = mesh.actor(Cart, 'ada')
-  await cart.add('tea')
-  const [, added] = await Promise.allSettled([cart.checkOut(), cart.add('milk')])
-  expect(added).toMatchObject({ value: 1 })
-  expect(await cart.add('jam')).toBe(2)
-})
+test.each(['checkOut', 'askAndCheckOut'] as const)(
+  'a call that waits behind the deletion reaches the next actor: %s',
+  async (how) => {
+    await using mesh = await createTestMesh(options)
+    const cart = mesh.actor(Cart, 'ada')
+    await cart.add('tea')
+    const [, added] = await Promise.allSettled([cart[how](), cart.add('milk')])
+    expect(added).toMatchObject({ value: 1 })
+    expect(await cart.add('jam')).toBe(2)
+  },
+)
 
 test('a send after the answer reaches a new actor', async () => {
   await using mesh = await createTestMesh(options)
