@@ -80,6 +80,16 @@ test.each([
   },
 )
 
+test('[start-is-a-change] a first state that onActivate may have shown to others survives the loss of its host', async () => {
+  const { at, app, mesh } = await stage()
+  const { epoch } = at.entry('b')!
+  const first = at.send(app, 'asks', 'add', ['x'])
+  await mesh.clock.run(200)
+  expect(await at.tokens(app, 'wide')).toContain('asked')
+  mesh.kill(at.owner('asks'))
+  expect(await mesh.await(first)).toMatchObject({ life: epoch })
+})
+
 test.each([0, -1])(
   'a first onActivate that calls others and throws leaves nothing, with maxRestarts %i',
   async (maxRestarts) => {
