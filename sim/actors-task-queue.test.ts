@@ -206,7 +206,14 @@ test('[repeat-outlives-actor] a recreated target does not run a send that the fo
 })
 
 test('[repeat-outlives-actor] a repeated send to a deleted actor does not create another one', async () => {
-  const at = await meshOf(5)
+  let starts = 0
+  class Counted extends PlainLedger {
+    static readonly actorName = 'Ledger'
+    protected override onActivate(): void {
+      if (this.context.name === 'c') starts++
+    }
+  }
+  const at = await meshOf(5, { types: [Counted] })
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'a1')
   const seen = endAt(
@@ -229,6 +236,7 @@ test('[repeat-outlives-actor] a repeated send to a deleted actor does not create
   await at.recovered(boot)
   await at.mesh.clock.run(15_000)
   expect(await at.exists('c')).toBe(false)
+  expect(starts).toBe(1) // not even a provisional one, whose onActivate could call others
   expect(at.failed).toEqual([])
   await at.call(zero, 'a', 'post', 's2', 'Ledger', 'c')
   await quiet(at)

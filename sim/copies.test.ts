@@ -121,13 +121,20 @@ test('a class that asks for five copies gets a registry with five, also in a gro
 
 test.each([1, 2])('a peer stops only when a class with %i replicas can do without it', async (replicas) => {
   const at = await withData(3, { types: keptBy(replicas) })
-  // Copying takes longer than the rest of the hand-over.
-  at.mesh.network.fate = (_from, _to, { kind }) => (kind === 'fill' ? 1000 : 0)
   await stop(at, A)
-  for (const { replicas } of at.registry().journals.values())
-    expect(replicas.filter(({ peer }) => peer !== A).length).toBeGreaterThan(replicas.length / 2)
   await at.call(B, 'a', 'add', 'second')
   expect(await at.tokens(B, 'a')).toEqual(['first', 'second'])
+})
+
+test('one of two replicas stops only when a slow host has replaced it', async () => {
+  const at = await withData(3, { types: keptBy(2) })
+  await at.move('a', C)
+  await at.call(A, 'a', 'add', 'second')
+  const replica = at.replicas('a').find((peer) => peer !== C)!
+  at.mesh.network.fate = (_from, _to, { kind }) => (kind === 'roll' ? 1000 : 0)
+  await stop(at, replica)
+  expect(at.replicas('a')).not.toContain(replica)
+  expect(await at.tokens(C, 'a')).toEqual(['first', 'second'])
 })
 
 test('an actor that no peer can run keeps its state while all its replicas are replaced', async () => {
