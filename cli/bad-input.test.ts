@@ -160,7 +160,7 @@ const CASES: readonly (readonly [
   ['no node there', ['status', '--data-dir', 'nowhere'], 3, 'no node is running'],
   ['an unknown type', ['call', 'Nobody/a', 'value', ...up], 1, /Nobody.*known are Counter/],
   ['an unknown method', ['call', 'Counter/a', 'decrement', ...up], 1, /decrement.*increment/],
-  ['an unknown actor', ['delete', 'Counter/nobody', '--yes', ...up], 2, 'mesh actors'],
+  ['an unknown actor', ['delete', 'Counter/nobody', '--yes', ...up], 12, 'mesh actors'],
   ["a method's own error", ['call', 'Counter/a', 'fail', ...up], 1, /RangeError.*no such shelf/],
   ['a state that cannot be kept', ['call', 'Counter/a', 'spoil', ...up], 1, /settings.*handlers.*1/],
 ]

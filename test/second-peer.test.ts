@@ -28,7 +28,7 @@ test('a peer that was written from the documentation joins, reads the registry, 
 
   const { pointer } = (await peer.next('pointer')) as { pointer: { key: string } }
   const [snapshot, ...others] = (await peer.follow(pointer.key)).map((block) => values.decode(block))
-  expect(values.decode(snapshot.data)).toMatchObject({ meshId: pointer.key, actors: [] })
+  expect(values.decode(snapshot.data)).toMatchObject({ meshId: pointer.key, shards: [] })
   const commands = others.flatMap((block) => block.commands).map(({ command }) => command.kind)
   expect(commands).toEqual(expect.arrayContaining(['admit', 'shard', 'open']))
 
