@@ -19,6 +19,7 @@ async function stage(options: ActorOptions = {}) {
     }
     protected override async onActivate(restored: boolean): Promise<void> {
       if (this.context.name === 'expired') this.context.deleteSelf()
+      if (this.context.name === 'slow') await pause(3000)
       if (this.context.name !== 'asks' || restored) return
       await this.context.actor('WideLedger', 'wide').add!('asked')
       await pause(500)
@@ -180,4 +181,12 @@ test.each<[ActorOptions, string]>([
   await mesh.clock.run(500)
   expect(await at.tokens(app, 'b')).toEqual(['first', expect.stringContaining(seen)])
   expect(await at.exists('a')).toBe(false)
+})
+
+test('a deletion stays behind earlier calls while the actor starts slowly', async () => {
+  const { at, app, mesh, runtime } = await stage()
+  const added = at.send(app, 'slow', 'add', ['early'])
+  await mesh.clock.run(200)
+  await mesh.await(Promise.all([added, runtime.delete('Ledger', 'slow')]))
+  expect(await at.tokens(app, 'slow')).toEqual([])
 })

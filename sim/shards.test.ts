@@ -166,6 +166,19 @@ test('[no-segment-skipped] calls wait while a segment is out of reach, and then 
   expect(tokens.map((own) => own.toSorted().join())).toEqual(['a1,x,y', 'x,y'])
 })
 
+test('a deletion stays behind earlier calls while a segment is out of reach', async () => {
+  const { at, zero, one } = await stage()
+  at.onRestore = () => false
+  await at.move('a', at.others(one, ...at.replicas('a'))[0]!)
+  const added = at.send(zero, 'a', 'add', ['early'])
+  await at.mesh.clock.run(200)
+  const deleted = at.runtimes.get(zero)!.delete('Ledger', 'a')
+  await at.mesh.clock.run(8000)
+  at.onRestore = () => true
+  await at.mesh.await(Promise.all([added, deleted]))
+  expect(await tokensOf(at, ['a'])).toEqual([[]])
+})
+
 test('only force deletes an actor whose segment is out of reach, because its last sends would be lost', async () => {
   const { at, zero, one } = await stage()
   const runtime = at.runtimes.get(zero)!

@@ -30,7 +30,7 @@ import type { HostServices } from './services.ts'
 import { expecting } from './suspects.ts'
 import { endOf, isOrder, optionsOfOrder } from './system-calls.ts'
 
-/** An order keeps its place among the calls for this long. Then it overtakes them, if the actor's code may hang. */
+/** An order keeps its place among the calls for this long. Then it overtakes them, if the actor is broken. */
 const OVERTAKE_MS = 1000
 /** A provisional actor waits this long for the repeat of its first call, if its class would keep it awake for ever. */
 const PROVISIONAL_MS = 30_000
@@ -137,7 +137,7 @@ export class Activation {
       const job = jobs.add(frame, reply)!
       jobs.queue(job)
       if (isForced) return this.#overtake(job, 'kill')
-      if (jobs.queued === 1 || jobs.problem !== '') return this.order(job)
+      if (jobs.queued === 1 || this.#cannotStart) return this.order(job)
     }
     this.#watchOrder(frame)
   }
@@ -146,11 +146,17 @@ export class Activation {
     this.#init.services.clock.setTimer(OVERTAKE_MS, () => {
       const job = this.jobs.find(frame.id)
       if (job?.isQueued !== true || this.#init.services.clock.now() > job.deadline) return
-      if (this.#live === undefined) this.order(job)
-      else if (frame.method === RESTORE ? this.#live.mayHang : this.#live.isSpoiled)
-        this.#overtake(job, 'kill')
+      const live = this.#live
+      const isRestore = frame.method === RESTORE
+      if (live === undefined && (isRestore ? this.log.isLoaded : this.#cannotStart)) this.order(job)
+      else if (isRestore ? live?.mayHang : live?.isSpoiled) this.#overtake(job, 'kill')
       else this.#watchOrder(frame)
     })
+  }
+
+  /** A slow load or start is no reason to overtake: a call that came before a deletion would create the actor anew. */
+  get #cannotStart(): boolean {
+    return this.log.isLoaded && this.jobs.problem !== ''
   }
 
   /** An order in the mailbox has its turn. */
