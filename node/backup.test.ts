@@ -441,7 +441,7 @@ test('an actor that was being deleted at the consistent cut of a backup delivers
   const node = await start({ actors })
   await node.actor(Payer, 'ada').pay()
   node.deleteActor('Payer', 'ada').catch(() => {})
-  await vi.waitFor(async () => expect(await payers(node)).toMatchObject([{ status: 'stopping' }]), 20_000)
+  await vi.waitFor(async () => expect(await payers(node)).toEqual([]), 20_000)
   const file = join(tempDir(), 'backup')
   await node.backup(file)
   await node.close()

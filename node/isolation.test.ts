@@ -19,7 +19,7 @@ import {
 import { Shape as NewerShape } from './actors/test-support/isolated-newer.ts'
 import { Shape } from './actors/test-support/isolated-older.ts'
 import { Actor } from './api/actor.ts'
-import { ActorError, ActorUnavailableError, BadInputError, MeshError } from './api/errors.ts'
+import { ActorDiedError, ActorError, ActorUnavailableError, BadInputError, MeshError } from './api/errors.ts'
 import type { MeshNode } from './api/node.ts'
 import { createNode } from './peer/create-node.ts'
 
@@ -188,7 +188,7 @@ describe.each([
     await actor.add('a', 13)
     expect(await failure(actor.addAndFail('b', 1))).toMatchObject({ message: 'after that' })
     const error = await failure(actor.with({ timeoutMs: 1000 }).add('c', 1))
-    expect(error).toMatchObject({ code: 'CALL_TIMEOUT' })
+    expect(error).toMatchObject({ code: 'ACTOR_UNAVAILABLE' })
     expect(String(actor.status()?.cause)).toContain(
       `${type.name}.loadState failed: RangeError: not with thirteen`,
     )
@@ -271,10 +271,10 @@ describe('the end of a worker affects only its actor, which continues from its l
     await expect.poll(() => actor.get(), { timeout: 10_000 }).toBe(10)
   })
 
-  test('an actor that ends at every start is halted, with the cause', async () => {
+  test('an actor that ends at every start is not created, and its caller gets the cause', async () => {
     const error = await failure(node.actor(Doomed, 'x').with({ timeoutMs: 30_000 }).get())
-    expect(error).toBeInstanceOf(ActorUnavailableError)
-    expect(String(error)).toContain('2 restart(s) are used up')
+    expect(error).toBeInstanceOf(ActorDiedError)
+    expect(String(error)).toContain('was not created')
     expect(String(error)).toContain('exit code 7')
   })
 })

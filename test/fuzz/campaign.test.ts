@@ -23,7 +23,7 @@ test('coverage leads to an error behind four exact bytes, and the same seed take
 })
 
 test('wrong results, pollution, memory and processor time are findings, and waiting is none', async () => {
-  const campaign = await planted({ only: ['wrong', 'pollution', 'memory', 'time', 'waiting'], rounds: 20 })
+  const campaign = await planted({ only: ['wrong', 'pollution', 'memory', 'time', 'waiting'], rounds: 100 })
   expect(kinds(campaign)).toEqual(['memory: memory', 'pollution: pollution', 'time: time', 'wrong: wrong'])
 })
 

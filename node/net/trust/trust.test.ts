@@ -352,7 +352,7 @@ describe('an expulsion', () => {
     const names = [...'0123456789abcdefghij']
     const increment = () => Promise.all(names.map((name) => a.actor(Counter, name).increment()))
     await increment()
-    expect(b.status().actorsHere).toBeGreaterThan(0)
+    await expect.poll(() => b.status().actorsHere).toBeGreaterThan(0)
     await a.expel('b')
     expect(await increment()).toEqual(names.map(() => 2))
   })
