@@ -4,7 +4,8 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import type { Worker } from 'node:worker_threads'
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import {
   Doomed,
   Fields,
@@ -25,7 +26,16 @@ import { createNode } from './peer/create-node.ts'
 
 let node: MeshNode
 let dataDir: string
+/** Each thread has the name of its actor. Those of earlier tests may still be starting or ending. */
+const threads = new Map<Worker, string | null>()
+const follow = (worker: Worker): void => {
+  threads.set(worker, worker.threadName)
+  worker.once('exit', () => threads.delete(worker))
+}
+const threadsOf = (actor: string): number => [...threads.values()].filter((name) => name === actor).length
+
 beforeAll(async () => {
+  process.on('worker', follow)
   dataDir = await mkdtemp(join(tmpdir(), 'isolation-'))
   node = await createNode({
     dataDir,
@@ -35,6 +45,8 @@ beforeAll(async () => {
 afterAll(async () => {
   await node.close()
   await rm(dataDir, { recursive: true, force: true })
+  process.off('worker', follow)
+  await vi.waitFor(() => expect([...threads.values()]).toEqual([]), { timeout: 30_000 })
 })
 
 const failure = async (promise: Promise<unknown>): Promise<unknown> => {
@@ -279,15 +291,12 @@ describe('the end of a worker affects only its actor, which continues from its l
   })
 })
 
-test('passivated and stopped actors leave no thread behind, and onDeactivate may call', async () => {
-  const threads = (): number =>
-    process.getActiveResourcesInfo().filter((name) => name === 'MessagePort').length
-  const before = threads()
+test('a stopped actor leaves no thread behind, and onDeactivate may call', async () => {
   await isolated('short').add(1)
-  expect(threads()).toBeGreaterThan(before)
+  expect(threadsOf('Isolated/short')).toBeGreaterThan(0)
   const ends = await plain('ends').add(0)
   await node.deleteActor('Isolated', 'short', { keepName: true })
-  await expect.poll(threads).toBe(before)
+  await expect.poll(() => threadsOf('Isolated/short'), { timeout: 30_000 }).toBe(0)
   expect(await plain('ends').add(0)).toBe(ends + 1)
 })
 
