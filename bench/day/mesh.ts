@@ -2,8 +2,9 @@
 
 import { join } from 'node:path'
 import { createNode } from '../../node/index.ts'
+import { built } from '../harness/built.ts'
 import type { Bench } from '../harness/case.ts'
-import { Worker } from '../harness/worker.ts'
+import type { Worker } from '../harness/worker.ts'
 import { reservePorts } from '../peers/foreign.ts'
 import { User } from './host.ts'
 import { healthy, SERVERS, type System } from './system.ts'
@@ -14,11 +15,12 @@ type Host = Worker<typeof import('./host.ts')>
 export async function meshSystem(bench: Bench, flags: readonly string[]): Promise<System> {
   const directory = bench.directory()
   const ports = await reservePorts(bench, SERVERS.length)
+  const fork: () => Promise<Host> = built(new URL('./host.ts', import.meta.url), bench.directory(), flags)
   const hosts: Host[] = []
   bench.teardown(() => Promise.all(hosts.map((host) => host.close())))
   const start = async (n: number, joining: { invite?: string } = {}): Promise<void> => {
     const name = `host-${n}`
-    const host: Host = await Worker.start(new URL('./host.ts', import.meta.url), flags)
+    const host = await fork()
     hosts[n] = host
     bench.say(`${name} is process ${host.pid}`)
     await host.run('start', { name, dataDir: join(directory, name), metrics: `${ports[n]}`, ...joining })

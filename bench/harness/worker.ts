@@ -20,7 +20,7 @@ export interface Answer {
 type Input<F> = F extends (input: infer I) => unknown ? I : undefined
 type Output<F> = F extends (...args: never) => infer O ? Awaited<O> : never
 
-const CHILD = fileURLToPath(new URL('./child.ts', import.meta.url))
+export const CHILD = fileURLToPath(new URL('./child.ts', import.meta.url))
 
 export class Worker<Jobs extends object> {
   readonly #child: ChildProcess
@@ -36,8 +36,12 @@ export class Worker<Jobs extends object> {
   }
 
   /** Resolves when the module is loaded. `flags` are for node, such as `--cpu-prof`. */
-  static async start<Jobs extends object>(jobs: URL, flags: readonly string[] = []): Promise<Worker<Jobs>> {
-    const child = fork(CHILD, [jobs.href], {
+  static async start<Jobs extends object>(
+    jobs: URL,
+    flags: readonly string[] = [],
+    main = CHILD,
+  ): Promise<Worker<Jobs>> {
+    const child = fork(main, [jobs.href], {
       execArgv: [...flags],
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],

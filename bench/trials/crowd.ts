@@ -12,7 +12,8 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { chooseIdentity } from '../../testnet/identity.ts'
-import { Worker } from '../harness/worker.ts'
+import { built } from '../harness/built.ts'
+import type { Worker } from '../harness/worker.ts'
 import { AWAKE, IDLE_MS } from './crowd-peer.ts'
 import { type Outcome, round, sleep, type Trial } from './trial.ts'
 
@@ -38,6 +39,7 @@ class Crowd {
   readonly #directory = mkdtempSync(join(tmpdir(), 'mesh-crowd-'))
   readonly #hosts = new Map<string, Peer>()
   readonly #processes: Peer[] = []
+  readonly #fork: () => Promise<Peer>
   #caller!: Peer
   /** Without those that stay awake. */
   #users = 0
@@ -48,6 +50,7 @@ class Crowd {
       await Promise.all(this.#processes.map((peer) => peer.kill()))
       rmSync(this.#directory, { recursive: true, force: true })
     })
+    this.#fork = built(new URL('./crowd-peer.ts', import.meta.url), this.#directory)
   }
 
   async begin(): Promise<void> {
@@ -235,7 +238,7 @@ class Crowd {
   }
 
   async #process(): Promise<Peer> {
-    const peer: Peer = await Worker.start(new URL('./crowd-peer.ts', import.meta.url))
+    const peer = await this.#fork()
     this.#processes.push(peer)
     return peer
   }

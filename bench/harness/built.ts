@@ -1,0 +1,33 @@
+// Measured processes that run only JavaScript, as those of the package's users do. Stripping types costs a process
+// start time and memory. The build is a private one, because dist/ may be stale, or change during a long run.
+
+import { execFileSync } from 'node:child_process'
+import { copyFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join, relative } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { PACKAGE_ROOT } from '../../node/entries.ts'
+import { CHILD, Worker } from './worker.ts'
+
+const ROOT = fileURLToPath(PACKAGE_ROOT)
+
+/** Compiles the package and `jobs` into the directory. Returns the function that starts a process from there. */
+export function built<Jobs extends object>(
+  jobs: URL,
+  directory: string,
+  flags: readonly string[] = [],
+): () => Promise<Worker<Jobs>> {
+  const outDir = join(directory, 'dist')
+  const config = {
+    extends: join(ROOT, 'tsconfig.build.json'),
+    compilerOptions: { outDir, declaration: false },
+    files: [fileURLToPath(jobs), CHILD],
+  }
+  writeFileSync(join(directory, 'tsconfig.json'), JSON.stringify(config))
+  copyFileSync(join(ROOT, 'package.json'), join(directory, 'package.json'))
+  for (const name of ['node_modules', 'bin']) symlinkSync(join(ROOT, name), join(directory, name))
+  execFileSync(process.execPath, [join(ROOT, 'node_modules/typescript/bin/tsc'), '-p', directory], {
+    stdio: 'inherit',
+  })
+  const compiled = (source: string): string => join(outDir, relative(ROOT, source).replace(/ts$/, 'js'))
+  return () => Worker.start(pathToFileURL(compiled(fileURLToPath(jobs))), flags, compiled(CHILD))
+}
