@@ -36,12 +36,22 @@ async function stage(options: ActorOptions = {}) {
     async delegate(to: string, ms: number): Promise<void> {
       for (let n = 0; n < 3; n++) await this.context.actor('Ledger', to).work!(ms + n)
     }
-    async close(): Promise<void> {
-      await this.context.actor('Ledger', 'b').send.peek!(this.context.name)
+    async close(method = 'peek'): Promise<void> {
+      await this.context.actor('Ledger', 'b').send[method]!(this.context.name)
       this.context.deleteSelf()
     }
     async peek(name: string): Promise<void> {
       this.add(await code(this.context.actor('Ledger', name).all!()))
+    }
+    async thank(name: string): Promise<void> {
+      await this.context.actor('Ledger', name).add!('thanks')
+    }
+    async thankLater(name: string): Promise<void> {
+      await pause(1000)
+      await this.thank(name)
+    }
+    async poll(): Promise<void> {
+      await pause(20_000)
     }
     async tick(): Promise<void> {
       for (let n = 0; n < 2; n++) await this.context.actor('Ledger', this.context.name).send.tick!()
@@ -128,7 +138,7 @@ test('[tombstone-before-next-life] a copy of a tombstone is acknowledged after a
   expect(await at.tokens(app, 'b')).toEqual(['next'])
 })
 
-test('[slow-actors-leave-first] a neighbour serves the long call that needs it', async () => {
+test('[needed-calls-pass] a neighbour serves the long call that needs it', async () => {
   const { at, app, mesh, beginMove } = await stage()
   const long = at.send(app, 'a', 'delegate', ['b', 500])
   await mesh.clock.run(100)
@@ -137,15 +147,79 @@ test('[slow-actors-leave-first] a neighbour serves the long call that needs it',
   expect(await at.tokens(app, 'b')).toHaveLength(4)
 })
 
-test('[slow-actors-leave-first] calls of 300 ms go on beside one that hangs', async () => {
+test('[needed-calls-pass] a slow neighbour serves a call that needs it only later', async () => {
   const { at, app, mesh, beginMove } = await stage()
+  const calls = [at.send(app, 'a', 'thankLater', ['b']), at.send(app, 'b', 'work', [700])]
+  await mesh.clock.run(300)
+  await beginMove()
+  await mesh.await(Promise.all(calls), 1000)
+})
+
+test.each([300, 1500, 3000])(
+  '[hold-in-proportion] calls of %i ms go on beside one that hangs',
+  async (ms) => {
+    const { at, app, mesh, beginMove } = await stage({ maxRetries: 0 })
+    const before = at.owner('b')
+    watch(at.send(app, 'a', 'work', [50_000]))
+    await mesh.clock.run(1000)
+    await beginMove()
+    for (let n = 0; n < 12_000 / ms; n++) await mesh.await(at.send(app, 'b', 'work', [ms]), 2 * ms + 500)
+    expect(at.owner('b')).not.toBe(before)
+  },
+)
+
+test('a long read holds up neither the move nor a neighbour', async () => {
+  const { at, app, mesh, beginMove } = await stage({ readOnly: ['poll'] })
+  await at.call(app, 'a', 'add', 'x')
   const before = at.owner('b')
-  watch(at.send(app, 'a', 'work', [50_000]))
+  watch(at.send(app, 'a', 'poll', []))
   await mesh.clock.run(1000)
   await beginMove()
-  for (let n = 0; n < 40; n++) await mesh.await(at.send(app, 'b', 'work', [300]), 1500)
+  for (let n = 0; n < 20; n++) await mesh.await(at.send(app, 'b', 'work', [80]), 500)
   expect(at.owner('b')).not.toBe(before)
 })
+
+test.each([5, 50, 600])(
+  '[needed-calls-pass] a deployment interrupts no actors that call each other after %i ms',
+  async (ms) => {
+    const app = nameOf(0)
+    let runs = 0
+    class Relay extends Ledger {
+      static readonly actorName = 'Ledger'
+      async hop(takesMs: number, to?: string): Promise<void> {
+        runs++
+        await new Promise<void>((resolve) => at.mesh.clock.set(takesMs, resolve))
+        if (to !== undefined) await this.context.actor('Ledger', to).hop!(takesMs)
+        this.add('x')
+      }
+    }
+    const at = await meshOf(4, {
+      types: [Relay],
+      settings: { shards: 6, rebalanceMoves: 0 },
+      describe: (id) => ({ canHost: id !== app }),
+    })
+    const { mesh } = at
+    const times: number[] = []
+    for (const host of at.others(app)) {
+      let hasLeft = false
+      const users = Array.from({ length: 12 }, async (_, n) => {
+        while (!hasLeft) {
+          const since = mesh.clock.now
+          await at.send(app, `front ${n}`, 'hop', [ms * (1 + n / 24), `back ${n}`])
+          times.push(mesh.clock.now - since)
+        }
+      })
+      await mesh.clock.run(200 + 4 * ms)
+      expect(await mesh.await(mesh.peers.get(host)!.driver.leave())).toBe(true)
+      hasLeft = true
+      await mesh.await(Promise.all(users))
+      mesh.kill(host)
+      await mesh.start(host)
+    }
+    expect(Math.max(...times)).toBeLessThan(600 + 8 * ms)
+    expect(runs).toBe(2 * times.length)
+  },
+)
 
 test('an onDeactivate that calls into its own moving shard is refused at once, and holds up nobody', async () => {
   const { at, app, mesh, beginMove } = await stage()
@@ -181,6 +255,18 @@ test.each<[ActorOptions, string]>([
   await mesh.clock.run(500)
   expect(await at.tokens(app, 'b')).toEqual(['first', expect.stringContaining(seen)])
   expect(await at.exists('a')).toBe(false)
+})
+
+test('[own-sends-end-with-actor] the target of a last send does not create its sender anew', async () => {
+  const { at, app, mesh, runtime } = await stage()
+  await at.call(app, 'a', 'add', 'x')
+  await at.call(app, 'a', 'close', 'thank')
+  await mesh.await(at.send(app, 'a', 'add', ['next']), 500)
+  await mesh.clock.run(10_000)
+  expect(await at.tokens(app, 'a')).toEqual(['next'])
+  expect(await mesh.await(runtime.deadLetters.list())).toMatchObject([
+    { method: 'thank', attempts: 1, cause: expect.stringContaining('Ledger/a was deleted') },
+  ])
 })
 
 test('a deletion stays behind earlier calls while the actor starts slowly', async () => {

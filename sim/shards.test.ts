@@ -365,7 +365,7 @@ test('a new owner starts the sleepers whose workflows wait, once and one by one,
   expect(times.at(-1)! - times[0]!).toBeGreaterThan(3000)
 })
 
-test('[slow-actors-leave-first] a method that hangs holds up no neighbour, and runs again once its shard has moved', async () => {
+test('[bounded-drain] a method that hangs holds up no neighbour, and runs again once its shard has moved', async () => {
   const { at, zero, one, two } = await stage()
   await at.call(zero, 'hangs', 'add', 'h1')
   const hanging = at.send(zero, 'hangs', 'hangAt', [one])

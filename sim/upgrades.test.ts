@@ -2,8 +2,9 @@
 // peers that have the called methods.
 
 import { expect, test } from 'vitest'
+import { encodeBlock } from '../checkpoint/records/records.ts'
 import { versionAt } from '../mesh/capabilities.ts'
-import { type PeerId, typeOfActor } from '../mesh/ids.ts'
+import { actorKey, type PeerId, typeOfActor } from '../mesh/ids.ts'
 import { ActorUnavailableError } from '../node/api/errors.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf } from './actor-stage.ts'
@@ -17,6 +18,11 @@ class NewerLedger extends Ledger {
   }
   last(): string | undefined {
     return this.state.tokens.at(-1)
+  }
+}
+class Reversible extends NewerLedger {
+  static downgrade({ life, tokens }: LedgerState): LedgerState {
+    return { life, tokens: tokens.filter((token) => token !== 'migrated') }
   }
 }
 /** Does not change the state. */
@@ -193,11 +199,6 @@ test('an alarm of the newer class runs there, wherever the actor is at that time
 })
 
 test('a rollback peer by peer: the last upgraded peer hands its actors over in a form that the others can read', async () => {
-  class Reversible extends NewerLedger {
-    static downgrade({ life, tokens }: LedgerState): LedgerState {
-      return { life, tokens: tokens.filter((token) => token !== 'migrated') }
-    }
-  }
   const newer = new Set([1, 2])
   const { at, ids, problems } = await mixed(3, newer, Reversible)
   const [zero, one, two] = ids
@@ -215,6 +216,29 @@ test('a rollback peer by peer: the last upgraded peer hands its actors over in a
   expect(await at.tokens(one, 'a')).toEqual(['a1', `while ${one} leaves`, `while ${two} leaves`])
   expect(at.entry('a')!.version ?? 0).toBe(0)
   expect(problems).toEqual([])
+})
+
+test.each(['record', 'block'])('a rollback goes on without an unreadable %s', async (what) => {
+  const at = await meshOf(5, {
+    types: (id) => [index(id) < 3 ? Ledger : Reversible],
+    settings: { shards: 1, rebalanceMoves: 0 },
+  })
+  const [zero, , , three, four] = at.ids as [PeerId, PeerId, PeerId, PeerId, PeerId]
+  await at.place('a', three, 'a1')
+  const { epoch, options } = at.entry('a')!
+  const journal = await at.mesh.await(at.mesh.peers.get(three)!.driver.journal(options.class))
+  const bytes = new Uint8Array([99])
+  const head = { actor: actorKey('Ledger', 'bad'), incarnation: 1, epoch, sequence: 1, part: 0, parts: 1 }
+  const block = what === 'block' ? bytes : encodeBlock([{ ...head, kind: 'snapshot', bytes }])
+  await at.mesh.await(journal.append(block))
+  await at.call(zero, 'b', 'add', 'b1')
+  at.mesh.kill(three)
+  await at.call(zero, 'b', 'add', 'b2')
+  const left = at.mesh.peers.get(four)!.driver.leave()
+  await at.mesh.until('an older peer has it', () => !at.entry('b', zero)!.version, 15_000)
+  await at.mesh.await(left)
+  expect(await at.tokens(zero, 'b')).toEqual(['b1', 'b2'])
+  await expect(at.mesh.await(at.send(zero, 'bad', 'all', [], 2000))).rejects.toThrow(ActorUnavailableError)
 })
 
 test('[owner-preference-order]: one of three peers is upgraded and rolled back: nothing was migrated meanwhile, and nobody waits', async () => {

@@ -4,11 +4,12 @@
 // - [only-creators-create] Only a method that may create the actor gets an object. A read goes to a stand-in, a temporary
 //   object with the initial state. So reading arbitrary names cannot fill the disks.
 // - [own-sends-end-with-actor] An actor's sends to itself end with it, as its alarms do. They would bring it back.
+//   For the same reason, no call that stems from its sends creates it.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { isEnding, isTombstone } from '../../../checkpoint/records/records.ts'
 import { actorOfCaller } from '../../../mesh/ids.ts'
-import { callerGone, notFound, recreated, wasStopped } from '../call/call-errors.ts'
+import { calledBack, callerGone, notFound, recreated, wasStopped } from '../call/call-errors.ts'
 import { type Answer, type CallFrame, errorAnswer, refusal } from '../messages/frames.ts'
 import { CREATE } from '../type/reserved.ts'
 import { checkMethod, type TypeInfo } from '../type/type-info.ts'
@@ -56,7 +57,8 @@ export function answerWithoutObject(
     return errorAnswer(error)
   }
   if (frame.init?.length === 0) return { kind: 'retry', why: 'it does not exist any more', needsInit: true }
-  if (mayCreate(info, frame)) return undefined
+  const isCallback = actorOfCaller(frame.id.caller)?.actor === actor // [own-sends-end-with-actor]
+  if (mayCreate(info, frame)) return isCallback && !system ? refusal(calledBack(actor)) : undefined
   if (info.hasStandIns && info.readOnly.has(method) && !frame.mustExist) return 'stand in'
-  return refusal(notFound(actor, info.creates, log?.absence === 'deleted'))
+  return refusal(notFound(actor, info.creates, isCallback || log?.absence === 'deleted'))
 }

@@ -9,7 +9,7 @@ import { CallTable } from '../../../checkpoint/records/call-table.ts'
 import { isTombstone, NEVER } from '../../../checkpoint/records/records.ts'
 import type { Replayed, StoredState } from '../../../checkpoint/records/replay.ts'
 import { invariant } from '../../../mesh/invariant.ts'
-import { Backoff, sleep } from '../../timing.ts'
+import { Backoff, sleep, within } from '../../timing.ts'
 import { SegmentUnreachable } from '../journal/journal-reader.ts'
 import type { JournalSide } from '../journal/journal-writer.ts'
 import { isExpired, type Passive } from '../journal/passive.ts'
@@ -34,6 +34,10 @@ export interface ActivationLogInit {
   readonly jobs: Pick<Jobs, 'report' | 'waiting'>
 }
 
+/** Whether a read that has failed for so long is no longer worth waiting for. Only an absent peer can return. */
+export const isLasting = (error: unknown, forMs: number): boolean =>
+  !(error instanceof SegmentUnreachable) || forMs >= LAST_READ_MS
+
 /** How far an actor's records are acknowledged. */
 export interface Saved {
   readonly durable: number
@@ -51,6 +55,8 @@ export class ActivationLog {
   endedAt = Number.NEGATIVE_INFINITY
   readonly #init: ActivationLogInit
   #loading: Promise<void> | undefined
+  /** Why the load may never end. */
+  #unreadable: unknown
   #log: ActorLog | undefined
   /** The log's sequence number when it was loaded. */
   #loadedAt: number | undefined
@@ -99,6 +105,14 @@ export class ActivationLog {
   load(): Promise<void> {
     this.#loading ??= this.#load()
     return this.#loading
+  }
+
+  /** Like {@link load}, but also rejects if the log stays unreadable. */
+  async loadIfReadable(): Promise<void> {
+    while (!this.isLoaded) {
+      if (this.#unreadable !== undefined) throw this.#unreadable
+      await within(this.#init.services.clock, this.load(), RETRY_FIRST_MS, undefined)
+    }
   }
 
   /** Resolves when all records are acknowledged, deferred ones too. Rejects after {@link fail}. */
@@ -212,6 +226,7 @@ export class ActivationLog {
   async #load(): Promise<void> {
     const { services, jobs } = this.#init
     const backoff = new Backoff(RETRY_FIRST_MS, RETRY_MOST_MS)
+    const since = services.clock.now()
     services.journals.prepare(this.entry.options.class)
     for (let last = ''; !this.isLoaded; )
       try {
@@ -225,6 +240,7 @@ export class ActivationLog {
         if (!(error instanceof SegmentUnreachable) && problem !== last)
           services.warn(this.entry, 'reading back an actor failed; it waits', error)
         last = problem
+        if (isLasting(error, services.clock.now() - since)) this.#unreadable = error
         if (this.#isAbandoned) return this.#giveUp(error)
         await sleep(services.clock, backoff.next())
       }

@@ -518,9 +518,9 @@ export class Activation {
 
   async #downgrade(version: number): Promise<void> {
     const { info, services } = this.#init
-    await this.log.load()
-    const log = this.log.living
     try {
+      await this.log.loadIfReadable()
+      const log = this.log.living
       if (log?.version === info.version)
         besideCalls(() => downgradeState(info, log, version, services.makeRef))
     } catch (error) {

@@ -257,9 +257,10 @@ export class Jobs {
     this.#tellProblem(job)
   }
 
-  /** Takes the call out of the mailbox whose turn it is. */
-  next(): Job | undefined {
-    this.#turn = this.#mailbox.shift()
+  /** Takes a call out of the mailbox: by default the one whose turn it is. */
+  next(chosen?: Job): Job | undefined {
+    if (chosen !== undefined) this.#unqueue(chosen)
+    this.#turn = chosen ?? this.#mailbox.shift()
     if (this.#turn !== undefined) this.#turn.isQueued = false
     return this.#turn
   }
@@ -370,6 +371,15 @@ export class Jobs {
       const isRunning = job.runsSince !== undefined
       job.endPoisonCheck?.(isRunning && isLost)
       this.answer(job, isRunning ? begun : answer)
+    }
+  }
+
+  /** Cancels the running calls, which have to be reads. Their callers retry. */
+  interrupt(why: string): void {
+    for (const job of this.running()) {
+      job.runsSince = undefined
+      job.cancellation.cancel()
+      this.answer(job, { kind: 'lost', why })
     }
   }
 

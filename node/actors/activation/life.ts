@@ -102,7 +102,7 @@ export type Effect =
   | 'copy'
   /** Sends back all that waits: calls, copies and watches. */
   | 'redirect'
-  /** Answers the calls that its last sends cause, because the tombstone waits for those. One that would create it stays. */
+  /** Answers the calls that its last sends cause, because the tombstone waits for those. */
   | 'callbacks'
 
 export interface Step {

@@ -39,6 +39,7 @@ import { errorAnswer, refusal } from '../messages/frames.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { MOVE_PAUSE_MS } from '../task-queue/limits.ts'
 import { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
+import { isStandIn } from '../type/actor-entry.ts'
 import { DELETE, RESTORE } from '../type/reserved.ts'
 import { checkMethod } from '../type/type-info.ts'
 import type { WatchWork } from '../watch/watched-actor.ts'
@@ -46,6 +47,7 @@ import { WorkflowRuns } from '../workflow/runs.ts'
 import { mayCreate, ownSenderOf } from './absent.ts'
 import { AnsweredCalls } from './answered-calls.ts'
 import { isFromTaskQueue, isSend } from './callers.ts'
+import { type Drain, LAST_READS_MS, LONG_CALL_MS, tenureKey } from './drain.ts'
 import { Execution, type Later } from './execution.ts'
 import type { Hook, HookLife } from './hooks.ts'
 import { type Job, type Jobs, MOVING, TOO_LATE } from './jobs.ts'
@@ -56,10 +58,6 @@ import { isSuspect, putOnRecord, workflowPoisonChecks } from './suspects.ts'
 import { endOf, isOrder } from './system-calls.ts'
 import { runWatched, type WatchedParts } from './watched-run.ts'
 
-/** When an actor has to leave, its reads may run for this long after the last write. Most end by then. */
-export const LAST_READS_MS = 1000
-/** A call that runs longer than this keeps its shard from optional moves. */
-export const LONG_CALL_MS = 200
 /** Sends and alarms have no time limit. A restore waits this long for a method, and then interrupts it. */
 const HANGING_MS = 10_000
 
@@ -175,11 +173,6 @@ export class LiveActor {
     return this.#accepts === 'everything' && !this.isSpoiled
   }
 
-  /** Whether a method has not returned. */
-  get isRunning(): boolean {
-    return this.#execution.running > 0
-  }
-
   /** A move now would interrupt a long call or a step. */
   get isBusy(): boolean {
     if (this.workflows?.attempts.length) return true
@@ -245,7 +238,7 @@ export class LiveActor {
   #takeTurn(work: () => Promise<void>): void {
     this.#between ??= []
     this.#between.push(work)
-    this.#pump()
+    this.pump()
   }
 
   /** Stops taking calls. Queued runs of the task queue are dropped, because the next object schedules them again. */
@@ -272,12 +265,10 @@ export class LiveActor {
     await this.#until(() => this.#execution.writing === 0)
     this.#accepts = 'nothing'
     const over = this.#until(() => this.#execution.running === 0)
-    await within(this.#init.services.clock, over, LAST_READS_MS, undefined)
-    for (const job of this.#jobs.running()) {
-      job.runsSince = undefined
-      job.cancellation.cancel()
-      this.#jobs.answer(job, { kind: 'lost', why: 'the actor is moving' })
-    }
+    const leftMs = ({ runsSince }: Job): number => this.#shardDrain?.leftForRead(runsSince!) ?? LAST_READS_MS
+    const graceMs = this.#jobs.running().reduce((most, job) => Math.max(most, leftMs(job)), 0)
+    await within(this.#init.services.clock, over, graceMs, undefined)
+    this.#jobs.interrupt('the actor is moving')
   }
 
   #until(isOver: () => boolean): Promise<void> {
@@ -374,7 +365,7 @@ export class LiveActor {
       if (this.#runsBeside(job.frame, job.alarm)) this.#read(job)
       else {
         this.#jobs.queue(job)
-        this.#pump()
+        this.pump()
       }
     })
   }
@@ -382,6 +373,8 @@ export class LiveActor {
   /** A read needs a turn like any call, but waits for no write. */
   #read(job: Job): void {
     const { turns, clock } = this.#init.services
+    if (this.#execution.writing === 0 && this.#shardDrain?.holds(job.frame))
+      return this.#jobs.answer(job, MOVING)
     if (turns.isFree) return void turns.run(() => this.#run(job))
     turns.wait(() => {
       if (!this.#mayBegin(job.frame)) this.#jobs.answer(job, MOVING)
@@ -392,7 +385,7 @@ export class LiveActor {
   }
 
   /** Runs waiting calls, at once as long as no method returns a promise and the host has time. */
-  #pump(hasTurn = false): void {
+  pump(hasTurn = false): void {
     if (this.#pumping) return
     this.#pumping = true
     const { turns } = this.#init.services
@@ -418,7 +411,7 @@ export class LiveActor {
 
   #goOn(hasTurn: boolean): void {
     this.#pumping = false
-    this.#pump(hasTurn)
+    this.pump(hasTurn)
   }
 
   get #hasWork(): boolean {
@@ -427,7 +420,22 @@ export class LiveActor {
   }
 
   get #hasCalls(): boolean {
-    return this.#jobs.queued > 0 && !this.#isOver && !this.#isPaused && !isEnding(this.log)
+    const hasAny = this.#jobs.queued > 0 && !this.#isOver && !this.#isPaused && !isEnding(this.log)
+    return hasAny && (this.#shardDrain === undefined || this.#unheld !== undefined)
+  }
+
+  get #shardDrain(): Drain | undefined {
+    const { drains, mesh } = this.#init.services
+    const { entry } = this.#init
+    if (drains.size === 0 || isStandIn(entry)) return undefined // No move waits for a stand-in.
+    return drains.get(tenureKey(mesh.registry!.shards.keyOf(entry.key), entry.epoch))
+  }
+
+  /** The next call while the shard is drained. None overtakes the call for which a provisional actor was made. */
+  get #unheld(): Job | undefined {
+    const drain = this.#shardDrain
+    const job = drain && Iterator.from(this.#jobs.waiting).find(({ frame }) => !drain.holds(frame))
+    return job && this.log.absence === 'provisional' ? this.#jobs.first : job
   }
 
   #next(): Later {
@@ -444,7 +452,7 @@ export class LiveActor {
     this.#isCallNext = between !== undefined
     if (between !== undefined) return between()
     if (this.#isMadeForAnother) this.#execution.recordOwn(undefined, endOf(this.log), `${DELETE} `)
-    const job = this.#hasCalls ? this.#jobs.next() : undefined
+    const job = this.#hasCalls ? this.#jobs.next(this.#unheld) : undefined
     if (job === undefined) return undefined
     // Skip calls whose callers have given up, so that a backlog clears quickly.
     // Alarms are not in the table of calls, although the actor may be its own caller there.

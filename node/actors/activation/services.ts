@@ -19,6 +19,7 @@ import type { TaskQueueServices } from '../task-queue/services.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import type { HostedWatches } from '../watch/hosted-watches.ts'
 import type { Backlog } from './backlog.ts'
+import type { Drain } from './drain.ts'
 import type { Elsewhere } from './elsewhere.ts'
 import type { PoisonChecks } from './poison-checks.ts'
 import type { ShardReports } from './shard-reports.ts'
@@ -49,6 +50,8 @@ export interface HostServices {
   readonly isGone: (caller: CallerId) => boolean
   readonly taskQueue: TaskQueueServices
   readonly turns: ActorTurns
+  /** By `tenureKey`, while a shard is being released. */
+  readonly drains: Map<string, Drain>
   readonly backlog: Backlog
   readonly reports: ShardReports
   readonly poisonChecks: PoisonChecks

@@ -115,6 +115,12 @@ export const leavesWithCaller = (key: ActorKey): MeshUnavailableError =>
     { executed: 'unknown' },
   )
 
+export const calledBack = (key: ActorKey): NotFoundError =>
+  new NotFoundError(
+    `${key} was deleted, and a call that stems from its own send does not create it anew. Catch NOT_FOUND, or let the actor delete itself in this call instead`,
+    true,
+  )
+
 export const notFound = (key: ActorKey, creates: ReadonlySet<string>, wasDeleted = false): NotFoundError =>
   new NotFoundError(
     `${key} does not exist, or was deleted. Create it first, with ${[...creates, 'node.createActor'].join(' or ')}`,

@@ -135,6 +135,7 @@ export function makeHosting(init: HostingInit): Hosting {
     onChange: init.onChange,
     isGone: (caller) => isOver(mesh.registry, caller),
     turns,
+    drains: new Map(),
     backlog: new Backlog(clock, turns, init.limits),
     isOnDisk: init.isOnDisk,
     heapUsed: init.heapUsed,

@@ -3,15 +3,16 @@
 //
 // - [serve-until-head-answers] A moving shard serves until the head answers. The link may work in one direction only, and a
 //   shard whose release does not reach the head gets no new owner.
-// - [slow-actors-leave-first] Actors with long calls leave while the others still serve. Calls that outlast `PATIENCE_MS` are
+// - [bounded-drain] A shard's actors leave together, once no call runs (drain.ts). Calls that outlast `PATIENCE_MS` are
 //   interrupted, and run again at the next owner.
 
 import { type ActorKey, actorKey, isHashed, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { ShardEntry, ShardEpoch } from '../../../mesh/registry/types.ts'
 import { Batches } from '../../command-batches.ts'
 import { Backoff, sleep, within } from '../../timing.ts'
-import type { Activation, Departure } from '../activation/activation.ts'
-import { LONG_CALL_MS } from '../activation/live-actor.ts'
+import type { Departure } from '../activation/activation.ts'
+import { isLasting } from '../activation/activation-log.ts'
+import { Drain, LONG_CALL_MS, tenureKey } from '../activation/drain.ts'
 import { pagesOfNames } from './compactor.ts'
 import type { HostParts } from './residents.ts'
 
@@ -19,7 +20,7 @@ import type { HostParts } from './residents.ts'
 const PATIENCE_MS = 10_000
 /** For calls that still run when the whole shard stops. All its callers wait meanwhile. */
 const LAST_CALLS_MS = 1000
-/** A release fails if it has to convert sleeping actors whose segment is out of reach. Its shard waits until it works. */
+/** A release fails if the head does not answer, or a segment with actors to convert is out of reach. */
 const AGAIN_MS = 1000
 const LOOK_MS = 20
 
@@ -44,7 +45,7 @@ export class Releaser {
 
   /** Idempotent for each epoch of the shard. */
   async add(shard: ShardEntry): Promise<void> {
-    const key = `${shard.epoch} ${shard.key}`
+    const key = tenureKey(shard.key, shard.epoch)
     if (this.#releasing.has(key)) return
     this.#releasing.add(key)
     while (this.#isPending(shard))
@@ -52,6 +53,7 @@ export class Releaser {
         this.#isPending(shard) ? sleep(this.#init.clock, AGAIN_MS) : undefined,
       )
     this.#releasing.delete(key)
+    this.#init.drains.delete(key)
   }
 
   stop(): void {
@@ -66,40 +68,56 @@ export class Releaser {
       isRelease: true,
       version: types.find(typeOfActor(shard.key))?.type.downgrade && mesh.olderOwner(shard.key),
     }
-    await this.#awaitSlowActors(shard, departure)
+    await Promise.all(residents.awakeIn(shard).map(({ live }) => live?.workflows?.finishSteps()))
+    const isLate = await (isHashed(shard.key) ? this.#drain(shard) : this.#awaitOnlyActor(shard, departure))
     if (!this.#isPending(shard)) return
     residents.shut(shard)
     watches.check()
     const awake = residents.awakeIn(shard)
     const left = Promise.all(awake.map((each) => each.leave(departure)))
+    if (isLate) for (const each of awake) if (each.live?.isBusy) each.hurry()
     await within(clock, left, LAST_CALLS_MS, undefined)
     for (const each of awake) each.hurry()
     await left
     await this.#handOver(shard, await this.#convert(shard, departure))
   }
 
-  /** [slow-actors-leave-first] */
-  async #awaitSlowActors(shard: ShardEntry, departure: Departure): Promise<void> {
-    const { residents, clock } = this.#init
-    await Promise.all(residents.awakeIn(shard).map(({ live }) => live?.workflows?.finishSteps()))
-    // A dedicated shard has no other actors to hold up.
-    const patientUntil = isHashed(shard.key) ? clock.now() + PATIENCE_MS : Number.POSITIVE_INFINITY
-    const isRunning = ({ live, isLeaving }: Activation): boolean =>
-      live !== undefined && (isLeaving || live.isRunning)
-    // A call that has just begun may turn out to be long. The wait is bounded, because under load there always is one.
+  /** [bounded-drain]. Resolves with true if the time is over. */
+  async #drain(shard: ShardEntry): Promise<boolean> {
+    const { residents, drains, mesh, clock } = this.#init
+    const drain = new Drain(clock, (actor) => mesh.registry!.shards.of(actor)?.status.kind === 'moving')
+    const patientUntil = clock.now() + PATIENCE_MS
+    drains.set(tenureKey(shard.key, shard.epoch), drain)
+    // Short calls that pass the hold may never cease.
     for (let slowAt = clock.now(); clock.now() - slowAt < 2 * LONG_CALL_MS; await sleep(clock, LOOK_MS)) {
-      const running = residents.awakeIn(shard).filter(isRunning)
-      const slow = running.filter(({ live, isLeaving }) => isLeaving || live!.isBusy || !isHashed(shard.key))
-      for (const each of firstToLeave(slow)) void each.leave(departure)
-      if (running.length === 0) return
-      if (slow.length > 0) slowAt = clock.now()
-      if (clock.now() < (this.deadline ?? patientUntil)) continue
-      for (const each of slow) {
-        void each.leave(departure)
-        each.hurry()
-      }
-      return
+      const awake = residents.awakeIn(shard)
+      const runs = awake.flatMap(({ jobs, info }) =>
+        jobs
+          .running()
+          .filter(
+            ({ frame, runsSince }) => !info.readOnly.has(frame.method) || drain.leftForRead(runsSince!) > 0,
+          )
+          .map(({ frame, runsSince }) => [frame.actor, clock.now() - runsSince!] as const),
+      )
+      if (runs.length === 0) break
+      const deadline = this.deadline ?? patientUntil
+      if (clock.now() >= deadline) return true
+      if (runs.some(([, forMs]) => forMs > LONG_CALL_MS)) slowAt = clock.now()
+      drain.observe(runs, deadline)
+      for (const { live } of awake) live?.pump()
     }
+    return false
+  }
+
+  /** The same for a dedicated shard, which has no other actors to hold up. */
+  async #awaitOnlyActor(shard: ShardEntry, departure: Departure): Promise<boolean> {
+    const { residents, clock } = this.#init
+    const [actor] = residents.awakeIn(shard)
+    if (!actor?.jobs.running().length) return false
+    void actor.leave(departure)
+    while (actor.live && clock.now() < (this.deadline ?? Number.POSITIVE_INFINITY))
+      await sleep(clock, LOOK_MS)
+    return actor.live !== undefined
   }
 
   /**
@@ -107,7 +125,7 @@ export class Releaser {
    * Resolves with the version that the shard needs from now on.
    */
   async #convert(shard: ShardEntry, departure: Departure): Promise<number | undefined> {
-    const { residents, reader } = this.#init
+    const { residents, reader, clock, warn } = this.#init
     const { version } = departure
     if (version === undefined) return undefined
     const convert = (names: readonly ActorKey[]): Promise<unknown> =>
@@ -118,8 +136,21 @@ export class Releaser {
       )
     await convert(residents.namesIn(shard))
     const prefix = isHashed(shard.key) ? actorKey(typeOfActor(shard.key), '') : shard.key
+    const since = clock.now()
     for (const segment of residents.shardOf(shard.key)?.segments ?? [])
-      for await (const names of pagesOfNames(reader, segment, prefix)) await convert(names)
+      for (; this.#isPending(shard); await sleep(clock, AGAIN_MS))
+        try {
+          for await (const names of pagesOfNames(reader, segment, prefix)) await convert(names)
+          break
+        } catch (error) {
+          if (!isLasting(error, clock.now() - since)) continue
+          warn(
+            shard,
+            'a journal cannot be read for a downgrade: its sleeping actors wait for the newer class',
+            error,
+          )
+          break
+        }
     // An actor that could not be converted waits for the newer class, but the others do not wait with it.
     const logs = residents.awakeIn(shard).flatMap(({ log }) => log.living ?? [])
     return logs.length === 0 || logs.some((log) => log.version <= version) ? version : undefined
@@ -163,22 +194,4 @@ export class Releaser {
   #isPending({ key, epoch }: ShardEntry): boolean {
     return this.#init.residents.shardOf(key)?.epoch === epoch
   }
-}
-
-/**
- * An actor that has left is out of reach until its shard has moved. So it stays while a neighbour's call needs it, or
- * while its own calls are short beside one that will hold up the move for much longer.
- */
-function firstToLeave(slow: readonly Activation[]): readonly Activation[] {
-  const runs = new Map(slow.map((each) => [each.entry.key, each.runs()]))
-  const longestMs = runs.values().reduce((most, [run]) => Math.max(most, run?.forMs ?? 0), 0)
-  const needed = new Set(
-    [...runs].flatMap(([key, its]) =>
-      its.flatMap(({ waitsFor }) => waitsFor.filter((other) => other !== key)),
-    ),
-  )
-  return slow.filter(({ entry: { key } }) => {
-    const forMs = runs.get(key)![0]?.forMs ?? longestMs
-    return !needed.has(key) && forMs >= Math.min(longestMs / 2, LAST_CALLS_MS)
-  })
 }

@@ -12,8 +12,9 @@ import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { isTaken } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import { Debounce } from '../../timing.ts'
+import { LAST_READS_MS } from '../activation/drain.ts'
 import { Jobs } from '../activation/jobs.ts'
-import { LAST_READS_MS, LiveActor } from '../activation/live-actor.ts'
+import { LiveActor } from '../activation/live-actor.ts'
 import { standInsLost } from '../call/call-errors.ts'
 import { ExecutorLost, versionOf } from '../execute/executor.ts'
 import { explain } from '../execute/method-errors.ts'
@@ -204,12 +205,7 @@ class StandIn {
     this.#createdAt = this.#mayExist ? (this.#createdAt ?? now) : undefined
     if (now - (this.#createdAt ?? now) < LAST_READS_MS) return
     this.#createdAt = undefined
-    // [stand-in-yields-to-actor]
-    for (const job of this.jobs.running()) {
-      job.runsSince = undefined
-      job.cancellation.cancel()
-      this.jobs.answer(job, lost(CREATED))
-    }
+    this.jobs.interrupt(CREATED) // [stand-in-yields-to-actor]
   }
 
   end(answer: Answer): void {

@@ -130,8 +130,10 @@ export class Outbox {
       if (this.#stopped) return
       if (error === undefined) break
       failures++
-      const pauseMs =
+      let pauseMs =
         target === DEAD_LETTERS ? pauseAfter(policy, failures) : retryInMs(policy, failures, error)
+      // The target has called back its deleted sender, whose tombstone would wait for retries that cannot succeed.
+      if (isForDeleted(actor, (error as Error).cause)) pauseMs = undefined
       retryAt = pauseMs === undefined ? undefined : services.clock.wall() + pauseMs
       const isDropped = isForDeleted(target, error)
       let change: TaskQueueChange = ['answered', n]
