@@ -2,6 +2,8 @@
 //
 // - [deploy-waits-for-serving] A peer leaves only while all peers serve, as `/servingz` defines it. `/readyz` would
 //   never pass with fewer than three peers, or while only the first new peer has a new class.
+// - [deploy-drains-first] The clients in a peer's process finish before it leaves, as an app closes its server first.
+//   A leaving node refuses the calls that its own process begins too late.
 // - [deploy-stops-at-failure] Code that does not start costs one peer. The next deployment begins with that peer.
 
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -39,6 +41,7 @@ export async function deploy(net: Net, onStep?: (step: DeployStep) => void): Pro
     const tookMs = await startAndWait(net, stopped, performance.now())
     for (const { index } of stopped) done({ peer: index, tookMs })
     for (const peer of net.peers.filter((each) => !stopped.includes(each))) {
+      await Promise.all([peer.request('rest', undefined), peer.request('unload', undefined)]) // [deploy-drains-first]
       const since = performance.now()
       const handedOver = (await peer.stop('leave'))?.handedOver === true
       done({ peer: peer.index, tookMs: await startAndWait(net, [peer], since), handedOver })

@@ -48,7 +48,8 @@ let node: MeshNode | undefined
 /** The testnet asked the process to end. */
 let asked = false
 let load: Load | undefined
-let clients: Clients | undefined
+/** A promise, so that clients can be stopped while their workloads still load. */
+let clients: Promise<Clients> | undefined
 
 /** Resolves when the message has left this process, or nobody listens any more. */
 const send = (message: PeerMessage): Promise<void> =>
@@ -108,8 +109,7 @@ async function unload(): Promise<undefined> {
 }
 
 async function rest(): Promise<undefined> {
-  await clients?.stop()
-  clients = undefined
+  await (await clients)?.stop()
   return undefined
 }
 
@@ -141,8 +141,8 @@ const handlers: {
   },
   unload,
   drive: async (plan) => {
-    await rest()
-    clients = await Clients.start(running(), plan, (event) => send({ kind: 'operation', event }))
+    clients = rest().then(() => Clients.start(running(), plan, (event) => send({ kind: 'operation', event })))
+    await clients
     return undefined
   },
   rest,

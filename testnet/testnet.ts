@@ -274,6 +274,7 @@ export class Testnet {
    * A rolling deployment: each peer in turn leaves, and starts with the code that is on the disk now. The next one follows
    * when all serve again. Stopped peers start first. Rejects, and leaves the remaining peers alone, if one does not start
    * or is not ready within a minute. Rejects at once if a peer is frozen, or another deployment runs.
+   * A peer's load ends before it leaves.
    */
   async deploy(onStep?: (step: DeployStep) => void): Promise<readonly DeployStep[]> {
     if (this.#isDeploying) throw new Error('a deployment is under way: wait for its end')

@@ -52,6 +52,25 @@ test('a mesh whose disks are damaged, one at a time, keeps every promise', async
   for (const [n, { began }] of happened.slice(1).entries()) expect(began).toBeGreaterThan(happened[n]!.ended!)
 }, 120_000)
 
+test('no call fails through a deployment [deploy-drains-first]', async () => {
+  const result = await runChaos({
+    peers: 3,
+    seconds: 0,
+    seed: 1,
+    kinds: [],
+    script: [({ attacker }) => attacker.attack({ kind: 'deploy', at: 0, lastsMs: 0, draws: [] })],
+    workloads: ['counter'],
+    clientsPerPeer: 1,
+    paceMs: 60,
+    gapMs: 0,
+    teardown: onTestFinished,
+  })
+  expect([...result.problems, ...result.stuck, ...result.codes]).toEqual([])
+  expect(result.faults).toMatchObject([{ kind: 'deploy', tookMs: expect.any(Number) }])
+  expect(result.history.filter(({ end }) => end === undefined)).toEqual([])
+  expect(result.ok).toBe(true)
+}, 120_000)
+
 test.each([
   ['next', 'a client chooses', "next: () => { throw new Error('no idea') }", 'its next threw Error: no idea'],
   ['next', 'an operation without a type', 'next: () => ({})', 'its next has to answer with'],
