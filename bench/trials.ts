@@ -15,6 +15,8 @@
 //                                                     twice the load that the mesh can serve; kinds: see overload-peer.ts
 //   node bench/trials.ts crowd --actors 1000000 --minutes 60 --only table
 //                                                     very many actors, of which few are awake; parts: see crowd.ts
+//   node bench/trials.ts soak --minutes 60 --actors 100000 --rate 300 --times 10
+//                                                     the day with so many deployments: is it right, and level?
 //
 // With --json, stdout gets only the numbers, as JSON. Exits with 1 if a trial broke a promise.
 
@@ -29,12 +31,16 @@ import { manyPeers } from './trials/many-peers.ts'
 import { overload } from './trials/overload.ts'
 import { replacement } from './trials/replacement.ts'
 import { scenarios } from './trials/scenarios.ts'
+import { soak } from './trials/soak.ts'
 import type { Outcome, Trial } from './trials/trial.ts'
 import { wholeMesh } from './trials/whole-mesh.ts'
 
-const TRIALS: Readonly<
-  Record<string, { readonly peers: number; readonly run: (trial: Trial) => Promise<Outcome> }>
-> = {
+/** A trial, with its own defaults. */
+interface Entry extends Pick<Trial, 'peers'>, Partial<Pick<Trial, 'times' | 'minutes' | 'actors'>> {
+  readonly run: (trial: Trial) => Promise<Outcome>
+}
+
+const TRIALS: Readonly<Record<string, Entry>> = {
   'head-and-host': { peers: 5, run: headAndHost },
   'many-peers': { peers: 20, run: manyPeers },
   replacement: { peers: 3, run: replacement },
@@ -46,17 +52,19 @@ const TRIALS: Readonly<
   crowd: { peers: 3, run: crowd },
   overload: { peers: 3, run: overload },
   scenarios: { peers: 5, run: scenarios },
+  soak: { peers: 3, times: 10, minutes: 60, actors: 100_000, run: soak },
 }
 
 async function main(): Promise<void> {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
-      times: { type: 'string', default: '20' },
+      times: { type: 'string' },
       peers: { type: 'string' },
-      minutes: { type: 'string', default: '10' },
+      minutes: { type: 'string' },
       seconds: { type: 'string', default: '600' },
-      actors: { type: 'string', default: '1000000' },
+      actors: { type: 'string' },
+      rate: { type: 'string', default: '300' },
       megabytes: { type: 'string', default: '500' },
       first: { type: 'string', default: '1' },
       parallel: { type: 'string', default: '1' },
@@ -71,7 +79,7 @@ async function main(): Promise<void> {
   const trial = TRIALS[name]
   if (trial === undefined || values.help) {
     process.stderr.write(
-      `usage: trials.ts <${Object.keys(TRIALS).join('|')}> [--times n] [--peers n] [--minutes n] [--seconds n] [--actors n] [--megabytes n] [--first seed] [--parallel n] [--clients n] [--pace ms] [--only pattern] [--json]\n`,
+      `usage: trials.ts <${Object.keys(TRIALS).join('|')}> [--times n] [--peers n] [--minutes n] [--seconds n] [--actors n] [--rate n] [--megabytes n] [--first seed] [--parallel n] [--clients n] [--pace ms] [--only pattern] [--json]\n`,
     )
     process.exitCode = values.help ? 0 : 2
     return
@@ -80,11 +88,12 @@ async function main(): Promise<void> {
   const say = (line: string): void => void process.stderr.write(`${line}\n`)
   try {
     const outcome = await trial.run({
-      times: Number(values.times),
+      times: Number(values.times ?? trial.times ?? 20),
       peers: Number(values.peers ?? trial.peers),
-      minutes: Number(values.minutes),
+      minutes: Number(values.minutes ?? trial.minutes ?? 10),
       seconds: Number(values.seconds),
-      actors: Number(values.actors),
+      actors: Number(values.actors ?? trial.actors ?? 1_000_000),
+      rate: Number(values.rate),
       megabytes: Number(values.megabytes),
       first: Number(values.first),
       parallel: Number(values.parallel),

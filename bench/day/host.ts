@@ -1,6 +1,7 @@
 // The jobs of a process that hosts the actors of the day, with default settings.
 
-import { Actor, createNode, type MeshNode, type NodeOptions } from '../../node/index.ts'
+import { Actor, type ActorClass, createNode, type MeshNode, type NodeOptions } from '../../node/index.ts'
+import { measuredNodes } from '../../node/ops/metrics/offer.ts'
 
 export class User extends Actor {
   static readonly options = { readOnly: ['read'] } as const
@@ -18,11 +19,19 @@ export class User extends Actor {
   }
 }
 
+export type HostOptions = Omit<NodeOptions, 'actors' | 'logger'>
+
 let node: MeshNode
 
-export async function start(options: Omit<NodeOptions, 'actors' | 'logger'>): Promise<void> {
-  node = await createNode({ ...options, actors: { User } })
+export async function start(options: HostOptions, more: Record<string, ActorClass> = {}): Promise<void> {
+  node = await createNode({ ...options, actors: { User, ...more } })
 }
 export const invite = () => node.invite({ uses: 3, role: 'admin' })
 export const leave = () => node.leave()
 export const backup = (file: string) => node.backup(file)
+
+export async function sample() {
+  const [measured] = measuredNodes
+  const { disk, journals } = await measured!.state()
+  return { used: disk.used, journals, rss: process.memoryUsage.rss() }
+}

@@ -1,21 +1,33 @@
 // The mesh for the day: three hosts, and a peer in this process that only calls.
 
 import { join } from 'node:path'
-import { createNode } from '../../node/index.ts'
+import { createNode, type MeshNode } from '../../node/index.ts'
 import { built } from '../harness/built.ts'
-import type { Bench } from '../harness/case.ts'
+import type { Tools } from '../harness/case.ts'
 import type { Worker } from '../harness/worker.ts'
 import { reservePorts } from '../peers/foreign.ts'
 import { User } from './host.ts'
-import { healthy, SERVERS, type System } from './system.ts'
+import { FIELDS, healthy, SERVERS, type System } from './system.ts'
 
 type Host = Worker<typeof import('./host.ts')>
 
-/** `flags` are for the Node.js of the hosts. */
-export async function meshSystem(bench: Bench, flags: readonly string[]): Promise<System> {
+export interface MeshSystem extends System {
+  /** The peer that only calls. */
+  readonly node: MeshNode
+  readonly servers: NonNullable<System['servers']>
+  processes(): readonly Host[]
+  failedHandOvers(): number
+}
+
+/** `flags` are for the Node.js of the hosts. `jobs` has the jobs of host.ts. */
+export async function meshSystem(
+  bench: Tools,
+  flags: readonly string[],
+  jobs = new URL('./host.ts', import.meta.url),
+): Promise<MeshSystem> {
   const directory = bench.directory()
   const ports = await reservePorts(bench, SERVERS.length)
-  const fork: () => Promise<Host> = built(new URL('./host.ts', import.meta.url), bench.directory(), flags)
+  const fork: () => Promise<Host> = built(jobs, bench.directory(), flags)
   const hosts: Host[] = []
   bench.teardown(() => Promise.all(hosts.map((host) => host.close())))
   const start = async (n: number, joining: { invite?: string } = {}): Promise<void> => {
@@ -32,16 +44,25 @@ export async function meshSystem(bench: Bench, flags: readonly string[]): Promis
   const node = await createNode({ dataDir: join(directory, 'caller'), invite, host: false, keep: false })
   bench.teardown(() => node.close())
   await ready(0)
+  let failedHandOvers = 0
   return {
+    node,
+    failedHandOvers: () => failedHandOvers,
     insert: (name, fields) => node.actor(User, name).insert(fields),
-    read: async (name) => (await node.actor(User, name).read()).changes,
+    async read(name) {
+      const { fields, changes } = await node.actor(User, name).read()
+      return fields.length === FIELDS ? changes : Number.NaN // a lost actor would pass for an unchanged one
+    },
     update: (name, field, text) => node.actor(User, name).update(field, text),
     processes: () => hosts,
     servers: {
       async stop(n) {
         const since = performance.now()
-        const outcome = JSON.stringify(await hosts[n]!.run('leave'))
-        bench.say(`host-${n} has left in ${Math.round(performance.now() - since)} ms: ${outcome}`)
+        const outcome = await hosts[n]!.run('leave')
+        if (!outcome.handedOver) failedHandOvers++
+        bench.say(
+          `host-${n} has left in ${Math.round(performance.now() - since)} ms: ${JSON.stringify(outcome)}`,
+        )
         await hosts[n]!.close()
       },
       kill: (n) => hosts[n]!.kill(),

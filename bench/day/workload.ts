@@ -43,12 +43,18 @@ export class Workload {
       if (weights[middle]! < goal) low = middle + 1
       else high = middle
     }
-    return this.#call((low * SCATTER) % weights.length)
+    return this.#call(this.#keyOf(low))
   }
 
-  async #call(key: number): Promise<void> {
+  /** Reads a record. The most popular one has rank 0. */
+  check = (rank: number): Promise<void> => this.#call(this.#keyOf(rank), 0)
+
+  #keyOf(rank: number): number {
+    return (rank * SCATTER) % this.#tried.length
+  }
+
+  async #call(key: number, changes = randomInt(2)): Promise<void> {
     const system = this.#system
-    const changes = randomInt(2)
     const least = this.#answered[key]! + changes
     this.#tried[key]! += changes
     const seen = await (changes ? system.update(nameOf(key), key % FIELDS, text()) : system.read(nameOf(key)))

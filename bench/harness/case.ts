@@ -58,7 +58,7 @@ export interface Case {
 }
 
 /** The settings of a run, and its tools. */
-export interface Bench {
+export interface Bench extends Tools {
   /** Number of measurements of each subject. The subjects take turns. */
   readonly rounds: number
   /** Duration of one measurement of calls in a loop. */
@@ -69,6 +69,9 @@ export interface Bench {
   readonly metrics?: boolean
   /** The folder of another built checkout, which the cases that can measure in turn with this one. */
   readonly beside?: string | undefined
+}
+
+export interface Tools {
   /** Reports progress to people. */
   say(line: string): void
   /** Registers a function for the end of the case. The last one runs first. If the process exits, nobody awaits it. */
@@ -77,14 +80,17 @@ export interface Bench {
   directory(): string
 }
 
-/** Runs a case, and ends everything that it has started, whether it succeeds or not. */
-export async function runCase(
-  it: Case,
-  options: Pick<Bench, 'rounds' | 'forMs' | 'warmUpMs' | 'metrics' | 'beside' | 'say'>,
-): Promise<readonly Row[]> {
+export const runCase = (it: Case, options: Omit<Bench, 'teardown' | 'directory'>): Promise<readonly Row[]> =>
+  withTools(options.say, (tools) => it.run({ ...options, ...tools }))
+
+/** Runs the work, and ends everything that it has started, whether it succeeds or not. */
+export async function withTools<Result>(
+  say: Tools['say'],
+  work: (tools: Tools) => Promise<Result>,
+): Promise<Result> {
   const ends: (() => unknown)[] = []
-  const bench: Bench = {
-    ...options,
+  const tools: Tools = {
+    say,
     teardown: (end) => void ends.push(end),
     directory: () => {
       const directory = mkdtempSync(join(tmpdir(), 'actor-mesh-bench-'))
@@ -97,7 +103,7 @@ export async function runCase(
   }
   process.once('exit', endAtOnce)
   try {
-    return await it.run(bench)
+    return await work(tools)
   } finally {
     while (ends.length > 0) await ends.pop()!()
     process.off('exit', endAtOnce)

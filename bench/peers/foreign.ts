@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import { createInterface } from 'node:readline'
 import { ReservedPorts } from '../../node/peer/platform/reserved-ports.ts'
-import type { Bench, NoteRow } from '../harness/case.ts'
+import type { Bench, NoteRow, Tools } from '../harness/case.ts'
 
 /** The first line of its output. Undefined if the program is not installed or does not run. */
 export function versionOf(command: string, args: readonly string[]): string | undefined {
@@ -35,7 +35,7 @@ export const freePort = (): Promise<number> =>
   })
 
 /** Free ports that nobody else gets during the case, even while their servers restart. */
-export function reservePorts(bench: Bench, count: number): Promise<readonly number[]> {
+export function reservePorts(bench: Tools, count: number): Promise<readonly number[]> {
   const ports = new ReservedPorts()
   bench.teardown(() => ports.release())
   return ports.takeMany(count)

@@ -10,8 +10,10 @@ export interface Trial {
   readonly minutes: number
   /** For overload: how long each kind of work is offered. */
   readonly seconds: number
-  /** For crowd: how many it makes. */
+  /** For crowd and soak: how many they make. */
   readonly actors: number
+  /** For soak: calls a second. */
+  readonly rate: number
   /** For replacement: the size of all states together. */
   readonly megabytes: number
   /** For chaos and scenarios: the first seed, runs at a time, clients per peer, and milliseconds between two operations of a client. */

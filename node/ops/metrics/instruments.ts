@@ -113,6 +113,13 @@ const OBSERVED: readonly Observed[] = [
     values: ({ replicasMissing }) => [[replicasMissing]],
   },
   {
+    name: 'actor_mesh.registry.journals',
+    unit: '{journal}',
+    description:
+      'Journals of the whole mesh, with the cold segments. Their number should follow the amount of data.',
+    values: ({ journals }) => [[journals]],
+  },
+  {
     name: 'actor_mesh.sends.pending',
     unit: '{call}',
     description: "One-way calls of the peer's actors that are not delivered yet.",

@@ -34,6 +34,8 @@ export interface PeerState {
   readonly actorsHere: number
   /** All actors of the mesh, by what the registry says about them. */
   readonly registered: ReadonlyMap<string, number>
+  /** All journals of the mesh, with the cold segments. */
+  readonly journals: number
   /** By type. */
   readonly calls: ReadonlyMap<string, TypeCalls>
   /** Copies that this peer's journals lack. */
@@ -86,6 +88,7 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
     wrongClocks: living.filter(({ description }) => description.clockAheadMs !== undefined).length,
     actorsHere: livingIn(shards.filter(({ owner }) => owner === driver.boot)),
     registered: byStanding(shards),
+    journals: driver.registry?.journals.size ?? 0,
     calls: callsByType(runtime),
     replicasMissing: replicasMissing(driver, living),
     taskQueue: runtime.taskQueue,

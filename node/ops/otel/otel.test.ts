@@ -205,6 +205,7 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
     actorsHere: runtime.load(),
     registered: new Map(),
     calls: new Map(),
+    journals: 1,
     replicasMissing: 0,
     risks: [],
     taskQueue: runtime.taskQueue,
