@@ -16,7 +16,7 @@ function written() {
   writer.append(new Uint8Array(1), () => {})
   bench.settle()
   const acknowledge = (by: string) => writer.handle({ kind: 'ack', log, store: store(by), length: 1 })
-  return { writer, delegate, acknowledge }
+  return { bench, writer, delegate, acknowledge }
 }
 
 test.each([
@@ -41,4 +41,18 @@ test('[seal-ends-writer] nothing is committed after one replica has sealed the l
   acknowledge('c')
   expect(delegate.committed).not.toHaveBeenCalled()
   expect(delegate.sealed).toHaveBeenCalledOnce()
+})
+
+test('a replica is behind only until it has caught up, and not until the next comparison', () => {
+  const { bench, writer, acknowledge } = written()
+  const behindAfter = (ms: number) => {
+    bench.env.now += ms
+    writer.tick()
+    return writer.behind.map(({ peer }) => peer)
+  }
+  acknowledge('a')
+  expect(behindAfter(5000)).toEqual([])
+  expect(behindAfter(5000)).toEqual(['b', 'c'])
+  acknowledge('b')
+  expect(behindAfter(25)).toEqual(['c'])
 })

@@ -72,7 +72,7 @@ export class LogWriter {
   #done = false
   /** The log's length when the replicas were last compared with it. */
   #compared = { at: Number.NEGATIVE_INFINITY, length: 0 }
-  #behind: readonly LogCopy[] = []
+  #behind: readonly Progress[] = []
   #round = 0
   #roundStartedAt = 0
   #roundWaiting: (() => void)[] = []
@@ -133,7 +133,7 @@ export class LogWriter {
 
   /** The replicas that have lagged for some seconds. */
   get behind(): readonly LogCopy[] {
-    return this.#done ? [] : this.#behind
+    return this.#done ? [] : this.#behind.map(({ replica }) => ({ log: this.key, peer: replica.peer }))
   }
 
   /** Appends one block. `then` receives its index once it is written here, before it is acknowledged. */
@@ -224,12 +224,12 @@ export class LogWriter {
   tick(): void {
     if (this.#done) return
     const { now, settings } = this.#env
+    const lacks = ({ lost, acknowledged }: Progress) =>
+      lost || Math.max(0, acknowledged) < this.#compared.length
+    // One that will pass the next comparison counts at once, because a rolling restart waits for it.
+    this.#behind = this.#behind.filter(lacks)
     if (now - this.#compared.at >= BEHIND_AFTER_MS) {
-      const lacks = ({ lost, acknowledged }: Progress) =>
-        lost || Math.max(0, acknowledged) < this.#compared.length
-      this.#behind = this.#progress
-        .filter(lacks)
-        .map(({ replica }) => ({ log: this.key, peer: replica.peer }))
+      this.#behind = this.#progress.filter(lacks)
       this.#compared = { at: now, length: this.#length }
     }
     for (const progress of this.#progress) {
