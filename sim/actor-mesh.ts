@@ -170,10 +170,13 @@ export class ActorMesh {
     await this.mesh.await(at.driver.command({ kind: 'move', shard, epoch, to }))
     await this.mesh.until(`${name} is at ${to}`, () => this.#isAt(name, to))
   }
-  /** Creates the actor on that peer, or moves it there. Then its state is only in the journal of that host. */
+  /** Creates the actor on that peer, or moves it there. Then it is awake, and its state is only in that host's journal. */
   async place(name: string, at: PeerId, token: string): Promise<void> {
     await this.call(at, name, 'add', token)
-    if (this.owner(name) !== at) await this.move(name, at)
+    if (this.owner(name) !== at) {
+      await this.move(name, at)
+      await this.tokens(at, name)
+    }
     await this.settled(name)
   }
   async settled(name: string): Promise<void> {

@@ -44,8 +44,14 @@ class Drowsy extends Deadly {
   static override readonly options = { ...Ledger.options, idleMs: 500 }
 }
 
+class Wakeful extends Deadly {
+  static override readonly options = { ...Ledger.options, idleMs: 0 }
+}
+
 /** Restarts every process that ends, like a supervisor. */
-async function supervised(type = Deadly): Promise<{ readonly at: ActorMesh; readonly ended: string[] }> {
+async function supervised(
+  type: typeof Ledger = Deadly,
+): Promise<{ readonly at: ActorMesh; readonly ended: string[] }> {
   Object.assign(deadly, { is: () => false })
   const at = await meshOf(5, { types: [type, WideLedger] })
   const ended: string[] = []
@@ -174,7 +180,7 @@ test('[blame-only-running-work] [suspect-runs-alone]: a call that is abandoned, 
 })
 
 test('[blame-only-running-work] [suspect-runs-alone]: an actor that ends its hosts at its start has to wait, until it is killed once; its neighbours continue', async () => {
-  const { at, ended } = await supervised()
+  const { at, ended } = await supervised(Wakeful)
   const [zero, one] = at.ids as [PeerId, PeerId]
   const caller = at.head === zero ? zero : at.head
   const owner = one === caller ? at.ids[2]! : one
@@ -210,26 +216,30 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12])(
   },
 )
 
-test('[proven-start-skips-check]: actors that were serving start at their next owner without a record, unless that is lost too', async () => {
-  const { at } = await supervised()
-  const [owner] = at.others(at.head) as [PeerId]
-  await at.place('a', owner, 'a1')
-  await at.mesh.clock.run(200)
-  await at.call(at.head, 'a', 'add', 'a2')
-  const starts = new Set<PeerId>()
-  at.mesh.network.fate = (from, _to, message) => {
-    if (message.kind === 'cmd' && message.issued.command.kind === 'trying') starts.add(from)
-    return 0
-  }
-  for (const recorded of [0, 1]) {
-    const boot = at.boot(at.owner('a'))
-    at.mesh.kill(at.owner('a'))
-    await at.recovered(boot)
+test.each([{ type: Wakeful }, { type: Ledger }])(
+  '[proven-start-skips-check]: actors that were serving start at their next owner without a record, unless that is lost too: $type.name',
+  async ({ type }) => {
+    const { at } = await supervised(type)
+    const [owner] = at.others(at.head) as [PeerId]
+    await at.place('a', owner, 'a1')
     await at.mesh.clock.run(200)
-    await at.call(at.head, 'a', 'add', `${recorded}`)
-    expect(starts.size).toBe(recorded)
-  }
-})
+    await at.call(at.head, 'a', 'add', 'a2')
+    const starts = new Set<PeerId>()
+    at.mesh.network.fate = (from, _to, message) => {
+      if (message.kind === 'cmd' && message.issued.command.kind === 'trying') starts.add(from)
+      return 0
+    }
+    for (const recorded of [0, 1]) {
+      const boot = at.boot(at.owner('a'))
+      at.mesh.kill(at.owner('a'))
+      await at.recovered(boot)
+      await at.tokens(at.head, 'a')
+      await at.mesh.clock.run(200)
+      await at.call(at.head, 'a', 'add', `${recorded}`)
+      expect(starts.size).toBe(recorded)
+    }
+  },
+)
 
 test.each(LEDGER_KINDS)(
   '[waiting-call-blamed-once]: the loss of hosts where an actor waits for its state does not quarantine it, %s',

@@ -351,7 +351,8 @@ describe('[rewrite-after-roll]: a record lies in a journal that no replica answe
   })
 
   test('a move ends at once', async () => {
-    const { at, zero } = await withSilentJournal()
+    const [, [, dedicated]] = LEDGER_KINDS // whose actors write a release
+    const { at, zero } = await withSilentJournal({ types: dedicated })
     await beginMove(at, 'a', zero)
     await expectAfterRoll(at, () => at.owner('a') === zero)
     expect(await at.tokens(zero, 'a')).toEqual(['a1'])

@@ -1,7 +1,7 @@
 // Directed scenarios of actors, each with the real core, driver and runtime in virtual time.
 
 import { expect, test } from 'vitest'
-import type { PeerId } from '../mesh/ids.ts'
+import { isHashed, type PeerId } from '../mesh/ids.ts'
 import { ActorMesh, type SentFrame } from './actor-mesh.ts'
 import { code, LEDGER_KINDS, meshOf, noticeOf, watch } from './actor-stage.ts'
 import type { Listed, Relayed, Seen } from './ledger.ts'
@@ -791,18 +791,21 @@ test('a call that begins as its shard appears in the registry does not overtake 
 })
 
 test.each(LEDGER_KINDS)(
-  '[seal-or-release]: an actor stays until its release is acknowledged, %s',
+  '[seal-or-release]: an actor stays until its last record is acknowledged, %s',
   async (_, types) => {
     const at = await meshOf(4, { types })
     const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
     await at.place('a', one, 'a1')
     at.mesh.network.fate = (from, _to, { kind }) => (from === one && kind === 'append' ? 'lost' : 0)
     const { key: shard, epoch } = at.entry('a')!
+    // In a hashed shard, the actor writes no release.
+    const late = isHashed(shard) ? ['a2'] : []
+    for (const token of late) void at.send(one, 'a', 'add', [token])
     await at.mesh.await(at.mesh.peers.get(zero)!.driver.command({ kind: 'move', shard, epoch, to: two }))
     await at.mesh.clock.run(500)
     expect(at.owner('a')).toBe(one)
     at.mesh.network.fate = () => 0
     await at.mesh.until('it has moved', () => at.entry('a')!.owner === at.boot(two))
-    expect(await at.tokens(zero, 'a')).toEqual(['a1'])
+    expect(await at.tokens(zero, 'a')).toEqual(['a1', ...late])
   },
 )

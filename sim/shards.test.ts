@@ -108,6 +108,14 @@ async function loseOwner(at: ActorMesh, name = 'a'): Promise<void> {
   await at.recovered(boot)
 }
 
+/** Moves the shard, and ends the journal that it leaves behind, so that the new owner may compact it. */
+async function moveOut(at: ActorMesh, to: PeerId): Promise<void> {
+  const { driver } = at.mesh.peers.get(at.owner('a'))!
+  await at.move('a', to)
+  for (const { journal } of at.entry('a', to)!.segments)
+    driver.message(driver.self, driver.boot, { kind: 'roll', journal })
+}
+
 async function restart(at: ActorMesh, ids: readonly PeerId[], losesPower = false): Promise<void> {
   for (const id of ids) at.mesh.kill(id, losesPower)
   for (const id of ids) await at.mesh.start(id)
@@ -214,7 +222,7 @@ test('[tombstone-outlives-records]: a deleted actor stays deleted when its expir
   await at.mesh.clock.run(3000)
   const withTombstone = at.journals('a').at(-1)!
   await expireTombstones(at)
-  await at.move('a', at.ids[3]!)
+  await moveOut(at, at.ids[3]!)
   const isSegment = ({ key }: JournalEntry) => at.entry('a')!.segments.some(({ journal }) => journal === key)
   await at.mesh.until('the tombstone is compacted', () => !isSegment(withTombstone))
   expect(isSegment(withState!)).toBe(true)
@@ -224,7 +232,8 @@ test('[tombstone-outlives-records]: a deleted actor stays deleted when its expir
 })
 
 test('[copied-means-acked]: the power fails right after a compaction', async () => {
-  const { at, two } = await stage()
+  // In so large a journal, these actors are few enough to be copied.
+  const { at, two } = await stage({ settings: { journalMaxBytes: 64 * JOURNAL_BYTES } })
   const names = namesOf('s', 5)
   await each(at, names, (name) => at.send(two, name, 'add', [tokenOf(name)]))
   await at.mesh.clock.run(10_000)
@@ -453,7 +462,7 @@ test('a promised history that is spread over cold segments outlasts their compac
   const names: string[] = []
   for (const token of ['s', 't', 'u']) {
     await at.call(zero, 'a', 'add', token)
-    names.push(...(await fill(at, token, 30)))
+    names.push(...(await fill(at, token)))
   }
   const adds = async () => {
     const { records } = await at.mesh.await(runtimeOf(at).ref('Ledger', 'a').history())

@@ -6,10 +6,8 @@
 //   own bytes. Otherwise the next host has another state.
 // - [snapshot-first] The first record in a journal is a snapshot of everything. Otherwise a change refers to a journal
 //   that is gone.
-// - [self-contained-snapshot] A log is whole if its newest record is an acknowledged snapshot with everything in it,
-//   including the low-water marks of callers. Then the log can leave memory, and return from this one record. The record
-//   of a call never counts as whole, so that the next owner can tell whether the actor was active. A whole record says
-//   when the actor has to wake. After any other, the next owner starts it at once.
+// - [record-says-when-due] A record says when its actor has to wake, if only alarms are pending. So the actor can leave
+//   memory, or change its owner, without another record. After any other record, the next owner starts it at once.
 // - [deferred-gets-written] A change can be deferred: it is written with the next one that is not, or when `whenDurable`
 //   asks for it. So no caller waits for a record that is never written.
 // - [consistent-sliced-snapshot] A snapshot that is made in slices is still consistent: changes that come meanwhile
@@ -44,6 +42,7 @@ import {
   type RecordKind,
   type SnapshotBody,
   type Tags,
+  wakeTimeOf,
 } from './records.ts'
 import type { MakeRef } from './reference.ts'
 import type { StoredState } from './replay.ts'
@@ -56,14 +55,19 @@ const MAX_FOLDED = 100
 /** A few states of this size fill a block. */
 const LARGE_COPY_BYTES = 16 * 1024
 
+/** Waking an actor reads at most this many blocks of deltas. With more, it writes a snapshot before it sleeps. */
+const MOST_DELTA_BLOCKS = 8
+
 /** The place of an acknowledged record. */
 export interface Position {
   readonly journal: LogKey
   readonly index: number
 }
 
-/** An acknowledged snapshot: the place of its last part, and its size. */
+/** An acknowledged snapshot: the block in which its batch ends, and its size. */
 export interface WrittenSnapshot extends Position {
+  /** The later blocks with its deltas. */
+  readonly deltas: readonly number[]
   readonly bytes: number
 }
 
@@ -98,8 +102,7 @@ export interface Slicing {
 /** A snapshot's metadata, captured with its state [atomic-log-step], [consistent-sliced-snapshot]. */
 interface Snapshot {
   readonly head: RecordHead
-  /** The number of changes of the call tables that it contains. */
-  readonly calls: number
+  /** The number of changes of {@link ActorLog.unrecorded} that it contains; -1 if it lacks that table. */
   readonly unrecorded: number
   readonly folded: readonly FoldedChange[]
   readonly tags: Tags | undefined
@@ -136,7 +139,7 @@ export interface ActorLogOptions extends Pick<Tags, 'absence' | 'endedAt'> {
   readonly keys?: KeyTable | undefined
   /** The encoded arguments of the constructor, if there are any. */
   readonly init?: Uint8Array | undefined
-  /** Defined if the actor is passivated. */
+  /** That of the record from which it was restored. */
   readonly wakeAt?: number | undefined
   /** Default: an empty one. */
   readonly taskQueue?: TaskQueue
@@ -156,6 +159,8 @@ export interface ActorLogOptions extends Pick<Tags, 'absence' | 'endedAt'> {
   readonly cipher?: Keys | undefined
   /** Called when the next record creates or deletes the actor. Returns that record's tally. */
   readonly count?: (change: 'created' | 'deleted', log: ActorLog) => Tally | undefined
+  /** The next owner starts the actor even if nothing is due, unless it was passivated. */
+  readonly staysAwake?: boolean
   readonly onChange?: OnChange | undefined
   /** Asks for {@link ActorLog.take} soon. */
   readonly mark: (source: RecordSource) => void
@@ -168,6 +173,7 @@ export type OnChange = (
   onceDurable: (then: () => void) => void,
 ) => void
 
+const NO_BLOCKS: readonly number[] = []
 const NOTHING = new Uint8Array()
 
 export class ActorLog implements RecordSource {
@@ -178,18 +184,27 @@ export class ActorLog implements RecordSource {
   /** Undefined until it is needed: most actors never get a call with a key. */
   keys: KeyTable | undefined
   readonly init: Uint8Array | undefined
-  /** Set when the actor is passivated, and cleared when it wakes or changes [self-contained-snapshot]. */
+  /** Set when the actor is passivated, and cleared when it wakes or changes [record-says-when-due]. */
   wakeAt: number | undefined
   /** For a tombstone: when the actor ended. */
   readonly endedAt: number | undefined
   #absence: Absence | undefined
   /** Every record carries this tally until record `sequence` is acknowledged. */
   #tally: { readonly tally: Tally | undefined; readonly sequence: number } | undefined
-  /** The `wakeAt` of the newest snapshot. */
+  /** The `wakeAt` of the newest record that was taken. */
   #wakeAtWritten: number | undefined
   readonly #options: Pick<
     ActorLogOptions,
-    'life' | 'peer' | 'isGone' | 'makeRef' | 'cipher' | 'mark' | 'slicing' | 'onChange' | 'count'
+    | 'life'
+    | 'peer'
+    | 'isGone'
+    | 'makeRef'
+    | 'cipher'
+    | 'mark'
+    | 'slicing'
+    | 'onChange'
+    | 'count'
+    | 'staysAwake'
   >
   readonly #copies: StateCopies
   #version: number
@@ -213,9 +228,9 @@ export class ActorLog implements RecordSource {
   #chain = new Chain(0)
   #position: Position | undefined
   #released = false
-  /** The number of changes of the call table that the newest snapshot contains. */
-  #callsWritten = -1
-  /** The same for {@link unrecorded}, which only the snapshot of a passivated actor contains. */
+  #snapshotSequence = 0
+  #written: WrittenSnapshot | undefined
+  /** The number of changes of {@link unrecorded} that are written. Only the snapshot of a passivated actor has them. */
   #unrecordedWritten = 0
   /** About the size of the state. Grows with each change, until a snapshot measures it. */
   #stateBytes: number
@@ -259,12 +274,12 @@ export class ActorLog implements RecordSource {
     this.#durable = sequence
     this.#asked = sequence
     this.#stateBytes = bytes
+    this.#unrecordedWritten = this.unrecorded?.changes ?? 0
     if (snapshot === undefined) return
     this.#journal = snapshot.journal
     this.#chain = new Chain(snapshot.bytes)
     this.#position = { journal: snapshot.journal, index: snapshot.index }
-    this.#callsWritten = this.calls.changes
-    this.#unrecordedWritten = this.unrecorded?.changes ?? 0
+    this.#written = snapshot
   }
 
   /** The next change alters it in place. To read it for longer, hold {@link copy}. */
@@ -322,14 +337,25 @@ export class ActorLog implements RecordSource {
     return this.#position
   }
 
-  /** The one record from which this log can be restored [self-contained-snapshot]; undefined if there is none. */
-  get whole(): WrittenSnapshot | undefined {
-    const isWritten = this.#durable === this.#sequence && this.#position?.journal === this.#journal
-    if (this.#position === undefined || !isWritten || !this.#chain.isEmpty) return undefined
-    if (this.#callsWritten !== this.calls.changes || this.#failure !== undefined) return undefined
-    if ((this.unrecorded?.changes ?? 0) !== this.#unrecordedWritten) return undefined
-    if (this.wakeAt === undefined || this.wakeAt !== this.#wakeAtWritten) return undefined
-    return { ...this.#position, bytes: this.#chain.snapshotBytes }
+  /** The acknowledged records that rebuild this log. Undefined if they are many, or from another epoch. */
+  get written(): WrittenSnapshot | undefined {
+    return this.#written
+  }
+
+  /** Whether the newest record is acknowledged, and says when the actor has to wake [record-says-when-due]. */
+  get saysWhenDue(): boolean {
+    return (
+      this.#durable === this.#sequence && this.#wakeAtWritten !== undefined && this.#failure === undefined
+    )
+  }
+
+  /**
+   * The same, and the records have all answers. They may lack low-water marks that only reads have raised: then they still
+   * have the answers below them.
+   */
+  get isSaved(): boolean {
+    const hasAnswers = (this.unrecorded?.changes ?? 0) === this.#unrecordedWritten
+    return this.saysWhenDue && this.wakeAt === this.#wakeAtWritten && hasAnswers
   }
 
   /** From now on, keeps {@link durableCopy}. That costs memory and time, so it is opt-in. */
@@ -361,24 +387,23 @@ export class ActorLog implements RecordSource {
     key?: SettledKey,
   ): void {
     const change = { patches: patches ?? NO_PATCH, call, taskQueue, method, key }
-    this.wakeAt = undefined // [self-contained-snapshot]
+    this.wakeAt = undefined // [record-says-when-due]
     this.#copies.apply(change.patches, this.#options.makeRef, this.#stateBytes)
     this.#stateBytes += change.patches.length
     this.#options.onChange?.(this.#options.life.actor, change, (resolve) =>
       this.#waiters.push({ sequence: this.#sequence + 1, resolve, reject: () => {} }),
     )
     const ending = this.#absence === 'provisional' ? 'discarding' : 'deleting'
+    for (const each of taskQueue) this.taskQueue.apply(each)
     for (const [kind, keepsName] of taskQueue)
       if (kind === 'deleted') this.#setAbsence(keepsName ? 'stopping' : ending)
-    const tags = this.#tags(undefined, taskQueue.findLast((each) => each[0] === 'health')?.[1])
-    this.#push({ sequence: this.#sequence + 1, change, kind: 'delta', tags }, deferred)
+    this.#push({ sequence: this.#sequence + 1, change, kind: 'delta', tags: this.#tags() }, deferred)
     this.#changed = this.#sequence
     if (call !== undefined) this.calls.settle(call, this.#sequence)
     if (key !== undefined) {
       this.keys ??= new KeyTable()
       this.keys.settle(key, this.#sequence)
     }
-    for (const each of taskQueue) this.taskQueue.apply(each)
   }
 
   /** Replaces the state by its migrated form, in a record of its own that contains everything. */
@@ -492,7 +517,7 @@ export class ActorLog implements RecordSource {
       init: this.init,
     }
     const body = this.#encrypted(head, encodeSnapshot({ state: encode(state), ...tables }))
-    const snapshot: Snapshot = { head, calls: 0, unrecorded: 0, folded: [], tags }
+    const snapshot: Snapshot = { head, unrecorded: this.unrecorded ? -1 : 0, folded: [], tags }
     this.#wrote(snapshot, body.length, journal)
     const deltas = this.#deltas(pending.slice(1))
     return deltas && [recordOf(snapshot, body), ...deltas]
@@ -521,11 +546,10 @@ export class ActorLog implements RecordSource {
         : undefined
     const snapshot: Snapshot = {
       head,
-      calls: this.calls.changes,
-      unrecorded: this.unrecorded?.changes ?? 0,
+      unrecorded: this.unrecorded && !isAsleep ? -1 : (this.unrecorded?.changes ?? 0),
       // Replicas of encrypted records must not learn which methods were called.
       folded: cipher === undefined ? foldedOf(pending) : [],
-      tags: this.#tags(this.wakeAt),
+      tags: this.#tags(),
     }
     const tables = {
       calls: this.calls.toData(),
@@ -589,10 +613,12 @@ export class ActorLog implements RecordSource {
     return [made, ...deltas]
   }
 
-  #tags(wakeAt: number | undefined, { haltedBy } = this.taskQueue.health): Tags | undefined {
-    const { absence, endedAt } = this
+  #tags(): Tags | undefined {
+    const { absence, endedAt, taskQueue, isHalted } = this
+    const isBusy = this.#options.staysAwake || absence !== undefined || isHalted || !taskQueue.hasOnlyAlarms
+    const wakeAt = this.wakeAt ?? (isBusy ? undefined : wakeTimeOf(taskQueue.dueAt)) // [record-says-when-due]
     const tally = this.#tally && this.#durable < this.#tally.sequence ? this.#tally.tally : undefined
-    if ((wakeAt ?? tally ?? absence) === undefined && haltedBy === '') return undefined
+    if ((wakeAt ?? tally ?? absence) === undefined && !isHalted) return undefined
     const hasWorkflows = wakeAt !== undefined && this.taskQueue.workflows.openNames().length > 0
     return {
       wakeAt,
@@ -600,14 +626,14 @@ export class ActorLog implements RecordSource {
       absence,
       endedAt,
       ...(hasWorkflows && { hasWorkflows }),
-      ...(haltedBy !== '' && { isHalted: true }),
+      ...(isHalted && { isHalted }),
     }
   }
 
-  #wrote({ calls, unrecorded, tags }: Snapshot, bytes: number, journal: LogKey): void {
+  #wrote({ head, unrecorded, tags }: Snapshot, bytes: number, journal: LogKey): void {
     this.#wakeAtWritten = tags?.wakeAt
     this.#journal = journal
-    this.#callsWritten = calls
+    this.#snapshotSequence = head.sequence
     this.#unrecordedWritten = unrecorded
     this.#stateBytes = bytes
     this.#chain = new Chain(bytes)
@@ -617,6 +643,7 @@ export class ActorLog implements RecordSource {
     if (this.#failure !== undefined || sequence <= this.#durable) return
     invariant(sequence <= this.#sequence, 'only records that were made are acknowledged', this.#options.peer)
     this.#chain.addBlock(blockBytes)
+    this.#written = this.#writtenWith(sequence, journal, index)
     this.#durable = sequence
     this.#position = { journal, index }
     while (this.#unacknowledged.length > 0 && this.#unacknowledged[0]!.sequence <= sequence) {
@@ -629,6 +656,18 @@ export class ActorLog implements RecordSource {
     const waiters = this.#waiters
     this.#waiters = waiters.filter((waiter) => waiter.sequence > sequence)
     for (const waiter of waiters) if (waiter.sequence <= sequence) waiter.resolve()
+  }
+
+  #writtenWith(sequence: number, journal: LogKey, index: number): WrittenSnapshot | undefined {
+    const before = this.#written
+    if (this.#durable < this.#snapshotSequence)
+      return sequence < this.#snapshotSequence
+        ? undefined
+        : { journal, index, bytes: this.#chain.snapshotBytes, deltas: NO_BLOCKS }
+    // Several records, or the parts of a large one, may be spread over more blocks than the last.
+    const isInOneBlock = sequence === this.#durable + 1 && this.#chain.bytes <= PART_BYTES
+    if (before === undefined || !isInOneBlock || before.deltas.length >= MOST_DELTA_BLOCKS) return undefined
+    return { journal, index: before.index, bytes: before.bytes, deltas: before.deltas.concat(index) }
   }
 
   cutOff(): void {
@@ -651,7 +690,7 @@ export class ActorLog implements RecordSource {
         fields: this.#fields,
         calls: this.calls.toData(),
         keys: this.keys?.toData(),
-        tags: this.#tags(undefined),
+        tags: this.#tags(),
       }
     this.#pending.push(item)
     if (!deferred) return this.#ask()
@@ -689,6 +728,7 @@ export class ActorLog implements RecordSource {
     }
     if (this.#chain.isTooLongWith(records.length, bytes)) return undefined
     this.#chain.add(records.length, bytes)
+    this.#wakeAtWritten = pending.at(-1)!.tags?.wakeAt
     return records
   }
 }

@@ -29,8 +29,9 @@ export class Chain {
     this.snapshotBytes = snapshotBytes
   }
 
-  get isEmpty(): boolean {
-    return this.#records === 0
+  /** The size of all deltas. */
+  get bytes(): number {
+    return this.#bytes
   }
 
   /** More deltas, whose bodies have that many bytes together. */

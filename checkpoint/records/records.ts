@@ -42,6 +42,9 @@ export type RecordKind = 'snapshot' | 'delta' | 'release'
 /** The `wakeAt` of an actor that stays passivated until it is called. */
 export const NEVER = Number.MAX_SAFE_INTEGER
 
+/** A time of the wall clock as a header can hold it. */
+export const wakeTimeOf = (dueAt: number): number => Math.min(NEVER, Math.max(0, Math.ceil(dueAt)))
+
 /**
  * Why a name with records has no actor. `provisional`: no call has succeeded yet. `deleting`: it delivers its last sends.
  * `deleted`: the record is a tombstone, which has only the answers for repeats. `stopping` and `stopped`: the same, but the
@@ -77,7 +80,7 @@ export const isTaken = (of: Tagged): boolean =>
 
 /** What an index needs to know of a record. It is in the header, because replicas need not have the key. */
 export interface Tags {
-  /** The actor is passivated, and must be activated at this wall-clock time. */
+  /** The actor has nothing to do before this time of the wall clock, unless it is called. */
   readonly wakeAt?: number | undefined
   /** The actor is passivated, and has waiting workflows. */
   readonly hasWorkflows?: boolean | undefined

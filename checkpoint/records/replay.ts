@@ -37,9 +37,9 @@ export interface Replayed extends StoredState, Pick<Tags, 'absence' | 'endedAt'>
   readonly kind: RecordKind
   /** The encoded arguments of its constructor, if it has any. */
   readonly init?: Uint8Array | undefined
-  /** Defined if the actor is passivated; see {@link Tags.wakeAt}. */
+  /** That of the last record; see {@link Tags.wakeAt}. */
   readonly wakeAt?: number | undefined
-  /** The last record is known to hold a call's change, so the actor had started [self-contained-snapshot]. */
+  /** The last record is known to hold a call's change, so the actor had started [proven-start-skips-check]. */
   readonly endsWithCall: boolean
   /** Approximate size of the encoded state. */
   readonly bytes: number

@@ -308,6 +308,7 @@ export class TaskQueue {
   // Allocated lazily: most actors have no tasks.
   #sends: Map<number, SendEntry> | undefined
   #alarms: Map<string, AlarmEntry> | undefined
+  #first: AlarmEntry | undefined
   #alarmList: readonly AlarmEntry[] | undefined
   #calls: Map<string, CallEntry> | undefined
   #workflows: WorkflowTable | undefined
@@ -363,6 +364,9 @@ export class TaskQueue {
   get health(): Health {
     return this.#health ?? HEALTHY
   }
+  get hasOnlyAlarms(): boolean {
+    return this.sendCount + this.callCount + this.workflows.heads.length === 0
+  }
   get sendCount(): number {
     return this.#sends?.size ?? 0
   }
@@ -407,9 +411,12 @@ export class TaskQueue {
 
   /** The alarm that is due first. */
   first(): AlarmEntry | undefined {
-    let first: AlarmEntry | undefined
-    for (const alarm of this.alarms()) if (first === undefined || alarm.at < first.at) first = alarm
-    return first
+    // Each record asks, and an actor may have thousands.
+    if (this.#first !== undefined && this.alarm(this.#first.id) === this.#first) return this.#first
+    this.#first = undefined
+    for (const alarm of this.alarms())
+      if (this.#first === undefined || alarm.at < this.#first.at) this.#first = alarm
+    return this.#first
   }
 
   /**
@@ -523,6 +530,7 @@ export class TaskQueue {
   #alarm(alarm: AlarmEntry): void {
     this.#alarms ??= new Map()
     this.#alarms.set(alarm.id, alarm)
+    if (this.#first !== undefined && alarm.at < this.#first.at) this.#first = alarm
     this.#alarmList = undefined
   }
 

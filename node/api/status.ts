@@ -27,7 +27,7 @@ export interface ActorStatus {
   /** Why it is waiting. */
   readonly cause?: string
   /**
-   * Peers with a complete copy; fewer for a moment after a change of host or replicas. If its shard has cold segments,
+   * Peers with a complete copy; fewer for a moment after a change of host or replicas. If its shard has older journals,
    * which have replicas of their own: those of the part with the fewest live copies.
    */
   readonly replicas: readonly PeerRef[]

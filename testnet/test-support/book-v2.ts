@@ -24,6 +24,7 @@ interface Written {
 }
 
 export class Book extends Actor<Written> {
+  static readonly options = { idleMs: 0 }
   static readonly version = 1
   /** Changes a state that was already migrated in another way, so that a second migration is noticed. */
   static migrate(state: Partial<Written> & { lines: string[] }): Written {

@@ -12,7 +12,12 @@ const mark = new TextEncoder().encode(MARK)
 export const LARGE_IDLE_MS = 2000
 
 export class Large extends Actor<{ blobs: Map<number, Uint8Array>; tokens: string[] }> {
-  static readonly options = { idleMs: LARGE_IDLE_MS, readOnly: ['blobsWhole', 'callsOfObject'] }
+  /** With `maxRestarts`, a passivation after a change always writes a snapshot. */
+  static readonly options = {
+    idleMs: LARGE_IDLE_MS,
+    maxRestarts: 100,
+    readOnly: ['blobsWhole', 'callsOfObject'],
+  }
   override state = { blobs: new Map<number, Uint8Array>(), tokens: [] as string[] }
   #calls = 0
   #resting: string | undefined

@@ -24,10 +24,10 @@ import { optionsOfOrder } from './system-calls.ts'
 /** Pauses between attempts to read a segment: a missing peer returns in seconds, or not for a long time. */
 const RETRY_FIRST_MS = 50
 const RETRY_MOST_MS = 5000
-/** After this long, a deletion goes ahead without the log, so that an unreadable actor can be deleted. */
+/** After this long, a forced deletion goes ahead without the log, so that an unreadable actor can be deleted. */
 const LAST_READ_MS = 10_000
 
-export interface ActivationLogInit {
+export interface ActivationLogInit extends Required<Pick<ActorLogOptions, 'staysAwake'>> {
   readonly services: HostServices
   /** Looks for the name's newest records. Rejects if a segment cannot be read. */
   readonly find: () => Promise<Passive | Newest | undefined>
@@ -51,6 +51,8 @@ export class ActivationLog {
   /** Its incarnation is that of the log. */
   entry: ActorEntry
   isLoaded = false
+  /** Where it was found, if that was a segment. */
+  found: Newest | undefined
   /** When an actor of the name last ended here, on the monotonic clock. */
   endedAt = Number.NEGATIVE_INFINITY
   readonly #init: ActivationLogInit
@@ -60,7 +62,7 @@ export class ActivationLog {
   #log: ActorLog | undefined
   /** The log's sequence number when it was loaded. */
   #loadedAt: number | undefined
-  #recovered: Pick<RestoredFrom, 'sequence' | 'segment' | 'endsWithCall' | 'kind'> | undefined
+  #recovered: Pick<RestoredFrom, 'sequence' | 'segment' | 'endsWithCall' | 'kind' | 'wakeAt'> | undefined
   #failure: { readonly error: unknown } | undefined
 
   constructor(entry: ActorEntry, init: ActivationLogInit) {
@@ -84,18 +86,22 @@ export class ActivationLog {
   get hasWritten(): boolean {
     return this.#log?.sequence !== this.#loadedAt
   }
-  /** One acknowledged record has everything, and says until when the actor sleeps. */
+  /** Its records have everything, say when it has to wake, and can be found again. */
   get isSaved(): boolean {
     const log = this.#log
-    return log === undefined || log.whole !== undefined || (!this.hasWritten && log.wakeAt !== undefined)
+    return log === undefined || (log.isSaved && (!this.hasWritten || log.written !== undefined))
   }
   /** The last record at the former owner was a call. False once the actor has served here. */
   get endedWithCall(): boolean {
     return this.#recovered?.endsWithCall === true
   }
-  /** The actor was awake at a former owner, which did not release it. False once it has served here. */
+  /** Its last record at a former owner shows that it was not passivated. False once it has served here. */
+  get wasAwake(): boolean {
+    return this.#recovered !== undefined && this.#recovered.wakeAt === undefined
+  }
+  /** The same, and that owner did not release it. */
   get wasLost(): boolean {
-    return this.#recovered !== undefined && this.#recovered.kind !== 'release'
+    return this.wasAwake && this.#recovered!.kind !== 'release'
   }
   get side(): JournalSide {
     return this.#init.services.journals.side(this.entry.options.class)
@@ -199,6 +205,7 @@ export class ActivationLog {
     this.#log?.fail(new Error(`${this.entry.key} has another log by now`))
     this.#log = log
     this.#loadedAt = undefined
+    this.found = undefined
     this.#recovered = undefined
     this.entry = { ...this.entry, incarnation: log.incarnation }
   }
@@ -219,6 +226,7 @@ export class ActivationLog {
       cipher: cipherFor(entry, services.cipher),
       mark: this.side.mark,
       count: (change, log) => services.reports.count(entry, change, log),
+      staysAwake: this.#init.staysAwake,
       onChange: services.onChange,
     })
   }
@@ -274,8 +282,10 @@ export class ActivationLog {
       }),
     )
     this.#loadedAt = sequence
-    if (segment !== undefined && wakeAt === undefined)
-      this.#recovered = { sequence, segment, endsWithCall, kind }
+    if ('segment' in found) this.found = found
+    if (segment === undefined || segment.epoch >= this.entry.epoch) return
+    if (wakeAt === undefined || (endsWithCall && segment.epoch === this.entry.epoch - 1))
+      this.#recovered = { sequence, segment, endsWithCall, kind, wakeAt }
   }
 
   get #isAbandoned(): boolean {

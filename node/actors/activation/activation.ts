@@ -2,7 +2,7 @@
 // requests into events, and runs each phase's task. A task writes nothing once its signal is aborted.
 
 import { eraseAnswers } from '../../../checkpoint/records/erased.ts'
-import { isEnding, isTombstone, NEVER } from '../../../checkpoint/records/records.ts'
+import { isEnding, isTombstone, NEVER, wakeTimeOf } from '../../../checkpoint/records/records.ts'
 import { actorCaller } from '../../../mesh/ids.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
@@ -80,7 +80,7 @@ export class Activation {
     this.jobs = jobs
     this.info = info
     this.#init = init
-    this.log = new ActivationLog(entry, { services, find, jobs })
+    this.log = new ActivationLog(entry, { services, find, jobs, staysAwake: info.staysAwake })
     this.#activator = new Activator({ info, services, log: this.log, jobs, delegate: this })
   }
 
@@ -485,10 +485,10 @@ export class Activation {
     // The creating call was not retried, so discard the provisional actor.
     if (stored === 'provisional') return void log.commit(undefined, undefined, endOf(log))
     const dueAt = stored === 'actor' && log.absence === undefined ? log.taskQueue.dueAt : NEVER // [due-time-from-tasks]
-    const wakeAt = Math.min(NEVER, Math.max(0, Math.ceil(dueAt)))
+    const wakeAt = wakeTimeOf(dueAt)
     const isUnderWay = log.wakeAt === wakeAt && log.durable < log.sequence
     log.wakeAt = wakeAt
-    if (log.whole === undefined) await (isUnderWay ? log.whenDurable(log.sequence) : log.writeSnapshot())
+    if (!this.log.isSaved) await (isUnderWay ? log.whenDurable(log.sequence) : log.writeSnapshot())
   }
 
   async #copy(): Promise<void> {
@@ -512,8 +512,9 @@ export class Activation {
   async #release(): Promise<undefined> {
     const { isRelease, version } = this.#departure!
     if (version !== undefined) await this.#downgrade(version)
-    if (isRelease && this.log.living !== undefined && !this.log.isSaved) await this.log.living.release()
-    else await this.log.written()
+    await this.log.written()
+    // The next owner starts such an actor at once, and must not take the move for a crash.
+    if (isRelease && this.log.living?.saysWhenDue === false) await this.log.living.release()
   }
 
   async #downgrade(version: number): Promise<void> {

@@ -180,7 +180,9 @@ export class Activator {
       await sleep(clock, pauseMs)
     }
     // With `ownState`, each call that throws restarts the object without a record, so the last record proves nothing.
-    const wasServing = log.endedWithCall && !info.ownState
+    // Nor does a passivation leave a record, after which `onActivate` has run with a state that it had never seen.
+    const mayHaveRestarted = info.ownState || (!log.wasAwake && info.hooks.has('onActivate'))
+    const wasServing = log.endedWithCall && !mayHaveRestarted
     for (let looks = 0; poisonChecks.isSuspectStart(entry, wasServing); looks++) {
       check()
       const end = await poisonChecks.begin(entry, START)

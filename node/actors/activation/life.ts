@@ -20,7 +20,7 @@
 //
 // - [one-object] An object starts only after the previous one has stopped, or was killed.
 // - [nothing-after-release] Once the actor leaves, nothing begins but its stop and its release.
-// - [sleep-only-saved] The actor leaves memory only with an empty mailbox, and when one acknowledged record has everything.
+// - [sleep-only-saved] The actor leaves memory only with an empty mailbox, and when acknowledged records have everything.
 // - [tombstone-before-next-life] No tombstone is being written while the next incarnation begins. It could land
 //   behind that actor's first record, and delete it.
 
@@ -44,9 +44,9 @@ export type Phase =
   | 'stopping'
   /** It is deleted. Its last sends are delivered, and its tombstone is written. */
   | 'ending'
-  /** It writes the snapshot from which it will wake. */
+  /** It writes a snapshot, unless it can wake from the records that it has. */
   | 'saving'
-  /** It writes its last record under this owner. */
+  /** Its last records under this owner are acknowledged. */
   | 'releasing'
   | 'released'
 

@@ -4,10 +4,10 @@ import { Actor } from '../../api/actor.ts'
 import { Residents } from './residents.ts'
 
 /** The host `a` of one actor with a line, and two replicas. */
-async function stage() {
+async function stage(idleMs = 1000) {
   const starts = vi.fn()
   class Note extends Actor {
-    static readonly options = { idleMs: 1000 }
+    static readonly options = { idleMs }
     override state = { lines: [] as string[] }
     override onActivate(): void {
       starts()
@@ -66,7 +66,7 @@ test('[copy-latest-incarnation] an actor that waits for its turn is copied in it
 })
 
 test('[copy-without-object] an actor whose start fails is copied', async () => {
-  const { mesh, starts, add, restart, isRetired } = await stage()
+  const { mesh, starts, add, restart, isRetired } = await stage(0)
   starts.mockClear().mockImplementation(() => {
     throw new Error('not today')
   })

@@ -9,7 +9,7 @@
 // - [tombstone-outlives-records] A tombstone stays while it answers repeats or keeps its name, and as long as an older
 //   segment has a record of its name.
 
-import { isFreed, isTombstone } from '../../../checkpoint/records/records.ts'
+import { isFreed, isTombstone, NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, isHashed, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { JournalClass } from '../../../mesh/log-types.ts'
 import { isOnDisks } from '../../../mesh/registry/cold-segments.ts'
@@ -71,21 +71,34 @@ export class CompactionWriter {
     return (await newestOf(reader, key, others)) !== undefined
   }
 
+  /** For a journal that stays as it is, and has no list of due times yet: finds out when its actors have to wake. */
+  async schedule(names: readonly ActorKey[], journal: LogKey): Promise<void> {
+    const { residents, wakeUps } = this.#init
+    const schedule = (resident: Resident): void => {
+      const { key, newest, activation } = resident
+      if (newest?.segment.journal !== journal) return
+      if (activation === undefined && newest.wakeAt !== NEVER) wakeUps.set(key, newest.wakeAt ?? 0)
+      if (needsRevisit(resident)) this.#revisits.addActor(key)
+    }
+    await Promise.all(names.map((key) => residents.with(key, schedule)))
+  }
+
   async #copyOne(resident: Resident, from: LogKey, to: LogKey, promised: Promised[]): Promise<void> {
     const { types, mesh, residents } = this.#init
     const { key, shard, last, activation, journal: at } = resident
     if (last === undefined) return
     const kept = types.find(typeOfActor(key))?.history
     if (kept && !isTombstone(last)) promised.push({ entry: entryIn(shard, key, last.incarnation), kept })
-    if (activation === undefined) {
-      const journal = mesh.registry!.journals.get(at!)
-      // A shard that has returned to its owner has the current journal as a segment, so `from` can be `to`.
-      if (at !== from && (at === to || (journal !== undefined && isOnDisks(journal)))) return
-      if (at === from && isExpired(last, this.#init.clock.wall()))
-        return (await this.needsTombstone(resident, from))
-          ? residents.with(key, (now) => this.#write(now, to))
-          : undefined
-    }
+    const journal = at && mesh.registry!.journals.get(at)
+    const isLasting = journal !== undefined && (journal.status.kind === 'open' || isOnDisks(journal)) // [move-rewrites-nothing]
+    // A shard that has returned to its owner has the current journal as a segment, so `from` can be `to`.
+    const isElsewhere = at !== from && (at === to || isLasting)
+    // A copy also erases the answers in memory, which the next snapshot would write again.
+    if (isElsewhere && !(activation !== undefined && mesh.registry!.erasure.answers)) return
+    if (activation === undefined && at === from && isExpired(last, this.#init.clock.wall()))
+      return (await this.needsTombstone(resident, from))
+        ? residents.with(key, (now) => this.#write(now, to))
+        : undefined
     await this.#write(resident, to)
     if (needsRevisit(resident)) this.#revisits.addActor(key)
   }

@@ -6,6 +6,8 @@
 // - [copy-before-drop] A shard drops a segment only after each of its names there was copied. A name that fails keeps
 //   only its own shard from that.
 // - [count-before-drop] The creations and deletions in a segment are counted before it is dropped.
+// - [move-rewrites-nothing] A shard that has moved leaves its records in the open journal of its former owner, unless that is
+//   tiny. When the journal has ended, it is judged like any other.
 
 import type { Extent } from '../../../checkpoint/records/cold-segment-index.ts'
 import { type ActorKey, isHashed, type LogKey } from '../../../mesh/ids.ts'
@@ -80,6 +82,8 @@ export class Compactor {
   readonly #compactionWriter: CompactionWriter
   /** Journals that are being worked on, or wait for a retry. */
   readonly #busy = new Set<LogKey>()
+  /** By open journal: the epochs of the shards whose actors there are scheduled [move-rewrites-nothing]. */
+  readonly #scheduled = new Map<LogKey, ReadonlyMap<ActorKey, ShardEntry>>()
   readonly #pauses = new Map<LogKey, Backoff>()
   readonly #coldSegments = new Map<LogKey, KnownColdSegment>()
   /** There can be hundreds of cold segments, so they take turns. */
@@ -107,11 +111,13 @@ export class Compactor {
   /** The registry has changed. */
   look(uses = usesOf(this.#init)): void {
     if (this.#stopped) return
-    for (const known of [this.#coldSegments, this.#pauses])
+    for (const known of [this.#coldSegments, this.#pauses, this.#scheduled])
       for (const key of known.keys()) if (!uses.has(key)) known.delete(key)
     const free = [...uses.values()].filter(({ journal }) => !this.#busy.has(journal.key))
     // At once: the actors in a recent journal may wait to be started.
-    for (const use of free) if (use.journal.coldSegment === undefined) void this.#work(use, this.#settle(use))
+    for (const use of free)
+      if (use.journal.coldSegment === undefined && this.#unsettled(use).length > 0)
+        void this.#work(use, this.#settle(use))
     if (!this.#isOnColdSegment) this.#tend(free.filter(({ journal }) => journal.coldSegment !== undefined))
   }
 
@@ -144,10 +150,33 @@ export class Compactor {
     const { mesh, reader } = this.#init
     const { key: journal, status } = use.journal
     // Without a local replica, the size is unknown. An unreadable journal is compacted: its actors may all be in memory.
-    const bytes = status.kind === 'open' || this.#hasToGo(use) ? 0 : await reader.sizeHere(use.extent)
+    const bytes = this.#hasToGo(use) ? 0 : await reader.sizeHere(use.extent)
+    if (status.kind === 'open')
+      return bytes < FEW * mesh.settings.journalMaxBytes ? this.#compact(use) : this.#schedule(use)
     const verdict = await this.#weigh(use, bytes).catch(() => 'compact')
     if (verdict === 'compact') await this.#compact(use)
     else await mesh.command({ kind: 'markCold', journal, bytes })
+  }
+
+  #unsettled(use: Use): readonly ShardEntry[] {
+    const { key, status } = use.journal
+    const scheduled = status.kind === 'open' && !this.#hasToGo(use) ? this.#scheduled.get(key) : undefined
+    return [...use.shards.values()].filter((shard) => scheduled?.get(shard.key)?.epoch !== shard.epoch)
+  }
+
+  async #schedule(use: Use): Promise<void> {
+    const { residents, reader, slicing } = this.#init
+    const unsettled = this.#unsettled(use)
+    const shards = new Set<ActorKey | undefined>(unsettled.map(({ key }) => key))
+    for await (const names of pagesOfNames(reader, use.extent)) {
+      await this.#compactionWriter.schedule(
+        names.filter((name) => shards.has(residents.shardOf(name)?.key)),
+        use.journal.key,
+      )
+      await slicing.pause()
+    }
+    await this.#countAndTrim(use, unsettled)
+    this.#scheduled.set(use.journal.key, use.shards)
   }
 
   #tend(coldSegments: readonly Use[]): void {
@@ -209,14 +238,17 @@ export class Compactor {
     return needed >= SPARSE * full ? 'keep' : needed >= FEW * full ? 'sparse' : 'compact'
   }
 
-  /** Every shard of a host gets each of its journals as a segment. Those that have nothing in a cold segment drop it. */
-  async #survey(use: Use): Promise<void> {
-    const shards = this.#unsurveyed(use)
+  /** Every shard of a host gets each of its journals as a segment. Those that have nothing in one that stays drop it. */
+  async #countAndTrim(use: Use, shards: readonly ShardEntry[]): Promise<void> {
     const present = await this.#count(use, shards)
     await this.#trim(
       use,
       shards.filter(({ key }) => !present.has(key)),
     )
+  }
+
+  async #survey(use: Use): Promise<void> {
+    await this.#countAndTrim(use, this.#unsurveyed(use))
     const { surveyed } = this.#known(use)
     surveyed.clear()
     for (const { key, epoch } of use.shards.values()) surveyed.set(key, epoch)

@@ -233,8 +233,8 @@ export class Host {
     }
     // For a passivated actor, only the next alarm is known. The same holds for all cold segments together.
     if (this.#waker.next < Number.POSITIVE_INFINITY) alarms++
-    for (const key of this.#residents.running().flatMap((shard) => this.#residents.namesIn(shard)))
-      if (!this.#activations.has(key) && this.#init.wakeUps.dueAt(key) !== undefined) alarms++
+    for (const key of this.#init.wakeUps.keys())
+      if (!this.#activations.has(key) && this.#residents.shardOf(key) !== undefined) alarms++
     return { sends, alarms, late }
   }
 

@@ -5,14 +5,18 @@
 //   shard whose release does not reach the head gets no new owner.
 // - [bounded-drain] A shard's actors leave together, once no call runs (drain.ts). Calls that outlast `PATIENCE_MS` are
 //   interrupted, and run again at the next owner.
+// - [few-shards-at-a-time] Shards with many awake actors take turns, and serve until theirs has come. By then, the replicas
+//   have indexed the open journal, so the next owner finds each actor at once.
 
 import { type ActorKey, actorKey, isHashed, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
+import { sameClass } from '../../../mesh/registry/class.ts'
 import type { ShardEntry, ShardEpoch } from '../../../mesh/registry/types.ts'
 import { Batches } from '../../command-batches.ts'
-import { Backoff, sleep, within } from '../../timing.ts'
+import { Backoff, Signal, sleep, within } from '../../timing.ts'
 import type { Departure } from '../activation/activation.ts'
 import { isLasting } from '../activation/activation-log.ts'
 import { Drain, LONG_CALL_MS, tenureKey } from '../activation/drain.ts'
+import { SUMMARY } from '../messages/journal-requests.ts'
 import { pagesOfNames } from './compactor.ts'
 import type { HostParts } from './residents.ts'
 
@@ -23,6 +27,13 @@ const LAST_CALLS_MS = 1000
 /** A release fails if the head does not answer, or a segment with actors to convert is out of reach. */
 const AGAIN_MS = 1000
 const LOOK_MS = 20
+/** Ending this many actors takes some tens of milliseconds. */
+const ACTORS_AT_A_TIME = 500
+/** A shard that takes longer is waiting for something else, and holds up no others. */
+const TURN_MS = 250
+/** A journal with fewer blocks is indexed within a round trip. */
+const FEW_BLOCKS = 64
+const INDEXING_MS = 3000
 
 interface Released extends ShardEpoch {
   readonly length: number
@@ -37,8 +48,14 @@ export class Releaser {
   readonly #batches: Batches<LogKey, Released>
   /** One round trip to the head, shared by all moving shards. */
   #answered: Promise<void> | undefined
+  /** By open journal, while its replicas index it. */
+  readonly #indexing = new Map<LogKey, Promise<unknown>>()
+  /** The awake actors of the shards that have their turn. */
+  #ending = 0
+  readonly #turnEnded: Signal
 
   constructor(init: HostParts) {
+    this.#turnEnded = new Signal(init.clock)
     this.#init = init
     this.#batches = new Batches(init.clock, (journal, items) => this.#report(journal, items))
   }
@@ -49,7 +66,7 @@ export class Releaser {
     if (this.#releasing.has(key)) return
     this.#releasing.add(key)
     while (this.#isPending(shard))
-      await this.#release(shard).catch(() =>
+      await this.#releaseInTurn(shard).catch(() =>
         this.#isPending(shard) ? sleep(this.#init.clock, AGAIN_MS) : undefined,
       )
     this.#releasing.delete(key)
@@ -60,9 +77,53 @@ export class Releaser {
     this.#batches.stop()
   }
 
+  /** [few-shards-at-a-time] */
+  async #releaseInTurn(shard: ShardEntry): Promise<void> {
+    const { residents, clock } = this.#init
+    await this.#prepareReplicas(shard)
+    await this.#headAnswers() // [serve-until-head-answers]
+    const size = residents.awakeIn(shard).length
+    while (this.#ending > 0 && this.#ending + size > ACTORS_AT_A_TIME && this.#leftMs > 0)
+      await this.#turnEnded.wait(TURN_MS)
+    this.#ending += size
+    const released = this.#release(shard)
+    await within(clock, released, TURN_MS, undefined).catch(() => {})
+    this.#ending -= size
+    this.#turnEnded.raise()
+    await released
+  }
+
+  get #leftMs(): number {
+    return (this.deadline ?? Number.POSITIVE_INFINITY) - this.#init.clock.now()
+  }
+
+  /** A replica has to read all headers of a journal for its summary. Nothing depends on the answers. */
+  #prepareReplicas({ options }: ShardEntry): Promise<unknown> | undefined {
+    const { mesh, boot, journals } = this.#init
+    const open = [...mesh.registry!.journals.values()].findLast(
+      (each) => each.boot === boot && each.status.kind === 'open' && sameClass(each.class, options.class),
+    )
+    const length = (open && journals.acknowledged(open.key)) ?? 0
+    const timeoutMs = Math.min(INDEXING_MS, this.#leftMs / 2)
+    if (open === undefined || length < FEW_BLOCKS || timeoutMs <= 0) return undefined
+    const { key: journal, order, replicas } = open
+    const others = mesh
+      .members()
+      .filter(
+        ({ peer, liveness }) =>
+          peer !== mesh.self && liveness === 'alive' && replicas.some((each) => each.peer === peer),
+      )
+    const indexing =
+      this.#indexing.get(journal) ??
+      Promise.allSettled(
+        others.map(({ peer }) => mesh.ask(peer, SUMMARY, { journal, order, length }, timeoutMs)),
+      ).finally(() => this.#indexing.delete(journal))
+    this.#indexing.set(journal, indexing)
+    return indexing
+  }
+
   async #release(shard: ShardEntry): Promise<void> {
     const { residents, watches, types, mesh, clock } = this.#init
-    await this.#headAnswers() // [serve-until-head-answers]
     const departure: Departure = {
       reason: mesh.registry!.peers.get(mesh.self)?.leaving ? 'leaving' : 'moving',
       isRelease: true,
@@ -174,7 +235,7 @@ export class Releaser {
         ...(version !== undefined && { version }),
       }
       await this.#batches.add(journal, released).catch(() => {}) // The loop retries until there is a head.
-      await sleep(clock, backoff.next())
+      if (this.#isPending(shard)) await sleep(clock, backoff.next())
     }
   }
 

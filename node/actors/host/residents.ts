@@ -5,6 +5,7 @@
 // - [memory-has-own-records] Memory has every name that has written into a journal of this boot during its shard's current
 //   epoch, until that journal is retired or in the index on disk. Such a segment is not read to find a name.
 
+import type { WrittenSnapshot } from '../../../checkpoint/records/actor-log.ts'
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, type BootId, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { Segment, ShardEntry } from '../../../mesh/registry/types.ts'
@@ -47,6 +48,8 @@ export interface Resident {
   readonly journal: LogKey | undefined
   /** Defined if it was found in a segment. */
   readonly newest?: Newest | undefined
+  /** Defined if this boot has written it into a few blocks. */
+  readonly written?: WrittenSnapshot | undefined
 }
 
 export interface ResidentsDelegate extends Pick<ActivationInit, 'standIn'> {
@@ -125,15 +128,12 @@ export class Residents {
     const tenure = shard && this.#known(shard)
     if (shard === undefined || tenure === undefined) return undefined
     const [activation, passive] = [tenure.awake.get(key), tenure.passive.get(key)]
-    if (activation?.log.isLoaded)
-      return {
-        key,
-        shard,
-        activation,
-        last: activation.log.now,
-        journal: activation.log.now?.position?.journal,
-      }
-    return passive && { key, shard, activation, last: passive, journal: passive.journal }
+    if (!activation?.log.isLoaded)
+      return passive && { key, shard, activation, last: passive, journal: passive.journal, written: passive }
+    const { now: last, found } = activation.log
+    const newest = last?.position === undefined ? found : undefined
+    const journal = last?.position?.journal ?? newest?.segment.journal
+    return { key, shard, activation, last, journal, newest, written: last?.written }
   }
 
   /** Runs `work` as soon as the name is known. Rejects if it cannot be looked up, or its shard is not here. */
@@ -247,7 +247,12 @@ export class Residents {
     const wakeAt = log.now?.wakeAt
     awake.delete(key)
     this.#awake.delete(key)
-    if (log.hasWritten) passive.set(key, passiveOf(log.now!, epoch))
+    if (log.hasWritten) {
+      const record = passiveOf(log.now!, epoch)
+      // The index on disk may have its journal already.
+      if (this.#journals.get(record.journal) === false) passive.delete(key)
+      else passive.set(key, record)
+    }
     wakeUps.set(key, wakeAt === NEVER ? undefined : wakeAt)
     if (Number.isFinite(log.endedAt)) this.#delegate.deleted()
     if (log.living === undefined) return void reports.status(entry, log.now) // A first start may have failed.

@@ -38,7 +38,7 @@ export class Revisits {
     return this.#visits.size > 0
   }
 
-  /** For an actor that compaction has copied, whose new record no longer shows that it came from a former owner. */
+  /** For an actor that no cold segment lists: it is in an open journal, or compaction has copied it. */
   addActor(key: ActorKey): void {
     this.#add(() => this.#start(key, ({ activation }) => activation?.hasServed !== true))
   }

@@ -1,5 +1,5 @@
 // Estimates the live data in a journal, which compaction would have to copy. It looks at a sample of the
-// records, so the cost does not depend on the journal. Actors that are awake do not count: they write anew anyway.
+// records, so the cost does not depend on the journal. Actors in use do not count: they soon write into the next journal.
 
 import type { Extent } from '../../../checkpoint/records/cold-segment-index.ts'
 import { type AnyEntry, isTombstone, readEntries } from '../../../checkpoint/records/records.ts'
@@ -8,6 +8,7 @@ import { seemsPromised } from '../type/kept-history.ts'
 import type { CompactionWriter } from './compaction-writer.ts'
 import type { HostParts, Resident } from './residents.ts'
 
+const IN_USE_MS = 2000
 const BLOCKS = 32
 const RECORDS_PER_BLOCK = 8
 
@@ -19,13 +20,19 @@ export async function sleepingBytes(
 ): Promise<number> {
   const { mesh, reader, residents, types, clock, boot } = parts
 
-  const isNeeded = (resident: Resident, record: AnyEntry): boolean | Promise<boolean> => {
-    const { key, last, activation } = resident
+  const isNeeded = (resident: Resident, record: AnyEntry, block: number): boolean | Promise<boolean> => {
+    const { key, last, activation, newest, written } = resident
     if (last?.incarnation !== record.incarnation) return false
-    const isThere =
-      activation === undefined && resident.journal === journal && record.sequence === last.sequence
-    if (isTombstone(last)) return isThere && compactionWriter.needsTombstone(resident, journal)
-    if (isThere && record.tags?.wakeAt !== undefined) return true
+    const isInUse = activation !== undefined && clock.now() - activation.jobs.usedAt < IN_USE_MS
+    const chain = newest?.blocks ?? (written ? [written.index, ...written.deltas] : [])
+    const isInChain =
+      record.kind !== 'carried' && (record.sequence === last.sequence || chain.includes(block))
+    const isThere = !isInUse && resident.journal === journal && isInChain
+    if (isTombstone(last))
+      return (
+        isThere && record.sequence === last.sequence && compactionWriter.needsTombstone(resident, journal)
+      )
+    if (isThere && (newest === undefined || newest.wakeAt !== undefined)) return true
     const kept = types.find(typeOfActor(key))?.history
     const newer = last.sequence - record.sequence
     return kept !== undefined && seemsPromised(kept, newer, clock.wall() - record.at)
@@ -34,7 +41,8 @@ export async function sleepingBytes(
   const blocks = Math.min(BLOCKS, length)
   const bytes = { named: 0, here: 0, needed: 0 }
   for (let n = 0; n < blocks; n++) {
-    const [block] = await reader.blocksAt(journal, [Math.floor(((n + 0.5) * length) / blocks)])
+    const index = Math.floor(((n + 0.5) * length) / blocks)
+    const [block] = await reader.blocksAt(journal, [index])
     const share = (block!.length * length) / blocks / RECORDS_PER_BLOCK
     const looks = sampleOf(block!).map(async (record) => {
       const shard = mesh.registry?.shards.of(record.actor)
@@ -42,7 +50,8 @@ export async function sleepingBytes(
       bytes.named += share
       if (shard.owner !== boot) return
       bytes.here += share
-      if (await residents.with(record.actor, (resident) => isNeeded(resident, record))) bytes.needed += share
+      if (await residents.with(record.actor, (resident) => isNeeded(resident, record, index)))
+        bytes.needed += share
     })
     await Promise.all(looks)
   }

@@ -1,6 +1,6 @@
 // Wakes the actors that are due in cold segments: for an alarm, or because they were awake at a former owner. Each cold
 // segment lists them by time, and memory has only a cursor into each list. Actors in other journals are in memory, or
-// the compactor loads them.
+// the compactor schedules them.
 //
 // - [newest-record-sets-due] An entry counts only if that cold segment has the actor's newest record. Otherwise the newer one
 //   says when it is due.

@@ -1,7 +1,7 @@
-// A passivated actor, or a tombstone. Only a few numbers stay in memory: the place of a record with everything, which this
+// A passivated actor, or a tombstone. Only a few numbers stay in memory: the place of its snapshot and deltas, which this
 // boot has written. Once that journal is in the index on disk, these numbers go too.
 //
-// - [sleeper-keeps-answers] That record also has the table of calls, and the answers that no other record has, until their
+// - [sleeper-keeps-answers] Those records also have the table of calls, and the answers that no other record has, until their
 //   callers have received them [cache-unwritten-answers].
 
 import type { ActorLog, WrittenSnapshot } from '../../../checkpoint/records/actor-log.ts'
@@ -16,10 +16,10 @@ export interface Passive extends WrittenSnapshot, Pick<Tags, 'absence' | 'endedA
 
 /** With few fields, because a host may have very many of these. */
 export function passiveOf(
-  { incarnation, sequence, absence, endedAt, isHalted, whole }: ActorLog,
+  { incarnation, sequence, absence, endedAt, isHalted, written }: ActorLog,
   epoch: number,
 ): Passive {
-  const { journal, index, bytes } = whole!
+  const { journal, index, bytes, deltas } = written!
   return {
     incarnation,
     epoch,
@@ -27,6 +27,7 @@ export function passiveOf(
     journal,
     index,
     bytes,
+    deltas,
     ...(absence && { absence, endedAt }),
     ...(isHalted && { isHalted }),
   }

@@ -88,15 +88,17 @@ export async function restore(
   throw new Error(`record ${sequence} of ${actor} is not where the index of ${segment.journal} has it`)
 }
 
-/** Reads the state of an actor that was passivated here from the snapshot that it wrote then. */
+/** Reads the state of an actor that was passivated here from its last snapshot, and the deltas since. */
 export async function readBack(
   { reader, makeRef, slicing }: RestoringServices,
   key: ActorKey,
-  { incarnation, epoch, journal, index, sequence }: Passive,
+  { incarnation, epoch, journal, index, deltas, sequence }: Passive,
   cipher: Keyring | undefined,
 ): Promise<Replayed> {
   const life = { actor: key, incarnation, epoch }
-  const blocks = await reader.readSnapshot(journal, index, life)
+  const blocks = (
+    await Promise.all([reader.readSnapshot(journal, index, life), reader.blocksAt(journal, deltas)])
+  ).flat()
   const restored = await inSlices(replaying(life, blocks, makeRef, cipher), slicing.pause)
   if (restored?.sequence === sequence) return restored
   throw new Error(`record ${sequence} of ${key} is not in block ${index} of ${journal}, where it was written`)

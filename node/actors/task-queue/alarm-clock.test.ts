@@ -27,9 +27,9 @@ describe('wake-ups', () => {
     wakeUps.set(a, 500)
     wakeUps.set(b, 300)
     wakeUps.set(a, 100)
-    expect([wakeUps.dueAt(a), wakeUps.dueAt(b)]).toEqual([100, 300])
+    expect([...wakeUps.keys()]).toEqual([a, b])
     await clock.run(200)
-    expect([wakeUps.dueAt(a), wakeUps.dueAt(b)]).toEqual([undefined, 300])
+    expect([...wakeUps.keys()]).toEqual([b])
     await clock.run(1000)
     expect(woken).toEqual([
       [a, 100],

@@ -31,9 +31,9 @@ export class WakeUps<Key = ActorKey> {
     return this.#due.size === 0 ? Number.POSITIVE_INFINITY : Math.max(this.#next, this.#clock.wall())
   }
 
-  /** Wall-clock milliseconds; undefined if the actor has no alarm. */
-  dueAt(actor: Key): number | undefined {
-    return this.#due.get(actor)
+  /** Those that have an alarm. */
+  keys(): Iterable<Key> {
+    return this.#due.keys()
   }
 
   set(actor: Key, at: number | undefined): void {

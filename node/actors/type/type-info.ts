@@ -35,6 +35,8 @@ export interface TypeInfo extends TypeEntry {
   readonly creates: ReadonlySet<string>
   /** Reads of an actor that does not exist see its first state. Otherwise they fail. */
   readonly hasStandIns: boolean
+  /** A new owner starts the actors that were awake. Others start when they are called or due. */
+  readonly staysAwake: boolean
   /** The class has {@link OWN_STATE}, so its state is in its own fields. */
   readonly ownState: boolean
   readonly localReads: boolean
@@ -97,6 +99,8 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     options,
     layout,
     maxRestarts: limit(name, 'maxRestarts', input.maxRestarts ?? -1, -1),
+    // Only an actor that is known to have been awake can count a crash of its host.
+    staysAwake: layout !== 'hashed' || input.idleMs === 0 || (input.maxRestarts ?? -1) >= 0,
     creates: createsOf(name, input, methods, readOnly),
     hasStandIns: input.creates === undefined && (layout === 'hashed' || isReserved(name)),
     version: versionOf(name, type),

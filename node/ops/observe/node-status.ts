@@ -267,7 +267,8 @@ function causeOfLost(owner: BootId, driver: MeshDriver): string {
 /**
  * The replicas that have everything that a recovery of the actor would need. Between a change of owner or of replicas and
  * the next copy, this can be more than one journal. Then only peers that keep all of them count.
- * Cold segments are spread over the mesh for good, so no peer needs to have them all. The part that is worst off counts.
+ * Cold segments and the open journals of former owners stay where they are, so no peer needs to have them all. The part
+ * that is worst off counts.
  */
 function replicasOf(driver: MeshDriver, actor: PlacedActor): readonly Replica[] {
   const { registry } = driver
@@ -277,15 +278,16 @@ function replicasOf(driver: MeshDriver, actor: PlacedActor): readonly Replica[] 
       boot === actor.owner && status.kind === 'open' && sameClass(of, actor.options.class),
   )
   const segments = actor.segments.flatMap(({ journal }) => registry.journals.get(journal) ?? [])
-  const [first, ...others] = [...own, ...segments]
-    .filter(({ coldSegment }) => !coldSegment)
-    .map(({ replicas }) => replicas)
+  const lasting = segments.filter(({ coldSegment, status }) => coldSegment || status.kind === 'open')
+  const passing = segments.filter(({ coldSegment, status }) => !coldSegment && status.kind !== 'open')
+  const [first, ...others] = [...own, ...passing].map(({ replicas }) => replicas)
   const inAll = ({ store }: Replica): boolean =>
     others.every((replicas) => replicas.some((replica) => replica.store === store))
   // A peer that returned without its disk keeps nothing until it is chosen as a replica again.
   const hasDisk = ({ peer, store }: Replica): boolean => (registry.peers.get(peer)?.store ?? store) === store
-  const coldSegments = segments.filter(({ coldSegment }) => coldSegment).map(wholeReplicas)
-  const parts = [...(first ? [first.filter(inAll)] : []), ...coldSegments].map((part) => part.filter(hasDisk))
+  const parts = [...(first ? [first.filter(inAll)] : []), ...lasting.map(wholeReplicas)].map((part) =>
+    part.filter(hasDisk),
+  )
   if (parts.length < 2) return parts[0] ?? []
   const here = new Set(live(driver).map(({ peer }) => peer))
   const copies = (part: readonly Replica[]): number => part.filter(({ peer }) => here.has(peer)).length
