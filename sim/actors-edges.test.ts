@@ -50,6 +50,9 @@ async function stage(options: ActorOptions = {}) {
       await pause(1000)
       await this.thank(name)
     }
+    async assign(ms: number): Promise<void> {
+      for (let n = 0; n < 2; n++) await this.context.actor('Ledger', 'b').send.work!(ms)
+    }
     async poll(): Promise<void> {
       await pause(20_000)
     }
@@ -167,6 +170,18 @@ test.each([300, 1500, 3000])(
     expect(at.owner('b')).not.toBe(before)
   },
 )
+
+test('a send that has moved with its actor is not suspected of a crash', async () => {
+  const { at, app, mesh, beginMove } = await stage()
+  const suspects: unknown[] = []
+  mesh.peers
+    .get(app)!
+    .driver.onRegistry(() => void suspects.push(...(at.entry('b', app)!.poisonChecks ?? [])))
+  await at.call(app, 'a', 'assign', 1000)
+  await beginMove()
+  await mesh.clock.run(5000)
+  expect([await at.tokens(app, 'b'), suspects]).toEqual([['first', 'worked', 'worked'], []])
+})
 
 test('a long read holds up neither the move nor a neighbour', async () => {
   const { at, app, mesh, beginMove } = await stage({ readOnly: ['poll'] })

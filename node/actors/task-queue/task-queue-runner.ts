@@ -294,7 +294,7 @@ export class TaskQueueRunner {
       caller: actorCaller(entry.key, entry.incarnation),
       open: this.#neededNumbers,
       commit: (changes) => this.#commit(changes),
-      deliveredUpTo: entry.crashes === undefined ? 0 : this.#before,
+      deliveredUpTo: entry.crashes ? this.#before : 0,
     })
     return this.#outbox
   }
