@@ -302,7 +302,7 @@ describe.each<[string, ActorOptions]>([
     await mesh.clock.run(layout.spread ? 70_000 : 0)
     await withFiles(restore('a'))
     await mesh.clock.run(2000)
-    const { state } = await mesh.await(runtime.inspection.state(at.key('a'), undefined))
+    const { state } = await mesh.await(runtime.stateOf(at.key('a'), undefined))
     expect(state).toMatchObject({ tokens: ['x', 'x.rung'] })
   })
 })

@@ -86,7 +86,7 @@ test.each([
     const spies = at
       .replicas('a')
       .map((peer) => vi.spyOn(at.mesh.peers.get(peer)!.store, 'prove').mockImplementation(prove))
-    const asked = () => at.runtimes.get(reader)!.inspection.state(at.key('a'), record)
+    const asked = () => at.runtimes.get(reader)!.stateOf(at.key('a'), record)
     await expect(at.mesh.await(asked())).rejects.toMatchObject({
       name: 'MeshUnavailableError',
       code: 'MESH_UNAVAILABLE',
@@ -105,10 +105,7 @@ async function expectAll(at: ActorMesh, from: PeerId, tokens: readonly string[])
   expect(adds).toHaveLength(tokens.length)
   for (const [n, { record, restorable }] of adds.entries()) {
     if (!restorable) continue
-    const { state } = await at.mesh.await(
-      at.runtimes.get(from)!.inspection.state(at.key('a'), record),
-      90_000,
-    )
+    const { state } = await at.mesh.await(at.runtimes.get(from)!.stateOf(at.key('a'), record), 90_000)
     expect(state).toMatchObject({ tokens: tokens.slice(0, n + 1) })
   }
 }

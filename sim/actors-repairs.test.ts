@@ -71,7 +71,7 @@ test('an actor whose start throws can be looked at and restored, and then answer
   const waiting = at.send(from, 'a', 'all')
   await at.mesh.clock.run(20_000) // its pauses are long by now
   expect((await at.mesh.await(ref.history())).records.map(({ record }) => record)).toContain(2)
-  const seen = await at.mesh.await(runtime.inspection.state(at.key('a'), undefined))
+  const seen = await at.mesh.await(runtime.stateOf(at.key('a'), undefined))
   expect(seen.state).toEqual({ tokens: ['good', 'throw'] })
   await at.mesh.await(ref.rewind({ record: 2 }))
   expect(await at.mesh.await(waiting, 500)).toEqual({ tokens: ['good'] })
@@ -134,7 +134,7 @@ test('a restore migrates the earlier state if the present one cannot be migrated
   expect(await code(at.mesh.await(at.send(from, 'a', 'all', [], 15_000)))).toBe('ACTOR_UNAVAILABLE')
   const runtime = at.runtimes.get(from)!
   const record = await at.mesh.await(runtime.ref('Ledger', 'a').rewind({ record: 2 }))
-  const { state } = await at.mesh.await(runtime.inspection.state(at.key('a'), record))
+  const { state } = await at.mesh.await(runtime.stateOf(at.key('a'), record))
   expect(state).toEqual({ tokens: ['good', 'migrated'] })
   await at.mesh.await(runtime.restart('Ledger', 'a', { force: true }))
   expect(await at.tokens(from, 'a')).toEqual(['good', 'migrated'])

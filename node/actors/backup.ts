@@ -4,9 +4,7 @@
 import type { BackupHead, BackupPiece } from '../../checkpoint/records/backup-file.ts'
 import { BackupUnreadable, readBackup, writeBackup } from '../../checkpoint/records/backup-file.ts'
 import type { Cipher } from '../../checkpoint/records/cipher.ts'
-import type { Keyring } from '../../checkpoint/records/keyring.ts'
 import { readEntries } from '../../checkpoint/records/records.ts'
-import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import { type Replayed, replaying } from '../../checkpoint/records/replay.ts'
 import { inSlices } from '../../checkpoint/records/slices.ts'
 import { reasonOf } from '../../checkpoint/store/errors.ts'
@@ -23,29 +21,22 @@ import type { BackupOutcome } from '../api/node.ts'
 import { checkHost } from '../driver/rights.ts'
 import { toSend, wrapped } from './activation/system-calls.ts'
 import { BackupFilter } from './backup-filter.ts'
-import type { Client } from './call/client.ts'
 import type { Target } from './call/target.ts'
-import { ConsistentCuts, type ConsistentCutsInit, KEEP_MS } from './consistent-cut.ts'
+import { ConsistentCuts, KEEP_MS } from './consistent-cut.ts'
 import type { Directory } from './directory.ts'
-import type { JournalReader } from './journal/journal-reader.ts'
 import { newestFirst } from './journal/restore.ts'
 import { cipherFor } from './messages/encryption.ts'
 import { textOf } from './messages/remote-error.ts'
+import type { RuntimeParts } from './parts.ts'
 import { setTo } from './task-queue/alarms.ts'
 import type { ActorEntry } from './type/actor-entry.ts'
 import { entryIn } from './type/actor-entry.ts'
 import { RESTORE } from './type/reserved.ts'
 
-export interface BackupsInit extends ConsistentCutsInit {
-  readonly reader: JournalReader
+export interface BackupsInit extends RuntimeParts {
   readonly directory: Directory
-  readonly client: () => Client
   /** Throws for an actor of the mesh's own. */
   readonly target: (type: string, name: string) => Target
-  readonly makeRef: MakeRef
-  /** Lets other work run between two slices of a replay. */
-  readonly pause: () => Promise<void>
-  readonly cipher: Keyring | undefined
 }
 
 export class Backups {
@@ -130,7 +121,7 @@ export class Backups {
       for (const step of steps.values()) alarms.push(['step', head.id, { ...step, n: 0 }])
     }
     const first = { ...toSend(stored), alarms: isOver || now.incarnation !== entry.incarnation ? alarms : [] }
-    await client().call(target, RESTORE, [wrapped(target.key, first, cipher)], {}, 'system')
+    await client.call(target, RESTORE, [wrapped(target.key, first, cipher)], {}, 'system')
   }
 
   async #stateIn(file: string, actor: ActorKey): Promise<Replayed & { readonly entry: ActorEntry }> {

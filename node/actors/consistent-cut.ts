@@ -23,11 +23,11 @@ import { knownNames } from '../../mesh/peer-names.ts'
 import { encodeRegistry, type RegistryTable } from '../../mesh/registry/state.ts'
 import type { RegistryState } from '../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../api/errors.ts'
-import { type MeshHandle, requestType, SilentPeer } from '../driver/mesh-handle.ts'
-import type { Clock } from '../ports.ts'
+import { requestType, SilentPeer } from '../driver/mesh-handle.ts'
 import { sleep, within } from '../timing.ts'
 import type { Unfinished } from './activation/activity.ts'
 import type { Hosting } from './host/hosting.ts'
+import type { RuntimeParts } from './parts.ts'
 import { DEAD_LETTERS } from './task-queue/failed-work.ts'
 
 /** Calls have this time to end. The consistent cut does not wait for longer ones [drain-before-cut]. */
@@ -82,19 +82,12 @@ export interface ConsistentCut {
   readonly busy: readonly PeerId[]
 }
 
-export interface ConsistentCutsInit {
-  readonly mesh: MeshHandle
-  readonly clock: Clock
-  readonly hosting: () => Hosting
-  readonly closed: () => boolean
-}
-
 export class ConsistentCuts {
-  readonly #init: ConsistentCutsInit
+  readonly #init: RuntimeParts
   readonly #by: string
   #held: { readonly by: string; readonly end: { cancel(): void } } | undefined
 
-  constructor(init: ConsistentCutsInit) {
+  constructor(init: RuntimeParts) {
     this.#init = init
     this.#by = init.mesh.boot
     init.mesh.answer(CONSISTENT_CUT, (request) => this.#answer(request))

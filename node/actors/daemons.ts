@@ -9,9 +9,8 @@ import { type BootId, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
 import { hasKey, hasLabels } from '../../mesh/placement/candidates.ts'
 import type { RegistryState } from '../../mesh/registry/types.ts'
 import { ActorDiedError, BadInputError } from '../api/errors.ts'
-import type { MeshHandle } from '../driver/mesh-handle.ts'
-import type { Clock } from '../ports.ts'
-import { Backoff } from '../timing.ts'
+import { Backoff, sleep } from '../timing.ts'
+import type { RuntimeParts } from './parts.ts'
 import type { TypeInfo } from './type/type-info.ts'
 
 const PAUSE_FIRST_MS = 100
@@ -26,24 +25,18 @@ export const daemonsIn = (registry: RegistryState | undefined, type: string): st
     )
     .map(({ key }) => nameOfActor(key))
 
-export interface DaemonsInit {
-  readonly mesh: MeshHandle
-  readonly clock: Clock
-  readonly types: readonly TypeInfo[]
-  /** Makes one attempt. */
-  readonly create: (type: TypeInfo, name: string) => Promise<void>
-  readonly closed: () => boolean
-}
-
 export class Daemons {
-  readonly #init: DaemonsInit
+  readonly #init: RuntimeParts
   readonly #types: readonly TypeInfo[]
+  /** Makes one attempt. */
+  readonly #create: (type: string) => Promise<void>
   /** The boot that has created its daemons, or is creating them. */
   #boot: BootId | undefined
 
-  constructor(init: DaemonsInit) {
+  constructor(init: RuntimeParts, create: (type: string) => Promise<void>) {
     this.#init = init
-    this.#types = init.types.filter(({ daemon }) => daemon)
+    this.#create = create
+    this.#types = init.types.all.filter(({ daemon }) => daemon)
   }
 
   registryChanged(): void {
@@ -54,16 +47,16 @@ export class Daemons {
   }
 
   async #make(type: TypeInfo, boot: BootId): Promise<void> {
-    const { mesh, clock, closed, create } = this.#init
+    const { mesh, clock, closed } = this.#init
     const pause = new Backoff(PAUSE_FIRST_MS, PAUSE_MOST_MS)
     while (!closed() && mesh.boot === boot && this.#isWanted(type)) {
       try {
-        return await create(type, mesh.self)
+        return await this.#create(type.name)
       } catch (error) {
         // It exists, was stopped, or its constructor throws.
         if (error instanceof BadInputError || error instanceof ActorDiedError) return
       }
-      await new Promise<void>((resolve) => clock.setTimer(pause.next(), resolve))
+      await sleep(clock, pause.next())
     }
   }
 

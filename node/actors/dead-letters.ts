@@ -25,10 +25,12 @@ import type { ActorName } from '../api/status.ts'
 import type { MeshHandle } from '../driver/mesh-handle.ts'
 import { checkHost, isHost } from '../driver/rights.ts'
 import type { Clock } from '../ports.ts'
-import { type RuntimeEvents, type RuntimeLogger, reportSend } from '../runtime-events.ts'
+import { reportSend } from '../runtime-events.ts'
 import { Debounce, NO_LIMIT_MS, within } from '../timing.ts'
+import { DEFAULT_TIMEOUT_MS } from './call/client.ts'
 import { currentScope } from './call/scope.ts'
-import type { Target } from './call/target.ts'
+import { makeTarget, type Target } from './call/target.ts'
+import type { RuntimeParts } from './parts.ts'
 import {
   causeOf,
   DEAD_LETTERS,
@@ -199,11 +201,17 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   #send({ origin, target, incarnation, method, args, init }: FailedWork, later = {}, how = 'retry'): void {
     // This class never runs in a worker, so it has the draft itself.
     const taskQueue = currentScope()!.changing('send') as TaskQueueDraft
-    const life = incarnation ?? 0
     const call = origin.workflow
       ? { method: RESOLVE_WORKFLOW, args: encode([how, ...origin.workflow]) }
       : { method, args }
-    taskQueue.add({ origin: snapshot(origin), target, incarnation: life, ...call, init, ...later })
+    taskQueue.add({
+      origin: snapshot(origin),
+      target,
+      incarnation: incarnation ?? 0,
+      ...call,
+      init,
+      ...later,
+    })
   }
 
   /** False if the task queue is full. */
@@ -270,29 +278,18 @@ export const deadLetterStoreOn = (around: Surroundings): ActorClass =>
     }
   }
 
-export interface DeadLettersInit {
-  readonly mesh: MeshHandle
-  readonly clock: Clock
-  readonly makeRef: MakeRef
-  readonly logger: RuntimeLogger
-  readonly events: RuntimeEvents
-  readonly closed: () => boolean
-  /** Calls the actor that keeps them. */
-  readonly call: (method: string, args: readonly unknown[], timeoutMs?: number) => Promise<unknown>
-}
-
 /** The dead letters of the mesh, from one peer. */
 export class DeadLetters {
-  readonly #init: DeadLettersInit
+  readonly #init: RuntimeParts
   /** The last boot that has called `retryWith`. */
   #offered: BootId | undefined
 
-  constructor(init: DeadLettersInit) {
+  constructor(init: RuntimeParts) {
     this.#init = init
   }
 
   async list(query: DeadLetterQuery = {}, timeoutMs?: number): Promise<readonly DeadLetter[]> {
-    const { mesh, call, makeRef } = this.#init
+    const { mesh, makeRef } = this.#init
     checkHost(mesh, 'reading dead letters')
     checkNames(query, { actor: true, limit: true }, 'query')
     if (query.limit !== undefined && !(query.limit >= 1))
@@ -300,49 +297,37 @@ export class DeadLetters {
     // Listing must not create the actor.
     if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) await mesh.catchUp(timeoutMs)
     if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) return []
-    const letters = (await call('list', [query], timeoutMs)) as readonly Letter[]
-    return letters.map(
-      ({
-        id,
-        origin: { from, alarm, workflow, call },
-        target,
-        method,
-        args,
-        cause,
-        code,
-        attempts,
-        runs,
-        at,
-      }) => ({
-        id,
-        kind: kindOf({ alarm, workflow, call }),
-        ...nameOf(target),
-        method,
-        args: argumentsIn(args, makeRef),
-        from: from && nameOf(from),
-        ...(alarm !== undefined && { alarm }),
-        ...(workflow && { workflow: workflow[0] }),
-        cause,
-        code,
-        attempts,
-        runs,
-        at,
-      }),
-    )
+    const letters = (await this.#call('list', [query], timeoutMs)) as readonly Letter[]
+    return letters.map(({ id, origin, target, method, args, cause, code, attempts, runs, at }) => ({
+      id,
+      kind: kindOf(origin),
+      ...nameOf(target),
+      method,
+      args: argumentsIn(args, makeRef),
+      from: origin.from && nameOf(origin.from),
+      ...(origin.alarm !== undefined && { alarm: origin.alarm }),
+      ...(origin.workflow && { workflow: origin.workflow[0] }),
+      cause,
+      code,
+      attempts,
+      runs,
+      at,
+    }))
   }
 
   async end(how: 'retry' | 'drop', ids: readonly number[]): Promise<void> {
     if (!Array.isArray(ids))
       throw new BadInputError('give a list of the IDs of dead letters, such as [letter.id]')
-    if (ids.length > 0) await this.#init.call(how, [ids])
+    if (ids.length > 0) await this.#call(how, [ids])
   }
 
   /** Removes the letters for an actor or a type that is being deleted. If that takes long, it goes on in the background. */
   async erase(deleted: string): Promise<void> {
-    const { mesh, clock, call, logger } = this.#init
+    const { mesh, clock, logger } = this.#init
     if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) return
-    const erased = call('erase', [deleted, clock.wall() + ERASE_MS], NO_LIMIT_MS).catch((err: unknown) =>
-      logger.warn({ deleted, err }, 'a deleted actor may still have dead letters: see "mesh dead-letters"'),
+    const erased = this.#call('erase', [deleted, clock.wall() + ERASE_MS], NO_LIMIT_MS).catch(
+      (err: unknown) =>
+        logger.warn({ deleted, err }, 'a deleted actor may still have dead letters: see "mesh dead-letters"'),
     )
     await within(clock, erased, ERASE_MS, undefined)
   }
@@ -355,7 +340,7 @@ export class DeadLetters {
     error: unknown,
     first?: string,
   ): void {
-    const { logger, events, closed, call } = this.#init
+    const { logger, events, closed } = this.#init
     const hadNoEffect = error instanceof ActorError || (error instanceof MeshError && error.executed === 'no')
     const pauseMs = hadNoEffect ? retryInMs(info?.retry ?? DEFAULT_RETRY, 1, error) : undefined
     const event = { from: undefined, type, name, method, attempt: 1, willRetry: false, error }
@@ -374,7 +359,9 @@ export class DeadLetters {
       ...causeOf(error),
     }
     const kept =
-      pauseMs === undefined ? call('keep', [work], NO_LIMIT_MS) : call('adopt', [work, pauseMs], NO_LIMIT_MS)
+      pauseMs === undefined
+        ? this.#call('keep', [work], NO_LIMIT_MS)
+        : this.#call('adopt', [work, pauseMs], NO_LIMIT_MS)
     kept.catch((why: unknown) =>
       reportSend(
         logger,
@@ -386,13 +373,19 @@ export class DeadLetters {
     reportSend(logger, events, { ...event, willRetry: pauseMs !== undefined })
   }
 
+  #call(method: string, args: readonly unknown[], timeoutMs = DEFAULT_TIMEOUT_MS): Promise<unknown> {
+    const { client, types } = this.#init
+    const store = makeTarget(DEAD_LETTERS_TYPE, nameOfActor(DEAD_LETTERS), types.find(DEAD_LETTERS_TYPE), [])
+    return client.call(store, method, args, { timeoutMs })
+  }
+
   /** Once per boot, retries the letters that failed for lack of a method that this peer has. */
   registryChanged(): void {
-    const { mesh, call } = this.#init
+    const { mesh } = this.#init
     if (this.#offered === mesh.boot || !mesh.admitted || !isHost(mesh)) return
     if (mesh.registry?.shards.get(DEAD_LETTERS)?.notices === undefined) return
     this.#offered = mesh.boot
-    outside(() => call('retryWith', [mesh.boot])).catch(() => {
+    outside(() => this.#call('retryWith', [mesh.boot])).catch(() => {
       this.#offered = undefined
     })
   }

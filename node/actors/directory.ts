@@ -14,14 +14,12 @@ import {
 } from '../../mesh/ids.ts'
 import type { JournalEntry, RegistryState, Segment, ShardEntry } from '../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../api/errors.ts'
-import type { MeshHandle } from '../driver/mesh-handle.ts'
-import type { Clock } from '../ports.ts'
 import { Backoff, sleep } from '../timing.ts'
 import { noSuchActor } from './call/call-errors.ts'
-import type { JournalReader } from './journal/journal-reader.ts'
 import { newestFirst, newestOf, openSegments, traceIn } from './journal/restore.ts'
 import { RANGE, type Rows } from './messages/journal-requests.ts'
 import { MEMBER, type Member } from './messages/member-requests.ts'
+import type { RuntimeParts } from './parts.ts'
 import type { ActorEntry } from './type/actor-entry.ts'
 import { entryIn } from './type/actor-entry.ts'
 
@@ -34,13 +32,6 @@ const PAUSE_FIRST_MS = 10
 const PAUSE_MOST_MS = 500
 /** Names that are read at a time, at least. Many may be those of deleted actors. */
 const LEAST_NAMES = 100
-
-export interface DirectoryInit {
-  readonly mesh: MeshHandle
-  readonly clock: Clock
-  readonly reader: JournalReader
-  readonly checkOpen: () => void
-}
 
 export interface FoundActor extends ActorEntry {
   readonly shard: ShardEntry
@@ -55,19 +46,25 @@ export interface Listed {
   readonly unreadable: readonly string[]
 }
 
-/** An attempt has failed, and the next one may work. */
-class NotNow extends Error {}
-
 export class Directory {
-  readonly #init: DirectoryInit
+  readonly #init: RuntimeParts
 
-  constructor(init: DirectoryInit) {
+  constructor(init: RuntimeParts) {
     this.#init = init
   }
 
   /** Never misses an actor that was created before. Rejects with MESH_UNAVAILABLE. */
   async has(actor: ActorKey): Promise<boolean> {
-    return (await this.#patiently(actor, TIMEOUT_MS, () => this.#find(actor, ANSWER_MS))) !== undefined
+    const { clock, checkOpen } = this.#init
+    const until = clock.now() + TIMEOUT_MS
+    for (const pause = new Backoff(PAUSE_FIRST_MS, PAUSE_MOST_MS); ; await sleep(clock, pause.next())) {
+      checkOpen()
+      try {
+        return (await this.#find(actor, ANSWER_MS)) !== undefined
+      } catch (error) {
+        if (clock.now() >= until) throw unavailable(actor, reasonOf(error))
+      }
+    }
   }
 
   /** For looking at an actor, also at one whose owner is away. Rejects with NOT_FOUND or MESH_UNAVAILABLE. */
@@ -117,36 +114,14 @@ export class Directory {
 
   async #find(actor: ActorKey, timeoutMs: number): Promise<FoundActor | undefined> {
     const { mesh, reader } = this.#init
-    const failed = (error: unknown): never => notNow(reasonOf(error))
-    if (!mesh.registry?.shards.of(actor)?.owner) await mesh.catchUp(timeoutMs).catch(failed)
+    if (!mesh.registry?.shards.of(actor)?.owner) await mesh.catchUp(timeoutMs)
     const shard = mesh.registry?.shards.of(actor)
     if (shard === undefined) return undefined
-    if (shard.owner === null)
-      return foundIn(shard, actor, await newestOf(reader, actor, shard.segments).catch(failed))
+    if (shard.owner === null) return foundIn(shard, actor, await newestOf(reader, actor, shard.segments))
     const member = await mesh
       .ask(peerOfBoot(shard.owner), MEMBER, { actor, epoch: shard.epoch }, timeoutMs)
-      .catch((error: unknown) => notNow(`its host ${reasonOf(error)}`))
+      .catch((error: unknown) => Promise.reject(new Error(`its host ${reasonOf(error)}`)))
     return foundIn(shard, actor, member ?? undefined)
-  }
-
-  async #patiently<Result>(
-    actor: ActorKey,
-    timeoutMs: number,
-    attempt: () => Promise<Result>,
-  ): Promise<Result> {
-    const { clock, checkOpen } = this.#init
-    const until = clock.now() + timeoutMs
-    const pause = new Backoff(PAUSE_FIRST_MS, PAUSE_MOST_MS)
-    for (;;) {
-      checkOpen()
-      try {
-        return await attempt()
-      } catch (error) {
-        if (!(error instanceof NotNow)) throw error
-        if (clock.now() >= until) throw unavailable(actor, error.message)
-      }
-      await sleep(clock, pause.next())
-    }
   }
 
   /** All actors from the beginning of the range up to `last`, or to its end. */
@@ -241,10 +216,6 @@ const foundIn = (shard: ShardEntry, actor: ActorKey, last: Member | undefined): 
         isHalted: last.isHalted === true,
       }
     : undefined
-
-function notNow(why: string): never {
-  throw new NotNow(why)
-}
 
 const unavailable = (actor: ActorKey, why: string): MeshUnavailableError =>
   new MeshUnavailableError(

@@ -3,7 +3,6 @@
 //
 // - [purge-after-drop] A peer purges its files only after it has dropped the logs that the erasure has retired.
 
-import type { LogStore } from '../../checkpoint/store/port.ts'
 import { generationOf } from '../../mesh/generation.ts'
 import type { PeerId } from '../../mesh/ids.ts'
 import type { LogHardState } from '../../mesh/log-types.ts'
@@ -13,12 +12,9 @@ import type { Erasure } from '../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { EraseOptions, EraseOutcome } from '../api/node.ts'
 import { checkNames } from '../api/option-names.ts'
-import type { MeshHandle } from '../driver/mesh-handle.ts'
 import { checkHost } from '../driver/rights.ts'
-import type { Clock } from '../ports.ts'
-import type { RuntimeLogger } from '../runtime-events.ts'
 import { Debounce, pollUntil } from '../timing.ts'
-import type { Indexes } from './journal/indexes.ts'
+import type { RuntimeParts } from './parts.ts'
 
 /** Enough to rewrite a few gigabytes. */
 const DEFAULT_WAIT_MS = 10 * 60_000
@@ -27,22 +23,14 @@ const LOOK_MS = 100
 /** The pause after a failed purge. Long, because a purge rewrites the whole store, and the disk may be full. */
 const RETRY_MS = 60_000
 
-export interface EraserInit {
-  readonly mesh: MeshHandle
-  readonly clock: Clock
-  readonly store: LogStore
-  readonly indexes: Indexes
-  readonly logger: RuntimeLogger
-}
-
 export class Eraser {
-  readonly #init: EraserInit
+  readonly #init: RuntimeParts
   readonly #look: Debounce
   readonly #retry: Debounce
   #isPurging = false
   #stopped = false
 
-  constructor(init: EraserInit) {
+  constructor(init: RuntimeParts) {
     this.#init = init
     this.#look = new Debounce(init.clock, LOOK_MS, () => this.registryChanged())
     this.#retry = new Debounce(init.clock, RETRY_MS, () => this.#purgeEnded())

@@ -58,7 +58,7 @@ describe('lifecycle', () => {
     const b = mesh.node('b')
     void b.peer.command({ kind: 'leaving', peer: b.peer.self, boot: b.peer.boot })
     await mesh.clock.run(20)
-    expect(await mesh.await(b.runtime.drained(10_000))).toBe(true)
+    await mesh.untilTrue(() => b.runtime.load() === 0, 10_000)
     mesh.crash('b')
     for (let index = 0; index < 12; index++)
       expect(await mesh.await(runtime.ref(Counter, `n${index}`).increment(1))).toBe(2)

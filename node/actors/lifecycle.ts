@@ -7,27 +7,20 @@ import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import { outside } from '../api/running-call.ts'
 import type { MeshHandle } from '../driver/mesh-handle.ts'
 import { checkHost } from '../driver/rights.ts'
-import type { RuntimeLogger } from '../runtime-events.ts'
 import type { OrderOptions } from './activation/system-calls.ts'
 import { noSuchActor } from './call/call-errors.ts'
-import type { Client } from './call/client.ts'
 import { currentScope } from './call/scope.ts'
 import type { Target } from './call/target.ts'
 import type { DeadLetters } from './dead-letters.ts'
+import type { RuntimeParts } from './parts.ts'
 import { CREATE, DELETE, type RESTART } from './type/reserved.ts'
 
 /** A short wait for the registry, so that `status()` shows the order's effect. The order itself needs no head. */
 const CATCH_UP_MS = 1000
 
-interface Parts {
-  readonly mesh: MeshHandle
-  readonly client: Client
-  readonly deadLetters: DeadLetters
-  readonly logger: RuntimeLogger
-}
-
 export async function order(
-  { mesh, client, deadLetters, logger }: Parts,
+  { mesh, client, logger }: RuntimeParts,
+  deadLetters: DeadLetters,
   target: Target,
   method: typeof CREATE | typeof RESTART | typeof DELETE,
   {

@@ -8,8 +8,16 @@ import type { MakeRef, Referent } from '../../checkpoint/records/reference.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import { MemoryTable, type SortedTable } from '../../checkpoint/store/sorted-table.ts'
 import type { Capabilities } from '../../mesh/capabilities.ts'
-import { type ActorKey, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
-import type { ActorClass, ActorClasses, ActorRef, AnyActor, AnyRef, DeactivateReason } from '../api/actor.ts'
+import { type ActorKey, type LogKey, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
+import type {
+  ActorClass,
+  ActorClasses,
+  ActorContext,
+  ActorRef,
+  AnyActor,
+  AnyRef,
+  DeactivateReason,
+} from '../api/actor.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../api/actor-options.ts'
 import type { CallOptions } from '../api/call-options.ts'
 import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
@@ -25,7 +33,6 @@ import { type RuntimeEvents, type RuntimeLogger, silent } from '../runtime-event
 import type { RuntimeLimits } from '../runtime-limits.ts'
 import { defaultLimits } from '../runtime-limits.ts'
 import { pollUntil, sleep } from '../timing.ts'
-import type { Activation } from './activation/activation.ts'
 import type { Saved } from './activation/activation-log.ts'
 import type { Activity } from './activation/activity.ts'
 import { isOver } from './activation/callers.ts'
@@ -45,30 +52,30 @@ import { DeadLetters, deadLetterStoreOn } from './dead-letters.ts'
 import { Directory } from './directory.ts'
 import { Eraser } from './eraser.ts'
 import type { Executor, OpenExecutor } from './execute/executor.ts'
-import type { LocalExecutorInit } from './execute/local-executor.ts'
+import { LocalExecutor, type LocalExecutorInit } from './execute/local-executor.ts'
 import { headStart } from './host/head-start.ts'
 import { type Hosting, makeHosting } from './host/hosting.ts'
-import { Inspection } from './inspection.ts'
 import { BlockCache } from './journal/block-cache.ts'
+import { HistoryReader } from './journal/history-reader.ts'
 import { Indexes } from './journal/indexes.ts'
 import { JournalReader } from './journal/journal-reader.ts'
+import { serveRestores } from './journal/journal-service.ts'
 import { KeyValue } from './kv/kv.ts'
 import { shardOf } from './kv/limits.ts'
 import { KV_TYPE, KvShard } from './kv/shard.ts'
 import { order } from './lifecycle.ts'
 import type { LimitGrant } from './messages/limit-reports.ts'
 import { MEMBER } from './messages/member-requests.ts'
-import { Refs } from './refs.ts'
-import { DEAD_LETTERS } from './task-queue/failed-work.ts'
+import type { RuntimeParts } from './parts.ts'
 import type { HoldAlarm } from './task-queue/services.ts'
 import { ActorTypes } from './type/known-types.ts'
-import { CREATE, DELETE, LIMITS_TYPE, RESTART, refuseReserved, TERMINATE } from './type/reserved.ts'
+import { CREATE, DELETE, LIMITS_TYPE, RESTART, RESTORE, refuseReserved, TERMINATE } from './type/reserved.ts'
 import { beginPresence } from './watch/presence.ts'
 import { Reader } from './watch/reader.ts'
 import { Subscriptions } from './watch/subscriptions.ts'
-import { executorOpener } from './worker/open-executor.ts'
 import type { PeerCalls } from './worker/requests.ts'
 import { type StartThread, startWorkers } from './worker/thread.ts'
+import { openWorkerExecutor } from './worker/worker-executor.ts'
 import { limiterOn } from './workflow/limiter.ts'
 
 /** The hooks of a test mesh, which moves its clock only while the test waits for the mesh. */
@@ -109,19 +116,12 @@ export interface RuntimeInit {
 type Patience = Pick<CallOptions, 'timeoutMs'>
 
 export class Runtime {
+  readonly #parts: RuntimeParts
   readonly #mesh: MeshHandle
   readonly #clock: Clock
   readonly #types: ActorTypes
-  readonly #logger: RuntimeLogger
-  readonly #events: RuntimeEvents
-  readonly #limits: RuntimeLimits
-  readonly #cipher: Keyring | undefined
-  readonly #indexes: Indexes
-  readonly #heapUsed: (stateBytes: number) => number
   /** Which actors exist. */
   readonly directory: Directory
-  readonly #reader: JournalReader
-  readonly #refs: Refs
   readonly #cycles: Cycles
   readonly #client: Client
   readonly #subscriptions: Subscriptions
@@ -132,11 +132,8 @@ export class Runtime {
   /** Backups of the whole mesh. */
   readonly backups: Backups
   readonly eraser: Eraser
-  /** Inspects single actors. */
-  readonly inspection: Inspection
   readonly #daemons: Daemons
   readonly #statusOf: NonNullable<RuntimeInit['statusOf']>
-  readonly #pause: () => Promise<void>
   readonly #openExecutor: OpenExecutor
   readonly #harness: Harness | undefined
   #hosting: Hosting
@@ -144,7 +141,7 @@ export class Runtime {
   #isLeaving = false
 
   constructor(init: RuntimeInit) {
-    const { mesh, store } = init
+    const { mesh, store, logger = silent, events = {}, heapUsed = () => 0 } = init
     const clock: Clock = {
       now: () => init.clock.now(),
       setTimer: (delayMs, callback) => init.clock.setTimer(delayMs, callback),
@@ -153,12 +150,10 @@ export class Runtime {
     }
     this.#mesh = mesh
     this.#clock = clock
-    this.#logger = init.logger ?? silent
-    this.#events = init.events ?? {}
     this.#statusOf = init.statusOf ?? (() => undefined)
-    this.#limits = { ...defaultLimits, ...init.limits }
-    this.#cipher = init.ciphers?.length ? new Keyring(init.ciphers, () => mesh.registry?.keyId) : undefined
-    this.#pause = init.pause ?? (() => sleep(clock, 0))
+    const limits = { ...defaultLimits, ...init.limits }
+    const cipher = init.ciphers?.length ? new Keyring(init.ciphers, () => mesh.registry?.keyId) : undefined
+    const pause = init.pause ?? (() => sleep(clock, 0))
     this.#harness = init.harness
     const limiter = limiterOn(clock, (host) => isOver(mesh.registry, host))
     this.#types = new ActorTypes(
@@ -167,39 +162,21 @@ export class Runtime {
       init.harness,
     )
     const cache = new BlockCache(RESTORE_CACHE_BYTES)
-    this.#heapUsed = init.heapUsed ?? (() => 0)
-    this.#indexes = new Indexes({
+    const indexes = new Indexes({
       mesh,
       store,
       clock,
       table: init.table ?? new MemoryTable(),
-      pause: this.#pause,
+      pause,
       keep: (journal, index, block) => cache.set(journal, index, block),
       added: () => this.#hosting.host.indexed(),
       failed: (err) =>
-        this.#logger.warn({ err }, 'the index of sleeping actors has failed. It is made again from the logs'),
+        logger.warn({ err }, 'the index of sleeping actors has failed. It is made again from the logs'),
     })
-    this.#reader = new JournalReader({ mesh, store, clock, indexes: this.#indexes, cache })
-    const directory = new Directory({
-      mesh,
-      clock,
-      reader: this.#reader,
-      checkOpen: () => this.#checkOpen(),
-    })
-    this.directory = directory
-    this.#refs = new Refs({
-      directory,
-      mesh,
-      store,
-      clock,
-      indexes: this.#indexes,
-      reader: this.#reader,
-      pause: this.#pause,
-      cipher: this.#cipher,
-      hosting: () => this.#hosting,
-      client: () => this.#client,
-      checkOpen: () => this.#checkOpen(),
-    })
+    const reader = new JournalReader({ mesh, store, clock, indexes, cache })
+    const acknowledged = (journal: LogKey): number | undefined => this.#hosting.journals.acknowledged(journal)
+    serveRestores(mesh, { store, indexes, acknowledged })
+    const history = new HistoryReader({ mesh, store, reader, acknowledged, cipher, pause, wall: clock.wall })
     const exchange = new Exchange(mesh, {
       receive: (frame, reply) => this.#hosting.host.receive(frame, reply),
       cancel: (frame) => this.#hosting.host.cancel(frame),
@@ -225,70 +202,52 @@ export class Runtime {
       checkOpen: () => this.#checkOpen(),
       sendFailed: (...send) => this.deadLetters.keepSend(...send),
     }
-    this.#client = new Client(services, this.#limits)
+    this.#client = new Client(services, limits)
     this.#subscriptions = new Subscriptions(services, () => this.#hosting.watches)
     this.kv = new KeyValue({
+      ...services,
       call: (shard, method, args, options) =>
-        this.#client.call(this.#target(KV_TYPE, shard, []), method, args, options),
-      watch: (shard, ...watched) => this.#watch(this.#target(KV_TYPE, shard, []), ...watched),
-      makeRef: this.#makeRef,
-      clock,
-      closed: () => this.#closed,
+        this.#client.call(this.#target(KV_TYPE, shard), method, args, options),
+      watch: (shard, ...watched) => this.#watch(this.#target(KV_TYPE, shard), ...watched),
     })
-    this.deadLetters = new DeadLetters({
-      clock,
-      mesh,
-      makeRef: this.#makeRef,
-      logger: this.#logger,
-      events: this.#events,
-      closed: () => this.#closed,
-      call: (method, args, timeoutMs) =>
-        this.#client.call(
-          this.#target(typeOfActor(DEAD_LETTERS), nameOfActor(DEAD_LETTERS), []),
-          method,
-          args,
-          timeoutMs === undefined ? {} : { timeoutMs },
-        ),
-    })
-    this.backups = new Backups({
-      directory,
-      mesh,
-      clock,
-      reader: this.#reader,
-      makeRef: this.#makeRef,
-      pause: this.#pause,
-      cipher: this.#cipher,
+    const parts: RuntimeParts = {
+      ...services,
+      store,
+      indexes,
+      reader,
+      history,
+      limits,
+      cipher,
+      pause,
+      logger,
+      events,
+      heapUsed,
+      types: this.#types,
+      client: this.#client,
       hosting: () => this.#hosting,
-      closed: () => this.#closed,
-      client: () => this.#client,
-      target: (type, name) => this.#appTarget(type, name, []),
-    })
-    this.eraser = new Eraser({ mesh, clock, store, indexes: this.#indexes, logger: this.#logger })
-    this.inspection = new Inspection({
-      directory,
-      history: this.#refs.history,
-      makeRef: this.#makeRef,
-      hosting: () => this.#hosting,
-    })
-    this.#daemons = new Daemons({
-      mesh,
-      clock,
-      types: this.#types.all,
-      create: (info, name) =>
-        this.#order(this.#target(info.name, name, []), CREATE, { timeoutMs: DAEMON_MS }),
-      closed: () => this.#closed,
-    })
-    this.#openExecutor = executorOpener({
-      clock,
-      pause: this.#pause,
-      maxBytes: this.#limits.maxBytes,
-      makeRef: this.#makeRef,
-      calls: this.#callsOfWorkers(),
-      startThread: init.startThread ?? startWorkers(clock),
-      executor: init.harness?.executor,
-    })
+    }
+    const directory = new Directory(parts)
+    this.#parts = parts
+    this.directory = directory
+    this.deadLetters = new DeadLetters(parts)
+    this.backups = new Backups({ ...parts, directory, target: (...actor) => this.#appTarget(...actor) })
+    this.eraser = new Eraser(parts)
+    this.#daemons = new Daemons(parts, (type) =>
+      this.#order(this.#target(type, mesh.self), CREATE, { timeoutMs: DAEMON_MS }),
+    )
+    const { maxBytes } = limits
+    const { startThread = startWorkers(clock) } = init
+    const ofWorkers = { clock, pause, maxBytes, startThread, calls: this.#callsOfWorkers() }
+    const local = { limits: { maxBytes, makeRef: this.#makeRef } }
+    this.#openExecutor = async (wanted) => {
+      const { isolation } = wanted.info
+      if (init.harness) return init.harness.executor({ ...wanted, ...local })
+      return isolation
+        ? openWorkerExecutor(wanted, isolation, ofWorkers)
+        : new LocalExecutor({ ...wanted, ...local })
+    }
     this.#hosting = this.#makeHosting()
-    this.#follow(store)
+    this.#follow()
   }
 
   /** Names of the types that can run here, for the peer's description. */
@@ -323,13 +282,9 @@ export class Runtime {
   get taskQueue(): Readonly<Record<'sends' | 'alarms' | 'late', number>> {
     return this.#hosting.host.taskQueue
   }
-  /** Whether a workflow here is doing something other than wait. */
-  get hasBusyWorkflows(): boolean {
-    return this.#hosting.host.hasBusyWorkflows
-  }
-  /** No alarm of an actor here is due before this time of the wall clock. Infinity if there is none. */
-  get nextAlarmAt(): number {
-    return this.#hosting.host.nextAlarmAt
+  /** The actors of the current boot. */
+  get host(): Hosting['host'] {
+    return this.#hosting.host
   }
 
   ref<A extends AnyActor>(type: ActorClass<A>, name: string, ...init: unknown[]): ActorRef<A>
@@ -346,7 +301,7 @@ export class Runtime {
     options?: CallOptions,
   ): Promise<unknown> {
     try {
-      const target: Target = { ...this.#appTarget(type, name, []), isOfNode: true }
+      const target: Target = { ...this.#appTarget(type, name), isOfNode: true }
       return this.#client.call(target, method, args, checkedOptions(options))
     } catch (error) {
       return Promise.reject(error)
@@ -366,11 +321,11 @@ export class Runtime {
   }
 
   async has(type: string | ActorClass, name: string): Promise<boolean> {
-    return this.directory.has(this.#appTarget(type, name, []).key)
+    return this.directory.has(this.#appTarget(type, name).key)
   }
 
   async terminateWorkflow(type: string | ActorClass, name: string, id: string): Promise<void> {
-    const target = this.#appTarget(type, name, [])
+    const target = this.#appTarget(type, name)
     checkHost(this.#mesh, 'terminating a workflow')
     await this.directory.entryOf(target.key)
     if (!(await this.#client.call(target, TERMINATE, [id], {}, 'system')))
@@ -381,7 +336,7 @@ export class Runtime {
 
   /** IDs of the peers that have a daemon of the type. They are the daemons' names. */
   daemons(type: string | ActorClass): readonly string[] {
-    const { type: name } = this.#appTarget(type, this.#mesh.self, [])
+    const { type: name } = this.#appTarget(type, this.#mesh.self)
     return daemonsIn(this.#mesh.registry, name)
   }
 
@@ -397,26 +352,16 @@ export class Runtime {
 
   /** Gives an actor a new object with its state, also a halted one. */
   async restart(type: string | ActorClass, name: string, how: RestartOptions & Patience = {}): Promise<void> {
-    await this.#order(this.#target(type, name, []), RESTART, how)
+    await this.#order(this.#target(type, name), RESTART, how)
   }
 
   /** Resolves when the actor's tombstone is durable. */
   async delete(type: string | ActorClass, name: string, how: DeleteOptions & Patience = {}): Promise<void> {
-    await this.#order(this.#appTarget(type, name, []), DELETE, how)
+    await this.#order(this.#appTarget(type, name), DELETE, how)
   }
 
-  #order(target: Target, method: Parameters<typeof order>[2], how: DeleteOptions & Patience): Promise<void> {
-    return order(
-      { mesh: this.#mesh, client: this.#client, deadLetters: this.deadLetters, logger: this.#logger },
-      target,
-      method,
-      how,
-    )
-  }
-
-  /** Resolves when this boot has no shards in the registry any more. Issue the command `leaving` first. */
-  drained(timeoutMs: number): Promise<boolean> {
-    return this.#until(() => this.load() === 0, timeoutMs)
+  #order(target: Target, method: Parameters<typeof order>[3], how: DeleteOptions & Patience): Promise<void> {
+    return order(this.#parts, this.deadLetters, target, method, how)
   }
 
   /** Number of shards that the registry gives to this boot, for placement. */
@@ -434,9 +379,12 @@ export class Runtime {
     return this.#hosting.host.problemOf(actor)
   }
 
-  /** Lets a test choose the moment at which an actor leaves memory. */
-  awake(actor: ActorKey): Pick<Activation, 'mayRest' | 'passivate'> | undefined {
-    return this.#hosting.host.awake(actor)
+  /** Reads a state from the log: as of a record, or the newest one. Rejects like {@link HistoryReader.stateAt}. */
+  async stateOf(actor: ActorKey, record: number | undefined): ReturnType<HistoryReader['newestState']> {
+    const { history } = this.#parts
+    const entry = await this.directory.entryOf(actor)
+    if (record === undefined) return history.newestState(entry, this.#makeRef)
+    return { ...(await history.stateAt(entry, record, this.#makeRef)), doubts: [] }
   }
 
   /** For an actor that is in memory here. */
@@ -482,17 +430,17 @@ export class Runtime {
     this.#hosting.host.stop(new MeshUnavailableError('this node was closed', { executed: 'unknown' }))
     this.#client.look()
     this.#subscriptions.close()
-    this.#indexes.stop()
+    this.#parts.indexes.stop()
     this.eraser.stop()
   }
 
-  #target(type: string | ActorClass, name: string, init: readonly unknown[]): Target {
+  #target(type: string | ActorClass, name: string, init: readonly unknown[] = []): Target {
     const info = this.#types.find(type)
     return makeTarget(info?.name ?? String(type), name, info, init)
   }
 
   /** The target for a type that an app names. Refuses the mesh's own actors. */
-  #appTarget(type: string | ActorClass, name: string, init: readonly unknown[]): Target {
+  #appTarget(type: string | ActorClass, name: string, init: readonly unknown[] = []): Target {
     const target = this.#target(type, name, init)
     refuseReserved(target.type)
     return target
@@ -512,9 +460,27 @@ export class Runtime {
         return beginPresence(value, { target, options, clock: this.#clock, follow })
       },
       status: () => this.#statusOf(target.key),
-      ...this.#refs.membersOf(target),
+      ...this.#membersOf(target),
     }
     return makeRef(target, this.#harness?.invoke(invoke) ?? invoke)
+  }
+
+  #membersOf(target: Target): Pick<Invoke, 'history' | 'rewind'> {
+    const { mesh, history } = this.#parts
+    return {
+      history: async (options) => {
+        this.#checkOpen()
+        checkHost(mesh, 'reading a history')
+        return history.list(await this.directory.entryOf(target.key), options, target.info?.history)
+      },
+      rewind: async ({ record }, options) => {
+        this.#checkOpen()
+        checkHost(mesh, 'rewinding an actor')
+        // Sent at once for a known actor, so that the calls of one caller keep their order.
+        if (!mesh.registry?.shards.of(target.key)) await this.directory.entryOf(target.key)
+        return (await this.#client.call(target, RESTORE, [record], options, 'system')) as number
+      },
+    }
   }
 
   #watch(
@@ -545,7 +511,7 @@ export class Runtime {
       call: (to, method, args, options) => this.#client.callBytes(target(to), method, args, options),
       send: (to, method, args, options) => this.#client.send(target(to), method, args, options),
       watch: (to, method, args) => this.#watch(target(to), method, args, {}),
-      members: (of) => this.#refs.membersOf(target(of)),
+      members: (of) => this.#membersOf(target(of)),
       status: (of) => this.#statusOf(this.#kept(of).key),
     }
   }
@@ -555,10 +521,10 @@ export class Runtime {
       throw new MeshUnavailableError('this node is closed: create another', { executed: 'no' })
   }
 
-  #follow(store: LogStore): void {
+  #follow(): void {
     this.#mesh.onRegistry(() => {
       if (this.#closed) return
-      this.#indexes.registryChanged()
+      this.#parts.indexes.registryChanged()
       this.#hosting.host.registryChanged()
       this.#client.registryChanged()
       this.#daemons.registryChanged()
@@ -567,8 +533,7 @@ export class Runtime {
     })
     this.#mesh.onSealed((journal) => {
       if (this.#closed) return
-      const parts = { mesh: this.#mesh, store, indexes: this.#indexes, types: this.#types }
-      headStart(parts, journal).catch(() => {}) // only a prefetch: loading an actor reports the error
+      headStart(this.#parts, journal).catch(() => {}) // only a prefetch: loading an actor reports the error
     })
     this.#mesh.onSuggestedMove((actor) => this.#hosting.host.mayMove(actor))
     this.#mesh.onWay((peer, way) => this.#client.wayChanged(peer, way))
@@ -586,35 +551,25 @@ export class Runtime {
 
   #makeHosting(): Hosting {
     return makeHosting({
-      isOnDisk: (journal) => this.#indexes.isOnDisk(journal),
-      heapUsed: this.#heapUsed,
-      mesh: this.#mesh,
-      clock: this.#clock,
-      reader: this.#reader,
-      history: this.#refs.history,
-      types: this.#types,
-      limits: this.#limits,
-      pause: this.#pause,
-      logger: this.#logger,
-      events: this.#events,
-      target: (key, bytes) => ({ ...this.#target(typeOfActor(key), nameOfActor(key), []), init: bytes }),
+      ...this.#parts,
+      isOnDisk: (journal) => this.#parts.indexes.isOnDisk(journal),
+      target: (key, bytes) => ({ ...this.#target(typeOfActor(key), nameOfActor(key)), init: bytes }),
       deliver: (call, over) => this.#client.deliver(call, over),
       eraseLetters: (actor) => this.deadLetters.erase(actor),
       reportUse: (...report) =>
         this.#client.call(
-          this.#target(LIMITS_TYPE, shardOf(report[0].name), []),
+          this.#target(LIMITS_TYPE, shardOf(report[0].name)),
           'report',
           report,
         ) as Promise<LimitGrant>,
       holdAlarm: this.#harness?.holdAlarm,
       onChange: this.#harness?.onChange,
       isLeaving: () => this.#isLeaving,
-      makeRef: this.#makeRef,
-      cipher: this.#cipher,
       openExecutor: this.#openExecutor,
       look: (waits) => this.#cycles.look(waits),
       kv: this.kv,
-      ref: (type, name, init) => this.#refTo(this.#appTarget(type, name, init)),
+      actor: ((type: string, name: string, ...init: unknown[]) =>
+        this.#refTo(this.#appTarget(type, name, init))) as ActorContext['actor'],
     })
   }
 

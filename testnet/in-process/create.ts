@@ -106,7 +106,7 @@ class InProcessMesh implements TestMesh {
       protocol: this.#sim.clock,
       startAt: now,
       patienceMs,
-      nextAlarmAt: () => Math.min(...this.#running().map(({ runtime }) => runtime.nextAlarmAt)),
+      nextAlarmAt: () => Math.min(...this.#running().map(({ runtime }) => runtime.host.nextAlarmAt)),
       leapt: () => this.#setClocks(),
       leftBehind: ({ work }) =>
         this.#log({

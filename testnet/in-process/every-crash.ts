@@ -175,7 +175,7 @@ class CrashRun implements Saboteur {
         else if (kind === 'before' && Number(at) === n) this.#halfDone = halfDone(first, actor)
       }
       const afterwards = (work: () => unknown): void => onceDurable(() => host.soon(work))
-      afterwards(() => host.node()?.runtime.awake(actor)?.mayRest(true) && this.idle.push(n))
+      afterwards(() => host.node()?.runtime.host.awake(actor)?.mayRest(true) && this.idle.push(n))
       if (Number(at) !== n) return
       const record = `record ${n} (${method.replace(/^#/, '') || 'its task queue'})`
       if (kind === 'before') queueMicrotask(() => this.#kill(host, actor, `before ${record}`))
@@ -198,7 +198,7 @@ class CrashRun implements Saboteur {
       ? `${actor} was passivated ${when}${leaves ? ', while its host left for a deployment' : ''}`
       : `the host of ${actor} left for a deployment ${when}`
     if (leaves) host.end('leave')
-    if (sleeps) void host.node()?.runtime.awake(actor)?.passivate(true)
+    if (sleeps) void host.node()?.runtime.host.awake(actor)?.passivate(true)
   }
 }
 

@@ -132,7 +132,7 @@ export class PeerNode extends BaseNode implements MeshNode {
     const calls = [...this.runtime.activity()].some(
       ([key, { waiting, running }]) => !isReserved(typeOfActor(key)) && waiting + running.length > 0,
     )
-    return calls || this.runtime.delivering > 0 || this.runtime.hasBusyWorkflows
+    return calls || this.runtime.delivering > 0 || this.runtime.host.hasBusyWorkflows
   }
 
   readonly metrics = missing('metrics')

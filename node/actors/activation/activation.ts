@@ -450,8 +450,9 @@ export class Activation {
     live.end()
     this.#live = undefined
     // An `until` has to see that change, too. But hooks alone must not wake their actor again and again.
-    const hasNews = log.changed > changed && changed > this.#servedFrom!
-    if (hasNews && log.taskQueue.workflows.openNames().some(({ kind }) => kind === 'until')) this.#send('due')
+    const hasChanged = log.changed > changed && changed > this.#servedFrom!
+    if (hasChanged && log.taskQueue.workflows.openNames().some(({ kind }) => kind === 'until'))
+      this.#send('due')
   }
 
   #reasonToStop(): DeactivateReason {

@@ -14,8 +14,9 @@ import { actorActivated } from '../../api/channels.ts'
 import { Backoff, sleep } from '../../timing.ts'
 import { notCreated } from '../call/call-errors.ts'
 import { besideCalls } from '../call/scope.ts'
+import { NO_ARGUMENTS } from '../call/target.ts'
 import { type Executor, ExecutorLost, versionOf } from '../execute/executor.ts'
-import { inPresentVersion, UnfitState } from '../execute/migration.ts'
+import { inCurrentVersion, UnfitState } from '../execute/migration.ts'
 import { fieldsOf, withNewFields } from '../execute/new-fields.ts'
 import { refusal } from '../messages/frames.ts'
 import { textOf } from '../messages/remote-error.ts'
@@ -42,8 +43,6 @@ const CRASH_PAUSE_MS = 500
 const QUARANTINE_POLL_MS = 1000
 /** Characters of a cause, which every peer has in memory and on disk. */
 const CAUSE_LENGTH = 1000
-
-const NO_ARGUMENTS = new Uint8Array()
 
 export interface ActivatorInit {
   readonly info: TypeInfo
@@ -222,7 +221,7 @@ export class Activator {
           { state: initial, version: info.version, fields: fieldsOf(initial), init },
           executor.initial.length,
         )
-      await this.#upgrade(log, initial, () => signal.throwIfAborted())
+      await this.#upgrade(log, initial, signal)
       const live: LiveActor = new LiveActor({
         entry,
         info,
@@ -249,7 +248,7 @@ export class Activator {
    * Gives the state the version and the fields of its class [start-is-a-change]. Throws UnfitState. The registry learns
    * the version first. Otherwise the shard could get an owner that cannot read its newest record [owner-can-read-state].
    */
-  async #upgrade(log: ActorLog, initial: object, check: () => void): Promise<void> {
+  async #upgrade(log: ActorLog, initial: object, signal: AbortSignal): Promise<void> {
     const { info, services, log: stored } = this.#init
     const { entry } = stored
     const { peers } = services.mesh.registry!
@@ -258,14 +257,14 @@ export class Activator {
       log.version > info.version &&
       peers.values().some((peer) => !peer.leaving && versionAt(peer, info.name) >= log.version)
     )
-      await services.versions.announce(entry, log.version, check)
-    const present = besideCalls(
-      () => withNewFields(inPresentVersion(info, log, services.makeRef), initial),
+      await services.reports.announce(entry, log.version, signal)
+    const current = besideCalls(
+      () => withNewFields(inCurrentVersion(info, log, services.makeRef), initial),
       (error) => services.strayed(entry, error),
     )
-    await services.versions.announce(entry, info.version, check)
-    check()
-    if (present !== log) log.migrate(present)
+    await services.reports.announce(entry, info.version, signal)
+    signal.throwIfAborted()
+    if (current !== log) log.migrate(current)
   }
 
   /** Runs onActivate. A new actor's first record is written before the hook's first outgoing call. */

@@ -30,7 +30,7 @@ import { changesAlarms, changesWorkflows } from '../task-queue/task-queue-runner
 import { CREATE, RESOLVE_WORKFLOW, TERMINATE } from '../type/reserved.ts'
 import type { AnsweredCalls } from './answered-calls.ts'
 import { isFromTaskQueue, isSend } from './callers.ts'
-import { type Hook, type HookLife, type HookParts, runHook } from './hooks.ts'
+import { type Hook, type HookControl, type HookParts, runHook } from './hooks.ts'
 import { GRACE_MS, type Job } from './jobs.ts'
 import type { Ending, KeyedCalls } from './keyed-calls.ts'
 import { errorType, type Failure, publishRun } from './measured.ts'
@@ -139,11 +139,11 @@ export class Execution {
   }
 
   /** Runs a hook if the class has it, and records its change. */
-  async runHook(hook: Hook, life: HookLife): Promise<void> {
+  async runHook(hook: Hook, control: HookControl): Promise<void> {
     const { info, executor, gate, log } = this.#init
     if (!info.hooks.has(hook.name)) return
-    const { patches, taskQueue } = await runHook(this.#init, hook, life)
-    if (!life.goesOn()) return
+    const { patches, taskQueue } = await runHook(this.#init, hook, control)
+    if (!control.goesOn()) return
     executor.check() // [uncommitted-work-is-void]: the work of a lost thread must not be committed
     const isFirst = hook.name === 'onActivate' && !hook.argument // [new-until-activated]
     const setUp: TaskQueueChange[] = isFirst ? [['health', { ...log.taskQueue.health, isSetUp: true }]] : []

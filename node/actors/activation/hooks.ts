@@ -7,6 +7,7 @@ import type { DeactivateReason } from '../../api/actor.ts'
 import { within } from '../../timing.ts'
 import { ActorHookTimeout } from '../call/call-errors.ts'
 import { Cancellation, unlessAborted } from '../call/cancellation.ts'
+import { ownScope } from '../call/scope.ts'
 import { ACTIVATE_MS, type Outcome, versionOf } from '../execute/executor.ts'
 import { plainError } from '../messages/remote-error.ts'
 import type { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
@@ -21,7 +22,7 @@ export type Hook =
   | { readonly name: 'onDeactivate'; readonly argument: DeactivateReason }
 
 /** Ties a hook to the activation that runs it. */
-export interface HookLife {
+export interface HookControl {
   /** False once the hook's object is discarded. */
   readonly goesOn: () => boolean
   /** Aborted if nobody waits for the hook any more. */
@@ -46,7 +47,7 @@ export interface HookChange {
 export async function runHook(
   { info, entry, executor, log, taskQueue, gate, jobs, services }: HookParts,
   { name, argument }: Hook,
-  { goesOn, leaves, signal }: HookLife,
+  { goesOn, leaves, signal }: HookControl,
 ): Promise<HookChange> {
   const limitMs = name === 'onActivate' ? ACTIVATE_MS : DEACTIVATE_MS
   // The task queue has stopped before `onDeactivate`, so that hook can add no tasks.
@@ -62,9 +63,7 @@ export async function runHook(
       args: encode([argument]),
       base: versionOf(log),
       scope: {
-        id: undefined,
-        lowWaterMarks: { own: 0, all: 0 },
-        chain: [entry.key],
+        ...ownScope(entry.key),
         deadline: services.clock.now() + limitMs,
         cancellation,
         gate: async () => {

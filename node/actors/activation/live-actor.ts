@@ -49,12 +49,12 @@ import { AnsweredCalls } from './answered-calls.ts'
 import { isFromTaskQueue, isSend } from './callers.ts'
 import { type Drain, LAST_READS_MS, LONG_CALL_MS, tenureKey } from './drain.ts'
 import { Execution, type Later } from './execution.ts'
-import type { Hook, HookLife } from './hooks.ts'
+import type { Hook, HookControl } from './hooks.ts'
 import { type Job, type Jobs, MOVING, TOO_LATE } from './jobs.ts'
 import { KeyedCalls } from './keyed-calls.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { OutputGate, once } from './output-gate.ts'
-import { isSuspect, putOnRecord, workflowPoisonChecks } from './suspects.ts'
+import { isSuspect, registerSuspect, workflowPoisonChecks } from './suspects.ts'
 import { endOf, isOrder } from './system-calls.ts'
 import { runWatched, type WatchedParts } from './watched-run.ts'
 
@@ -157,8 +157,8 @@ export class LiveActor {
   }
 
   /** Runs a hook if the class has it, and records its change. */
-  runHook(hook: Hook, life: HookLife): Promise<void> {
-    return this.#execution.runHook(hook, life)
+  runHook(hook: Hook, control: HookControl): Promise<void> {
+    return this.#execution.runHook(hook, control)
   }
 
   /** The running reads and steps. */
@@ -515,7 +515,7 @@ export class LiveActor {
 
   async #runSuspect(job: Job): Promise<void> {
     const { entry, services } = this.#init
-    const quarantineReason = await putOnRecord(this.#init, job, this.#jobs.waiting, () => this.#isOver)
+    const quarantineReason = await registerSuspect(this.#init, job, this.#jobs.waiting, () => this.#isOver)
     if (this.#isOver) return
     if (!this.#mayBegin(job.frame, job.alarm)) this.#jobs.answer(job, MOVING)
     else if (quarantineReason === undefined) await this.#execution.run(job)

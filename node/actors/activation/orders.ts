@@ -90,7 +90,7 @@ async function restore(job: Job, parts: Parts, signal: AbortSignal): Promise<voi
   const { stored, did, init } = replacement
   const patches = encodeWithin(services, replacing(stored.state))
   // First, so that no older class becomes the owner of this state [owner-can-read-state].
-  await services.versions.announce(entry, stored.version, () => signal.throwIfAborted())
+  await services.reports.announce(entry, stored.version, signal)
   if (log.living === undefined) {
     await services.reports.reserve(entry, signal)
     await log.written() // [tombstone-before-next-life]

@@ -24,7 +24,6 @@ import type { Elsewhere } from './elsewhere.ts'
 import type { PoisonChecks } from './poison-checks.ts'
 import type { ShardReports } from './shard-reports.ts'
 import type { ActorTurns } from './turns.ts'
-import type { Versions } from './versions.ts'
 
 export interface HostServices {
   readonly mesh: MeshHandle
@@ -55,7 +54,6 @@ export interface HostServices {
   readonly backlog: Backlog
   readonly reports: ShardReports
   readonly poisonChecks: PoisonChecks
-  readonly versions: Versions
   readonly elsewhere: Elsewhere
   readonly watches: HostedWatches
   /** For one run of a method or hook of that actor. */

@@ -1,11 +1,18 @@
-// What an owner tells the registry about the actors in its shards. Only the reservation of a dedicated shard is needed for
-// an actor to run. All else is for operators, or saves memory, so nothing waits long for it.
+// What an owner tells the registry about the actors in its shards. An actor needs only the reservation of a dedicated shard
+// and the version of its state to run. All else is for operators, or saves memory, so nothing waits long for it.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { numbersFrom } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, actorCaller, type BootId, isBoot, isHashed, peerOfBoot } from '../../../mesh/ids.ts'
 import { digestOfSender } from '../../../mesh/registry/ended-senders.ts'
-import type { AuditedOrder, Command, Notice, ShardEntry, Tally } from '../../../mesh/registry/types.ts'
+import type {
+  AuditedOrder,
+  Command,
+  Notice,
+  ShardEntry,
+  ShardEpoch,
+  Tally,
+} from '../../../mesh/registry/types.ts'
 import { Batches } from '../../command-batches.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
@@ -40,6 +47,7 @@ export class ShardReports {
   readonly #notices: Batches<null, Notice & { readonly epoch: number }>
   readonly #senders: Batches<null, string>
   readonly #orders: Batches<null, AuditedOrder>
+  readonly #versions: Batches<number, ShardEpoch>
   #isCounting = false
   #stopped = false
 
@@ -54,12 +62,16 @@ export class ShardReports {
     this.#counting = new Debounce(clock, COUNT_MS, () => void this.#tellCounts())
     this.#notices = new Batches(clock, (_, notices) => this.#tell({ kind: 'notice', boot, notices }), 0)
     this.#orders = new Batches(clock, (_, orders) => this.#tell({ kind: 'audit', orders }), 0)
+    this.#versions = new Batches(clock, (version, shards) =>
+      this.#tell({ kind: 'migrating', boot, version, shards }),
+    )
     this.#senders = new Batches(clock, (_, senders) => this.#tell({ kind: 'ended', senders }))
   }
 
   stop(): void {
     this.#stopped = true
-    for (const part of [this.#counting, this.#notices, this.#orders, this.#senders]) part.stop()
+    for (const part of [this.#counting, this.#notices, this.#orders, this.#senders, this.#versions])
+      part.stop()
   }
 
   /** Higher than every incarnation that the name has had, also one whose records are gone. */
@@ -124,6 +136,13 @@ export class ShardReports {
         .add(null, notice)
         .then(() => this.#noticing.get(key) === notice && this.#noticing.delete(key)),
     )
+  }
+
+  /** Resolves when the head knows that the shard's next owner has to read that version [owner-can-read-state]. */
+  async announce({ key, epoch }: Place, version: number, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted && version > (this.#mesh.registry?.shards.of(key)?.version ?? 0))
+      await this.#versions.add(version, { shard: this.#mesh.registry!.shards.keyOf(key), epoch })
+    signal.throwIfAborted()
   }
 
   /** Lets every peer log who gave the order. */

@@ -42,7 +42,7 @@ export function expecting(
 }
 
 /** Registers the call, in one batch with the suspects queued behind it. Resolves with an error if it is quarantined. */
-export async function putOnRecord(
+export async function registerSuspect(
   actor: Actor,
   job: Job,
   waiting: Iterable<Job>,

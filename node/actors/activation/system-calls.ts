@@ -19,7 +19,7 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { besideCalls } from '../call/scope.ts'
 import { tooLarge } from '../execute/method-errors.ts'
-import { inPresentVersion, UnfitState } from '../execute/migration.ts'
+import { inCurrentVersion, UnfitState } from '../execute/migration.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
@@ -127,18 +127,18 @@ export async function replacementIn(
   const [source] = decodeUser(frame.args, makeRef) as readonly unknown[]
   if (typeof source === 'number') {
     const earlier = await history.stateAt(entry, source, makeRef)
-    return { did: `#rewind ${source}`, stored: presentOf(info, earlier, makeRef), alarms: [] }
+    return { did: `#rewind ${source}`, stored: currentOf(info, earlier, makeRef), alarms: [] }
   }
   const sent = unwrapped(entry.key, source, cipher)
   if (sent === undefined) throw new BadInputError(`restoring ${entry.key} needs the number of a record`)
   const { version, fields, alarms = [] } = sent
   const stored = { state: decodeUser(sent.state, makeRef) as object, version, fields }
-  return { did: '#restore backup', stored: presentOf(info, stored, makeRef), alarms, init: sent.init }
+  return { did: '#restore backup', stored: currentOf(info, stored, makeRef), alarms, init: sent.init }
 }
 
-function presentOf(info: TypeInfo, earlier: StoredState, makeRef: MakeRef): StoredState {
+function currentOf(info: TypeInfo, earlier: StoredState, makeRef: MakeRef): StoredState {
   try {
-    return besideCalls(() => inPresentVersion(info, earlier, makeRef))
+    return besideCalls(() => inCurrentVersion(info, earlier, makeRef))
   } catch (error) {
     if (error instanceof UnfitState) throw new BadInputError(`restoring it failed: ${error.message}`)
     throw error

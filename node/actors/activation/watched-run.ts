@@ -6,7 +6,7 @@ import { methodRan } from '../../api/channels.ts'
 import { RECORD } from '../../api/watch.ts'
 import { mark } from '../../blocked-loop.ts'
 import { tracing } from '../../tracing.ts'
-import { Cancellation } from '../call/cancellation.ts'
+import { ownScope } from '../call/scope.ts'
 import { type Done, ExecutorLost, type Outcome, type Version, versionOf } from '../execute/executor.ts'
 import { explain } from '../execute/method-errors.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
@@ -75,14 +75,9 @@ function run(parts: WatchedParts, feed: Feed): true | Promise<true> {
     return true
   }
   const scope = {
-    id: undefined,
-    lowWaterMarks: { own: 0, all: 0 },
-    chain: [entry.key],
-    deadline: Number.POSITIVE_INFINITY,
-    cancellation: new Cancellation(),
+    ...ownScope(entry.key),
     gate: () => gate.confirmed(base.sequence),
     goesOn: mayRead,
-    taskQueue: undefined,
     lists: listsOf(log.taskQueue, parts.services.makeRef),
     span,
   }

@@ -21,7 +21,7 @@ import type { RunSpan } from '../../tracing.ts'
 import type { FlowRequest } from '../messages/flow-requests.ts'
 import { toFrame } from '../messages/remote-error.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import type { Cancellation } from './cancellation.ts'
+import { Cancellation } from './cancellation.ts'
 import type { Target } from './target.ts'
 import type { Waits } from './waits.ts'
 
@@ -103,6 +103,16 @@ export interface CallScopeInit {
   /** Undefined in read-only methods, which write no record. */
   readonly taskQueue: TaskQueueView | undefined
 }
+
+/** The defaults for code that runs without a caller. */
+export const ownScope = (actor: ActorKey): Omit<CallScopeInit, 'gate'> => ({
+  id: undefined,
+  lowWaterMarks: { own: 0, all: 0 },
+  chain: [actor],
+  deadline: Number.POSITIVE_INFINITY,
+  cancellation: new Cancellation(),
+  taskQueue: undefined,
+})
 
 export class CallScope implements RunningCall {
   readonly owner: object

@@ -23,7 +23,7 @@ export interface Target {
 }
 
 export const MAX_NAME = 512
-const NO_ARGUMENTS = new Uint8Array()
+export const NO_ARGUMENTS = new Uint8Array()
 
 /** Throws BadInputError. */
 export function checkType(type: string): void {

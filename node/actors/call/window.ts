@@ -41,7 +41,7 @@ export class CallWindow {
   readonly #lines = new Map<ActorKey, Line>()
   readonly #turns = new Fifo<Line>()
   /** The weights of the unanswered calls that left in the current period, and in the one before. */
-  #present = { since: Number.NEGATIVE_INFINITY, bytes: 0 }
+  #current = { since: Number.NEGATIVE_INFINITY, bytes: 0 }
   #before = { bytes: 0 }
   #timer: { cancel(): void } | undefined
   #isAdmitting = false
@@ -87,16 +87,16 @@ export class CallWindow {
   /** [bounded-calls-in-flight] */
   #hasRoom(): boolean {
     const now = this.#clock.now()
-    const { since } = this.#present
+    const { since } = this.#current
     if (now >= since + PERIOD_MS) {
-      this.#before = now >= since + 2 * PERIOD_MS ? { bytes: 0 } : this.#present
-      this.#present = { since: now, bytes: 0 }
+      this.#before = now >= since + 2 * PERIOD_MS ? { bytes: 0 } : this.#current
+      this.#current = { since: now, bytes: 0 }
     }
-    return this.#present.bytes + this.#before.bytes < WINDOW_BYTES
+    return this.#current.bytes + this.#before.bytes < WINDOW_BYTES
   }
 
   #count(weight: number): () => void {
-    const period = this.#present
+    const period = this.#current
     period.bytes += weight
     return () => {
       period.bytes -= weight

@@ -233,7 +233,7 @@ export class CollectionPart extends TablePart<Collection> {
   }
 
   /** A cache evicts its first key again and again. So a new iterator does not begin with those that are removed. */
-  *#presentKeys(): Generator<unknown> {
+  *#currentKeys(): Generator<unknown> {
     this.#order ??= { keys: [], rest: this.stored.keys(), first: 0 }
     const order = this.#order
     for (let at = order.first; at < this.stored.size; at++) {
@@ -246,7 +246,7 @@ export class CollectionPart extends TablePart<Collection> {
 
   /** Like the engine's iterators, it skips what is deleted before its turn, and reaches what is added. */
   iterate<Item>(itemOf: (key: unknown, value: unknown) => Item, withValues = true): IterableIterator<Item> {
-    const keys = this.#presentKeys()
+    const keys = this.#currentKeys()
     const next = (): IteratorResult<Item> => {
       this.checkOpen()
       const step = keys.next()

@@ -33,9 +33,6 @@ export const versionOf = ({ sequence, copy, bytes, durable }: Version): Version 
   durable,
 })
 
-/** The scope of the calls that a method makes. */
-export type WorkScope = CallScopeInit
-
 /** One run of a method, or of a hook, whose result nobody gets. */
 export interface Invocation {
   /** `watch` is a read whose method must return at once. `workflow` and `step` get no state. */
@@ -46,7 +43,7 @@ export interface Invocation {
   /** Encoded. */
   readonly args: Uint8Array
   readonly base: Version
-  readonly scope: WorkScope
+  readonly scope: CallScopeInit
 }
 
 /** The result of a method, and its change of the state. `left`: it called other actors, or asked for a checkpoint. */

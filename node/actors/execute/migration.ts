@@ -20,7 +20,7 @@ export class UnfitState extends Error {
 }
 
 /** Converts a state for the current class. Returns `stored` itself if it has that version. Throws UnfitState. */
-export function inPresentVersion(info: TypeInfo, stored: StoredState, makeRef: MakeRef): StoredState {
+export function inCurrentVersion(info: TypeInfo, stored: StoredState, makeRef: MakeRef): StoredState {
   if (stored.version === info.version) return stored
   const state = migrated(info, stored.state, stored.version, makeRef)
   return { state, version: info.version, fields: fieldsAfter(stored, state) }

@@ -176,13 +176,13 @@ async function* reencrypted(
 async function placesOf(
   reader: JournalReader,
   promised: readonly Promised[],
-  present: LogKey,
+  current: LogKey,
 ): Promise<readonly Place[]> {
   const places = promised.map(async ({ entry: { key: actor, segments } }) => {
     const own: Place[] = []
     for (const segment of segments) {
       const { journal, length } = segment
-      if (journal === present || length === 0) continue
+      if (journal === current || length === 0) continue
       for (const index of await reader.placesOf(segment, { actor })) own.push({ journal, index })
     }
     return own

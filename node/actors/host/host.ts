@@ -427,7 +427,6 @@ export class Host {
     this.#releaser.stop()
     this.#checks.stop()
     this.#init.poisonChecks.stop()
-    this.#init.versions.stop()
     this.#init.taskQueue.places.stop()
     this.#init.wakeUps.stop()
     this.#waker.stop()

@@ -1,31 +1,20 @@
 // Everything that belongs to one boot of this peer: its host and its journals. When the peer is fenced, it drops all
 // of this and makes a new one.
 
-import type { OnChange } from '../../../checkpoint/records/actor-log.ts'
 import { encode } from '../../../checkpoint/records/codec.ts'
-import type { Keyring } from '../../../checkpoint/records/keyring.ts'
-import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import type { ActorClass, ActorContext, AnyRef } from '../../api/actor.ts'
-import type { KeyValueStore } from '../../api/kv.ts'
-import type { MeshHandle } from '../../driver/mesh-handle.ts'
-import type { Clock } from '../../ports.ts'
-import { type RuntimeEvents, type RuntimeLogger, reportSend, whatFollows } from '../../runtime-events.ts'
-import type { RuntimeLimits } from '../../runtime-limits.ts'
+import type { ActorContext } from '../../api/actor.ts'
+import { type RuntimeLogger, reportSend, whatFollows } from '../../runtime-events.ts'
 import { Backlog } from '../activation/backlog.ts'
 import { isOver } from '../activation/callers.ts'
 import { Elsewhere } from '../activation/elsewhere.ts'
 import { PoisonChecks } from '../activation/poison-checks.ts'
 import { ShardReports } from '../activation/shard-reports.ts'
 import { ActorTurns } from '../activation/turns.ts'
-import { Versions } from '../activation/versions.ts'
-import type { Target } from '../call/target.ts'
+import { NO_ARGUMENTS } from '../call/target.ts'
 import { type LookForCycle, Waits } from '../call/waits.ts'
 import { Context } from '../execute/context.ts'
-import type { OpenExecutor } from '../execute/executor.ts'
-import type { HistoryReader } from '../journal/history-reader.ts'
-import type { JournalReader } from '../journal/journal-reader.ts'
 import { JournalWriter } from '../journal/journal-writer.ts'
 import type { ReportUse } from '../messages/limit-reports.ts'
 import { plainError, toFrame } from '../messages/remote-error.ts'
@@ -34,37 +23,38 @@ import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
 import { StepPlaces } from '../task-queue/places.ts'
 import type { TaskQueueServices } from '../task-queue/services.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
-import type { ActorTypes } from '../type/known-types.ts'
 import { HostedWatches } from '../watch/hosted-watches.ts'
 import { Host } from './host.ts'
 import type { HostInit } from './residents.ts'
 
-export interface HostingInit extends Pick<HostInit, 'isOnDisk' | 'heapUsed'> {
-  readonly mesh: MeshHandle
-  readonly clock: Clock
-  readonly reader: JournalReader
-  readonly history: HistoryReader
-  readonly types: ActorTypes
-  readonly limits: RuntimeLimits
+/** What outlasts a boot. */
+export interface PeerParts
+  extends Pick<
+    HostInit,
+    | 'mesh'
+    | 'clock'
+    | 'reader'
+    | 'history'
+    | 'types'
+    | 'limits'
+    | 'events'
+    | 'makeRef'
+    | 'cipher'
+    | 'heapUsed'
+  > {
+  /** Lets other work run between two slices of long work. */
   readonly pause: () => Promise<void>
   readonly logger: RuntimeLogger
-  readonly events: RuntimeEvents
-  /** A target by its key, with encoded arguments for its first start. */
-  readonly target: (key: ActorKey, init: Uint8Array) => Target
-  readonly deliver: TaskQueueServices['deliver']
-  readonly eraseLetters: TaskQueueServices['eraseLetters']
+}
+
+export interface HostingInit
+  extends PeerParts,
+    Pick<HostInit, 'isOnDisk' | 'openExecutor' | 'onChange'>,
+    Pick<TaskQueueServices, 'target' | 'deliver' | 'eraseLetters' | 'holdAlarm' | 'isLeaving'>,
+    Pick<ActorContext, 'actor' | 'kv'> {
   readonly reportUse: ReportUse
-  readonly holdAlarm: TaskQueueServices['holdAlarm']
-  readonly isLeaving: TaskQueueServices['isLeaving']
-  readonly makeRef: MakeRef
-  readonly cipher: Keyring | undefined
-  readonly openExecutor: OpenExecutor
-  /** For a test mesh. */
-  readonly onChange: OnChange | undefined
   /** Called for a run that has waited for a while, because it may be waiting for itself. */
   readonly look: LookForCycle
-  readonly kv: KeyValueStore
-  readonly ref: (type: string | ActorClass, name: string, init: readonly unknown[]) => AnyRef
 }
 
 export interface Hosting {
@@ -76,8 +66,6 @@ export interface Hosting {
 export function makeHosting(init: HostingInit): Hosting {
   const { mesh, clock, logger, events } = init
   const { boot } = mesh
-  const actor = ((type: string | ActorClass, name: string, ...args: unknown[]) =>
-    init.ref(type, name, args)) as ActorContext['actor']
   const journals = new JournalWriter({
     mesh,
     clock,
@@ -91,7 +79,7 @@ export function makeHosting(init: HostingInit): Hosting {
       host.stop(cause)
     },
   })
-  const reachable = { actor, kv: init.kv, present: (key: ActorKey) => watches.presentAt(key) }
+  const reachable = { actor: init.actor, kv: init.kv, present: (key: ActorKey) => watches.presentAt(key) }
   let runs = 0
   const context = ({ key, restarts, epoch }: ActorEntry, restored: boolean): Context =>
     new Context(
@@ -111,40 +99,27 @@ export function makeHosting(init: HostingInit): Hosting {
     statusOf: (watcher) => mesh.registry?.boots.get(watcher)?.status,
   })
   const host: Host = new Host({
+    ...init,
     watches,
     boot,
     wakeUps,
     taskQueue: taskQueueServices(init, wakeUps),
-    mesh,
-    clock,
     journals,
-    types: init.types,
-    reader: init.reader,
-    history: init.history,
-    limits: init.limits,
     slicing: { ...init.limits, pause: init.pause },
-    makeRef: init.makeRef,
-    cipher: init.cipher,
     warn,
     strayed: (entry, error) => {
       events.strayed?.({ actor: entry.key, epoch: entry.epoch, error })
       warn(entry, 'nobody caught an error of this actor', error)
     },
     context,
-    openExecutor: init.openExecutor,
-    onChange: init.onChange,
     isGone: (caller) => isOver(mesh.registry, caller),
     turns,
     drains: new Map(),
     backlog: new Backlog(clock, turns, init.limits),
-    isOnDisk: init.isOnDisk,
-    heapUsed: init.heapUsed,
     reports: new ShardReports({ mesh, clock, boot }),
     poisonChecks: new PoisonChecks({ mesh, clock, boot }),
-    versions: new Versions({ mesh, clock, boot }),
     elsewhere: new Elsewhere({ mesh, clock }),
     waits: (actor) => new Waits(actor, boot, ++runs, clock, init.look),
-    events,
     reportRecovered: ({ key, epoch }: ActorEntry, { sequence, segment }) => {
       logger.info({ actor: key, epoch, sequence }, 'actor restored')
       events.recovered?.({ actor: key, epoch, sequence, journal: segment.journal })
@@ -153,22 +128,8 @@ export function makeHosting(init: HostingInit): Hosting {
   return { host, journals, watches }
 }
 
-function taskQueueServices(
-  {
-    mesh,
-    clock,
-    logger,
-    events,
-    makeRef,
-    target,
-    deliver,
-    holdAlarm,
-    isLeaving,
-    reportUse,
-    eraseLetters,
-  }: HostingInit,
-  wakeUps: WakeUps,
-): TaskQueueServices {
+function taskQueueServices(init: HostingInit, wakeUps: WakeUps): TaskQueueServices {
+  const { mesh, clock, logger, events, reportUse } = init
   const toDeadLetters =
     (method: string) =>
     (n: number, argument: unknown): TaskQueueChange => [
@@ -178,21 +139,15 @@ function taskQueueServices(
       0,
       method,
       encode([argument]),
-      new Uint8Array(),
+      NO_ARGUMENTS,
     ]
   return {
-    clock,
-    makeRef,
+    ...init,
     generation: () => mesh.registry?.lostOrders.length ?? 0,
-    target,
-    deliver,
-    holdAlarm,
     wakeAt: (actor, at) => wakeUps.set(actor, at),
-    isLeaving,
     places: new StepPlaces(clock, mesh.boot, reportUse),
     meshId: () => mesh.registry?.meshId ?? '',
     deadLetter: toDeadLetters('keep'),
-    eraseLetters,
     withdrawLetter: toDeadLetters('withdraw'),
     sendFailed: (event, follows) => reportSend(logger, events, event, follows),
     alarmFailed: (event) => {

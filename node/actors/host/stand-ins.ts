@@ -16,6 +16,7 @@ import { LAST_READS_MS } from '../activation/drain.ts'
 import { Jobs } from '../activation/jobs.ts'
 import { LiveActor } from '../activation/live-actor.ts'
 import { standInsLost } from '../call/call-errors.ts'
+import { NO_ARGUMENTS } from '../call/target.ts'
 import { ExecutorLost, versionOf } from '../execute/executor.ts'
 import { explain } from '../execute/method-errors.ts'
 import type { JournalSide } from '../journal/journal-writer.ts'
@@ -38,7 +39,6 @@ const MAX_THREADS = 16
 /** A read that has lost so many stand-ins fails. It may crash their hosts, and has no actor to be quarantined in. */
 const MOST_LOST = 2
 
-const NO_ARGUMENTS = new Uint8Array()
 const CREATED = 'it was created while a stand-in answered for it'
 
 /** There is never a record [stand-in-only-reads]. */

@@ -84,7 +84,7 @@ export class Waker {
           .some((shard) => segmentsIn(shard, journal).some((each) => isOfFormerOwner(each, shard)))
       )
         this.#revisits.addColdSegment(async (...page) =>
-          this.#isPresent(cursor) ? this.#init.reader.due(use.extent, ...page) : [],
+          this.#isCurrent(cursor) ? this.#init.reader.due(use.extent, ...page) : [],
         )
     }
   }
@@ -111,7 +111,7 @@ export class Waker {
     })
   }
 
-  #isPresent(cursor: Cursor): boolean {
+  #isCurrent(cursor: Cursor): boolean {
     return this.#cursors.get(cursor.use.journal.key) === cursor
   }
 
@@ -121,7 +121,7 @@ export class Waker {
     cursor.isWaking = true
     const pause = new Backoff(RETRY_FIRST_MS, RETRY_MOST_MS)
     for (const wakesAll of isSetBack ? [true, false] : [false])
-      while (this.#isPresent(cursor) && !(await this.#pass(cursor, wakesAll).catch(() => false)))
+      while (this.#isCurrent(cursor) && !(await this.#pass(cursor, wakesAll).catch(() => false)))
         await sleep(this.#init.clock, pause.next()) // no replica answers
     cursor.isWaking = false
   }
@@ -135,11 +135,11 @@ export class Waker {
       const shard = residents.shardOf(line[1])?.key
       return failed.has(shard) || this.#wakeOne(extent.journal, line).catch(() => failed.add(shard))
     }
-    for (let { after } = cursor; this.#isPresent(cursor); ) {
+    for (let { after } = cursor; this.#isCurrent(cursor); ) {
       const lines = await this.#linesAfter(cursor, after)
       const due = lines.filter(([at]) => wakesAll || at <= clock.wall())
       if (due.length === 0) {
-        if (this.#isPresent(cursor)) this.#times.set(extent.journal, lines[0]?.[0])
+        if (this.#isCurrent(cursor)) this.#times.set(extent.journal, lines[0]?.[0])
         break
       }
       await this.#inTurn(() => Promise.all(due.map(wake)))
@@ -179,13 +179,13 @@ export class Waker {
     const isOutdated = (key: ActorKey): boolean | Promise<boolean> =>
       residents.shardOf(key) === undefined ||
       residents.with(key, (resident) => hasLeft(resident, extent.journal))
-    while (cursor.settled[0] < cursor.after[0] && this.#isPresent(cursor)) {
+    while (cursor.settled[0] < cursor.after[0] && this.#isCurrent(cursor)) {
       const lines = await this.#linesAfter(cursor, cursor.settled)
       const stop = (await Promise.all(lines.map(([, key]) => isOutdated(key)))).indexOf(false)
       cursor.settled = lines.slice(0, stop < 0 ? undefined : stop).at(-1) ?? cursor.settled
       if (stop >= 0 || lines.length === 0) break
     }
-    if (cursor.settled[0] === before || !this.#isPresent(cursor)) return
+    if (cursor.settled[0] === before || !this.#isCurrent(cursor)) return
     const epochs = [...shards.values()].map(({ key: shard, epoch }) => ({ shard, epoch }))
     await mesh.command({ kind: 'woken', journal: extent.journal, dueFrom: cursor.settled[0], shards: epochs })
   }

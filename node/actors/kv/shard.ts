@@ -46,7 +46,7 @@ export type ShardPut =
 /** One key, or all with a prefix. */
 export type ShardQuery = { readonly key: string } | { readonly prefix: string }
 
-export interface ShardNews {
+export interface ShardChanges {
   /** The revision from which to ask next time. */
   readonly after: number
   readonly entries: readonly (ShardEntry & { readonly key: string })[]
@@ -60,7 +60,7 @@ export interface ShardNews {
 export class KvShard extends Actor<ShardState> {
   static readonly actorName = KV_TYPE
   static readonly [BUILT_IN] = true
-  static readonly options: ActorOptions = { readOnly: ['get', 'keys', 'news'] }
+  static readonly options: ActorOptions = { readOnly: ['get', 'keys', 'changes'] }
   override state: ShardState = {
     revision: 0,
     bytes: 0,
@@ -116,12 +116,12 @@ export class KvShard extends Actor<ShardState> {
   }
 
   /** For watches: the changes after that revision, or undefined while there are none. */
-  news(query: ShardQuery, after: number): ShardNews | undefined {
-    return newsIn(this.state, query, after)
+  changes(query: ShardQuery, after: number): ShardChanges | undefined {
+    return changesIn(this.state, query, after)
   }
 }
 
-function newsIn(state: ShardState, query: ShardQuery, asked: number): ShardNews | undefined {
+function changesIn(state: ShardState, query: ShardQuery, asked: number): ShardChanges | undefined {
   const { revision, forgotten } = state
   // After an accepted data loss, the watcher's revision may not exist any more, so it starts over.
   const after = asked > revision ? 0 : asked

@@ -13,7 +13,7 @@ import { CallCancelledError, MeshError, MeshUnavailableError } from '../../api/e
 import type { KvChange, KvEntry, KvWatchOptions } from '../../api/kv.ts'
 import type { Clock } from '../../ports.ts'
 import { Backoff, Signal, sleep } from '../../timing.ts'
-import type { ShardEntry, ShardNews, ShardQuery } from './shard.ts'
+import type { ShardChanges, ShardEntry, ShardQuery } from './shard.ts'
 
 const PAUSE_FIRST_MS = 20
 const PAUSE_MOST_MS = 1000
@@ -116,9 +116,7 @@ class Watch {
 
   #fail(error: unknown): void {
     this.#failure ??= { error }
-    this.#over.abort()
-    this.#arrived.raise()
-    this.#taken.raise()
+    this.end()
   }
 
   async #follow(shard: string, from: number): Promise<void> {
@@ -129,11 +127,11 @@ class Watch {
     let after = from
     while (!this.#over.signal.aborted) {
       try {
-        const news = await this.#ask(shard, after)
+        const changes = await this.#ask(shard, after)
         pause.reset()
-        if (news === undefined) return
-        after = news.after
-        this.#take(known, news)
+        if (changes === undefined) return
+        after = changes.after
+        this.#take(known, changes)
       } catch (error) {
         if (this.#over.signal.aborted) return
         if (this.#parts.closed())
@@ -146,14 +144,14 @@ class Watch {
   }
 
   /** Waits until there are changes. Undefined if the watch was closed. */
-  async #ask(shard: string, after: number): Promise<ShardNews | undefined> {
+  async #ask(shard: string, after: number): Promise<ShardChanges | undefined> {
     const options = { signal: this.#over.signal }
-    for await (const news of this.#parts.watch(shard, 'news', [this.#query, after], options))
-      if (news !== undefined) return news as ShardNews
+    for await (const changes of this.#parts.watch(shard, 'changes', [this.#query, after], options))
+      if (changes !== undefined) return changes as ShardChanges
     return undefined
   }
 
-  #take(known: Map<string, number>, { entries, gone, keys, revision }: ShardNews): void {
+  #take(known: Map<string, number>, { entries, gone, keys, revision }: ShardChanges): void {
     for (const { key, value, version } of entries) {
       if (known.get(key) === version) continue
       known.set(key, version)

@@ -77,8 +77,8 @@ export interface UnwatchFrame {
 }
 
 /** Without `patch`, the value is unchanged. */
-export interface NewsFrame {
-  readonly kind: 'news'
+export interface UpdateFrame {
+  readonly kind: 'update'
   readonly token: string
   /** Unique among the updates of the host's boot. */
   readonly n: number
@@ -104,7 +104,7 @@ export interface OverFrame {
 }
 
 export type ToHost = WatchFrame | GotFrame | UnwatchFrame
-export type ToWatcher = NewsFrame | OverFrame
+export type ToWatcher = UpdateFrame | OverFrame
 
 const token = text()
 const yes = optional(oneOf(true))
@@ -129,7 +129,7 @@ const frame = variants<ToHost | ToWatcher, 'kind'>('kind', {
   },
   got: { ...asking, n: count },
   unwatch: { token },
-  news: {
+  update: {
     token,
     n: count,
     after: count,

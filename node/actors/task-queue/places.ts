@@ -33,8 +33,8 @@ interface Queue {
   readonly holding: Set<Place>
   readonly starting: Set<Place>
   /** The limiter does not know the last change. */
-  hasNews: boolean
-  readonly news: Signal
+  hasChanged: boolean
+  readonly wakeUp: Signal
   /** On the wall clock. */
   asksAt: number
 }
@@ -64,8 +64,8 @@ export class StepPlaces {
     const queue = this.#queues.get(limit.name) ?? this.#open(limit)
     const { waiting, holding, starting } = queue
     const changed = (): void => {
-      queue.hasNews = true
-      queue.news.raise()
+      queue.hasChanged = true
+      queue.wakeUp.raise()
     }
     const place: Place = {
       isGranted: () => holding.has(place),
@@ -87,7 +87,7 @@ export class StepPlaces {
   stop(): void {
     this.#stopped = true
     this.#stopping.raise()
-    for (const { news } of this.#queues.values()) news.raise()
+    for (const { wakeUp } of this.#queues.values()) wakeUp.raise()
   }
 
   #open(limit: StepLimit): Queue {
@@ -96,8 +96,8 @@ export class StepPlaces {
       waiting: new Map(),
       holding: new Set(),
       starting: new Set(),
-      hasNews: true,
-      news: new Signal(this.#clock),
+      hasChanged: true,
+      wakeUp: new Signal(this.#clock),
       asksAt: 0,
     }
     this.#queues.set(limit.name, queue)
@@ -106,16 +106,16 @@ export class StepPlaces {
   }
 
   async #serve(queue: Queue): Promise<void> {
-    const { waiting, holding, starting, news } = queue
+    const { waiting, holding, starting, wakeUp } = queue
     const pause = new Backoff(ASK_FIRST_MS, ASK_MOST_MS)
-    while (!this.#stopped && (queue.hasNews || waiting.size + holding.size > 0)) {
-      queue.hasNews = false
+    while (!this.#stopped && (queue.hasChanged || waiting.size + holding.size > 0)) {
+      queue.hasChanged = false
       queue.asksAt = 0
       const use = { waiting: waiting.size, holding: holding.size, starting: starting.size }
       const grant = await this.#report(queue.limit, this.#boot, use).catch(() => undefined)
       if (this.#stopped) break
       if (grant === undefined) {
-        queue.hasNews = true // The lost answer may have granted slots. The next report frees them.
+        queue.hasChanged = true // The lost answer may have granted slots. The next report frees them.
         await this.#stopping.wait(pause.next())
         continue
       }
@@ -126,11 +126,11 @@ export class StepPlaces {
         starting.add(place)
         granted()
       }
-      if (queue.hasNews || waiting.size + holding.size === 0) continue
+      if (queue.hasChanged || waiting.size + holding.size === 0) continue
       const ms =
         waiting.size === 0 ? FULL_MOST_MS : Math.min(FULL_MOST_MS, Math.ceil(grant.fullForMs) || pause.next())
       queue.asksAt = this.#clock.wall() + ms
-      await news.wait(ms)
+      await wakeUp.wait(ms)
     }
     this.#queues.delete(queue.limit.name)
   }

@@ -88,9 +88,7 @@ test('the promised records survive lost hosts, rolls, moves and passivations in 
     const kept = [...states].filter(([record]) => record > newest - 12)
     expect(kept.length).toBeGreaterThan(2)
     for (const [record, state] of kept) {
-      const stored = await mesh.await(
-        mesh.node(at()).runtime.inspection.state(actorKey('Logbook', 'x'), record),
-      )
+      const stored = await mesh.await(mesh.node(at()).runtime.stateOf(actorKey('Logbook', 'x'), record))
       expect(stored.state).toMatchObject({ lines: state })
     }
   }
@@ -132,8 +130,7 @@ test('[history-starts-with-snapshot]: every promised record can be restored, how
   await settled(mesh)
   const { records } = await mesh.await(logbook(mesh, at()).history())
   for (const { record, restorable } of records)
-    if (restorable)
-      await mesh.await(mesh.node(at()).runtime.inspection.state(actorKey('Logbook', 'x'), record))
+    if (restorable) await mesh.await(mesh.node(at()).runtime.stateOf(actorKey('Logbook', 'x'), record))
   expect(records.length).toBeGreaterThan(12)
 })
 

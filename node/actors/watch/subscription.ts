@@ -23,7 +23,7 @@ import { locate, notConnected } from '../call/locate.ts'
 import { PAUSE_MOST_MS } from '../call/outage.ts'
 import type { Target } from '../call/target.ts'
 import { fromFrame } from '../messages/remote-error.ts'
-import type { Announcement, NewsFrame, Query, ToHost, ToWatcher } from '../messages/watch-frames.ts'
+import type { Announcement, Query, ToHost, ToWatcher, UpdateFrame } from '../messages/watch-frames.ts'
 import { isStandIn } from '../type/actor-entry.ts'
 import { digestOfValue, nextValue } from './values.ts'
 
@@ -83,14 +83,14 @@ export class Subscription {
   #state: WatchState<unknown> = NOT_BEGUN
   #stream: Stream | undefined
   /** Where the value comes from. */
-  #origin: (Pick<NewsFrame, 'record' | 'losses'> & { readonly incarnation: number }) | undefined
+  #origin: (Pick<UpdateFrame, 'record' | 'losses'> & { readonly incarnation: number }) | undefined
   /** The value's digest, for opening a new stream. Empty: a patch did not fit, so the whole value is needed. */
   #digest: string | undefined
   /** What the registry said at the last look. */
   #seen: ShardEntry | undefined
   #asked = 0
   #answered = 0
-  #ticksSinceNews = 0
+  #ticksSinceUpdate = 0
   #ticksSinceProof = 0
   #isSuspect = false
   #isLookingUp = false
@@ -133,7 +133,7 @@ export class Subscription {
   }
 
   tick(): void {
-    if (++this.#ticksSinceNews % AGAIN_TICKS === 0) this.#send(true)
+    if (++this.#ticksSinceUpdate % AGAIN_TICKS === 0) this.#send(true)
     if (++this.#ticksSinceProof >= LIVE_TICKS && this.#state.live) this.#publish({ live: false }) // [live-needs-proof]
   }
 
@@ -188,7 +188,7 @@ export class Subscription {
     this.#leave()
     this.#stream = { token: this.#init.services.exchange.token(), owner, shard, got: 0 }
     this.#init.streams.set(this.#stream.token, this)
-    this.#ticksSinceNews = 0
+    this.#ticksSinceUpdate = 0
     this.#send(false)
   }
 
@@ -250,30 +250,30 @@ export class Subscription {
     this.why = isSent ? 'its host has not answered' : notConnected(services.mesh, owner)
   }
 
-  #take(news: NewsFrame, stream: Stream): void {
-    const origin = this.#origin ?? news
+  #take(update: UpdateFrame, stream: Stream): void {
+    const origin = this.#origin ?? update
     // An actor that has lost all its records begins as a new incarnation, although nobody has deleted it.
-    if (origin.incarnation !== news.incarnation && origin.losses === news.losses)
+    if (origin.incarnation !== update.incarnation && origin.losses === update.losses)
       return this.end(wasDeleted(this.#init.target)) // [watch-targets-incarnation]
     const before = this.#state
     let { value } = before
     try {
-      if (news.patch !== undefined) value = nextValue(value, news.patch, this.#init.services.makeRef)
+      if (update.patch !== undefined) value = nextValue(value, update.patch, this.#init.services.makeRef)
     } catch {
       this.#digest = ''
       this.#leave()
       return this.#wait('a change did not fit the value that this peer has')
     }
-    const { incarnation, record, losses, fresh } = news
+    const { incarnation, record, losses, fresh } = update
     const { epoch } = stream.shard
-    const isRestart = stream.got === 0 && this.#hasLost(news)
+    const isRestart = stream.got === 0 && this.#hasLost(update)
     const isNew = !before.hasValue || isRestart || !Object.is(value, before.value)
     if (isNew || stream.got === 0)
-      this.#origin = isStandIn(news) ? undefined : { incarnation, record, losses }
-    stream.got = news.n
+      this.#origin = isStandIn(update) ? undefined : { incarnation, record, losses }
+    stream.got = update.n
     this.#digest = undefined
     this.#isSuspect = false
-    this.#ticksSinceNews = 0
+    this.#ticksSinceUpdate = 0
     this.#pause.reset()
     const answered = this.#answered
     if (fresh !== undefined) {
@@ -295,7 +295,7 @@ export class Subscription {
   }
 
   /** [values-never-go-back]. `losses` counts only accepted losses. A power failure of most replicas can also lose records. */
-  #hasLost({ record, losses }: NewsFrame): boolean {
+  #hasLost({ record, losses }: UpdateFrame): boolean {
     return this.#origin !== undefined && (losses !== this.#origin.losses || record < this.#origin.record)
   }
 

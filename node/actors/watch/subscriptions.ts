@@ -147,7 +147,7 @@ export class Subscriptions {
     if (isClosed()) return
     const { token } = frame
     const isOfHost = isHost(mesh, from)
-    if (frame.kind === 'news' || frame.kind === 'over')
+    if (frame.kind === 'update' || frame.kind === 'over')
       return isOfHost ? this.#streams.get(token)?.hear(frame) : undefined
     if (frame.kind === 'watch' && typeOfActor(frame.actor) === DEAD_LETTERS_TYPE) return // No app can watch them.
     this.#hosted().receive(isOfHost ? frame : { ...frame, token: tokenOf(from, token) }, {

@@ -112,7 +112,7 @@ function tap(
 }
 
 const patchSizes = (frames: readonly Frame[]): number[] =>
-  frames.flatMap((frame) => (frame.kind === 'news' && frame.patch ? frame.patch.length : []))
+  frames.flatMap((frame) => (frame.kind === 'update' && frame.patch ? frame.patch.length : []))
 
 /** Three peers with a room that has one message. `near` and `far` are not its host. */
 async function stage<R extends Room>(type: ActorClass<R> = Room as never, init: NodeInit = {}, seed = 1) {
@@ -265,7 +265,7 @@ describe('the life of the actor', () => {
     await mesh.await(mesh.move(KEY, far))
     await run(500)
     expect(mesh.hostOf(KEY)).toBe(far)
-    expect(sent.some(({ kind }) => kind === 'news')).toBe(true)
+    expect(sent.some(({ kind }) => kind === 'update')).toBe(true)
     expect(patchSizes(sent)).toEqual([])
     expect(seen.states).toHaveLength(1)
     expect(mesh.node(host).runtime.watches.served).toBe(0)

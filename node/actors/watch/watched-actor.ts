@@ -25,8 +25,8 @@ import {
   type GotFrame,
   isPresence,
   keyOfQuery,
-  type NewsFrame,
   type ToWatcher,
+  type UpdateFrame,
   type WatchFrame,
 } from '../messages/watch-frames.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
@@ -52,7 +52,7 @@ export interface Watchable {
    * Resolves when replicas have said, after this call, that this boot's journal is not sealed.
    */
   confirm(): Promise<void>
-  /** See {@link NewsFrame.losses}. */
+  /** See {@link UpdateFrame.losses}. */
   losses(): number
 }
 
@@ -68,7 +68,7 @@ export interface Stream {
   /** The number of the last update; 0 before the first. */
   sent: number
   /** That update, until the watcher acknowledges it [one-update-in-flight]. */
-  underWay: NewsFrame | undefined
+  underWay: UpdateFrame | undefined
   /** The highest ask that has arrived. */
   asked: number
   /** An ask for which the next update is fresh [fresh-needs-confirmation]. */
@@ -232,8 +232,8 @@ export class WatchedActor {
       return this.#end(stream, toFrame(tooLarge('result', patch.length, maxBytes)))
     stream.base = shown.edition
     if (patch === undefined && proven === undefined) return
-    const news: NewsFrame = {
-      kind: 'news',
+    const update: UpdateFrame = {
+      kind: 'update',
       token,
       n: nextNumber(),
       after: stream.sent,
@@ -243,10 +243,10 @@ export class WatchedActor {
       ...(patch && { patch }),
       ...(proven !== undefined && { fresh: proven }),
     }
-    stream.sent = news.n
-    stream.underWay = news
+    stream.sent = update.n
+    stream.underWay = update
     stream.proven = undefined
-    stream.send(news)
+    stream.send(update)
   }
 
   #all(): readonly Stream[] {

@@ -18,7 +18,7 @@ import type { Clock } from '../../ports.ts'
 import type { Cancellation } from '../call/cancellation.ts'
 import { makeRef } from '../call/ref.ts'
 import { currentScope, type FlowScope, type TaskQueueView } from '../call/scope.ts'
-import { encodeArguments, makeTarget } from '../call/target.ts'
+import { encodeArguments, makeTarget, NO_ARGUMENTS } from '../call/target.ts'
 import { KeyValue } from '../kv/kv.ts'
 import { KV_TYPE } from '../kv/shard.ts'
 import { fromFrame } from '../messages/remote-error.ts'
@@ -28,14 +28,7 @@ import type { TypeInfo } from '../type/type-info.ts'
 import { NOBODY, refusePresence } from '../watch/presence.ts'
 import { Reader, type ReaderInit } from '../watch/reader.ts'
 import type { AnswerTo } from './messages.ts'
-import {
-  type Calling,
-  type FromWorker,
-  own,
-  type RefMember,
-  type SyncRequest,
-  type ToWorker,
-} from './messages.ts'
+import { type Calling, type FromWorker, own, type SyncRequest, type ToWorker } from './messages.ts'
 import { followRelayed } from './watches.ts'
 
 /** The connection of a worker to the thread that started it. */
@@ -55,16 +48,9 @@ export interface PeerProxyInit extends Line {
 /** A result. Undefined for a send. */
 type Answered = Uint8Array | undefined
 
-interface Waiting {
-  readonly resolve: (answered: Answered) => void
-  readonly reject: (error: Error) => void
-}
-
-const NONE = new Uint8Array()
-
 export class PeerProxy {
   readonly #init: PeerProxyInit
-  readonly #waiting = new Map<number, Waiting>()
+  readonly #waiting = new Map<number, PromiseWithResolvers<Answered>>()
   /** Finds the run of a scope by the one object in it that belongs to the run alone. */
   readonly #runs = new WeakMap<readonly ActorKey[], number>()
   readonly kv: KeyValueStore
@@ -75,8 +61,8 @@ export class PeerProxy {
     this.#init = init
     this.kv = new KeyValue({
       call: (name, method, args, options) =>
-        this.#call({ type: KV_TYPE, name, init: NONE }, method, args, options),
-      watch: (name, ...watched) => this.#watch({ type: KV_TYPE, name, init: NONE }, ...watched),
+        this.#call({ type: KV_TYPE, name, init: NO_ARGUMENTS }, method, args, options),
+      watch: (name, ...watched) => this.#watch({ type: KV_TYPE, name, init: NO_ARGUMENTS }, ...watched),
       makeRef: this.makeRef,
       clock: init.clock,
       closed: () => false,
@@ -113,10 +99,7 @@ export class PeerProxy {
 
   /** Resolves when everything before that run is durable. */
   async pass(run: number): Promise<void> {
-    const call = this.#next++
-    const answer = this.#answerOf(call)
-    this.#init.post({ t: 'pass', call, run }, [])
-    await answer
+    await this.#request({ t: 'pass', call: this.#next++, run })
   }
 
   /** The names of a workflow that is over get no answers, so they are forgotten then. */
@@ -128,9 +111,7 @@ export class PeerProxy {
     const ask: FlowScope['ask'] = async (request) => {
       const call = this.#next++
       if (place === 'workflow') calls.push(call)
-      const answer = this.#answerOf(call)
-      this.#init.post({ t: 'flow', call, run, request }, [])
-      return (await answer)!
+      return (await this.#request({ t: 'flow', call, run, request }))!
     }
     return { place, ask }
   }
@@ -179,8 +160,10 @@ export class PeerProxy {
       },
       watch: (method, args, options) => this.#watch(target, method, args, options),
       presence: refusePresence,
-      history: async (options) => (await this.#member(target, 'history', [options])) as ActorHistory,
-      rewind: async (from, options) => (await this.#member(target, 'rewind', [from], options)) as number,
+      history: async (options) =>
+        (await this.#call(target, 'history', [options], {}, 'member')) as ActorHistory,
+      rewind: async (from, options) =>
+        (await this.#call(target, 'rewind', [from], options, 'member')) as number,
       status: () => this.#ask({ t: 'status', target }) as ActorStatus | undefined,
     })
   }
@@ -190,18 +173,9 @@ export class PeerProxy {
     method: string,
     args: readonly unknown[],
     options: CallOptions,
+    t: 'call' | 'member' = 'call',
   ): Promise<unknown> {
-    const value = await this.#await('call', target, method, args, options)
-    return decodeUser(value!, this.makeRef)
-  }
-
-  async #member(
-    target: Referent,
-    member: RefMember,
-    args: readonly unknown[],
-    options: CallOptions = {},
-  ): Promise<unknown> {
-    const value = await this.#await('member', target, member, args, options)
+    const value = await this.#await(t, target, method, args, options)
     return decodeUser(value!, this.makeRef)
   }
 
@@ -215,8 +189,7 @@ export class PeerProxy {
   ): Promise<Answered> {
     const calling = this.#calling(target, method, args, options)
     const abort = (): void => this.#init.post({ t: 'abort', call: calling.call }, [])
-    const answer = this.#answerOf(calling.call)
-    this.#init.post({ t, ...calling } as FromWorker, [])
+    const answer = this.#request({ t, ...calling } as FromWorker & Calling)
     if (signal?.aborted) abort()
     signal?.addEventListener('abort', abort, { once: true })
     return answer
@@ -233,12 +206,7 @@ export class PeerProxy {
     const follow: ReaderInit['follow'] = (listener) => {
       const watch = this.#next++
       post({ t: 'watch', ...calling, call: watch }, [])
-      const fetch = (isFresh: boolean): Promise<Answered> => {
-        const call = this.#next++
-        const answer = this.#answerOf(call)
-        post({ t: 'state', call, watch, isFresh }, [])
-        return answer
-      }
+      const fetch = (isFresh: boolean) => this.#request({ t: 'state', call: this.#next++, watch, isFresh })
       return followRelayed(fetch, () => post({ t: 'close', call: watch }, []), this.makeRef, listener)
     }
     return new Reader({ target: { key: actorKey(target.type, target.name) }, method, options, clock, follow })
@@ -268,8 +236,11 @@ export class PeerProxy {
     return scope && this.#runs.get(scope.chain)
   }
 
-  #answerOf(call: number): Promise<Answered> {
-    return new Promise((resolve, reject) => this.#waiting.set(call, { resolve, reject }))
+  #request(message: FromWorker & { readonly call: number }): Promise<Answered> {
+    const answer = Promise.withResolvers<Answered>()
+    this.#waiting.set(message.call, answer)
+    this.#init.post(message, [])
+    return answer.promise
   }
 
   /** Answered synchronously, because a method uses its task queue in the middle of a statement. */

@@ -40,8 +40,6 @@ export interface WorkerRequestsInit {
   readonly post: (message: ToWorker, buffers?: ArrayBuffer[]) => void
 }
 
-type AnyMember = (...args: unknown[]) => Promise<unknown>
-
 const nothing = (): undefined => undefined
 
 const overText = (what: string): StateError =>
@@ -64,11 +62,12 @@ export class WorkerRequests {
   hear(message: FromWorker): void {
     switch (message.t) {
       case 'call':
-        return this.#call(message)
       case 'send':
-        return this.#send(message)
       case 'member':
-        return this.#member(message)
+        return this.#settle(
+          message.call,
+          this.#inScope(message.run, () => this.#call(message)),
+        )
       case 'watch':
         return this.#watch(message)
       case 'state':
@@ -96,35 +95,16 @@ export class WorkerRequests {
     this.#aborts.clear()
   }
 
-  #call(calling: Calling): void {
-    const { target, method, args } = calling
-    const options = this.#options(calling)
-    this.#settle(
-      calling.call,
-      this.#inScope(calling.run, () => this.#init.calls.call(target, method, args, options)),
-    )
-  }
-
-  #send(calling: Calling): void {
-    const { target, method, args } = calling
-    const options = this.#options(calling)
-    this.#settle(
-      calling.call,
-      this.#inScope(calling.run, () => this.#init.calls.send(target, method, args, options)).then(nothing),
-    )
-  }
-
-  #member(calling: Calling & { readonly method: RefMember }): void {
-    const { target, method, args } = calling
-    const options = this.#options(calling)
-    const work = async (): Promise<Uint8Array> => {
-      const values = decodeUser(args, asReference) as readonly unknown[]
-      const members = this.#init.calls.members(target) as Readonly<Record<RefMember, AnyMember>>
-      // The options come last.
-      const result = await members[method](...values, ...(method === 'history' ? [] : [options]))
-      return encodeUser(result, 'result')
-    }
-    this.#settle(calling.call, this.#inScope(calling.run, work))
+  async #call(calling: Extract<FromWorker, Calling>): Promise<Uint8Array | undefined> {
+    const { calls } = this.#init
+    const { t, call, target, method, args } = calling
+    const controller = new AbortController()
+    this.#aborts.set(call, controller)
+    const options = { ...calling.options, signal: controller.signal }
+    if (t === 'send') return calls.send(target, method, args, options).then(nothing)
+    if (t !== 'member') return calls.call(target, method, args, options)
+    const [argument] = decodeUser(args, asReference) as [never]
+    return encodeUser(await calls.members(target)[method](argument, options), 'result')
   }
 
   /** The worker sees to it that the watch belongs to its run. */
@@ -164,12 +144,6 @@ export class WorkerRequests {
     this.#init.post({ t: 'answer', call, value }, moved(value))
   }
 
-  #options({ call, options }: Calling): CallOptions {
-    const controller = new AbortController()
-    this.#aborts.set(call, controller)
-    return { ...options, signal: controller.signal }
-  }
-
   /**
    * After its end, a run makes no more calls. Callbacks that its method left behind make calls outside of any scope, as
    * they do in this thread.
@@ -179,34 +153,34 @@ export class WorkerRequests {
     return scope === undefined ? outside(work) : scope.run(work)
   }
 
-  answer(syncRequest: SyncRequest): AnswerTo {
+  answer(request: SyncRequest): AnswerTo {
     try {
-      return { value: this.#valueOf(syncRequest) }
+      return { value: this.#valueOf(request) }
     } catch (error) {
       return { error: toFrame(error) }
     }
   }
 
-  #valueOf(syncRequest: SyncRequest): Extract<AnswerTo, { readonly value: unknown }>['value'] {
-    if (syncRequest.t === 'status') return this.#init.calls.status(syncRequest.target)
-    if (syncRequest.t === 'present') {
+  #valueOf(request: SyncRequest): Extract<AnswerTo, { readonly value: unknown }>['value'] {
+    if (request.t === 'status') return this.#init.calls.status(request.target)
+    if (request.t === 'present') {
       const known = this.#present
       this.#present = this.#init.present()
       return known === this.#present ? undefined : own(encodeUser(this.#present, 'present'))
     }
-    if (syncRequest.t === 'workflows') return this.#init.scope(syncRequest.run)?.workflows()
-    if (syncRequest.t === 'list') return own(encodeUser(this.#init.scope(syncRequest.run)?.alarms(), 'list'))
-    const taskQueue = this.#taskQueue(syncRequest.run)
-    if (syncRequest.t === 'cancel') return taskQueue.workflows.cancel(syncRequest.id)
-    if (syncRequest.t === 'start')
+    if (request.t === 'workflows') return this.#init.scope(request.run)?.workflows()
+    if (request.t === 'list') return own(encodeUser(this.#init.scope(request.run)?.alarms(), 'list'))
+    const taskQueue = this.#taskQueue(request.run)
+    if (request.t === 'cancel') return taskQueue.workflows.cancel(request.id)
+    if (request.t === 'start')
       return taskQueue.workflows.start(
-        syncRequest.id,
-        syncRequest.method,
-        decodeUser(syncRequest.args, asReference) as unknown[],
+        request.id,
+        request.method,
+        decodeUser(request.args, asReference) as unknown[],
       )
-    if (syncRequest.t === 'deleteSelf') return void taskQueue.deleteSelf()
-    if (syncRequest.t === 'unset') return taskQueue.cancel(syncRequest.id)
-    const { id, when, method, args } = syncRequest
+    if (request.t === 'deleteSelf') return void taskQueue.deleteSelf()
+    if (request.t === 'unset') return taskQueue.cancel(request.id)
+    const { id, when, method, args } = request
     return taskQueue.set(id, when, method, decodeUser(args, asReference) as unknown[])
   }
 

@@ -185,11 +185,11 @@ class WorkerExecutor implements Executor {
       case 'ready':
         this.#initial = message.initial
         this.#isOpen = true
-        return this.#taken()?.resolve()
+        return this.#taking?.resolve()
       case 'begun':
-        return this.#taken()?.resolve()
+        return this.#taking?.resolve()
       case 'broken':
-        return this.#taken()?.reject(thrownBy(message.error))
+        return this.#taking?.reject(thrownBy(message.error))
       case 'strayed':
         return this.#init.strayed(plainError(message.error))
       case 'done':
@@ -212,12 +212,6 @@ class WorkerExecutor implements Executor {
     return this.#taking.promise
   }
 
-  #taken(): PromiseWithResolvers<void> | undefined {
-    const taking = this.#taking
-    this.#taking = undefined
-    return taking
-  }
-
   /** Reports the loss, once [executor-fails-alone]. */
   #lost(cause: string): void {
     if (this.#over !== undefined) return
@@ -230,7 +224,7 @@ class WorkerExecutor implements Executor {
   #close(error: ExecutorLost): void {
     this.#over = error
     this.#requests.end()
-    this.#taken()?.reject(error)
+    this.#taking?.reject(error)
     for (const { scope, reject } of this.#runs.values()) {
       scope.open = false
       reject(error)

@@ -4,15 +4,9 @@ import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { mark } from '../../blocked-loop.ts'
 import type { RuntimeEvents } from '../../runtime-events.ts'
-import { Cancellation } from '../call/cancellation.ts'
+import { type CallScopeInit, ownScope } from '../call/scope.ts'
 import type { Waits } from '../call/waits.ts'
-import {
-  type Executor,
-  type Invocation,
-  type Outcome,
-  versionOf,
-  type WorkScope,
-} from '../execute/executor.ts'
+import { type Executor, type Invocation, type Outcome, versionOf } from '../execute/executor.ts'
 import type { Query } from '../messages/watch-frames.ts'
 import type { TaskQueueServices } from '../task-queue/services.ts'
 import type { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
@@ -51,22 +45,13 @@ export interface WorkflowParts {
 export async function invoke(
   { entry, executor, log }: WorkflowParts,
   work: Omit<Invocation, 'base' | 'scope'>,
-  scope: Partial<WorkScope>,
+  scope: Partial<CallScopeInit>,
 ): Promise<Outcome> {
   mark()
   const outcome = executor.run({
     ...work,
     base: versionOf(log),
-    scope: {
-      id: undefined,
-      lowWaterMarks: { own: 0, all: 0 },
-      chain: [entry.key],
-      deadline: Number.POSITIVE_INFINITY,
-      cancellation: new Cancellation(),
-      gate: () => log.whenDurable(log.sequence),
-      taskQueue: undefined,
-      ...scope,
-    },
+    scope: { ...ownScope(entry.key), gate: () => log.whenDurable(log.sequence), ...scope },
   })
   mark(entry.key, work.method)
   return outcome

@@ -33,7 +33,7 @@ import { type BootId, compareIds, type PeerId, peerOfBoot } from '../../../mesh/
 import { MAX_SECRETS } from '../../../mesh/registry/access.ts'
 import { type RefusalCode, refusalText } from './errors.ts'
 import { MAX_ADDRESSES, MAX_INVITE_ID, MAX_PROOFS, MAX_TEXT } from './limits.ts'
-import type { Approach, Papers, Trust } from './trust.ts'
+import type { Approach, PeerCredentials, Trust } from './trust.ts'
 
 /**
  * The version of the handshake itself. Peers of two versions refuse each other, so anything else that is new is a
@@ -56,8 +56,8 @@ type RejectCode = RefusalCode | 'DUPLICATE' | 'MALFORMED' | 'NO_HEAD'
 
 export type HandshakeMessage =
   | { readonly kind: 'hello'; readonly version: number }
-  | { readonly kind: 'challenge'; readonly version: number; readonly papers: Papers }
-  | { readonly kind: 'proof'; readonly papers: Papers; readonly self: Introduction }
+  | { readonly kind: 'challenge'; readonly version: number; readonly papers: PeerCredentials }
+  | { readonly kind: 'proof'; readonly papers: PeerCredentials; readonly self: Introduction }
   | { readonly kind: 'welcome'; readonly self: Introduction }
   | { readonly kind: 'open' }
   | { readonly kind: 'reject'; readonly code: RejectCode }
@@ -70,7 +70,7 @@ const self = object<Introduction>({
   addresses: list(text(MAX_TEXT), MAX_ADDRESSES),
   features: optional(list(text(MAX_TEXT))),
 })
-const papers = object<Papers>({
+const papers = object<PeerCredentials>({
   proofs: list(text(128), MAX_PROOFS),
   marks: list(text(128), MAX_SECRETS + MAX_PROOFS),
   invite: optional(text(MAX_INVITE_ID, 1)),
@@ -164,14 +164,14 @@ export class Handshake {
     const challenge = await next('challenge')
     if (challenge.version !== PROTOCOL_VERSION) throw refuse('INCOMPATIBLE_VERSION')
     await this.#examine(challenge.papers, '', isGiven ? 'given' : 'found')
-    yield { kind: 'proof', papers: trust.papersFor(self, remote), self: this.#introduce() }
+    yield { kind: 'proof', papers: trust.credentialsFor(self, remote), self: this.#introduce() }
     return this.#checked((await next('welcome')).self)
   }
 
   async *#listen(next: Next): AsyncGenerator<HandshakeMessage, Introduction> {
     const { self, remote, trust } = this.#side
     if ((await next('hello')).version !== PROTOCOL_VERSION) throw refuse('INCOMPATIBLE_VERSION')
-    yield { kind: 'challenge', version: PROTOCOL_VERSION, papers: trust.papersFor(self, remote) }
+    yield { kind: 'challenge', version: PROTOCOL_VERSION, papers: trust.credentialsFor(self, remote) }
     const answer = await next('proof')
     await this.#examine(answer.papers, answer.self.name, 'incoming')
     const introduction = this.#checked(answer.self)
@@ -204,7 +204,7 @@ export class Handshake {
   }
 
   /** [both-sides-authorize] */
-  async #examine(shown: Papers, name: string, approach: Approach): Promise<void> {
+  async #examine(shown: PeerCredentials, name: string, approach: Approach): Promise<void> {
     const { remote: peer, trust } = this.#side
     const refusal = await trust.refusalOf({ ...shown, peer, name, approach }).catch(() => {
       throw new Stop(NO_HEAD, 'NO_HEAD')

@@ -42,12 +42,12 @@ export const MAX_PROOFS = 3
  * All bytes from a peer that has not proven the secret: libp2p's handshakes and ours, whose introduction may take
  * MAX_HANDSHAKE_BYTES. libp2p reads some of them at only 100 kB a second.
  */
-export const STRANGER_BYTES = 12 * 1024
+export const UNAUTHENTICATED_BYTES = 12 * 1024
 /**
  * Bytes of all unauthenticated peers that libp2p reads in one turn of the event loop: up to 240 ms of garbage on a slow
  * machine.
  */
-export const STRANGER_TURN_BYTES = 4 * 1024
+export const UNAUTHENTICATED_TURN_BYTES = 4 * 1024
 /** A smaller packet counts as this many bytes, because each one wakes the process. */
 export const PACKET_COST = 64
 /** The key exchange of a connection counts as this many bytes. */
@@ -56,10 +56,10 @@ export const CONNECTION_COST = 1024
 export const GREETING_COST = 512
 /** The same for other transports, which begin with TLS, or with an HTTP request and the headers of proxies. */
 export const HTTP_GREETING_COST = 4 * 1024
-/** All bytes at an unauthenticated socket: STRANGER_BYTES, and as much again for TLS, HTTP and the frames of a WebSocket. */
-export const STRANGER_SOCKET_BYTES = 2 * STRANGER_BYTES
+/** All bytes at an unauthenticated socket: UNAUTHENTICATED_BYTES, and as much again for TLS, HTTP and the frames of a WebSocket. */
+export const UNAUTHENTICATED_SOCKET_BYTES = 2 * UNAUTHENTICATED_BYTES
 /** Time to authenticate, from the first packet: for libp2p's handshakes, to open a stream, and for ours, 10 s each. */
-export const STRANGER_MS = 30_000
+export const UNAUTHENTICATED_MS = 30_000
 
 export interface BudgetLimits {
   /** Sockets that libp2p does not have yet. Each holds a file descriptor. */
@@ -72,9 +72,13 @@ export interface BudgetLimits {
 /** A testnet starts dozens of peers on one address within a second. */
 export const ADDRESS_BUDGET: BudgetLimits = { waiting: 128, handshakes: 32, bytesPerSecond: 8 * 1024 }
 /** Twice as much, so that one address cannot take everything. */
-export const ALL_STRANGERS_BUDGET: BudgetLimits = { waiting: 256, handshakes: 64, bytesPerSecond: 16 * 1024 }
+export const ALL_UNAUTHENTICATED_BUDGET: BudgetLimits = {
+  waiting: 256,
+  handshakes: 64,
+  bytesPerSecond: 16 * 1024,
+}
 /** Streams that the other side may open before it has proven the secret. A member needs two. */
-export const STRANGER_STREAMS = 16
+export const UNAUTHENTICATED_STREAMS = 16
 /** Frames that arrive between the peer's `open` and the end of our handshake: one read of the initial stream window. */
 export const MAX_HELD_BYTES = 2 * 1024 * 1024
 /** A lane gets a turn after this many chunks of more urgent lanes, so that it cannot starve. */

@@ -67,7 +67,7 @@ import { WarningThrottle } from './warnings.ts'
 export const DEFAULT_LISTEN: readonly string[] = ['/ip4/127.0.0.1/tcp/0']
 
 /** Unauthenticated peers choose their own IDs, so warnings count all of them as one. */
-const ANY_STRANGER = ''
+const ANY_UNAUTHENTICATED = ''
 
 export interface NetworkOptions extends AddressLists {
   readonly identity: Identity
@@ -160,7 +160,7 @@ export class LibP2pNetwork implements Network {
     const gate = new Gate({
       isAllowed: filter.allows,
       warn: (code, text) => {
-        if (network !== undefined) network.#warnings.warn(code, ANY_STRANGER, text)
+        if (network !== undefined) network.#warnings.warn(code, ANY_UNAUTHENTICATED, text)
       },
     })
     const parts = { gossip, gate, filter, circuits }
@@ -239,7 +239,7 @@ export class LibP2pNetwork implements Network {
           this.#warnings.warn('BAD_MESSAGE', link.peer, `${this.#called(link)}: ${what}`),
       },
       refused: (peer, code, text) =>
-        this.#warnings.warn(code, this.#redialer.wants(peer) ? peer : ANY_STRANGER, text),
+        this.#warnings.warn(code, this.#redialer.wants(peer) ? peer : ANY_UNAUTHENTICATED, text),
       debug: (text) => options.logger?.debug({ peer: this.self }, text),
     })
     this.#redialer = new Redialer({

@@ -93,9 +93,9 @@ export class Seeds {
       last?.kind === 'failed' ? [last.error] : [],
     )
     const reasons = [...new Set(errors.map(({ message }) => message))].join('; ')
-    const isStranger = errors.some(({ code }) => code === 'NOT_A_MESH_PEER')
+    const isUnauthenticated = errors.some(({ code }) => code === 'NOT_A_MESH_PEER')
     return new TransportError(
-      isStranger ? 'NOT_A_MESH_PEER' : 'UNREACHABLE',
+      isUnauthenticated ? 'NOT_A_MESH_PEER' : 'UNREACHABLE',
       `no member of the mesh could be reached: ${reasons || 'no answer yet'}; check that a member is running, and that this machine can reach its address`,
     )
   }

@@ -10,7 +10,7 @@ import { Lane } from './chunks.ts'
 import { Gossip } from './gossip.ts'
 import { createIdentity } from './identity.ts'
 import { startLibp2p } from './libp2p-node.ts'
-import { ADDRESS_BUDGET, MAX_HELD_BYTES, STRANGER_BYTES, STRANGER_STREAMS } from './limits.ts'
+import { ADDRESS_BUDGET, MAX_HELD_BYTES, UNAUTHENTICATED_BYTES, UNAUTHENTICATED_STREAMS } from './limits.ts'
 import { FramedStream } from './links/framed-stream.ts'
 import { Gate } from './links/gate.ts'
 import { STREAM_PROTOCOL } from './links/meeting.ts'
@@ -88,13 +88,13 @@ describe('a stranger', () => {
 
   it('cannot open one stream after the other', async () => {
     const open = () => connection.newStream('/meshsub/1.2.0')
-    for (let n = 0; n < STRANGER_STREAMS; n++) (await open()).abort(new Error('next'))
+    for (let n = 0; n < UNAUTHENTICATED_STREAMS; n++) (await open()).abort(new Error('next'))
     await expect(open()).rejects.toThrow()
   })
 
   it('that listens at an address to join has the same limit: [unauthenticated-byte-limit]', async () => {
     const server = createServer((socket) =>
-      socket.on('error', () => {}).write(Buffer.alloc(2 * STRANGER_BYTES, 0xff)),
+      socket.on('error', () => {}).write(Buffer.alloc(2 * UNAUTHENTICATED_BYTES, 0xff)),
     )
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
     const target = parseAddress(`127.0.0.1:${(server.address() as AddressInfo).port}`)
@@ -184,14 +184,14 @@ describe('a stranger', () => {
     let answered = 0
     socket.on('data', ({ length }) => {
       answered += length
-      if (answered > 2 * STRANGER_BYTES) socket.destroy()
+      if (answered > 2 * UNAUTHENTICATED_BYTES) socket.destroy()
       else socket.write(hello)
     })
     socket.on('error', () => {})
     socket.write(Buffer.concat(Array.from({ length: 10 }, () => hello)))
     await closed
     expect(answered).toBeGreaterThan(0)
-    expect(answered).toBeLessThanOrEqual(STRANGER_BYTES)
+    expect(answered).toBeLessThanOrEqual(UNAUTHENTICATED_BYTES)
   })
 })
 

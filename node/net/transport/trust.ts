@@ -6,7 +6,7 @@ import type { RefusalCode } from './errors.ts'
 export type Standing = 'member' | 'stranger' | 'expelled'
 
 /** The credentials that a peer presents, in case the other side does not know its key. secret.ts makes the parts. */
-export interface Papers {
+export interface PeerCredentials {
   /** Signatures that prove possession of a secret or an invite. */
   readonly proofs: readonly string[]
   /** HMACs that prove knowledge of the mesh's public key. */
@@ -19,7 +19,7 @@ export interface Papers {
 export type Approach = 'given' | 'found' | 'incoming'
 
 /** The other side of a handshake. */
-export interface Applicant extends Papers {
+export interface Applicant extends PeerCredentials {
   readonly peer: PeerId
   /** Empty if it has not introduced itself yet. */
   readonly name: string
@@ -30,7 +30,7 @@ export interface Trust {
   /** The public key of the mesh's secret; empty while this peer does not know it. */
   readonly meshKey: string
   standing(peer: PeerId): Standing
-  papersFor(self: PeerId, other: PeerId): Papers
+  credentialsFor(self: PeerId, other: PeerId): PeerCredentials
   /** Resolves with the reason against a link, if there is one. Rejects if this peer cannot tell at present. */
   refusalOf(applicant: Applicant): Promise<RefusalCode | undefined>
   /** That peer says that this one was expelled. */

@@ -27,7 +27,7 @@ import { type RefusalCode, refusalText } from '../transport/errors.ts'
 import { type Identity, peerIdOf } from '../transport/identity.ts'
 import type { LibP2pNetwork } from '../transport/network.ts'
 import { isProof, isSigned, markOf, SECRET_BYTES, SigningKey } from '../transport/secret.ts'
-import type { Applicant, Papers, Standing, Trust } from '../transport/trust.ts'
+import type { Applicant, PeerCredentials, Standing, Trust } from '../transport/trust.ts'
 import type { Credentials } from './credentials.ts'
 
 const LOOK_EVERY_MS = 500
@@ -114,7 +114,7 @@ export class Authorizer implements Trust, Door {
     return createHash('sha256').update(before).update(block).digest('hex')
   }
 
-  papersFor(self: PeerId, other: PeerId): Papers {
+  credentialsFor(self: PeerId, other: PeerId): PeerCredentials {
     const { ownKeys, knownKeys, inviteId } = this.credentials
     return {
       proofs: ownKeys.map((key) => key.proofFor(self)),

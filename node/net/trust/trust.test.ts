@@ -41,8 +41,8 @@ function showing(secret: Uint8Array, invite?: string, meshKey = new SigningKey(s
   return {
     ...trust,
     refusalOf: async () => undefined,
-    papersFor: (self, other) => ({
-      ...trust.papersFor(self, other),
+    credentialsFor: (self, other) => ({
+      ...trust.credentialsFor(self, other),
       marks: [markOf(meshKey, self, other)],
       ...(invite && { invite }),
     }),

@@ -89,10 +89,10 @@ export class ActorView {
     const { driver, runtime } = init
     driver.answer(
       LOOK,
-      (actor) => runtime.inspection.look(actor) ?? { ...IDLE, running: [], problem: '', unsaved: 0 },
+      (actor) => runtime.host.look(actor) ?? { ...IDLE, running: [], problem: '', unsaved: 0 },
     )
     driver.answer(RECOVERY, (boot) => driver.recoveries().get(boot))
-    driver.answer(SAVE, (actor) => runtime.inspection.save(actor))
+    driver.answer(SAVE, (actor) => runtime.host.save(actor))
   }
 
   async state(type: string, name: string, { record }: StateOptions = {}): Promise<ActorState> {
@@ -100,14 +100,7 @@ export class ActorView {
     checkHost(driver, 'reading a state')
     const actor = actorKey(type, name)
     const host = record === undefined ? await this.#newestAt(actor) : undefined
-    const {
-      state,
-      record: found,
-      at,
-      version,
-      taskQueue,
-      doubts,
-    } = await runtime.inspection.state(actor, record)
+    const { state, record: found, at, version, taskQueue, doubts } = await runtime.stateOf(actor, record)
     const why = host?.silence ? [host.silence] : doubts
     const isNewest = why.length === 0 || (host?.durable !== undefined && found >= host.durable)
     const doubt = `This is the newest state that was found. Later changes may be missing, and the last one may not count: ${why.join('; ')}.`
@@ -177,7 +170,7 @@ export class ActorView {
   /** From the log, because most actors with workflows are passivated. If it cannot be read, the other findings say why. */
   #workflowsOf(actor: ActorKey): Promise<ActorExplained['workflows']> {
     const { runtime, clock } = this.#init
-    const read = runtime.inspection.state(actor, undefined).then(
+    const read = runtime.stateOf(actor, undefined).then(
       ({ taskQueue }) => timelines(taskQueue),
       () => undefined,
     )

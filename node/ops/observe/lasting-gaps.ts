@@ -6,7 +6,7 @@ import type { MissingLink } from '../../api/node.ts'
 /** Shorter gaps repair themselves, or the peer is declared lost, which the log reports anyway. */
 const LASTING_MS = 10_000
 /** If a link has worked for this long, its next gap is reported again. */
-const MENDED_MS = 60_000
+const REPAIRED_MS = 60_000
 
 interface Gap {
   readonly link: MissingLink
@@ -27,7 +27,7 @@ export class LastingGaps {
   /** The links that have been missing for long and were not returned before. `now` in monotonic milliseconds. */
   news(missing: readonly MissingLink[], now: number): readonly MissingLink[] {
     for (const [peer, { link, seen, isReported }] of this.#gaps) {
-      if (now - seen < MENDED_MS) continue
+      if (now - seen < REPAIRED_MS) continue
       this.#gaps.delete(peer)
       if (isReported) this.#mended(link)
     }

@@ -90,7 +90,7 @@ export class ClientSession {
   #pauseMs = FIRST_PAUSE_MS
   #patienceMs = PATIENCE_MS
   /** The cause for a call that runs out of time. */
-  #trouble: unknown
+  #lastError: unknown
   #isClosed = false
 
   constructor(urls: readonly string[], connect: Connect, token: () => Promise<string | undefined>) {
@@ -109,7 +109,7 @@ export class ClientSession {
         if (this.#isIdle) this.#hangUp()
       }
       const abort = () => giveUp('CALL_CANCELLED', 'was cancelled', signal?.reason)
-      const expire = () => giveUp('NO_ANSWER', 'got no answer in time', this.#trouble)
+      const expire = () => giveUp('NO_ANSWER', 'got no answer in time', this.#lastError)
       const waitMs = Math.min(timeoutMs, RESEND_MS)
       const timer = setTimeout(expire, waitMs)
       const forget = (): void => {
@@ -221,7 +221,7 @@ export class ClientSession {
       case 'beat':
         return this.#beat(line)
       case 'result':
-        this.#trouble = undefined
+        this.#lastError = undefined
         line.sent.delete(message.n)
         this.#calls.get(message.n)?.resolve(body)
         return this.#sendCalls()
@@ -259,7 +259,7 @@ export class ClientSession {
     if (call === undefined) return
     if (problem.executed !== 'unknown') call.inDoubt--
     if (!isPassing(problem)) return call.fail(problem)
-    this.#trouble = new ClientError(problem)
+    this.#lastError = new ClientError(problem)
     line.unreached.add(call.actor)
     this.#moveSoon()
   }
@@ -289,7 +289,7 @@ export class ClientSession {
   }
 
   #lost(cause: unknown): void {
-    this.#trouble = cause
+    this.#lastError = cause
     // A large message on a slow network looks like silence, and would never arrive without more time.
     if (cause instanceof Silence) this.#patienceMs = Math.min(2 * this.#patienceMs, LONGEST_PATIENCE_MS)
     const hasLasted = Date.now() - (this.#line?.welcomedAt ?? Infinity) > LONGEST_PAUSE_MS

@@ -108,7 +108,7 @@ const watchFrames = [
   { kind: 'got', token: 't.1', ask: 2, n: 7 },
   { kind: 'unwatch', token: 't.1' },
   {
-    kind: 'news',
+    kind: 'update',
     token: 't.1',
     n: 8,
     after: 7,

@@ -14,7 +14,7 @@ import { createLibp2p } from 'libp2p'
 import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { bootId, type PeerId } from '../../../../mesh/ids.ts'
 import { acrossNetworks } from '../addresses.ts'
-import { STRANGER_STREAMS } from '../limits.ts'
+import { UNAUTHENTICATED_STREAMS } from '../limits.ts'
 import {
   factOf,
   type PeerOptions,
@@ -144,7 +144,7 @@ test('[direct-replaces-relayed]: a direct link replaces a relayed one', async ()
 test('a member may open more circuits than a stranger may open streams', async () => {
   const relay = await member()
   const [a, b] = await relayedPair([relay])
-  for (let n = 0; n < STRANGER_STREAMS; n++) {
+  for (let n = 0; n < UNAUTHENTICATED_STREAMS; n++) {
     a.network.relink(b.id, b.boot)
     await until(() => a.isLinked(b) && b.isLinked(a), [a, b])
   }

@@ -8,11 +8,11 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { AddressFilter, type AddressLists } from '../address-lists.ts'
 import {
   ADDRESS_BUDGET,
-  ALL_STRANGERS_BUDGET,
+  ALL_UNAUTHENTICATED_BUDGET,
   CONNECTION_COST,
   GREETING_COST,
-  STRANGER_BYTES,
-  STRANGER_MS,
+  UNAUTHENTICATED_BYTES,
+  UNAUTHENTICATED_MS,
 } from '../limits.ts'
 import { Gate } from './gate.ts'
 import { distrust, trust } from './strangers.ts'
@@ -75,7 +75,7 @@ test('[bounded-waiting-sockets] silent sockets are limited, push out only their 
   const flood = await connect('a', 1300, '')
   expect(open(flood)).toBe(ADDRESS_BUDGET.waiting)
   for (const host of 'bcd') flood.push(...(await connect(host, 200, '')))
-  expect([open(flood), open(slow)]).toEqual([ALL_STRANGERS_BUDGET.waiting - 1, 1])
+  expect([open(flood), open(slow)]).toEqual([ALL_UNAUTHENTICATED_BUDGET.waiting - 1, 1])
   const greeting = await connect('a')
   expect(accepted).toEqual(greeting)
 })
@@ -87,17 +87,17 @@ test('[bounded-waiting-sockets] a socket that begins with more than a greeting i
 
 test.each([
   ['one address', ADDRESS_BUDGET, () => 'a'],
-  ['ever new addresses', ALL_STRANGERS_BUDGET, (n: number) => `${n}`],
+  ['ever new addresses', ALL_UNAUTHENTICATED_BUDGET, (n: number) => `${n}`],
 ])(
   '[handshake-needs-budget] strangers from %s get their budget, and no more',
   async (_, { handshakes, bytesPerSecond }, hostOf) => {
     const { accepted, connect } = start()
     for (let n = 0; n < 600; n++) {
       await connect(hostOf(n))
-      for (const socket of accepted) if (socket.writable) socket.end(Buffer.alloc(STRANGER_BYTES))
+      for (const socket of accepted) if (socket.writable) socket.end(Buffer.alloc(UNAUTHENTICATED_BYTES))
       await pass(100)
     }
-    const paid = handshakes + (60 * bytesPerSecond) / (CONNECTION_COST + STRANGER_BYTES)
+    const paid = handshakes + (60 * bytesPerSecond) / (CONNECTION_COST + UNAUTHENTICATED_BYTES)
     expect(accepted.length).toBeLessThanOrEqual(paid)
     expect(accepted.length).toBeGreaterThan(paid - 3)
   },
@@ -126,6 +126,6 @@ test('[handshake-time-limit] only the socket of a member stays open', async () =
   const { connect } = start()
   const [member, ...others] = [...(await connect('a', 2)), ...(await connect('a', 1, ''))]
   prove(member!)
-  await pass(STRANGER_MS)
+  await pass(UNAUTHENTICATED_MS)
   expect([open([member!]), open(others)]).toEqual([1, 0])
 })

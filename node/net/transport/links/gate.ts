@@ -9,26 +9,26 @@
 //   most that it may cost. They get back what it did not use, and everything if it proves the secret.
 // - [members-have-own-budget] Addresses at which members were met pay only from their own budget, so no flood from
 //   elsewhere keeps them out.
-// - [handshake-time-limit] A socket that has not proven the secret after STRANGER_MS is closed, whatever it does.
+// - [handshake-time-limit] A socket that has not proven the secret after UNAUTHENTICATED_MS is closed, whatever it does.
 //   Otherwise an attacker stays by beginning one handshake after the other.
-// - [handshake-byte-limit] So is one that has brought STRANGER_SOCKET_BYTES. A WebSocket would collect 100 MB before
+// - [handshake-byte-limit] So is one that has brought UNAUTHENTICATED_SOCKET_BYTES. A WebSocket would collect 100 MB before
 //   libp2p sees any of it.
 
 import type { Server, Socket } from 'node:net'
 import { type TcpTarget, unmapped } from '../addresses.ts'
 import {
   ADDRESS_BUDGET,
-  ALL_STRANGERS_BUDGET,
+  ALL_UNAUTHENTICATED_BUDGET,
   type BudgetLimits,
   CONNECTION_COST,
   GREETING_COST,
-  STRANGER_BYTES,
-  STRANGER_MS,
-  STRANGER_SOCKET_BYTES,
+  UNAUTHENTICATED_BYTES,
+  UNAUTHENTICATED_MS,
+  UNAUTHENTICATED_SOCKET_BYTES,
 } from '../limits.ts'
 import { costOf, whenTrusted } from './strangers.ts'
 
-const DEPOSIT = CONNECTION_COST + STRANGER_BYTES
+const DEPOSIT = CONNECTION_COST + UNAUTHENTICATED_BYTES
 /** Budgets refill with time, so waiting sockets are looked at again after this. */
 const LOOK_MS = 100
 
@@ -98,7 +98,7 @@ const hasGreeted = ({ greeting }: Visitor): boolean => greeting.length > 0
 
 export class Gate {
   readonly #init: GateInit
-  readonly #all = new Budget(ALL_STRANGERS_BUDGET)
+  readonly #all = new Budget(ALL_UNAUTHENTICATED_BUDGET)
   /** Addresses with visitors, or with a budget that is not full. */
   readonly #addresses = new Map<string, Address>()
   readonly #memberHosts = new Set<string>()
@@ -158,7 +158,7 @@ export class Gate {
     }
     const receive = (data: Buffer): void => this.#receive(visitor, data)
     const close = (): void => this.#close(visitor)
-    const deadline = setTimeout(close, STRANGER_MS).unref() // [handshake-time-limit]
+    const deadline = setTimeout(close, UNAUTHENTICATED_MS).unref() // [handshake-time-limit]
     const unwatch = (): void => {
       clearTimeout(deadline)
       socket.off('data', receive).off('close', close)
@@ -181,7 +181,10 @@ export class Gate {
 
   /** [bounded-waiting-sockets] */
   #makeRoom(newest: Address): void {
-    if (newest.waiting.length <= ADDRESS_BUDGET.waiting && this.#waiting <= ALL_STRANGERS_BUDGET.waiting)
+    if (
+      newest.waiting.length <= ADDRESS_BUDGET.waiting &&
+      this.#waiting <= ALL_UNAUTHENTICATED_BUDGET.waiting
+    )
       return
     const { host, waiting } = [...this.#addresses.values()].reduce((most, each) =>
       each.waiting.length > most.waiting.length ? each : most,
@@ -202,7 +205,7 @@ export class Gate {
 
   /** [handshake-byte-limit]. TLS reads without any event at the socket, so this is also checked from time to time. */
   #limitBytes(visitor: Visitor): void {
-    if (visitor.socket.bytesRead <= STRANGER_SOCKET_BYTES) return this.#lookSoon()
+    if (visitor.socket.bytesRead <= UNAUTHENTICATED_SOCKET_BYTES) return this.#lookSoon()
     visitor.cost = DEPOSIT
     this.#close(visitor)
   }

@@ -9,7 +9,7 @@ import { webSockets } from '@libp2p/websockets'
 import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { parseAddress } from '../addresses.ts'
 import { EXCLUDED } from '../errors.ts'
-import { STRANGER_BYTES, STRANGER_SOCKET_BYTES } from '../limits.ts'
+import { UNAUTHENTICATED_BYTES, UNAUTHENTICATED_SOCKET_BYTES } from '../limits.ts'
 import { type PeerOptions, Peers, until } from '../test-support/peers.ts'
 
 const peers = new Peers()
@@ -75,9 +75,9 @@ function frame(announced: number, sent: number): Buffer {
 
 test.each([
   ['a malformed frame', UPGRADE, Buffer.alloc(8, 0xff)],
-  ['too many bytes', UPGRADE, frame(STRANGER_BYTES + 1, STRANGER_BYTES + 1)],
-  ['a frame without an end', UPGRADE, frame(90 * 2 ** 20, STRANGER_SOCKET_BYTES)],
-  ['a request without an end', POST, Buffer.alloc(STRANGER_SOCKET_BYTES)],
+  ['too many bytes', UPGRADE, frame(UNAUTHENTICATED_BYTES + 1, UNAUTHENTICATED_BYTES + 1)],
+  ['a frame without an end', UPGRADE, frame(90 * 2 ** 20, UNAUTHENTICATED_SOCKET_BYTES)],
+  ['a request without an end', POST, Buffer.alloc(UNAUTHENTICATED_SOCKET_BYTES)],
 ])('a stranger at a WebSocket is cut off at once: %s', async (_, greeting, bytes) => {
   const server = await start()
   const socket: Socket = connect(server.network.ports()[0]!, '127.0.0.1').on('error', () => {})

@@ -9,7 +9,7 @@
 
 import type { StreamMuxerFactory } from '@libp2p/interface'
 import { yamux } from '@libp2p/yamux'
-import { STRANGER_STREAMS } from '../limits.ts'
+import { UNAUTHENTICATED_STREAMS } from '../limits.ts'
 
 /** All frames of yamux 8 leave through this method. It is not part of the interface, so its presence is checked. */
 interface Sending {
@@ -56,7 +56,7 @@ function limitStreams(muxer: Opening): void {
   if (incomingStream === undefined) return
   let opened = 0
   muxer.incomingStream = (id) => {
-    if (++opened > STRANGER_STREAMS && !trusted.has(muxer)) throw new Error('too many streams')
+    if (++opened > UNAUTHENTICATED_STREAMS && !trusted.has(muxer)) throw new Error('too many streams')
     incomingStream.call(muxer, id)
   }
 }

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Connection, MultiaddrConnection } from '@libp2p/interface'
 import { expect, onTestFinished, test } from 'vitest'
-import { PACKET_COST, STRANGER_BYTES, STRANGER_TURN_BYTES } from '../limits.ts'
+import { PACKET_COST, UNAUTHENTICATED_BYTES, UNAUTHENTICATED_TURN_BYTES } from '../limits.ts'
 import { distrust, trust } from './strangers.ts'
 
 function start() {
@@ -29,7 +29,7 @@ function start() {
 
 test('[unauthenticated-byte-limit] a connection is cut off with the first byte too many, which nobody reads', async () => {
   const { bring, taken, ends } = start()
-  const allowed = Buffer.concat([bring(STRANGER_BYTES - PACKET_COST), bring(1)])
+  const allowed = Buffer.concat([bring(UNAUTHENTICATED_BYTES - PACKET_COST), bring(1)])
   expect(ends).toEqual([])
   bring(1)
   expect(ends).toHaveLength(1)
@@ -38,19 +38,23 @@ test('[unauthenticated-byte-limit] a connection is cut off with the first byte t
 
 test('[unauthenticated-byte-limit] the connection of a member has no limit, and keeps its order', () => {
   const { bring, taken, ends, prove } = start()
-  const before = bring(STRANGER_BYTES)
+  const before = bring(UNAUTHENTICATED_BYTES)
   prove()
-  const all = Buffer.concat([before, bring(3 * STRANGER_BYTES)])
+  const all = Buffer.concat([before, bring(3 * UNAUTHENTICATED_BYTES)])
   expect([taken().equals(all), ends]).toEqual([true, []])
 })
 
 test('[unauthenticated-reads-yield] all strangers together get a part of each turn, and a short message does not wait for long ones', async () => {
   const [first, second, short] = [start(), start(), start()]
-  first.bring(STRANGER_BYTES)
-  second.bring(STRANGER_BYTES)
+  first.bring(UNAUTHENTICATED_BYTES)
+  second.bring(UNAUTHENTICATED_BYTES)
   short.bring(100)
-  expect([first, second, short].map(({ taken }) => taken().length)).toEqual([STRANGER_TURN_BYTES, 0, 0])
+  expect([first, second, short].map(({ taken }) => taken().length)).toEqual([
+    UNAUTHENTICATED_TURN_BYTES,
+    0,
+    0,
+  ])
   await nextTurn()
   expect(short.taken()).toHaveLength(100)
-  expect(first.taken().length + second.taken().length).toBeLessThanOrEqual(2 * STRANGER_TURN_BYTES)
+  expect(first.taken().length + second.taken().length).toBeLessThanOrEqual(2 * UNAUTHENTICATED_TURN_BYTES)
 })

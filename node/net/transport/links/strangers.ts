@@ -1,18 +1,18 @@
 // Limits the data from a connection before its peer has proven the mesh secret. Until then libp2p's own parts read it,
 // some of them byte by byte: 400 kB of 0xff blocked the event loop for seconds.
 //
-// - [unauthenticated-byte-limit] All streams of such a connection together may bring STRANGER_BYTES. A packet beyond
+// - [unauthenticated-byte-limit] All streams of such a connection together may bring UNAUTHENTICATED_BYTES. A packet beyond
 //   that ends the connection.
-// - [unauthenticated-reads-yield] In one turn of the event loop, libp2p reads STRANGER_TURN_BYTES of all such
+// - [unauthenticated-reads-yield] In one turn of the event loop, libp2p reads UNAUTHENTICATED_TURN_BYTES of all such
 //   connections. They take turns.
 
 import type { Socket } from 'node:net'
 import { setImmediate } from 'node:timers'
 import type { Connection, MultiaddrConnection } from '@libp2p/interface'
-import { PACKET_COST, STRANGER_BYTES, STRANGER_TURN_BYTES } from '../limits.ts'
+import { PACKET_COST, UNAUTHENTICATED_BYTES, UNAUTHENTICATED_TURN_BYTES } from '../limits.ts'
 import { allowStreams } from './muxer.ts'
 
-const SLICE_BYTES = STRANGER_TURN_BYTES / 4
+const SLICE_BYTES = UNAUTHENTICATED_TURN_BYTES / 4
 
 /** A connection of one of libp2p's transports. These members are not part of its interface. */
 export interface RawConnection extends MultiaddrConnection {
@@ -56,7 +56,7 @@ export function distrust(given: MultiaddrConnection, socket?: Socket): Multiaddr
     if (connection.status === 'open') onData.call(connection, slice)
   }
   const backlog: Backlog = { slices: [], read }
-  let left = STRANGER_BYTES
+  let left = UNAUTHENTICATED_BYTES
   connection.onData = (parts) => {
     const data = parts.subarray()
     left -= costOf(data)
@@ -77,7 +77,7 @@ export function distrust(given: MultiaddrConnection, socket?: Socket): Multiaddr
 
 function readBacklogs(): void {
   for (const backlog of backlogs) {
-    if (readInTurn >= STRANGER_TURN_BYTES) return // [unauthenticated-reads-yield]
+    if (readInTurn >= UNAUTHENTICATED_TURN_BYTES) return // [unauthenticated-reads-yield]
     backlogs.delete(backlog)
     const slice = backlog.slices.shift()
     if (slice === undefined) continue

@@ -54,7 +54,7 @@ export function trustIn(secret: Uint8Array): Trust {
   return {
     meshKey: key.publicKey,
     standing: () => 'stranger',
-    papersFor: (self) => ({ proofs: [key.proofFor(self)], marks: [] }),
+    credentialsFor: (self) => ({ proofs: [key.proofFor(self)], marks: [] }),
     refusalOf: async ({ proofs, peer }) =>
       proofs.some((proof) => isProof(proof, key.publicKey, peer)) ? undefined : 'WRONG_SECRET',
     expelledBy: () => {},
