@@ -26,6 +26,10 @@ const peer = (name: string, more: Partial<MeasuredPeer>): MeasuredPeer => ({
   methods: [],
   actors: [],
   warnings: ['two peers have no majority'],
+  background: {
+    spentMs: { compaction: 0, indexing: 0, copying: 0, passivation: 0, scrubbing: 0, backup: 0 },
+    backlogBytes: { compaction: 0, indexing: 0 },
+  },
   eventLoop: { p50Ms: 0, p99Ms: 3, maxMs: 40 },
   processor: 0.5,
   memory: { rss: 100 << 20, heapUsed: 50 << 20 },

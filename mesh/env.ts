@@ -15,6 +15,9 @@ import { allows } from './registry/roles.ts'
 import { type PeerOpinions, Relays } from './relays.ts'
 import type { MeshSettings } from './settings.ts'
 
+/** Making or verifying this many proofs blocks the event loop for some milliseconds, however small the blocks are. */
+const MOST_PROOFS = 256
+
 /** Encoding of registry blocks: injected, so that mesh/ imports no codec. Decoding may throw on foreign bytes. */
 export interface Codec {
   encode(value: unknown): Uint8Array
@@ -128,8 +131,9 @@ export class Env {
   ingest(log: LogKey, proofs: readonly Uint8Array[], then: (length: number | null) => void): void {
     this.#operation<'ingest'>((op) => ({ type: 'ingest', op, log, proofs }), then)
   }
-  prove(log: LogKey, from: number, to: number, then: (proofs: readonly Uint8Array[]) => void): void {
+  prove(log: LogKey, from: number, upTo: number, then: (proofs: readonly Uint8Array[]) => void): void {
     const maxBytes = this.settings.catchUpBytes
+    const to = Math.min(upTo, from + MOST_PROOFS)
     this.#operation<'prove'>((op) => ({ type: 'prove', op, log, from, to, maxBytes }), then)
   }
   read(log: LogKey, from: number, to: number, then: (blocks: readonly Uint8Array[]) => void): void {

@@ -21,6 +21,8 @@ export interface Stretch {
   readonly method?: string
   /** The method had awaited something, so other code may have run in that stretch, too. */
   readonly hadAwaited?: boolean
+  /** The stretch was this work of the mesh itself, such as `compaction`. */
+  readonly ownWork?: string
 }
 
 const listeners = new Set<(block: Block) => void>()
@@ -37,6 +39,13 @@ export function mark(actor?: ActorKey, method?: string, hadAwaited = false): voi
   markedAt = now
   if (ms <= longest.ms) return
   longest = actor === undefined ? { ms } : { ms, method: `${typeOfActor(actor)}.${method}`, hadAwaited }
+}
+
+/** Ends a stretch of the mesh's own work. */
+export function markOwn(ownWork: string): void {
+  const before = longest
+  mark()
+  if (longest !== before) longest = { ...longest, ownWork }
 }
 
 function look(): void {

@@ -120,6 +120,8 @@ export type {
   RotateOutcome,
 } from './api/membership.ts'
 export {
+  type BackgroundMetrics,
+  type BackgroundWork,
   type BusyActor,
   type DiskMetrics,
   type MeasuredPeer,

@@ -145,8 +145,10 @@ export class Pace {
     this.#ask()
   }
 
-  /** Resolves in the caller's turn. */
-  wait(): Promise<void> {
+  /** Undefined if a slot is free now. Otherwise resolves in the caller's turn. */
+  wait(): Promise<void> | undefined {
+    if (this.#waiting.size === 0) this.#turn()
+    if (this.#waiting.size === 0 && this.#left > 0) return void this.#left--
     return new Promise((resolve) =>
       this.add(() => {
         resolve()

@@ -16,9 +16,12 @@ import type { Change, SortedTable } from '../store/sorted-table.ts'
 import { decode, encode } from './codec.ts'
 import type { JournalIndex, Trace } from './journal-index.ts'
 import { type Absence, NEVER } from './records.ts'
+import type { Throttle } from './slices.ts'
 
 /** Names in one write. Preparing it takes some milliseconds. */
-const NAMES_PER_WRITE = 512
+const NAMES_PER_WRITE = 256
+/** Changing the rows of a name costs as much as indexing this many records in memory. */
+const NAME_RECORDS = 8
 /** Enough for every safe integer. */
 const DIGITS = 11
 /** Sorts after every name, because no name is this long. */
@@ -50,9 +53,13 @@ export interface NameRange {
 /** An actor that was active is due at once. Its last block's index serves as its time, which keeps the order of calls. */
 export type Due = readonly [at: number, actor: ActorKey]
 
+/** Sorts before every entry. */
+export const FIRST_DUE: Due = [0, '' as ActorKey]
+
 export const dueOf = ({ wakeAt, blocks }: Trace): number => wakeAt ?? blocks.at(-1)!
 
-const timesOf = (trace: Trace): readonly number[] => [
+/** The times under which an actor is listed. */
+export const timesOf = (trace: Trace): readonly number[] => [
   ...(dueOf(trace) === NEVER ? [] : [dueOf(trace)]),
   ...(trace.hasWorkflows ? [NEVER] : []),
 ]
@@ -81,9 +88,11 @@ export const startOf = ({ prefix, after }: NameRange): string => (after < prefix
 
 export class ColdSegmentIndex {
   readonly #table: SortedTable
+  readonly #throttle: Throttle
 
-  constructor(table: SortedTable) {
+  constructor(table: SortedTable, throttle: Throttle) {
     this.#table = table
+    this.#throttle = throttle
   }
 
   /** Every cold segment with rows here. */
@@ -95,11 +104,12 @@ export class ColdSegmentIndex {
   /** `index` has read all of the cold segment. Only one cold segment may be added or removed at a time. */
   async add(extent: Extent, index: JournalIndex, summary: Summary): Promise<void> {
     const { order, length } = extent
-    const { names } = index
+    const names = [...index.actors()]
     await this.#table.write([lineOf(extent, false)]) // [only-complete-index]
     for (let from = 0; from < names.length; from += NAMES_PER_WRITE) {
       const changes: Change[] = []
       for (const [actor, others] of await this.find(names.slice(from, from + NAMES_PER_WRITE))) {
+        await this.#throttle(NAME_RECORDS)
         const traces = index.traces(actor, length)
         changes.push(rowOf(actor, [...others, ...traces.map((trace) => ({ ...trace, order }))]))
         changes.push([within('j', order) + actor, encode(index.blocks(actor, length))])
@@ -119,6 +129,7 @@ export class ColdSegmentIndex {
       if (names.length === 0) return this.#table.write([[`s${order}`], [`a${order}`]])
       const changes: Change[] = []
       for (const [actor, traces] of await this.find(names)) {
+        await this.#throttle(NAME_RECORDS)
         changes.push(
           rowOf(
             actor,

@@ -9,11 +9,14 @@ import type { LogStore } from '../store/port.ts'
 import {
   type AnyEntry,
   type BlockEntry,
+  NEVER,
   readEntries,
   readHeader,
   type Tags,
   UnreadableBlock,
 } from './records.ts'
+import { type Mark, Marks } from './marks.ts'
+import type { Throttle } from './slices.ts'
 
 /** One incarnation of an actor in one epoch of its shard. */
 export interface ActorLife {
@@ -26,12 +29,12 @@ export interface ActorLife {
 export type KeepBlock = (journal: LogKey, index: number, block: Uint8Array) => void
 
 /** Bytes read at a time while scanning, to limit memory. */
-const SCAN_BYTES = 2 * 1024 * 1024
+const SCAN_BYTES = 512 * 1024
 /** Each step back reads as many blocks as all before it, within these limits. */
 const BACK_LEAST = 16
-const BACK_MOST = 512
-/** Decoding this many header entries takes some milliseconds. */
-const ENTRIES_PER_SLICE = 4096
+const BACK_MOST = 128
+/** Reading a block from the store costs as much as indexing this many records. */
+const BLOCK_RECORDS = 4
 
 /** A journal's index entry for one incarnation and epoch of an actor, built from block headers alone. */
 export interface Trace extends Omit<Tags, 'tally'> {
@@ -41,12 +44,6 @@ export interface Trace extends Omit<Tags, 'tally'> {
   readonly sequence: number
   /** The blocks from its last complete snapshot on, ascending. */
   readonly blocks: readonly number[]
-}
-
-/** A record in a block, or a part of one. */
-interface Mark
-  extends Pick<AnyEntry, 'incarnation' | 'epoch' | 'sequence' | 'kind' | 'part' | 'parts' | 'tags'> {
-  readonly block: number
 }
 
 type Header = ReadonlyMap<ActorKey, readonly BlockEntry[]>
@@ -84,10 +81,10 @@ export function livesIn(blocks: readonly Uint8Array[]): readonly RecordedLife[] 
 export class JournalIndex {
   readonly #journal: LogKey
   readonly #store: LogStore
-  readonly #pause: () => Promise<void>
+  readonly #throttle: Throttle
   readonly #keep: KeepBlock | undefined
-  /** Newest first. */
-  readonly #marks = new Map<ActorKey, Mark[]>()
+  readonly #marks = new Marks()
+  readonly #mayBeDue = new Set<ActorKey>()
   #sorted: readonly ActorKey[] = []
   /** The blocks from `#from` up to `#to` are read. */
   #from = 0
@@ -96,11 +93,10 @@ export class JournalIndex {
   #unreadable: { readonly block: number; readonly error: unknown } | undefined
   #reading: Promise<boolean> | undefined
 
-  /** `pause` lets other work run between the headers of crowded blocks. */
-  constructor(journal: LogKey, store: LogStore, pause: () => Promise<void>, keep?: KeepBlock) {
+  constructor(journal: LogKey, store: LogStore, throttle: Throttle, keep?: KeepBlock) {
     this.#journal = journal
     this.#store = store
-    this.#pause = pause
+    this.#throttle = throttle
     this.#keep = keep
   }
 
@@ -110,18 +106,24 @@ export class JournalIndex {
    */
   async read(length: number, actor?: ActorKey): Promise<boolean> {
     if (this.#to < length && (await this.#store.length(this.#journal)) < length) return false
-    for (;;) {
-      const [newest] = actor === undefined || this.#to < length ? [] : this.traces(actor, length)
-      if (newest !== undefined || (this.#to >= length && this.#from === 0)) {
-        const { block, error } = this.#unreadable ?? { block: -1 }
-        if (block >= (newest?.blocks[0] ?? 0)) throw error
-        return true
-      }
+    while (!this.knows(length, actor)) {
       this.#reading ??= this.#readMore(length, actor !== undefined).finally(() => {
         this.#reading = undefined
       })
       if (!(await this.#reading)) return false
     }
+    return true
+  }
+
+  /** Whether {@link read} would have nothing to do. Throws like it. */
+  knows(length: number, actor?: ActorKey): boolean {
+    if (this.#to < length) return false
+    if (this.#from === 0 && this.#unreadable === undefined) return true
+    const [newest] = actor === undefined ? [] : this.traces(actor, length)
+    if (newest === undefined && this.#from > 0) return false
+    const { block, error } = this.#unreadable ?? { block: -1 }
+    if (block >= (newest?.blocks[0] ?? 0)) throw error
+    return true
   }
 
   /** The actor's traces in the blocks read so far, newest first. A record counts only with its last part. */
@@ -129,26 +131,26 @@ export class JournalIndex {
     const traces: Trace[] = []
     let last: Mark | undefined
     let blocks: number[] | undefined
-    for (const mark of this.#marks.get(actor) ?? []) {
-      if (mark.block >= length || mark.kind === 'carried') continue // [read-only-committed]
+    for (const mark of this.#marks.of(actor, length)) {
+      if (mark.isCarried) continue
       if (last === undefined || !isSameLife(last, mark)) {
-        if (mark.part < mark.parts - 1) continue
+        if (!mark.endsRecord) continue
         last = mark
         blocks = []
       }
       if (blocks === undefined) continue
       if (blocks.at(-1) !== mark.block) blocks.push(mark.block)
-      if (mark.kind === 'delta' || mark.part > 0) continue
-      const { incarnation, epoch, sequence, tags } = last
+      if (!mark.beginsSnapshot) continue
+      const { incarnation, epoch, sequence, wakeAt, hasWorkflows, isHalted, absence, endedAt } = last
       traces.push({
         incarnation,
         epoch,
         sequence,
         blocks: blocks.reverse(),
-        wakeAt: tags?.wakeAt,
-        ...(tags?.hasWorkflows && { hasWorkflows: true }),
-        ...(tags?.isHalted && { isHalted: true }),
-        ...(tags?.absence && { absence: tags.absence, endedAt: tags.endedAt }),
+        wakeAt,
+...(hasWorkflows && { hasWorkflows }),
+...(isHalted && { isHalted }),
+...(absence && { absence, endedAt }),
       })
       blocks = undefined
     }
@@ -157,20 +159,27 @@ export class JournalIndex {
 
   /** The blocks with any record of the name, its own or carried, ascending. */
   blocks(actor: ActorKey, length: number): readonly number[] {
-    const all = new Set(this.#marks.get(actor)?.map(({ block }) => block))
-    return [...all].filter((block) => block < length).reverse() // [read-only-committed]
+    return [...new Set(this.#marks.of(actor, length).map(({ block }) => block))].reverse()
   }
 
   tallies(actor: ActorKey, length: number): readonly Tally[] {
-    return this.#marks
-      .get(actor)!
-      .flatMap(({ block, tags }) => (tags?.tally && block < length ? [tags.tally] : []))
+    return this.#marks.of(actor, length).flatMap(({ tally }) => (tally ? [tally] : []))
   }
 
-  /** All names that were read, in order. */
+  /** Includes each name with a trace that is ever due, or has workflows. Most names have none. */
+  mayBeDue(): Iterable<ActorKey> {
+    return this.#mayBeDue
+  }
+
+  /** All names that were read, in no order. */
+  actors(): IteratorObject<ActorKey> {
+    return this.#marks.actors.keys()
+  }
+
+  /** The same in order, which takes time if they are many. */
   get names(): readonly ActorKey[] {
-    if (this.#sorted.length < this.#marks.size)
-      this.#sorted = [...this.#sorted, ...this.#marks.keys().drop(this.#sorted.length)].sort()
+    if (this.#sorted.length < this.#marks.actors.size)
+      this.#sorted = [...this.#sorted, ...this.actors().drop(this.#sorted.length)].sort()
     return this.#sorted
   }
 
@@ -182,52 +191,36 @@ export class JournalIndex {
     const [from, to] = isOnwards
       ? [this.#to, Math.min(length, this.#to + BACK_MOST)]
       : [Math.max(0, this.#from - step), this.#from]
-    const read = await this.#marksIn(from, to, isForState)
-    if (read === undefined) return false
-    for (const [actor, marks] of read) {
-      const known = this.#marks.get(actor) ?? []
-      this.#marks.set(actor, isOnwards ? marks.reverse().concat(known) : known.concat(marks.reverse()))
+    const headers = await this.#headersIn(from, to, isForState)
+    if (headers === undefined) return false
+    // Each block is added in one step, because requests are answered in between.
+    for (const entries of isOnwards ? headers : headers.reverse()) {
+      await this.#throttle(entries.length / 2)
+      const block = isOnwards ? this.#to++ : --this.#from
+      for (const entry of isOnwards ? entries : entries.toReversed())
+        this.#marks.add(entry, block, isOnwards ? 'newest' : 'oldest')
+      for (const [n, { actor, tags }] of entries.entries())
+        if ((tags?.wakeAt !== NEVER || tags.hasWorkflows) && !isContinued(entries[n]!, entries[n + 1]))
+          this.#mayBeDue.add(actor)
     }
-    if (isOnwards) this.#to = to
-    else this.#from = from
     return true
   }
 
   /** Oldest first. */
-  async #marksIn(from: number, to: number, isForState: boolean): Promise<Map<ActorKey, Mark[]> | undefined> {
-    const read = new Map<ActorKey, Mark[]>()
-    let work = 0
-    for (let block = from; block < to; ) {
-      const blocks = await this.#store.read(this.#journal, block, to, SCAN_BYTES)
+  async #headersIn(from: number, to: number, isForState: boolean): Promise<(readonly AnyEntry[])[] | undefined> {
+    const headers: (readonly AnyEntry[])[] = []
+    while (from + headers.length < to) {
+      const blocks = await this.#store.read(this.#journal, from + headers.length, to, SCAN_BYTES)
       if (blocks.length === 0) return undefined
       for (const bytes of blocks) {
+        const block = from + headers.length
         if (isForState) this.#keep?.(this.#journal, block, bytes)
-        for (const { actor, incarnation, epoch, sequence, kind, part, parts, tags } of this.#entriesOf(
-          bytes,
-          block,
-        )) {
-          const mark = { block, incarnation, epoch, sequence, kind, part, parts, tags }
-          const marks = read.get(actor)
-          const before = marks?.at(-1)
-          // The index needs only the last of consecutive deltas in a block.
-          if (
-            before?.block === block &&
-            before.kind === 'delta' &&
-            kind === 'delta' &&
-            parts === 1 &&
-            !before.tags?.tally
-          )
-            marks!.pop()
-          if (marks?.push(mark) === undefined) read.set(actor, [mark])
-          work++
-        }
-        block++
-        if (work < ENTRIES_PER_SLICE) continue
-        work = 0
-        await this.#pause()
+        const entries = this.#entriesOf(bytes, block)
+        headers.push(entries.filter((entry, n) => !isSuperseded(entry, entries[n + 1])))
+        await this.#throttle(BLOCK_RECORDS + entries.length / 2, bytes.length)
       }
     }
-    return read
+    return headers
   }
 
   #entriesOf(bytes: Uint8Array, block: number): readonly AnyEntry[] {
@@ -241,3 +234,11 @@ export class JournalIndex {
 }
 
 const isSameLife = (a: Mark, b: Mark): boolean => a.epoch === b.epoch && a.incarnation === b.incarnation
+
+/** No trace ends with the entry, because a whole delta follows it in its block. */
+const isContinued = ({ actor }: AnyEntry, next: AnyEntry | undefined): boolean =>
+  next?.actor === actor && next.kind === 'delta' && next.parts === 1
+
+/** The index needs only the last of consecutive deltas in a block. */
+const isSuperseded = (entry: AnyEntry, next: AnyEntry | undefined): boolean =>
+  entry.kind === 'delta' && !entry.tags?.tally && isContinued(entry, next)

@@ -50,15 +50,8 @@ export const wakeTimeOf = (dueAt: number): number => Math.min(NEVER, Math.max(0,
  * `deleted`: the record is a tombstone, which has only the answers for repeats. `stopping` and `stopped`: the same, but the
  * name stays taken. `discarding` and `discarded`: like `deleting` and `deleted`, but it was only provisional.
  */
-export type Absence =
-  | 'provisional'
-  | 'discarding'
-  | 'discarded'
-  | 'deleting'
-  | 'deleted'
-  | 'stopping'
-  | 'stopped'
-export const absence = oneOf<Absence>(
+export type Absence = (typeof ABSENCES)[number]
+export const ABSENCES = [
   'provisional',
   'discarding',
   'discarded',
@@ -66,7 +59,8 @@ export const absence = oneOf<Absence>(
   'deleted',
   'stopping',
   'stopped',
-)
+] as const
+export const absence = oneOf<Absence>(...ABSENCES)
 
 type Tagged = Pick<Tags, 'absence'> | undefined
 /** A tombstone that does not keep the name. */

@@ -2,6 +2,9 @@
 
 export type Sliced<Result> = Generator<undefined, Result>
 
+/** Awaited before work on that many records and bytes. It decides whether other work comes first. */
+export type Throttle = (records: number, bytes?: number) => Promise<unknown> | undefined
+
 /** Runs all slices without a pause. */
 export function atOnce<Result>(work: Sliced<Result>): Result {
   for (;;) {

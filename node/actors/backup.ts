@@ -196,7 +196,7 @@ export class Backups {
   }
 
   async *#scan(logs: BackupHead['logs']): AsyncGenerator<BackupPiece & { readonly from: number }> {
-    const { clock, reader } = this.#init
+    const { clock, reader, mesh } = this.#init
     let keptAt = clock.now()
     for (const [log, length] of logs)
       for (let from = 0; from < length; ) {
@@ -207,6 +207,8 @@ export class Backups {
         const blocks = await reader.scan(log, from, length)
         if (blocks.length === 0)
           throw new MeshUnavailableError(`journal ${log.slice(0, 8)} was deleted meanwhile`)
+        const bytes = blocks.reduce((sum, { length }) => sum + length, 0)
+        await mesh.background.spend('backup', blocks.length, bytes)
         yield { log, from, blocks }
         from += blocks.length
       }

@@ -32,6 +32,8 @@ export interface MeasuredPeer {
   readonly warnings: readonly string[]
   /** How late the peer's timers were in the last seconds. If that is long, the process was busy or stopped. */
   readonly eventLoop: { readonly p50Ms: number; readonly p99Ms: number; readonly maxMs: number }
+  /** The work that no call waits for. */
+  readonly background: BackgroundMetrics
   /** Processor cores that the process used in the last seconds. */
   readonly processor: number
   /** Bytes. */
@@ -94,4 +96,15 @@ export interface BusyActor extends ActorName {
   readonly running?: { readonly method: string; readonly forMs: number; readonly awaits?: string }
   /** It is being loaded: nothing runs before that has worked. */
   readonly isStarting?: true
+}
+
+/** The kinds of work that share one budget, so that calls come first. */
+export type BackgroundWork = 'compaction' | 'indexing' | 'copying' | 'passivation' | 'scrubbing' | 'backup'
+
+/** The background work of one peer. */
+export interface BackgroundMetrics {
+  /** The budget that each kind has used since the peer's start, in estimated milliseconds of processor time. */
+  readonly spentMs: Readonly<Record<BackgroundWork, number>>
+  /** The size of the journals that wait for it. The work takes more time from calls as this grows. */
+  readonly backlogBytes: Readonly<Record<'compaction' | 'indexing', number>>
 }

@@ -21,6 +21,7 @@ import { classKey } from '../../mesh/registry/class.ts'
 import type { Role } from '../../mesh/registry/roles.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
 import { BadInputError, DataDirectoryError, MeshUnavailableError, WrongKeyError } from '../api/errors.ts'
+import { Background } from '../background.ts'
 import type { Clock, Network, NetworkListener, ServiceFrame } from '../ports.ts'
 import { NO_LIMIT_MS, within } from '../timing.ts'
 import { CallFrames } from './call-frames.ts'
@@ -63,6 +64,7 @@ type Journal = OpenJournal & { rolled: boolean }
 
 export class MeshDriver implements MeshHandle, NetworkListener {
   readonly self: PeerId
+  readonly background: Background
   readonly #options: DriverOptions
   readonly #door: Door
   #core: MeshCore | undefined
@@ -102,6 +104,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   constructor(options: DriverOptions) {
     this.#options = options
     this.self = options.self
+    this.background = new Background(options.clock, options.settings.journalMaxBytes)
     this.#door = options.door ?? doorWithoutKeys(() => this.registry)
     this.#boot = bootId(options.self, options.random.id())
     this.#requests = new Requests(this, options.clock)
@@ -137,7 +140,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       random,
     })
     store.onDamage((log, index) => this.#input({ type: 'damaged', log, index }))
-    this.#scrubber = new Scrubber(store, clock, () => this.#core?.heldLogs ?? [])
+    this.#scrubber = new Scrubber(store, clock, this.background, () => this.#core?.heldLogs ?? [])
     this.#input({ type: 'start' })
     for (const input of this.#early.splice(0)) this.#input(input)
     this.#tick()
@@ -150,6 +153,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#left?.(false)
     this.#stopAnnounced.resolve()
     this.#scrubber?.stop()
+    this.background.stop()
     this.#requests.stop()
     this.#failAll(new MeshUnavailableError('this node was closed'))
   }
@@ -364,7 +368,12 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   }
   message(from: PeerId, boot: BootId, message: MeshMessage): void {
     this.#received++
-    this.#input({ type: 'message', from, boot, message })
+    const turn = this.#turnOf(message)
+    if (turn === undefined) this.#input({ type: 'message', from, boot, message })
+    else
+      void turn.then(
+        () => this.#linked.get(from)?.boot === boot && this.#input({ type: 'message', from, boot, message }),
+      )
   }
   gossip(from: PeerId, facts: readonly Fact[]): void {
     this.#received++
@@ -382,6 +391,23 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   }
   warning(code: string, text: string): void {
     this.#options.onEvent({ kind: 'warning', code, text })
+  }
+
+  #send(to: PeerId, message: MeshMessage): void {
+    this.#sent++
+    const turn = this.#turnOf(message)
+    if (turn === undefined) this.#network?.send(to, message)
+    else void turn.then(() => this.#stopped || this.#network?.send(to, message))
+  }
+
+  /**
+   * Copying a cold segment is background work for both peers [calls-come-first]. A replica asks for more only when it has
+   * stored the last blocks, so delaying these is enough.
+   */
+  #turnOf(message: MeshMessage): Promise<void> | undefined {
+    if (message.kind !== 'fetched' || !this.registry?.journals.get(message.log)?.coldSegment) return undefined
+    const bytes = message.proofs.reduce((sum, { length }) => sum + length, 0)
+    return this.background.spend('copying', message.proofs.length, bytes)
   }
 
   #reportWay(peer: PeerId, way: Way): void {
@@ -444,9 +470,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   #perform(effect: Effect): void {
     switch (effect.type) {
       case 'send':
-        this.#sent++
-        this.#network?.send(effect.to, effect.message)
-        return
+        return this.#send(effect.to, effect.message)
       case 'publish':
         this.#sent++
         return this.#network?.publish(effect.facts)

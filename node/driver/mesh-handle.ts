@@ -9,6 +9,7 @@ import type { Member } from '../../mesh/membership/types.ts'
 import type { Role } from '../../mesh/registry/roles.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
 import type { MeshSettings } from '../../mesh/settings.ts'
+import type { Background } from '../background.ts'
 import type { ServiceFrame } from '../ports.ts'
 
 /** How another peer can be reached now: over a link, not at all, or through other peers, where frames may get lost. */
@@ -74,6 +75,8 @@ export interface MeshHandle extends Stoppable {
   /** True once this boot is admitted in the registry. */
   readonly admitted: boolean
   readonly settings: MeshSettings
+  /** This peer's budget for work that no call waits for. */
+  readonly background: Background
   /** The mesh's time in wall-clock milliseconds. It follows a jump only after a while [follow-settled-time]. */
   settledWall(): number
   members(): readonly Member[]

@@ -3,6 +3,7 @@
 
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { LogKey } from '../../mesh/ids.ts'
+import type { Background } from '../background.ts'
 import type { Clock } from '../ports.ts'
 
 /** Read at a time. Writes to the same log wait for that, about a millisecond… */
@@ -17,15 +18,17 @@ const REST_MS = 30_000
 export class Scrubber {
   readonly #store: LogStore
   readonly #clock: Clock
+  readonly #background: Background
   readonly #logs: () => readonly LogKey[]
   /** The logs that are left in this round. Each is read up to the length at which its turn began, however fast it grows. */
   #left: { readonly log: LogKey; length?: number; next: number }[] = []
   /** Undefined once it is stopped. */
   #timer: { cancel(): void } | undefined
 
-  constructor(store: LogStore, clock: Clock, logs: () => readonly LogKey[]) {
+  constructor(store: LogStore, clock: Clock, background: Background, logs: () => readonly LogKey[]) {
     this.#store = store
     this.#clock = clock
+    this.#background = background
     this.#logs = logs
     this.#wait()
   }
@@ -46,6 +49,7 @@ export class Scrubber {
       copy.length ??= await this.#store.length(copy.log).catch(() => 0)
       const { log, length, next } = copy
       const to = Math.min(length, next + STEP_BLOCKS)
+      await this.#background.spend('scrubbing', to - next, STEP_BYTES)
       const blocks = await this.#store.read(log, next, to, STEP_BYTES).catch(() => [])
       copy.next += blocks.length
       if (blocks.length === 0 || copy.next >= length) this.#left.pop()

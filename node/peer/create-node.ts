@@ -220,6 +220,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     }
     const startedAt = performance.now()
     const warnings = new Warnings({
+      background: driver.background,
       runtime,
       ofMesh: () => [
         ...relayWarnings(driver.members(), missingLinksOf({ driver, network })),

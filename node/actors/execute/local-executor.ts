@@ -54,7 +54,7 @@ export class LocalExecutor implements Executor {
   #instance: AnyActor
   /** Made on demand. */
   #flows: Flows | undefined
-  #over: ExecutorLost | undefined
+  #isOver = false
 
   /** Throws errors of the constructor, or UnserialisableValue if the initial state cannot be stored. */
   constructor(init: LocalExecutorInit) {
@@ -137,10 +137,10 @@ export class LocalExecutor implements Executor {
   }
 
   check(): void {
-    if (this.#over !== undefined) throw this.#over
+    if (this.#isOver) throw new ExecutorLost('its object is over')
   }
   end(): void {
-    this.#over ??= new ExecutorLost('its object is over')
+    this.#isOver = true
   }
 
   #make(context: Context): Instance {

@@ -9,7 +9,7 @@
 // - [tombstone-outlives-records] A tombstone stays while it answers repeats or keeps its name, and as long as an older
 //   segment has a record of its name.
 
-import { isFreed, isTombstone, NEVER } from '../../../checkpoint/records/records.ts'
+import { isFreed, isTombstone } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, isHashed, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { JournalClass } from '../../../mesh/log-types.ts'
 import { isOnDisks } from '../../../mesh/registry/cold-segments.ts'
@@ -47,11 +47,17 @@ export class CompactionWriter {
       const to = journal.key
       const promised: Promised[] = []
       const open = new Set(names)
-      const copies = names.map(async (key) => {
+      const copy = async (key: ActorKey): Promise<void> => {
         await residents.with(key, (resident) => this.#copyOne(resident, from, to, promised)) // [copy-latest-incarnation]
         open.delete(key) // [copied-means-acked]
-      })
-      await within(clock, Promise.allSettled(copies), PATIENCE_MS, undefined)
+      }
+      const copies: Promise<void>[] = []
+      for (const key of names) {
+        const turn = mesh.background.spend('compaction', 1)
+        if (turn) await turn // Without a pause, the names share their lookups and blocks.
+        copies.push(copy(key).catch(() => {}))
+      }
+      await within(clock, Promise.all(copies), PATIENCE_MS, undefined)
       const failed = new Set(open)
       const newKey = cipher && newKeyFor(to, mesh.registry!, { keys: cipher, pause: slicing.pause })
       const carriage = { side: journals.side(wanted), from, to, newKey, room }
@@ -69,18 +75,6 @@ export class CompactionWriter {
     if (!journals.olderAreClosed(journal)) return true // open journals are not yet listed as segments
     const others = shard.segments.filter((segment) => segment.journal !== journal)
     return (await newestOf(reader, key, others)) !== undefined
-  }
-
-  /** For a journal that stays as it is, and has no list of due times yet: finds out when its actors have to wake. */
-  async schedule(names: readonly ActorKey[], journal: LogKey): Promise<void> {
-    const { residents, wakeUps } = this.#init
-    const schedule = (resident: Resident): void => {
-      const { key, newest, activation } = resident
-      if (newest?.segment.journal !== journal) return
-      if (activation === undefined && newest.wakeAt !== NEVER) wakeUps.set(key, newest.wakeAt ?? 0)
-      if (needsRevisit(resident)) this.#revisits.addActor(key)
-    }
-    await Promise.all(names.map((key) => residents.with(key, schedule)))
   }
 
   async #copyOne(resident: Resident, from: LogKey, to: LogKey, promised: Promised[]): Promise<void> {
@@ -103,8 +97,10 @@ export class CompactionWriter {
     if (needsRevisit(resident)) this.#revisits.addActor(key)
   }
 
-  #write(resident: Resident, to: LogKey): Promise<void> {
+  async #write(resident: Resident, to: LogKey): Promise<void> {
     if (resident.shard.status.kind !== 'running') throw new Error(`${resident.key} is leaving`)
-    return this.#init.residents.activationOf(resident).copyTo(to) // [copy-without-object]
+    const activation = this.#init.residents.activationOf(resident)
+    await activation.copyTo(to) // [copy-without-object]
+    void this.#init.mesh.background.spend('compaction', 0, activation.log.now?.bytes) // The next names wait for it.
   }
 }

@@ -82,8 +82,10 @@ export class Compactor {
   readonly #compactionWriter: CompactionWriter
   /** Journals that are being worked on, or wait for a retry. */
   readonly #busy = new Set<LogKey>()
-  /** By open journal: the epochs of the shards whose actors there are scheduled [move-rewrites-nothing]. */
-  readonly #scheduled = new Map<LogKey, ReadonlyMap<ActorKey, ShardEntry>>()
+  /** By open journal: the shards that leave their records in it [move-rewrites-nothing]. */
+  readonly #staying = new Map<LogKey, ReadonlyMap<ActorKey, ShardEntry>>()
+  /** The bytes of recent journals. */
+  readonly #sizes = new Map<LogKey, number>()
   readonly #pauses = new Map<LogKey, Backoff>()
   readonly #coldSegments = new Map<LogKey, KnownColdSegment>()
   /** There can be hundreds of cold segments, so they take turns. */
@@ -111,14 +113,25 @@ export class Compactor {
   /** The registry has changed. */
   look(uses = usesOf(this.#init)): void {
     if (this.#stopped) return
-    for (const known of [this.#coldSegments, this.#pauses, this.#scheduled])
+    for (const known of [this.#coldSegments, this.#pauses, this.#staying, this.#sizes])
       for (const key of known.keys()) if (!uses.has(key)) known.delete(key)
     const free = [...uses.values()].filter(({ journal }) => !this.#busy.has(journal.key))
-    // At once: the actors in a recent journal may wait to be started.
+    // At once: a recent journal has its index in memory, and nobody replaces its lost replicas.
     for (const use of free)
       if (use.journal.coldSegment === undefined && this.#unsettled(use).length > 0)
         void this.#work(use, this.#settle(use))
     if (!this.#isOnColdSegment) this.#tend(free.filter(({ journal }) => journal.coldSegment !== undefined))
+    this.#noteBacklog(uses)
+  }
+
+  /** An erasure does not count. It rewrites everything, and calls do not add to it [background-keeps-up]. */
+  #noteBacklog(uses: ReadonlyMap<LogKey, Use>): void {
+    let bytes = 0
+    for (const [key, { journal }] of uses)
+      if (this.#coldSegments.get(key)?.verdict === 'compact') bytes += journal.coldSegment!.bytes
+      else if (journal.coldSegment === undefined && journal.status.kind !== 'open')
+        bytes += this.#sizes.get(key) ?? 0
+    this.#init.mesh.background.backlog.compaction = bytes
   }
 
   stop(): void {
@@ -151,8 +164,9 @@ export class Compactor {
     const { key: journal, status } = use.journal
     // Without a local replica, the size is unknown. An unreadable journal is compacted: its actors may all be in memory.
     const bytes = this.#hasToGo(use) ? 0 : await reader.sizeHere(use.extent)
+    this.#sizes.set(journal, bytes)
     if (status.kind === 'open')
-      return bytes < FEW * mesh.settings.journalMaxBytes ? this.#compact(use) : this.#schedule(use)
+      return bytes < FEW * mesh.settings.journalMaxBytes ? this.#compact(use) : this.#surveyOpen(use)
     const verdict = await this.#weigh(use, bytes).catch(() => 'compact')
     if (verdict === 'compact') await this.#compact(use)
     else await mesh.command({ kind: 'markCold', journal, bytes })
@@ -160,23 +174,13 @@ export class Compactor {
 
   #unsettled(use: Use): readonly ShardEntry[] {
     const { key, status } = use.journal
-    const scheduled = status.kind === 'open' && !this.#hasToGo(use) ? this.#scheduled.get(key) : undefined
-    return [...use.shards.values()].filter((shard) => scheduled?.get(shard.key)?.epoch !== shard.epoch)
+    const staying = status.kind === 'open' && !this.#hasToGo(use) ? this.#staying.get(key) : undefined
+    return [...use.shards.values()].filter((shard) => staying?.get(shard.key)?.epoch !== shard.epoch)
   }
 
-  async #schedule(use: Use): Promise<void> {
-    const { residents, reader, slicing } = this.#init
-    const unsettled = this.#unsettled(use)
-    const shards = new Set<ActorKey | undefined>(unsettled.map(({ key }) => key))
-    for await (const names of pagesOfNames(reader, use.extent)) {
-      await this.#compactionWriter.schedule(
-        names.filter((name) => shards.has(residents.shardOf(name)?.key)),
-        use.journal.key,
-      )
-      await slicing.pause()
-    }
-    await this.#countAndTrim(use, unsettled)
-    this.#scheduled.set(use.journal.key, use.shards)
+  async #surveyOpen(use: Use): Promise<void> {
+    await this.#countAndTrim(use, this.#unsettled(use))
+    this.#staying.set(use.journal.key, use.shards)
   }
 
   #tend(coldSegments: readonly Use[]): void {

@@ -4,7 +4,6 @@
 // It does not open a journal of its own yet. If no actor came, the recovery of this peer would need the replicas of that
 // empty journal all the same.
 
-import type { LogStore } from '../../../checkpoint/store/port.ts'
 import { type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import { sameClass } from '../../../mesh/registry/class.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
@@ -13,14 +12,13 @@ import type { ActorTypes } from '../type/known-types.ts'
 
 export interface HeadStartParts {
   readonly mesh: MeshHandle
-  readonly store: LogStore
   readonly indexes: Indexes
   readonly types: ActorTypes
 }
 
 /** Indexes the sealed journal, from its end. */
 export async function headStart(parts: HeadStartParts, sealed: LogKey): Promise<void> {
-  const { mesh, store, indexes, types } = parts
+  const { mesh, indexes, types } = parts
   const { registry } = mesh
   const journal = registry?.journals.get(sealed)
   const self = registry?.peers.get(mesh.self)
@@ -31,6 +29,5 @@ export async function headStart(parts: HeadStartParts, sealed: LogKey): Promise<
       ({ key, owner, options }) =>
         owner === journal.boot && sameClass(options.class, journal.class) && types.find(typeOfActor(key)),
     )
-  if (mayCome)
-    await indexes.summary({ journal: sealed, order: journal.order, length: await store.length(sealed) })
+  if (mayCome) await indexes.prepare(sealed)
 }

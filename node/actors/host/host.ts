@@ -11,6 +11,7 @@ import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
+import { mark, markOwn } from '../../blocked-loop.ts'
 import { singleActor } from '../../registry-shapes.ts'
 import { Debounce, within } from '../../timing.ts'
 import { Activation } from '../activation/activation.ts'
@@ -133,11 +134,9 @@ export class Host {
 
   /** Resolves when all changes so far are written, also those that were deferred. */
   async written(): Promise<void> {
-    await Promise.all(
-      [...this.#activations.values()].map(({ log }) =>
-        log.now?.whenDurable(log.now.sequence).catch(() => {}),
-      ),
-    )
+    const logs = this.#activations.values().map(({ log }) => log.now)
+    const unwritten = logs.filter((log) => log !== undefined && log.durable < log.sequence)
+    await Promise.allSettled(unwritten.map((log) => log!.whenDurable(log!.sequence)))
   }
 
   goOn(): void {
@@ -211,6 +210,7 @@ export class Host {
       reply({ kind: 'retry', why: this.#over ? 'its host lost its journals' : 'its host is closing' })
       return
     }
+    this.#init.mesh.background.called()
     const ended = this.#seen.endOf(frame.token)
     if (ended === 'cancelled') return // a late duplicate of a cancelled attempt
     if (ended !== undefined) return reply(ended)
@@ -492,6 +492,7 @@ export class Host {
   #lookThrough(): void {
     const registry = this.#init.mesh.registry
     if (registry === undefined || this.#over) return
+    mark()
     this.#seen.forget(registry)
     this.#init.watches.check()
     this.#residents.follow()
@@ -500,6 +501,7 @@ export class Host {
     this.#waker.look(uses)
     this.#compactor.look(uses)
     this.#checks.look()
+    markOwn('hand-over')
   }
 
   #serve(shard: ShardEntry): void {

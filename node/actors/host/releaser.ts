@@ -8,6 +8,7 @@
 // - [few-shards-at-a-time] Shards with many awake actors take turns, and serve until theirs has come. By then, the replicas
 //   have indexed the open journal, so the next owner finds each actor at once.
 
+import { FIRST_DUE } from '../../../checkpoint/records/cold-segment-index.ts'
 import { type ActorKey, actorKey, isHashed, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import { sameClass } from '../../../mesh/registry/class.ts'
 import type { ShardEntry, ShardEpoch } from '../../../mesh/registry/types.ts'
@@ -16,7 +17,7 @@ import { Backoff, Signal, sleep, within } from '../../timing.ts'
 import type { Departure } from '../activation/activation.ts'
 import { isLasting } from '../activation/activation-log.ts'
 import { Drain, LONG_CALL_MS, tenureKey } from '../activation/drain.ts'
-import { SUMMARY } from '../messages/journal-requests.ts'
+import { DUE } from '../messages/journal-requests.ts'
 import { pagesOfNames } from './compactor.ts'
 import type { HostParts } from './residents.ts'
 
@@ -97,7 +98,7 @@ export class Releaser {
     return (this.deadline ?? Number.POSITIVE_INFINITY) - this.#init.clock.now()
   }
 
-  /** A replica has to read all headers of a journal for its summary. Nothing depends on the answers. */
+  /** A replica has to read all headers of a journal for its due times. Nothing depends on the answers. */
   #prepareReplicas({ options }: ShardEntry): Promise<unknown> | undefined {
     const { mesh, boot, journals } = this.#init
     const open = [...mesh.registry!.journals.values()].findLast(
@@ -116,7 +117,9 @@ export class Releaser {
     const indexing =
       this.#indexing.get(journal) ??
       Promise.allSettled(
-        others.map(({ peer }) => mesh.ask(peer, SUMMARY, { journal, order, length }, timeoutMs)),
+        others.map(({ peer }) =>
+          mesh.ask(peer, DUE, { journal, order, length, after: FIRST_DUE, limit: 1 }, timeoutMs),
+        ),
       ).finally(() => this.#indexing.delete(journal))
     this.#indexing.set(journal, indexing)
     return indexing

@@ -38,20 +38,20 @@ export class Revisits {
     return this.#visits.size > 0
   }
 
-  /** For an actor that no cold segment lists: it is in an open journal, or compaction has copied it. */
+  /** For an actor that compaction has copied, whose new record no longer shows that it came from a former owner. */
   addActor(key: ActorKey): void {
     this.#add(() => this.#start(key, ({ activation }) => activation?.hasServed !== true))
   }
 
   /** `read` pages through the segment's index by due time, and returns nothing once the segment is gone. */
-  addColdSegment(
+  addSegment(
     read: (after: Due, limit: number) => Promise<readonly Due[]>,
     after: Due = [NEVER, parseActorKey('')],
   ): void {
     this.#add(async () => {
       const lines = await read(after, PAGE)
       for (const [, key] of lines) this.#add(() => this.#start(key, needsRevisit))
-      if (lines.length > 0) this.addColdSegment(read, lines.at(-1))
+      if (lines.length > 0) this.addSegment(read, lines.at(-1))
     })
   }
 

@@ -43,6 +43,7 @@ export async function sleepingBytes(
   for (let n = 0; n < blocks; n++) {
     const index = Math.floor(((n + 0.5) * length) / blocks)
     const [block] = await reader.blocksAt(journal, [index])
+    await mesh.background.spend('compaction', RECORDS_PER_BLOCK, block!.length)
     const share = (block!.length * length) / blocks / RECORDS_PER_BLOCK
     const looks = sampleOf(block!).map(async (record) => {
       const shard = mesh.registry?.shards.of(record.actor)

@@ -1,8 +1,7 @@
-// Wakes the actors that are due in cold segments: for an alarm, or because they were awake at a former owner. Each cold
-// segment lists them by time, and memory has only a cursor into each list. Actors in other journals are in memory, or
-// the compactor schedules them.
+// Wakes the actors that are due in segments: for an alarm, or because they had work at a former owner. The index of each
+// segment lists them by time, and memory has only a cursor into each list.
 //
-// - [newest-record-sets-due] An entry counts only if that cold segment has the actor's newest record. Otherwise the newer one
+// - [newest-record-sets-due] An entry counts only if that segment has the actor's newest record. Otherwise the newer one
 //   says when it is due.
 // - [wake-progress-is-durable] The registry stores up to where a list's entries are all obsolete, so that the next owner
 //   begins there. Only an acknowledged record makes an entry obsolete. An accepted data loss resets that mark.
@@ -23,7 +22,7 @@ const PATIENCE_MS = 1000
 const RETRY_FIRST_MS = 100
 const RETRY_MOST_MS = 5000
 
-/** One pass through the list of a cold segment, for the shards that were here when it began. */
+/** One pass through the list of a segment, for the shards that were here when it began. */
 interface Cursor {
   readonly use: Use
   /** The last entry that was processed. */
@@ -38,7 +37,7 @@ export class Waker {
   readonly #revisits: Revisits
   readonly #cursors = new Map<LogKey, Cursor>()
   readonly #times: WakeUps<LogKey>
-  /** Cold segments take turns, page by page. */
+  /** Segments take turns, page by page. */
   #turn: Promise<unknown> = Promise.resolve()
   #isSettling = false
   #stopped = false
@@ -52,7 +51,7 @@ export class Waker {
     )
   }
 
-  /** No actor in a cold segment is due before this time of the wall clock. */
+  /** No actor in a segment is due before this time of the wall clock. */
   get next(): number {
     return this.#revisits.isBusy || this.#cursors.values().some(({ isWaking }) => isWaking)
       ? this.#init.clock.wall()
@@ -64,12 +63,7 @@ export class Waker {
     for (const journal of this.#cursors.keys())
       if (!uses.has(journal) && this.#cursors.delete(journal)) this.#times.set(journal, undefined)
     for (const [journal, use] of uses) {
-      if (
-        use.journal.coldSegment === undefined ||
-        this.#stopped ||
-        this.#covers(this.#cursors.get(journal), use)
-      )
-        continue
+      if (this.#stopped || this.#covers(this.#cursors.get(journal), use) || this.#isInMemory(use)) continue
       const segments = [...use.shards.values()].flatMap((shard) => segmentsIn(shard, journal))
       const first: Due = [
         segments.reduce((least, { dueFrom = 0 }) => Math.min(least, dueFrom), NEVER),
@@ -83,7 +77,7 @@ export class Waker {
           .values()
           .some((shard) => segmentsIn(shard, journal).some((each) => isOfFormerOwner(each, shard)))
       )
-        this.#revisits.addColdSegment(async (...page) =>
+        this.#revisits.addSegment(async (...page) =>
           this.#isCurrent(cursor) ? this.#init.reader.due(use.extent, ...page) : [],
         )
     }
@@ -104,9 +98,22 @@ export class Waker {
     this.#revisits.stop()
   }
 
-  #covers(cursor: Cursor | undefined, { shards }: Use): boolean {
+  /** Then its alarms are among the host's own. */
+  #isInMemory({ journal, shards }: Use): boolean {
+    const { residents } = this.#init
+    return shards
+      .values()
+      .every((shard) =>
+        segmentsIn(shard, journal.key).every(
+          (each) => each.length === 0 || residents.isInMemory(each, shard),
+        ),
+      )
+  }
+
+  #covers(cursor: Cursor | undefined, { shards, extent }: Use): boolean {
+    if (cursor === undefined || cursor.use.extent.length < extent.length) return false
     return shards.values().every(({ key, epoch, losses }) => {
-      const before = cursor?.use.shards.get(key)
+      const before = cursor.use.shards.get(key)
       return before?.epoch === epoch && before.losses === losses
     })
   }
@@ -175,12 +182,14 @@ export class Waker {
   async #settle(cursor: Cursor): Promise<void> {
     const { mesh, residents } = this.#init
     const { extent, shards } = cursor.use
+    if (mesh.registry?.journals.get(extent.journal)?.coldSegment === undefined) return
     const before = cursor.settled[0]
     const isOutdated = (key: ActorKey): boolean | Promise<boolean> =>
       residents.shardOf(key) === undefined ||
       residents.with(key, (resident) => hasLeft(resident, extent.journal))
     while (cursor.settled[0] < cursor.after[0] && this.#isCurrent(cursor)) {
       const lines = await this.#linesAfter(cursor, cursor.settled)
+      await mesh.background.spend('compaction', lines.length)
       const stop = (await Promise.all(lines.map(([, key]) => isOutdated(key)))).indexOf(false)
       cursor.settled = lines.slice(0, stop < 0 ? undefined : stop).at(-1) ?? cursor.settled
       if (stop >= 0 || lines.length === 0) break

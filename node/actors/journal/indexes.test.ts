@@ -8,14 +8,16 @@ import { openMemoryStore } from '../../../checkpoint/store/memory-store.ts'
 import { MemoryTable } from '../../../checkpoint/store/sorted-table.ts'
 import { actorKey, type LogKey } from '../../../mesh/ids.ts'
 import { ShardTable } from '../../../mesh/registry/shard-table.ts'
+import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { TestClock } from '../../../testnet/in-process/test-support/clocks.ts'
+import type { Background } from '../../background.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { Indexes, IndexFailed } from './indexes.ts'
 
 const key = (name: string) => actorKey('T', name)
 const nothing = async (): Promise<void> => {}
 /** More names than one write takes. */
-const CROWD = Object.fromEntries(Array.from({ length: 600 }, (_, n) => [`${n}`, n]))
+const CROWD = Object.fromEntries(Array.from({ length: 300 }, (_, n) => [`${n}`, n]))
 
 /** A snapshot for each name, which sleeps until that time. */
 const blockOf = (sleepers: Record<string, number | undefined>): Uint8Array =>
@@ -37,7 +39,14 @@ async function stage() {
     [['T', { layout: 'hashed', options: { class: { replicas: 1 }, labels: {} } }]],
   )
   const registry = { journals, shards, peers: new Map([['a', { store: 's' }]]) }
-  const mesh = { registry, self: 'a', boot: 'a/1', admitted: true } as unknown as MeshHandle
+  const background = { spend: vi.fn<Background['spend']>(), backlog: { indexing: 0 } }
+  const mesh = {
+    registry,
+    self: 'a',
+    boot: 'a/1',
+    admitted: true,
+    background,
+  } as unknown as MeshHandle
   const coldSegment = (extent: Extent): Extent => {
     const { journal, order, length } = extent
     journals.set(journal, {
@@ -71,7 +80,7 @@ async function stage() {
     return indexes
   }
   const rows = async () => (await table.range('a', 'z', Number.POSITIVE_INFINITY)).join('\n')
-  return { store, table, clock, failed, journals, coldSegment, write, follow, rows }
+  return { background, shards, store, table, clock, failed, journals, coldSegment, write, follow, rows }
 }
 
 test('the disk answers as memory did, and after a restart without reading the journal', async () => {
@@ -85,6 +94,7 @@ test('the disk answers as memory did, and after a restart without reading the jo
       indexes.summary(extent),
       indexes.find(extent, ['a', 'c', 'nobody'].map(key)),
       indexes.range(extent, range),
+      indexes.due(extent, [1, key('c')], 2),
     ])
   const before = await answers(await follow())
   expect(before.slice(0, 3)).toEqual([['T/b1', 'T/b2'], [0, 1], [['T shard 0', [[1, 4, 0]]]]])
@@ -163,3 +173,35 @@ test('[read-only-committed]: a cold segment is indexed up to its present length,
     expect(found?.rows[0]?.[1].map((trace) => trace.wakeAt)).toEqual(wakeAt && [wakeAt])
   }
 })
+
+test('[awaited-index-does-not-rest]: a lookup is answered although the background never gets its turn', async () => {
+  const { background, coldSegment, write, follow } = await stage()
+  background.spend.mockReturnValue(new Promise(() => {}))
+  const extents = [coldSegment(await write(1, { a: 1 })), coldSegment(await write(2, { b: 1 }))]
+  const indexes = await follow()
+  expect(extents.filter(({ journal }) => indexes.isOnDisk(journal))).toEqual([])
+  expect((await indexes.find(extents[1]!, [key('b')]))?.rows).toMatchObject([['T/b', [{ order: 2 }]]])
+})
+
+test.each([
+  [10, true],
+  [5000, false],
+])(
+  '[replicas-index-ahead]: with %i actors at the writer, a lookup reads the journal: %s',
+  async (count, reads) => {
+    const { store, clock, shards, journals, write, follow } = await stage()
+    const extent = await write(1, { a: 1 })
+    const { journal } = extent
+    journals.set(journal, { key: journal, boot: 'b/1', status: { kind: 'open' }, replicas: [{ peer: 'a' }] })
+    const owned = Array.from({ length: count }, (_, n) => ({ key: `U/${n}`, owner: 'b/1' }) as ShardEntry)
+    vi.spyOn(shards, 'values').mockImplementation(() => owned.values())
+    const indexes = await follow()
+    await clock.run(1500)
+    await store.append(journal, blockOf({ b: 1 }))
+    await clock.run(1500)
+    const read = vi.spyOn(store, 'read')
+    const found = await indexes.find({ ...extent, length: 2 }, [key('a'), key('b')])
+    expect(found?.rows.map(([, [trace]]) => trace?.blocks)).toEqual([[0], [1]])
+    expect(read.mock.calls.length > 0).toBe(reads)
+  },
+)

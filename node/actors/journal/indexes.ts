@@ -2,6 +2,10 @@
 // disk, in the background, as soon as this store has all their blocks.
 //
 // Each answer is undefined if this store lacks blocks that it would depend on.
+//
+// - [replicas-index-ahead] A replica indexes the open journals of hosts with many actors while they grow. So it can take
+//   over their shards at once. Such journals become cold segments, and would be indexed then anyway.
+// - [awaited-index-does-not-rest] Indexing is background work, except while a call or an alarm may be waiting for it.
 
 import {
   ColdSegmentIndex,
@@ -11,6 +15,7 @@ import {
   type NameRow,
   type Summary,
   startOf,
+  timesOf,
 } from '../../../checkpoint/records/cold-segment-index.ts'
 import {
   blocksUpTo,
@@ -22,14 +27,21 @@ import { JournalIndex, type KeepBlock } from '../../../checkpoint/records/journa
 import { UnreadableBlock } from '../../../checkpoint/records/records.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import { placeOf, type SortedTable } from '../../../checkpoint/store/sorted-table.ts'
-import type { ActorKey, LogKey } from '../../../mesh/ids.ts'
-import type { Tally } from '../../../mesh/registry/types.ts'
+import { type ActorKey, type BootId, compareIds, type LogKey } from '../../../mesh/ids.ts'
+import { sizeOf } from '../../../mesh/registry/shard-table.ts'
+import type { Throttle } from '../../../checkpoint/records/slices.ts'
+import type { JournalEntry, Tally } from '../../../mesh/registry/types.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
-import { Debounce } from '../../timing.ts'
+import { Debounce, Signal } from '../../timing.ts'
 import type { Rows, Wanted } from '../messages/journal-requests.ts'
 
 const AGAIN_MS = 5000
+const AHEAD_EVERY_MS = 1000
+/** With fewer actors, their newest records are near the end of a journal, and the rest is history. */
+const MANY_ACTORS = 2000
+/** Awaited indexing still yields to the event loop after this many records, which take some milliseconds. */
+const RECORDS_PER_SLICE = 2048
 
 export interface IndexesInit {
   readonly mesh: MeshHandle
@@ -57,11 +69,21 @@ export class Indexes {
   /** Serialises changes of the index on disk. */
   #turn: Promise<unknown> = Promise.resolve()
   readonly #again: Debounce
+  readonly #ahead: Debounce
+  #isReadingAhead = false
+  /** The last list of due times that was made of each recent journal. */
+  readonly #dueLists = new WeakMap<JournalIndex, { length: number; lines: Promise<readonly Due[]> }>()
+  /** The number of requests that wait for indexing [awaited-index-does-not-rest]. */
+  #awaited = 0
+  readonly #hurry: Signal
+  #recordsInSlice = 0
   #stopped = false
 
   constructor(init: IndexesInit) {
     this.#init = init
-    this.#disk = new ColdSegmentIndex(init.table)
+    this.#disk = new ColdSegmentIndex(init.table, this.#throttle)
+this.#hurry = new Signal(init.clock)
+this.#ahead = new Debounce(init.clock, AHEAD_EVERY_MS, () => void this.#readAhead())
     this.#again = new Debounce(init.clock, AGAIN_MS, () => this.registryChanged())
   }
 
@@ -82,6 +104,50 @@ export class Indexes {
         (coldSegment && (boot === this.#init.mesh.boot || this.#recent.has(key)))
       if (isHeld && !this.#onDisk.has(key)) this.#add(key).catch(() => this.#stopped || this.#again.ask())
     }
+    if (!this.#isReadingAhead && !this.#stopped) this.#ahead.ask()
+  }
+
+  /** [replicas-index-ahead] */
+  async #readAhead(): Promise<void> {
+    const { mesh, store } = this.#init
+    const actors = new Map<BootId | null, number>()
+    for (const shard of mesh.registry?.shards.values() ?? [])
+      actors.set(shard.owner, (actors.get(shard.owner) ?? 0) + sizeOf(shard))
+    const isWanted = ({ boot, status, replicas }: JournalEntry): boolean =>
+      status.kind === 'open' &&
+      boot !== mesh.boot &&
+      (actors.get(boot) ?? 0) >= MANY_ACTORS &&
+      replicas.some(({ peer }) => peer === mesh.self)
+    const wanted = [...(mesh.registry?.journals.values() ?? [])].filter(isWanted)
+    this.#isReadingAhead = true
+    // A request that depends on an unreadable block reports it.
+    await Promise.allSettled(wanted.map(async ({ key }) => this.#recentOf(key).read(await store.length(key))))
+    this.#isReadingAhead = false
+    if (wanted.length > 0 && !this.#stopped) this.#ahead.ask()
+  }
+
+  /** Indexes all that this store has of a recent journal, because its actors may come here at any moment. */
+  async prepare(journal: LogKey): Promise<void> {
+    await this.#awaiting(this.#recentOf(journal).read(await this.#init.store.length(journal)))
+  }
+
+  readonly #throttle: Throttle = (records, bytes) => {
+    const { mesh, pause } = this.#init
+    if (this.#awaited === 0) {
+      const turn = mesh.background.spend('indexing', records, bytes)
+      return turn && this.#hurry.unless(turn)
+    }
+    this.#recordsInSlice += records
+    if (this.#recordsInSlice < RECORDS_PER_SLICE) return undefined
+    this.#recordsInSlice = 0
+    return pause()
+  }
+
+  /** [awaited-index-does-not-rest] */
+  #awaiting<Result>(work: Promise<Result>): Promise<Result> {
+    this.#awaited++
+    this.#hurry.raise()
+    return work.finally(() => this.#awaited--)
   }
 
   /** Resolves when the files of the index have nothing of retired journals. */
@@ -93,6 +159,7 @@ export class Indexes {
   stop(): void {
     this.#stopped = true
     this.#again.stop()
+    this.#ahead.stop()
   }
 
   /**
@@ -173,7 +240,9 @@ export class Indexes {
     )
   }
 
-  summary(extent: Extent): Promise<Summary | undefined> {
+  async summary(extent: Extent): Promise<Summary | undefined> {
+    // Only compaction asks, which can wait for the background.
+    if (!this.#onDisk.has(extent.journal) && this.#coldExtent(extent.journal)) await this.#add(extent.journal)
     return this.#answer(
       extent,
       (disk) => disk.summary(extent.order),
@@ -181,31 +250,50 @@ export class Indexes {
     )
   }
 
-  /** Of a cold segment: the actors that are due next after that one. */
-  async due({ journal, order }: Extent, after: Due, limit: number): Promise<readonly Due[] | undefined> {
-    if (!this.#onDisk.has(journal) && !(await this.#add(journal))) return undefined
-    return this.#read(journal, (disk) => disk.due(order, after, limit))
+  /** The actors that are due next after that one. */
+  due(extent: Extent, after: Due, limit: number): Promise<readonly Due[] | undefined> {
+    return this.#answer(
+      extent,
+      (disk) => disk.due(extent.order, after, limit),
+      async (index) => {
+        const { length } = extent
+        if (this.#dueLists.get(index)?.length !== length)
+          this.#dueLists.set(index, { length, lines: this.#dueIn(index, length) })
+        const lines = await this.#dueLists.get(index)!.lines
+        const first = lines.findIndex((line) => compareDue(line, after) > 0)
+        return first < 0 ? [] : lines.slice(first, first + limit)
+      },
+    )
+  }
+
+  async #dueIn(index: JournalIndex, length: number): Promise<readonly Due[]> {
+    const lines: Due[] = []
+    for (const actor of index.mayBeDue()) {
+      await this.#throttle(1)
+      for (const at of new Set(index.traces(actor, length).flatMap(timesOf))) lines.push([at, actor])
+    }
+    return lines.sort(compareDue)
   }
 
   /** `actors`: only their newest traces are needed. */
   async #answer<Answer>(
     { journal, length }: Extent,
     onDisk: (disk: ColdSegmentIndex, orders: readonly number[]) => Promise<Answer>,
-    inMemory: (index: JournalIndex) => Answer,
+    inMemory: (index: JournalIndex) => Answer | Promise<Answer>,
     actors: readonly (ActorKey | undefined)[] = [undefined],
   ): Promise<Answer | undefined> {
     if (this.#onDisk.has(journal)) return this.#read(journal, onDisk)
     // There may be more cold segments than fit into memory.
     if (!this.#recent.has(journal) && this.#coldExtent(journal) !== undefined)
-      return (await this.#add(journal)) ? this.#read(journal, onDisk) : undefined
-    const index = this.#recent.get(journal) ?? this.#begin(journal)
-    for (const actor of actors) if (!(await index.read(length, actor))) return undefined
+      return (await this.#awaiting(this.#add(journal))) ? this.#read(journal, onDisk) : undefined
+    const index = this.#recentOf(journal)
+    for (const actor of actors) if (!index.knows(length, actor) && !(await this.#awaiting(index.read(length, actor)))) return undefined
     return inMemory(index)
   }
 
-  #begin(journal: LogKey): JournalIndex {
-    const { store, pause, keep } = this.#init
-    const index = new JournalIndex(journal, store, pause, keep)
+  #recentOf(journal: LogKey): JournalIndex {
+    const { store, keep } = this.#init
+    const index = this.#recent.get(journal) ?? new JournalIndex(journal, store, this.#throttle, keep)
     this.#recent.set(journal, index)
     return index
   }
@@ -236,16 +324,24 @@ export class Indexes {
     const extent = this.#coldExtent(journal)
     if (extent === undefined || (await this.#init.store.length(journal)) < extent.length) return false
     if (!this.#isLoaded) await this.#inTurn(() => this.#load())
-    if (!this.#onDisk.has(journal)) await this.#inTurn(() => this.#write(extent))
+    if (this.#onDisk.has(journal)) return true
+    const { registry, background } = this.#init.mesh
+    const bytes = registry?.journals.get(journal)?.coldSegment?.bytes ?? 0
+    background.backlog.indexing += bytes
+    try {
+      await this.#inTurn(() => this.#write(extent))
+    } finally {
+      background.backlog.indexing -= bytes
+    }
     return this.#onDisk.has(journal)
   }
 
   async #write(extent: Extent): Promise<void> {
     const { journal, length } = extent
     if (!this.#isWanted(extent) || this.#stopped) return
-    const index = this.#recent.get(journal) ?? this.#begin(journal)
+    const index = this.#recentOf(journal)
     if (!(await index.read(length))) return
-    await this.#guarded(this.#disk.add(extent, index, this.#summaryOf(index, length)))
+    await this.#guarded(this.#disk.add(extent, index, await this.#summaryOf(index, length)))
     this.#onDisk = new Map(this.#onDisk).set(journal, extent)
     this.#recent.delete(journal)
     if (!this.#isWanted(extent)) this.#remove(extent)
@@ -303,10 +399,11 @@ export class Indexes {
     return { journal, order: entry.order, length: entry.status.length }
   }
 
-  #summaryOf(index: JournalIndex, length: number): Summary {
+  async #summaryOf(index: JournalIndex, length: number): Promise<Summary> {
     const { shards } = this.#init.mesh.registry!
     const found = new Map<ActorKey, Map<number, Tally>>()
-    for (const actor of index.names) {
+    for (const actor of index.actors()) {
+ await this.#throttle(1)
       const shard = shards.keyOf(actor)
       const newest = found.get(shard) ?? found.set(shard, new Map()).get(shard)!
       for (const [epoch, created, deleted] of index.tallies(actor, length)) {
@@ -317,6 +414,8 @@ export class Indexes {
     return [...found].map(([shard, newest]) => [shard, [...newest.values()]])
   }
 }
+
+const compareDue = (a: Due, b: Due): number => a[0] - b[0] || compareIds(a[1], b[1])
 
 function rowsOf(index: JournalIndex, { order, length }: Extent, actors: readonly ActorKey[]): Rows {
   const rowOf = (actor: ActorKey): NameRow => [

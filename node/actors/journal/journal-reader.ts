@@ -52,8 +52,9 @@ const ASK_ACTORS = 500
 /** Actors that get their blocks in one turn of the event loop. Each then takes some tenths of a millisecond to start. */
 const READS_PER_TURN = 100
 const READS_PAUSE_MS = 10
-/** Decoding the headers in this many bytes takes a few milliseconds. */
-const SCAN_BYTES = 512 * 1024
+/** Decoding the headers in this many bytes or blocks takes a few milliseconds. */
+const SCAN_BYTES = 256 * 1024
+const SCAN_BLOCKS = 128
 
 /** No reachable peer could read the journal. `message` names the peers that were asked, with their answers. */
 export class SegmentUnreachable extends MeshUnavailableError {}
@@ -183,7 +184,7 @@ export class JournalReader {
   /** The first few of the blocks from `from` up to `to`, in order. They bypass the cache, which a scan would only flush. */
   async scan(journal: LogKey, from: number, to: number): Promise<readonly Uint8Array[]> {
     const own = async (): Promise<readonly Uint8Array[] | undefined> => {
-      const blocks = await this.#store.read(journal, from, to, SCAN_BYTES)
+      const blocks = await this.#store.read(journal, from, Math.min(to, from + SCAN_BLOCKS), SCAN_BYTES)
       return blocks.length > 0 ? blocks : undefined
     }
     const indexes = Array.from({ length: Math.min(to - from, MOST_SCATTERED) }, (_, n) => from + n)

@@ -138,6 +138,21 @@ const OBSERVED: readonly Observed[] = [
     values: ({ taskQueue }) => [[taskQueue.late]],
   },
   {
+    name: 'actor_mesh.background.backlog',
+    unit: 'By',
+    description: 'Size of the journals that wait for compaction or indexing.',
+    values: ({ background }) =>
+      Object.entries(background.backlogBytes).map(([work, bytes]) => [bytes, { 'actor_mesh.work': work }]),
+  },
+  {
+    name: 'actor_mesh.background.time',
+    isCounter: true,
+    unit: 's',
+    description: 'Estimated processor time of the work that no call waits for.',
+    values: ({ background }) =>
+      Object.entries(background.spentMs).map(([work, ms]) => [ms / 1000, { 'actor_mesh.work': work }]),
+  },
+  {
     name: 'actor_mesh.watches',
     unit: '{watch}',
     description: 'Watches that the peer has begun, or serves. Equal ones of one peer count once.',

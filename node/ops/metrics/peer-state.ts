@@ -5,7 +5,7 @@ import type { Member } from '../../../mesh/membership/types.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import type { Runtime } from '../../actors/runtime.ts'
-import type { DiskMetrics } from '../../api/metrics.ts'
+import type { BackgroundMetrics, DiskMetrics } from '../../api/metrics.ts'
 import type { MeshNode } from '../../api/node.ts'
 import type { Risk } from '../../api/status.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
@@ -44,6 +44,7 @@ export interface PeerState {
   readonly taskQueue: Runtime['taskQueue']
   readonly watches: Runtime['watches']
   readonly disk: DiskMetrics
+  readonly background: BackgroundMetrics
 }
 
 /** A peer of this process. */
@@ -55,7 +56,7 @@ export interface MeasuredNode {
 }
 
 export interface PeerStateParts {
-  readonly driver: Pick<MeshDriver, 'boot' | 'members' | 'registry' | 'isHead'>
+  readonly driver: Pick<MeshDriver, 'boot' | 'members' | 'registry' | 'isHead' | 'background'>
   readonly runtime: Pick<Runtime, 'activity' | 'taskQueue' | 'watches'>
   readonly disk: () => Promise<DiskMetrics>
   readonly warnings: { readonly texts: readonly string[] }
@@ -80,6 +81,7 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
   const shards = [...(driver.registry?.shards.values() ?? [])]
   return {
     disk: await disk(),
+    background: driver.background.metrics,
     isHead: driver.isHead,
     headChanges: headChanges(),
     warnings: warnings.texts.length,

@@ -10,6 +10,8 @@ const MAX_NAMED = 3
 const IN_ACTOR =
   "Give its class the option isolation: 'worker', or split the work with awaits of setImmediate"
 const IN_APP = 'Move long work to a worker thread, or split it with awaits of setImmediate'
+const IN_MESH =
+  'Check that the machine has free memory and processor time. If it has, please report this as a bug'
 const OUTSIDE = 'code outside actors (the app, a garbage collection, or a pause of the whole process)'
 
 export class Blocks {
@@ -34,12 +36,14 @@ export class Blocks {
 }
 
 function causeOf({ ms, longest }: Block, awaiting: readonly string[]): readonly [string, string] {
-  const { method, hadAwaited } = longest
+  const { method, hadAwaited, ownWork } = longest
   if (longest.ms < ms / 2 && hadAwaited !== true)
     return [
       `many pieces of work in a row${method === undefined ? '' : `, the longest in ${method}`}`,
       'Make fewer calls at a time, or add peers',
     ]
+  if (ownWork !== undefined)
+    return [`the mesh's own ${ownWork}, or a pause of the process during it`, IN_MESH]
   if (method !== undefined && !hadAwaited) return [method, IN_ACTOR]
   const methods = method === undefined ? [...new Set(awaiting)].slice(0, MAX_NAMED) : [method]
   if (methods.length === 0) return [OUTSIDE, IN_APP]

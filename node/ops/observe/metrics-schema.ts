@@ -37,6 +37,17 @@ const metrics = object<Omit<MeasuredPeer, 'missing'>>({
   trend: list(object({ agoMs: number, calls: number, errors: number, sumMs: number }), 1000),
   actors: list(actor, 1000),
   warnings: list(text(10_000), 1000),
+  background: object({
+    spentMs: object({
+      compaction: number,
+      indexing: number,
+      copying: number,
+      passivation: number,
+      scrubbing: number,
+      backup: number,
+    }),
+    backlogBytes: object({ compaction: number, indexing: number }),
+  }),
   eventLoop: object({ p50Ms: number, p99Ms: number, maxMs: number }),
   processor: number,
   memory: object({ rss: number, heapUsed: number }),

@@ -12,7 +12,7 @@ import { Vitals } from './vitals.ts'
 import type { Warnings } from './warnings.ts'
 
 export interface MetricsInit {
-  readonly mesh: Pick<MeshHandle, 'self' | 'members' | 'answer' | 'ask'>
+  readonly mesh: Pick<MeshHandle, 'background' | 'self' | 'members' | 'answer' | 'ask'>
   readonly runtime: Pick<Runtime, 'activity'>
   readonly refOf: (peer: PeerId) => PeerRef
   readonly disk: () => Promise<DiskMetrics>
@@ -86,6 +86,7 @@ export class Metrics {
       actors: busiest(actors),
       warnings: warnings.texts,
       ...this.#vitals.read(),
+      background: mesh.background.metrics,
       memory: { rss, heapUsed },
       disk: await disk(),
     }

@@ -157,6 +157,12 @@ export class Readiness {
           : Math.max(0, majorityLength(replicas.map((replica) => lengthAt(first, replica.peer, key))))
       return lengthAt(last, peer, key) < acknowledged // [count-complete-replicas]
     })
-    return [...ofPeers, ...ofCopies]
+    // It would get the shards of the next peer that stops, whose calls would wait for the index.
+    const isIndexing = !this.#hasServed && this.#driver.background.backlog.indexing > 0
+    return [
+      ...ofPeers,
+      ...ofCopies,
+      ...(isIndexing ? [passing('the peer is still indexing its copies')] : []),
+    ]
   }
 }

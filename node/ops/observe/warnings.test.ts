@@ -22,7 +22,10 @@ interface Watched {
 const GB = 2 ** 30
 
 /** A mesh of one peer that has the actors. */
-async function watched(ofMesh: () => readonly Warning[] = () => []): Promise<Watched> {
+async function watched(
+  ofMesh: () => readonly Warning[] = () => [],
+  background = { share: 0, backlog: { compaction: 0, indexing: 0 } },
+): Promise<Watched> {
   const mesh = runtimeMesh()
   const sleep = (ms: number): Promise<void> => new Promise((resolve) => void mesh.clock.set(ms, resolve))
   class Ship extends Actor<{ sent: number }> {
@@ -46,6 +49,7 @@ async function watched(ofMesh: () => readonly Warning[] = () => []): Promise<Wat
   const { runtime } = await mesh.add('a', [Ship, Slow])
   const told: string[] = []
   const warnings = new Warnings({
+    background,
     runtime,
     ofMesh,
     head: () => 'a',
@@ -226,4 +230,16 @@ test('a disk that will be full is told in time, and one that a backup fills for 
   const small = new DiskTrend()
   small.measured(GB / 8, 0)
   expect(small.look()).toMatchObject([{ text: expect.stringContaining('has 134 MB left. ') }])
+})
+
+test('background work that slows the calls is named', async () => {
+  const background = { share: 0.2, backlog: { compaction: 200 * 2 ** 20, indexing: 0 } }
+  const peer = await watched(undefined, background)
+  await peer.pass(5)
+  expect(peer.told).toEqual([])
+  background.share = 0.7
+  await peer.pass(5)
+  expect(peer.told).toEqual([
+    expect.stringMatching(/^BACKLOG the mesh's own compaction is behind by 200 MiB/),
+  ])
 })

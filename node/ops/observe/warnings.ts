@@ -1,6 +1,7 @@
 // Collects the warnings about this peer and its mesh, for `status()`, the log and the metrics.
 
 import type { Runtime } from '../../actors/runtime.ts'
+import type { Background } from '../../background.ts'
 import type { Block } from '../../blocked-loop.ts'
 import { Blocks } from './blocks.ts'
 import { CallWarnings, runsOf } from './call-warnings.ts'
@@ -16,12 +17,15 @@ export interface WarningsInit {
   readonly head: () => string | undefined
   /** Bytes that the peer's disk has left. */
   readonly freeBytes: () => Promise<number>
+  readonly background: Pick<Background, 'share' | 'backlog'>
   readonly busyTimeoutMs: number
   /** Called once when a warning has lasted for a moment, and once when it is over. */
   readonly warn: (code: string, text: string) => void
 }
 
 const DISK_EVERY_MS = 60_000
+/** Calls notice background work that takes this share of the time. */
+const NOTICED_SHARE = 0.5
 
 export class Warnings {
   readonly #init: WarningsInit
@@ -72,7 +76,25 @@ export class Warnings {
       ...this.#calls.look(now),
       ...this.#head.look(this.#init.head(), now),
       ...this.#disk.look(),
+      ...ofBacklog(this.#init.background),
     ]
     for (const { code, text } of this.#lasting.news(this.#present, now)) this.#init.warn(code, text)
   }
+}
+
+function ofBacklog({
+  share,
+  backlog: { compaction, indexing },
+}: WarningsInit['background']): readonly Warning[] {
+  if (share < NOTICED_SHARE) return []
+  const work = compaction > indexing ? 'compaction' : 'indexing'
+  const mib = Math.round((compaction + indexing) / 2 ** 20)
+  return [
+    {
+      key: 'backlog',
+      code: 'BACKLOG',
+      text: `the mesh's own ${work} is behind by ${mib} MiB, and takes time from the calls of this peer. That passes after a bulk load or a new disk. If it lasts, add hosts`,
+      over: 'compaction and indexing keep up again',
+    },
+  ]
 }
