@@ -61,6 +61,7 @@ test('[carry-before-retire]: a promised history survives a kill, rolls and a lea
   const mesh = new ControlClient(net.peer(caller()).dir)
   const historyOf = (type: string) => mesh.send('POST /v1/history', { type, name: 'a', limit: 1000 })
   await net.waitUntil('the first records of the other ledger are gone', async () => {
+    await net.call(caller(), 'Ledger', 'a', 'add', ['more']) // A cold segment is weighed again only after a roll.
     const { missing } = await historyOf('Ledger')
     return missing.some(({ from }) => from === 1)
   })
