@@ -17,6 +17,8 @@
 //                                                     very many actors, of which few are awake; parts: see crowd.ts
 //   node bench/trials.ts soak --minutes 60 --actors 100000 --rate 300 --times 10
 //                                                     the day with so many deployments: is it right, and level?
+//   node bench/trials.ts crowd --minutes 60 --memory 512 --only deploy
+//                                                     a rolling restart of hosts that have a budget, in MiB
 //
 // With --json, stdout gets only the numbers, as JSON. Exits with 1 if a trial broke a promise.
 
@@ -66,6 +68,7 @@ async function main(): Promise<void> {
       actors: { type: 'string' },
       rate: { type: 'string', default: '300' },
       megabytes: { type: 'string', default: '500' },
+      memory: { type: 'string' },
       first: { type: 'string', default: '1' },
       parallel: { type: 'string', default: '1' },
       clients: { type: 'string', default: '4' },
@@ -79,7 +82,7 @@ async function main(): Promise<void> {
   const trial = TRIALS[name]
   if (trial === undefined || values.help) {
     process.stderr.write(
-      `usage: trials.ts <${Object.keys(TRIALS).join('|')}> [--times n] [--peers n] [--minutes n] [--seconds n] [--actors n] [--rate n] [--megabytes n] [--first seed] [--parallel n] [--clients n] [--pace ms] [--only pattern] [--json]\n`,
+      `usage: trials.ts <${Object.keys(TRIALS).join('|')}> [--times n] [--peers n] [--minutes n] [--seconds n] [--actors n] [--rate n] [--megabytes n] [--memory MiB] [--first seed] [--parallel n] [--clients n] [--pace ms] [--only pattern] [--json]\n`,
     )
     process.exitCode = values.help ? 0 : 2
     return
@@ -95,6 +98,7 @@ async function main(): Promise<void> {
       actors: Number(values.actors ?? trial.actors ?? 1_000_000),
       rate: Number(values.rate),
       megabytes: Number(values.megabytes),
+      memoryMb: values.memory === undefined ? undefined : Number(values.memory),
       first: Number(values.first),
       parallel: Number(values.parallel),
       clients: Number(values.clients),

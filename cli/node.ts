@@ -3,6 +3,7 @@
 import { resolve } from 'node:path'
 import { Option } from 'commander'
 import type { MeshNode, NodeOptions } from '../node/api/node.ts'
+import { MIN_MEMORY_BYTES } from '../node/memory-budget.ts'
 import { type CommandSpec, type CommonOptions, collect, type Run } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
@@ -12,7 +13,14 @@ import { loadGateway, pageFolder } from './helpers/load-gateway.ts'
 import { logEvents } from './helpers/node-events.ts'
 import { type NodeLog, nodeLog } from './helpers/node-log.ts'
 import { startingText, startText } from './helpers/node-text.ts'
-import { parseAddress, parseCount, parseDuration, parseLabels, parseResources } from './helpers/parse.ts'
+import {
+  parseAddress,
+  parseBytes,
+  parseCount,
+  parseDuration,
+  parseLabels,
+  parseResources,
+} from './helpers/parse.ts'
 import { readKeys, readSecret } from './helpers/secret-files.ts'
 import { untilStopped } from './helpers/shutdown.ts'
 
@@ -38,7 +46,7 @@ interface Options extends CommonOptions {
   readonly mdns: boolean
   readonly host: boolean
   readonly keep: boolean
-  readonly maxAwake?: number
+  readonly memory?: string
   readonly metrics?: string
   readonly http?: string
   readonly page?: string
@@ -115,8 +123,9 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
       .option('--mdns', 'find peers of the same mesh on the local network', false)
       .option('--no-host', 'run no actors here')
       .option('--no-keep', "keep no copies of other peers' actors here")
-      .option('--max-awake <n>', 'the most actors that stay in memory here (default: 20000)', (text) =>
-        parseCount(text, '--max-awake', 1, 100_000_000),
+      .option(
+        '--memory <size>',
+        "the budget for actors, caches and storage, such as 512MiB (default: MESH_MEMORY, or 3/4 of the container's limit)",
       )
       .option(
         '--http <host:port>',
@@ -133,7 +142,7 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
     const page = pageFolder(options, options.dataDir, run.io.cwd)
     const log = nodeLog(run.io, options)
     const invite = await inviteOf(options, run.io, log)
-    const wanted = { ...nodeOptions(options, log, run.io.cwd), ...(invite !== undefined && { invite }) }
+    const wanted = { ...nodeOptions(options, log, run.io), ...(invite !== undefined && { invite }) }
     if (!options.json) run.io.out(startingText(wanted))
     const types = options.actors === undefined ? {} : await loadActors(options.actors, run.io.cwd)
     const serve =
@@ -163,7 +172,8 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
   },
 }
 
-function nodeOptions(options: Options, log: NodeLog, cwd: string): NodeOptions {
+function nodeOptions(options: Options, log: NodeLog, { cwd, env }: Io): NodeOptions {
+  const memory = options.memory ?? (env['MESH_MEMORY'] || undefined)
   const { listen, announce, allow, deny, join, name, labels, resources, metrics } = options
   return {
     dataDir: options.dataDir,
@@ -173,7 +183,13 @@ function nodeOptions(options: Options, log: NodeLog, cwd: string): NodeOptions {
     mdns: options.mdns,
     host: options.host,
     keep: options.keep,
-    ...(options.maxAwake !== undefined && { maxAwake: options.maxAwake }),
+    ...(memory !== undefined && {
+      memoryBytes: parseBytes(
+        memory,
+        options.memory === undefined ? 'MESH_MEMORY' : '--memory',
+        MIN_MEMORY_BYTES,
+      ),
+    }),
     joinTimeoutMs: options.joinTimeout ?? Number.POSITIVE_INFINITY,
     settings: {
       leaveTimeoutMs: options.leaveTimeout ?? LEAVE_TIMEOUT_MS,

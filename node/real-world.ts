@@ -1,9 +1,11 @@
 // The only real clock and the only real source of randomness.
 
 import { randomBytes } from 'node:crypto'
+import { totalmem } from 'node:os'
 import { performance } from 'node:perf_hooks'
 import { getHeapStatistics } from 'node:v8'
 import type { Random } from '../mesh/env.ts'
+import type { MemoryLimits } from './memory-budget.ts'
 import type { Clock } from './ports.ts'
 
 export const realClock: Clock = {
@@ -21,11 +23,19 @@ export const realPause = (): Promise<void> => new Promise((resolve) => setImmedi
 /** Of the heap's limit, this much is for young objects only. */
 const YOUNG_BYTES = 192 * 1024 * 1024
 
-/** The share of the heap that is in use. Buffers are outside of it, but count as far as they may be those of states. */
-export function realHeapUsed(stateBytes: number): number {
-  const { used_heap_size: used, external_memory: external, heap_size_limit: limit } = getHeapStatistics()
-  return (used + Math.min(external, stateBytes)) / Math.max(limit - YOUNG_BYTES, limit / 3)
+const oldLimitOf = (limit: number): number => Math.max(limit - YOUNG_BYTES, limit / 3)
+
+/** The share of the heap that is in use. */
+export function realHeapUsed(): number {
+  const { used_heap_size: used, heap_size_limit: limit } = getHeapStatistics()
+  return used / oldLimitOf(limit)
 }
+
+export const realMemoryLimits = (): MemoryLimits => ({
+  container: process.constrainedMemory(),
+  machine: totalmem(),
+  heap: oldLimitOf(getHeapStatistics().heap_size_limit),
+})
 
 export const realRandom: Random = {
   id: () => randomBytes(16).toString('hex'),

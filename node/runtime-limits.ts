@@ -13,8 +13,12 @@ export interface RuntimeLimits {
   readonly maxBytes: number
   /** An actor is passivated after this time without a call, unless its type says otherwise. 0: never. */
   readonly idleMs: number
-  /** If more actors are awake, those that were used least are passivated. */
-  readonly maxAwake: number
+  /** If the awake actors weigh more, the least recently used are passivated. */
+  readonly actorBytes: number
+  /** While more actors are awake, small ones without an `idleMs` of their own are passivated after seconds. */
+  readonly crowd: number
+  /** For the blocks from which actors are restored. */
+  readonly cacheBytes: number
   /** States of about this size and more are written in slices, so that the event loop can continue… */
   readonly largeBytes: number
   /** …of about this size each. */
@@ -29,8 +33,11 @@ export const defaultLimits: RuntimeLimits = {
   maxBytes: 64 * 1024 * 1024,
   // A thousand times the cost of loading the actor again, and short enough that memory follows the actors in use.
   idleMs: 10 * 60_000,
-  // Small ones take some 150 MB together, and a survivor starts them all within seconds.
-  maxAwake: 20_000,
+  // A real peer gets these from memory-budget.ts. A simulated one must not depend on its machine.
+  actorBytes: 1024 * 1024 * 1024,
+  crowd: Number.POSITIVE_INFINITY,
+  // About one journal.
+  cacheBytes: 16 * 1024 * 1024,
   // Encoding this much takes some milliseconds, as a slice does.
   largeBytes: 256 * 1024,
   sliceBytes: PIECE_BYTES,
@@ -38,3 +45,6 @@ export const defaultLimits: RuntimeLimits = {
 
 /** About the memory that an unanswered call takes, in bytes. */
 export const weightOfCall = (args: Uint8Array): number => 2048 + args.length
+
+/** About the memory that an awake actor takes without its state (bench/actor-memory.ts). */
+export const ACTOR_BYTES = 6000

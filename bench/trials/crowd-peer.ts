@@ -52,6 +52,11 @@ export const peerId = (): string => node.peerId
 
 export const invite = (): Promise<string> => node.invite({ role: 'admin', uses: 100 })
 
+export const leave = () => node.leave()
+
+/** The highest resident memory so far, in MiB: `VmHWM` on Linux. */
+export const peakMb = (): number => process.resourceUsage().maxRSS / 1024
+
 export function sample() {
   const { isHead, actorsTotal, memory } = node.status()
   const { user: own, system } = process.cpuUsage()

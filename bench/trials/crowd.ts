@@ -2,6 +2,7 @@
 //
 //   table     memory, speed and recovery, against the same mesh while it had only those 10,000
 //   search    names are looked for by their beginning, as the dashboard does while somebody types
+//   deploy    a rolling restart under calls: each hand-over must finish, and no host may ever exceed --memory by a quarter
 //   replace   a host is killed under load and replaced by an empty one; then every actor is read
 //   alarms    a tenth of the actors sleep with an alarm, and a host is killed while these ring
 //   backup    a backup is restored; its actors are listed, and every hundredth is read
@@ -24,6 +25,8 @@ const STEP = 100_000
 const SINGLE_CALLS = 300
 /** Alarms that are due in a second. */
 const RINGS = 2000
+/** How far a host may exceed its budget. */
+const TOLERANCE = 1.25
 const YEAR_MS = 365 * 24 * 3600_000
 /** After each loss, the trial waits until the hosts have equal shares again. */
 const settings = { rebalanceMoves: 16 }
@@ -114,6 +117,34 @@ class Crowd {
     }
     this.#trial.say(JSON.stringify(metrics))
     return metrics
+  }
+
+  async deploy(): Promise<Metrics> {
+    const { memoryMb = Number.POSITIVE_INFINITY, say } = this.#trial
+    const peaks: number[] = []
+    let unfinished = 0
+    const deployS = await this.#whileAwake(async () => {
+      for (const [name, host] of [...this.#hosts]) {
+        const leaveS = await seconds(async () => {
+          if (!(await host.run('leave')).handedOver) unfinished++
+        })
+        peaks.push(await host.run('peakMb'))
+        say(`${name} has left after ${leaveS} s, with a peak of ${round(peaks.at(-1)!)} MiB`)
+        await this.#kill(name)
+        await this.#start(name)
+        await this.#caller.run('check', { from: 0, count: Math.floor(this.#users / 100), step: 100 })
+      }
+      await this.#caller.run('settled')
+    })
+    for (const host of this.#hosts.values()) peaks.push(await host.run('peakMb'))
+    const overBudget = peaks.filter((peak) => peak > TOLERANCE * memoryMb).length
+    return {
+      deployS,
+      peakMb: round(Math.max(...peaks)),
+      unfinished,
+      overBudget,
+      wrong: unfinished + overBudget,
+    }
   }
 
   async replace(): Promise<Metrics> {
@@ -222,8 +253,10 @@ class Crowd {
 
   async #start(name: string, invite?: string): Promise<Peer> {
     const peer = await this.#process()
+    const { memoryMb } = this.#trial
     await peer.run('start', {
       name,
+      ...(memoryMb !== undefined && { memoryBytes: memoryMb * 2 ** 20 }),
       dataDir: join(this.#directory, name),
       settings,
       ...(invite && { invite }),
@@ -256,7 +289,7 @@ export async function crowd(trial: Trial): Promise<Outcome> {
   })
   const parts: Record<string, Metrics> = {}
   for (const part of [
-    ...(['search', 'replace', 'alarms', 'backup'] as const).filter(isWanted),
+    ...(['search', 'deploy', 'replace', 'alarms', 'backup'] as const).filter(isWanted),
     'end' as const,
   ]) {
     parts[part] = await mesh[part]()

@@ -16,6 +16,8 @@ export interface Trial {
   readonly rate: number
   /** For replacement: the size of all states together. */
   readonly megabytes: number
+  /** For crowd: the memory budget of each host, in MiB. */
+  readonly memoryMb: number | undefined
   /** For chaos and scenarios: the first seed, runs at a time, clients per peer, and milliseconds between two operations of a client. */
   readonly first: number
   readonly parallel: number

@@ -489,6 +489,7 @@ export class ActorLog implements RecordSource {
     const deltas = this.#journal === journal ? this.#deltas(pending) : undefined // [snapshot-first]
     const records = deltas ?? (first && this.#fromFirst(first, pending, journal))
     first?.copy.release()
+    this.#copies.prune()
     if (records !== undefined) return records
     const kind = pending.some((item) => item.kind === 'release') ? 'release' : 'snapshot'
     return this.#takeSnapshot({ ...this.#options.life, sequence: last.sequence, kind }, pending, journal)

@@ -99,6 +99,11 @@ export class KeyTable {
     return table
   }
 
+  /** About the memory that the answers take. */
+  get bytes(): number {
+    return this.#bytes
+  }
+
   /** Undefined if it is empty. */
   toData(): KeyTableData | undefined {
     if (this.#lines.size === 0) return undefined

@@ -78,6 +78,12 @@ export class StateCopies {
       copy.missedBytes += bytes.length + PATCH_WORK_BYTES
       if (copy.missedBytes > stateBytes) copy.missed = undefined
     }
+    this.prune()
+  }
+
+  /** Drops the older copies that are neither held nor able to catch up. */
+  prune(): void {
+    if (this.#older === undefined) return
     this.#older = this.#older.filter(({ holders, missed }) => holders > 0 || missed !== undefined)
     if (this.#older.length > 0) return
     this.#older = undefined

@@ -26,6 +26,7 @@ import { HypercoreLogs, isLogKey, type Unreadable } from './hypercore-logs.ts'
 import { LengthsFile, type Promised, readPromised } from './lengths-file.ts'
 import { isMarkerDamaged, judgeCopy, writePlace } from './place.ts'
 import { replay } from './replay.ts'
+import { memoryOptions } from './rocks-table.ts'
 import { endSalvage, removeDamaged, salvage, setAside } from './salvage.ts'
 import { WalSync } from './wal-sync.ts'
 import { WriteAhead, type WriteAheadOptions } from './write-ahead.ts'
@@ -65,9 +66,6 @@ interface Loaded {
   readonly held: ReadonlyMap<LogKey, number>
   readonly unreadable?: Unreadable
 }
-
-/** A quarter of rocksdb's default. Limits the memory of a small peer, and what an open after a crash reads again. */
-const WRITE_BUFFER_BYTES = 16 * 1024 * 1024
 
 /** Throws only StoreErrors, and then leaves nothing open. */
 export async function openFiles(options: OpeningOptions): Promise<OpenFiles> {
@@ -213,8 +211,10 @@ class Opening {
 
   /** rocksdb would take a database whose file `CURRENT` is lost for a new one, and delete its data. */
   #openLogs(createIfMissing: boolean): Promise<HypercoreLogs> {
-    const { writeBufferBytes: writeBufferSize = WRITE_BUFFER_BYTES } = this.#options
-    return HypercoreLogs.open(this.#directory.logs, { writeBufferSize, createIfMissing })
+    return HypercoreLogs.open(this.#directory.logs, {
+      ...memoryOptions(this.#options.writeBufferBytes),
+      createIfMissing,
+    })
   }
 
   /** [open-despite-one-damage]. */

@@ -16,6 +16,13 @@ const WRITE_BUFFER_BYTES = 8 * 1024 * 1024
 /** Rows that one trip to RocksDB's threads brings. */
 const ROWS_PER_TRIP = 256
 
+/** The binding's block cache always takes 32 MiB. Without it, the kernel's page cache has the blocks, and can give them up. */
+export const memoryOptions = (writeBufferSize = WRITE_BUFFER_BYTES) => ({
+  writeBufferSize,
+  blockCache: false,
+  tableCacheIndexAndFilterBlocks: false,
+})
+
 /** An ordinary compaction spares the last level and most blob files, with the deleted values in them. */
 export const REWRITE_ALL = {
   bottommostLevelCompaction: RocksDB.constants.bottommostLevelCompaction.FORCE,
@@ -44,12 +51,14 @@ interface Opened {
 
 export class RocksTable implements SortedTable {
   readonly #directory: string
+  readonly #writeBufferBytes: number | undefined
   #opened: Opened | undefined
   /** Resolves when no former database is being closed or deleted. */
   #isFree: Promise<unknown> = Promise.resolve()
   #isClosed = false
 
-  constructor(directory: string) {
+  constructor(directory: string, writeBufferBytes?: number) {
+    this.#writeBufferBytes = writeBufferBytes
     this.#directory = directory
   }
 
@@ -103,15 +112,15 @@ export class RocksTable implements SortedTable {
     await isFree
     if (isFree !== this.#isFree) return this.#open() // it is being cleared by now
     if (this.#isClosed) throw new StoreClosedError()
-    this.#opened ??= open(this.#directory)
+    this.#opened ??= open(this.#directory, this.#writeBufferBytes)
     const opened = this.#opened
     await opened.checked
     return opened
   }
 }
 
-function open(directory: string): Opened {
-  const db = new RocksDB(directory, { writeBufferSize: WRITE_BUFFER_BYTES })
+function open(directory: string, writeBufferBytes: number | undefined): Opened {
+  const db = new RocksDB(directory, memoryOptions(writeBufferBytes))
   const link = lastLink(db)
   return { db, link, checked: link }
 }

@@ -6,7 +6,10 @@ declare module 'rocksdb-native' {
   }
 
   class RocksDB {
-    constructor(path: string, options: { writeBufferSize: number })
+    constructor(
+      path: string,
+      options: { writeBufferSize: number; blockCache: boolean; tableCacheIndexAndFilterBlocks: boolean },
+    )
     static readonly constants: Record<
       'garbageCollectionPolicy' | 'bottommostLevelCompaction',
       { FORCE: number }

@@ -5,6 +5,7 @@ import {
   parseActor,
   parseAddress,
   parseArgument,
+  parseBytes,
   parseCount,
   parseDuration,
   parseLabels,
@@ -108,4 +109,15 @@ test('text for people', () => {
     { title: 'gone', value: () => '' },
   ]
   expect(table([1, 10], columns)).toBe(' N\n 1\n10\n')
+})
+
+test.each([
+  ['512MiB', 2 ** 29],
+  ['2Gi', 2 ** 31],
+  ['1.5gb', 1.5e9],
+  ['1073741824', 2 ** 30],
+])('size %j', (text, bytes) => expect(parseBytes(text, '--memory', 2 ** 28)).toBe(bytes))
+
+test.each(['512', '100MiB', 'much', ''])('size %j is refused', (text) => {
+  expect(() => parseBytes(text, '--memory', 2 ** 28)).toThrow('at least 256MiB')
 })

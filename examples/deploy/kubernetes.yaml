@@ -77,6 +77,7 @@ spec:
           readinessProbe:
             httpGet: { path: /servingz, port: metrics }
             timeoutSeconds: 5
+          # The peer's memory budget is three quarters of this limit, unless --memory says otherwise.
           # No processor limit: a throttled peer answers late, and the others may consider it lost.
           resources:
             requests: { cpu: 500m, memory: 1Gi }

@@ -96,7 +96,7 @@ export interface RuntimeInit {
   /** For the index of sleeping actors. Default: one in memory. */
   readonly table?: SortedTable
   /** The share of the heap that is in use, from 0 to 1. Default: it never fills. */
-  readonly heapUsed?: (stateBytes: number) => number
+  readonly heapUsed?: () => number
   readonly clock: Clock
   readonly types: ActorClasses
   /** The keys that encrypt what actors store, the newest first. */
@@ -161,7 +161,7 @@ export class Runtime {
       [KvShard, limiter, deadLetterStoreOn({ mesh, clock })],
       init.harness,
     )
-    const cache = new BlockCache(RESTORE_CACHE_BYTES)
+    const cache = new BlockCache(limits.cacheBytes)
     const indexes = new Indexes({
       mesh,
       store,
@@ -265,6 +265,10 @@ export class Runtime {
   /** Number of passivated actors here. */
   get passive(): number {
     return this.#hosting.host.passive
+  }
+  /** About the memory of the awake actors, and its limit, in bytes. */
+  get actorMemory(): { readonly used: number; readonly limit: number } {
+    return this.#hosting.host.actorMemory
   }
   /** Number of unanswered calls from here. */
   get pending(): number {
@@ -583,6 +587,3 @@ const DAEMON_MS = 2000
 
 /** How long a peer that leaves goes on making calls for an app that always has some open. */
 const LAST_CALLS_MS = 1000
-
-/** Memory for the blocks from which actors are restored: about one journal. */
-const RESTORE_CACHE_BYTES = 16 * 1024 * 1024

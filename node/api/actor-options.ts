@@ -78,8 +78,8 @@ export interface ActorOptions {
   readonly daemon?: boolean
   /**
    * Milliseconds without a call after which the actor is passivated: it leaves memory, and the next call loads it from
-   * disk. Default 600,000 (ten minutes), for daemons 0; 0: only if its host needs the room (`maxAwake`). With 0, a new
-   * host starts it without a call.
+   * disk. Default 600,000 (ten minutes), less on a crowded host, and for daemons 0.
+   * 0: only if its host needs the room (`memoryBytes`). With 0, a new host starts it without a call.
    */
   readonly idleMs?: number
   /**

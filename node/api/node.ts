@@ -98,10 +98,12 @@ export interface NodeOptions {
   /** Keep replicas of other peers' logs. Default true. */
   readonly keep?: boolean
   /**
-   * The most actors that stay in memory here. Beyond that, or when 60% of the heap are in use, those that were used least
-   * are passivated, whatever their `idleMs` says. Daemons and actors with running work stay. Default 20,000.
+   * The memory that this peer plans with, in bytes, at least 256 MiB: for Node.js itself, actors, calls, caches and RocksDB.
+   * The app's own objects come on top. Beyond their share, the least recently used actors are passivated, whatever their
+   * `idleMs` says. Daemons and actors with running work stay.
+   * Default: three quarters of the container's limit; without one, up to half of the machine, for actors that are in use.
    */
-  readonly maxAwake?: number
+  readonly memoryBytes?: number
   /**
    * Encrypts what actors store (states, arguments, results, task queues) before it leaves this process. `key`: 32 random
    * bytes, 64 hex digits or base64. Every peer that runs actors needs the same key (`WRONG_KEY`). A peer without it

@@ -6,6 +6,7 @@ import { defaultMeshSettings, type MeshSettings } from '../../mesh/settings.ts'
 import { BadInputError } from '../api/errors.ts'
 import type { NodeOptions, NodeSettings } from '../api/node.ts'
 import { checkNames } from '../api/option-names.ts'
+import { MIN_MEMORY_BYTES } from '../memory-budget.ts'
 
 type Rule = readonly [isRight: (value: unknown) => boolean, wanted: string]
 
@@ -45,7 +46,10 @@ const RULES: Readonly<Record<keyof NodeOptions, Rule>> = {
   mdns: FLAG,
   host: FLAG,
   keep: FLAG,
-  maxAwake: [(value) => typeof value === 'number' && value >= 1, 'a number of actors, at least 1'],
+  memoryBytes: [
+    (value) => typeof value === 'number' && Number.isFinite(value) && value >= MIN_MEMORY_BYTES,
+    `a number of bytes, at least ${MIN_MEMORY_BYTES / 2 ** 20} * 2 ** 20`,
+  ],
   encryption: OBJECT,
   settings: OBJECT,
   logger: OBJECT,

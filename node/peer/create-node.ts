@@ -16,6 +16,7 @@ import { MeshDriver } from '../driver/driver.ts'
 import { live } from '../driver/presence.ts'
 import { isHost } from '../driver/rights.ts'
 import { checkKeyOf, ciphersOf, describeKeys, rememberKeys } from '../encryption-key.ts'
+import { memoryBudget } from '../memory-budget.ts'
 import { registryCodec } from '../net/transport/codec.ts'
 import { peerIdOf, startNetwork } from '../net/transport/index.ts'
 import { auditsOf } from '../net/trust/audit.ts'
@@ -31,7 +32,7 @@ import { actorStatusOf, missingLinksOf, peerRef } from '../ops/observe/node-stat
 import { relayWarnings } from '../ops/observe/relayed-links.ts'
 import { risksOf } from '../ops/observe/risks.ts'
 import { Warnings } from '../ops/observe/warnings.ts'
-import { realClock, realHeapUsed, realPause, realRandom } from '../real-world.ts'
+import { realClock, realHeapUsed, realMemoryLimits, realPause, realRandom } from '../real-world.ts'
 import { checkOptions, settingsOf } from './checked-options.ts'
 import { defaultLog } from './default-log.ts'
 import { openDataDirectory } from './directory/data-directory.ts'
@@ -51,6 +52,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
   const settings = settingsOf(options.settings, options.expect)
   if (options.resources !== undefined) checkResources(options.resources, 'resources of createNode')
   if (options.labels !== undefined) checkLabels(options.labels, 'labels of createNode')
+  const memory = memoryBudget(options.memoryBytes, realMemoryLimits())
   const ciphers = ciphersOf(options.encryption)
   const logger = options.logger ?? defaultLog
   const warnFile = (text: string) => logger.warn(text)
@@ -61,6 +63,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
   try {
     const opening = openDataDirectory(dataDir, {
       disk: watch,
+      writeBufferBytes: memory.writeBufferBytes,
       moved: options.moved === true,
       isJoining: options.invite !== undefined || options.mdns === true || (options.join ?? []).length > 0,
       warn: warnFile,
@@ -168,12 +171,12 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     )
     undo.push(() => network.stop())
     authorizer.start(driver, network)
-    const table = new RocksTable(resolve(dataDir, 'index'))
+    const table = new RocksTable(resolve(dataDir, 'index'), memory.writeBufferBytes)
     undo.push(() => table.close())
     const runtime: Runtime = new Runtime({
       table,
       heapUsed: realHeapUsed,
-      limits: options.maxAwake === undefined ? {} : { maxAwake: options.maxAwake },
+      limits: memory.limits,
       mesh: driver,
       store,
       clock: realClock,
@@ -267,7 +270,15 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     const { readiness } = node
     const headChanges = countHeadChanges(node)
     const state = () =>
-      peerState({ driver, runtime, disk, warnings, headChanges, risks: () => risksOf(driver) })
+      peerState({
+        driver,
+        runtime,
+        disk,
+        warnings,
+        headChanges,
+        memoryBytes: memory.bytes,
+        risks: () => risksOf(driver),
+      })
     const endMetrics = await offerMetrics({ peer: self, name, readiness, state }, options.metrics, logger)
     undo.push(endMetrics)
     void node.closed.then(endMetrics)

@@ -235,7 +235,7 @@ export const FIXED_PEERS = { isPair: false, votes: false, forgets: false }
 function crowded(profile: Profile, { pick, chance }: Dice): Profile {
   const shards = pick([1, 2])
   const small = chance(0.6) && { journalMaxBytes: 8192 }
-  const limits = chance(0.6) ? { maxAwake: 1 } : {}
+  const limits = chance(0.6) ? { actorBytes: 1 } : {} // One actor stays [one-giant-stays].
   return { ...profile, limits, settings: { ...profile.settings, shards, ...small } }
 }
 

@@ -173,13 +173,16 @@ describe('small files', () => {
 })
 
 describe('the index of sleeping actors', () => {
-  const options = { maxAwake: 5, settings: { shards: 4, journalMaxBytes: 8192 } }
+  class Sleeper extends Counter {
+    static readonly options = { idleMs: 50 }
+  }
+  const options = { actors: [Counter, Sleeper], settings: { shards: 4, journalMaxBytes: 8192 } }
   const names = Array.from({ length: 400 }, (_, n) => `sleeper-${n}`)
 
   async function addToAll(node: MeshNode, expected: number): Promise<void> {
     for (let from = 0; from < names.length; from += 20) {
       const some = names.slice(from, from + 20)
-      expect(await Promise.all(some.map((name) => node.actor(Counter, name).add()))).toEqual(
+      expect(await Promise.all(some.map((name) => node.actor(Sleeper, name).add()))).toEqual(
         some.map(() => expected),
       )
     }
@@ -209,7 +212,7 @@ describe('the index of sleeping actors', () => {
       const again = await start({ ...options, dataDir })
       await whole([again, ...others])
       await addToAll(again, 2)
-      const { actors } = await again.actors({ type: Counter, prefix: 'sleeper', limit: 1000 })
+      const { actors } = await again.actors({ type: Sleeper, limit: 1000 })
       expect(actors.map(({ name }) => name)).toEqual(names.toSorted())
       await expect.poll(() => again.status().actorsTotal, { timeout: 30_000 }).toBe(names.length + 1)
     },

@@ -35,9 +35,20 @@ const OVERTAKE_MS = 1000
 /** A provisional actor waits this long for the repeat of its first call, if its class would keep it awake for ever. */
 const PROVISIONAL_MS = 30_000
 
+/** Keeps account of the actors in memory. */
+export interface ActivationUse {
+  /** It is in use, and its size may have changed. */
+  used(activation: Activation): void
+  /** It is on its way out of memory, unless it is used again. */
+  leaves(activation: Activation): void
+}
+
+const OUTGOING: ReadonlySet<Phase> = new Set(['stopping', 'saving', 'asleep', 'releasing', 'released'])
+
 export interface ActivationInit extends Pick<ActivationLogInit, 'find'> {
   readonly info: TypeInfo
   readonly services: HostServices
+  readonly use: ActivationUse
   /** Answers a read of an actor that does not exist. */
   readonly standIn: (frame: CallFrame, reply: Reply) => void
   /** The actor has left memory, and this activation is over. */
@@ -76,7 +87,7 @@ export class Activation {
 
   constructor(entry: ActorEntry, init: ActivationInit) {
     const { info, services, find } = init
-    const jobs = new Jobs(services, () => this.#receiver !== undefined)
+    const jobs = new Jobs(services, this)
     this.jobs = jobs
     this.info = info
     this.#init = init
@@ -89,6 +100,9 @@ export class Activation {
   }
   get live(): LiveActor | undefined {
     return this.#live
+  }
+  get hasObject(): boolean {
+    return this.#receiver !== undefined
   }
   get isLeaving(): boolean {
     return this.#life.isLeaving
@@ -209,9 +223,10 @@ export class Activation {
     return isIdle && services.watches.of(this.entry.key)?.catchingUp === undefined
   }
 
-  /** The actor is on its way out of memory. */
-  get isFallingAsleep(): boolean {
-    return this.#life.phase === 'stopping' || this.#life.phase === 'saving'
+  /** Called when a call comes or ends, a workflow records something, or the phase changes. */
+  used(): void {
+    if (OUTGOING.has(this.#life.phase)) this.#init.use.leaves(this)
+    else this.#init.use.used(this)
   }
 
   passivate(isUrgent = false): void {
@@ -313,6 +328,7 @@ export class Activation {
   }
 
   #enter(): void {
+    this.used()
     this.#task?.abort()
     const task = new AbortController()
     const ended = (event: LifeEvent | undefined): void => {

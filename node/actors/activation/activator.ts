@@ -15,7 +15,7 @@ import { Backoff, sleep } from '../../timing.ts'
 import { notCreated } from '../call/call-errors.ts'
 import { besideCalls } from '../call/scope.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
-import { type Executor, ExecutorLost, versionOf } from '../execute/executor.ts'
+import { type Executor, type ExecutorInit, ExecutorLost, versionOf } from '../execute/executor.ts'
 import { inCurrentVersion, UnfitState } from '../execute/migration.ts'
 import { fieldsOf, withNewFields } from '../execute/new-fields.ts'
 import { refusal } from '../messages/frames.ts'
@@ -196,20 +196,21 @@ export class Activator {
 
   /** Makes an object from the stored state, or from what its constructor sets. It does not serve yet. */
   async #make(entry: ActorEntry, init: Uint8Array, signal: AbortSignal): Promise<LiveActor> {
-    const { info, services, log: stored, jobs, delegate } = this.#init
+    const { info, services, log: stored } = this.#init
     signal.throwIfAborted()
     checkInit(init, services.makeRef)
     const { living } = stored
     const needsSetUp = info.hooks.has('onActivate') && !living?.taskQueue.health.isSetUp // [new-until-activated]
     const restored = living !== undefined && !(living.absence === 'provisional' && needsSetUp)
     const restarts = entry.restarts + (living?.taskQueue.health.kills ?? 0)
+    const { lost, strayed } = this.#handlers(entry)
     const executor = await services.openExecutor({
       info,
       context: services.context({ ...entry, restarts }, restored),
       init,
       signal,
-      lost: (lost, cause) => this.#lost(lost, { what: 'its object', cause }),
-      strayed: (error) => services.strayed(entry, error),
+      lost,
+      strayed,
     })
     try {
       signal.throwIfAborted()
@@ -222,19 +223,7 @@ export class Activator {
           executor.initial.length,
         )
       await this.#upgrade(log, initial, signal)
-      const live: LiveActor = new LiveActor({
-        entry,
-        info,
-        executor,
-        log,
-        journal: stored.side,
-        jobs,
-        services,
-        restored,
-        delegate,
-        renew: () => this.#renew(live),
-        lost: (cause) => this.#lost(executor, { what: 'its object', cause }),
-      })
+      const live = this.#liveActor(entry, executor, log, restored)
       await executor.begin(versionOf(log), living === undefined)
       signal.throwIfAborted()
       return live
@@ -242,6 +231,33 @@ export class Activator {
       executor.end()
       throw error
     }
+  }
+
+  // Closures that last as long as the actor are made apart from `#make`. There they would keep its signal in memory.
+
+  #handlers(entry: ActorEntry): Pick<ExecutorInit, 'lost' | 'strayed'> {
+    return {
+      lost: (lost, cause) => this.#lost(lost, { what: 'its object', cause }),
+      strayed: (error) => this.#init.services.strayed(entry, error),
+    }
+  }
+
+  #liveActor(entry: ActorEntry, executor: Executor, log: ActorLog, restored: boolean): LiveActor {
+    const { info, services, log: stored, jobs, delegate } = this.#init
+    const live: LiveActor = new LiveActor({
+      entry,
+      info,
+      executor,
+      log,
+      journal: stored.side,
+      jobs,
+      services,
+      restored,
+      delegate,
+      renew: () => this.#renew(live),
+      lost: (cause) => this.#lost(executor, { what: 'its object', cause }),
+    })
+    return live
   }
 
   /**

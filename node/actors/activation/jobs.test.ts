@@ -9,7 +9,8 @@ import { Jobs } from './jobs.ts'
 
 const limits = { ...defaultLimits, mailboxLimit: 10 }
 const backlog = new Backlog(realClock, { waitedMs: 0 }, limits)
-const newJobs = (): Jobs => new Jobs({ clock: realClock, limits, backlog, isGone: () => false }, () => true)
+const newJobs = (): Jobs =>
+  new Jobs({ clock: realClock, limits, backlog, isGone: () => false }, { hasObject: true })
 const frameOf = (id: CallId): CallFrame =>
   ({ id, token: '', args: new Uint8Array(), leftMs: 1000 }) as CallFrame
 

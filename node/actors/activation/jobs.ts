@@ -80,11 +80,19 @@ const keyOf = ({ caller, n, path }: CallId): string => `${caller} ${n} ${path}`
 
 type Services = Pick<HostServices, 'clock' | 'limits' | 'isGone' | 'backlog'>
 
+/** An activation, or a stand-in. */
+interface JobsOwner {
+  /** An object takes the calls. */
+  readonly hasObject: boolean
+  used?(): void
+}
+
 export class Jobs {
+  readonly owner: JobsOwner
   readonly #services: Services
   readonly #clock: Clock
-  readonly #hasObject: () => boolean
-  readonly #jobs = new Map<string, Job>()
+  /** Undefined while it is empty: a host has many idle actors. */
+  #jobs: Map<string, Job> | undefined
   /** Calls with an idempotency key or a session, by `placeOf(key)`. Made on demand. */
   #keyed: Map<string, readonly Job[]> | undefined
   readonly #mailbox = new Mailbox<Job>()
@@ -98,15 +106,15 @@ export class Jobs {
   /** The calls that the latest hook waits for, while the queued calls wait for the hook. */
   hook: Waits | undefined
 
-  constructor(services: Services, hasObject: () => boolean) {
+  constructor(services: Services, owner: JobsOwner) {
     this.#services = services
     this.#clock = services.clock
-    this.#hasObject = hasObject
+    this.owner = owner
   }
 
   /** Number of calls. */
   get size(): number {
-    return this.#jobs.size
+    return this.#jobs?.size ?? 0
   }
   /** Number of calls in the mailbox. */
   get queued(): number {
@@ -136,6 +144,7 @@ export class Jobs {
   /** Notes that the actor is in use. */
   touch(): void {
     this.#usedAt = this.#clock.now()
+    this.owner.used?.()
   }
 
   /** True if the same call is here already; then this attempt gets its answer, too [retry-joins-call]. */
@@ -169,6 +178,7 @@ export class Jobs {
       runsSince: undefined,
       isRecorded: false,
     }
+    this.#jobs ??= new Map()
     this.#jobs.set(keyOf(frame.id), job)
     this.#services.backlog.add(frame)
     if (frame.key !== undefined) {
@@ -222,7 +232,7 @@ export class Jobs {
       if (isFull) return { kind: 'retry', why: 'its host is overloaded' }
     } else {
       // Calls that wait for a start are late for another reason, which their callers are told.
-      const first = this.#hasObject() ? this.#mailbox.firstOf(frame.id.caller) : undefined
+      const first = this.owner.hasObject ? this.#mailbox.firstOf(frame.id.caller) : undefined
       if (isFull || backlog.isBehind(frame, first?.arrivedAt, this.#patience)) return overloadedAnswer()
     }
     return this.#makeRoom(frame) ? undefined : this.#full(frame)
@@ -230,7 +240,7 @@ export class Jobs {
 
   /** [unchecked-may-have-run] */
   #truthful(refused: Answer): Answer {
-    if (this.#hasObject() || refused.kind !== 'error') return refused
+    if (this.owner.hasObject || refused.kind !== 'error') return refused
     return { ...refused, error: { ...refused.error, executed: 'unknown' } }
   }
 
@@ -288,7 +298,7 @@ export class Jobs {
   }
 
   #tellProblem(job: Job): void {
-    if (this.#problem !== '' && job.isQueued && !this.#hasObject())
+    if (this.#problem !== '' && job.isQueued && !this.owner.hasObject)
       tell(job, { kind: 'waiting', why: this.#problem })
   }
 
@@ -346,7 +356,8 @@ export class Jobs {
   /** Forgets the call without an answer. False if it was not here. */
   drop(job: Job): boolean {
     if (!this.has(job)) return false
-    this.#jobs.delete(keyOf(job.frame.id))
+    if (this.size === 1) this.#jobs = undefined
+    else this.#jobs!.delete(keyOf(job.frame.id))
     this.#services.backlog.remove(job.frame)
     const { key } = job.frame
     if (key !== undefined)
@@ -384,7 +395,7 @@ export class Jobs {
   }
 
   find(id: CallId): Job | undefined {
-    return this.#jobs.get(keyOf(id))
+    return this.#jobs?.get(keyOf(id))
   }
 
   has(job: Job): boolean {
@@ -400,7 +411,7 @@ export class Jobs {
   }
 
   #calls(): readonly Job[] {
-    return [...this.#jobs.values()]
+    return [...(this.#jobs?.values() ?? [])]
   }
 
   running(): readonly Job[] {
@@ -419,13 +430,13 @@ export class Jobs {
     const hasReturned = ({ runsSince, waits }: Job): boolean => runsSince === undefined && waits !== undefined
     const { waiting: saving, waitingMs: savingMs } = waitingOf(calls.filter(hasReturned), now)
     const activity = { ...waitingOf(this.#mailbox, now), saving, savingMs, running }
-    return this.#hasObject() ? activity : { ...activity, isStarting: true }
+    return this.owner.hasObject ? activity : { ...activity, isStarting: true }
   }
 
   /** The calls that have begun. If none has, one entry represents the queued calls, unless the actor cannot start. */
   unfinished(): readonly Unfinished[] {
     const now = this.#clock.now()
-    if (!this.#hasObject()) {
+    if (!this.owner.hasObject) {
       if (this.problem !== '' || this.queued === 0) return []
       return [{ forMs: waitingOf(this.#mailbox, now).waitingMs, isHalfDone: false }]
     }

@@ -81,7 +81,7 @@ export class LiveActor {
   /** This object was discarded [dropped-object-is-silent]. */
   #isOver = false
   /** Called whenever a method has returned. */
-  #returned: () => void = () => {}
+  #returned: (() => void) | undefined
   /** Work of workflows and watches that needs a turn. It alternates with the calls. Made on demand. */
   #between: (() => Promise<void>)[] | undefined
   #isCallNext = false
@@ -106,7 +106,7 @@ export class LiveActor {
       keyed: () => this.#keyed,
       gate: this.#gate,
       isOver: () => this.#isOver,
-      returned: () => this.#returned(),
+      returned: () => this.#returned?.(),
       stateChanged: () => this.workflows?.stateChanged(),
     })
   }
@@ -133,7 +133,11 @@ export class LiveActor {
         waits: () => services.waits(entry.key),
         pause: services.slicing.pause,
         takeTurn: (work) => outside(() => queueMicrotask(() => this.#takeTurn(() => work().catch(failed)))),
-        commit: (...change) => this.#execution.recordOwn(...change),
+        commit: (...change) => {
+          const recorded = this.#execution.recordOwn(...change)
+          this.#jobs.owner.used?.()
+          return recorded
+        },
         movesFor: (method) => services.elsewhere.moveFor(entry, info, method) !== undefined,
         beginPoisonCheck: workflowPoisonChecks(this.#init),
       },
@@ -301,7 +305,7 @@ export class LiveActor {
     this.#gate.stop()
     this.#jobs.answerAll(answer, begun, isLost, ({ frame }) => isOrder(frame))
     this.executor.notify(true)
-    this.#returned()
+    this.#returned?.()
     for (const work of this.#between?.splice(0) ?? []) void work() // Lets the work see that this object is over.
   }
 

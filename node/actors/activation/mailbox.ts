@@ -9,8 +9,8 @@
 import type { CallerId } from '../../../mesh/ids.ts'
 
 export class Mailbox<Call> {
-  /** In the order of their turns, each with at least one waiting call. */
-  readonly #callers = new Map<CallerId, Call[]>()
+  /** In the order of their turns, each with at least one waiting call. Made on demand: a host has many idle actors. */
+  #callers: Map<CallerId, Call[]> | undefined
   #size = 0
 
   get size(): number {
@@ -18,27 +18,30 @@ export class Mailbox<Call> {
   }
 
   *[Symbol.iterator](): Iterator<Call> {
-    for (const waiting of this.#callers.values()) yield* waiting
+    for (const waiting of this.#callers?.values() ?? []) yield* waiting
   }
 
   /** The caller's call that has waited longest. */
   firstOf(caller: CallerId): Call | undefined {
-    return this.#callers.get(caller)?.[0]
+    return this.#callers?.get(caller)?.[0]
   }
 
   push(caller: CallerId, call: Call): void {
     this.#size++
+    this.#callers ??= new Map()
     const waiting = this.#callers.get(caller)
     if (waiting === undefined) this.#callers.set(caller, [call])
     else waiting.push(call)
   }
 
   shift(): Call | undefined {
+    if (this.#callers === undefined) return undefined
     for (const [caller, waiting] of this.#callers) {
       this.#size--
       const call = waiting.shift() // [fifo-per-caller]
       this.#callers.delete(caller)
       if (waiting.length > 0) this.#callers.set(caller, waiting) // [callers-take-turns]
+      if (this.#size === 0) this.#callers = undefined
       return call
     }
     return undefined
@@ -46,20 +49,20 @@ export class Mailbox<Call> {
 
   /** False if the call does not wait here. */
   remove(caller: CallerId, call: Call): boolean {
-    const waiting = this.#callers.get(caller) ?? []
+    const waiting = this.#callers?.get(caller) ?? []
     const index = waiting.indexOf(call)
     if (index < 0) return false
     this.#size--
     waiting.splice(index, 1)
-    if (waiting.length === 0) this.#callers.delete(caller)
+    if (waiting.length === 0) this.#callers!.delete(caller)
     return true
   }
 
   /** Sheds the newest call of the largest caller. Undefined if this caller would then be the largest. */
   giveWay(caller: CallerId): Call | undefined {
     let most: Call[] = []
-    for (const waiting of this.#callers.values()) if (waiting.length > most.length) most = waiting
-    const own = this.#callers.get(caller)?.length ?? 0
+    for (const waiting of this.#callers?.values() ?? []) if (waiting.length > most.length) most = waiting
+    const own = this.#callers?.get(caller)?.length ?? 0
     if (most.length <= own + 1) return undefined // [shed-largest-caller]
     this.#size--
     return most.pop()

@@ -86,7 +86,10 @@ export class Host {
 
   constructor(services: HostInit) {
     const residents = new Residents(services, {
-      woken: () => this.#passivator.used(),
+      use: {
+        used: (activation) => this.#passivator.used(activation),
+        leaves: (activation) => this.#passivator.leaves(activation),
+      },
       standIn: (frame, reply) => this.#standIns.receive(frame, reply),
       deleted: () => this.#compactor.outdated(),
     })
@@ -110,6 +113,10 @@ export class Host {
   /** Number of actors and stand-ins with an object here. */
   get count(): number {
     return this.#activations.size + this.#standIns.count
+  }
+  /** About the memory of the awake actors, and its limit, in bytes. */
+  get actorMemory(): { readonly used: number; readonly limit: number } {
+    return { used: this.#passivator.bytes, limit: this.#init.limits.actorBytes }
   }
   /** About the number of actors here that are not in memory. */
   get passive(): number {
@@ -482,7 +489,6 @@ export class Host {
 
   #deliver(activation: Activation, frame: CallFrame, reply: Reply): void {
     this.#seen.add(frame) // [new-id-only-if-unexecuted]: a later refusal must not say that it never ran
-    this.#passivator.used()
     activation.receive(frame, (answer) => {
       if (answer.kind === 'error' && answer.isRefusal === true) this.#seen.end(frame.token, answer)
       reply(answer)

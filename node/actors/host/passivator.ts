@@ -1,24 +1,48 @@
-// Chooses actors to passivate: those past their idle timeout, and the least recently used when too many are awake or the
-// heap fills.
+// Chooses actors to passivate: those past their idle timeout, and the least recently used when memory is short (ADR 0057).
+//
+// - [actors-within-budget] The weights of the awake actors add up to at most `actorBytes`, unless they cannot leave.
+// - [one-giant-stays] No actor counts for the whole limit. Otherwise a state beyond it would be loaded for every call.
 
+import { ACTOR_BYTES } from '../../runtime-limits.ts'
 import { Debounce } from '../../timing.ts'
+import type { Activation, ActivationUse } from '../activation/activation.ts'
+import { Lru } from './lru.ts'
 import type { HostParts } from './residents.ts'
 
 /** A check of 10,000 actors takes a millisecond, which does not matter at this interval. */
 const IDLE_LOOK_MOST_MS = 30_000
-/** While calls come, the heap is looked at this often. */
+/** While calls come, memory is looked at this often. */
 const ROOM_LOOK_MS = 100
-/** V8 needs the rest for garbage, and the app for itself. */
+/** Actors that are looked at in one round of the event loop, plus one for each that has woken since the last round. */
+const STEP = 16
+/** Objects take about this many times the bytes of their encoding: texts less, and tiny objects more. */
+const DECODED = 3
+/** A thread takes 30 MB. They are outside the heap, so the budget's room for garbage covers the rest. */
+const THREAD_BYTES = 6 * 1024 * 1024
+/** [one-giant-stays] */
+const GIANT_SHARE = 0.75
+/** The idle timeout of a small actor in a crowd. It grows with the weight, as the cost of waking does. */
+const CROWD_IDLE_MS = 2000
+/** Weights miss the fields outside of states, and the app's own objects. So beyond this share of V8's limit… */
 const FULL_HEAP = 0.6
-/** The share of the actors that leaves each time that the heap is found full. */
-const FOR_HEAP = 0.25
-/** How far below `maxAwake` a round goes. Each round sorts all actors, so rounds should be rare. */
-const FOR_COUNT = 0.05
+/** …each look keeps only this share of the weight, and the actors that were used since the look before. */
+const KEPT_OF_FULL_HEAP = 0.75
 
-export class Passivator {
+/** About the memory that an awake actor takes, in bytes. */
+function weightOf({ info, log: { now: log } }: Activation): number {
+  const fixed = info.isolation === undefined ? ACTOR_BYTES : THREAD_BYTES
+  if (log === undefined) return fixed
+  const { bytes, keys, taskQueue } = log
+  const stored = (keys?.bytes ?? 0) + taskQueue.sendBytes + taskQueue.workflows.bytes
+  return fixed + stored + bytes * DECODED * (info.ownState ? 2 : 1)
+}
+
+export class Passivator implements ActivationUse {
   readonly #init: HostParts
   readonly #idle: Debounce
   readonly #room: Debounce
+  readonly #lru = new Lru<Activation>()
+  #isMakingRoom = false
   #stopped = false
 
   constructor(init: HostParts) {
@@ -26,14 +50,25 @@ export class Passivator {
     const times = init.types.all.map(({ idleMs }) => idleMs ?? init.limits.idleMs).filter((ms) => ms > 0)
     const everyMs = Math.min(IDLE_LOOK_MOST_MS, Math.min(...times) / 4)
     this.#idle = new Debounce(init.clock, everyMs, () => this.#endIdle())
-    this.#room = new Debounce(init.clock, ROOM_LOOK_MS, () => this.#makeRoom())
+    this.#room = new Debounce(init.clock, ROOM_LOOK_MS, () => void this.#makeRoom())
   }
 
-  /** An actor has come into memory, or has got a call. */
-  used(): void {
+  /** The weight of the awake actors. */
+  get bytes(): number {
+    return this.#lru.weight
+  }
+
+  used(activation: Activation): void {
     if (this.#stopped) return
+    const { limits, clock } = this.#init
+    const most = Math.ceil(limits.actorBytes * GIANT_SHARE)
+    this.#lru.use(activation, Math.min(weightOf(activation), most), clock.now())
     this.#idle.ask()
     this.#room.ask()
+  }
+
+  leaves(activation: Activation): void {
+    this.#lru.delete(activation)
   }
 
   stop(): void {
@@ -53,28 +88,39 @@ export class Passivator {
     if (residents.awake.size > 0) this.#idle.ask()
   }
 
-  /** Sums the sizes of the states only if the result depends on them. */
-  #isHeapFull(): boolean {
-    const { residents, heapUsed } = this.#init
-    if (heapUsed(Number.POSITIVE_INFINITY) <= FULL_HEAP) return false
-    return (
-      heapUsed(residents.awake.values().reduce((sum, { log }) => sum + (log.now?.bytes ?? 0), 0)) > FULL_HEAP
-    )
+  /** Looks at each actor at most once, the least recently used first. */
+  async #makeRoom(): Promise<void> {
+    if (this.#isMakingRoom) return
+    const { limits, clock, heapUsed, slicing } = this.#init
+    const lru = this.#lru
+    const since = clock.now()
+    const forHeap = heapUsed() > FULL_HEAP ? lru.weight * KEPT_OF_FULL_HEAP : Number.POSITIVE_INFINITY
+    this.#isMakingRoom = true
+    for (let left = STEP; !this.#stopped && this.#lookAtOldest(since, forHeap); ) {
+      if (--left > 0) continue
+      const { size } = lru
+      await slicing.pause()
+      left = STEP + Math.max(0, lru.size - size)
+    }
+    this.#isMakingRoom = false
+    // Busy actors may be idle by then.
+    if (!this.#stopped && (lru.weight > limits.actorBytes || lru.size > limits.crowd)) this.#room.ask()
   }
 
-  #makeRoom(): void {
-    const { residents, limits, turns } = this.#init
-    const isHeapFull = this.#isHeapFull()
-    if (!isHeapFull && residents.awake.size <= limits.maxAwake) return
-    const all = [...residents.awake.values()]
-    const leaving = all.filter(({ isFallingAsleep }) => isFallingAsleep).length
-    const staying = all.length - leaving
-    const forCount = staying > limits.maxAwake ? staying - limits.maxAwake * (1 - FOR_COUNT) : 0
-    const forHeap = isHeapFull ? all.length * FOR_HEAP - leaving : 0
-    const wanted = Math.max(Math.floor(forCount), Math.ceil(forHeap))
-    if (wanted <= 0) return
-    const able = all.filter((each) => each.mayRest(true)).sort((a, b) => a.jobs.usedAt - b.jobs.usedAt)
-    for (const activation of able.slice(0, wanted)) void turns.take(() => activation.passivate(true))
-    if (forCount > 0) this.#room.ask() // busy actors may be idle by then
+  /** False if neither it nor any newer one has to leave. */
+  #lookAtOldest(now: number, forHeap: number): boolean {
+    const { limits } = this.#init
+    const { oldest, weight, size } = this.#lru
+    if (oldest === undefined || oldest.usedAt >= now) return false
+    const { item: activation, usedAt } = oldest
+    const isShort = weight > limits.actorBytes || (weight > forHeap && now - usedAt > ROOM_LOOK_MS) // [actors-within-budget]
+    const isCrowded = size > limits.crowd && now - usedAt >= CROWD_IDLE_MS
+    if (!isShort && !isCrowded) return false
+    const idleMs = CROWD_IDLE_MS * Math.floor(weightOf(activation) / ACTOR_BYTES)
+    const isIdle = activation.info.idleMs === undefined && now - activation.jobs.usedAt >= idleMs
+    if (isShort || isIdle) activation.passivate(true)
+    // One that stays goes to the end, so that it hides no others.
+    if (this.#lru.oldest === oldest) this.used(activation)
+    return true
   }
 }

@@ -26,7 +26,7 @@ export interface HostInit extends HostServices {
   /** Whether the index on disk has that cold segment. */
   readonly isOnDisk: (journal: LogKey) => boolean
   /** The share of the heap that is in use, from 0 to 1. */
-  readonly heapUsed: (stateBytes: number) => number
+  readonly heapUsed: () => number
 }
 
 /** For the parts of a host that work in the background. */
@@ -52,8 +52,7 @@ export interface Resident {
   readonly written?: WrittenSnapshot | undefined
 }
 
-export interface ResidentsDelegate extends Pick<ActivationInit, 'standIn'> {
-  woken(): void
+export interface ResidentsDelegate extends Pick<ActivationInit, 'standIn' | 'use'> {
   deleted(): void
 }
 
@@ -170,12 +169,12 @@ export class Residents {
       info: this.#init.types.find(typeOfActor(key))!,
       services: this.#init,
       find: async () => hints.pop() ?? this.with(key, (found) => found.newest ?? tenure.passive.get(key)),
+      use: this.#delegate.use,
       standIn: this.#delegate.standIn,
       asleep: (its) => this.#fallenAsleep(tenure, its),
     })
     tenure.awake.set(key, activation)
     this.#awake.set(key, activation)
-    this.#delegate.woken()
     return activation
   }
 

@@ -153,7 +153,7 @@ class StandIn {
     this.entry = entry
     this.info = info
     this.#services = services
-    this.jobs = new Jobs(services, () => this.#live !== undefined)
+    this.jobs = new Jobs(services, this)
     this.#started = Promise.resolve()
       .then(() => services.turns.take(() => this.#start()))
       .catch((error: unknown) =>
@@ -165,6 +165,9 @@ class StandIn {
       )
   }
 
+  get hasObject(): boolean {
+    return this.#live !== undefined
+  }
   get isOver(): boolean {
     return this.#over.signal.aborted
   }

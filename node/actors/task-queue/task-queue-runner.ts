@@ -67,8 +67,6 @@ export class TaskQueueRunner {
   #outbox: Outbox | undefined
   #alarms: Alarms | undefined
   #workflows: WorkflowRunner | undefined
-  /** The same for all calls. */
-  #drafts: TaskQueueDraftInit | undefined
   #hasStarted = false
   #stopped = false
   /** The highest task number from before this object started. */
@@ -132,18 +130,19 @@ export class TaskQueueRunner {
 
   /** For one call. The draft of an alarm's run begins with the change of the alarm itself. */
   draft(alarm: AlarmEntry | undefined): TaskQueueDraft {
-    return new TaskQueueDraft(this.#neededDrafts, alarm && afterRun(alarm, this.#services.clock.wall()))
+    return new TaskQueueDraft(this.#forDraft, alarm && afterRun(alarm, this.#services.clock.wall()))
   }
 
   /** For onActivate. */
   draftOfStart(): TaskQueueDraft {
-    return new TaskQueueDraft(this.#neededDrafts, undefined, true)
+    return new TaskQueueDraft(this.#forDraft, undefined, true)
   }
 
-  get #neededDrafts(): TaskQueueDraftInit {
+  /** Not kept: making it is cheap, and a host has many idle actors. */
+  get #forDraft(): TaskQueueDraftInit {
     const { clock, makeRef, withdrawLetter, meshId } = this.#services
     const { key, incarnation } = this.#init.entry
-    this.#drafts ??= {
+    return {
       taskQueue: this.#init.log.taskQueue,
       info: this.#init.info,
       makeRef,
@@ -152,7 +151,6 @@ export class TaskQueueRunner {
       withdrawLetter,
       keyOf: (n) => hashOf(`${meshId()} ${incarnation} ${n} ${key}`),
     }
-    return this.#drafts
   }
 
   /** Changes of the task queue that the next record must contain in addition to the call's own. */

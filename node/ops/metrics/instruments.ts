@@ -160,6 +160,24 @@ const OBSERVED: readonly Observed[] = [
       Object.entries(watches).map(([side, count]) => [count, { 'actor_mesh.watch.side': side }]),
   },
   {
+    name: 'actor_mesh.memory.budget',
+    unit: 'By',
+    description: 'Memory that the peer plans with.',
+    values: ({ memoryBytes }) => [[memoryBytes]],
+  },
+  {
+    name: 'actor_mesh.memory.actors',
+    unit: 'By',
+    description: 'Estimated memory of the awake actors, as it counts against their limit.',
+    values: ({ actorMemory }) => [[actorMemory.used]],
+  },
+  {
+    name: 'actor_mesh.memory.actors_limit',
+    unit: 'By',
+    description: 'Their share of the budget. Beyond it, the least recently used are passivated.',
+    values: ({ actorMemory }) => [[actorMemory.limit]],
+  },
+  {
     name: 'actor_mesh.disk.used',
     unit: 'By',
     description: "Size of the peer's data directory by content.",

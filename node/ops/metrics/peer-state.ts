@@ -43,6 +43,9 @@ export interface PeerState {
   /** One-way calls that are not delivered yet, and alarms, of the actors here. */
   readonly taskQueue: Runtime['taskQueue']
   readonly watches: Runtime['watches']
+  /** The budget. */
+  readonly memoryBytes: number
+  readonly actorMemory: Runtime['actorMemory']
   readonly disk: DiskMetrics
   readonly background: BackgroundMetrics
 }
@@ -57,7 +60,8 @@ export interface MeasuredNode {
 
 export interface PeerStateParts {
   readonly driver: Pick<MeshDriver, 'boot' | 'members' | 'registry' | 'isHead' | 'background'>
-  readonly runtime: Pick<Runtime, 'activity' | 'taskQueue' | 'watches'>
+  readonly runtime: Pick<Runtime, 'activity' | 'taskQueue' | 'watches' | 'actorMemory'>
+  readonly memoryBytes: number
   readonly disk: () => Promise<DiskMetrics>
   readonly warnings: { readonly texts: readonly string[] }
   readonly risks: () => readonly Risk[]
@@ -95,6 +99,8 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
     replicasMissing: replicasMissing(driver, living),
     taskQueue: runtime.taskQueue,
     watches: runtime.watches,
+    memoryBytes: parts.memoryBytes,
+    actorMemory: runtime.actorMemory,
   }
 }
 

@@ -204,6 +204,8 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
     },
     headChanges: 0,
     wrongClocks: 0,
+    memoryBytes: 0,
+    actorMemory: { used: 0, limit: 0 },
     warnings: 0,
     members: 3,
     actorsHere: runtime.load(),

@@ -34,6 +34,7 @@ export interface DataDirectory extends Past {
 export interface DirectoryOpening {
   readonly disk: DiskWatch
   readonly moved: boolean
+  readonly writeBufferBytes?: number
   /** The peer was told where to find a mesh. */
   readonly isJoining: boolean
   readonly warn: (text: string) => void
@@ -46,7 +47,7 @@ const FEATURES_FILE = 'features.json'
 /** Creates or opens the directory, and holds the store's lock from then on. Throws {@link DataDirectoryError}. */
 export async function openDataDirectory(
   path: string,
-  { disk, moved, isJoining, warn }: DirectoryOpening,
+  { disk, isJoining, warn, ...forStore }: DirectoryOpening,
 ): Promise<DataDirectory> {
   try {
     await mkdir(path, { recursive: true, mode: 0o700 })
@@ -73,7 +74,7 @@ export async function openDataDirectory(
     secret: join(path, 'mesh.secret'),
     access: join(path, 'access.json'),
     keyId: join(path, 'key.id'),
-    store: disk.around(await openOwnStore(path, { moved, hasOthers, warn })),
+    store: disk.around(await openOwnStore(path, { ...forStore, hasOthers, warn })),
     ...past,
     get usedFeatures() {
       return used

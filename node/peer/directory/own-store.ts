@@ -27,6 +27,7 @@ export const storeIn = (dataDir: string): string => join(dataDir, 'store')
 
 export interface StoreOpening {
   readonly moved: boolean
+  readonly writeBufferBytes?: number
   /** Other members may have copies of all that the store has [lost-store-gets-new-id]. */
   readonly hasOthers: boolean
   readonly warn: (text: string) => void
@@ -40,10 +41,10 @@ const CODES: Partial<Record<StoreErrorCode, DataDirectoryCode>> = {
 /** Throws {@link DataDirectoryError}. */
 export async function openOwnStore(
   dataDir: string,
-  { moved, hasOthers, warn }: StoreOpening,
+  { hasOthers, warn, ...options }: StoreOpening,
 ): Promise<LogStore> {
   const directory = storeIn(dataDir)
-  const open = () => openHypercoreStore({ directory, random: realRandom.id, moved })
+  const open = () => openHypercoreStore({ directory, random: realRandom.id, ...options })
   try {
     return await open().catch(async (error: unknown) => {
       if (!(error instanceof StoreDamagedError) || !hasOthers) throw error // [keep-damaged-store]

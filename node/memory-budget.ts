@@ -1,0 +1,55 @@
+// Divides a peer's memory among actors, unanswered calls, caches and RocksDB (ADR 0057).
+
+import { defaultLimits, type RuntimeLimits } from './runtime-limits.ts'
+
+const MIB = 2 ** 20
+
+/** A peer at rest takes 150 MiB. */
+export const MIN_MEMORY_BYTES = 256 * MIB
+/** What a busy peer takes without actors: code, V8's young generation, and the indexes of recent journals. */
+const BASE_BYTES = 384 * MIB
+/** V8 lets its heap grow to four times the live objects. Calls and caches need a part, too. */
+const BUDGET_PER_ACTOR_BYTE = 5
+/** The rest of a container is for peaks, and for the app. */
+const CONTAINER_SHARE = 0.75
+/** Most calls of a skewed load find their actor among this many, and collecting them takes only milliseconds. */
+const CROWD = 3000
+
+/** The limits of the process, in bytes. */
+export interface MemoryLimits {
+  /** Without a limit: 0, or more than the machine has. */
+  readonly container: number
+  readonly machine: number
+  /** Of V8's old generation. */
+  readonly heap: number
+}
+
+export interface MemoryBudget {
+  readonly bytes: number
+  readonly limits: Pick<RuntimeLimits, 'actorBytes' | 'crowd' | 'pendingBytes' | 'cacheBytes'>
+  /** The size of a memtable. The store and the index have up to two each. */
+  readonly writeBufferBytes: number
+}
+
+/** `wanted`: the option `memoryBytes`. */
+export function memoryBudget(
+  wanted: number | undefined,
+  { container, machine, heap }: MemoryLimits,
+): MemoryBudget {
+  const granted = wanted ?? (container > 0 && container < machine ? container * CONTAINER_SHARE : undefined)
+  const bytes = Math.floor(granted ?? machine / 2)
+  const part = (share: number, most: number): number => Math.floor(Math.min(bytes * share, most))
+  const forActors = Math.max(bytes / 20, (bytes - BASE_BYTES) / BUDGET_PER_ACTOR_BYTE)
+  return {
+    bytes,
+    limits: {
+      actorBytes: Math.floor(Math.min(forActors, heap / 2)),
+      // Memory that nobody has granted is taken only for actors that are in use.
+      crowd: granted === undefined ? CROWD : Number.POSITIVE_INFINITY,
+      pendingBytes: part(1 / 8, defaultLimits.pendingBytes),
+      cacheBytes: part(1 / 64, defaultLimits.cacheBytes),
+    },
+    // A larger one is no faster, and an open after a crash reads it again.
+    writeBufferBytes: part(1 / 128, 8 * MIB),
+  }
+}
