@@ -49,7 +49,7 @@ export class Passivator implements ActivationUse {
     this.#init = init
     const times = init.types.all.map(({ idleMs }) => idleMs ?? init.limits.idleMs).filter((ms) => ms > 0)
     const everyMs = Math.min(IDLE_LOOK_MOST_MS, Math.min(...times) / 4)
-    this.#idle = new Debounce(init.clock, everyMs, () => this.#endIdle())
+    this.#idle = new Debounce(init.clock, everyMs, () => void this.#endIdle())
     this.#room = new Debounce(init.clock, ROOM_LOOK_MS, () => void this.#makeRoom())
   }
 
@@ -77,13 +77,14 @@ export class Passivator implements ActivationUse {
     this.#room.stop()
   }
 
-  /** Yields to the event loop, because thousands of actors may fall idle together. */
-  #endIdle(rest = [...this.#init.residents.awake.values()].values()): void {
-    const { turns, residents } = this.#init
-    for (let next = rest.next(); next.done !== true && !this.#stopped; next = rest.next()) {
-      const activation = next.value
-      void turns.run(() => activation.passivate())
-      if (!turns.isFree) return turns.wait(() => this.#endIdle(rest))
+  /** Thousands of actors may fall idle together [calls-come-first]. */
+  async #endIdle(): Promise<void> {
+    const { mesh, residents } = this.#init
+    for (const activation of [...residents.awake.values()]) {
+      if (!activation.mayRest(false)) continue
+      await mesh.background.spend('passivation', 1)
+      if (this.#stopped) return
+      activation.passivate()
     }
     if (residents.awake.size > 0) this.#idle.ask()
   }
