@@ -4,11 +4,15 @@
 import { StallMeter, type Stalls } from './stalls.ts'
 import type { Answer, Request } from './worker.ts'
 
-const stalls = new StallMeter()
+/** Starts at the first request for it, because its timer costs as much as a light load of calls. */
+let stalls: StallMeter | undefined
 const jobs = (await import(process.argv[2] ?? '')) as Record<string, (input: unknown) => unknown>
 
 const run = ({ job, input }: Request): unknown => {
-  if (job === 'stalls') return stalls.take() satisfies Stalls
+  if (job === 'stalls') {
+    stalls ??= new StallMeter()
+    return stalls.take() satisfies Stalls
+  }
   const work = jobs[job]
   if (work === undefined) throw new Error(`there is no job ${job} in ${process.argv[2]}`)
   return work(input)

@@ -64,7 +64,7 @@ export class Worker<Jobs extends object> {
     return this.#ask(job, input[0]) as Promise<Output<Jobs[K]>>
   }
 
-  /** The longest stalls of its event loop since the last call. */
+  /** The longest stalls of its event loop since the last call. The first call starts the measuring. */
   stalls(): Promise<Stalls> {
     return this.#ask('stalls', undefined) as Promise<Stalls>
   }
