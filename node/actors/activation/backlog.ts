@@ -5,6 +5,7 @@
 // - [bounded-backlog] The unanswered calls of all actors have a limit in bytes. An actor without calls still gets one,
 //   so that actors that hang cannot shut out the others.
 
+import type { ActorKey } from '../../../mesh/ids.ts'
 import { OverloadedError } from '../../api/errors.ts'
 import type { Clock } from '../../ports.ts'
 import { type RuntimeLimits, weightOfCall } from '../../runtime-limits.ts'
@@ -31,6 +32,7 @@ export class Backlog {
   readonly #turns: { readonly waitedMs: number }
   readonly #mostBytes: number
   readonly #forTurns = new Patience()
+  readonly #callsByActor = new Map<ActorKey, number>()
   #calls = 0
   #bytes = 0
 
@@ -49,12 +51,21 @@ export class Backlog {
     return this.#bytes >= this.#mostBytes
   }
 
-  add({ args }: CallFrame): void {
+  /** The actors with unanswered calls. They are usually few of those that are awake. */
+  get actors(): Iterable<ActorKey> {
+    return this.#callsByActor.keys()
+  }
+
+  add({ actor, args }: CallFrame): void {
+    this.#callsByActor.set(actor, (this.#callsByActor.get(actor) ?? 0) + 1)
     this.#calls++
     this.#bytes += weightOfCall(args)
   }
 
-  remove({ args }: CallFrame): void {
+  remove({ actor, args }: CallFrame): void {
+    const left = this.#callsByActor.get(actor)! - 1
+    if (left === 0) this.#callsByActor.delete(actor)
+    else this.#callsByActor.set(actor, left)
     this.#calls--
     this.#bytes -= weightOfCall(args)
   }

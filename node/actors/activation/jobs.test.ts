@@ -60,3 +60,16 @@ test('sends that follow others take at most half of the room, and calls get the 
   expect(added(actorCaller(actor, 1), { actor, after: 0 })).toBe(5)
   expect(added(parseBootId('a/1'), { actor })).toBe(5)
 })
+
+test('the backlog lists an actor from its first unanswered call to its last', () => {
+  const jobs = newJobs()
+  const actor = actorKey('Inbox', 'listed')
+  const calls = [1, 2].map(
+    (n) => jobs.add({ ...frameOf({ caller: parseBootId('a/1'), n, path: '' }), actor }, () => {})!,
+  )
+  for (const job of calls) {
+    expect([...backlog.actors]).toContain(actor)
+    jobs.drop(job)
+  }
+  expect([...backlog.actors]).not.toContain(actor)
+})

@@ -153,8 +153,8 @@ export class Host {
 
   /** What the calls of the actors here are doing. */
   *activity(): Iterable<readonly [ActorKey, Activity]> {
-    for (const [key, { jobs }] of this.#activations) {
-      const activity = jobs.activity()
+    for (const key of this.#init.backlog.actors) {
+      const activity = this.#activations.get(key)?.jobs.activity()
       if (activity !== undefined) yield [key, activity]
     }
   }
