@@ -345,6 +345,11 @@ export class OpenLog {
     return this.#head.length
   }
 
+  /** Number of blocks that hypercore has. */
+  get settledLength(): number {
+    return this.length - this.#waiting.length
+  }
+
   /** Size of the blocks that hypercore has. */
   get byteLength(): number {
     return this.core.core.state.byteLength
@@ -415,7 +420,7 @@ export class OpenLog {
       const next = this.#waiting[count]
       const signature = next === undefined ? this.#head.signature : seamOf(this.length, next)
       if (signature === null) throw new Error('a log with blocks has no signature')
-      const end = this.length - this.#waiting.length + count
+      const end = this.settledLength + count
       await this.#shared.gate.pass(async () => {
         // hypercore writes the blocks, and then their metadata. If only the latter failed, the blocks are there.
         if (this.core.length < end) await this.core.append(run, { signature: Buffer.from(signature) })

@@ -169,7 +169,7 @@ class HypercoreStore implements LogStore {
     maxBytes = Number.POSITIVE_INFINITY,
   ): Promise<readonly Uint8Array[]> {
     return this.#inTurn(log, async () =>
-      isRange(from, to) ? ((await (await this.#settled(log))?.read(from, to, maxBytes)) ?? []) : [],
+      isRange(from, to) ? ((await (await this.#settled(log, to))?.read(from, to, maxBytes)) ?? []) : [],
     )
   }
 
@@ -326,10 +326,10 @@ class HypercoreStore implements LogStore {
     return this.#remember(log, found)
   }
 
-  /** The log, once hypercore has all its blocks. */
-  async #settled(log: LogKey): Promise<OpenLog | undefined> {
+  /** The log, once hypercore has all its blocks below `length`. */
+  async #settled(log: LogKey, length = Number.POSITIVE_INFINITY): Promise<OpenLog | undefined> {
     const open = await this.#find(log)
-    await open?.settle()
+    if (open !== undefined && open.settledLength < length) await open.settle()
     return open
   }
 

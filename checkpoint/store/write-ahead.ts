@@ -21,8 +21,11 @@ const MAX_AHEAD_BYTES = 16 * 1024 * 1024
 const LARGE_BYTES = 128 * 1024
 /** A seal or a command of the registry waits for all unsynced bytes. These take about 2 ms. */
 const MOST_UNSYNCED_BYTES = 512 * 1024
-/** Blocks that arrive within this time go into hypercore together. A longer time saves little more. */
-const SETTLE_AFTER_MS = 100
+/** Blocks that arrive within this time go into hypercore together. A run costs as much as dozens of its blocks. */
+const SETTLE_AFTER_MS = 1000
+/** A run ends earlier at either size, so that hypercore blocks the event loop for only a few milliseconds. */
+const RUN_BLOCKS = 128
+const RUN_BYTES = 512 * 1024
 
 export class WriteAhead {
   readonly #file: WriteAheadFile
@@ -34,6 +37,8 @@ export class WriteAhead {
   /** Logs that are dropped according to the file. The next start removes what hypercore has of them. */
   #droppedInFile = new Set<LogKey>()
   readonly #maxBytes: number
+  /** What was written since the timer was set. */
+  #run = { blocks: 0, bytes: 0 }
   #timer: NodeJS.Timeout | undefined
   /** Runs while hypercore syncs most of the file, so that new blocks later wait only for the rest. */
   #preparing: Promise<void> | undefined
@@ -81,11 +86,18 @@ export class WriteAhead {
     this.#write(log, proofs)
     this.#unsettled.add(open)
     if (this.#file.size >= this.#maxBytes / 2) this.#preparing ??= this.#prepare()
-    this.#timer ??= setTimeout(() => {
-      this.#timer = undefined
-      // Blocks stay here if this fails. Operations that need them in hypercore get the error.
-      this.#settle().catch(() => {})
-    }, SETTLE_AFTER_MS)
+    this.#run.blocks += proofs.length
+    this.#run.bytes += bytes
+    if (this.#run.blocks >= RUN_BLOCKS || this.#run.bytes >= RUN_BYTES) this.#endRun()
+    else this.#timer ??= setTimeout(() => this.#endRun(), SETTLE_AFTER_MS)
+  }
+
+  #endRun(): void {
+    clearTimeout(this.#timer)
+    this.#timer = undefined
+    this.#run = { blocks: 0, bytes: 0 }
+    // Blocks stay here if this fails. Operations that need them in hypercore get the error.
+    this.#settle().catch(() => {})
   }
 
   /** Records that the log is about to be removed. Durable after a sync [log-drop-before-delete]. */
