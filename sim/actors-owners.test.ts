@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from 'vitest'
 import type { LogKey, PeerId } from '../mesh/ids.ts'
+import { defaultMeshSettings } from '../mesh/settings.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
 import type { ActorMesh, ActorMeshOptions, SentFrame } from './actor-mesh.ts'
 import { code, LEDGER_KINDS, meshOf, noticeOf, watch } from './actor-stage.ts'
@@ -114,6 +115,32 @@ test('[confirm-in-fresh-round] joinRunningRound: a round that began before a rea
   at.mesh.thaw(one)
   const answer = await code(at.mesh.await(read, 90_000))
   if (answer !== 'CALL_EXPIRED') expect(JSON.parse(answer)).toMatchObject({ tokens: ['a1', 'a2'] })
+})
+
+test('[confirm-widens] a read asks one other replica, and soon another if that one is silent', async () => {
+  const at = await meshOf(3)
+  const { clock, network } = at.mesh
+  const host = at.ids.find((id) => id !== at.head)!
+  await at.place('a', host, 'a1')
+  await at.tokens(host, 'a')
+  let asked: PeerId[] = []
+  let silent: PeerId | undefined
+  network.fate = (from, to, { kind }) => {
+    if (from !== host || kind !== 'confirm') return 0
+    asked.push(to)
+    return to === silent ? 'lost' : 0
+  }
+  const reads = 20
+  for (let n = 0; n < reads; n++) await at.tokens(host, 'a')
+  expect(asked.length).toBeLessThan(2 * reads)
+  for (silent of at.ids.filter((id) => id !== host)) {
+    const since = clock.now
+    expect(await at.tokens(host, 'a')).toEqual(['a1'])
+    expect(clock.now - since).toBeLessThan(defaultMeshSettings.resendMs / 2)
+    asked = []
+    await at.tokens(host, 'a')
+    expect(asked[0]).not.toBe(silent)
+  }
 })
 
 test('newestJournalWins: the state comes from the newest epoch, even if its journal is old', async () => {

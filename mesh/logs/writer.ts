@@ -5,6 +5,9 @@
 //   it is a replica.
 // - [confirm-in-fresh-round] A confirmation counts only answers to its own round, which started after the request.
 //   Otherwise a host that was replaced meanwhile answers a read from an old state.
+// - [confirm-widens] A round of a journal first goes only to the majority that decided the round before. If it is
+//   still open at the next tick, it goes to all. Otherwise one silent replica would delay every read. The registry's
+//   rounds always go to all, because they are also the head's heartbeats.
 // - [seal-ends-writer] `logSealed` from any replica ends the writer: it acknowledges nothing more. Otherwise a replica
 //   that sealed the log may count as one that has all of it.
 // - [ack-needs-pointer] While there is a pointer to spread, a replica's acknowledgement counts only once the replica has
@@ -74,7 +77,10 @@ export class LogWriter {
   #compared = { at: Number.NEGATIVE_INFINITY, length: 0 }
   #behind: readonly Progress[] = []
   #round = 0
-  #roundStartedAt = 0
+  /** When the open round goes to all replicas that have not answered it. */
+  #roundDueAt = 0
+  /** The replicas whose answers decided the last round. */
+  #quorum: readonly Progress[] | undefined
   #roundWaiting: (() => void)[] = []
   #nextRoundWaiting: (() => void)[] = []
 
@@ -242,7 +248,7 @@ export class LogWriter {
       progress.stall = undefined
       this.#ask(progress)
     }
-    if (this.#roundWaiting.length > 0 && now - this.#roundStartedAt >= settings.resendMs) this.#sendRound()
+    if (this.#roundWaiting.length > 0 && now >= this.#roundDueAt) this.#sendRound()
   }
 
   /** Replicas that have not acknowledged everything appended. */
@@ -320,12 +326,15 @@ export class LogWriter {
 
   #startRound(): void {
     this.#round++
-    this.#sendRound()
+    const quorum = this.class === 'registry' ? undefined : this.#quorum
+    if (!quorum?.every(({ lost, replica }) => !lost && this.#env.reaches(replica.peer)))
+      return this.#sendRound()
+    this.#sendRound(quorum, 0) // [confirm-widens]
   }
 
-  #sendRound(): void {
-    this.#roundStartedAt = this.#env.now
-    for (const { replica, confirmedRound, lost } of this.#progress)
+  #sendRound(to: readonly Progress[] = this.#progress, patienceMs = this.#env.settings.resendMs): void {
+    this.#roundDueAt = this.#env.now + patienceMs
+    for (const { replica, confirmedRound, lost } of to)
       if (confirmedRound < this.#round && !lost)
         this.#env.send(replica.peer, {
           kind: 'confirm',
@@ -340,6 +349,7 @@ export class LogWriter {
     if (this.#roundWaiting.length === 0) return
     const answers = this.#progress.filter((each) => each.confirmedRound >= this.#round)
     if (!decides(answers, this.#progress.length)) return
+    this.#quorum = answers
     const waiting = this.#roundWaiting
     this.#roundWaiting = this.#nextRoundWaiting
     this.#nextRoundWaiting = []
