@@ -150,6 +150,7 @@ export class Relays {
    * available.
    */
   to(peer: PeerId): PeerId | undefined {
+    if (this.#port.connected.has(peer)) return this.answering(peer)
     return this.answering(peer) ?? (this.#opinions.isGone(peer) ? undefined : this.asking(peer))
   }
 

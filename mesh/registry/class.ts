@@ -5,6 +5,7 @@ import type { JournalClass } from '../log-types.ts'
 
 /** A canonical key: two classes have the same key exactly if they are equal. */
 export function classKey(wanted: JournalClass): string {
+  if ((wanted.labels ?? wanted.peers) === undefined) return `[${wanted.replicas},[],[]]` // each read asks for it
   const labels = Object.entries(wanted.labels ?? {}).sort(([a], [b]) => compareIds(a, b))
   const peers = [...(wanted.peers ?? [])].sort(compareIds)
   return JSON.stringify([wanted.replicas, labels, peers])

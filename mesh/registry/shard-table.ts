@@ -39,6 +39,8 @@ export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
   readonly #boots = new Map<BootId, Occupancy>()
   readonly #alike = new Map<BootId, Map<string, AlikeActors>>()
   readonly #unusual = new Map<ActorKey, ShardEntry>()
+  /** The keys of each type's hashed shards. Each call looks one up, and a new string would have to be hashed. */
+  readonly #keys = new Map<string, ActorKey[]>()
   readonly perType: number
   readonly types: Map<string, TypeEntry>
 
@@ -55,8 +57,11 @@ export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
 
   keyOf(actor: ActorKey): ActorKey {
     const type = typeOfActor(actor)
-    const isShared = !isHashed(actor) && this.types.get(type)?.layout === 'hashed'
-    return isShared ? shardKey(type, shardIndexOf(actor, this.perType)) : actor
+    if (isHashed(actor) || this.types.get(type)?.layout !== 'hashed') return actor
+    const keys = this.#keys.get(type) ?? this.#keys.set(type, []).get(type)!
+    const index = shardIndexOf(actor, this.perType)
+    keys[index] ??= shardKey(type, index)
+    return keys[index]
   }
 
   of(actor: ActorKey): ShardEntry | undefined {

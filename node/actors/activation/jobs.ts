@@ -37,6 +37,8 @@ export const TOO_LATE: Answer = { kind: 'retry', why: 'it waited too long' }
 export const GRACE_MS = 5000
 
 export interface Job {
+  /** Its call's ID as text. It is kept, because a new string would be hashed again for each lookup. */
+  readonly name: string
   readonly frame: CallFrame
   /** The callers' attempts that wait for its answer, by token. */
   readonly replies: Map<string, Reply>
@@ -76,7 +78,7 @@ function unwatch(job: Job): void {
   job.timer = undefined
 }
 
-const keyOf = ({ caller, n, path }: CallId): string => `${caller} ${n} ${path}`
+const nameOf = ({ caller, n, path }: CallId): string => `${caller} ${n} ${path}`
 
 type Services = Pick<HostServices, 'clock' | 'limits' | 'isGone' | 'backlog'>
 
@@ -168,6 +170,7 @@ export class Jobs {
     }
     const arrivedAt = this.#clock.now()
     const job: Job = {
+      name: nameOf(frame.id),
       frame,
       replies: new Map<string, Reply>().set(frame.token, reply),
       cancellation: new Cancellation(),
@@ -179,7 +182,7 @@ export class Jobs {
       isRecorded: false,
     }
     this.#jobs ??= new Map()
-    this.#jobs.set(keyOf(frame.id), job)
+    this.#jobs.set(job.name, job)
     this.#services.backlog.add(frame)
     if (frame.key !== undefined) {
       this.#setWithKey(frame.key, [...this.withKey(frame.key), job])
@@ -357,7 +360,7 @@ export class Jobs {
   drop(job: Job): boolean {
     if (!this.has(job)) return false
     if (this.size === 1) this.#jobs = undefined
-    else this.#jobs!.delete(keyOf(job.frame.id))
+    else this.#jobs!.delete(job.name)
     this.#services.backlog.remove(job.frame)
     const { key } = job.frame
     if (key !== undefined)
@@ -395,11 +398,11 @@ export class Jobs {
   }
 
   find(id: CallId): Job | undefined {
-    return this.#jobs?.get(keyOf(id))
+    return this.#jobs?.get(nameOf(id))
   }
 
   has(job: Job): boolean {
-    return this.find(job.frame.id) === job // [dropped-object-is-silent]
+    return this.#jobs?.get(job.name) === job // [dropped-object-is-silent]
   }
 
   /** Finds what a call waits for. Undefined if it is not here, or has returned. */

@@ -228,10 +228,10 @@ export class Client {
       // A nested call has no more time than the call that made it, because nobody waits for its answer longer than
       // that.
       timeoutMs: Math.min(timeoutMs, leftMs),
-      ...(leftMs < timeoutMs && { isForAnother: true as const }),
       retries: options.maxRetries ?? target.info?.maxRetries ?? -1,
       // A cancelled step still waits for its calls, or their compensation could overtake them [compensation-waits].
       signal: how === 'call' && scope?.flow !== undefined ? options.signal : signal,
+      ...(leftMs < timeoutMs && { isForAnother: true as const }),
       ...(isTooLate && { isTooLate: true as const }),
       ...(how === 'system' && { system: true as const }),
       ...(options.mustExist && { mustExist: true as const }),
