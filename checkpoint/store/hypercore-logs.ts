@@ -441,11 +441,11 @@ export class OpenLog {
   async read(from: number, to: number, maxBytes: number): Promise<Buffer[]> {
     const blocks: Buffer[] = []
     let bytes = 0
-    for await (const [index, stored] of this.#stored(from, Math.min(to, this.length))) {
+    for await (const [index, stored] of this.#stored(from, Math.min(to, this.length), maxBytes)) {
       const block = blockOf(index, stored)
       bytes += block.byteLength
-      if (blocks.length > 0 && bytes > maxBytes) break
       blocks.push(block)
+      if (bytes >= maxBytes) break
     }
     return blocks
   }
@@ -459,8 +459,14 @@ export class OpenLog {
     let bytes = 0
     let waiting: { index: number; roots: Proof['roots']; stored: Buffer } | undefined
     // The seam of the next block proves each block; the signature of the log proves the last one.
-    for await (const [index, stored] of this.#stored(from, Math.min(end + 1, this.length), end - 1)) {
+    for await (const [index, stored] of this.#stored(
+      from,
+      Math.min(end + 1, this.length),
+      maxBytes,
+      end - 1,
+    )) {
       if (waiting !== undefined && !add(seamOf(index, stored))) return proofs
+      if (proofs.length > 0 && bytes + stored.byteLength > maxBytes) return proofs
       waiting = { index, roots: [...tree.roots], stored }
       tree.append(stored)
     }
@@ -501,10 +507,16 @@ export class OpenLog {
 
   /**
    * A block after `last` is read only for its seam. If it is damaged, `last` is reported, which has lost its proof.
-   * Otherwise the replica would offer a length that no peer can ever fetch.
+   * Otherwise the replica would offer a length that no peer can ever fetch. It reads ahead only as far as `wantedBytes`.
    */
-  async *#stored(from: number, to: number, last = to - 1): AsyncGenerator<[number, Buffer]> {
-    let window = windowFor(this.byteLength / Math.max(1, this.length), FIRST_WINDOW)
+  async *#stored(
+    from: number,
+    to: number,
+    wantedBytes: number,
+    last = to - 1,
+  ): AsyncGenerator<[number, Buffer]> {
+    let leftBytes = wantedBytes
+    let window = windowFor(this.byteLength / Math.max(1, this.settledLength), FIRST_WINDOW, leftBytes)
     for (let start = from; start < to; ) {
       const end = Math.min(to, start + window)
       const reads = await this.#shared.gate.pass(() => {
@@ -518,17 +530,18 @@ export class OpenLog {
         if (read.status === 'rejected') throw this.#unreadable(Math.min(start + i, last), read.reason)
         const stored = read.value
         if (stored === null) throw this.#unreadable(Math.min(start + i, last))
-        bytes += stored.byteLength
+        bytes += blockOf(start + i, stored).byteLength
         yield [start + i, stored]
       }
-      window = windowFor(bytes / (end - start), Math.min(READ_WINDOW, 4 * window))
+      leftBytes -= bytes
+      window = windowFor(bytes / (end - start), Math.min(READ_WINDOW, 4 * window), leftBytes)
       start = end
     }
   }
 }
 
-const windowFor = (blockBytes: number, most: number): number =>
-  Math.max(1, Math.min(most, Math.floor(READ_WINDOW_BYTES / Math.max(1, blockBytes))))
+const windowFor = (blockBytes: number, most: number, wantedBytes = READ_WINDOW_BYTES): number =>
+  Math.max(1, Math.min(most, Math.round(Math.min(wantedBytes, READ_WINDOW_BYTES) / Math.max(1, blockBytes))))
 
 /** The bitfield page of a log with that length. */
 function storedPage(index: number, length: number): Buffer {

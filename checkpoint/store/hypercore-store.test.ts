@@ -16,7 +16,7 @@ import {
   writeFile,
 } from 'node:fs/promises'
 import { join, relative } from 'node:path'
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it, type MockInstance, vi } from 'vitest'
 import type { LogKey } from '../mesh-types.ts'
 import { HypercoreLogs, newLog } from './hypercore-logs.ts'
 import { type HypercoreStoreOptions, openHypercoreStore } from './hypercore-store.ts'
@@ -42,6 +42,27 @@ describeLogStore('hypercore store', {
   // Each run takes seconds, because every crash ends a process and starts another.
   crashRuns: Number(process.env.STORE_RUNS ?? 2),
   crashableDisk: async () => new RemoteDisk(join(await temporaryDirectory(), 'store')),
+})
+
+it('a scan in steps fetches each large block once, and a proof only one more block', async () => {
+  const logs = await HypercoreLogs.open(join(await temporaryDirectory(), 'logs'), {})
+  const log = await logs.create(newLog())
+  for (let n = 0; n < 12; n++) log.append(Buffer.alloc(100_000))
+  await log.settle()
+  const { storage } = log.core.core.state
+  const read = storage.read.bind(storage)
+  const fetches: MockInstance[] = []
+  vi.spyOn(storage, 'read').mockImplementation(() => {
+    const reader = read()
+    fetches.push(vi.spyOn(reader, 'getBlock'))
+    return reader
+  })
+  const fetched = () => fetches.splice(0).flatMap(({ mock }) => mock.calls).length
+  for (let at = 0; at < 12; ) at += (await log.read(at, 12, 190_000)).length
+  expect(fetched()).toBe(12)
+  expect(await log.prove(0, 12, 190_000)).toHaveLength(1)
+  expect(fetched()).toBe(2)
+  await logs.close()
 })
 
 async function filled(

@@ -150,7 +150,7 @@ class MemoryStore implements LogStore {
   ): Promise<readonly Uint8Array[]> {
     return this.#reading(log, () => {
       const blocks = range(this.#held(log), from, to).map(({ block }) => new Uint8Array(block))
-      return this.#sound(log, from, within(maxBytes, blocks))
+      return this.#sound(log, from, reaching(maxBytes, blocks))
     })
   }
 
@@ -302,6 +302,15 @@ class MemoryStore implements LogStore {
 
 function range(held: readonly MemoryBlock[], from: number, to: number): readonly MemoryBlock[] {
   return Number.isSafeInteger(from) && from >= 0 && to > from ? held.slice(from, to) : []
+}
+
+function reaching(maxBytes: number, all: readonly Uint8Array[]): readonly Uint8Array[] {
+  let bytes = 0
+  const last = all.findIndex((one) => {
+    bytes += one.byteLength
+    return bytes >= maxBytes
+  })
+  return last === -1 ? all : all.slice(0, last + 1)
 }
 
 function within<Bytes extends Uint8Array>(maxBytes: number, all: readonly Bytes[]): readonly Bytes[] {

@@ -44,9 +44,12 @@ export interface LogStore {
   size(log: LogKey): Promise<number>
   /** Tree hash (hex) of the first `length` blocks, all of which must be here. The empty string for length 0. */
   hash(log: LogKey, length: number): Promise<string>
-  /** The stored blocks `from` ≤ i < `to`, in order. Stops at `maxBytes`, but returns at least one block. */
+  /** The stored blocks `from` ≤ i < `to`, in order. Stops after the block with which they reach `maxBytes`. */
   read(log: LogKey, from: number, to: number, maxBytes?: number): Promise<readonly Uint8Array[]>
-  /** The same blocks as proofs, for the `ingest` of a store that has exactly `from` blocks. */
+  /**
+   * The same blocks as proofs, for the `ingest` of a store that has exactly `from` blocks. Only a single proof may exceed
+   * `maxBytes`.
+   */
   prove(log: LogKey, from: number, to: number, maxBytes?: number): Promise<readonly Uint8Array[]>
   /** Verifies proofs of any blocks with the log's key, all or none. Stores nothing. */
   verify(log: LogKey, proofs: readonly Uint8Array[]): Promise<readonly VerifiedBlock[]>

@@ -229,6 +229,7 @@ export function describeLogStore(name: string, options: ConformanceOptions): voi
       const all = await store.prove(log, 0, 10)
       const two = (all[0]?.byteLength ?? 0) + (all[1]?.byteLength ?? 0)
       expect((await store.read(log, 0, 10, 14)).length).toBe(2)
+      expect((await store.read(log, 0, 10, 15)).length).toBe(3)
       expect((await store.read(log, 0, 10, 1)).length).toBe(1)
       expect((await store.prove(log, 0, 10, two)).length).toBe(2)
       expect((await store.prove(log, 4, 10, 1)).length).toBe(1)
