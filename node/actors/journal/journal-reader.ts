@@ -116,9 +116,9 @@ export class JournalReader {
     return blocks
   }
 
-  /** The bytes of the local replica; 0 if it lacks some of the blocks. */
+  /** The bytes of the local replica, which under load may lag by some blocks. 0 if it has only half of them, or fewer. */
   async sizeHere({ journal, length }: Extent): Promise<number> {
-    return length === 0 || (await this.#store.length(journal)) < length ? 0 : this.#store.size(journal)
+    return length === 0 || (await this.#store.length(journal)) <= length / 2 ? 0 : this.#store.size(journal)
   }
 
   // indexes.ts explains the next six. They throw SegmentUnreachable.
