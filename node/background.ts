@@ -25,7 +25,9 @@ const BYTES_PER_MS = 128 * 1024
 
 /** A call meets several event loops, and may wait for a slice in each. */
 const SLICE_MS = 2
-/** Without calls, or if a busy event loop comes round late. Far less than any time-out of the protocol. */
+/** Without calls. The peer may still be a replica for those of others. */
+const IDLE_SLICE_MS = 5
+/** If a busy event loop comes round late. Far less than any time-out of the protocol. */
 const LONG_SLICE_MS = 20
 /** The share of the time without a backlog. */
 const SHARE = 0.1
@@ -113,7 +115,7 @@ export class Background {
       : Math.ceil(Math.max(0, since + Math.min(usedMs / this.share, MOST_REST_MS) - now))
     const begin = (): void => {
       const lateMs = Math.max(0, this.#clock.now() - now - restMs)
-      this.#begin(isIdle ? LONG_SLICE_MS : Math.min(LONG_SLICE_MS, SLICE_MS + lateMs * this.share))
+      this.#begin(Math.min(LONG_SLICE_MS, isIdle ? IDLE_SLICE_MS + lateMs : SLICE_MS + lateMs * this.share))
     }
     this.#timer = outside(() => this.#clock.setTimer(restMs, begin))
   }

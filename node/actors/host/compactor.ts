@@ -10,7 +10,7 @@
 //   tiny. When the journal has ended, it is judged like any other.
 
 import type { Extent } from '../../../checkpoint/records/cold-segment-index.ts'
-import { type ActorKey, isHashed, type LogKey } from '../../../mesh/ids.ts'
+import { type ActorKey, isHashed, type LogKey, peerOfBoot } from '../../../mesh/ids.ts'
 import { classKey, sameClass } from '../../../mesh/registry/class.ts'
 import { isBeforeErasure } from '../../../mesh/registry/erasure.ts'
 import type { JournalEntry, Segment, ShardEntry, Tally } from '../../../mesh/registry/types.ts'
@@ -173,7 +173,9 @@ export class Compactor {
   }
 
   #unsettled(use: Use): readonly ShardEntry[] {
-    const { key, status } = use.journal
+    const { key, status, boot } = use.journal
+    // The journal of a peer that is handing over ends in a moment, and is judged then.
+    if (status.kind === 'open' && this.#init.mesh.registry!.peers.get(peerOfBoot(boot))?.leaving) return []
     const staying = status.kind === 'open' && !this.#hasToGo(use) ? this.#staying.get(key) : undefined
     return [...use.shards.values()].filter((shard) => staying?.get(shard.key)?.epoch !== shard.epoch)
   }

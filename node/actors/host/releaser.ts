@@ -30,6 +30,13 @@ const AGAIN_MS = 1000
 const LOOK_MS = 20
 /** Ending this many actors takes some tens of milliseconds. */
 const ACTORS_AT_A_TIME = 500
+/**
+ * Slow start: the next owner has often just begun, with no open journal and no optimised code. So the first turn is small,
+ * each grows by a share of the one before, and a pause follows them.
+ */
+const FIRST_ACTORS = 48
+const GROWTH = 0.25
+const WARM_UP_MS = 100
 /** A shard that takes longer is waiting for something else, and holds up no others. */
 const TURN_MS = 250
 /** A journal with fewer blocks is indexed within a round trip. */
@@ -53,6 +60,8 @@ export class Releaser {
   readonly #indexing = new Map<LogKey, Promise<unknown>>()
   /** The awake actors of the shards that have their turn. */
   #ending = 0
+  /** Those that have had it, since the last time when no shard was moving. */
+  #ended = 0
   readonly #turnEnded: Signal
 
   constructor(init: HostParts) {
@@ -65,7 +74,7 @@ export class Releaser {
   async add(shard: ShardEntry): Promise<void> {
     const key = tenureKey(shard.key, shard.epoch)
     if (this.#releasing.has(key)) return
-    this.#releasing.add(key)
+    if (this.#releasing.add(key).size === 1) this.#ended = 0
     while (this.#isPending(shard))
       await this.#releaseInTurn(shard).catch(() =>
         this.#isPending(shard) ? sleep(this.#init.clock, AGAIN_MS) : undefined,
@@ -84,14 +93,23 @@ export class Releaser {
     await this.#prepareReplicas(shard)
     await this.#headAnswers() // [serve-until-head-answers]
     const size = residents.awakeIn(shard).length
-    while (this.#ending > 0 && this.#ending + size > ACTORS_AT_A_TIME && this.#leftMs > 0)
-      await this.#turnEnded.wait(TURN_MS)
+    while (this.#ending > 0 && this.#ending + size > this.#turnSize) await this.#turnEnded.wait(TURN_MS)
     this.#ending += size
     const released = this.#release(shard)
     await within(clock, released, TURN_MS, undefined).catch(() => {})
+    if (this.#turnSize < ACTORS_AT_A_TIME) await sleep(clock, WARM_UP_MS)
     this.#ending -= size
+    this.#ended += size
     this.#turnEnded.raise()
     await released
+  }
+
+  /** In actors. Turns are larger if they would not all fit before the deadline otherwise. */
+  get #turnSize(): number {
+    const turnsLeft = this.#leftMs / (2 * TURN_MS)
+    if (turnsLeft <= 1) return Number.POSITIVE_INFINITY
+    const wanted = Math.min(ACTORS_AT_A_TIME, FIRST_ACTORS + GROWTH * this.#ended)
+    return Math.max(wanted, this.#init.residents.awake.size / turnsLeft)
   }
 
   get #leftMs(): number {
