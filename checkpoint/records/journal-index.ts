@@ -6,6 +6,7 @@
 
 import type { ActorKey, LogKey, RecordedLife, Tally } from '../mesh-types.ts'
 import type { LogStore } from '../store/port.ts'
+import { type Mark, Marks } from './marks.ts'
 import {
   type AnyEntry,
   type BlockEntry,
@@ -15,7 +16,6 @@ import {
   type Tags,
   UnreadableBlock,
 } from './records.ts'
-import { type Mark, Marks } from './marks.ts'
 import type { Throttle } from './slices.ts'
 
 /** One incarnation of an actor in one epoch of its shard. */
@@ -33,6 +33,8 @@ const SCAN_BYTES = 512 * 1024
 /** Each step back reads as many blocks as all before it, within these limits. */
 const BACK_LEAST = 16
 const BACK_MOST = 128
+/** A step through large blocks has about this size, so that it does not go far beyond a large state. */
+const STEP_BYTES = 4 * 1024 * 1024
 /** Reading a block from the store costs as much as indexing this many records. */
 const BLOCK_RECORDS = 4
 
@@ -89,6 +91,7 @@ export class JournalIndex {
   /** The blocks from `#from` up to `#to` are read. */
   #from = 0
   #to = 0
+  #lastBlockBytes = 0
   /** The last block with an unreadable header, which may have records of any actor. */
   #unreadable: { readonly block: number; readonly error: unknown } | undefined
   #reading: Promise<boolean> | undefined
@@ -148,9 +151,9 @@ export class JournalIndex {
         sequence,
         blocks: blocks.reverse(),
         wakeAt,
-...(hasWorkflows && { hasWorkflows }),
-...(isHalted && { isHalted }),
-...(absence && { absence, endedAt }),
+        ...(hasWorkflows && { hasWorkflows }),
+        ...(isHalted && { isHalted }),
+        ...(absence && { absence, endedAt }),
       })
       blocks = undefined
     }
@@ -187,9 +190,10 @@ export class JournalIndex {
   async #readMore(length: number, isForState: boolean): Promise<boolean> {
     if (this.#to === 0) [this.#from, this.#to] = [length, length]
     const isOnwards = this.#to < length
-    const step = Math.min(BACK_MOST, Math.max(BACK_LEAST, this.#to - this.#from))
+    const most = Math.min(BACK_MOST, Math.ceil(STEP_BYTES / this.#lastBlockBytes))
+    const step = Math.min(most, Math.max(BACK_LEAST, this.#to - this.#from))
     const [from, to] = isOnwards
-      ? [this.#to, Math.min(length, this.#to + BACK_MOST)]
+      ? [this.#to, Math.min(length, this.#to + most)]
       : [Math.max(0, this.#from - step), this.#from]
     const headers = await this.#headersIn(from, to, isForState)
     if (headers === undefined) return false
@@ -207,13 +211,18 @@ export class JournalIndex {
   }
 
   /** Oldest first. */
-  async #headersIn(from: number, to: number, isForState: boolean): Promise<(readonly AnyEntry[])[] | undefined> {
+  async #headersIn(
+    from: number,
+    to: number,
+    isForState: boolean,
+  ): Promise<(readonly AnyEntry[])[] | undefined> {
     const headers: (readonly AnyEntry[])[] = []
     while (from + headers.length < to) {
       const blocks = await this.#store.read(this.#journal, from + headers.length, to, SCAN_BYTES)
       if (blocks.length === 0) return undefined
       for (const bytes of blocks) {
         const block = from + headers.length
+        this.#lastBlockBytes = bytes.length
         if (isForState) this.#keep?.(this.#journal, block, bytes)
         const entries = this.#entriesOf(bytes, block)
         headers.push(entries.filter((entry, n) => !isSuperseded(entry, entries[n + 1])))

@@ -4,10 +4,14 @@
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { LogKey } from '../../../mesh/ids.ts'
 
+/** About as many blocks of small actors as the cache takes. */
+const MOST_OFFERED = 512
+
 export class BlockCache {
   readonly #maxBytes: number
   /** In order of use, oldest first. */
   readonly #blocks = new Map<string, Uint8Array>()
+  readonly #offered = new Set<string>()
   #bytes = 0
 
   constructor(maxBytes: number) {
@@ -36,6 +40,18 @@ export class BlockCache {
     this.#bytes += bytes.length
     this.#shrink()
     return bytes
+  }
+
+  /**
+   * Like {@link set}, but only for a block that was offered a moment ago, too. Most are read for a single actor. They would
+   * stay just long enough to leave V8's young generation, and so cause a full garbage collection every few seconds.
+   */
+  offer(journal: LogKey, index: number, block: Uint8Array): Uint8Array {
+    const key = `${index} ${journal}`
+    if (this.#offered.delete(key)) return this.set(journal, index, block)
+    if (this.#offered.size >= MOST_OFFERED) this.#offered.clear()
+    this.#offered.add(key)
+    return new Uint8Array(block.buffer, block.byteOffset, block.length) // The decoder tells a Buffer from other bytes.
   }
 
   #shrink(): void {

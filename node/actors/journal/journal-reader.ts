@@ -13,8 +13,8 @@ import type {
   Summary,
 } from '../../../checkpoint/records/cold-segment-index.ts'
 import type { HistoryLine, HistoryRequest } from '../../../checkpoint/records/history.ts'
-import type { ActorLife } from '../../../checkpoint/records/journal-index.ts'
-import { type BlockEntry, readHeader } from '../../../checkpoint/records/records.ts'
+import { type ActorLife, headerOf } from '../../../checkpoint/records/journal-index.ts'
+import type { BlockEntry } from '../../../checkpoint/records/records.ts'
 import { DamagedCopyError } from '../../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import { type ActorKey, type LogKey, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
@@ -59,12 +59,8 @@ const SCAN_BLOCKS = 128
 /** No reachable peer could read the journal. `message` names the peers that were asked, with their answers. */
 export class SegmentUnreachable extends MeshUnavailableError {}
 
-const isBeginning = (entry: BlockEntry, { actor, incarnation, epoch }: ActorLife): boolean =>
-  entry.actor === actor &&
-  entry.incarnation === incarnation &&
-  entry.epoch === epoch &&
-  entry.kind !== 'delta' &&
-  entry.part === 0
+const isBeginning = (entry: BlockEntry, { incarnation, epoch }: ActorLife): boolean =>
+  entry.incarnation === incarnation && entry.epoch === epoch && entry.kind !== 'delta' && entry.part === 0
 
 const atOnce = async (): Promise<void> => {}
 
@@ -294,7 +290,12 @@ export class JournalReader {
     for (let at = index; at >= 0; at--) {
       const [block] = await this.blocksAt(journal, [at])
       blocks.unshift(block!)
-      if (readHeader(block!).some((entry) => isBeginning(entry, life))) break
+      if (
+        headerOf(block!)
+          .get(life.actor)
+          ?.some((entry) => isBeginning(entry, life))
+      )
+        break
     }
     return blocks
   }
@@ -383,7 +384,7 @@ export class JournalReader {
     const brought = new Map<number, Uint8Array>()
     for (const [from, to] of runsOf(indexes))
       for (const [n, block] of (await this.#store.read(journal, from, to)).entries())
-        brought.set(from + n, this.#cache.set(journal, from + n, block))
+        brought.set(from + n, this.#cache.offer(journal, from + n, block))
     if (brought.size > 0) return brought
     throw new SegmentUnreachable(`block ${indexes[0]} of ${journal} is gone from this store`)
   }

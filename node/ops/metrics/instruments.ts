@@ -290,7 +290,7 @@ export function makeInstruments(meter: Meter, nodes: () => Iterable<MeasuredNode
       if (isMeasured(peer)) appended.record(durationMs / 1000)
     },
     'actor-mesh:activation': ({ peer, type, durationMs }) => {
-      if (isMeasured(peer)) activated.record(durationMs / 1000, { 'actor_mesh.actor.type': type })
+      if (isMeasured(peer)) activated.record(durationMs / 1000, attributes({ type, method: '' }).type)
     },
     'actor-mesh:recovery': ({ peer, durationMs }) => {
       if (isMeasured(peer) && durationMs !== undefined) recovered.record(durationMs / 1000)
