@@ -174,6 +174,11 @@ export class JournalIndex {
     return this.#mayBeDue
   }
 
+  /** The number of names that were read. */
+  get size(): number {
+    return this.#marks.actors.size
+  }
+
   /** All names that were read, in no order. */
   actors(): IteratorObject<ActorKey> {
     return this.#marks.actors.keys()
@@ -181,7 +186,7 @@ export class JournalIndex {
 
   /** The same in order, which takes time if they are many. */
   get names(): readonly ActorKey[] {
-    if (this.#sorted.length < this.#marks.actors.size)
+    if (this.#sorted.length < this.size)
       this.#sorted = [...this.#sorted, ...this.actors().drop(this.#sorted.length)].sort()
     return this.#sorted
   }

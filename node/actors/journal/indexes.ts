@@ -6,6 +6,7 @@
 // - [replicas-index-ahead] A replica indexes the open journals of hosts with many actors while they grow. So it can take
 //   over their shards at once. Such journals become cold segments, and would be indexed then anyway.
 // - [awaited-index-does-not-rest] Indexing is background work, except while a call or an alarm may be waiting for it.
+//   Memory waits for it, too, if a cold segment has very many names: they leave memory only when they are on disk.
 
 import {
   ColdSegmentIndex,
@@ -25,11 +26,11 @@ import {
 } from '../../../checkpoint/records/history.ts'
 import { JournalIndex, type KeepBlock } from '../../../checkpoint/records/journal-index.ts'
 import { UnreadableBlock } from '../../../checkpoint/records/records.ts'
+import type { Throttle } from '../../../checkpoint/records/slices.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import { placeOf, type SortedTable } from '../../../checkpoint/store/sorted-table.ts'
 import { type ActorKey, type BootId, compareIds, type LogKey } from '../../../mesh/ids.ts'
 import { sizeOf } from '../../../mesh/registry/shard-table.ts'
-import type { Throttle } from '../../../checkpoint/records/slices.ts'
 import type { JournalEntry, Tally } from '../../../mesh/registry/types.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
@@ -40,6 +41,8 @@ const AGAIN_MS = 5000
 const AHEAD_EVERY_MS = 1000
 /** With fewer actors, their newest records are near the end of a journal, and the rest is history. */
 const MANY_ACTORS = 2000
+/** They take some megabytes at each replica, and twice as much at their host. */
+const MANY_NAMES = 30_000
 /** Awaited indexing still yields to the event loop after this many records, which take some milliseconds. */
 const RECORDS_PER_SLICE = 2048
 
@@ -75,6 +78,8 @@ export class Indexes {
   readonly #dueLists = new WeakMap<JournalIndex, { length: number; lines: Promise<readonly Due[]> }>()
   /** The number of requests that wait for indexing [awaited-index-does-not-rest]. */
   #awaited = 0
+  /** The index that is on its way to the disk. */
+  #writing: JournalIndex | undefined
   readonly #hurry: Signal
   #recordsInSlice = 0
   #stopped = false
@@ -82,8 +87,8 @@ export class Indexes {
   constructor(init: IndexesInit) {
     this.#init = init
     this.#disk = new ColdSegmentIndex(init.table, this.#throttle)
-this.#hurry = new Signal(init.clock)
-this.#ahead = new Debounce(init.clock, AHEAD_EVERY_MS, () => void this.#readAhead())
+    this.#hurry = new Signal(init.clock)
+    this.#ahead = new Debounce(init.clock, AHEAD_EVERY_MS, () => void this.#readAhead())
     this.#again = new Debounce(init.clock, AGAIN_MS, () => this.registryChanged())
   }
 
@@ -133,7 +138,7 @@ this.#ahead = new Debounce(init.clock, AHEAD_EVERY_MS, () => void this.#readAhea
 
   readonly #throttle: Throttle = (records, bytes) => {
     const { mesh, pause } = this.#init
-    if (this.#awaited === 0) {
+    if (this.#awaited === 0 && (this.#writing?.size ?? 0) < MANY_NAMES) {
       const turn = mesh.background.spend('indexing', records, bytes)
       return turn && this.#hurry.unless(turn)
     }
@@ -287,7 +292,8 @@ this.#ahead = new Debounce(init.clock, AHEAD_EVERY_MS, () => void this.#readAhea
     if (!this.#recent.has(journal) && this.#coldExtent(journal) !== undefined)
       return (await this.#awaiting(this.#add(journal))) ? this.#read(journal, onDisk) : undefined
     const index = this.#recentOf(journal)
-    for (const actor of actors) if (!index.knows(length, actor) && !(await this.#awaiting(index.read(length, actor)))) return undefined
+    for (const actor of actors)
+      if (!index.knows(length, actor) && !(await this.#awaiting(index.read(length, actor)))) return undefined
     return inMemory(index)
   }
 
@@ -340,8 +346,13 @@ this.#ahead = new Debounce(init.clock, AHEAD_EVERY_MS, () => void this.#readAhea
     const { journal, length } = extent
     if (!this.#isWanted(extent) || this.#stopped) return
     const index = this.#recentOf(journal)
-    if (!(await index.read(length))) return
-    await this.#guarded(this.#disk.add(extent, index, await this.#summaryOf(index, length)))
+    this.#writing = index
+    try {
+      if (!(await index.read(length))) return
+      await this.#guarded(this.#disk.add(extent, index, await this.#summaryOf(index, length)))
+    } finally {
+      this.#writing = undefined
+    }
     this.#onDisk = new Map(this.#onDisk).set(journal, extent)
     this.#recent.delete(journal)
     if (!this.#isWanted(extent)) this.#remove(extent)
@@ -403,7 +414,7 @@ this.#ahead = new Debounce(init.clock, AHEAD_EVERY_MS, () => void this.#readAhea
     const { shards } = this.#init.mesh.registry!
     const found = new Map<ActorKey, Map<number, Tally>>()
     for (const actor of index.actors()) {
- await this.#throttle(1)
+      await this.#throttle(1)
       const shard = shards.keyOf(actor)
       const newest = found.get(shard) ?? found.set(shard, new Map()).get(shard)!
       for (const [epoch, created, deleted] of index.tallies(actor, length)) {
