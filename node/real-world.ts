@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { totalmem } from 'node:os'
 import { performance } from 'node:perf_hooks'
-import { getHeapStatistics } from 'node:v8'
+import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import type { Random } from '../mesh/env.ts'
 import type { MemoryLimits } from './memory-budget.ts'
 import type { Clock } from './ports.ts'
@@ -50,4 +50,16 @@ export async function until(done: () => boolean, timeoutMs: number): Promise<boo
     await new Promise((resolve) => setTimeout(resolve, 10))
   }
   return true
+}
+
+/** About what V8 chooses by itself in a small container. On a large machine it takes 300. */
+const HEAP_GROWTH_PERCENT = 70
+
+/**
+ * Makes V8 collect garbage early enough for a budget that it cannot know of (ADR 0057). This affects the whole process,
+ * so it is only for a budget that the app has asked for. A heap limit within the budget has the same effect already.
+ */
+export function collectWithin(budgetBytes: number): void {
+  if (realMemoryLimits().heap > budgetBytes)
+    setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`)
 }

@@ -100,7 +100,8 @@ export interface NodeOptions {
   /**
    * The memory that this peer plans with, in bytes, at least 256 MiB: for Node.js itself, actors, calls, caches and RocksDB.
    * The app's own objects come on top. Beyond their share, the least recently used actors are passivated, whatever their
-   * `idleMs` says. Daemons and actors with running work stay.
+   * `idleMs` says. Daemons and actors with running work stay. If V8's heap limit is above this number, the whole process
+   * collects garbage more often, as it would in a small container.
    * Default: three quarters of the container's limit; without one, up to half of the machine, for actors that are in use.
    */
   readonly memoryBytes?: number

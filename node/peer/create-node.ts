@@ -32,7 +32,14 @@ import { actorStatusOf, missingLinksOf, peerRef } from '../ops/observe/node-stat
 import { relayWarnings } from '../ops/observe/relayed-links.ts'
 import { risksOf } from '../ops/observe/risks.ts'
 import { Warnings } from '../ops/observe/warnings.ts'
-import { realClock, realHeapUsed, realMemoryLimits, realPause, realRandom } from '../real-world.ts'
+import {
+  collectWithin,
+  realClock,
+  realHeapUsed,
+  realMemoryLimits,
+  realPause,
+  realRandom,
+} from '../real-world.ts'
 import { checkOptions, settingsOf } from './checked-options.ts'
 import { defaultLog } from './default-log.ts'
 import { openDataDirectory } from './directory/data-directory.ts'
@@ -53,6 +60,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
   if (options.resources !== undefined) checkResources(options.resources, 'resources of createNode')
   if (options.labels !== undefined) checkLabels(options.labels, 'labels of createNode')
   const memory = memoryBudget(options.memoryBytes, realMemoryLimits())
+  if (options.memoryBytes !== undefined) collectWithin(options.memoryBytes)
   const ciphers = ciphersOf(options.encryption)
   const logger = options.logger ?? defaultLog
   const warnFile = (text: string) => logger.warn(text)
