@@ -119,6 +119,21 @@ const neededIn = async (index: JournalIndex, length: number): Promise<readonly n
   (await index.read(length, life.actor)) ? (index.traces(life.actor, length)[0]?.blocks ?? []) : undefined
 
 describe('actor log', () => {
+  // The batcher puts a record that was left over into the next block, together with the newer ones.
+  test('records that are taken one by one into the same block are read back once', () => {
+    const log = makeLog(initial())
+    const blocks = [1, 2, 2].map((records, index) => {
+      const parts = Array.from({ length: records }).flatMap(() => {
+        commit(log, log.sequence, ({ list }) => void list.push(index))
+        return log.take(J).flatMap((record) => cut(record))
+      })
+      for (const { sequence } of parts) log.acknowledged(sequence, J, index)
+      return encodeBlock(parts)
+    })
+    const read = [log.written!.index, ...log.written!.deltas].map((index) => blocks[index]!)
+    expect(replay(life, read)?.state).toEqual(log.state)
+  })
+
   test.each([
     ['at once', undefined, undefined],
     ['in slices [consistent-sliced-snapshot]', inSmallSlices, undefined],

@@ -665,6 +665,7 @@ export class ActorLog implements RecordSource {
       return sequence < this.#snapshotSequence
         ? undefined
         : { journal, index, bytes: this.#chain.snapshotBytes, deltas: NO_BLOCKS }
+    if (index === (before?.deltas.at(-1) ?? before?.index)) return before // A block must be replayed only once.
     // Several records, or the parts of a large one, may be spread over more blocks than the last.
     const isInOneBlock = sequence === this.#durable + 1 && this.#chain.bytes <= PART_BYTES
     if (before === undefined || !isInOneBlock || before.deltas.length >= MOST_DELTA_BLOCKS) return undefined
