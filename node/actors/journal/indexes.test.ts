@@ -183,6 +183,15 @@ test('[awaited-index-does-not-rest]: a lookup is answered although the backgroun
   expect((await indexes.find(extents[1]!, [key('b')]))?.rows).toMatchObject([['T/b', [{ order: 2 }]]])
 })
 
+test('[awaited-index-does-not-rest]: so are the due times of a recent journal, and the summary for another peer', async () => {
+  const { background, write, follow } = await stage()
+  background.spend.mockReturnValue(new Promise(() => {}))
+  const extent = await write(1, { a: 7 })
+  const indexes = await follow()
+  expect(await indexes.due(extent, [0, key('')], 1)).toEqual([[7, 'T/a']])
+  expect(await indexes.summary(extent, true)).toHaveLength(1)
+})
+
 test.each([
   [10, true],
   [5000, false],

@@ -245,13 +245,17 @@ export class Indexes {
     )
   }
 
-  async summary(extent: Extent): Promise<Summary | undefined> {
+  /** `isUrgent`: the request has a time-out, after which the work on a recent journal would begin again. */
+  async summary(extent: Extent, isUrgent = false): Promise<Summary | undefined> {
     // Only compaction asks, which can wait for the background.
     if (!this.#onDisk.has(extent.journal) && this.#coldExtent(extent.journal)) await this.#add(extent.journal)
     return this.#answer(
       extent,
       (disk) => disk.summary(extent.order),
-      (index) => this.#summaryOf(index, extent.length),
+      (index) => {
+        const summary = this.#summaryOf(index, extent.length)
+        return isUrgent ? this.#awaiting(summary) : summary
+      },
     )
   }
 
@@ -263,7 +267,7 @@ export class Indexes {
       async (index) => {
         const { length } = extent
         if (this.#dueLists.get(index)?.length !== length)
-          this.#dueLists.set(index, { length, lines: this.#dueIn(index, length) })
+          this.#dueLists.set(index, { length, lines: this.#awaiting(this.#dueIn(index, length)) })
         const lines = await this.#dueLists.get(index)!.lines
         const first = lines.findIndex((line) => compareDue(line, after) > 0)
         return first < 0 ? [] : lines.slice(first, first + limit)

@@ -54,7 +54,7 @@ export function serveRestores(
   mesh.answer(TRACES, (asked) => held(asked, indexes.find(asked, asked.actors)))
   mesh.answer(RANGE, (asked) => held(asked, indexes.range(asked, limited(asked))))
   mesh.answer(NAMES, (asked) => held(asked, indexes.names(asked, limited(asked))))
-  mesh.answer(SUMMARY, (asked) => held(asked, indexes.summary(asked)))
+  mesh.answer(SUMMARY, (asked) => held(asked, indexes.summary(asked, true)))
   mesh.answer(DUE, (asked) => held(asked, indexes.due(asked, asked.after, limited(asked).limit)))
   mesh.answer(HISTORY, (asked) => held(asked, indexes.history(limited(asked))))
   mesh.answer(LENGTH, (journal) => acknowledged(journal) ?? refuse('does not write it'))
