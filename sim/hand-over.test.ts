@@ -5,6 +5,7 @@ import type { PeerId } from '../mesh/ids.ts'
 import { livingIn } from '../mesh/registry/shard-table.ts'
 import type { Workflow } from '../node/api/workflow-types.ts'
 import { leave } from '../node/peer/leave.ts'
+import { sleep } from '../node/timing.ts'
 import type { ActorMesh, ActorMeshOptions } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
 import { Ledger, type Listed, WideLedger } from './ledger.ts'
@@ -16,6 +17,7 @@ const started: string[] = []
 /** The name of an actor whose start throws. */
 let broken = ''
 let onStop = (): void => {}
+let onWork = async (): Promise<void> => {}
 
 class Member extends Ledger {
   static readonly actorName = 'Ledger'
@@ -25,6 +27,9 @@ class Member extends Ledger {
   }
   protected override onDeactivate(): void {
     onStop()
+  }
+  async work(): Promise<void> {
+    await onWork()
   }
   wait(): void {
     this.workflows.start('w', this._wait)
@@ -153,6 +158,41 @@ test('[move-rewrites-nothing]: awake actors move there and back without a record
   expect(sent.bytes).toBe(0)
   await loseOwner(at)
   await expectFilled(at, names)
+})
+
+test('a shard that keeps moving between two open journals does not collect segments', async () => {
+  const at = await stage()
+  const owners = at.others(at.head)
+  const names = await fill(at, 3)
+  for (let n = 0; n < 16; n++) {
+    await at.move('a', owners.find((id) => id !== at.owner('a'))!)
+    if (n < 2) names.push(...(await fill(at, 3, names.length)))
+    await at.mesh.clock.run(500)
+  }
+  expect(at.entry('a')!.segments.length).toBeLessThan(10)
+  await expectFilled(at, names)
+})
+
+test('[few-shards-at-a-time]: the last turn leaves slow calls the time to finish', async () => {
+  const at = await stage({
+    settings: { shards: 12, journalMaxBytes: 256 * JOURNAL_BYTES, leaveTimeoutMs: 5000 },
+  })
+  const names = await fill(at, 480)
+  const [owner] = at.others(at.head) as [PeerId]
+  for (const name of names) if (at.owner(name) !== owner) await at.move(name, owner)
+  await expectFilled(at, names)
+  const { clock } = at.mesh.peers.get(at.head)!
+  let runs = 0
+  onWork = () => {
+    runs++
+    return sleep(clock, 2800)
+  }
+  const onePerShard = [...new Map(names.map((name) => [at.entry(name)!.key, name])).values()]
+  const calls = [...onePerShard, ...onePerShard].map((name) => at.send(at.head, name, 'work'))
+  await at.mesh.clock.run(1400)
+  await stop(at, owner)
+  await at.mesh.await(Promise.all(calls))
+  expect(runs).toBe(calls.length)
 })
 
 test('[few-shards-at-a-time]: a crowded shard stops only when the one before it has moved', async () => {

@@ -7,7 +7,7 @@
 //   only its own shard from that.
 // - [count-before-drop] The creations and deletions in a segment are counted before it is dropped.
 // - [move-rewrites-nothing] A shard that has moved leaves its records in the open journal of its former owner, unless that is
-//   tiny. When the journal has ended, it is judged like any other.
+//   tiny, or the shard keeps returning to it. When the journal has ended, it is judged like any other.
 
 import type { Extent } from '../../../checkpoint/records/cold-segment-index.ts'
 import { type ActorKey, isHashed, type LogKey, peerOfBoot } from '../../../mesh/ids.ts'
@@ -34,6 +34,8 @@ const FEW = 1 / 64
  * once need somewhat under a third of their records, and copying them all again would gain little.
  */
 const SPARSE = 1 / 5
+/** Of one shard in one open journal. Each move adds one, and during an upgrade a shard may move every second. */
+const MOST_SEGMENTS = 4
 /** The least time between two estimates of live data ("weighings") in cold segments. */
 const WEIGH_MS = 1000
 /** Tombstones expire without an event, so all cold segments are weighed again in each such period of the wall clock. */
@@ -165,8 +167,11 @@ export class Compactor {
     // Without a local replica, the size is unknown. An unreadable journal is compacted: its actors may all be in memory.
     const bytes = this.#hasToGo(use) ? 0 : await reader.sizeHere(use.extent)
     this.#sizes.set(journal, bytes)
-    if (status.kind === 'open')
-      return bytes < FEW * mesh.settings.journalMaxBytes ? this.#compact(use) : this.#surveyOpen(use)
+    if (status.kind === 'open') {
+      const isTiny = bytes < FEW * mesh.settings.journalMaxBytes
+      const pilesUp = use.shards.values().some((shard) => segmentsIn(shard, journal).length > MOST_SEGMENTS)
+      return isTiny || pilesUp ? this.#compact(use) : this.#surveyOpen(use)
+    }
     const verdict = await this.#weigh(use, bytes).catch(() => 'compact')
     if (verdict === 'compact') await this.#compact(use)
     else await mesh.command({ kind: 'markCold', journal, bytes })

@@ -62,6 +62,8 @@ export class Releaser {
   #ending = 0
   /** Those that have had it, since the last time when no shard was moving. */
   #ended = 0
+  /** The longest run that a leaving peer has waited for. The last turn has to leave that much time. */
+  #longestMs = 0
   readonly #turnEnded: Signal
 
   constructor(init: HostParts) {
@@ -106,7 +108,7 @@ export class Releaser {
 
   /** In actors. Turns are larger if they would not all fit before the deadline otherwise. */
   get #turnSize(): number {
-    const turnsLeft = this.#leftMs / (2 * TURN_MS)
+    const turnsLeft = (this.#leftMs - this.#longestMs) / (2 * TURN_MS)
     if (turnsLeft <= 1) return Number.POSITIVE_INFINITY
     const wanted = Math.min(ACTORS_AT_A_TIME, FIRST_ACTORS + GROWTH * this.#ended)
     return Math.max(wanted, this.#init.residents.awake.size / turnsLeft)
@@ -185,6 +187,9 @@ export class Releaser {
       const deadline = this.deadline ?? patientUntil
       if (clock.now() >= deadline) return true
       if (runs.some(([, forMs]) => forMs > LONG_CALL_MS)) slowAt = clock.now()
+      // No haste could save another run that takes longer than the time that is left.
+      for (const [, forMs] of this.deadline === undefined ? [] : runs)
+        if (forMs < this.#leftMs) this.#longestMs = Math.max(this.#longestMs, forMs)
       drain.observe(runs, deadline)
       for (const { live } of awake) live?.pump()
     }
