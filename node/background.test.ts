@@ -30,6 +30,19 @@ test('[calls-come-first]: all kinds together get a tenth of the time in short sl
   expect(background.metrics.spentMs).toMatchObject({ backup: 31, compaction: 31, indexing: 31, copying: 0 })
 })
 
+test('[kinds-take-turns]: work in tiny steps gets whole slices beside work in large ones', async () => {
+  const { clock, background } = stage()
+  const work = async (kind: BackgroundWork, items: number, bytes: number): Promise<void> => {
+    for (let n = 0; n < 1000; n++) await background.spend(kind, items, bytes)
+  }
+  background.called()
+  void work('compaction', 1, 0)
+  for (let n = 0; n < 4; n++) void work('backup', 0, 2 * BYTES_OF_ONE_MS)
+  await clock.run(899)
+  expect(background.metrics.spentMs.compaction).toBeGreaterThan(40)
+  expect(background.metrics.spentMs.compaction).toBeLessThan(50)
+})
+
 test('when the calls have ceased, work does not rest', async () => {
   const { clock, background, times, work } = stage()
   background.called()

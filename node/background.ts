@@ -3,7 +3,9 @@
 // much of the real cost arises later, in other threads, and on other peers.
 //
 // - [calls-come-first] While calls arrive, background work runs in slices of a few milliseconds, and rests in between.
-// - [background-keeps-up] Its share grows with the backlog that calls have caused. So heavy writing slows down, instead of
+// - [kinds-take-turns] Each slice begins with one kind of work. Otherwise a kind with tiny steps would get one step for
+//   each megabyte of another.
+// - [background-keeps-up] The share grows with the backlog that calls have caused. So heavy writing slows down, instead of
 //   filling memory and disk.
 
 import type { BackgroundMetrics, BackgroundWork } from './api/metrics.ts'
@@ -39,7 +41,6 @@ const IDLE_MS = 1000
 const MOST_REST_MS = 1000
 
 interface Waiting {
-  readonly work: BackgroundWork
   readonly costMs: number
   readonly go: () => void
 }
@@ -47,7 +48,8 @@ interface Waiting {
 export class Background {
   readonly #clock: Clock
   readonly #mostBacklog: number
-  readonly #waiting = new Fifo<Waiting>()
+  /** In the order of their turns. No queue is empty. */
+  readonly #waiting = new Map<BackgroundWork, Fifo<Waiting>>()
   readonly #spentMs = { compaction: 0, indexing: 0, copying: 0, passivation: 0, scrubbing: 0, backup: 0 }
   /** Bytes of journals that wait for this work. Whoever does it keeps the number current. */
   readonly backlog = { compaction: 0, indexing: 0 }
@@ -83,7 +85,9 @@ export class Background {
     this.#spentMs[work] += costMs
     if (this.#stopped || this.#take(costMs)) return undefined
     return new Promise((go) => {
-      this.#waiting.push({ work, costMs, go })
+      const queue = this.#waiting.get(work) ?? new Fifo()
+      this.#waiting.set(work, queue)
+      queue.push({ costMs, go })
       this.#rest()
     })
   }
@@ -92,7 +96,7 @@ export class Background {
   stop(): void {
     this.#stopped = true
     this.#timer?.cancel()
-    while (this.#waiting.size > 0) this.#waiting.shift()!.go()
+    for (const queue of this.#waiting.values()) while (queue.size > 0) queue.shift()!.go()
   }
 
   /** A slice ends by the estimates or by the clock, so it is short on a slow machine, too. */
@@ -114,21 +118,25 @@ export class Background {
       ? 0
       : Math.ceil(Math.max(0, since + Math.min(usedMs / this.share, MOST_REST_MS) - now))
     const begin = (): void => {
+      this.#timer = undefined
+      if (this.#slice.usedMs > usedMs && !isIdle) return this.#rest() // The slice has gone on meanwhile.
       const lateMs = Math.max(0, this.#clock.now() - now - restMs)
       this.#begin(Math.min(LONG_SLICE_MS, isIdle ? IDLE_SLICE_MS + lateMs : SLICE_MS + lateMs * this.share))
     }
     this.#timer = outside(() => this.#clock.setTimer(restMs, begin))
   }
 
+  /** [kinds-take-turns] */
   #begin(lengthMs: number): void {
-    this.#timer = undefined
+    const [work, queue] = this.#waiting.entries().next().value!
     this.#slice = { since: this.#clock.now(), lengthMs, usedMs: 0 }
     mark()
-    while (this.#waiting.size > 0 && this.#take(this.#waiting.first!.costMs)) {
-      const { work, go } = this.#waiting.shift()!
-      go()
+    while (queue.size > 0 && this.#take(queue.first!.costMs)) {
+      queue.shift()!.go()
       queueMicrotask(() => markOwn(work)) // It follows the code that `go` has resumed.
     }
+    this.#waiting.delete(work)
+    if (queue.size > 0) this.#waiting.set(work, queue)
     if (this.#waiting.size > 0) this.#rest()
   }
 }
