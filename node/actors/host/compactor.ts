@@ -180,7 +180,12 @@ export class Compactor {
   #unsettled(use: Use): readonly ShardEntry[] {
     const { key, status, boot } = use.journal
     // The journal of a peer that is handing over ends in a moment, and is judged then.
-    if (status.kind === 'open' && this.#init.mesh.registry!.peers.get(peerOfBoot(boot))?.leaving) return []
+    if (
+      status.kind === 'open' &&
+      this.#init.mesh.registry!.peers.get(peerOfBoot(boot))?.leaving &&
+      !this.#hasToGo(use)
+    )
+      return []
     const staying = status.kind === 'open' && !this.#hasToGo(use) ? this.#staying.get(key) : undefined
     return [...use.shards.values()].filter((shard) => staying?.get(shard.key)?.epoch !== shard.epoch)
   }

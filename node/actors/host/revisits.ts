@@ -40,7 +40,7 @@ export class Revisits {
 
   /** For an actor that compaction has copied, whose new record no longer shows that it came from a former owner. */
   addActor(key: ActorKey): void {
-    this.#add(() => this.#start(key, ({ activation }) => activation?.hasServed !== true))
+    this.#add(() => this.#start(key, () => true))
   }
 
   /** `read` pages through the segment's index by due time, and returns nothing once the segment is gone. */
@@ -76,6 +76,7 @@ export class Revisits {
     if (residents.shardOf(key) === undefined) return
     await residents.with(key, async (resident) => {
       if (resident.shard.status.kind !== 'running' || this.#stopped || !isWanted(resident)) return
+      if (resident.activation?.hasServed) return
       await within(clock, residents.wake(resident), PATIENCE_MS, undefined)
       await sleep(clock, PAUSE_MS)
     })
