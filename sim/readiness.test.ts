@@ -110,3 +110,14 @@ test('peer after peer is killed at the signal, and the actor goes on', async () 
   await at.call(last, 'a', 'add', 'second')
   expect(await at.call(last, 'a', 'all')).toMatchObject({ size: 2 })
 })
+
+test('indexing delays only the first readiness of a peer', async () => {
+  const { at, ids, whyNotReady, ready } = await readyMesh(3)
+  for (const { driver } of at.live) driver.background.backlog.indexing++
+  expect([await whyNotReady(ids[0]), await whyNotReady(ids[1])]).toEqual([
+    undefined,
+    'the peer is still indexing its copies',
+  ])
+  for (const { driver } of at.live) driver.background.backlog.indexing--
+  await ready(ids[1])
+})

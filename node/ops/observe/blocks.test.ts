@@ -3,7 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
+import { Background } from '../../background.ts'
 import { Actor, createNode } from '../../index.ts'
+import { realClock } from '../../real-world.ts'
 import { Blocks } from './blocks.ts'
 
 const block = (): void => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1300)
@@ -38,6 +40,9 @@ test('the warning names what has blocked the event loop', async () => {
   block()
   await report.rest()
   await expect.poll(() => told).toMatch(/ s by code outside actors/)
+  await new Background(realClock, 1).spend('compaction', 1)
+  block()
+  await expect.poll(() => told).toMatch(/ s by the mesh's own compaction/)
 })
 
 test('the same cause is told again after a minute, or if it gets much worse', () => {
