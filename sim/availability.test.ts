@@ -115,3 +115,20 @@ test.each([
     expect(rules()).toEqual(['[few-terms-per-change]'])
   },
 )
+
+test('[few-terms-per-change] the terms of erasures do not count', async () => {
+  const { at, availability, rules } = await judged()
+  const { driver } = at.mesh.peers.get(at.head)!
+  const first = driver.pointer!.term
+  for (const terms of [2, 4, 6]) {
+    await at.mesh.await(driver.command({ kind: 'erase', at: 0 }))
+    await at.mesh.until(
+      'the erasure has its terms',
+      () => driver.isHead && driver.pointer!.term >= first + terms,
+    )
+  }
+  cutPairs(at.mesh.network, [[at.ids[0]!, at.ids[1]!]])
+  for (let term = first + 1; term <= first + 6; term++)
+    availability.happened(at.head, { kind: 'head', peer: at.head, term })
+  expect(rules()).toEqual([])
+})

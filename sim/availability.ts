@@ -30,7 +30,8 @@
 //   does not count: some seeds fill their short logs once a second. If several lossy peers recover at the same moment,
 //   each further one may cause a term: its links count as good at another time, when enough pings have made up for the
 //   late ones. The first term with five replicas does not count either. A registry with one replica takes three as soon
-//   as it can, so peers that are admitted one after the other make it grow twice.
+//   as it can, so peers that are admitted one after the other make it grow twice. Nor do the two terms of an
+//   erasure count, which a jump of the clock can make due.
 // - [busy-is-not-fenced] While nothing else is wrong, no peer that is busy for less than `busyTimeoutMs` at a time is
 //   considered dead, is recovered, or is fenced. So the time of [answered-after-fault] begins only when a frozen owner
 //   has had that long.
@@ -135,7 +136,8 @@ export class Availability {
     const compacts = (pointer?.parent?.length ?? 0) > settings.registryMaxBlocks
     const growsToFive = !this.#hadFiveReplicas && pointer?.replicas.length === 5
     this.#hadFiveReplicas ||= growsToFive
-    if (compacts || growsToFive) this.#terms.before++
+    const erases = term <= (peers.get(id)?.driver.registry?.erasure.term ?? 0)
+    if (compacts || erases || growsToFive) this.#terms.before++
     const changes = network.contact.changesWithin(SETTLED_MS)
     const lossy = Math.max(0, network.contact.lossyRecovered - 1)
     const most = changes * TERMS_PER_CHANGE + lossy + Math.floor((clock.now - changedAt) / TERM_EVERY_MS)

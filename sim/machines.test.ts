@@ -13,7 +13,7 @@ async function counted(peers: number) {
   const machines = new Machines(at.mesh, new Invariants(at.mesh), 3)
   await at.place('a', A, 'token 12')
   await at.mesh.clock.run(1000)
-  return { mesh: at.mesh, machines }
+  return { at, mesh: at.mesh, machines }
 }
 
 test('[answered-on-two-disks] a change must be on two disks, and a longer text does not stand for it', async () => {
@@ -51,4 +51,18 @@ test('[serves-without-minority] a machine that has lost its disk is the one to s
 test('a mesh of two is never whole', async () => {
   const { machines } = await counted(2)
   expect(machines.canSpare([])).toBe(false)
+})
+
+test('[answered-on-two-disks] a machine counts once, with what it had at each of its losses', async () => {
+  const { at, mesh, machines } = await counted(3)
+  mesh.wipe(C) // so the mesh is not whole again in between
+  machines.loses(B)
+  await at.call(A, 'a', 'add', 'later')
+  machines.loses(B)
+  mesh.wipe(B)
+  machines.answered('later')
+  expect(machines.broken).toEqual([])
+  mesh.wipe(A)
+  machines.answered('token 12')
+  expect(machines.broken).toEqual([expect.stringContaining(`[${B}]`)])
 })

@@ -29,7 +29,7 @@ export class Machines {
   readonly #invariants: Invariants
   readonly #copies: number
   /** The contents of the disks that were lost since the mesh was last whole. */
-  readonly #lost = new Map<PeerId, DiskImage>()
+  readonly #lost = new Map<PeerId, readonly DiskImage[]>()
   /** What each disk had when its files were last truncated. */
   readonly #uncut = new Map<PeerId, DiskImage>()
   #wasWhole = false
@@ -56,7 +56,7 @@ export class Machines {
 
   /** The machine is about to lose its disk. */
   loses(id: PeerId): void {
-    if (!this.#lost.has(id)) this.#lost.set(id, this.#mesh.disks.get(id)!.image())
+    this.#lost.set(id, [...(this.#lost.get(id) ?? []), this.#mesh.disks.get(id)!.image()])
   }
 
   /** Files of the machine are about to be truncated. An answer that rests on their synced blocks may be on its way. */
@@ -74,9 +74,8 @@ export class Machines {
     if (!this.#wasWhole) return
     const bytes = encode(text)
     const holders = [...this.#mesh.disks].flatMap(([id, disk]) => {
-      const former = [this.#lost, this.#uncut].flatMap((images) => [
-        ...(images.get(id)?.durable.values() ?? []),
-      ])
+      const images = [...(this.#lost.get(id) ?? []), this.#uncut.get(id)]
+      const former = images.flatMap((image) => [...(image?.durable.values() ?? [])])
       const logs = [...syncedLogs(disk), ...former]
       return logs.some((blocks) => blocks.findLast(({ block }) => includes(block, bytes))) ? [id] : []
     })

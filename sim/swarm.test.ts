@@ -61,7 +61,7 @@ test('the same seed gives the same trace, byte for byte; another seed another on
 test('a run does not depend on its folder: errors have stack traces only on request', async () => {
   for (const stacks of [true, false]) {
     const lines: string[] = []
-    await runSeed(7, { stacks, trace: (line) => lines.push(line) })
+    await runSeed(2, { stacks, trace: (line) => lines.push(line) })
     expect(lines.some((line) => line.includes('ledger.ts'))).toBe(stacks)
   }
 })

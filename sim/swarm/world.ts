@@ -6,8 +6,10 @@ import type { Crash, DiskImage } from '../../checkpoint/store/memory-disk.ts'
 import { type BootId, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import type { Replica } from '../../mesh/log-types.ts'
 import { defaultMembershipSettings } from '../../mesh/membership/settings.ts'
+import { hasRoom } from '../../mesh/placement/fit.ts'
 import { majority } from '../../mesh/quorum.ts'
 import { keepsAnything } from '../../mesh/registry/copies.ts'
+import { occupantOf } from '../../mesh/registry/shard-table.ts'
 import type { ShardEntry } from '../../mesh/registry/types.ts'
 import { KV_TYPE } from '../../node/actors/kv/shard.ts'
 import { DEAD_LETTERS_TYPE, LIMITS_TYPE } from '../../node/actors/type/reserved.ts'
@@ -431,8 +433,22 @@ export class World {
   /** Things that a mesh must have removed after it was healthy for a while. */
   leftovers(): readonly string[] {
     const registry = this.live[0]?.driver.registry
+    // A shard for which no host has room waits, and needs its segments meanwhile.
+    const fitsNowhere = (shard: ShardEntry): boolean =>
+      shard.owner === null &&
+      !registry!.peers
+        .values()
+        .some(
+          ({ boot, canHost, resources }) =>
+            canHost && hasRoom(occupantOf(shard), resources, registry!.shards.at(boot)),
+        )
+    const needed = registry?.shards
+      .unusual()
+      .filter(fitsNowhere)
+      .flatMap(({ segments }) => segments.map(({ journal }) => journal))
     const ended = [...(registry?.journals.values() ?? [])].filter(
-      ({ boot, coldSegment }) => coldSegment === undefined && registry?.boots.get(boot)?.status === 'dead',
+      ({ key, boot, coldSegment }) =>
+        coldSegment === undefined && registry?.boots.get(boot)?.status === 'dead' && !needed?.includes(key),
     )
     const unsettled = [...(registry?.shards.values() ?? [])].filter(({ status }) => status.kind === 'moving')
     return [
