@@ -180,7 +180,11 @@ test('[awaited-index-does-not-rest]: a lookup is answered although the backgroun
   const extents = [coldSegment(await write(1, { a: 1 })), coldSegment(await write(2, { b: 1 }))]
   const indexes = await follow()
   expect(extents.filter(({ journal }) => indexes.isOnDisk(journal))).toEqual([])
-  expect((await indexes.find(extents[1]!, [key('b')]))?.rows).toMatchObject([['T/b', [{ order: 2 }]]])
+  const found = await Promise.race([
+    indexes.find(extents[1]!, [key('b')]),
+    follow(indexes).then(() => undefined),
+  ])
+  expect(found?.rows).toMatchObject([['T/b', [{ order: 2 }]]])
 })
 
 test('[awaited-index-does-not-rest]: so are the due times of a recent journal, and the summary for another peer', async () => {
