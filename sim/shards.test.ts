@@ -507,6 +507,37 @@ test('deleted actors give their disk space back', async () => {
   expect(await listed(at)).toEqual(['a'])
 })
 
+test('cold segments of which a third is needed are compacted', async () => {
+  const { at } = await stage({}, 3)
+  const names = await fill(at, 's', 300)
+  const before = coldSegments(at).map(({ key }) => key)
+  expect(before.length).toBeGreaterThan(5)
+  const [gone, kept] = [names.filter((_, n) => n % 3 > 0), names.filter((_, n) => n % 3 === 0)]
+  await remove(at, gone)
+  await at.mesh.clock.run(30_000)
+  expect(coldSegments(at).filter(({ key }) => before.includes(key)).length).toBeLessThanOrEqual(1)
+  await loseOwner(at)
+  await expectFilled(at, kept)
+})
+
+test('deletions that go on do not have the cold segments read each time', async () => {
+  const { at, one } = await stage({}, 3)
+  await fill(at, 's', 300)
+  const spentMs = () => at.mesh.peers.get(one)!.driver.background.metrics.spentMs.compaction
+  const spentWith = async (deletions: readonly string[]): Promise<number> => {
+    const before = spentMs()
+    for (const name of deletions) {
+      await remove(at, [name])
+      await at.mesh.clock.run(20_000)
+    }
+    return spentMs() - before
+  }
+  await at.mesh.clock.run(20_000)
+  const forOne = await spentWith(['s000'])
+  expect(forOne).toBeGreaterThan(0)
+  expect(await spentWith(namesOf('s', 9).slice(1))).toBeLessThan(3 * forOne)
+})
+
 test('tombstones that fill cold segments give their disk space back when they expire, although nothing else happens', async () => {
   const { at } = await stage({}, 3)
   const names = namesOf('t'.repeat(150), 150)

@@ -1,6 +1,6 @@
 // Decides what becomes of the older journals that the shards here have as segments (ADR 0042). One in which few actors
 // sleep is compacted: what is needed of it is copied, and the shards drop it with `trim`, so that it can be retired. Any
-// other stays as a cold segment, until most of it is garbage. All this follows from the registry, so it continues after any
+// other stays as a cold segment, until half of it is garbage. All this follows from the registry, so it continues after any
 // interruption.
 //
 // - [copy-before-drop] A shard drops a segment only after each of its names there was copied. A name that fails keeps
@@ -30,14 +30,18 @@ const SHARDS_PER_COMMAND = 500
 /** A journal with less live data than this share of a full one is compacted, because that is cheap. */
 const FEW = 1 / 64
 /**
- * A cold segment is sparse if less than this share of it is needed, or of a full journal. Small actors that were called
- * once need somewhat under a third of their records, and copying them all again would gain little.
+ * A cold segment is sparse if less than this share of it is needed, as in Kafka's log cleaner. So cold segments take at most
+ * twice their live data, and compaction writes at most one byte for each that it frees.
  */
-const SPARSE = 1 / 5
+const SPARSE = 1 / 2
+/** A cold segment with less live data than this share of a full journal is sparse, too, so that small ones are merged. */
+const SMALL = 1 / 5
 /** Of one shard in one open journal. Each move adds one, and during an upgrade a shard may move every second. */
 const MOST_SEGMENTS = 4
 /** The least time between two estimates of live data ("weighings") in cold segments. */
 const WEIGH_MS = 1000
+/** For each cold segment. A weighing costs as much as hundreds of calls, and in an app the deletions never end. */
+const REST_AFTER_DELETIONS_MS = 20_000
 /** Tombstones expire without an event, so all cold segments are weighed again in each such period of the wall clock. */
 const PERIOD_MS = 6 * 3600_000
 const RETRY_FIRST_MS = 100
@@ -95,9 +99,11 @@ export class Compactor {
   /** Counts the events after which less of a cold segment may be needed. */
   #changes = 0
   #mayWeighAt = Number.NEGATIVE_INFINITY
+  #mayHeedDeletionsAt = Number.NEGATIVE_INFINITY
   #period = 0
   readonly #later: Debounce
   readonly #expiry: Debounce
+  readonly #deletions: Debounce
   #stopped = false
 
   constructor(init: HostParts, compactionWriter: CompactionWriter) {
@@ -105,11 +111,22 @@ export class Compactor {
     this.#compactionWriter = compactionWriter
     this.#later = new Debounce(init.clock, WEIGH_MS, () => this.look())
     this.#expiry = new Debounce(init.clock, EXPIRY_LOOK_MS, () => this.look())
+    this.#deletions = new Debounce(init.clock, WEIGH_MS, () => {
+      this.#mayHeedDeletionsAt = init.clock.now() + REST_AFTER_DELETIONS_MS * this.#coldSegments.size
+      this.#changes++
+      this.look()
+    })
   }
 
-  /** Segments may have more garbage now: a journal was rolled, or an actor deleted. */
-  outdated(): void {
+  /** A journal was rolled. Its records have made garbage of older ones. */
+  rolled(): void {
     this.#changes++
+  }
+
+  /** An actor was deleted. A short record can make much garbage, so this does not wait for a roll. */
+  deleted(): void {
+    if (!this.#stopped)
+      this.#deletions.ask(Math.max(WEIGH_MS, this.#mayHeedDeletionsAt - this.#init.clock.now()))
   }
 
   /** The registry has changed. */
@@ -140,6 +157,7 @@ export class Compactor {
     this.#stopped = true
     this.#later.stop()
     this.#expiry.stop()
+    this.#deletions.stop()
   }
 
   async #work({ journal: { key, coldSegment } }: Use, work: Promise<void>): Promise<void> {
@@ -251,7 +269,8 @@ export class Compactor {
     const { journalMaxBytes, journalMaxBlocks } = this.#init.mesh.settings
     const full = Math.max(bytes, Math.min(journalMaxBytes, (bytes * journalMaxBlocks) / extent.length))
     const needed = bytes < FEW * full ? 0 : await sleepingBytes(this.#init, this.#compactionWriter, extent)
-    return needed >= SPARSE * full ? 'keep' : needed >= FEW * full ? 'sparse' : 'compact'
+    if (needed < FEW * full) return 'compact'
+    return needed < Math.max(SPARSE * bytes, SMALL * full) ? 'sparse' : 'keep'
   }
 
   /** Every shard of a host gets each of its journals as a segment. Those that have nothing in one that stays drop it. */

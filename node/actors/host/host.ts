@@ -92,7 +92,7 @@ export class Host {
         leaves: (activation) => this.#passivator.leaves(activation),
       },
       standIn: (frame, reply) => this.#standIns.receive(frame, reply),
-      deleted: () => this.#compactor.outdated(),
+      deleted: () => this.#compactor.deleted(),
     })
     const init = { ...services, residents }
     const revisits = new Revisits(init)
@@ -387,7 +387,7 @@ export class Host {
 
   rolled(journal: LogKey): void {
     for (const { log } of this.#activations.values()) log.now?.rolled(journal)
-    this.#compactor.outdated()
+    this.#compactor.rolled()
     void this.#waker.settle()
     this.#scan.ask()
   }
