@@ -2,6 +2,7 @@
 
 import { afterAll, expect, test } from 'vitest'
 import { colliding } from '../../checkpoint/test-support/colliding.ts'
+import { guarded } from '../../node/actors/execute/built-ins.ts'
 import { Actor } from '../../node/api/actor.ts'
 import { createTestMesh } from './index.ts'
 
@@ -42,6 +43,9 @@ class Board extends Actor {
     put(cells, path, 'x')
     await Promise.resolve()
     meanwhile = Object.seal
+  }
+  mark(): void {
+    put(data(), this.state.text, 'x')
   }
   add(ids: unknown[]): number {
     for (const id of ids) this.state.ids.add(id)
@@ -85,6 +89,7 @@ test.each([
   ['cells.__proto__.get', 'x'],
   ['cells.__proto__.toString', 'x'],
   ['cells.hasOwnProperty.call', 'x'],
+  ['cells.toString.marker', 'x'],
   ['cells.valueOf.__proto__', {}],
   ['cells.toString.__proto__.apply', 'x'],
   ['list.constructor.prototype.push', 'x'],
@@ -113,6 +118,20 @@ test('[built-ins-are-restored]: while the method still waits, and after a constr
 test('[built-ins-are-restored]: a deleted getter', async () => {
   await expect(board.read('ids.__proto__.size', undefined)).rejects.toThrow('Set.prototype.size')
   expect(new Set([1]).size).toBe(1)
+})
+
+test('[built-ins-are-restored]: a key that was stored before', async () => {
+  await board.stored('text', 'ids.__proto__.union')
+  await expect(board.mark()).rejects.toThrow('Set.prototype.union')
+})
+
+test('[built-ins-are-restored]: also when the engine has optimised the comparison', () => {
+  for (let n = 0; n < 50_000; n++) guarded(() => {})
+  for (const path of ['cells.constructor.seal', 'list.__proto__.fill', 'text.trim.call', 'ids.has.marker']) {
+    const before = at(path)
+    expect(() => guarded(() => put(data(), path, 'x'))).toThrow('use a Map')
+    expect(at(path)).toBe(before)
+  }
 })
 
 test('a polyfill stays, and fails no call', async ({ onTestFinished }) => {

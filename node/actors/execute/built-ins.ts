@@ -7,6 +7,7 @@
 // The repair runs while any built-in method may be missing. So it uses only operators and `Reflect`, which no data leads to.
 
 import { promiseHooks } from 'node:v8'
+import { compileFunction } from 'node:vm'
 import { StateError } from '../../api/errors.ts'
 import { runningCall } from '../../api/running-call.ts'
 
@@ -34,13 +35,22 @@ interface BuiltIn {
   keys: number
 }
 
-/** What keys lead to from objects and lists, and from all other data. Noted before the first code of an actor runs. */
-let noted: { readonly containers: readonly BuiltIn[]; readonly all: readonly BuiltIn[] } | undefined
+/** The built-in objects of one class. */
+interface Family {
+  readonly parts: readonly BuiltIn[]
+  /** Whether their prototypes, members and getters are as noted. */
+  readonly isIntact: () => boolean
+}
 
-function note(): NonNullable<typeof noted> {
+/** What keys lead to from data. Noted before the first code of an actor runs. */
+let noted: readonly Family[] | undefined
+
+function note(): readonly Family[] {
   const TypedArray = Reflect.getPrototypeOf(Uint8Array) as typeof Uint8Array
-  const containers = [Object, Function, Array].flatMap(partsOf)
-  const others = [
+  const types = [
+    Object,
+    Function,
+    Array,
     String,
     Number,
     Boolean,
@@ -53,7 +63,29 @@ function note(): NonNullable<typeof noted> {
     Uint8Array,
     Buffer,
   ]
-  return { containers, all: [...containers, ...others.flatMap(partsOf)] }
+  return types.map(partsOf).map((parts) => ({ parts, isIntact: comparisonOf(parts) }))
+}
+
+/**
+ * Writes the comparison out, with one term for each member. The engine optimises most of those terms away, for as long
+ * as the member stays. A loop would have to look up each of some 400 keys, in every call.
+ */
+function comparisonOf(parts: readonly BuiltIn[]): () => boolean {
+  const constants: unknown[] = []
+  const named = (value: unknown): string => `c${constants.push(value) - 1}`
+  const prototypeOf = named(Reflect.getPrototypeOf)
+  const terms = parts.flatMap(({ object, parent, isMethod, members, getters }) => {
+    const it = named(object)
+    return [
+      // For a method, reading an inherited member is much faster than asking for the prototype.
+      isMethod ? `typeof ${it}.call === 'function'` : `${prototypeOf}(${it}) === ${named(parent)}`,
+      ...members.map((member) => `${it}[${JSON.stringify(member.key)}] === ${named(member)}.value`),
+      ...getters.map((key) => `${JSON.stringify(key)} in ${it}`),
+    ]
+  })
+  const names = constants.map((_, at) => `c${at}`)
+  // Unlike `new Function`, this also works with --disallow-code-generation-from-strings.
+  return compileFunction(`return () => ${terms.join(' && ')}`, names)(...constants)
 }
 
 /** A class, its prototype, and the methods that the engine has given them. */
@@ -91,10 +123,15 @@ function keysIn(object: object): number {
   return keys
 }
 
+function hasSameKeys(parts: readonly BuiltIn[]): boolean {
+  for (let at = 0; at < parts.length; at++) if (keysIn(parts[at]!.object) !== parts[at]!.keys) return false
+  return true
+}
+
 function isPolyfill(value: unknown): boolean {
   let isNew = typeof value === 'function'
   // Leaving the loop early would call an inherited `return`.
-  for (const { object } of noted!.all) isNew &&= object !== value
+  for (const { parts } of noted!) for (const { object } of parts) isNew &&= object !== value
   return isNew
 }
 
@@ -106,10 +143,9 @@ function isAssignable(object: object, key: string): boolean {
 
 /** Returns the name of something that was changed. */
 function restore(builtIn: BuiltIn): string | undefined {
-  const { object, name, parent, isMethod, members, getters, had } = builtIn
+  const { object, name, parent, members, getters, had } = builtIn
   let changed: string | undefined
-  // Reading an inherited member is much faster than asking for the prototype.
-  if ((!isMethod || typeof object.call !== 'function') && Reflect.getPrototypeOf(object) !== parent) {
+  if (Reflect.getPrototypeOf(object) !== parent) {
     Reflect.setPrototypeOf(object, parent)
     changed = `${name}.__proto__`
   }
@@ -158,18 +194,20 @@ let stopHook: ReturnType<typeof promiseHooks.onAfter> | undefined
 
 /** Enforces [built-ins-are-restored] for one run of an actor's code. */
 export class BuiltInGuard {
-  readonly #builtIns: readonly BuiltIn[]
+  readonly #families: readonly Family[]
   #changed: string | undefined
   #isDue = false
 
-  /** `getsKeys` false: its arguments are numbers at most. Then only a third of the built-in objects is compared. */
-  constructor(getsKeys = true) {
+  constructor() {
     noted ??= note()
-    this.#builtIns = getsKeys ? noted.all : noted.containers
+    this.#families = noted
   }
 
   restore(): void {
-    for (const builtIn of this.#builtIns) this.#changed = restore(builtIn) ?? this.#changed
+    for (const { parts, isIntact } of this.#families) {
+      if (isIntact() && hasSameKeys(parts)) continue
+      for (const builtIn of parts) this.#changed = restore(builtIn) ?? this.#changed
+    }
   }
 
   /** For code that has resumed after an `await`: restores when it pauses again. */

@@ -95,7 +95,7 @@ export class LocalExecutor implements Executor {
     const scope = this.#scope(work, draft)
     try {
       const values = decodeArguments(work.args, this.#limits.makeRef) as unknown[]
-      const guard = new BuiltInGuard(values.some((value) => typeof value !== 'number'))
+      const guard = new BuiltInGuard()
       const returned = scope.run(() => this.#guarded(work, values, guard))
       if (!isPromise(returned)) return this.#returned(work, scope, draft, returned)
       if (work.kind !== 'watch') return this.#returnedLater(work, scope, draft, returned, guard)
