@@ -38,7 +38,7 @@ const LONG_MESHES = [
   'node/{backup,hostile-workers,index-files,isolation,type-names}.test.ts',
   'node/web/client/browser.test.ts',
   'node/net/trust/{roles,trust}.test.ts',
-  'testnet/{backup,faults,history,isolation,kv,missing-links,task-queue,testnet,upgrade}.test.ts',
+  'testnet/{backup,culprits,faults,history,isolation,kv,missing-links,task-queue,testnet,upgrade}.test.ts',
   'testnet/{disk,packets}/*.test.ts',
 ]
 

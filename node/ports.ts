@@ -44,6 +44,8 @@ export interface Network {
   send(to: PeerId, message: MeshMessage): boolean
   /** Frames that are passed on give way to others, and are refused earlier if much is queued. */
   sendService(to: PeerId, frame: ServiceFrame): boolean
+  /** Hands waiting frames to the system now. A network that holds none back has no need of it. */
+  flush?(): void
   publish(facts: readonly Fact[]): void
   /**
    * The peers to stay connected to, with their addresses. The network keeps trying, with random pauses, as long as they

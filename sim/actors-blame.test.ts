@@ -333,18 +333,28 @@ test.each(['add', 'all'])(
   },
 )
 
-test('[loop-hangs-one-host]: the next host stops the loop, and goes on', async () => {
-  deadly.is = () => false
-  const at = await meshOf(3, { types: [Deadly, WideLedger], settings: { busyTimeoutMs: 2000 } })
+test('[culprit-ends-one-host] [culprit-awaits-replicas]: a call that its host has named waits until that peer is back', async () => {
+  const at = await meshOf(3, { types: [Deadly, WideLedger] })
   const [caller, host] = [at.head, at.others(at.head)[0]!]
+  deadly.is = () => false
   await at.place('a', host, 'a1')
-  at.mesh.freeze(host)
+  const ended: string[] = []
   deadly.is = (what) => what === 'deadly'
-  deadly.end = () => {
-    for (const since = performance.now(); performance.now() < since + 20_000; );
+  deadly.end = (peer) => {
+    ended.push(peer)
+    at.runtimes.get(peer as PeerId)!.culprits.reportRunning()
+    at.mesh.freeze(peer as PeerId)
   }
-  expect(await code(at.call(caller, 'a', 'add', 'deadly'))).toBe('QUARANTINED')
-  expect(await at.tokens(caller, 'a')).toEqual(['a1'])
+  const call = () => code(at.call(caller, 'a', 'add', 'deadly'))
+  expect(await call()).toBe('QUARANTINED')
+  expect(quarantinedOf(at, 'a')).toEqual(['add'])
+  at.mesh.kill(host)
+  await at.mesh.clock.run(120_000)
+  expect([await call(), ended]).toEqual(['QUARANTINED', [host]])
+  deadly.is = () => false
+  await at.mesh.start(host)
+  await at.mesh.clock.run(5000)
+  expect(await call()).toContain('"size":2')
 })
 
 /** Keeps a closing host waiting. */

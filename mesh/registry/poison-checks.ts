@@ -20,6 +20,8 @@ import type { ActorWork, Command, CommandResult, PoisonCheck, ShardEntry, Work }
 
 /** Crashes during a poison check before the work is quarantined. With the crash that began the check, that makes three. */
 export const MOST_LOST = 2
+/** From this count on, the work is no mere suspect: its host has named it, or it has crashed another after its quarantine. */
+export const CULPRIT_LOST = MOST_LOST + 1
 /**
  * The limit per shard, for quarantined and other work each. It is high, because finding an evicted entry again costs
  * crashes.
@@ -72,10 +74,10 @@ const newest = (poisonChecks: readonly PoisonCheck[]): readonly PoisonCheck[] =>
         ...poisonChecks.filter((poisonCheck) => !isQuarantined(poisonCheck)).slice(-MAX_POISON_CHECKS),
       ]
 
-/** The work has ended without crashing its host. With `lostAt`, it has crashed its worker thread. */
+/** The work has ended without crashing its host. With `lostAt`, it has crashed its worker thread, or the last host. */
 export function tried(
   table: RegistryTable,
-  { boot, lostAt, works }: Command & { kind: 'tried' },
+  { boot, lostAt, isCulprit, works }: Command & { kind: 'tried' },
 ): CommandResult {
   for (const work of works) {
     const { actor: key, epoch } = work
@@ -85,16 +87,18 @@ export function tried(
       lostAt === undefined
         ? shard.poisonChecks.filter((poisonCheck) => !isOf(poisonCheck, work))
         : shard.poisonChecks.map((poisonCheck) =>
-            isOf(poisonCheck, work) ? { ...blamedOnce(poisonCheck, lostAt), epoch: 0 } : poisonCheck,
+            isOf(poisonCheck, work)
+              ? { ...blamedOnce(poisonCheck, lostAt, isCulprit), epoch: 0 }
+              : poisonCheck,
           )
     table.shards.set(shard.key, withPoisonChecks(shard, poisonChecks))
   }
   return done
 }
 
-const blamedOnce = (poisonCheck: PoisonCheck, lostAt: number): PoisonCheck => ({
+const blamedOnce = (poisonCheck: PoisonCheck, lostAt: number, isCulprit = false): PoisonCheck => ({
   ...poisonCheck,
-  lost: poisonCheck.lost + 1,
+  lost: isCulprit ? Math.max(CULPRIT_LOST, poisonCheck.lost) : poisonCheck.lost + 1,
   lostAt,
 })
 

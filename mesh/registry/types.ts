@@ -486,6 +486,8 @@ export type Command =
       readonly boot: BootId
       /** Wall-clock milliseconds. */
       readonly lostAt?: number
+      /** With `lostAt`: a host has named the work before it was lost. */
+      readonly isCulprit?: true
       readonly works: readonly ActorWork[]
     }
   /** The steps of an erasure. The head sets `at` and `term`. */

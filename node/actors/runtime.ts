@@ -37,6 +37,7 @@ import { pollUntil, sleep } from '../timing.ts'
 import type { Saved } from './activation/activation-log.ts'
 import type { Activity } from './activation/activity.ts'
 import { isOver } from './activation/callers.ts'
+import { Culprits } from './activation/culprits.ts'
 import { Backups } from './backup.ts'
 import { CallNumbers } from './call/call-numbers.ts'
 import type { CallServices } from './call/call-services.ts'
@@ -55,7 +56,6 @@ import { Directory } from './directory.ts'
 import { Eraser } from './eraser.ts'
 import type { Executor, OpenExecutor } from './execute/executor.ts'
 import { LocalExecutor, type LocalExecutorInit } from './execute/local-executor.ts'
-import { LoopLimit } from './execute/loop-limit.ts'
 import { headStart } from './host/head-start.ts'
 import { type Hosting, makeHosting } from './host/hosting.ts'
 import { BlockCache } from './journal/block-cache.ts'
@@ -141,6 +141,7 @@ export class Runtime {
   readonly backups: Backups
   readonly eraser: Eraser
   readonly queries: Queries
+  readonly culprits: Culprits
   readonly #daemons: Daemons
   readonly #statusOf: NonNullable<RuntimeInit['statusOf']>
   readonly #openExecutor: OpenExecutor
@@ -242,13 +243,14 @@ export class Runtime {
     this.backups = new Backups({ ...parts, directory, target: (...actor) => this.#appTarget(...actor) })
     this.queries = new Queries(parts, init.rows ?? new MemoryTable())
     this.eraser = new Eraser(parts, () => this.queries.replicas.purge())
+    this.culprits = new Culprits(mesh, clock)
     this.#daemons = new Daemons(parts, (type) =>
       this.#order(this.#target(type, mesh.self), CREATE, { timeoutMs: DAEMON_MS }),
     )
     const { maxBytes } = limits
     const { startThread = startWorkers(clock) } = init
     const ofWorkers = { clock, pause, maxBytes, startThread, calls: this.#callsOfWorkers() }
-    const local = { limits: { maxBytes, makeRef: this.#makeRef, loops: new LoopLimit(mesh, clock) } }
+    const local = { limits: { maxBytes, makeRef: this.#makeRef } }
     this.#openExecutor = async (wanted) => {
       const { isolation } = wanted.info
       if (init.harness) return init.harness.executor({ ...wanted, ...local })
@@ -589,6 +591,7 @@ export class Runtime {
           report,
         ) as Promise<LimitGrant>,
       indexing: this.queries.indexing,
+      culprits: this.culprits,
       holdAlarm: this.#harness?.holdAlarm,
       onChange: this.#harness?.onChange,
       isLeaving: () => this.#isLeaving,

@@ -1,6 +1,7 @@
 // The parts of the runtime that the public class uses: the running call. The runtime's side is CallScope (actors/call/scope.ts).
 
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
+import type { ActorKey } from '../../mesh/ids.ts'
 import { StateError } from './errors.ts'
 import type { ScheduledCall } from './schedule-types.ts'
 import type { WorkflowStatus } from './workflow-types.ts'
@@ -32,10 +33,24 @@ export interface AlarmsView {
 /** Receives uncaught errors of an actor's code. */
 export type Strayed = (error: unknown) => void
 
-export interface RunningCall {
+/** The work that has started the running code. */
+export interface Origin {
+  readonly actor: ActorKey
+  /** Empty for the actor's start and its hooks. */
+  readonly method: string
+  /** Encoded. Undefined for a start and for a workflow. */
+  readonly args?: Uint8Array | undefined
+}
+
+/** Whose code is running. */
+export interface Attribution {
+  readonly strayed?: Strayed | undefined
+  readonly origin?: Origin | undefined
+}
+
+export interface RunningCall extends Attribution {
   /** True until its method returns. */
   readonly open: boolean
-  readonly strayed: Strayed | undefined
   /** The object whose method it runs. */
   readonly owner: object
   /** Resolves when everything that the call depends on is durable. */
@@ -49,9 +64,8 @@ export interface RunningCall {
 }
 
 /** Code of an actor that runs outside of any call: its constructor, or `loadState`. */
-interface Beside {
+interface Beside extends Attribution {
   readonly open: false
-  readonly strayed: Strayed | undefined
 }
 
 /** The actor whose code is running, also in callbacks that a method left behind. */

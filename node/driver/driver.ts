@@ -65,7 +65,6 @@ type Journal = OpenJournal & { rolled: boolean }
 export class MeshDriver implements MeshHandle, NetworkListener {
   readonly self: PeerId
   readonly background: Background
-  sawBusyAt: number | undefined
   readonly #options: DriverOptions
   readonly #door: Door
   #core: MeshCore | undefined
@@ -332,6 +331,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   sendService(to: PeerId, frame: ServiceFrame, isLate = false): boolean {
     return !this.#stopped && this.#frames.send(to, frame, isLate)
   }
+  flush(): void {
+    this.#network?.flush?.()
+  }
   queued(to: PeerId): number {
     return this.#frames.queued(to)
   }
@@ -522,8 +524,6 @@ export class MeshDriver implements MeshHandle, NetworkListener {
         if (this.#mayMove(effect.move.shard)) this.command(effect.move).catch(() => {}) // the head will suggest it again
         return
       case 'event':
-        if (effect.event.kind === 'peer' && [effect.event.before, effect.event.after].includes('busy'))
-          this.sawBusyAt = this.#options.clock.now()
         return this.#options.onEvent(effect.event)
       case 'storeForeign':
         return this.fail(new DataDirectoryError('DATA_DIR_COPIED', effect.detail))

@@ -78,8 +78,6 @@ export interface MeshHandle extends Stoppable {
   /** True once this boot is admitted in the registry. */
   readonly admitted: boolean
   readonly settings: MeshSettings
-  /** When another peer last became busy, or ceased to be, on the monotonic clock. */
-  readonly sawBusyAt: number | undefined
   /** This peer's budget for work that no call waits for. */
   readonly background: Background
   /** The mesh's time in wall-clock milliseconds. It follows a jump only after a while [follow-settled-time]. */
@@ -128,6 +126,8 @@ export interface MeshHandle extends Stoppable {
    * the frame was sent before and not answered in time, so it takes both ways.
    */
   sendService(to: PeerId, frame: ServiceFrame, isLate?: boolean): boolean
+  /** Hands waiting frames to the system now, and not at the end of this turn of the event loop. */
+  flush(): void
   queued(to: PeerId): number
   onService(service: string, listener: ServiceListener, packing?: Packing): void
   onRegistry(listener: (state: RegistryState) => void): void

@@ -9,13 +9,16 @@ import type { MeshHandle } from './mesh-handle.ts'
 export const live = (mesh: MeshHandle): readonly Member[] =>
   mesh.members().filter(({ liveness }) => isLive(liveness))
 
-/** The missing replicas of the registry, if the others are no majority; else none. A busy one is not missing. */
-export function missingRegistryReplicas(mesh: MeshHandle): readonly Replica[] {
-  const { pointer } = mesh
-  if (!pointer) return []
+/** A busy one is not absent. */
+export function absentRegistryReplicas(mesh: MeshHandle): readonly Replica[] {
   const here = new Set(
     mesh.members().flatMap(({ liveness, description }) => (isLost(liveness) ? [] : description.store)),
   )
-  const missing = pointer.replicas.filter(({ store }) => !here.has(store))
-  return pointer.replicas.length - missing.length < majority(pointer.replicas.length) ? missing : []
+  return mesh.pointer?.replicas.filter(({ store }) => !here.has(store)) ?? []
+}
+
+/** The absent replicas of the registry, if the others are no majority; else none. */
+export function missingRegistryReplicas(mesh: MeshHandle): readonly Replica[] {
+  const [all, absent] = [mesh.pointer?.replicas.length ?? 0, absentRegistryReplicas(mesh)]
+  return all - absent.length < majority(all) ? absent : []
 }

@@ -40,6 +40,7 @@ import {
   realPause,
   realRandom,
 } from '../real-world.ts'
+import { watchProcess } from '../watchdog.ts'
 import { checkOptions, settingsOf } from './checked-options.ts'
 import { defaultLog } from './default-log.ts'
 import { openDataDirectory } from './directory/data-directory.ts'
@@ -52,6 +53,9 @@ import { Node } from './node.ts'
 import { NodeEventSource } from './node-events.ts'
 import { meshErrorOf } from './transport-errors.ts'
 import { typesWithoutClass } from './types-without-class.ts'
+
+/** Code that blocks this long is reported while the other peers still wait for this one. */
+const LEAST_HANG_MS = 1000
 
 /** Apps call it through on-demand.ts, which describes it. */
 export async function createNode(options: NodeOptions): Promise<MeshNode> {
@@ -203,6 +207,15 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       statusOf: (actor) => actorStatusOf(driver, runtime, actor),
     })
     undo.push(() => runtime.close())
+    const stopWatchdog =
+      options.host === false || Object.keys(options.actors ?? {}).length === 0
+        ? () => {}
+        : watchProcess(
+            Math.max(LEAST_HANG_MS, settings.busyTimeoutMs / 2),
+            runtime.culprits.reportRunning,
+            (err) => logger.info({ err }, 'there is no watchdog, so a call that hangs can end three hosts'),
+          )
+    undo.push(stopWatchdog)
     let isCompared = false
     driver.onRegistry((state) => {
       events.registry(state)
@@ -275,6 +288,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
         await watch.wait(Promise.all([table.close(), rows.close()])).catch(() => {})
         await store.close().catch(() => {})
         watch.stop()
+        stopWatchdog()
         unwatch() // Last, because the end of the runtime rejects calls that actors may have left behind.
       },
     })

@@ -123,7 +123,7 @@ const urlOf = (path: string): string => JSON.stringify(new URL(path, import.meta
 /** Returns the exit code and the output of a program. Its `actor(work)` runs code as an actor's. */
 function run(program: string, watchers: number): Promise<readonly unknown[]> {
   const text = `const { besideCalls } = await import(${urlOf('../../node/actors/call/scope.ts')})
-    const actor = (work) => void besideCalls(work, (error) => console.log('reported', error.message))
+    const actor = (work) => void besideCalls(work, { strayed: (error) => console.log('reported', error.message) })
     const reject = (text) => void Promise.reject(new Error(text))
     const later = (text) => setTimeout(() => { throw new Error(text) })
     const hear = (error) => console.log('heard', error.message)

@@ -16,7 +16,6 @@ import { notCreated } from '../call/call-errors.ts'
 import { besideCalls } from '../call/scope.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
 import { type Executor, type ExecutorInit, ExecutorLost, versionOf } from '../execute/executor.ts'
-import { LoopStopped } from '../execute/loop-limit.ts'
 import { inCurrentVersion, UnfitState } from '../execute/migration.ts'
 import { fieldsOf, withNewFields } from '../execute/new-fields.ts'
 import { refusal } from '../messages/frames.ts'
@@ -119,7 +118,6 @@ export class Activator {
       this.#ready(live, since, signal)
       return undefined
     } catch (error) {
-      endPoisonCheck?.(isA(error, LoopStopped))
       live?.end()
       signal.throwIfAborted()
       this.#failure = { ...failureOf(what, error), creator }
@@ -282,10 +280,10 @@ export class Activator {
       peers.values().some((peer) => !peer.leaving && versionAt(peer, info.name) >= log.version)
     )
       await services.reports.announce(entry, log.version, signal)
-    const current = besideCalls(
-      () => withNewFields(inCurrentVersion(info, log, services.makeRef), initial),
-      (error) => services.strayed(entry, error),
-    )
+    const current = besideCalls(() => withNewFields(inCurrentVersion(info, log, services.makeRef), initial), {
+      strayed: (error) => services.strayed(entry, error),
+      origin: { actor: entry.key, method: START.method },
+    })
     await services.reports.announce(entry, info.version, signal)
     signal.throwIfAborted()
     if (current !== log) log.migrate(current)

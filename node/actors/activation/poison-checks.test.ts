@@ -40,7 +40,13 @@ function poisonChecksWith(blamed: readonly string[], lost = 1, lostAgoMs = 0) {
     if (issued.kind === 'trying') trying(registry, issued)
     if (issued.kind === 'tried') tried(registry, issued)
   }
-  const made = new PoisonChecks({ mesh: { registry, command }, clock, boot } as unknown as PoisonChecksInit)
+  const culprits = { reportedAt: () => undefined }
+  const made = new PoisonChecks({
+    mesh: { registry, command, members: () => [] },
+    clock,
+    boot,
+    culprits,
+  } as unknown as PoisonChecksInit)
   const begun: string[] = []
   const begin = async (args: string) => {
     const end = await made.begin(entry, work(args))

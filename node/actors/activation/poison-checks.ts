@@ -1,19 +1,23 @@
 // Detects poison messages. Work that was running when its host was lost may have crashed it. So it is registered in the
 // registry before it runs again, and another crash is blamed on it [blame-only-running-work]. Work that was blamed before
 // also runs alone [suspect-runs-alone]. All other work begins at once.
+//
+// - [culprit-awaits-replicas] Work that is known to end hosts runs again only while the registry has all its replicas.
 
 import { type BootId, typeOfActor } from '../../../mesh/ids.ts'
-import { isSame, MOST_LOST } from '../../../mesh/registry/poison-checks.ts'
+import { CULPRIT_LOST, isSame, MOST_LOST } from '../../../mesh/registry/poison-checks.ts'
 import type { ActorWork, PoisonCheck, Work } from '../../../mesh/registry/types.ts'
 import { QuarantinedError } from '../../api/errors.ts'
 import { Batches } from '../../command-batches.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import { absentRegistryReplicas } from '../../driver/presence.ts'
 import type { Clock } from '../../ports.ts'
 import { Backoff, Debounce, sleep, within } from '../../timing.ts'
 import { digestOf } from '../call/unanswered.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
+import type { Culprits } from './culprits.ts'
 
 /** Poison usually crashes its host within this time. Longer work could see two crashes by chance. */
 const POISON_CHECK_MS = 10_000
@@ -65,6 +69,7 @@ export interface PoisonChecksInit {
   readonly mesh: MeshHandle
   readonly clock: Clock
   readonly boot: BootId
+  readonly culprits: Culprits
 }
 
 /** One for all equal work that runs at the same time. */
@@ -116,9 +121,10 @@ export class PoisonChecks {
     const poisonChecks = this.#init.mesh.registry?.shards
       .of(key)
       ?.poisonChecks?.filter(({ actor }) => actor === key)
-    if (!poisonChecks?.length) return BLAMELESS
-    const wanted = work()
-    return poisonChecks.find((poisonCheck) => isSame(poisonCheck, wanted)) ?? BLAMELESS
+    const wanted = poisonChecks?.length ? work() : undefined
+    const blame = (wanted && poisonChecks?.find((poisonCheck) => isSame(poisonCheck, wanted))) ?? BLAMELESS
+    const lostAt = this.#init.culprits.reportedAt(key, work) // [culprit-ends-one-host]
+    return lostAt === undefined ? blame : { lost: Math.max(CULPRIT_LOST, blame.lost), lostAt }
   }
 
   /**
@@ -156,6 +162,8 @@ export class PoisonChecks {
     const lost = (): number => this.lostWith(entry, () => work)
     const leave = lost() > 0 ? await this.#takeTurn() : undefined
     const { item, name } = itemOf(entry, work)
+    const reportedAt = this.#init.culprits.reportedAt(entry.key, () => work)
+    if (reportedAt !== undefined) await this.#recordCulprit(item, reportedAt)
     if (this.#waits(entry, work, name)) {
       leave?.()
       return undefined
@@ -197,6 +205,7 @@ export class PoisonChecks {
   #waits(entry: ActorEntry, work: Work, name: string): boolean {
     const { lost, lostAt } = this.#blameOf(entry, () => work)
     if (lost < MOST_LOST) return false
+    if (lost >= CULPRIT_LOST && absentRegistryReplicas(this.#init.mesh).length > 0) return true // [culprit-awaits-replicas]
     const now = this.#init.clock.now()
     const since = this.#quarantined.get(name) ?? now
     this.#quarantined.set(name, since)
@@ -287,6 +296,19 @@ export class PoisonChecks {
     }
   }
 
+  /** Moves a host's report into the registry, where later owners and people see it. Never rejects. */
+  async #recordCulprit(item: ActorWork, lostAt: number): Promise<void> {
+    const { mesh, boot, culprits } = this.#init
+    const works = [item]
+    try {
+      await mesh.command({ kind: 'trying', boot, works }, PATIENCE_MS)
+      await mesh.command({ kind: 'tried', boot, works, lostAt, isCulprit: true }, PATIENCE_MS)
+      if (mesh.registry?.shards.servedBy(boot, item.actor, item.epoch)) culprits.forget(item.actor, item)
+    } catch {
+      // The report stays in force, and the next attempt records it.
+    }
+  }
+
   async #report(stage: Stage, works: readonly ActorWork[]): Promise<void> {
     if (stage === 'trying') return this.#record(works)
     const { mesh, boot, clock } = this.#init
@@ -298,7 +320,7 @@ export class PoisonChecks {
 /** An explanation for people, with what to do. */
 export function quarantineReason({ key }: Pick<ActorEntry, 'key'>, { method }: Work): string {
   const what = method === '' ? `the start of ${key}` : `${key}.${method} with these arguments`
-  return `${what} is quarantined: its peer or its thread ended three times while it ran. Look for an endless loop, a full heap or a crash of native code in it. It may run again after a pause, or at once after \`mesh restart ${key}\`. Correct it first, or it ends another peer`
+  return `${what} is quarantined: it has ended its peer or its thread. Look for an endless loop, process.exit, a full heap or a crash of native code in it. It may run again after a pause, once the peer is back, or at once after \`mesh restart ${key}\`. Correct it first, or it ends another peer`
 }
 
 export const quarantinedError = (entry: ActorEntry, work: Work): QuarantinedError =>

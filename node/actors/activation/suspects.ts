@@ -22,8 +22,10 @@ const QUARANTINE_POLL_MS = 1000
 type Actor = Pick<LiveActorInit, 'entry' | 'info' | 'services'>
 
 export function isSuspect(actor: Actor, job: Job): boolean {
-  if (job.endPoisonCheck !== undefined || isReserved(actor.info.name) || isStandIn(actor.entry)) return false
-  return mayBeRetry(actor.entry, actor.services, job.frame) || isBlamed(actor, job)
+  if (job.endPoisonCheck !== undefined || isReserved(actor.info.name)) return false
+  return (
+    (!isStandIn(actor.entry) && mayBeRetry(actor.entry, actor.services, job.frame)) || isBlamed(actor, job)
+  )
 }
 
 /** Whether the call may have been at a host that was lost [client-repeat-is-suspect]. */

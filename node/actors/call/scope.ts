@@ -9,6 +9,8 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import { MeshUnavailableError, StateError } from '../../api/errors.ts'
 import {
   type AlarmsView,
+  type Attribution,
+  type Origin,
   type RunningCall,
   runAs,
   running,
@@ -35,8 +37,10 @@ export function currentScope(): CallScope | undefined {
 export const currentStrayed = (): Strayed | undefined => running.getStore()?.strayed
 
 /** Runs code of an actor that belongs to no call. */
-export const besideCalls = <T>(work: () => T, strayed = currentStrayed()): T =>
-  runAs({ open: false, strayed }, work)
+export const besideCalls = <T>(
+  work: () => T,
+  { strayed, origin }: Attribution = running.getStore() ?? {},
+): T => runAs({ open: false, strayed, origin }, work)
 
 /** A call's view of its actor's state. */
 export interface CallState {
@@ -135,11 +139,12 @@ export class CallScope implements RunningCall {
   readonly #taskQueue: TaskQueueView | undefined
   readonly waits: Waits | undefined
   readonly strayed: Strayed | undefined
+  readonly origin: Origin | undefined
   readonly #span: RunSpan | undefined
   #passed: Promise<void> | undefined
   #made: Map<string, number> | undefined
 
-  constructor(init: CallScopeInit, owner: object, draft?: CallState, strayed?: Strayed) {
+  constructor(init: CallScopeInit, owner: object, draft?: CallState, strayed?: Strayed, origin?: Origin) {
     this.owner = owner
     this.draft = draft
     this.id = init.id
@@ -158,6 +163,7 @@ export class CallScope implements RunningCall {
     this.#taskQueue = init.taskQueue
     this.waits = init.waits
     this.strayed = strayed
+    this.origin = origin
     this.#span = init.span
   }
 

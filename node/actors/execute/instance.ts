@@ -5,7 +5,7 @@ import { encodeUser } from '../../../checkpoint/records/codec.ts'
 import type { ActorContext, AnyActor } from '../../api/actor.ts'
 import { construct } from '../../api/actor.ts'
 import { StateError } from '../../api/errors.ts'
-import type { Strayed } from '../../api/running-call.ts'
+import type { Attribution } from '../../api/running-call.ts'
 import { nameOfCall } from '../call/keys.ts'
 import { besideCalls, type CallScope } from '../call/scope.ts'
 import type { TypeInfo } from '../type/type-info.ts'
@@ -25,9 +25,9 @@ export function makeInstance(
   info: TypeInfo,
   context: ActorContext,
   make: () => AnyActor,
-  strayed: Strayed | undefined,
+  attribution: Attribution,
 ): Instance {
-  const actor: AnyActor = besideCalls(() => construct(context, () => guarded(make)), strayed)
+  const actor: AnyActor = besideCalls(() => construct(context, () => guarded(make)), attribution)
   if (info.ownState) return { actor, initial: () => ownInitial(info.name, actor) }
   const initial: unknown = Object.hasOwn(actor, 'state') && actor.state !== undefined ? actor.state : {}
   if (typeof initial !== 'object' || initial === null) {

@@ -6,12 +6,11 @@ import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { AnyActor } from '../../api/actor.ts'
 import { UnknownMethodError } from '../../api/errors.ts'
-import type { Strayed } from '../../api/running-call.ts'
+import type { Attribution, Origin, Strayed } from '../../api/running-call.ts'
 import { passedOn } from '../call/call-errors.ts'
 import { unlessAborted } from '../call/cancellation.ts'
 import { besideCalls, CallScope, type CallState, currentScope } from '../call/scope.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
-import { isA } from '../messages/thrown.ts'
 import { type BuiltInActor, CHANGED } from '../type/reserved.ts'
 import { isAsynchronous, notSynchronous, type TypeInfo } from '../type/type-info.ts'
 import { BuiltInGuard } from './built-ins.ts'
@@ -29,7 +28,6 @@ import {
 } from './executor.ts'
 import { Flows } from './flow.ts'
 import { type Instance, makeInstance } from './instance.ts'
-import { type LoopLimit, LoopStopped } from './loop-limit.ts'
 import { explain, refuseChange, tooLarge } from './method-errors.ts'
 import { closeCall, openCall } from './open-calls.ts'
 import { loadOwn, OwnCallState } from './own-state.ts'
@@ -40,13 +38,9 @@ import { Updates } from './updates.ts'
 export interface ExecutorLimits {
   readonly maxBytes: number
   readonly makeRef: MakeRef
-  /** A worker has a watchdog instead. */
-  readonly loops?: LoopLimit
 }
 
-export interface LocalExecutorInit
-  extends Omit<ExecutorInit, 'lost' | 'signal'>,
-    Partial<Pick<ExecutorInit, 'lost'>> {
+export interface LocalExecutorInit extends Omit<ExecutorInit, 'lost' | 'signal'> {
   readonly limits: ExecutorLimits
 }
 
@@ -60,7 +54,6 @@ export class LocalExecutor implements Executor {
   readonly #args: Uint8Array
   readonly #limits: ExecutorLimits
   readonly #strayed: Strayed
-  readonly #lost: LocalExecutorInit['lost']
   #instance: AnyActor
   /** Made on demand. */
   #flows: Flows | undefined
@@ -73,7 +66,6 @@ export class LocalExecutor implements Executor {
     this.#args = init.init
     this.#limits = init.limits
     this.#strayed = init.strayed
-    this.#lost = init.lost
     const { actor, initial } = this.#make(this.#context)
     this.#instance = actor
     this.initial = kept(initial())
@@ -102,11 +94,7 @@ export class LocalExecutor implements Executor {
       returned.then(undefined, () => {}) // nobody waits for it
       throw notSynchronous(this.#info, work.method)
     } catch (error) {
-      const outcome = this.#threw(work, scope, draft, error)
-      if (!isA(error, LoopStopped)) return outcome
-      this.#isOver = true
-      this.#lost?.(this, error.message)
-      throw error
+      return this.#threw(work, scope, draft, error)
     }
   }
 
@@ -117,19 +105,13 @@ export class LocalExecutor implements Executor {
     const waitsUnseen = this.#info.ownState && kind !== 'workflow' && isAsynchronous(this.#info, method)
     const unfollow = waitsUnseen ? guard.follow() : undefined
     try {
-      returned = this.#limited(() => this.#call(work, values))
+      returned = this.#call(work, values)
       return returned
     } finally {
       if (unfollow) void Promise.resolve(returned).then(unfollow, unfollow)
       if (isPromise(returned)) guard.restore()
       else guard.end()
     }
-  }
-
-  /** [loop-hangs-one-host] */
-  #limited<T>(work: () => T): T {
-    const { loops } = this.#limits
-    return loops === undefined ? work() : loops.run(this.#context.key as ActorKey, work)
   }
 
   async #returnedLater(
@@ -197,23 +179,32 @@ export class LocalExecutor implements Executor {
   #make(context: Context): Instance {
     const args =
       this.#args.length === 0 ? [] : (decodeArguments(this.#args, this.#limits.makeRef) as unknown[])
-    return makeInstance(
-      this.#info,
-      context,
-      () => this.#limited(() => new this.#info.type(...args)),
-      this.#strayed,
-    )
+    return makeInstance(this.#info, context, () => new this.#info.type(...args), this.#ofStart())
+  }
+
+  #ofStart(): Attribution {
+    return { strayed: this.#strayed, origin: { actor: this.#context.key as ActorKey, method: '' } }
+  }
+
+  #originOf({ kind, method, args, closure }: Invocation): Origin {
+    const isCall = kind !== 'hook' && kind !== 'workflow' && closure === undefined
+    return {
+      actor: this.#context.key as ActorKey,
+      method: kind === 'hook' ? '' : method,
+      args: isCall ? args : undefined,
+    }
   }
 
   #load(actor: AnyActor, state: object): void {
     besideCalls(
       () => loadOwn(this.#info.name, actor, state, this.initial, this.#limits.makeRef),
-      this.#strayed,
+      this.#ofStart(),
     )
   }
 
-  #scope({ scope: init, kind, base }: Invocation, draft: CallState): CallScope {
-    const scope = new CallScope(init, this.#instance, draft, this.#strayed)
+  #scope(work: Invocation, draft: CallState): CallScope {
+    const { scope: init, kind, base } = work
+    const scope = new CallScope(init, this.#instance, draft, this.#strayed, this.#originOf(work))
     if (kind !== 'workflow' && kind !== 'step') openCall({ scope, kind, base: base.copy })
     return scope
   }

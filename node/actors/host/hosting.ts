@@ -7,6 +7,7 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import { type RuntimeLogger, reportSend, whatFollows } from '../../runtime-events.ts'
 import { Backlog } from '../activation/backlog.ts'
 import { isOver } from '../activation/callers.ts'
+import type { Culprits } from '../activation/culprits.ts'
 import { Elsewhere } from '../activation/elsewhere.ts'
 import { PoisonChecks } from '../activation/poison-checks.ts'
 import { ShardReports } from '../activation/shard-reports.ts'
@@ -52,6 +53,7 @@ export interface HostingInit
     Pick<HostInit, 'isOnDisk' | 'openExecutor' | 'onChange' | 'indexing'>,
     Pick<TaskQueueServices, 'target' | 'deliver' | 'eraseLetters' | 'holdAlarm' | 'isLeaving'>,
     Omit<Reachable, 'present'> {
+  readonly culprits: Culprits
   readonly reportUse: ReportUse
   /** Called for a run that has waited for a while, because it may be waiting for itself. */
   readonly look: LookForCycle
@@ -123,7 +125,7 @@ export function makeHosting(init: HostingInit): Hosting {
     drains: new Map(),
     backlog: new Backlog(clock, turns, init.limits),
     reports: new ShardReports({ mesh, clock, boot }),
-    poisonChecks: new PoisonChecks({ mesh, clock, boot }),
+    poisonChecks: new PoisonChecks({ mesh, clock, boot, culprits: init.culprits }),
     elsewhere: new Elsewhere({ mesh, clock }),
     waits: (actor) => new Waits(actor, boot, ++runs, clock, init.look),
     reportRecovered: ({ key, epoch }: ActorEntry, { sequence, segment }) => {

@@ -294,6 +294,10 @@ export class LibP2pNetwork implements Network {
     return this.#links.get(to)?.sendService(frame) ?? false
   }
 
+  flush(): void {
+    for (const { stream } of this.#links.all()) stream.write()
+  }
+
   queued(to: PeerId): number {
     return this.#links.get(to)?.stream.queued ?? 0
   }

@@ -257,7 +257,7 @@ export const commands: Variants<Command, 'kind'> = {
     ),
   },
   trying: { boot, works },
-  tried: { boot, lostAt: optional(time), works },
+  tried: { boot, lostAt: optional(time), isCulprit: optional(oneOf(true)), works },
   useKey: { keyId: anyKeyId },
   erase: { at: time, answers: optional(oneOf(true)) },
   compacted: { term: count },

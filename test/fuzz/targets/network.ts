@@ -14,6 +14,7 @@ import { applyIssued } from '../../../mesh/registry/apply.ts'
 import { BlockReader, snapshotBlocks } from '../../../mesh/registry/blocks.ts'
 import { emptyRegistry, encodeRegistry, type RegistryTable } from '../../../mesh/registry/state.ts'
 import type { IssuedCommand } from '../../../mesh/registry/types.ts'
+import { CULPRIT } from '../../../node/actors/activation/culprits.ts'
 import { difference } from '../../../node/actors/execute/diff.ts'
 import {
   BLOCKS,
@@ -254,9 +255,19 @@ const journalFrames = [
   [args],
   [line],
 ]
-const journalReaders = [FIND, BLOCKS, LENGTH, HISTORY, TRACES, RANGE, NAMES, DUE, SUMMARY, MEMBER].flatMap(
-  ({ body, answer }) => [body, answer] as Reader<unknown>[],
-)
+const journalReaders = [
+  FIND,
+  BLOCKS,
+  LENGTH,
+  HISTORY,
+  TRACES,
+  RANGE,
+  NAMES,
+  DUE,
+  SUMMARY,
+  MEMBER,
+  CULPRIT,
+].flatMap(({ body, answer }) => [body, answer] as Reader<unknown>[])
 
 const metrics = {
   peer: { peerId: peer, name: 'n' },

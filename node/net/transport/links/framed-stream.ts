@@ -6,6 +6,7 @@
 // - [only-handshake-before-open] Before `open()` only handshake frames are delivered. Others are held, up to a small
 //   limit, because a peer may send right after its `open`. If it sends more before the handshake has ended, the stream
 //   is closed.
+// - [no-write-within-write] The watchdog can send in the middle of any code, also of this. Such a frame is refused.
 // - [no-frame-after-close] `closed` is called once, and no frame is delivered after it.
 
 import type { Stream } from '@libp2p/interface'
@@ -40,6 +41,7 @@ export class FramedStream {
   #held: { lane: Lane; payload: Uint8Array }[] = []
   #heldBytes = 0
   #scheduled = false
+  #isWriting = false
   /** Frames since the last write. */
   #unsent = 0
   /** In this turn of the event loop, before its end. */
@@ -96,13 +98,16 @@ export class FramedStream {
 
   /** Sends one frame. False if the stream has ended or the queue is full. Then nothing was queued. */
   send(lane: Lane, frame: Uint8Array): boolean {
-    if (this.#end !== undefined || this.queued + frame.length > MAX_QUEUED_BYTES) return false
+    if (this.#end !== undefined || this.#isWriting || this.queued + frame.length > MAX_QUEUED_BYTES)
+      return false
+    this.#isWriting = true // [no-write-within-write]
     this.#queue.push(lane, frame)
+    this.#isWriting = false
     this.#unsent++
     this.#schedule()
     if (this.#unsent >= EARLY_FRAMES && this.#earlyWrites < EARLY_WRITES) {
       this.#earlyWrites++
-      this.#write()
+      this.write()
     }
     return true
   }
@@ -168,11 +173,14 @@ export class FramedStream {
     setImmediate(() => {
       this.#scheduled = false
       this.#earlyWrites = 0
-      this.#write()
+      this.write()
     })
   }
 
-  #write(): void {
+  /** Hands the queued frames to the stream, as far as it takes them. */
+  write(): void {
+    if (this.#isWriting) return
+    this.#isWriting = true
     let written = 0
     this.#unsent = 0
     try {
@@ -189,6 +197,8 @@ export class FramedStream {
       }
     } catch (error) {
       this.close({ kind: 'remote', detail: messageOf(error) })
+    } finally {
+      this.#isWriting = false
     }
   }
 }
