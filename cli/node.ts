@@ -63,7 +63,10 @@ export const nodeCommand: CommandSpec = {
 Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers and leaves; the last peer just stops and keeps everything. A second Ctrl-C stops at once, as a crash would: nothing acknowledged is lost by it.`,
   options: (command) => {
     command
-      .option('--actors <module>', 'a .js or .ts module; its exports that extend Actor can run here')
+      .option(
+        '--actors <module>',
+        'a .js or .ts module that exports actor classes, or the result of defineMesh',
+      )
       .option(
         '--listen <host:port>',
         'where to listen (default: 127.0.0.1, any free port), or ws://host:port; repeatable',
@@ -144,19 +147,16 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
     const invite = await inviteOf(options, run.io, log)
     const wanted = { ...nodeOptions(options, log, run.io), ...(invite !== undefined && { invite }) }
     if (!options.json) run.io.out(startingText(wanted))
-    const types = options.actors === undefined ? {} : await loadActors(options.actors, run.io.cwd)
-    const serve =
-      options.http === undefined
-        ? undefined
-        : await loadGateway(options.http, options.actors, page, run.io.cwd)
+    const app = options.actors === undefined ? undefined : await loadActors(options.actors, run.io.cwd)
+    const serve = options.http === undefined ? undefined : await loadGateway(options.http, app, page)
     // Joining can take long, and the first process of a container ignores signals for which it has no listener.
     const unlisten = run.io.onSignal(() => run.io.exit(EXIT.interrupted))
-    const node = await run.services.createNode({ ...wanted, actors: types }).finally(unlisten)
+    const node = await run.services.createNode({ ...wanted, actors: {}, ...app }).finally(unlisten)
     const gateway = await serve?.(node, log.command).catch(async (error: unknown) => {
       await node.close()
       throw error
     })
-    reportStart(run, options, node, Object.keys(types), log)
+    reportStart(run, options, node, Object.keys(app?.actors ?? {}), log)
     if (gateway !== undefined) log.command.info(`the gateway is at ${gateway.url}`)
     if (options.invite !== undefined)
       log.command.warn(

@@ -56,8 +56,8 @@ export const upCommand: CommandSpec = {
     const { peers, actors, http } = run.options<UpOptions>()
     const dir = testnetDir(run)
     const page = pageFolder(run.options<UpOptions>(), dir, run.io.cwd)
-    if (actors !== undefined) await loadActors(actors, run.io.cwd) // reports errors in the module here
-    if (http !== undefined) await loadGateway(String(http), actors, page, run.io.cwd) // and those of its gateway
+    const app = actors === undefined ? undefined : await loadActors(actors, run.io.cwd) // reports errors in the module here
+    if (http !== undefined) await loadGateway(String(http), app, page) // and those of its gateway
     warnIfCrowded(run.io, peers)
     const ends: (() => Promise<void>)[] = []
     const stopListening = run.io.onSignal(() => {

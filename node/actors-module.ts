@@ -1,5 +1,4 @@
-// Loads a module of actors from a file: finds its exported classes, and makes sure that they extend this package's
-// Actor.
+// Loads an app from a module. That exports the result of `defineMesh`, or only classes and perhaps a `gateway`.
 //
 // The module can be anywhere. In it, `import … from 'actor-mesh'` resolves to this copy of the package. So it needs no
 // node_modules of its own, and the process never has two Actor classes.
@@ -9,6 +8,8 @@ import modules from 'node:module'
 import { remember } from './actors/type/modules.ts'
 import { namedExports } from './actors/type/type-names.ts'
 import type { ActorClass } from './api/actor.ts'
+import { definitionOf, type MeshDefinition } from './api/definition.ts'
+import { BadInputError } from './api/errors.ts'
 import { ENTRIES, type Entry, entryUrl } from './entries.ts'
 
 const PACKAGE = 'actor-mesh'
@@ -33,20 +34,27 @@ function resolvePackageTo(main: Entry): void {
   })
 }
 
+export type App = MeshDefinition<Readonly<Record<string, ActorClass>>>
+
 /**
- * Resolves with the module's exported actor classes by their names in the mesh, which may be none. Rejects with errors
- * of the module itself. `entry`: what `actor-mesh` means in the module. It must be the same at every call in
- * one thread.
+ * The app may have no classes. Rejects with errors of the module itself, or with BadInputError. `entry`: what `actor-mesh`
+ * means in the module. It must be the same at every call in one thread.
  */
-export async function importActors(
-  url: string,
-  entry: Entry = 'index',
-): Promise<Readonly<Record<string, ActorClass>>> {
+export async function importApp(url: string, entry: Entry = 'index'): Promise<App> {
   resolvePackageTo(entry)
-  const exports: Readonly<Record<string, unknown>> = await import(url)
-  const classes = namedExports(exports, extendsActor)
-  for (const type of Object.values(classes)) remember(type, url)
-  return classes
+  const app = appIn(await import(url))
+  for (const type of Object.values(app.actors)) remember(type, url)
+  return app
+}
+
+/** The app among the exports of a module. Throws BadInputError. */
+export function appIn(exports: Readonly<Record<string, unknown>>): App {
+  const [definition, other] = new Set(Object.values(exports).filter(definitionOf))
+  if (other !== undefined)
+    throw new BadInputError('the module exports two results of defineMesh: export only one')
+  if (definition !== undefined) return definition as App
+  const { gateway } = exports as Pick<App, 'gateway'>
+  return { actors: namedExports(exports, extendsActor), ...(gateway && { gateway }) }
 }
 
 /** Looks for the name along the prototype chain. createNode then compares with its own Actor, and explains what is wrong. */

@@ -54,6 +54,7 @@ export type {
   PeerRecovered,
 } from './api/channels.ts'
 export type { DeadLetter, DeadLetterQuery, DeadLetterRetryOptions } from './api/dead-letters.ts'
+export { defineMesh, type Job, type MeshDefinition } from './api/definition.ts'
 export {
   ActorDiedError,
   ActorError,
@@ -179,6 +180,7 @@ export type {
   WorkflowFailure,
 } from './api/node.ts'
 export type { CronOptions, Schedule, ScheduledCall, ScheduleOptions } from './api/schedule-types.ts'
+export type { Services, ServicesOption } from './api/services.ts'
 export { snapshot } from './api/snapshot.ts'
 export type { ActorName, ActorStatus, GroupStatus, PeerRef, Risk } from './api/status.ts'
 export { type Waited, type WaitOptions, wait } from './api/wait.ts'

@@ -5,13 +5,14 @@ import { writeSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { flushCompileCache } from 'node:module'
 import { pino } from 'pino'
-import { importActors } from '../node/actors-module.ts'
+import { importApp } from '../node/actors-module.ts'
 import type { MeshNode, NodeEvents } from '../node/api/node.ts'
 import { listenAt, placeOf } from '../node/http-listening.ts'
 import { errorToWire } from '../node/ops/control/wire.ts'
 import { measuredNodes } from '../node/ops/metrics/offer.ts'
 import { exitNow } from '../node/peer/platform/exit.ts'
 import { importNative } from '../node/peer/platform/native.ts'
+import type { GatewayOptions } from '../node/web/http/options.ts'
 import { Clients } from './chaos/clients.ts'
 import { surviveFullDisk } from './disk/full.ts'
 import { slowDisk } from './disk/slow.ts'
@@ -75,7 +76,7 @@ function print(line: string): void {
 async function start({ actors, routes, ...options }: PeerOptions): Promise<PeerSnapshot> {
   if (routes !== undefined) redirect(routes)
   const logger = pino({ level: process.env['TESTNET_LOG_LEVEL'] ?? 'info', base: null }, { write: print })
-  node = await createNode({ ...options, actors: await importActors(actors), logger })
+  node = await createNode({ ...options, ...(await importApp(actors)), logger })
   for (const event of EVENTS) {
     node.on(
       event,
@@ -93,7 +94,7 @@ async function start({ actors, routes, ...options }: PeerOptions): Promise<PeerS
 async function serve({ actors }: { readonly actors: string }): Promise<number> {
   const { createGateway } = await import('../node/web/http/gateway.ts')
   const server = createServer()
-  createGateway(running(), (await import(actors)).gateway).attach(server)
+  createGateway(running(), (await importApp(actors)).gateway as GatewayOptions).attach(server)
   return Number(new URL(await listenAt(server, placeOf('the gateway', '0'))).port)
 }
 

@@ -3,24 +3,23 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { importActors } from '../../node/actors-module.ts'
-import type { ActorClass } from '../../node/api/actor.ts'
+import { type App, importApp } from '../../node/actors-module.ts'
 import { BadInputError } from '../../node/api/errors.ts'
 import { ActorsModuleError } from './errors.ts'
 
-/** Resolves with the exported actor classes, at least one. Rejects with ActorsModuleError. */
-export async function loadActors(path: string, cwd: string): Promise<Readonly<Record<string, ActorClass>>> {
+/** Resolves with an app that has at least one class. Rejects with ActorsModuleError. */
+export async function loadActors(path: string, cwd: string): Promise<App> {
   const file = resolve(cwd, path)
   if (!existsSync(file)) throw new ActorsModuleError(`--actors: there is no file ${file}`)
-  const classes = await importActors(pathToFileURL(file).href).catch((error: unknown) => {
+  const app = await importApp(pathToFileURL(file).href).catch((error: unknown) => {
     if (error instanceof BadInputError) throw error
     throw new ActorsModuleError(`--actors: ${path} fails to load: ${explain(error)}`, { cause: error })
   })
-  if (Object.keys(classes).length === 0)
+  if (Object.keys(app.actors).length === 0)
     throw new ActorsModuleError(
       `--actors: ${path} exports no class that extends Actor; write: export class Counter extends Actor { … }`,
     )
-  return classes
+  return app
 }
 
 function explain(error: unknown): string {

@@ -3,11 +3,11 @@
 import { existsSync, realpathSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { dirname, join, resolve, sep } from 'node:path'
-import { pathToFileURL } from 'node:url'
+import type { App } from '../../node/actors-module.ts'
 import type { Logger } from '../../node/api/logger.ts'
 import type { MeshNode } from '../../node/api/node.ts'
 import { listenAt, placeOf } from '../../node/http-listening.ts'
-import { settingsOf } from '../../node/web/http/options.ts'
+import { type GatewayOptions, settingsOf } from '../../node/web/http/options.ts'
 import { servePage } from '../../node/web/http/page.ts'
 import { ActorsModuleError, UsageError } from './errors.ts'
 
@@ -32,19 +32,18 @@ export function pageFolder(
   return folder
 }
 
-/** Finds mistakes before the peer joins. The module's actors must have been loaded. */
+/** Finds mistakes before the peer joins. */
 export async function loadGateway(
   listen: string,
-  module: string | undefined,
+  app: App | undefined,
   page: string | undefined,
-  cwd: string,
 ): Promise<Serve> {
-  if (module === undefined) throw new UsageError('--http needs --actors, whose module describes the gateway')
+  if (app === undefined) throw new UsageError('--http needs --actors, whose module describes the gateway')
   const place = placeOf('the gateway', listen)
-  const { gateway: options } = await import(pathToFileURL(resolve(cwd, module)).href)
+  const options = app.gateway as GatewayOptions | undefined
   if (options === undefined)
     throw new ActorsModuleError(
-      `--http: ${module} describes no gateway; write: export const gateway = defineGateway({ user, actors })`,
+      '--http: the module of --actors describes no gateway; write: export const gateway = defineGateway({ user, actors }), and give it to defineMesh if you use that',
     )
   const { path } = settingsOf(options)
   const { createGateway } = await import('../../node/web/http/gateway.ts')

@@ -20,11 +20,13 @@ import type {
 } from '../api/actor.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../api/actor-options.ts'
 import type { CallOptions } from '../api/call-options.ts'
+import type { Job } from '../api/definition.ts'
 import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { IndexOf } from '../api/indexes.ts'
 import type { KeyValueStore } from '../api/kv.ts'
 import { checkNames } from '../api/option-names.ts'
 import { outside } from '../api/running-call.ts'
+import type { Services } from '../api/services.ts'
 import type { ActorStatus } from '../api/status.ts'
 import type { Watch } from '../api/watch.ts'
 import { Fenced, type MeshHandle } from '../driver/mesh-handle.ts'
@@ -52,6 +54,7 @@ import type { Target } from './call/target.ts'
 import { checkType, makeTarget } from './call/target.ts'
 import { Daemons, daemonsIn } from './daemons.ts'
 import { DeadLetters, deadLetterStoreOn } from './dead-letters.ts'
+import { DeclaredJobs, jobLogOn } from './declared-jobs.ts'
 import { Directory } from './directory.ts'
 import { Eraser } from './eraser.ts'
 import type { Executor, OpenExecutor } from './execute/executor.ts'
@@ -107,6 +110,8 @@ export interface RuntimeInit {
   readonly heapUsed?: () => number
   readonly clock: Clock
   readonly types: ActorClasses
+  readonly services?: Services | undefined
+  readonly jobs?: Readonly<Record<string, Job>> | undefined
   /** The keys that encrypt what actors store, the newest first. */
   readonly ciphers?: readonly Cipher[]
   readonly logger?: RuntimeLogger
@@ -142,6 +147,8 @@ export class Runtime {
   readonly eraser: Eraser
   readonly queries: Queries
   readonly culprits: Culprits
+  readonly jobs: DeclaredJobs
+  readonly services: Services | undefined
   readonly #daemons: Daemons
   readonly #statusOf: NonNullable<RuntimeInit['statusOf']>
   readonly #openExecutor: OpenExecutor
@@ -168,7 +175,7 @@ export class Runtime {
     const limiter = limiterOn(clock, (host) => isOver(mesh.registry, host))
     this.#types = new ActorTypes(
       init.types,
-      [KvShard, RecheckLog, limiter, deadLetterStoreOn({ mesh, clock })],
+      [KvShard, RecheckLog, jobLogOn(clock), limiter, deadLetterStoreOn({ mesh, clock })],
       init.harness,
     )
     const cache = new BlockCache(limits.cacheBytes)
@@ -244,6 +251,8 @@ export class Runtime {
     this.queries = new Queries(parts, init.rows ?? new MemoryTable())
     this.eraser = new Eraser(parts, () => this.queries.replicas.purge())
     this.culprits = new Culprits(mesh, clock)
+    this.services = init.services
+    this.jobs = new DeclaredJobs(parts, init.jobs ?? {}, init.harness?.holdAlarm)
     this.#daemons = new Daemons(parts, (type) =>
       this.#order(this.#target(type, mesh.self), CREATE, { timeoutMs: DAEMON_MS }),
     )
@@ -453,6 +462,7 @@ export class Runtime {
     this.#subscriptions.close()
     this.#parts.indexes.stop()
     this.eraser.stop()
+    this.jobs.stop()
     this.queries.stop()
   }
 
@@ -552,6 +562,7 @@ export class Runtime {
       this.#hosting.host.registryChanged()
       this.#client.registryChanged()
       this.#daemons.registryChanged()
+      this.jobs.registryChanged()
       this.deadLetters.registryChanged()
       this.queries.registryChanged()
       this.eraser.registryChanged()
@@ -598,6 +609,7 @@ export class Runtime {
       openExecutor: this.#openExecutor,
       look: (waits) => this.#cycles.look(waits),
       kv: this.kv,
+      services: this.services,
       index: this.index,
       changes: (type, options) => this.queries.changes(type, options),
       actor: ((type: string, name: string, ...init: unknown[]) =>

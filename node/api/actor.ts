@@ -13,6 +13,7 @@ import type { KeyValueStore } from './kv.ts'
 import { callOfActor } from './running-call.ts'
 import { scheduleOf, workflowsOf } from './schedule.ts'
 import type { Schedule } from './schedule-types.ts'
+import type { Services } from './services.ts'
 import type { ActorStatus } from './status.ts'
 import type { Presence, Watch } from './watch.ts'
 import type { Workflows } from './workflow-types.ts'
@@ -149,6 +150,8 @@ export interface ActorContext<Present = unknown> {
    * stored, and takes a moment to fill again after a move or a failover.
    */
   readonly present: ReadonlyMap<string, Present>
+  /** The `services` of this peer, such as a mail client. They are never stored. Throws StateError if it has none. */
+  readonly services: Services
   /** The key-value store of the mesh, the same as `node.kv`. */
   readonly kv: KeyValueStore
   /**

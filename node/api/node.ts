@@ -9,6 +9,7 @@ import type { ActorPage, ActorQuery } from './actor-list.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from './actor-options.ts'
 import type { CallOptions } from './call-options.ts'
 import type { DeadLetter, DeadLetterQuery, DeadLetterRetryOptions } from './dead-letters.ts'
+import type { MeshDefinition } from './definition.ts'
 import type { Change, ChangesOptions, IndexOf } from './indexes.ts'
 import type { ActorExplained, ActorState, StateOptions } from './inspection.ts'
 import type { KeyValueStore } from './kv.ts'
@@ -24,13 +25,14 @@ import type {
   RotateOutcome,
 } from './membership.ts'
 import type { PeerMetrics } from './metrics.ts'
+import type { Services } from './services.ts'
 import type { ActorName, GroupStatus, PeerRef, Risk } from './status.ts'
 
 /** Time-outs and limits of the protocol, explained in mesh/settings.ts. Omitted ones keep their defaults. */
 export type NodeSettings = Partial<MeshSettings>
 
 /** Options of `createNode`. */
-export interface NodeOptions {
+export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
   /** The peer's directory with identity, secret and logs. Created if missing. One process per directory (`DATA_DIR_IN_USE`). */
   readonly dataDir: string
   /**
@@ -476,6 +478,9 @@ export interface MeshNode {
 
   /** A small key-value store that all peers of the mesh share. Also works on peers that run no actors. */
   readonly kv: KeyValueStore
+
+  /** What the actors here get as `this.context.services`. Throws StateError if the node has none. */
+  readonly services: Services
 
   status(): NodeStatus
   members(): readonly MemberStatus[]

@@ -22,6 +22,7 @@ import type {
   NodeStatus,
 } from '../api/node.ts'
 import { checkNames } from '../api/option-names.ts'
+import { needed, type Services } from '../api/services.ts'
 import type { GroupStatus } from '../api/status.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
 import { actorPage } from '../ops/observe/actor-pages.ts'
@@ -94,6 +95,10 @@ export abstract class BaseNode {
 
   get kv(): KeyValueStore {
     return this.#parts.runtime.kv
+  }
+
+  get services(): Services {
+    return needed(this.#parts.runtime.services)
   }
 
   status(): NodeStatus {

@@ -41,6 +41,12 @@ const RULES: Readonly<Record<keyof NodeOptions, Rule>> = {
   invite: [isText, 'a text; invite() of a node gives a promise, which has to be awaited'],
   secret: TEXT,
   actors: [isObject, 'classes by the names of their types, such as { Counter }'],
+  gateway: OBJECT,
+  services: [
+    (value) => isObject(value) || typeof value === 'function',
+    'an object, or a function that makes one',
+  ],
+  jobs: OBJECT,
   labels: OBJECT,
   resources: OBJECT,
   mdns: FLAG,
@@ -59,7 +65,7 @@ const RULES: Readonly<Record<keyof NodeOptions, Rule>> = {
 }
 
 /** Options whose values no message may contain, because messages end up in logs. */
-const SECRETS: ReadonlySet<string> = new Set(['invite', 'secret', 'encryption'])
+const SECRETS: ReadonlySet<string> = new Set(['invite', 'secret', 'encryption', 'services'])
 
 /** Throws BadInputError. An undefined option counts as missing. */
 export function checkOptions(options: NodeOptions): void {

@@ -12,6 +12,7 @@ import { fileOf } from '../actors/type/modules.ts'
 import { checkLabels, checkResources } from '../actors/type/placement.ts'
 import type { Audit } from '../api/membership.ts'
 import type { MeshNode, NodeOptions } from '../api/node.ts'
+import { openServices } from '../api/services.ts'
 import { MeshDriver } from '../driver/driver.ts'
 import { live } from '../driver/presence.ts'
 import { isHost } from '../driver/rights.ts'
@@ -69,9 +70,12 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
   const logger = options.logger ?? defaultLog
   const warnFile = (text: string) => logger.warn(text)
   const dataDir = resolve(options.dataDir)
+  const { services, close } = await openServices(options.services)
+  const closeServices = () =>
+    close().catch((err) => logger.warn({ err }, 'the services have failed to close'))
   const watch = watchDisk(storeIn(dataDir), settings.diskTimeoutMs)
   const unwatch = watchStrayErrors()
-  const undo: (() => unknown)[] = [unwatch, () => watch.stop()]
+  const undo: (() => unknown)[] = [unwatch, closeServices, () => watch.stop()]
   try {
     const opening = openDataDirectory(dataDir, {
       disk: watch,
@@ -197,6 +201,8 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       clock: realClock,
       pause: realPause,
       types: options.actors ?? {},
+      services,
+      jobs: options.jobs,
       ciphers,
       // After a fatal error, the warnings about actors are only its consequences, and would hide it.
       logger: {
@@ -289,6 +295,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
         await store.close().catch(() => {})
         watch.stop()
         stopWatchdog()
+        await closeServices()
         unwatch() // Last, because the end of the runtime rejects calls that actors may have left behind.
       },
     })

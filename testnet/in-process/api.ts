@@ -4,13 +4,18 @@
 
 import type { ActorClasses } from '../../node/api/actor.ts'
 import type { MeshNode, NodeEvents, NodeOptions } from '../../node/api/node.ts'
+import type { Services, ServicesOption } from '../../node/api/services.ts'
 import type { ActorStatus } from '../../node/api/status.ts'
 
 /** Options of one peer of a test mesh, as in `createNode`. */
-export type TestMeshPeerOptions = Pick<NodeOptions, 'actors' | 'labels' | 'resources' | 'host' | 'keep'>
+export interface TestMeshPeerOptions
+  extends Pick<NodeOptions, 'actors' | 'gateway' | 'jobs' | 'labels' | 'resources' | 'host' | 'keep'> {
+  /** Fakes, of which a test gives only those that it needs. A function is called once, and not for each peer. */
+  readonly services?: ServicesOption<Partial<Services>>
+}
 
 /** Options of `createTestMesh`. */
-export interface TestMeshOptions {
+export interface TestMeshOptions extends Pick<TestMeshPeerOptions, 'gateway' | 'jobs' | 'services'> {
   /** The actor classes of all peers that have none of their own, by the names of their types: `{ Counter, Cart }`. */
   readonly actors?: ActorClasses
   /** The number of peers from 1 to 20, or the options of each. Default 3. */

@@ -8,13 +8,14 @@ import type { ActorClass } from '../../node/api/actor.ts'
 import { BadInputError, MeshUnavailableError } from '../../node/api/errors.ts'
 import type { MeshNode, NodeEvents } from '../../node/api/node.ts'
 import { outside } from '../../node/api/running-call.ts'
+import { type OpenServices, openServices } from '../../node/api/services.ts'
 import type { ActorStatus } from '../../node/api/status.ts'
 import { type LogLine, logText } from '../../node/printable.ts'
 import { pollUntil } from '../../node/timing.ts'
 import { endDates } from './actor-date.ts'
 import type { TestMesh, TestMeshOptions, TestMeshPeerOptions } from './api.ts'
 import { nameOf, SimMesh, type SimPeer } from './mesh.ts'
-import { checkedOptions, checkPeerOptions, durationOf, type Settings, shown } from './options.ts'
+import { changedOptions, checkedOptions, durationOf, type Settings, shown } from './options.ts'
 import { PeerNode } from './peer-node.ts'
 import { isRecovered } from './recovered.ts'
 import type { Saboteur } from './saboteur.ts'
@@ -64,6 +65,8 @@ class InProcessMesh implements TestMesh {
   readonly #machines: readonly Machine[]
   /** The type of every class that a peer has had. */
   readonly #types = new Map<ActorClass, string>()
+  /** By the option that they come from. */
+  readonly #services = new Map<TestMeshPeerOptions['services'], OpenServices>()
   readonly #listeners = new EventEmitter().setMaxListeners(0)
   readonly #unwatch = watchStrayErrors()
   #node!: MeshNode
@@ -106,7 +109,10 @@ class InProcessMesh implements TestMesh {
       protocol: this.#sim.clock,
       startAt: now,
       patienceMs,
-      nextAlarmAt: () => Math.min(...this.#running().map(({ runtime }) => runtime.host.nextAlarmAt)),
+      nextAlarmAt: () =>
+        Math.min(
+          ...this.#running().flatMap(({ runtime }) => [runtime.host.nextAlarmAt, runtime.jobs.nextAt]),
+        ),
       leapt: () => this.#setClocks(),
       leftBehind: ({ work }) =>
         this.#log({
@@ -128,12 +134,17 @@ class InProcessMesh implements TestMesh {
   static async start(settings: Settings, saboteur?: Saboteur): Promise<TestMesh> {
     const mesh = new InProcessMesh(settings, saboteur)
     try {
+      for (const { options } of mesh.#machines) await mesh.#openServices(options)
       await mesh.#time.during('fault', mesh.#start())
     } catch (error) {
       await mesh.close()
       throw error
     }
     return mesh
+  }
+
+  async #openServices({ services }: TestMeshPeerOptions): Promise<void> {
+    if (!this.#services.has(services)) this.#services.set(services, await openServices(services))
   }
 
   async #start(): Promise<void> {
@@ -208,13 +219,14 @@ class InProcessMesh implements TestMesh {
   async restart(peer: number, options: TestMeshPeerOptions = {}): Promise<void> {
     if (this.#returning !== undefined) await this.#returning
     const machine = this.#machineAt(peer)
-    checkPeerOptions(options, 'options')
+    const changed = changedOptions(machine.options, options, 'options')
+    await this.#openServices(changed)
     this.#useSpares()
     if (machine.node !== undefined) await this.#time.during('patient', machine.node.leave())
     this.#checkOpen()
     if (machine.node !== undefined || this.#sim.isStarting(machine.id))
       throw new BadInputError(`peer ${peer} is restarting already. Await each restart before the next one`)
-    machine.options = { ...machine.options, ...options }
+    machine.options = changed
     await this.#begin(machine)
   }
 
@@ -281,6 +293,7 @@ class InProcessMesh implements TestMesh {
     await this.#time.ended()
     endDates(this.#time)
     this.#unwatch()
+    for (const { close } of this.#services.values()) await close()
   }
 
   #started(machine: Machine, peer: SimPeer): void {
@@ -291,6 +304,8 @@ class InProcessMesh implements TestMesh {
       name,
       peer,
       actors,
+      jobs: options.jobs,
+      services: this.#services.get(options.services)!.services,
       time: this.#time,
       nameOf: (type) => this.#types.get(type),
       log: this.#log,

@@ -1,8 +1,10 @@
 // Checks what a test gives to its mesh, before anything starts or changes.
 
 import { inspect, types } from 'node:util'
+import { checkJobs } from '../../node/actors/declared-jobs.ts'
 import { ActorTypes } from '../../node/actors/type/known-types.ts'
 import { checkLabels, checkResources } from '../../node/actors/type/placement.ts'
+import { definitionOf } from '../../node/api/definition.ts'
 import { BadInputError } from '../../node/api/errors.ts'
 import { checkNames } from '../../node/api/option-names.ts'
 import { msOf } from '../duration.ts'
@@ -25,6 +27,9 @@ export interface Settings extends Required<Pick<TestMeshOptions, 'patienceMs' | 
 
 const OPTIONS: Readonly<Record<keyof TestMeshOptions, true>> = {
   actors: true,
+  gateway: true,
+  services: true,
+  jobs: true,
   peers: true,
   now: true,
   patienceMs: true,
@@ -33,6 +38,9 @@ const OPTIONS: Readonly<Record<keyof TestMeshOptions, true>> = {
 }
 const PEER_OPTIONS: Readonly<Record<keyof TestMeshPeerOptions, true>> = {
   actors: true,
+  gateway: true,
+  services: true,
+  jobs: true,
   labels: true,
   resources: true,
   host: true,
@@ -56,7 +64,7 @@ export function checkedOptions(options: TestMeshOptions): Settings {
     'options, such as { actors: { Counter } }',
   )
   checkNames(options, OPTIONS, 'options')
-  const { actors = {}, peers = 3, now = Date.now(), patienceMs = PATIENCE_MS, seed = 1 } = options
+  const { peers = 3, now = Date.now(), patienceMs = PATIENCE_MS, seed = 1 } = options
   const { log = (line) => console.error(line) } = options
   const count = typeof peers === 'number' ? peers : peers?.length
   const isCount = Number.isInteger(count) && count >= 1 && count <= MOST_PEERS
@@ -78,15 +86,32 @@ export function checkedOptions(options: TestMeshOptions): Settings {
   check(Number.isInteger(seed), 'seed', seed, 'a whole number')
   check(typeof log === 'function', 'log', log, 'a function that takes a line of text')
   const given = typeof peers === 'number' ? Array.from({ length: peers }, () => ({})) : peers
-  checkPeerOptions({ actors }, 'options')
-  for (const [index, peer] of given.entries()) checkPeerOptions(peer, `peers[${index}]`)
-  const all = given.map((peer) => ({ actors, ...peer }))
-  return { peers: all, own: { actors, host: false, keep: false }, now: at, patienceMs, seed, log }
+  const { actors = {}, jobs = {}, services } = options
+  const app = { actors, jobs, ...(services && { services }) }
+  checkPeerOptions(app, 'options')
+  const all = given.map((peer, index) => changedOptions(app, peer, `peers[${index}]`))
+  return { peers: all, own: { ...app, host: false, keep: false }, now: at, patienceMs, seed, log }
 }
 
-/** Throws BadInputError. */
-export function checkPeerOptions(options: TestMeshPeerOptions, where: string): void {
-  check(isObject(options), where, options, 'the options of a peer, such as { actors: { Counter } }')
+/**
+ * A definition is a whole release, so it has no jobs unless it names some. But its own services do not replace those of the
+ * test, or a deployment would begin to send real mail. Throws BadInputError.
+ */
+export function changedOptions(
+  before: TestMeshPeerOptions,
+  changes: TestMeshPeerOptions,
+  where: string,
+): TestMeshPeerOptions {
+  check(isObject(changes), where, changes, 'the options of a peer, such as { actors: { Counter } }')
+  const release = definitionOf(changes)
+  const options = { ...before, ...(release && { jobs: {} }), ...changes }
+  if (before.services !== undefined && options.services === release?.services)
+    options.services = before.services
+  checkPeerOptions(options, where)
+  return options
+}
+
+function checkPeerOptions(options: TestMeshPeerOptions, where: string): void {
   checkNames(options, PEER_OPTIONS, where)
   const { actors = {}, labels = {}, resources = {} } = options
   check(
@@ -95,7 +120,7 @@ export function checkPeerOptions(options: TestMeshPeerOptions, where: string): v
     actors,
     'classes by the names of their types, such as { Counter }',
   )
-  new ActorTypes(actors, [], { nameOf: () => undefined })
+  checkJobs(options.jobs ?? {}, new ActorTypes(actors, [], { nameOf: () => undefined }))
   checkLabels(labels, `${where}.labels`)
   checkResources(resources, `${where}.resources`)
 }

@@ -3,7 +3,7 @@
 import type { OnChange } from '../../checkpoint/records/actor-log.ts'
 import { type ActorKey, typeOfActor } from '../../mesh/ids.ts'
 import type { Invoke } from '../../node/actors/call/ref.ts'
-import { Runtime } from '../../node/actors/runtime.ts'
+import { Runtime, type RuntimeInit } from '../../node/actors/runtime.ts'
 import { isReserved } from '../../node/actors/type/reserved.ts'
 import type { ActorClass, ActorClasses, DeactivateReason } from '../../node/api/actor.ts'
 import { BadInputError, MeshUnavailableError } from '../../node/api/errors.ts'
@@ -23,7 +23,7 @@ import { rowsOf, type SimPeer } from './mesh.ts'
 import { executorFor } from './runs.ts'
 import type { MeshTime } from './time.ts'
 
-export interface PeerNodeInit {
+export interface PeerNodeInit extends Pick<RuntimeInit, 'jobs' | 'services'> {
   readonly name: string
   readonly peer: SimPeer
   readonly actors: ActorClasses
@@ -58,6 +58,8 @@ export class PeerNode extends BaseNode implements MeshNode {
     name,
     peer,
     actors,
+    jobs,
+    services,
     time,
     nameOf,
     log,
@@ -80,6 +82,8 @@ export class PeerNode extends BaseNode implements MeshNode {
       rows: rowsOf(peer),
       clock: time.clock,
       types: actors,
+      jobs,
+      services,
       logger: { info: () => {}, warn },
       events: events.ofActors,
       statusOf,
@@ -146,8 +150,8 @@ export class PeerNode extends BaseNode implements MeshNode {
     const calls = [...this.runtime.activity()].some(
       ([key, { waiting, running }]) => !isReserved(typeOfActor(key)) && waiting + running.length > 0,
     )
-    const { delivering, host, queries } = this.runtime
-    return calls || delivering > 0 || host.hasBusyWorkflows || queries.isBehind
+    const { delivering, host, queries, jobs } = this.runtime
+    return calls || jobs.isAsking || delivering > 0 || host.hasBusyWorkflows || queries.isBehind
   }
 
   readonly metrics = missing('metrics')

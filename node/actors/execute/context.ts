@@ -6,6 +6,7 @@ import { StateError } from '../../api/errors.ts'
 import type { Change, ChangesOptions } from '../../api/indexes.ts'
 import type { KeyValueStore } from '../../api/kv.ts'
 import { callFor, OWN_CALL } from '../../api/running-call.ts'
+import { needed, type Services } from '../../api/services.ts'
 import { madeThrough } from '../call/ref.ts'
 import { besideCalls, type CallScope } from '../call/scope.ts'
 import { idOf, signalOf } from './instance.ts'
@@ -26,6 +27,7 @@ export interface ContextData {
 /** What the contexts of one host share. */
 export interface Reachable extends Pick<ActorContext, 'actor' | 'kv' | 'index'> {
   readonly changes: (type: string | ActorClass, options: ChangesOptions) => AsyncIterable<Change>
+  readonly services: Services | undefined
   readonly present: (actor: ActorKey) => ActorContext['present']
 }
 
@@ -102,6 +104,10 @@ export class Context implements ActorContext, ContextData {
 
   [OWN_CALL](): CallScope | undefined {
     return callOf(this)
+  }
+
+  get services(): Services {
+    return needed(this.#reachable.services)
   }
 
   get present(): ActorContext['present'] {

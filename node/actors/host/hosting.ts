@@ -83,8 +83,15 @@ export function makeHosting(init: HostingInit): Hosting {
       host.stop(cause)
     },
   })
-  const { actor, kv, index, changes } = init
-  const reachable = { actor, kv, index, changes, present: (key: ActorKey) => watches.presentAt(key) }
+  const { actor, kv, index, changes, services } = init
+  const reachable = {
+    actor,
+    kv,
+    index,
+    changes,
+    services,
+    present: (key: ActorKey) => watches.presentAt(key),
+  }
   let runs = 0
   const context = (
     { key, restarts, epoch }: Pick<ActorEntry, 'key' | 'restarts' | 'epoch'>,

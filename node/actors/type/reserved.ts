@@ -6,6 +6,7 @@ import { BadInputError } from '../../api/errors.ts'
 const PREFIX = 'mesh:'
 
 export const DEAD_LETTERS_TYPE = `${PREFIX}dead-letters`
+export const JOBS_TYPE = `${PREFIX}jobs`
 export const LIMITS_TYPE = `${PREFIX}limits`
 export const RECHECKS_TYPE = `${PREFIX}rechecks`
 

@@ -5,6 +5,7 @@ import { BadInputError } from '../../api/errors.ts'
 
 export { defaultMeshSettings } from '../../../mesh/settings.ts'
 export { Actor } from '../../api/actor.ts'
+export { defineMesh } from '../../api/definition.ts'
 export {
   ActorDiedError,
   ActorError,

@@ -2,8 +2,8 @@
 // started it for everything else.
 
 import { receiveMessageOnPort, workerData } from 'node:worker_threads'
-import { importActors } from '../../actors-module.ts'
-import type { ActorClasses } from '../../api/actor.ts'
+import { importApp } from '../../actors-module.ts'
+import { openServices } from '../../api/services.ts'
 import { realClock } from '../../real-world.ts'
 import { UnfitState } from '../execute/migration.ts'
 import { textOf, toFrame } from '../messages/remote-error.ts'
@@ -16,7 +16,7 @@ import {
   type ToWorker,
   type WorkerStart,
 } from './messages.ts'
-import { WorkerSide } from './worker-side.ts'
+import { WorkerSide, type WorkerSideInit } from './worker-side.ts'
 
 const start: WorkerStart = workerData
 const port = start.line
@@ -42,18 +42,19 @@ function ask(syncRequest: SyncRequest): AnswerTo {
 }
 
 /** A module that fails to load is this peer's fault, so it does not count against the actor's restarts. */
-async function load(module: string): Promise<ActorClasses> {
+async function load(module: string): Promise<Pick<WorkerSideInit, 'classes' | 'services'>> {
   try {
-    return await importActors(module, 'index-in-worker')
+    const app = await importApp(module, 'index-in-worker')
+    return { classes: app.actors, services: (await openServices(app.services)).services }
   } catch (error) {
     throw new UnfitState(`${module} can't be loaded in a worker: ${textOf(error)}`)
   }
 }
 
 try {
-  const classes = await load(start.module)
+  const app = await load(start.module)
   const post = (message: FromWorker, buffers: ArrayBuffer[]): void => port.postMessage(message, buffers)
-  const workerSide = new WorkerSide({ start, module: start.module, classes, post, ask, clock: realClock })
+  const workerSide = new WorkerSide({ start, module: start.module, ...app, post, ask, clock: realClock })
   port.on('message', (message: ToWorker) => workerSide.hear(message))
   const initial = own(workerSide.initial)
   const ready: FromWorker = { t: 'ready', initial }

@@ -7,6 +7,7 @@ import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { ActorClasses, ActorContext } from '../../api/actor.ts'
 import { outside } from '../../api/running-call.ts'
+import type { Services } from '../../api/services.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import { Context } from '../execute/context.ts'
 import type { Invocation, Outcome, Version } from '../execute/executor.ts'
@@ -26,6 +27,7 @@ export interface WorkerSideInit extends Line {
   readonly module: string
   /** The exports of the module. */
   readonly classes: ActorClasses
+  readonly services?: Services | undefined
 }
 
 type Change = ToWorker & { readonly t: 'changed' }
@@ -51,7 +53,7 @@ export class WorkerSide {
   readonly #later: Change[] = []
 
   /** Throws the constructor's error, or UnfitState if the module does not have the class. */
-  constructor({ start, classes, module, post, ask, clock }: WorkerSideInit) {
+  constructor({ start, classes, services, module, post, ask, clock }: WorkerSideInit) {
     this.#post = post
     const types = new ActorTypes(classes)
     const info = findClass(types, start.type, module)
@@ -65,6 +67,7 @@ export class WorkerSide {
       index,
       changes,
       present,
+      services,
     })
     const { maxBytes, init } = start
     const strayed = (error: unknown): void => post({ t: 'strayed', error: toFrame(error) }, [])

@@ -3,6 +3,7 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import type { ActorClass, ActorRef, AnyActor } from '../../api/actor.ts'
 import type { Indexes, IndexKey, IndexRange, KeyPrefix } from '../../api/indexes.ts'
+import type { MeshNode } from '../../api/node.ts'
 import type { ActorApi, ListApi } from './api.ts'
 
 /** In a list of schemas: the gateway puts the user here, and clients leave this argument out. */
@@ -38,7 +39,7 @@ export type MethodSchemas<A extends AnyActor> = {
 
 export interface ExposeOptions<User, Methods, Presence> {
   /** Runs before each call, watch and presence, and again for those that last: at a `recheck`, and every ten minutes. Only `true` allows. */
-  readonly allow: (user: User, access: Access) => boolean | Promise<boolean>
+  readonly allow: (user: User, access: Access, node: MeshNode) => boolean | Promise<boolean>
   /** The methods that clients may call, each with a Standard Schema for each argument. Those in `readOnly` can be watched. */
   readonly methods: Methods
   /** Opens presence. Reads see `{ user, value }` in `this.context.present`. */
@@ -182,7 +183,7 @@ export type ExposedLists = Readonly<Record<string, ExposedList>>
 /** The user that all of these classes and lists need. */
 export type UserOf<Actors extends ExposedActors, Lists extends ExposedLists> =
   | Actors[keyof Actors]['allow']
-  | Lists[keyof Lists]['range'] extends (user: infer User, more: never) => unknown
+  | Lists[keyof Lists]['range'] extends (user: infer User, ...more: never) => unknown
   ? GatewayUser & User
   : never
 

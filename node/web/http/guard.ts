@@ -133,7 +133,7 @@ export class Guard {
   /** `before`: the login of a connection that is renewed. Its watches have that user as an argument, so no other will do. */
   async identify(request: Request, before?: Login): Promise<Login> {
     const { version } = this.#rechecks
-    const given = (await this.settings.user(request)) as
+    const given = (await this.settings.user(request, this.node)) as
       | (GatewayUser & { loginExpiresAt?: unknown })
       | null
       | undefined
@@ -294,21 +294,25 @@ export class Guard {
     const readers = this.#readsExists
     if (!readers.has(exposed))
       try {
-        const verdict = await exposed.allow(user as never, {
-          kind,
-          name,
-          method,
-          get exists(): never {
-            readers.add(exposed)
-            throw new Error('the gateway looks up `exists` now, and then calls `allow` again')
+        const verdict = await exposed.allow(
+          user as never,
+          {
+            kind,
+            name,
+            method,
+            get exists(): never {
+              readers.add(exposed)
+              throw new Error('the gateway looks up `exists` now, and then calls `allow` again')
+            },
           },
-        })
+          this.node,
+        )
         if (!readers.has(exposed)) return { verdict } // Otherwise it may have caught that error.
       } catch (error) {
         if (!readers.has(exposed)) throw error
       }
     const exists = await this.node.hasActor(type, name)
-    return { verdict: await exposed.allow(user as never, { kind, name, method, exists }), exists }
+    return { verdict: await exposed.allow(user as never, { kind, name, method, exists }, this.node), exists }
   }
 
   /** What the schemas make of a client's arguments, with the user in its places. The value of a presence is one argument. */

@@ -1,6 +1,7 @@
 // What an app tells its gateway, and the limits on what clients can hold and send.
 
 import { BadInputError } from '../../api/errors.ts'
+import type { MeshNode } from '../../api/node.ts'
 import { checkNames } from '../../api/option-names.ts'
 import type { ExposedActors, ExposedLists, UserOf } from './expose.ts'
 import { LISTS } from './protocol.ts'
@@ -52,6 +53,7 @@ export interface GatewayOptions<
    */
   readonly user: (
     request: Request,
+    node: MeshNode,
   ) => NoInfer<Identified<UserOf<Actors, Lists>> | Promise<Identified<UserOf<Actors, Lists>>>>
   /** What clients can reach, by its names in URLs: `{ Chat: expose(Chat, …) }`. */
   readonly actors: Actors

@@ -144,6 +144,7 @@ const FAKE_HISTORY: ActorHistory = {
 type Listeners = { [E in keyof NodeEvents]?: Set<(detail: NodeEvents[E]) => void> }
 
 export class FakeNode implements MeshNode {
+  readonly services = {}
   readonly dashboard = undefined
   readonly peerId = FAKE_STATUS.peerId
   readonly name = FAKE_STATUS.name

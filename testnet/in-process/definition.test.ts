@@ -1,0 +1,105 @@
+// One definition of an app: its services and its jobs, also through crashes and deployments.
+
+import { expect, onTestFinished, test } from 'vitest'
+import { Actor } from '../../node/api/actor.ts'
+import { defineMesh, type Job } from '../../node/api/definition.ts'
+import { createTestMesh } from './create.ts'
+
+class Reports extends Actor {
+  override state = { made: [] as string[] }
+  make(dueAt: Date): void {
+    this.state.made.push(dueAt.toISOString().slice(8, 13))
+  }
+  made(): string[] {
+    return this.state.made
+  }
+  needsText(_text: string): void {}
+  mailer(): unknown {
+    return Reflect.get(this.context.services, 'mail')
+  }
+}
+
+const at = (hour: number): Job<'Reports', 'make'> => ({
+  cron: `0 ${hour} * * *`,
+  timeZone: 'UTC',
+  actor: 'Reports',
+  method: 'make',
+})
+const release = (jobs: Record<string, Job<'Reports', 'make'>>) => defineMesh({ actors: { Reports }, jobs })
+
+async function start(options: Parameters<typeof createTestMesh>[0]) {
+  const mesh = await createTestMesh({ now: new Date('2030-01-01T12:00Z'), ...options })
+  onTestFinished(() => mesh.close())
+  return { mesh, reports: mesh.actor(Reports, 'nightly') }
+}
+
+test('[job-runs-once]: a job needs no first call, and runs once for three hosts, whichever of them is lost', async () => {
+  const { mesh, reports } = await start(release({ nightly: at(3) }))
+  for (const peer of mesh.peers) {
+    await mesh.crash(peer)
+    await mesh.advance('1 day')
+    await mesh.restart(peer)
+  }
+  expect(await reports.made()).toEqual(['02T03', '03T03', '04T03'])
+})
+
+test('a release changes a job, the next removes it, and a rollback brings it back', async () => {
+  const first = release({ nightly: at(3) })
+  const { mesh, reports } = await start(first)
+  for (const next of [release({ nightly: at(5) }), defineMesh({ actors: { Reports } }), first]) {
+    await mesh.advance('1 day')
+    await mesh.deploy(next)
+  }
+  await mesh.advance('1 day')
+  expect(await reports.made()).toEqual(['02T03', '03T05', '05T03'])
+})
+
+test('a roll-out that stands still misses no time of either release', async () => {
+  const { mesh, reports } = await start(release({ nightly: at(3) }))
+  await mesh.restart(0, release({ nightly: at(5) }))
+  await mesh.advance('2 days')
+  expect(await reports.made()).toEqual(['02T03', '02T05', '03T03', '03T05'])
+})
+
+test('[missed-job-runs-late]: once for all the times at which the mesh was down', async () => {
+  const { mesh, reports } = await start(release({ nightly: at(3) }))
+  await mesh.settle()
+  await mesh.crash(...mesh.peers)
+  await mesh.advance('3 days')
+  await mesh.deploy()
+  await mesh.advance('1 day')
+  expect(await reports.made()).toEqual(['02T03', '05T03'])
+})
+
+test.each([
+  [{ cron: 'nightly' }, 'is no schedule'],
+  [{ timeZone: 'Berlin' }, 'is no schedule'],
+  [{ timeZone: undefined }, 'is incomplete'],
+  [{ actor: 'Report' }, 'name a class in "actors"'],
+  [{ method: 'mke' }, 'a public method'],
+  [{ nme: 'x' }, 'nme does not exist'],
+])('a job with %o is refused at the start', async (mistake, advice) => {
+  await expect(start(release({ nightly: { ...at(3), ...mistake } as never }))).rejects.toThrow(advice)
+})
+
+test('the compiler knows the classes and methods of jobs', () => {
+  // @ts-expect-error
+  defineMesh({ actors: { Reports }, jobs: { nightly: { ...at(3), actor: 'Report' } } })
+  // @ts-expect-error
+  defineMesh({ actors: { Reports }, jobs: { nightly: { ...at(3), method: 'needsText' } } })
+  expect(() => defineMesh({ actors: { Reports }, job: {} } as never)).toThrow('job does not exist')
+})
+
+test('fakes replace the services, also through a deployment', async () => {
+  const app = defineMesh({ actors: { Reports }, services: () => ({ mail: 'real' }) })
+  const { mesh, reports } = await start({ ...app, services: { mail: 'fake' } })
+  await mesh.deploy(app)
+  expect([await reports.mailer(), mesh.node.services]).toEqual(['fake', { mail: 'fake' }])
+  await mesh.deploy({ ...app, services: { mail: 'another fake' } })
+  expect(await reports.mailer()).toBe('another fake')
+})
+
+test('without services, their use fails with advice', async () => {
+  const { reports } = await start(release({}))
+  await expect(reports.mailer()).rejects.toThrow('there are no services here')
+})
