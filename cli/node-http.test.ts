@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { cli, tempDir } from './test-support/run-cli.ts'
 
 const ACTORS = `import { Actor, PublicError } from 'actor-mesh'
-import { defineGateway, expose } from 'actor-mesh/http'
+import { defineGateway } from 'actor-mesh/http'
 export class Door extends Actor {
   static options = { isolation: 'worker', readOnly: ['look'] }
   look() { return 'shut' }
@@ -17,7 +17,7 @@ export class Door extends Actor {
 `
 const GATEWAY = `export const gateway = defineGateway({
   user: () => ({ id: 'guest' }),
-  actors: { doors: expose(Door, { allow: () => true, methods: { look: [], open: [] } }) },
+  actors: (expose) => ({ doors: expose(Door, { allow: () => true, methods: { look: [], open: [] } }) }),
 })`
 
 function start(module: string) {

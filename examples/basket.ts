@@ -1,9 +1,9 @@
 // The actor for basket.test.ts. It is ordinary app code, without anything for tests.
 
-import { Actor, type ActorOptions } from 'actor-mesh'
+import { Actor } from 'actor-mesh'
 
 export class Basket extends Actor<{ items: string[] }> {
-  static readonly options: ActorOptions = { readOnly: ['items'] }
+  static readonly options = { readOnly: ['items'] } as const
   override state = { items: [] as string[] }
 
   /** Returns the present number of items. */

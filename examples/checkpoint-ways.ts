@@ -4,7 +4,7 @@
 //
 //   node examples/checkpoint-ways.ts
 
-import { Actor, type ActorClass, type ActorOptions, type MeshNode } from 'actor-mesh'
+import { Actor, type ActorClass, type MeshNode } from 'actor-mesh'
 import { isProgram, type LocalMesh, print, startLocalMesh } from './local-mesh.ts'
 
 interface Sum {
@@ -31,7 +31,7 @@ export class OnDisks extends Actor<Sum> {
 
 /** 2. "…and sync it across the cluster": that is done already. `replicas` says how far, here to five peers. */
 export class OnMoreDisks extends OnDisks {
-  static readonly options: ActorOptions = { replicas: 5 }
+  static readonly options = { replicas: 5 } as const
 }
 
 /** Gives an actor the node on which it runs, because several share this process. An app has only one. */
@@ -51,7 +51,7 @@ export class InKv extends Actor<Record<string, never>> {
 
 /** 4. "Write the state to an actor placed on the head node": this actor follows the head, and is as durable as any other. */
 export class SavedSums extends Actor<{ sums: Record<string, Sum> }> {
-  static readonly options: ActorOptions = { owner: 'head', readOnly: ['load'] }
+  static readonly options = { owner: 'head', readOnly: ['load'] } as const
   override state = { sums: {} as Record<string, Sum> }
   load(name: string): Sum {
     return this.state.sums[name] ?? NOTHING
@@ -86,7 +86,7 @@ async function through(
 ): Promise<number> {
   const process = (n: number): Promise<number> =>
     up()
-      .actor<OnDisks>(type as ActorClass<OnDisks>, 'one')
+      .actor(type as ActorClass<OnDisks>, 'one')
       .process(n, n)
   for (let n = 1; n <= 10; n += 1) await process(n)
   await mesh.copied()

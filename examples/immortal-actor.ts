@@ -5,7 +5,7 @@
 //   node examples/immortal-actor.ts
 //   mesh node --actors examples/immortal-actor.ts     to run it on peers of your own
 
-import { Actor, type ActorOptions } from 'actor-mesh'
+import { Actor } from 'actor-mesh'
 import { isProgram, print, startLocalMesh } from './local-mesh.ts'
 
 interface MyState {
@@ -15,7 +15,7 @@ interface MyState {
 
 export class ImmortalActor extends Actor<MyState> {
   // These are the defaults: restart for ever, retry a call until its time-out. A retried call takes effect once.
-  static readonly options: ActorOptions = { maxRestarts: -1, maxRetries: -1 }
+  static readonly options = { maxRestarts: -1, maxRetries: -1 } as const
 
   override state = { processed: 0, total: 0 }
 

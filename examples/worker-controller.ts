@@ -5,14 +5,7 @@
 //   node examples/worker-controller.ts
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import {
-  Actor,
-  ActorDiedError,
-  type ActorOptions,
-  type ActorRef,
-  ActorUnavailableError,
-  type MeshNode,
-} from 'actor-mesh'
+import { Actor, ActorDiedError, type ActorRef, ActorUnavailableError, type MeshNode } from 'actor-mesh'
 import { isProgram, print, startLocalMesh } from './local-mesh.ts'
 
 interface WorkerState {
@@ -50,7 +43,7 @@ export class Worker extends Actor<WorkerState> {
 
 /** Is not started again after the loss of its host, which is Ray's default. */
 export class MortalWorker extends Worker {
-  static readonly options: ActorOptions = { maxRestarts: 0, maxRetries: 0 }
+  static readonly options = { maxRestarts: 0, maxRetries: 0 } as const
 }
 
 /** Ray's controller, method by method. */

@@ -29,6 +29,7 @@ export type {
   AnyWatchRef,
   DeactivateReason,
   OwnState,
+  RefOf,
   SendRef,
   StateOf,
   WatchRef,

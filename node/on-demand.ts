@@ -1,6 +1,8 @@
 // The exports that need libp2p or hypercore. They load them at their first call, so that a module which only defines
 // actors is imported at once.
 
+import type { ActorClasses } from './api/actor.ts'
+import type { WithCheckedClasses } from './api/class-checks.ts'
 import type { MeshNode, NodeOptions, RestoreOutcome } from './api/node.ts'
 import { importNative } from './peer/platform/native.ts'
 
@@ -12,8 +14,10 @@ import { importNative } from './peer/platform/native.ts'
  * DATA_DIR_COPIED, DATA_DIR_UNREADABLE, DATA_DIR_OTHER_MESH, DATA_DIR_TOO_NEW, WRONG_SECRET, WRONG_KEY, PORT_IN_USE,
  * JOIN_FAILED, UNSUPPORTED_PLATFORM or BAD_INPUT.
  */
-export async function createNode(options: NodeOptions): Promise<MeshNode> {
-  return (await importNative(() => import('./peer/create-node.ts'))).createNode(options)
+export async function createNode<Actors extends ActorClasses>(
+  options: WithCheckedClasses<NodeOptions, Actors>,
+): Promise<MeshNode> {
+  return (await importNative(() => import('./peer/create-node.ts'))).createNode(options as NodeOptions)
 }
 
 /**

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { MeshNode } from '../../node/api/node.ts'
-import { createGateway, expose } from '../../node/web/http/index.ts'
+import { createGateway } from '../../node/web/http/index.ts'
 import { Counter, Wall } from './actors.ts'
 
 const ALL = 1e12
@@ -18,10 +18,10 @@ export async function serve(node: MeshNode): Promise<number> {
   const allow = () => true
   createGateway(node, {
     user: () => ({ id: 'bench' }),
-    actors: {
+    actors: (expose) => ({
       Counter: expose(Counter, { allow, methods: { increment: [] } }),
       Wall: expose(Wall, { allow, methods: { view: [] } }),
-    },
+    }),
     // One user stands for all, and a reader that stalls must stay to be measured.
     limits: { maxStrangers: 10_000, readTimeoutMs: 600_000 },
     budget: {

@@ -5,7 +5,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { z } from 'zod'
 import { Actor, createNode, type MeshNode, type NodeOptions } from '../../node/index.ts'
-import { createGateway, defineGateway, expose, USER } from '../../node/web/http/index.ts'
+import { createGateway, defineGateway, USER } from '../../node/web/http/index.ts'
 import { sleep } from './trial.ts'
 
 class Room extends Actor {
@@ -37,12 +37,12 @@ export const gateway = defineGateway({
     const id = headers.get('authorization')?.slice('Bearer '.length)
     return id ? { id } : undefined
   },
-  actors: {
+  actors: (expose) => ({
     Room: expose(Room, {
       allow: (_, { name }) => name !== 'private',
       methods: { say: [USER, text], mark: [text, text], last: [z.int().min(1).max(200)], search: [text] },
     }),
-  },
+  }),
   onError: () => {},
 })
 

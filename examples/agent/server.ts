@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 import { Actor, PublicError, type Workflow } from 'actor-mesh'
-import { defineGateway, expose } from 'actor-mesh/http'
+import { defineGateway } from 'actor-mesh/http'
 import { z } from 'zod'
 import { type Call, type Message, think } from './model.ts'
 import { shop } from './shop.ts'
@@ -10,7 +10,7 @@ const MAX_ROUNDS = 10
 const MUST_FINISH = { cancellable: false } // "stop" waits for these, so that no refund is forgotten
 
 export class Agent extends Actor<{ messages: Message[] }> {
-  static readonly options = { readOnly: ['view'] }
+  static readonly options = { readOnly: ['view'] } as const
   override state = { messages: [] as Message[] }
 
   ask(text: string) {
@@ -81,7 +81,7 @@ export const gateway = defineGateway({
     const secret = request.headers.get('authorization')?.match(/^Bearer ([\w-]{32,64})$/)?.[1]
     return secret ? { id: hash('sha256', secret).slice(0, 32) } : undefined
   },
-  actors: {
+  actors: (expose) => ({
     Agent: expose(Agent, {
       allow: (user, { name }) => name.startsWith(`${user.id}-`), // only one's own chats
       methods: {
@@ -91,7 +91,7 @@ export const gateway = defineGateway({
         view: [],
       },
     }),
-  },
+  }),
 })
 
 export type Api = typeof gateway

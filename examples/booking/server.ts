@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 import { Actor, type Workflow } from 'actor-mesh'
-import { defineGateway, expose } from 'actor-mesh/http'
+import { defineGateway } from 'actor-mesh/http'
 import { z } from 'zod'
 import { type Part, suppliers } from './suppliers.ts'
 
@@ -45,7 +45,7 @@ export class Trip extends Actor<{ day: string }> {
 
 /** The index of one day's trips, by UTC. The sends of a trip arrive once, and in order. */
 export class Day extends Actor<{ trips: Map<string, Summary> }> {
-  static readonly options = { readOnly: ['latest'] }
+  static readonly options = { readOnly: ['latest'] } as const
   override state = { trips: new Map<string, Summary>() }
 
   note(trip: string, news: Summary) {
@@ -63,7 +63,7 @@ export const gateway = defineGateway({
     const secret = request.headers.get('authorization')?.match(/^Bearer ([\w-]{32,64})$/)?.[1]
     return secret ? { id: hash('sha256', secret).slice(0, 32) } : undefined
   },
-  actors: {
+  actors: (expose) => ({
     // Nobody can guess a new trip's name, and a known one is booked already.
     Trip: expose(Trip, {
       allow: (_user, { name }) => z.uuid().safeParse(name).success,
@@ -74,7 +74,7 @@ export const gateway = defineGateway({
       allow: (_user, { name }) => z.iso.date().safeParse(name).success,
       methods: { latest: [] },
     }),
-  },
+  }),
 })
 
 export type Api = typeof gateway

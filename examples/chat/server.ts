@@ -1,13 +1,13 @@
 import { hash } from 'node:crypto'
 import { Actor } from 'actor-mesh'
-import { defineGateway, expose, USER } from 'actor-mesh/http'
+import { defineGateway, USER } from 'actor-mesh/http'
 import { z } from 'zod'
 
 type User = { id: string; nickname: string }
 type Message = { n: number; from: string; text: string; at: Date }
 
 export class Room extends Actor<{ messages: Message[] }, { user: User; value: { typing: boolean } }> {
-  static readonly options = { readOnly: ['view'] }
+  static readonly options = { readOnly: ['view'] } as const
   override state = { messages: [] as Message[] }
 
   say(user: User, text: string) {
@@ -28,13 +28,13 @@ export const gateway = defineGateway({
     const [token, nickname] = request.headers.get('authorization')?.match(/^Bearer (\w{1,20})\b.*/) ?? []
     return token && nickname ? { id: hash('sha256', token).slice(0, 32), nickname } : undefined
   },
-  actors: {
+  actors: (expose) => ({
     Room: expose(Room, {
       allow: (_user, { name }) => /^[\w-]{1,30}$/.test(name),
       methods: { say: [USER, z.string().trim().min(1).max(2000)], view: [] },
       presence: z.object({ typing: z.boolean() }),
     }),
-  },
+  }),
 })
 
 export type Api = typeof gateway

@@ -9,15 +9,7 @@ import type { LogStore } from '../../checkpoint/store/port.ts'
 import { MemoryTable, type SortedTable } from '../../checkpoint/store/sorted-table.ts'
 import type { Capabilities } from '../../mesh/capabilities.ts'
 import { type ActorKey, type LogKey, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
-import type {
-  ActorClass,
-  ActorClasses,
-  ActorContext,
-  ActorRef,
-  AnyActor,
-  AnyRef,
-  DeactivateReason,
-} from '../api/actor.ts'
+import type { ActorClass, ActorClasses, ActorContext, AnyRef, DeactivateReason, RefOf } from '../api/actor.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../api/actor-options.ts'
 import type { CallOptions } from '../api/call-options.ts'
 import type { Job } from '../api/definition.ts'
@@ -312,7 +304,7 @@ export class Runtime {
     return this.#hosting.host
   }
 
-  ref<A extends AnyActor>(type: ActorClass<A>, name: string, ...init: unknown[]): ActorRef<A>
+  ref<Class extends ActorClass>(type: Class, name: string, ...init: unknown[]): RefOf<Class>
   ref(type: string, name: string, ...init: unknown[]): AnyRef
   ref(type: string | ActorClass, name: string, ...init: unknown[]): AnyRef {
     return this.#refTo({ ...this.#appTarget(type, name, init), isOfNode: true })

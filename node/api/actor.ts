@@ -16,6 +16,7 @@ import type { Schedule } from './schedule-types.ts'
 import type { Services } from './services.ts'
 import type { ActorStatus } from './status.ts'
 import type { Presence, Watch } from './watch.ts'
+import type { Watcher } from './watcher.ts'
 import type { Workflows } from './workflow-types.ts'
 
 /** Holds the path of the package that defines a class, to detect a second installation in one process. */
@@ -143,7 +144,7 @@ export interface ActorContext<Present = unknown> {
    * They leave when the changes that the method has seen are durable. If the method is retried, they return their first
    * results and are not executed again. Unlike those through a node, they share the method's signal and time limit.
    */
-  actor<A extends AnyActor>(type: ActorClass<A>, name: string, ...init: unknown[]): ActorRef<A>
+  actor<Class extends ActorClass>(type: Class, name: string, ...init: unknown[]): RefOf<Class>
   actor(type: string, name: string, ...init: unknown[]): AnyRef
   /**
    * The current presences: the value of each `ref.presence(value)`, by an ID that it keeps until its end. It is not
@@ -234,7 +235,11 @@ type Method<F> = F extends (...args: infer Args) => infer Result
   : never
 
 /** Names of the class's public methods. */
-type MethodName<A, K extends keyof A> = K extends keyof Actor | 'onActivate' | 'onDeactivate' | `_${string}`
+export type MethodName<A, K extends keyof A> = K extends
+  | keyof Actor
+  | 'onActivate'
+  | 'onDeactivate'
+  | `_${string}`
   ? never
   : A[K] extends (...args: never[]) => unknown
     ? K
@@ -242,15 +247,26 @@ type MethodName<A, K extends keyof A> = K extends keyof Actor | 'onActivate' | '
 
 /**
  * A reference: the public methods of the class. Each resolves with the result once the change is durable.
+ * `Reads` are the names in `readOnly`; by default they are unknown.
  */
-export type ActorRef<A extends AnyActor> = {
+export type ActorRef<A extends AnyActor, Reads = string> = {
   readonly [K in keyof A as MethodName<A, K>]: Method<A[K]>
 } & RefMembers<
-  ActorRef<A>,
+  ActorRef<A, Reads>,
   A['context']['present'] extends ReadonlyMap<string, infer Present> ? Present : never
 > &
   WithSend<SendRef<A>> &
-  WithWatch<WatchRef<A>>
+  WithWatch<WatchRef<A, Reads>>
+
+/** The names in a class's `readOnly`. They are `string` unless its options are written `as const`. */
+export type ReadsOf<Class extends ActorClass> = 'options' extends keyof Class
+  ? 'readOnly' extends keyof NonNullable<Class['options']>
+    ? NonNullable<NonNullable<Class['options']>['readOnly']>[number]
+    : never
+  : never
+
+/** The reference that a class gives. It fits where an `ActorRef` of its instances is expected. */
+export type RefOf<Class extends ActorClass> = ActorRef<InstanceType<Class>, ReadsOf<Class>>
 
 type OneWay<F> = F extends (...args: infer Args) => unknown ? (...args: Args) => Promise<void> : never
 
@@ -274,21 +290,10 @@ export interface WithSend<Methods> {
   readonly send: Methods
 }
 
-/** Whether a method is synchronous, as far as its type says. */
-type IsWatchable<F> = F extends (...args: never[]) => infer Result
-  ? 0 extends 1 & Result
-    ? true
-    : [Extract<Result, PromiseLike<unknown>>] extends [never]
-      ? true
-      : false
-  : false
-
-/** The synchronous public methods of the class as watches. No type says which of them are in `readOnly`. */
-export type WatchRef<A extends AnyActor> = {
-  readonly [K in keyof A as IsWatchable<A[K]> extends true ? MethodName<A, K> : never]: A[K] extends (
-    ...args: infer Args
-  ) => infer Result
-    ? (...args: Args) => Watch<Result>
+/** The public methods of the class as watches. Only the synchronous ones among `Reads` can be called. */
+export type WatchRef<A extends AnyActor, Reads = string> = {
+  readonly [K in keyof A as MethodName<A, K>]: A[K] extends (...args: infer Args) => infer Result
+    ? Watcher<K & string, Reads, Result, Args, Watch<Result>>
     : never
 }
 

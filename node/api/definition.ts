@@ -1,6 +1,7 @@
 // One description of an app, for every way of running it (ADR 0063). It is only data: nothing starts when it is made.
 
 import type { ActorClass, ActorClasses, ActorRef } from './actor.ts'
+import type { CheckedClasses } from './class-checks.ts'
 import { BadInputError } from './errors.ts'
 import { checkNames } from './option-names.ts'
 import type { ServicesOption } from './services.ts'
@@ -58,7 +59,8 @@ export function defineMesh<
   Actors extends Readonly<Record<string, ActorClass>>,
   Gateway extends object = never,
 >(
-  definition: MeshDefinition<Actors, Gateway> & {
+  definition: Omit<MeshDefinition<Actors, Gateway>, 'actors'> & {
+    readonly actors: CheckedClasses<Actors>
     readonly jobs?: Readonly<Record<string, NoInfer<JobOf<Actors>>>>
   },
 ): MeshDefinition<Actors, Gateway> & ([Gateway] extends [never] ? unknown : { readonly gateway: Gateway }) {

@@ -9,8 +9,8 @@ export interface StateOptions {
 }
 
 /** An actor's state as of one of its records. */
-export interface ActorState {
-  readonly state: object
+export interface ActorState<State = object> {
+  readonly state: State
   readonly record: number
   /** Time of the record by the clock of the host that wrote it, in milliseconds. */
   readonly at: number | undefined

@@ -4,7 +4,7 @@
 import type { Role } from '../../mesh/registry/roles.ts'
 import type { Report } from '../../mesh/registry/types.ts'
 import type { MeshSettings } from '../../mesh/settings.ts'
-import type { ActorClass, ActorClasses, ActorRef, AnyActor, AnyRef, StateOf } from './actor.ts'
+import type { ActorClass, ActorClasses, AnyActor, AnyRef, RefOf, StateOf } from './actor.ts'
 import type { ActorPage, ActorQuery } from './actor-list.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from './actor-options.ts'
 import type { CallOptions } from './call-options.ts'
@@ -459,13 +459,13 @@ export interface MeshNode {
   readonly closed: Promise<void>
 
   /** Returns a typed reference. The first call that is no read creates the actor, with `init` as its constructor's arguments. */
-  actor<A extends AnyActor>(type: ActorClass<A>, name: string, ...init: unknown[]): ActorRef<A>
+  actor<Class extends ActorClass>(type: Class, name: string, ...init: unknown[]): RefOf<Class>
   actor(type: string, name: string, ...init: unknown[]): AnyRef
   /**
    * The daemons of a type (`static options = { daemon: true }`), one for each peer that has one, according to this
    * peer's copy of the registry. Calls to the daemon of an absent peer wait for the peer.
    */
-  daemons<A extends AnyActor>(type: ActorClass<A>): readonly Daemon<ActorRef<A>>[]
+  daemons<Class extends ActorClass>(type: Class): readonly Daemon<RefOf<Class>>[]
   daemons(type: string): readonly Daemon<AnyRef>[]
   /** Calls a method by names, without types. Creates the actor if the method may write. Rejects with a MeshError or ActorError. */
   call(
@@ -524,8 +524,14 @@ export interface MeshNode {
    * Reads an actor's state from its log, on any peer and without running its code: also if this peer lacks the class, or
    * if the actor is busy, passivated, stopped or does not start. `notes` says if it may lack something. Rejects with
    * NOT_FOUND if there is no such actor, with BAD_INPUT if there is no such record or this peer lacks the encryption key,
-   * and with MESH_UNAVAILABLE if no replica of the log answers.
+   * and with MESH_UNAVAILABLE if no replica of the log answers. The state is not migrated: it has the class's type only
+   * if `version` is that of the class.
    */
+  actorState<A extends AnyActor>(
+    type: ActorClass<A>,
+    name: string,
+    options?: StateOptions,
+  ): Promise<ActorState<StateOf<A>>>
   actorState(type: ActorClass | string, name: string, options?: StateOptions): Promise<ActorState>
   /**
    * Explains in sentences whether an actor answers and what it waits for, where it lives and why, who keeps it, and what

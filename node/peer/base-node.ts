@@ -4,7 +4,7 @@ import { peerId } from '../../mesh/ids.ts'
 import type { Report } from '../../mesh/registry/types.ts'
 import { deleteType } from '../actors/lifecycle.ts'
 import { refuseReserved } from '../actors/type/reserved.ts'
-import type { ActorClass, ActorRef, AnyActor, AnyRef, DeactivateReason, StateOf } from '../api/actor.ts'
+import type { ActorClass, AnyActor, AnyRef, DeactivateReason, RefOf, StateOf } from '../api/actor.ts'
 import type { ActorPage, ActorQuery } from '../api/actor-list.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../api/actor-options.ts'
 import type { CallOptions } from '../api/call-options.ts'
@@ -68,13 +68,13 @@ export abstract class BaseNode {
     return (this.#leaving ?? this.#closing) !== undefined
   }
 
-  actor<A extends AnyActor>(type: ActorClass<A>, name: string, ...init: unknown[]): ActorRef<A>
+  actor<Class extends ActorClass>(type: Class, name: string, ...init: unknown[]): RefOf<Class>
   actor(type: string, name: string, ...init: unknown[]): AnyRef
   actor(type: string | ActorClass, name: string, ...init: unknown[]): AnyRef {
     return this.#parts.runtime.ref(type as string, name, ...init)
   }
 
-  daemons<A extends AnyActor>(type: ActorClass<A>): readonly Daemon<ActorRef<A>>[]
+  daemons<Class extends ActorClass>(type: Class): readonly Daemon<RefOf<Class>>[]
   daemons(type: string): readonly Daemon<AnyRef>[]
   daemons(type: string | ActorClass): readonly Daemon<AnyRef>[] {
     const { runtime, driver } = this.#parts
@@ -131,6 +131,12 @@ export abstract class BaseNode {
     return this.#parts.driver.registry?.reports ?? []
   }
 
+  actorState<A extends AnyActor>(
+    type: ActorClass<A>,
+    name: string,
+    options?: StateOptions,
+  ): Promise<ActorState<StateOf<A>>>
+  actorState(type: string | ActorClass, name: string, options?: StateOptions): Promise<ActorState>
   async actorState(type: string | ActorClass, name: string, options?: StateOptions): Promise<ActorState> {
     return this.#parts.actorView.state(this.#parts.runtime.nameOf(type), name, options)
   }

@@ -4,7 +4,8 @@ import { EventEmitter } from 'node:events'
 import { type PeerId, peerId } from '../../mesh/ids.ts'
 import { watchStrayErrors } from '../../node/actors/execute/stray-errors.ts'
 import { namesOf } from '../../node/actors/type/type-names.ts'
-import type { ActorClass } from '../../node/api/actor.ts'
+import type { ActorClass, ActorClasses } from '../../node/api/actor.ts'
+import type { WithCheckedClasses } from '../../node/api/class-checks.ts'
 import { BadInputError, MeshUnavailableError } from '../../node/api/errors.ts'
 import type { MeshNode, NodeEvents } from '../../node/api/node.ts'
 import { outside } from '../../node/api/running-call.ts'
@@ -25,8 +26,10 @@ import { hasFakeTimers, IN_FLIGHT_MS, MeshTime } from './time.ts'
  * Starts a mesh in this process, with the real protocol and the real actor runtime on disks and a network in memory. Its
  * clock moves as far as awaited calls need, and by {@link TestMesh.advance}. Rejects with BAD_INPUT.
  */
-export function createTestMesh(options: TestMeshOptions = {}): Promise<TestMesh> {
-  return startTestMesh(options)
+export function createTestMesh<Actors extends ActorClasses>(
+  options: WithCheckedClasses<TestMeshOptions, Actors> = {},
+): Promise<TestMesh> {
+  return startTestMesh(options as TestMeshOptions)
 }
 
 export async function startTestMesh(options: TestMeshOptions, saboteur?: Saboteur): Promise<TestMesh> {

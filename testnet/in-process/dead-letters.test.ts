@@ -65,7 +65,7 @@ async function stage(actors: Record<string, typeof Mailer | typeof Order> = { Ma
         .warnings.filter((text) => text.includes('dead letter'))
         .join(),
     )
-  const sent = (name = 'main') => mesh.actor<Mailer>(actors['Mailer'] as typeof Mailer, name).sent()
+  const sent = (name = 'main') => mesh.actor(actors['Mailer'] as typeof Mailer, name).sent()
   return { mesh, node: mesh.node, order: mesh.actor(Order, 'one'), sent, warnings, lines }
 }
 

@@ -47,7 +47,7 @@ class Unindexed extends Actor<State> {
     Object.assign(this.state, fields)
   }
   async setAt(name: string, fields: Partial<State>) {
-    await this.context.actor<Unindexed>('User' as never, name).set(fields)
+    await this.context.actor<typeof Unindexed>('User' as never, name).set(fields)
   }
   setLater(fields: Partial<State>) {
     this.schedule.after(10, this.set, fields)
@@ -89,7 +89,7 @@ async function stage(actors: ActorClasses = { User }) {
   const lines: string[] = []
   const mesh = await createTestMesh({ peers: 3, actors, log: (line) => lines.push(line) })
   onTestFinished(() => mesh.close())
-  const user = (name: string, ...init: unknown[]) => mesh.actor<User>('User' as never, name, ...init)
+  const user = (name: string, ...init: unknown[]) => mesh.actor<typeof User>('User' as never, name, ...init)
   return { mesh, user, lines, emails: () => mesh.node.index('User', 'email') }
 }
 

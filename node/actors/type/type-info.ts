@@ -6,6 +6,7 @@ import { DEFAULT_REPLICAS } from '../../../mesh/log-types.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { Actor, COPY } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
+import { RESERVED_METHODS } from '../../api/class-checks.ts'
 import { BadInputError, UnknownMethodError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { RECORD } from '../../api/watch.ts'
@@ -60,8 +61,6 @@ export interface TypeInfo extends TypeEntry {
 
 /** Methods that only the runtime calls. */
 const HOOKS: ReadonlySet<string> = new Set(['onActivate', 'onDeactivate'])
-/** Members that references have in addition to the methods of their actors. */
-const REF_MEMBERS: readonly string[] = ['with', 'status', 'presence', 'history', 'rewind']
 /** A class must have both or neither. */
 const OWN_STATE: readonly string[] = ['getState', 'loadState']
 /** More replicas slow down every write, without making anything safer in practice. */
@@ -83,10 +82,10 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
   const all = withoutGenerators(name, type, [...methodsOf(type)])
   const allMethods = new Set(all.filter((method) => !HOOKS.has(method)))
   const methods = new Set([...allMethods].filter((method) => !method.startsWith('_')))
-  for (const method of REF_MEMBERS)
+  for (const method of RESERVED_METHODS)
     if (methods.has(method))
       throw new BadInputError(
-        `${name}.${method} can't be called, because references have their own ${method}. Rename it`,
+        `${name}.${method} can't be called, because references need the name ${method} themselves. Rename it`,
       )
   const readOnly = new Set(input.readOnly ?? [])
   for (const method of readOnly) {

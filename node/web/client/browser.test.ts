@@ -11,7 +11,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { Actor, createNode, type MeshNode } from '../../index.ts'
 import { CHROMIUM } from '../../test-support/chromium.ts'
-import { createGateway, expose, type GatewayUser, USER } from '../http/index.ts'
+import { createGateway, type Expose, type GatewayUser, USER } from '../http/index.ts'
 import { balance } from './test-support/balancer.ts'
 
 const OFFLINE_MS = 1000 * Number(process.env['OFFLINE_SECONDS'] ?? 0)
@@ -66,7 +66,9 @@ test.skipIf(CHROMIUM === undefined)(
       return signedIn.has(id) && Number(issued) === generation ? { id } : undefined
     }
     const methods = { say: [USER, z.string()], view: [USER] } as const
-    const actors = { Room: expose(Room, { allow: () => true, methods, presence: z.null() }) }
+    const actors = (expose: Expose) => ({
+      Room: expose(Room, { allow: () => true, methods, presence: z.null() }),
+    })
 
     const root = mkdtempSync(join(tmpdir(), 'pages-'))
     const nodes: MeshNode[] = []

@@ -5,7 +5,7 @@ import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { createTestMesh } from '../../../testnet/in-process/index.ts'
 import { Actor, index } from '../../index.ts'
-import { createGateway, expose, exposeIndex, type GatewayUser, USER, type UserBudget } from '../http/index.ts'
+import { createGateway, type GatewayUser, USER, type UserBudget } from '../http/index.ts'
 import { connect, SESSION } from '../http/test-support/served.ts'
 import { type ClientOptions, createClient } from './index.ts'
 import { listening } from './test-support/balancer.ts'
@@ -44,8 +44,10 @@ async function start({
   const errors: unknown[] = []
   const gateway = createGateway(mesh.node, {
     user: ({ headers }) => ({ id: headers.get('authorization')!.slice('Bearer '.length) }),
-    actors: { Desk: expose(Desk, { allow: () => true, methods: { file: [USER, z.number()] } }) },
-    lists: {
+    actors: (expose) => ({
+      Desk: expose(Desk, { allow: () => true, methods: { file: [USER, z.number()] } }),
+    }),
+    lists: (exposeIndex) => ({
       mine: exposeIndex(Ticket, 'mine', {
         args: [z.number().default(0)],
         range: ({ id }, gte) => ({ prefix: [id], gte, reverse: true }),
@@ -55,7 +57,7 @@ async function start({
         range: async ({ id }) => deputies.has(id) && { prefix: deputies.get(id)! },
       }),
       careless: exposeIndex(Ticket, 'mine', { range: ({ id }) => ({ prefix: deputies.get(id)! }) }),
-    },
+    }),
     budget,
     onError: (error) => errors.push(error),
   })

@@ -1,5 +1,6 @@
 // The client, as an app sees it.
 
+import type { Watcher } from '../../api/watcher.ts'
 import type { ActorApi, ApiOf, HasApi, ListsOf, Paging } from '../http/api.ts'
 import type { ClientError } from './error.ts'
 
@@ -43,9 +44,13 @@ export type ClientRef<Api extends ActorApi> = {
 } & {
   /** For synchronous methods in `readOnly`. */
   readonly watch: {
-    readonly [K in keyof Api['methods']]: (
-      ...args: Api['methods'][K]['args']
-    ) => ClientWatch<Api['methods'][K]['returns']>
+    readonly [K in keyof Api['methods']]: Watcher<
+      K & string,
+      Api['reads'],
+      Api['methods'][K]['returns'],
+      Api['methods'][K]['args'],
+      ClientWatch<Api['methods'][K]['returns']>
+    >
   }
   /** Shows the user to the actor's reads, with this value. `onError` is called at each change of its `error`. */
   presence(

@@ -4,6 +4,8 @@
 export interface ActorApi {
   /** By name: the arguments that a client gives, and what the method itself returns, which may be a promise. */
   readonly methods: Readonly<Record<string, { readonly args: unknown[]; readonly returns: unknown }>>
+  /** The names in `readOnly`, or `string` if they are unknown. */
+  readonly reads: unknown
   /** The value that a client gives. `never` if presence is not open. */
   readonly presence: unknown
 }

@@ -12,7 +12,7 @@ const MIB = 2 ** 20
 const BOB = { authorization: 'Bearer bob' }
 const refusedFor = (limit: string) => ({ status: 429, detail: expect.stringContaining(limit) })
 const settingsWith = (options: Partial<GatewayOptions> = {}) =>
-  settingsOf({ user: () => undefined, actors: {}, ...options })
+  settingsOf({ user: () => undefined, actors: () => ({}), ...options })
 
 function fake(...toFake: ('performance' | 'setTimeout' | 'clearTimeout')[]): void {
   vi.useFakeTimers({ toFake })

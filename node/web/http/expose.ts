@@ -1,7 +1,7 @@
 // How an app says what clients may reach, and the types that keep its schemas true to its methods.
 
 import type { StandardSchemaV1 } from '@standard-schema/spec'
-import type { ActorClass, ActorRef, AnyActor } from '../../api/actor.ts'
+import type { ActorClass, ActorRef, AnyActor, ReadsOf } from '../../api/actor.ts'
 import type { Indexes, IndexKey, IndexRange, KeyPrefix } from '../../api/indexes.ts'
 import type { MeshNode } from '../../api/node.ts'
 import type { ActorApi, ListApi } from './api.ts'
@@ -15,12 +15,12 @@ export interface GatewayUser {
 }
 
 /** What a user asks for. */
-export interface Access {
+export interface Access<Method extends string | undefined = string | undefined> {
   readonly kind: 'call' | 'watch' | 'presence'
   /** The name of the actor. */
   readonly name: string
   /** Undefined for presence. */
-  readonly method: string | undefined
+  readonly method: Method
   /**
    * Whether the actor existed a moment ago. An `allow` that reads it is interrupted once and called again, and from then on
    * costs a round trip to the actor's host. The class option `creates` costs none, and no deletion can come between.
@@ -28,18 +28,24 @@ export interface Access {
   readonly exists: boolean
 }
 
-type Schemas<Args> = { readonly [At in keyof Args]: StandardSchemaV1<unknown, Args[At]> | typeof USER }
-
-/** For each public method: a schema for each argument. */
-export type MethodSchemas<A extends AnyActor> = {
-  readonly [K in keyof A & keyof ActorRef<A> as ActorRef<A>[K] extends (...args: never) => Promise<unknown>
-    ? K
-    : never]?: A[K] extends (...args: infer Args) => unknown ? Schemas<Args> : never
+type Schemas<Args, User> = {
+  readonly [At in keyof Args]:
+    | StandardSchemaV1<unknown, Args[At]>
+    | ([User] extends [Args[At]]
+        ? typeof USER
+        : 'a schema, because the result of user() does not fit this argument')
 }
 
-export interface ExposeOptions<User, Methods, Presence> {
+/** For each public method: a schema for each argument. */
+export type MethodSchemas<A extends AnyActor, User> = {
+  readonly [K in keyof A & keyof ActorRef<A> as ActorRef<A>[K] extends (...args: never) => Promise<unknown>
+    ? K
+    : never]?: A[K] extends (...args: infer Args) => unknown ? Schemas<Args, User> : never
+}
+
+export interface ExposeOptions<User, Methods, Presence, Method extends string | undefined> {
   /** Runs before each call, watch and presence, and again for those that last: at a `recheck`, and every ten minutes. Only `true` allows. */
-  readonly allow: (user: User, access: Access, node: MeshNode) => boolean | Promise<boolean>
+  readonly allow: (user: User, access: Access<Method>, node: MeshNode) => boolean | Promise<boolean>
   /** The methods that clients may call, each with a Standard Schema for each argument. Those in `readOnly` can be watched. */
   readonly methods: Methods
   /** Opens presence. Reads see `{ user, value }` in `this.context.present`. */
@@ -57,37 +63,24 @@ type Inputs<List> = List extends readonly [infer First, ...infer Rest]
       : [Input<First>, ...Inputs<Rest>]
   : []
 
-/** What the arguments in the places of USER need a user to be. */
-type Needs<List, Args> = List extends readonly [infer First, ...infer Rest]
-  ? Args extends readonly [(infer Arg)?, ...infer Others]
-    ? (First extends typeof USER ? Arg : unknown) & Needs<Rest, Others>
-    : unknown
-  : unknown
-
-type NeedsOf<A, Methods> = {
-  [K in keyof Methods & keyof A]: (
-    user: A[K] extends (...args: infer Args) => unknown ? Needs<Methods[K], Args> : unknown,
-  ) => void
-}[keyof Methods & keyof A] extends (user: infer All) => void
-  ? All
-  : never
-
-interface ApiFrom<A, Methods, Presence> {
+interface ApiFrom<A, Reads, Methods, Presence> {
   readonly methods: {
     readonly [K in keyof Methods & keyof A]: {
       readonly args: Inputs<Methods[K]>
       readonly returns: A[K] extends (...args: never) => infer Result ? Result : never
     }
   }
+  readonly reads: Reads
   readonly presence: Input<Presence>
 }
 
-/** A class with what clients may do with it. It accepts users of the type `User`. */
-export interface Exposed<User = never, Api = ActorApi>
+/** A class with what clients may do with it. */
+export interface Exposed<Api = ActorApi>
   extends ExposeOptions<
-    User,
+    never,
     Readonly<Record<string, readonly (StandardSchemaV1 | typeof USER)[]>>,
-    StandardSchemaV1 | undefined
+    StandardSchemaV1 | undefined,
+    string | undefined
   > {
   readonly type: ActorClass
   /** Only a type. */
@@ -102,23 +95,23 @@ export interface Exposed<User = never, Api = ActorApi>
  *       methods: { say: [USER, z.string().max(8000)], view: [] },
  *     })
  *
- * If `allow` needs more of the user than the methods do, give its first parameter a type.
+ * It is the parameter of the gateway's `actors`, and no import, because only so it knows what `user` returns.
  */
-export function expose<
-  A extends AnyActor,
-  const Methods extends MethodSchemas<A>,
+export type Expose<User = GatewayUser> = <
+  Class extends ActorClass,
+  const Methods extends MethodSchemas<InstanceType<Class>, User>,
   Presence extends StandardSchemaV1 | undefined = undefined,
-  User = GatewayUser & NeedsOf<A, Methods>,
 >(
-  type: ActorClass<A>,
+  type: Class,
   options: ExposeOptions<
     User,
-    Methods & Record<Exclude<keyof Methods, keyof MethodSchemas<A>>, never>,
-    Presence
+    Methods & Record<Exclude<keyof Methods, keyof MethodSchemas<InstanceType<Class>, User>>, never>,
+    Presence,
+    NoInfer<keyof Methods & string> | (Presence extends undefined ? never : undefined)
   >,
-): NoInfer<Exposed<User & NeedsOf<A, Methods>, ApiFrom<A, Methods, Presence>>> {
-  return { ...options, type } as Exposed<User & NeedsOf<A, Methods>, ApiFrom<A, Methods, Presence>>
-}
+) => NoInfer<Exposed<ApiFrom<InstanceType<Class>, ReadsOf<Class>, Methods, Presence>>>
+
+export const expose: Expose = (type, options) => ({ ...options, type }) as never
 
 /** The exposed classes by their names in URLs. */
 export type ExposedActors = Readonly<Record<string, Exposed>>
@@ -145,9 +138,9 @@ export interface ExposeIndexOptions<User, Args extends readonly StandardSchemaV1
   readonly maxLimit?: number
 }
 
-/** An index with the ranges that clients get. It accepts users of the type `User`. */
-export interface ExposedList<User = never, Api = ListApi>
-  extends ExposeIndexOptions<User, readonly StandardSchemaV1[], IndexKey> {
+/** An index with the ranges that clients get. */
+export interface ExposedList<Api = ListApi>
+  extends ExposeIndexOptions<never, readonly StandardSchemaV1[], IndexKey> {
   readonly type: { readonly indexes: Indexes }
   readonly index: string
   /** Only a type. */
@@ -160,32 +153,22 @@ export interface ExposedList<User = never, Api = ListApi>
  *
  *     exposeIndex(Ticket, 'mine', { range: (user) => ({ prefix: [user.id], reverse: true }) })
  *
- * If `range` needs more of the user than the ID, give its first parameter a type.
+ * It is the parameter of the gateway's `lists`.
  */
-export function exposeIndex<
+export type ExposeIndex<User = GatewayUser> = <
   Declared extends Indexes,
   Name extends keyof Declared & string,
   const Args extends readonly StandardSchemaV1[] = [],
-  User = GatewayUser,
 >(
   type: { readonly indexes: Declared },
   index: Name,
   options: ExposeIndexOptions<User, Args, NonNullable<Declared[Name]['row']>['key']>,
-): NoInfer<
-  ExposedList<User, { readonly args: Inputs<Args>; readonly row: NonNullable<Declared[Name]['row']> }>
-> {
-  return { ...options, type, index } as never
-}
+) => NoInfer<ExposedList<{ readonly args: Inputs<Args>; readonly row: NonNullable<Declared[Name]['row']> }>>
+
+export const exposeIndex: ExposeIndex = (type, index, options) => ({ ...options, type, index }) as never
 
 /** The lists by their names in URLs. */
 export type ExposedLists = Readonly<Record<string, ExposedList>>
-
-/** The user that all of these classes and lists need. */
-export type UserOf<Actors extends ExposedActors, Lists extends ExposedLists> =
-  | Actors[keyof Actors]['allow']
-  | Lists[keyof Lists]['range'] extends (user: infer User, ...more: never) => unknown
-  ? GatewayUser & User
-  : never
 
 export const isSchema = (schema: StandardSchemaV1): boolean =>
   typeof schema?.['~standard']?.validate === 'function'

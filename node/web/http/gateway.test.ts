@@ -7,7 +7,7 @@ import { Actor, type MeshNode, PublicError } from '../../index.ts'
 import { report } from '../../ops/metrics/instruments.ts'
 import type { MeasuredNode } from '../../ops/metrics/peer-state.ts'
 import { PrometheusMeter } from '../../ops/metrics/prometheus.ts'
-import { createGateway, expose, USER } from './index.ts'
+import { createGateway, type Expose, USER } from './index.ts'
 import { Room, served } from './test-support/served.ts'
 
 const user = () => ({ id: 'ada' })
@@ -37,7 +37,7 @@ test("a keyed call and its nested call take effect once, although the gateway's 
   const order = async (node: MeshNode, key: string) => {
     const gateway = createGateway(node, {
       user,
-      actors: { Shop: expose(Shop, { allow, methods: { order: [] } }) },
+      actors: (expose) => ({ Shop: expose(Shop, { allow, methods: { order: [] } }) }),
     })
     const init = { method: 'POST', headers: { 'idempotency-key': key } }
     return (await gateway.fetch(new Request('http://shop/mesh/Shop/shop/order', init))).json()
@@ -77,11 +77,14 @@ test('mistakes in its options are found at the start', async () => {
   const { mesh } = await served()
   const wrong = [
     // @ts-expect-error: private
-    { actors: { Room: expose(Room, { allow, methods: { _clear: [] } }) } },
+    { actors: (expose: Expose) => ({ Room: expose(Room, { allow, methods: { _clear: [] } }) }) },
     // @ts-expect-error: no schema
-    { actors: { Room: expose(Room, { allow, methods: { say: [USER, String] } }) } },
+    { actors: (expose: Expose) => ({ Room: expose(Room, { allow, methods: { say: [USER, String] } }) }) },
     // @ts-expect-error: `allow` is required
-    { actors: { Room: expose(Room, { methods: { say: [USER, z.string()] } }) } },
+    { actors: (expose: Expose) => ({ Room: expose(Room, { methods: { say: [USER, z.string()] } }) }) },
+    { actors: {} },
+    { actors: () => {} },
+    { lists: async () => ({}) },
     { path: 'mesh' },
     { origins: ['*'] },
     { limits: { maxConnections: 0 } },
@@ -89,7 +92,7 @@ test('mistakes in its options are found at the start', async () => {
     { origin: [] },
   ]
   for (const options of wrong)
-    expect(() => createGateway(mesh.node, { user, actors: {}, ...(options as object) })).toThrow(
+    expect(() => createGateway(mesh.node, { user, actors: () => ({}), ...(options as object) })).toThrow(
       expect.objectContaining({ code: 'BAD_INPUT' }),
     )
 })

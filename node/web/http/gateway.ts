@@ -6,7 +6,7 @@ import type { HasApi } from './api.ts'
 import { attach } from './attach.ts'
 import type { ExposedActors, ExposedLists } from './expose.ts'
 import { Guard } from './guard.ts'
-import { type GatewayOptions, settingsOf } from './options.ts'
+import { type GatewayOptions, type Identified, settingsOf } from './options.ts'
 import { answer } from './requests.ts'
 
 type Apis<All extends ExposedActors | ExposedLists> = {
@@ -44,7 +44,8 @@ export interface Gateway<
 export function createGateway<
   Actors extends ExposedActors,
   Lists extends ExposedLists = Record<never, never>,
->(node: MeshNode, options: GatewayOptions<Actors, Lists>): Gateway<Actors, Lists> {
+  Found extends Identified = Identified,
+>(node: MeshNode, options: GatewayOptions<Actors, Lists, Found>): Gateway<Actors, Lists> {
   const guard = new Guard(node, settingsOf(options as unknown as GatewayOptions))
   const close = (): Promise<void> => guard.close()
   void node.closed.then(close)
@@ -66,6 +67,9 @@ export function createGateway<
 export function defineGateway<
   Actors extends ExposedActors,
   Lists extends ExposedLists = Record<never, never>,
->(options: GatewayOptions<Actors, Lists>): GatewayOptions<Actors, Lists> & HasApi<Apis<Actors>, Apis<Lists>> {
+  Found extends Identified = Identified,
+>(
+  options: GatewayOptions<Actors, Lists, Found>,
+): GatewayOptions<Actors, Lists, Found> & HasApi<Apis<Actors>, Apis<Lists>> {
   return options
 }

@@ -1,10 +1,12 @@
 // actor-mesh/http: lets browsers and programs in any language call and watch actors.
 //
-//   import { createGateway, expose, USER } from 'actor-mesh/http'
+//   import { createGateway, USER } from 'actor-mesh/http'
 //
 //   const gateway = createGateway(node, {
 //     user: (request) => userOfCookie(request.headers.get('cookie')),
-//     actors: { Room: expose(Room, { allow: () => true, methods: { say: [USER, z.string()], view: [] } }) },
+//     actors: (expose) => ({
+//       Room: expose(Room, { allow: () => true, methods: { say: [USER, z.string()], view: [] } }),
+//     }),
 //   })
 //   gateway.attach(server)   // POST /mesh/Room/lobby/say ["hello"]
 
@@ -13,12 +15,12 @@ import '#node-version'
 
 export {
   type Access,
+  type Expose,
   type Exposed,
   type ExposedList,
+  type ExposeIndex,
   type ExposeIndexOptions,
   type ExposeOptions,
-  expose,
-  exposeIndex,
   type GatewayUser,
   type ListRange,
   USER,

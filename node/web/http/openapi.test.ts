@@ -4,17 +4,19 @@ import { Ajv2020 } from 'ajv/dist/2020.js'
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { createTestMesh } from '../../../testnet/in-process/index.ts'
-import { createGateway, expose, USER } from './index.ts'
+import { createGateway, USER } from './index.ts'
 import { AUTHORIZATION, described, Shelf } from './test-support/described.ts'
 
 async function start() {
   const mesh = await createTestMesh({ actors: { Shelf }, peers: 1 })
   onTestFinished(() => mesh.close())
   const bare = { '~standard': { version: 1, vendor: 'own', validate: async () => ({ value: '' }) } } as const
-  const odd = expose(Shelf, { allow: () => true, methods: { put: [USER, bare, z.date()] } })
   const gateway = createGateway(mesh.node, {
     user: described.user,
-    actors: { ...described.actors, 'a b': odd },
+    actors: (expose) => ({
+      ...described.actors(expose),
+      'a b': expose(Shelf, { allow: () => true, methods: { put: [USER, bare, z.date()] } }),
+    }),
   })
   const ask = (path: string, init?: RequestInit) =>
     gateway.fetch(

@@ -3,7 +3,15 @@
 import { BadInputError } from '../../api/errors.ts'
 import type { MeshNode } from '../../api/node.ts'
 import { checkNames } from '../../api/option-names.ts'
-import type { ExposedActors, ExposedLists, UserOf } from './expose.ts'
+import {
+  type Expose,
+  type ExposedActors,
+  type ExposedLists,
+  type ExposeIndex,
+  expose,
+  exposeIndex,
+  type GatewayUser,
+} from './expose.ts'
 import { LISTS } from './protocol.ts'
 
 /** Limits of one gateway. */
@@ -39,26 +47,35 @@ export interface UserBudget {
 }
 
 /** What `user` returns: the user, and perhaps when the login ends. Methods and `allow` do not get that field. */
-type Identified<User> = (User & { readonly loginExpiresAt?: Date | undefined }) | null | undefined
+type Login = (GatewayUser & { readonly loginExpiresAt?: Date | undefined }) | null | undefined
+
+export type Identified = Login | Promise<Login>
+
+/** The user that `allow`, `range` and methods get. */
+type UserOf<Found> = WithoutExpiry<NonNullable<Awaited<Found>>>
+type WithoutExpiry<User> = User extends unknown
+  ? 'loginExpiresAt' extends keyof User
+    ? Omit<User, 'loginExpiresAt'>
+    : User
+  : never
 
 /** Options of `createGateway`. */
 export interface GatewayOptions<
   Actors extends ExposedActors = ExposedActors,
   Lists extends ExposedLists = Record<never, never>,
+  Found extends Identified = Identified,
 > {
   /**
    * Says who sends a request, from its URL and headers: plain data with an `id`, or nothing for the answer 401. It must
    * be equal for each request of the user, because a repeated call needs the same arguments. Only `loginExpiresAt` may
-   * differ: at that Date, the connections of this login end with 401.
+   * differ: at that Date, the connections of this login end with 401. Write it before `actors` and `lists`, which take
+   * the user's type from it.
    */
-  readonly user: (
-    request: Request,
-    node: MeshNode,
-  ) => NoInfer<Identified<UserOf<Actors, Lists>> | Promise<Identified<UserOf<Actors, Lists>>>>
-  /** What clients can reach, by its names in URLs: `{ Chat: expose(Chat, …) }`. */
-  readonly actors: Actors
-  /** Ranges of indexes, by their names in URLs: `{ myChats: exposeIndex(Chat, 'mine', …) }`. */
-  readonly lists?: Lists
+  readonly user: (request: Request, node: MeshNode) => Found
+  /** What clients can reach, by its names in URLs: `(expose) => ({ Chat: expose(Chat, …) })`. */
+  readonly actors: (expose: Expose<UserOf<Found>>) => Actors
+  /** Ranges of indexes, by their names in URLs: `(exposeIndex) => ({ myChats: exposeIndex(Chat, 'mine', …) })`. */
+  readonly lists?: (exposeIndex: ExposeIndex<UserOf<Found>>) => Lists
   /** The beginning of the gateway's URLs. Default `/mesh`. */
   readonly path?: string
   /** Other sites whose pages may use the gateway, with their user's cookies, such as `https://example.com`. Default: none. */
@@ -69,7 +86,9 @@ export interface GatewayOptions<
   readonly onError?: (error: unknown) => void
 }
 
-export type Settings = Required<GatewayOptions<ExposedActors, ExposedLists>> & {
+export type Settings = Required<Omit<GatewayOptions, 'actors' | 'lists'>> & {
+  readonly actors: ExposedActors
+  readonly lists: ExposedLists
   readonly limits: GatewayLimits
   readonly budget: UserBudget
 }
@@ -113,13 +132,22 @@ function numbersOf<Numbers extends object>(
 
 const printError = (error: unknown): void => console.error('actor-mesh: a request has failed:', error)
 
+const ACTORS = 'a function such as (expose) => ({ Chat: expose(Chat, …) })'
+const RANGES = "a function such as (exposeIndex) => ({ myChats: exposeIndex(Chat, 'mine', …) })"
+
+function madeBy<Helper, Made>(make: (helper: Helper) => Made, helper: Helper, advice: string): Made {
+  const made = typeof make === 'function' ? make(helper) : undefined
+  if (typeof made !== 'object' || made === null || made instanceof Promise) throw new BadInputError(advice)
+  return made
+}
+
 /** Throws BadInputError. */
 export function settingsOf(options: GatewayOptions): Settings {
-  if (typeof options?.user !== 'function' || typeof options.actors !== 'object' || options.actors === null)
-    throw new BadInputError(
-      'a gateway needs { user: (request) => ({ id }), actors: { Chat: expose(Chat, …) } }',
-    )
-  const { user, actors, lists = {}, path = '/mesh', origins = [], onError = printError } = options
+  if (typeof options?.user !== 'function')
+    throw new BadInputError('a gateway needs { user: (request) => ({ id }), actors: (expose) => ({ … }) }')
+  const { user, path = '/mesh', origins = [], onError = printError } = options
+  const actors = madeBy(options.actors, expose, `actors must be ${ACTORS}`)
+  const lists = madeBy(options.lists ?? (() => ({})), exposeIndex, `lists must be ${RANGES}`)
   if (Object.hasOwn(actors, LISTS))
     throw new BadInputError(`actors.${LISTS} would have the URLs of the option "lists": give it another name`)
   const limits = numbersOf('limits', LIMITS, options.limits, MAX_TIMER_MS)

@@ -14,7 +14,7 @@ test("a recheck at another peer ends a user's sockets and streams, and asks abou
   const [ada, bob] = [await signIn(), await signIn('bob')]
   const stream = await gateway.fetch(request('Room/lobby/view', undefined, EVENTS))
   login.mockReturnValue(undefined)
-  await createGateway(mesh.peer(1), { user: () => undefined, actors: {} }).recheck({ user: 'ada' })
+  await createGateway(mesh.peer(1), { user: () => undefined, actors: () => ({}) }).recheck({ user: 'ada' })
   await mesh.settle()
   expect(await ada.next()).toMatchObject(LOGGED_OUT)
   expect(await stream.text()).toContain('UNAUTHENTICATED')

@@ -209,9 +209,13 @@ export class FakeNode implements MeshNode {
   reports = (): ReturnType<MeshNode['reports']> => []
   metrics = async (): Promise<readonly PeerMetrics[]> => this.currentMetrics
   currentState: ActorState = { state: {}, record: 1, at: undefined, version: 0, taskQueue: [], notes: [] }
-  async actorState(type: string, name: string, { record }: StateOptions = {}): Promise<ActorState> {
+  async actorState(
+    type: string | ActorClass,
+    name: string,
+    { record }: StateOptions = {},
+  ): Promise<ActorState<never>> {
     this.asked.push(`state ${type}/${name} ${record}`)
-    return this.currentState
+    return this.currentState as ActorState<never>
   }
   async explainActor(type: string, name: string): Promise<ActorExplained> {
     const sentences = [`${type}/${name} answers calls.`]

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { afterAll, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
 import { Actor, createNode, PublicError } from '../../../index.ts'
-import { type Access, createGateway, expose, type GatewayLimits, USER } from '../../http/index.ts'
+import { type Access, createGateway, type GatewayLimits, USER } from '../../http/index.ts'
 import { type ClientOptions, createClient } from '../index.ts'
 import { listening } from './balancer.ts'
 
@@ -61,7 +61,7 @@ export async function serve(limits: Partial<GatewayLimits> = {}) {
       const id = request.headers.get('authorization')?.slice('Bearer '.length)
       return id === undefined ? undefined : { id }
     },
-    actors: {
+    actors: (expose) => ({
       Room: expose(Room, {
         allow,
         methods: {
@@ -75,7 +75,7 @@ export async function serve(limits: Partial<GatewayLimits> = {}) {
         },
         presence: z.string().max(10),
       }),
-    },
+    }),
   })
   const server = createServer()
   gateway.attach(server)

@@ -2,7 +2,7 @@
 
 import { z } from 'zod'
 import { Actor, PublicError } from '../../../index.ts'
-import { defineGateway, expose, type GatewayUser, USER } from '../index.ts'
+import { defineGateway, type GatewayUser, USER } from '../index.ts'
 
 const Tag = z.enum(['new', 'old']).meta({ id: 'a/tag' })
 const Tree = z.object({
@@ -37,7 +37,7 @@ export const AUTHORIZATION = 'Bearer secret'
 
 export const described = defineGateway({
   user: ({ headers }) => (headers.get('authorization') === AUTHORIZATION ? { id: 'ada' } : undefined),
-  actors: {
+  actors: (expose) => ({
     Shelf: expose(Shelf, {
       allow: (_user, { name }) => !name.startsWith('x'),
       methods: {
@@ -48,5 +48,5 @@ export const described = defineGateway({
         count: [],
       },
     }),
-  },
+  }),
 })

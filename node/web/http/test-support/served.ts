@@ -8,7 +8,7 @@ import { type ClientOptions, WebSocket } from 'ws'
 import { z } from 'zod'
 import { createTestMesh } from '../../../../testnet/in-process/index.ts'
 import { Actor, PublicError } from '../../../index.ts'
-import { type Access, createGateway, expose, type GatewayOptions, type GatewayUser, USER } from '../index.ts'
+import { type Access, createGateway, type GatewayOptions, type GatewayUser, USER } from '../index.ts'
 import {
   type ClientMessage,
   decodeGatewayMessage,
@@ -53,7 +53,7 @@ export class Room extends Actor<{ lines: string[] }> {
 export const SESSION = 'a-session-of-a-test'
 export const LOBBY = { type: 'Room', name: 'lobby' }
 
-type Options = Partial<Omit<GatewayOptions, 'actors' | 'user'>> & {
+type Options = Partial<Omit<GatewayOptions, 'actors' | 'lists' | 'user'>> & {
   readonly peers?: number
   /** What `user` makes of a token. */
   readonly login?: (id: string) => GatewayUser | undefined | Promise<GatewayUser | undefined>
@@ -74,7 +74,7 @@ export async function served({
       const id = headers.get('authorization')?.slice('Bearer '.length)
       return id ? login(id) : undefined
     },
-    actors: {
+    actors: (expose) => ({
       Room: expose(Room, {
         allow,
         methods: {
@@ -87,7 +87,7 @@ export async function served({
         },
         presence: z.string(),
       }),
-    },
+    }),
     onError: (error) => errors.push(error),
     ...more,
   })

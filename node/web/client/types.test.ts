@@ -1,0 +1,74 @@
+// The compiler runs these tests: the types that lead from `user` and a class through a gateway to a client.
+
+import { expectTypeOf, test } from 'vitest'
+import { z } from 'zod'
+import { Actor, defineMesh, index, type MeshNode } from '../../index.ts'
+import { createGateway, defineGateway, USER } from '../http/index.ts'
+import type { Client, ClientWatch } from './types.ts'
+
+interface Member {
+  id: string
+  team: string
+}
+
+class Room extends Actor {
+  static readonly options = { readOnly: ['view', 'slowly'] } as const
+  static readonly indexes = { byTeam: index(() => ({ key: ['a' as string, 1 as number] })) }
+  say(_from: Member, _text: string) {}
+  view() {
+    return 1
+  }
+  async slowly() {}
+}
+
+test('allow and range know the user, and a client knows the reads', () => {
+  const gateway = defineGateway({
+    async user(request) {
+      return request.url ? { id: 'ada', team: 'red', loginExpiresAt: new Date() } : undefined
+    },
+    actors: (expose) => ({
+      Room: expose(Room, {
+        allow(user, { method }) {
+          expectTypeOf(user).toEqualTypeOf<Member>()
+          expectTypeOf(method).toEqualTypeOf<'say' | 'view' | 'slowly'>()
+          return true
+        },
+        methods: { say: [USER, z.string().refine((text) => text !== '')], view: [], slowly: [] },
+      }),
+      Lobby: expose(Room, {
+        allow: (_user, { method }) => expectTypeOf(method).toEqualTypeOf<'view' | undefined>(),
+        methods: { view: [] },
+        presence: z.null(),
+      }),
+    }),
+    lists: (exposeIndex) => ({
+      ours: exposeIndex(Room, 'byTeam', { range: (user) => ({ prefix: [user.team] }) }),
+    }),
+  })
+  const app = defineMesh({ actors: { Room }, gateway })
+  const errors = (client: Client<typeof app.gateway>, node: MeshNode): unknown[] => [
+    expectTypeOf(client.actor('Room', 'a').watch.view()).toEqualTypeOf<ClientWatch<number>>(),
+    // @ts-expect-error: it writes
+    client.actor('Room', 'a').watch.say(''),
+    // @ts-expect-error: asynchronous
+    client.actor('Room', 'a').watch.slowly(),
+    createGateway(node, app.gateway).recheck({ list: 'ours' }),
+  ]
+  expectTypeOf(errors).toBeFunction()
+})
+
+test('a user must have what allow and the methods need', () => {
+  defineGateway({
+    user: (request) => ({ id: request.url }),
+    actors: (expose) => ({
+      Room: expose(Room, {
+        // @ts-expect-error: this user has no team
+        allow: (user) => user.team === 'red',
+        // @ts-expect-error: which `say` needs, too
+        methods: { say: [USER, z.string()] },
+      }),
+    }),
+  })
+  // @ts-expect-error: no ID
+  defineGateway({ user: () => ({ name: 'Ada' }), actors: () => ({}) })
+})
