@@ -23,6 +23,10 @@ const DOCUMENTS: readonly { readonly path: string; readonly complete: boolean }[
     'history',
     'gateway',
     'client',
+    'apps',
+    'login',
+    'yjs',
+    'indexes',
   ].map((page) => ({
     path: `docs/guide/${page}.md`,
     complete: true,

@@ -117,7 +117,7 @@ function specifierFor(specifier: string, documentFolder: string, from: string): 
 /** With the claims at hand, on the first line, which is a document's title. */
 function withImports(text: string, resolve: (specifier: string) => string, claims: string): string {
   const code = text.replace(
-    /(\bfrom |\bimport )'([^']+)'/g,
+    /(\bfrom |\bimport |\bdeclare module )'([^']+)'/g,
     (_all, before: string, name: string) => `${before}'${resolve(name)}'`,
   )
   return code.includes('claims.') ? `import * as claims from '${claims}'${code}` : code
