@@ -104,9 +104,10 @@ async function respond(guard: Guard, incoming: IncomingMessage, response: Server
   } catch (error) {
     reply = { ...new Visit(guard, 'http').failed(error, problemReply), isUnpaid: true }
   }
-  const { status, headers, body, isUnpaid } = reply
+  const { status, headers, body, isUnpaid, payer } = reply
   if (isUnpaid) await guard.seats.beforeRefusal()
-  if (!incoming.complete) linger(incoming)
+  if (!incoming.complete)
+    linger(incoming, (bytes) => (payer ? payer.bytes.pay(bytes) : guard.seats.discarded(bytes)))
   if (typeof body === 'string') headers['content-length'] = String(Buffer.byteLength(body))
   if (body instanceof ReadableStream) {
     if (response.destroyed) return body.cancel()
@@ -120,9 +121,11 @@ async function respond(guard: Guard, incoming: IncomingMessage, response: Server
   if (response.writableLength > 0) response.setTimeout(guard.settings.limits.readTimeoutMs)
 }
 
-function linger(incoming: IncomingMessage): void {
+/** Each chunk is a new buffer, even if nobody looks at it. So it is paid for. */
+function linger(incoming: IncomingMessage, pay: (bytes: number) => void): void {
   let left = LINGER_BYTES
   incoming.resume().on('data', ({ length }: Buffer) => {
+    pay(length)
     left -= length + BYTES_OF.chunk
     if (left < 0) incoming.pause()
   })
@@ -155,7 +158,7 @@ function upgrade(
     guard.seats.awaitHello(seat)
     sockets.handleUpgrade(incoming, raw, head, (socket) => {
       raw.off('close', free)
-      new ClientConnection(guard, seat, request, socket, raw)
+      new ClientConnection(guard, seat, () => requestOf(incoming), socket, raw)
     })
   } catch (error) {
     const { status, headers, body } = new Visit(guard, 'websocket').failed(error, problemReply)

@@ -1,4 +1,6 @@
 import { once } from 'node:events'
+import { setImmediate } from 'node:timers/promises'
+import { queryObjects } from 'node:v8'
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { Watch } from '../../api/watch.ts'
 import { Budget } from './budget.ts'
@@ -176,6 +178,12 @@ describe('a user', () => {
     expect((await answers).filter(({ status }) => status === 429).length).toBeGreaterThan(7)
   })
 
+  it('pays for a body that is refused, and still read', async () => {
+    const { request, json } = await start({ bytesPerSecond: 10_000 })
+    expect((await fetch(request('Room/lobby/unlisted', new Uint8Array(MIB)))).status).toBe(404)
+    await expect.poll(() => json('Room/lobby/unlisted')).toMatchObject(refusedFor('bytesPerSecond'))
+  })
+
   it('loses a socket for half a message beyond the budget, and for a flood of pings', async () => {
     const { signIn } = await start({ heldBytes: 200_000 })
     const [ada, bob] = [await signIn(), await signIn('bob')]
@@ -183,6 +191,33 @@ describe('a user', () => {
     for (let n = 0; n < 300; n++) bob.socket.ping()
     expect(await ada.next()).toMatchObject({ kind: 'closing', body: refusedFor('heldBytes') })
     expect(await bob.closed).toBe(1006)
+  })
+})
+
+describe('a stranger', () => {
+  it('makes refusals late with large bodies', async () => {
+    const { request } = await served()
+    const discarded = vi.spyOn(Seats.prototype, 'discarded')
+    onTestFinished(() => discarded.mockRestore())
+    const large = request('Room/lobby/say', new Uint8Array(MIB), { authorization: '' })
+    expect((await fetch(large)).status).toBe(401)
+    await expect.poll(() => discarded.mock.calls.reduce((sum, [bytes]) => sum + bytes, 0)).toBe(MIB)
+
+    fake('performance')
+    const seats = new Seats(settingsWith())
+    const isPrompt = () => Promise.race([seats.beforeRefusal().then(() => true), setImmediate(false)])
+    expect(await isPrompt()).toBe(true)
+    seats.discarded(1000 * MIB)
+    expect(await isPrompt()).toBe(false)
+    vi.advanceTimersByTime(1100)
+    expect(await isPrompt()).toBe(true)
+  })
+
+  it('keeps no Request in memory with a silent socket', async () => {
+    const { url } = await served()
+    const before = queryObjects(Request, { format: 'count' })
+    for (let n = 0; n < 10; n++) await connect(url)
+    expect(queryObjects(Request, { format: 'count' })).toBeLessThan(before + 5)
   })
 })
 

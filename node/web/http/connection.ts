@@ -53,7 +53,8 @@ const KEPT_FAILURES = 512
 export class ClientConnection {
   readonly #guard: Guard
   readonly #seat: Seat
-  readonly #request: Request
+  /** Makes the request that has opened the connection. Keeping one would take kilobytes, also for each stranger. */
+  readonly #request: () => Request
   readonly #socket: PacedSocket
   readonly #transport: 'http' | 'websocket'
   /** The last calls that were refused for now, with the reason. Their successors must not overtake them. */
@@ -68,7 +69,7 @@ export class ClientConnection {
   /** Until a hello is late. */
   #timer: NodeJS.Timeout | undefined
 
-  constructor(guard: Guard, seat: Seat, request: Request, socket: Socket, raw: Writable) {
+  constructor(guard: Guard, seat: Seat, request: () => Request, socket: Socket, raw: Writable) {
     this.#guard = guard
     this.#seat = seat
     this.#request = request
@@ -149,7 +150,7 @@ export class ClientConnection {
 
   async #hello({ session, token }: Message<'hello'>, visit: Visit): Promise<void> {
     const guard = this.#guard
-    const request = new Request(this.#request)
+    const request = this.#request()
     if (token !== undefined) request.headers.set('authorization', `Bearer ${token}`)
     const before = this.#client
     // Each run of `allow` counts as a request, unless the gateway has asked for this hello.

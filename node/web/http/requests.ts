@@ -35,6 +35,8 @@ export interface Reply {
   readonly body: string | ReadableStream<Uint8Array> | null
   /** A refusal that has cost no budget anything. */
   readonly isUnpaid?: boolean
+  /** Pays for the rest of the body, if that is still read. */
+  readonly payer?: Budget | undefined
 }
 
 /** Passes on the chunks of a body until `take` returns false. Rejects if the client is gone. */
@@ -76,7 +78,7 @@ export async function answer(
     reply.headers['access-control-expose-headers'] = 'retry-after'
     reply.headers['access-control-allow-credentials'] = 'true'
   }
-  return reply
+  return { ...reply, payer: seat?.budget }
 }
 
 async function serve(
@@ -149,7 +151,13 @@ async function serveStream(guard: Guard, request: Request, read: ReadBody, seat:
   const hello = await bodyOf(headers, read, { ...limits, maxMessageBytes: MAX_LINE }, seat)
   guard.seats.checkOpen()
   const socket = streams.open((): string | undefined => connection.userId)
-  const connection = new ClientConnection(guard, seat, new Request(url, { headers }), socket, socket.raw)
+  const connection = new ClientConnection(
+    guard,
+    seat,
+    () => new Request(url, { headers }),
+    socket,
+    socket.raw,
+  )
   await socket.receive(0, hello)
   return eventsReply(socket.events)
 }

@@ -4,7 +4,7 @@
 //   loses its oldest connection. Refusing the newest would let silent connections keep everybody out.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { RateLimiter } from 'limiter'
+import { TokenBucket } from 'limiter'
 import { Budget, BYTES_OF, type Holding } from './budget.ts'
 import type { Settings } from './options.ts'
 import { RequestRefused } from './problems.ts'
@@ -34,6 +34,8 @@ const NO_ADDRESS = 'unknown'
 const FIRST_SWEEP = 1000
 const PROMPT_REFUSALS_PER_SECOND = 100
 const LATE_REFUSAL_MS = 1000
+/** So much of a refused body counts as one more refusal. */
+const REFUSAL_BYTES = 16 * 1024
 
 export class Seats {
   readonly #settings: Settings
@@ -43,12 +45,17 @@ export class Seats {
   readonly #ofNetworks = new Map<string, Set<Seat>>()
   /** A budget outlasts its user's connections, or connecting again would cancel a debt. */
   readonly #budgets = new Map<string, Budget>()
-  readonly #refusals = new RateLimiter({ tokensPerInterval: PROMPT_REFUSALS_PER_SECOND, interval: 'second' })
+  readonly #refusals = new TokenBucket({
+    bucketSize: PROMPT_REFUSALS_PER_SECOND,
+    tokensPerInterval: PROMPT_REFUSALS_PER_SECOND,
+    interval: 'second',
+  })
   #sweepAt = FIRST_SWEEP
   #isClosed = false
 
   constructor(settings: Settings) {
     this.#settings = settings
+    this.#refusals.content = PROMPT_REFUSALS_PER_SECOND
   }
 
   checkOpen(): void {
@@ -98,6 +105,13 @@ export class Seats {
   /** A refusal that no budget pays for takes time, too. During a flood it comes late, which slows down who waits for it. */
   async beforeRefusal(): Promise<void> {
     if (!this.#refusals.tryRemoveTokens(1)) await sleep(LATE_REFUSAL_MS, undefined, { ref: false })
+  }
+
+  /** Counts bytes of a refused body that no budget pays for. The debt ends a second after a flood. */
+  discarded(bytes: number): void {
+    const refusals = this.#refusals
+    refusals.drip()
+    refusals.content = Math.max(refusals.content - bytes / REFUSAL_BYTES, -refusals.bucketSize)
   }
 
   async close(): Promise<void> {
