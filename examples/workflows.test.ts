@@ -92,6 +92,15 @@ test.skipIf(CHROMIUM === undefined)(
     await repeated.closed
     await button('Stop').waitFor({ state: 'hidden' })
     await shows('one two three')
+
+    await page.getByRole('link', { name: 'New chat' }).click()
+    await button('What can you do?').click()
+    const chats = page.getByRole('navigation').getByRole('link')
+    await expect
+      .poll(() => chats.allTextContents(), { timeout: 30_000 })
+      .toEqual(['What can you do?', 'Refund 7!'])
+    await chats.last().click()
+    await shows('one two three')
     expect(errors).toEqual([])
   },
 )

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto'
-import { Actor, PublicError, type Workflow } from 'actor-mesh'
+import { Actor, index, PublicError, type Workflow } from 'actor-mesh'
 import { defineGateway } from 'actor-mesh/http'
 import { z } from 'zod'
 import { type Call, type Message, think } from './model.ts'
@@ -9,13 +9,23 @@ const DAY = 24 * 60 * 60 * 1000
 const MAX_ROUNDS = 10
 const MUST_FINISH = { cancellable: false } // "stop" waits for these, so that no refund is forgotten
 
-export class Agent extends Actor<{ messages: Message[] }> {
+type Chat = { messages: Message[]; askedAt: number }
+
+/** Its name is the ID of its user, a dash, and anything. */
+export class Agent extends Actor<Chat> {
   static readonly options = { readOnly: ['view'] } as const
-  override state = { messages: [] as Message[] }
+  static readonly indexes = {
+    byUser: index(
+      ({ messages: [first], askedAt }: Chat, name) =>
+        first && { key: [name.split('-')[0], askedAt], value: first.text.slice(0, 60) },
+    ),
+  }
+  override state: Chat = { messages: [], askedAt: 0 }
 
   ask(text: string) {
     if (!this.workflows.start('answer', this._answer)) throw new PublicError('BUSY', 'The agent is busy.')
     this.state.messages.push({ from: 'user', text, calls: [] })
+    this.state.askedAt = Date.now()
   }
   decide(id: string, verdict: 'yes' | 'no') {
     const call = this.state.messages.at(-1)?.calls.find((call) => call.id === id)
@@ -40,11 +50,11 @@ export class Agent extends Actor<{ messages: Message[] }> {
         return think(memory, signal, (token) => update(() => (this._last().text += token)))
       })
       if (calls.length === 0) return
-      for (const [index, call] of calls.entries()) {
-        const n = `${round}.${index + 1}`
+      for (const [at, call] of calls.entries()) {
+        const n = `${round}.${at + 1}`
         await flow.turn(`call ${n}`, () => this._last().calls.push(call))
         const result = await this._use(flow, call, n)
-        await flow.turn(`result ${n}`, () => (this._last().calls[index].result = result), MUST_FINISH)
+        await flow.turn(`result ${n}`, () => (this._last().calls[at].result = result), MUST_FINISH)
       }
     }
   }
@@ -91,6 +101,9 @@ export const gateway = defineGateway({
         view: [],
       },
     }),
+  }),
+  lists: (exposeIndex) => ({
+    myChats: exposeIndex(Agent, 'byUser', { range: (user) => ({ prefix: [user.id], reverse: true }) }),
   }),
 })
 

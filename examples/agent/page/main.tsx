@@ -12,7 +12,8 @@ const token: string = localStorage.secret
 const digest = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(token))
 const user = Array.from(new Uint8Array(digest, 0, 16), (byte) => byte.toString(16).padStart(2, '0')).join('')
 const name = `${user}-${new URLSearchParams(location.search).get('chat') ?? 'demo'}`
-const agent = createClient<Api>({ url: '/mesh', token }).actor('Agent', name)
+const client = createClient<Api>({ url: '/mesh', token })
+const agent = client.actor('Agent', name)
 
 function App() {
   const { value, live, error } = useWatch(agent.watch.view())
@@ -29,6 +30,7 @@ function App() {
         <span className={live ? 'status live' : 'status'}>{live ? 'live' : 'connecting'}</span>
         <a href={`?chat=${Date.now().toString(36)}`}>New chat</a>
       </header>
+      <MyChats />
       <div className="history" role="log">
         {value?.messages.length === 0 && (
           <div className="ideas">
@@ -66,6 +68,23 @@ function App() {
         </button>
       </form>
     </main>
+  )
+}
+
+function MyChats() {
+  const { value } = useWatch(client.list('myChats').watch({ limit: 20 }))
+  return (
+    <nav aria-label="My chats">
+      {value?.rows.map((chat) => (
+        <a
+          key={chat.name}
+          href={`?chat=${encodeURIComponent(chat.name.slice(user.length + 1))}`}
+          aria-current={chat.name === name}
+        >
+          {chat.value}
+        </a>
+      ))}
+    </nav>
   )
 }
 
