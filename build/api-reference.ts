@@ -96,7 +96,7 @@ export function apiText({ exported, parts }: Api): string {
     [`### ${name}`, ...(docstring === '' ? [] : [docstring]), `\`\`\`ts\n${code}\n\`\`\``].join('\n\n')
   return `${[
     '# API',
-    'Everything that `actor-mesh` and its entries `/http`, `/client`, `/react` and `/test` export, from their docstrings.\nWritten by `npm run build`: change those, not this.\nThe guide is [actors.md](../guide/actors.md), tables of options, events and errors are in [options-and-errors.md](options-and-errors.md).',
+    'Everything that `actor-mesh` and its entries `/http`, `/client`, `/react`, `/server` and `/test` export, from their docstrings.\nWritten by `npm run build`: change those, not this.\nThe guide is [actors.md](../guide/actors.md), tables of options, events and errors are in [options-and-errors.md](options-and-errors.md).',
     ...groups.map(({ title, all }) =>
       wrap(
         all.map(({ name }) => `[${name}](#${name.toLowerCase()})`).join(' · '),

@@ -21,6 +21,13 @@ mkdirSync(dirname(reference), { recursive: true })
 writeFileSync(
   reference,
   apiText(
-    readApi(dist, ['node', 'node/web/http', 'node/web/client', 'node/web/react', 'testnet/in-process']),
+    readApi(dist, [
+      'node',
+      'node/web/http',
+      'node/web/client',
+      'node/web/react',
+      'node/server',
+      'testnet/in-process',
+    ]),
   ),
 )

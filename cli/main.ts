@@ -8,6 +8,7 @@ import { createNode } from '../node/on-demand.ts'
 import { ControlClient } from '../node/ops/control/client.ts'
 import { exitNow } from '../node/peer/platform/exit.ts'
 import { printable } from '../node/printable.ts'
+import { dataDirIn } from '../node/server/environment.ts'
 import { loadCommands } from './commands.ts'
 import { TESTNET_DIR } from './helpers/command.ts'
 import { viewError } from './helpers/errors.ts'
@@ -15,9 +16,6 @@ import { EXIT, type ExitCode, exitCodeOf } from './helpers/exit-codes.ts'
 import { guarded, type Io, processIo, type Services } from './helpers/io.ts'
 import { wrap } from './helpers/output.ts'
 import { parseAndRun } from './helpers/program.ts'
-
-/** The data directory if neither --data-dir nor MESH_DATA_DIR is set. */
-const DEFAULT_DATA_DIR = './mesh-data'
 
 /** Long enough to write the rest of the output. */
 const EXIT_GRACE_MS = 1_000
@@ -53,7 +51,7 @@ export async function main(argv: readonly string[]): Promise<void> {
 export async function run(argv: readonly string[], terminal: Io, services: Services): Promise<ExitCode> {
   const io = guarded(terminal)
   const flags = { verbose: argv.includes('--verbose'), json: argv.includes('--json') }
-  const dataDir = io.env['MESH_DATA_DIR'] || DEFAULT_DATA_DIR
+  const dataDir = dataDirIn(io.env)
   try {
     return await parseAndRun(argv, await loadCommands(argv[0]), { io, services, dataDir })
   } catch (error) {

@@ -4,6 +4,8 @@ import { resolve } from 'node:path'
 import { Option } from 'commander'
 import type { MeshNode, NodeOptions } from '../node/api/node.ts'
 import { MIN_MEMORY_BYTES } from '../node/memory-budget.ts'
+import { inviteIn, LEAVE_TIMEOUT_MS, parseBytes } from '../node/server/environment.ts'
+import { readKeys, readSecret } from '../node/server/secret-files.ts'
 import { type CommandSpec, type CommonOptions, collect, type Run } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
@@ -13,15 +15,7 @@ import { loadGateway, pageFolder } from './helpers/load-gateway.ts'
 import { logEvents } from './helpers/node-events.ts'
 import { type NodeLog, nodeLog } from './helpers/node-log.ts'
 import { startingText, startText } from './helpers/node-text.ts'
-import {
-  parseAddress,
-  parseBytes,
-  parseCount,
-  parseDuration,
-  parseLabels,
-  parseResources,
-} from './helpers/parse.ts'
-import { readKeys, readSecret } from './helpers/secret-files.ts'
+import { parseAddress, parseCount, parseDuration, parseLabels, parseResources } from './helpers/parse.ts'
 import { untilStopped } from './helpers/shutdown.ts'
 
 interface Options extends CommonOptions {
@@ -51,9 +45,6 @@ interface Options extends CommonOptions {
   readonly http?: string
   readonly page?: string
 }
-
-/** Process managers kill a process after 10 s to 90 s, and a node takes up to 4 s more to close. */
-const LEAVE_TIMEOUT_MS = 5000
 
 export const nodeCommand: CommandSpec = {
   usage: 'node',
@@ -196,10 +187,10 @@ function nodeOptions(options: Options, log: NodeLog, { cwd, env }: Io): NodeOpti
       ...(options.busyTimeout !== undefined && { busyTimeoutMs: options.busyTimeout }),
     },
     ...(options.secretFile !== undefined && {
-      secret: readSecret('--secret-file', resolve(cwd, options.secretFile), log),
+      secret: readSecret('--secret-file', resolve(cwd, options.secretFile), log.command),
     }),
     ...(options.encryptionKeyFile !== undefined && {
-      encryption: readKeys(resolve(cwd, options.encryptionKeyFile)),
+      encryption: readKeys('--encryption-key-file', resolve(cwd, options.encryptionKeyFile)),
     }),
     ...(listen !== undefined && { listen }),
     ...(announce !== undefined && { announce }),
@@ -217,16 +208,11 @@ function nodeOptions(options: Options, log: NodeLog, { cwd, env }: Io): NodeOpti
 /** An empty invite is refused, because the peer would found a mesh of its own. */
 async function inviteOf({ invite, inviteFile }: Options, io: Io, log: NodeLog): Promise<string | undefined> {
   if (invite !== undefined) return invite
-  if (inviteFile === undefined) {
-    const given = io.env['MESH_INVITE']
-    if (given === '')
-      throw new UsageError(
-        'MESH_INVITE is empty. Set it to an invite, or unset it to found a mesh or return to one',
-      )
-    return given
-  }
+  if (inviteFile === undefined) return inviteIn(io.env)
   const text =
-    inviteFile === '-' ? await io.readLine() : readSecret('--invite-file', resolve(io.cwd, inviteFile), log)
+    inviteFile === '-'
+      ? await io.readLine()
+      : readSecret('--invite-file', resolve(io.cwd, inviteFile), log.command)
   if (text.trim() === '') throw new UsageError('--invite-file: the first line of standard input is empty')
   // The whole command that `mesh invite` prints will do, too.
   return /^MESH_INVITE=(\S+)/.exec(text)?.[1] ?? text

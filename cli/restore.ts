@@ -2,11 +2,11 @@
 
 import { resolve } from 'node:path'
 import { restoreBackup } from '../node/on-demand.ts'
+import { readKeys } from '../node/server/secret-files.ts'
 import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
 import { UsageError } from './helpers/errors.ts'
 import { findActor } from './helpers/peers.ts'
-import { readKeys } from './helpers/secret-files.ts'
 
 interface Options extends CommonOptions {
   readonly encryptionKeyFile?: string
@@ -40,7 +40,10 @@ export const restoreCommand: CommandSpec = {
 
 async function restoreAll(run: Run): Promise<undefined> {
   const { dataDir, encryptionKeyFile: keyFile } = run.options<Options>()
-  const options = keyFile === undefined ? {} : { encryption: readKeys(resolve(run.io.cwd, keyFile)) }
+  const options =
+    keyFile === undefined
+      ? {}
+      : { encryption: readKeys('--encryption-key-file', resolve(run.io.cwd, keyFile)) }
   const start = `mesh node --data-dir ${dataDir}${keyFile === undefined ? '' : ` --encryption-key-file ${keyFile}`}`
   const restored = await restoreBackup(resolve(run.io.cwd, argument(run, 0)), dataDir, options)
   run.print({ dataDir, ...restored }, () =>

@@ -129,10 +129,10 @@ test('it declares the packages that it imports, and no others, each with an exac
     .flatMap((file) => [...readFileSync(join(installed, file), 'utf8').matchAll(IMPORTED_PACKAGE)])
     .map(([, name]) => name!)
   const { dependencies = {} } = manifestOf(installed)
-  // Two are peer dependencies. Of two others we use only types; libp2p's also decides the version that its parts share.
+  // Three are peer dependencies. Of two others we use only types; libp2p's also decides the version that its parts share.
   // hypercore-storage is listed only to pin it.
   expect(new Set([...imported, '@libp2p/interface', '@standard-schema/spec', 'hypercore-storage'])).toEqual(
-    new Set([...Object.keys(dependencies), '@opentelemetry/api', 'react']),
+    new Set([...Object.keys(dependencies), '@opentelemetry/api', 'react', 'vite']),
   )
   expect(Object.values(dependencies).filter((version) => !/^\d+\.\d+\.\d+$/.test(version))).toEqual([])
 })

@@ -39,6 +39,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     web: ['actors'],
     ops: ['actors', 'net'],
     peer: ['ops'],
+    server: ['peer', 'web'],
   },
   'node/net': { transport: [], trust: ['transport'] },
   'node/web': { http: [], client: ['http'], react: ['client'] },

@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { type App, importApp } from '../../node/actors-module.ts'
+import { type App, importApp, whyNotImported } from '../../node/actors-module.ts'
 import { BadInputError } from '../../node/api/errors.ts'
 import { ActorsModuleError } from './errors.ts'
 
@@ -13,20 +13,11 @@ export async function loadActors(path: string, cwd: string): Promise<App> {
   if (!existsSync(file)) throw new ActorsModuleError(`--actors: there is no file ${file}`)
   const app = await importApp(pathToFileURL(file).href).catch((error: unknown) => {
     if (error instanceof BadInputError) throw error
-    throw new ActorsModuleError(`--actors: ${path} fails to load: ${explain(error)}`, { cause: error })
+    throw new ActorsModuleError(`--actors: ${path} fails to load: ${whyNotImported(error)}`, { cause: error })
   })
   if (Object.keys(app.actors).length === 0)
     throw new ActorsModuleError(
       `--actors: ${path} exports no class that extends Actor; write: export class Counter extends Actor { … }`,
     )
   return app
-}
-
-function explain(error: unknown): string {
-  if (!(error instanceof Error)) return String(error)
-  // Syntax errors show the place in the first line of their stack, others in the first frame.
-  const stack = (error.stack ?? '').replace(error.message, '')
-  const place = /(?:file:\/\/|\()?([^\s()]+\.[cm]?[jt]s:\d+)/.exec(stack)?.[1]
-  const what = `${error.name}: ${error.message}`
-  return place === undefined ? what : `${what} (${place.replace(/^file:\/\//, '')})`
 }

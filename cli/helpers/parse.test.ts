@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
 import { printable } from '../../node/printable.ts'
+import { parseBytes } from '../../node/server/environment.ts'
 import { duration, percentile, table } from './output.ts'
 import {
   parseActor,
   parseAddress,
   parseArgument,
-  parseBytes,
   parseCount,
   parseDuration,
   parseLabels,

@@ -98,18 +98,6 @@ export function parseLongDuration(text: string, flag: string): number {
   return ms
 }
 
-/** `512MiB`, `2Gi`, `1.5GB`, or a number of bytes as Kubernetes passes it → bytes. */
-export function parseBytes(text: string, flag: string, min: number): number {
-  const [, amount, prefix = ' ', binary] =
-    /^(\d+(?:\.\d+)?)(?:([KMGT])(I)?B?)?$/.exec(text.toUpperCase()) ?? []
-  const bytes = Math.floor(Number(amount) * (binary ? 1024 : 1000) ** ' KMGT'.indexOf(prefix))
-  if (!(bytes >= min))
-    throw new UsageError(
-      `${flag}: "${text}" is not a size of at least ${min / 2 ** 20}MiB; write for example 512MiB or 2GiB`,
-    )
-  return bytes
-}
-
 export function parseCount(text: string, flag: string, min: number, max: number): number {
   const n = /^\d+$/.test(text) ? Number(text) : Number.NaN
   if (!(n >= min && n <= max))

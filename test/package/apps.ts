@@ -24,7 +24,7 @@ export const TYPESCRIPT = [IMPORT, TYPED, COUNT].join('\n')
 
 /** Uses the types of every entry. The last line is an error only if references have types. */
 export const ALL_TYPES = `${TYPESCRIPT}
-export type Entries = [typeof import('actor-mesh/test'), typeof import('actor-mesh/testnet'), typeof import('actor-mesh/http'), typeof import('actor-mesh/client'), typeof import('actor-mesh/react'), typeof import('actor-mesh/otel')]
+export type Entries = [typeof import('actor-mesh/test'), typeof import('actor-mesh/testnet'), typeof import('actor-mesh/http'), typeof import('actor-mesh/client'), typeof import('actor-mesh/react'), typeof import('actor-mesh/otel'), typeof import('actor-mesh/server'), typeof import('actor-mesh/next'), typeof import('actor-mesh/vite')]
 // @ts-expect-error
 export const wrong = (node: import('actor-mesh').MeshNode) => node.actor(Counter, 'a').increment('one')`
 
@@ -97,15 +97,107 @@ test('a test mesh works under fake timers', async () => {
   await mesh.close()
 }, 60_000)`
 
-/** As docs/reference/compatibility.md shows it. */
+// The recipes of docs/guide/frameworks.md.
+
+const APP = {
+  'package.json': '{ "private": true, "type": "module" }',
+  'counter.js': `import { Actor, PublicError } from 'actor-mesh'
+export class Counter extends Actor {
+  static options = { readOnly: ['read'] }
+  state = { count: 0 }
+  increment() { return ++this.state.count }
+  read() { return this.state.count }
+  refuse() { throw new PublicError('NO') }
+  async onDeactivate() { await new Promise((resolve) => setTimeout(resolve, 300)); console.log('left') }
+}
+export class Apart extends Actor {
+  static options = { isolation: 'worker' }
+  ping() {}
+}`,
+  'mesh.js': `import { defineMesh } from 'actor-mesh'
+import { defineGateway, expose } from 'actor-mesh/http'
+import { Counter } from './counter.js'
+export const app = defineMesh({
+  actors: { Counter },
+  gateway: defineGateway({
+    user: () => ({ id: 'guest' }),
+    actors: { Counter: expose(Counter, { allow: () => true, methods: { read: [] } }) },
+  }),
+})`,
+}
+
+/** `slow` goes on only after the signal. */
+const HANDLERS = `const count = async (node) => 'count ' + (await node.actor(Counter, 'visits').increment())
+async function slow(node) {
+  console.log('asked')
+  await new Promise((resolve) => process.once('SIGTERM', () => setTimeout(resolve, 500)))
+  return count(node)
+}`
+
+const SERVER = `import { startMesh } from 'actor-mesh/server'
+import { Counter } from './counter.js'
+import { app } from './mesh.js'
+${HANDLERS}
+const mesh = await startMesh(app)`
+
+export const EXPRESS = {
+  ...APP,
+  'server.js': `import express from 'express'
+${SERVER}
+const web = express()
+web.get('/count', async (_, response) => response.send(await count(mesh.node)))
+web.get('/slow', async (_, response) => response.send(await slow(mesh.node)))
+const server = web.listen(0, '127.0.0.1', () => console.log('http://127.0.0.1:' + server.address().port))
+mesh.attach(server)`,
+}
+
+export const HONO = {
+  ...APP,
+  'server.js': `import { serve } from '@hono/node-server'
+import { Hono } from 'hono'
+${SERVER}
+const web = new Hono()
+web.get('/count', async (c) => c.text(await count(mesh.node)))
+web.get('/slow', async (c) => c.text(await slow(mesh.node)))
+export default web
+if (!import.meta.env?.DEV)
+  mesh.attach(serve({ fetch: web.fetch, hostname: '127.0.0.1', port: 0 }, ({ port }) => console.log('http://127.0.0.1:' + port)))`,
+  'vite.config.js': `import devServer from '@hono/vite-dev-server'
+import { mesh } from 'actor-mesh/vite'
+export default { plugins: [mesh('./mesh.js'), devServer({ entry: 'server.js' })] }`,
+}
+
+const IN_NEXT = `import { getMesh } from 'actor-mesh/next'
+import { Apart, Counter } from '../../counter.js'
+import { app } from '../../mesh.js'
+${HANDLERS}`
+
 export const NEXT = {
-  'mesh.js': `${IMPORT}
-export ${PLAIN.replace('{\n', "{\n  static actorName = 'Counter'\n")}
-export const meshNode = () => (globalThis.meshNode ??= ${START})`,
-  'app/count/route.js': `import { Counter, meshNode } from '../../mesh.js'
-export async function GET() {
-  const node = await meshNode()
-  return new Response('count ' + (await node.actor(Counter, 'visits').increment()))
+  ...APP,
+  'mesh.js': APP['mesh.js'].replaceAll('{ Counter }', '{ Apart, Counter }'),
+  'next.config.js': `import { withMesh } from 'actor-mesh/next'
+export default withMesh({ output: process.env.OUTPUT })`,
+  'instrumentation.js': "export { register } from 'actor-mesh/next'",
+  'app/mesh/[[...path]]/route.js': "export { GET, OPTIONS, POST } from 'actor-mesh/next'",
+  'app/layout.js': 'export default ({ children }) => <html><body>{children}</body></html>',
+  'app/count/route.js': `${IN_NEXT}
+export const GET = async () => new Response(await count((await getMesh(app)).node))`,
+  'app/slow/route.js': `${IN_NEXT}
+export const GET = async () => new Response(await slow((await getMesh(app)).node))`,
+  'app/rendered/page.js': `import { PublicError } from 'actor-mesh'
+${IN_NEXT}
+export default async function Page() {
+  const { node } = await getMesh(app)
+  await node.actor(Apart, 'a').ping()
+  await node.actor(Counter, 'visits').refuse().catch((error) => error instanceof PublicError || Promise.reject(error))
+  return <p>{await node.actor(Counter, 'visits').read()}</p>
+}`,
+  'app/live/[id]/page.js': `'use client'
+import { createClient } from 'actor-mesh/client'
+import { useWatch } from 'actor-mesh/react'
+const client = createClient({ url: '/mesh' })
+export default function Page() {
+  return <p>{useWatch(client.actor('Counter', 'visits').watch.read()).value}</p>
 }`,
 }
 

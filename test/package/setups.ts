@@ -11,7 +11,10 @@ const PNPM = 'pnpm@12.30.1'
 const YARN = '@yarnpkg/cli-dist@4.19.0'
 
 const BUNDLED = 'actor-mesh cannot run inside a bundle'
-const EXTERNAL = { 'next.config.mjs': "export default { serverExternalPackages: ['actor-mesh'] }" }
+const HONO = ['hono@4.13.28', '@hono/node-server@2.2.0']
+const READ = '/mesh/Counter/visits/read'
+/** A standalone server takes 0 for 3000. */
+const FREE_PORT = `$(node -e "net.createServer().listen(0, function () { console.log('%s', this.address().port), this.close() })")`
 
 const onNode = (version: string, name: string): Setup => ({
   name: `Node ${name}`,
@@ -63,13 +66,31 @@ const withVite = (name: string, config: string): Setup => ({
   app: 'node dist/app.mjs',
 })
 
-const withNext = (name: string, config: Setup['files']): Setup => ({
+const withNext = (name: string, build: string | undefined, app: string): Setup => ({
   name,
   tools: NEXT,
-  files: { ...apps.NEXT, ...config },
-  steps: ['next build'],
-  app: 'next start --hostname 127.0.0.1 --port 0',
-  visit: '/count',
+  files: apps.NEXT,
+  steps: build === undefined ? [] : [build, 'test ! -e mesh-data'],
+  app,
+  visit: ['/count', READ, '/rendered', '/live/1'],
+  ...(build === undefined ? { edit: 'counter.js' } : { slow: '/slow' }),
+})
+
+/** The output is moved, so that it finds nothing of the project. */
+const standalone = (name: string, flags: string): Setup =>
+  withNext(
+    name,
+    `OUTPUT=standalone next build ${flags} && mv .next/standalone ../image`,
+    `env MESH_DATA_DIR=../data HOSTNAME=127.0.0.1 PORT=${FREE_PORT} node ../image/server.js`,
+  )
+
+const served = (name: string, tools: readonly string[], files: Setup['files']): Setup => ({
+  name,
+  tools,
+  files,
+  app: 'node server.js',
+  visit: ['/count', READ],
+  slow: '/slow',
 })
 
 export const SETUPS: readonly Setup[] = [
@@ -139,15 +160,20 @@ export const SETUPS: readonly Setup[] = [
   { ...bundled('esbuild, not external, CommonJS', '', 'app.cjs'), refusal: BUNDLED },
   { ...withVite('Vite', '{}'), note: '`vite build --ssr` leaves packages external' },
   { ...withVite('Vite, not external', '{ ssr: { noExternal: true } }'), refusal: BUNDLED },
-  { ...withNext('Next.js', EXTERNAL), note: '[as below](#nextjs)' },
+  withNext('Next.js', 'next build', 'next start --hostname 127.0.0.1 --port 0'),
+  standalone('Next.js, standalone', ''),
+  standalone('Next.js, standalone by webpack', '--webpack'),
+  withNext('Next.js, `next dev`', undefined, 'next dev --hostname 127.0.0.1 --port 0'),
+  served('Express', ['express@5.3.0'], apps.EXPRESS),
+  served('Hono', HONO, apps.HONO),
   {
-    ...withNext('Next.js, `next dev`', EXTERNAL),
-    steps: [],
-    app: 'next dev --hostname 127.0.0.1 --port 0',
-    edit: 'mesh.js',
-    note: 'the count continues after an edit',
+    name: 'Hono in Vite’s dev server',
+    tools: [...HONO, '@hono/vite-dev-server@0.26.1', VITE],
+    files: apps.HONO,
+    app: 'vite --host 127.0.0.1 --port 0',
+    visit: ['/count', READ],
+    edit: 'counter.js',
   },
-  { ...withNext('Next.js, not external', {}), refusal: BUNDLED },
   {
     name: 'vitest',
     tools: ['vitest@5.1.1'],

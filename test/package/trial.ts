@@ -16,9 +16,11 @@ export interface Setup {
   readonly steps?: readonly string[]
   /** Starts an app that prints `count 1`. After `kill -9`, it must print the next number. */
   readonly app?: string
-  /** The app is a server, which counts when this path is requested. */
-  readonly visit?: string
-  /** A change of this file must make the running app count again. */
+  /** The app is a server. It counts when the first of these paths is requested, and must answer the others. */
+  readonly visit?: readonly string[]
+  /** A request for this path prints `asked`. It must count despite a SIGTERM, and the app must print `left` and end with 0. */
+  readonly slow?: string
+  /** A change of `Counter` in this file must reach the running app, whose count goes on. */
   readonly edit?: string
   /** It is known not to work, and must say this. */
   readonly refusal?: string
@@ -28,6 +30,9 @@ export interface Setup {
 
 /** A first build of Next.js on a busy machine takes minutes. */
 const TIMEOUT_MS = 300_000
+
+const EDIT =
+  "\nCounter.prototype.increment = function () { console.log('edited'); return ++this.state.count }"
 
 /** Resolves if the setup does what it claims, and otherwise rejects with the output of the command that failed. */
 export async function attempt(setup: Setup, tarball: string, folder: string): Promise<void> {
@@ -57,26 +62,36 @@ export async function attempt(setup: Setup, tarball: string, folder: string): Pr
 }
 
 async function use(setup: Setup, start: (command: string) => Running, folder: string): Promise<void> {
-  const { steps = [], app, visit, edit } = setup
+  const { steps = [], app, visit = [], slow, edit } = setup
   for (const step of steps) await start(step).succeeds()
   if (app === undefined) return
   let count = 0
   for (const changes of [edit, undefined]) {
-    const running = start(app)
+    const running = start(`exec ${app}`)
     const counts = async (): Promise<void> => {
-      if (visit !== undefined) await running.visit(visit)
+      for (const path of visit) await running.visit(path)
       await running.prints(new RegExp(`^count ${++count}$`, 'm'))
     }
     try {
       await counts()
       if (changes === undefined) continue
-      appendFileSync(join(folder, changes), "\nconsole.log('edited')")
+      appendFileSync(join(folder, changes), EDIT)
       await sleep(2_000) // A server says nothing when it has noticed the change.
       await counts()
       await running.prints(/^edited$/m)
     } finally {
       await running.kill()
     }
+  }
+  if (slow === undefined) return
+  const running = start(`exec ${app}`)
+  try {
+    await Promise.all([running.visit(slow), running.prints(/^asked$/m).then(() => running.terminate())])
+    await running.prints(new RegExp(`^count ${count + 1}$`, 'm'))
+    await running.prints(/^left$/m)
+    await running.succeeds()
+  } finally {
+    await running.kill()
   }
 }
 
@@ -130,6 +145,10 @@ class Running {
     const response = await fetch(origin + path, { signal: AbortSignal.timeout(TIMEOUT_MS) })
     this.#output += await response.text().then((text) => `\n${text}\n`)
     if (!response.ok) await sleep(500).then(() => this.#fail(`an answer at ${path}`)) // It logs why after the answer.
+  }
+
+  terminate(): void {
+    process.kill(this.#pid, 'SIGTERM')
   }
 
   async kill(): Promise<void> {

@@ -4,6 +4,7 @@ import type { Capabilities } from '../../../mesh/capabilities.ts'
 import type { ActorClass, ActorClasses } from '../../api/actor.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { checkModule } from './isolation.ts'
+import { rememberedName } from './modules.ts'
 import { capabilityOf, describeType, type TypeInfo } from './type-info.ts'
 import { namesOf } from './type-names.ts'
 
@@ -52,6 +53,8 @@ export class ActorTypes {
     if (known !== undefined) return known
     // A restart in a test may give the class another name at any time.
     if (this.#inTest !== undefined) return describeType(type, this.#inTest.nameOf(type))
+    const name = rememberedName(type)
+    if (name !== undefined) return this.#types.get(name) ?? describeType(type, name)
     const info = describeType(type)
     this.#classes.set(type, info)
     return info

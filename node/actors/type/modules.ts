@@ -1,4 +1,4 @@
-// Remembers from which file a class of actors was loaded.
+// Remembers from which file a class of actors was loaded, and which type a copy of a class stands for.
 
 import { fileURLToPath } from 'node:url'
 import type { ActorClass, ActorClasses } from '../../api/actor.ts'
@@ -8,6 +8,15 @@ const modules = new WeakMap<ActorClass, string>()
 export const remember = (type: ActorClass, url: string): void => void modules.set(type, url)
 
 export const moduleOf = (type: ActorClass): string | undefined => modules.get(type)
+
+const names = new WeakMap<ActorClass, string>()
+
+/** Frameworks evaluate a module several times, and again after each edit. Each copy of a class then stands for its key. */
+export function rememberNames(types: Readonly<Record<string, ActorClass>>): void {
+  for (const [name, type] of Object.entries(types)) if (typeof type === 'function') names.set(type, name)
+}
+
+export const rememberedName = (type: ActorClass): string | undefined => names.get(type)
 
 /** The file from which these classes were loaded, if there is one. */
 export function fileOf(types: ActorClasses): string | undefined {

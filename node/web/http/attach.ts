@@ -23,9 +23,9 @@ const LINGER_BYTES = 2 * 2 ** 20
 /** One listener for all gateways of a server. Node.js emits `upgrade` only if there is one. */
 const wantUpgrades = (): void => {}
 
-export function attach(guard: Guard, server: Server): void {
+function socketServerOf(guard: Guard): WebSocketServer {
   const { maxMessageBytes } = guard.settings.limits
-  const sockets = new WebSocketServer({
+  return new WebSocketServer({
     noServer: true,
     clientTracking: false,
     autoPong: false, // they would pile up for a client that does not read
@@ -36,7 +36,10 @@ export function attach(guard: Guard, server: Server): void {
     maxBufferedChunks: 16 + Math.ceil(maxMessageBytes / 100),
     handleProtocols: () => SUBPROTOCOL,
   })
-  const serve = inTurns((incoming, response) => void respond(guard, incoming, response))
+}
+
+export function attach(current: () => Guard, server: Server): void {
+  const serve = inTurns((incoming, response) => void respond(current(), incoming, response))
   // All listeners get every request, and frameworks add theirs at any time. So `emit` intercepts the gateway's requests.
   const events: EventEmitter = server
   const emit = events.emit.bind(server)
@@ -47,9 +50,9 @@ export function attach(guard: Guard, server: Server): void {
     const [incoming, to, head] = args
     // If the app has no listener, the gateway answers other paths with 404.
     const isWanted = !isFirst || appListens(server, event)
-    if (isWanted && !guard.owns(pathOf(incoming))) return emit(event, ...args)
+    if (isWanted && !current().owns(pathOf(incoming))) return emit(event, ...args)
     if (event === 'request') serve(incoming, to)
-    else upgrade(guard, sockets, incoming, to, head)
+    else upgrade(current(), incoming, to, head)
     return true
   }
 }
@@ -132,13 +135,7 @@ function linger(incoming: IncomingMessage, pay: (bytes: number) => void): void {
   setTimeout(() => incoming.complete || incoming.destroy(), LINGER_MS).unref()
 }
 
-function upgrade(
-  guard: Guard,
-  sockets: WebSocketServer,
-  incoming: IncomingMessage,
-  raw: Duplex,
-  head: Buffer,
-): void {
+function upgrade(guard: Guard, incoming: IncomingMessage, raw: Duplex, head: Buffer): void {
   raw.on('error', () => {}) // it closes, too
   try {
     const request = requestOf(incoming)
@@ -156,7 +153,7 @@ function upgrade(
     const free = (): void => guard.seats.free(seat)
     raw.once('close', free) // ws may refuse the handshake
     guard.seats.awaitHello(seat)
-    sockets.handleUpgrade(incoming, raw, head, (socket) => {
+    socketServerOf(guard).handleUpgrade(incoming, raw, head, (socket) => {
       raw.off('close', free)
       new ClientConnection(guard, seat, () => requestOf(incoming), socket, raw)
     })

@@ -47,19 +47,25 @@ export function createGateway<
   Found extends Identified = Identified,
 >(node: MeshNode, options: GatewayOptions<Actors, Lists, Found>): Gateway<Actors, Lists> {
   const guard = new Guard(node, settingsOf(options as unknown as GatewayOptions))
-  const close = (): Promise<void> => guard.close()
-  void node.closed.then(close)
+  void node.closed.then(() => guard.close())
+  return gatewayOver(() => guard)
+}
+
+/** @internal The guard changes when an edited app is loaded. */
+export function gatewayOver<Actors extends ExposedActors, Lists extends ExposedLists>(
+  current: () => Guard,
+): Gateway<Actors, Lists> {
   return {
     async fetch(request) {
-      const { body, status, headers } = await answer(guard, request, async (take) => {
+      const { body, status, headers } = await answer(current(), request, async (take) => {
         for await (const chunk of request.body ?? []) if (!take(chunk)) return
       })
       return new Response(body, { status, headers })
     },
-    attach: (server) => attach(guard, server),
-    recheck: (what) => guard.recheck(what),
-    openapi: async () => JSON.parse(await guard.description()),
-    close,
+    attach: (server) => attach(current, server),
+    recheck: (what) => current().recheck(what),
+    openapi: async () => JSON.parse(await current().description()),
+    close: () => current().close(),
   }
 }
 

@@ -1,20 +1,20 @@
-// Reads the files that flags name: secrets, invites and keys.
+// Reads the files that flags and environment variables name: secrets, invites and keys.
 
 import { existsSync, readFileSync, statSync } from 'node:fs'
-import { UsageError } from './errors.ts'
-import type { NodeLog } from './node-log.ts'
+import { BadInputError } from '../api/errors.ts'
+import type { Logger } from '../api/logger.ts'
 
 /** Refuses a key that other users can read, because it protects nothing. */
-export function readKeys(file: string): { key: string; previous: string[] } {
-  const [key = '', ...previous] = readTextFile('--encryption-key-file', file).split(/\s+/)
-  if (!isPrivate(file)) throw new UsageError(`--encryption-key-file: ${exposed(file)}`)
+export function readKeys(flag: string, file: string): { key: string; previous: string[] } {
+  const [key = '', ...previous] = readTextFile(flag, file).split(/\s+/)
+  if (!isPrivate(file)) throw new BadInputError(`${flag}: ${exposed(file)}`)
   return { key, previous }
 }
 
 /** Only warns if other users can read the file, because they may be members. */
-export function readSecret(flag: string, file: string, log: NodeLog): string {
+export function readSecret(flag: string, file: string, log: Logger): string {
   const secret = readTextFile(flag, file)
-  if (!isPrivate(file)) log.command.warn(exposed(file))
+  if (!isPrivate(file)) log.warn(exposed(file))
   return secret
 }
 
@@ -28,13 +28,13 @@ function isPrivate(file: string): boolean {
 }
 
 function readTextFile(flag: string, file: string): string {
-  if (!existsSync(file)) throw new UsageError(`${flag}: there is no file ${file}`)
+  if (!existsSync(file)) throw new BadInputError(`${flag}: there is no file ${file}`)
   let text: string
   try {
     text = readFileSync(file, 'utf8').trim()
   } catch (error) {
-    throw new UsageError(`${flag}: cannot read ${file}: ${(error as Error).message}`)
+    throw new BadInputError(`${flag}: cannot read ${file}: ${(error as Error).message}`)
   }
-  if (text === '') throw new UsageError(`${flag}: ${file} is empty`)
+  if (text === '') throw new BadInputError(`${flag}: ${file} is empty`)
   return text
 }

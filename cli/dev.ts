@@ -1,0 +1,64 @@
+// `mesh dev`: a peer on this machine that loads its actors again at each save.
+
+import { createServer } from 'node:http'
+import { resolve } from 'node:path'
+import { whyNotImported } from '../node/actors-module.ts'
+import { listenAt, placeOf } from '../node/http-listening.ts'
+import { AppPeer } from '../node/server/app-peer.ts'
+import { AppSource } from '../node/server/app-source.ts'
+import { LEAVE_TIMEOUT_MS } from '../node/server/environment.ts'
+import { servePage } from '../node/web/http/page.ts'
+import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
+import { ActorsModuleError } from './helpers/errors.ts'
+import { pageFolder } from './helpers/load-gateway.ts'
+import { logEvents } from './helpers/node-events.ts'
+import { nodeLog } from './helpers/node-log.ts'
+import { untilStopped } from './helpers/shutdown.ts'
+
+interface Options extends CommonOptions {
+  readonly http?: string
+  readonly page?: string
+}
+
+export const devCommand: CommandSpec = {
+  usage: 'dev <module>',
+  summary: 'Run a peer that loads your actors again at each save.',
+  details:
+    'The module exports actor classes, or the result of defineMesh. When you save it, or a file that it imports, the peer restarts with the new code. Actors keep their states, and open pages go on. If the new code fails to load or to start, the error is shown, and the last good code serves on.',
+  options: (command) => {
+    command
+      .option('--http <host:port>', 'serve the gateway of the module; a port alone is for this machine only')
+      .option('--page <folder>', 'serve these files there, too')
+  },
+  async run(run) {
+    const { io } = run
+    const options = run.options<Options>()
+    const module = argument(run, 0)
+    const page = pageFolder(options, options.dataDir, io.cwd)
+    const place = options.http === undefined ? undefined : placeOf('the gateway', options.http)
+    const { command: log, library } = nodeLog(io, options)
+    const source = new AppSource(resolve(io.cwd, module))
+    const app = await source.load().catch((cause: unknown) => {
+      throw new ActorsModuleError(`${module} fails to load: ${whyNotImported(cause)}`, { cause })
+    })
+    const peer = await AppPeer.start(app, {
+      dataDir: resolve(io.cwd, options.dataDir),
+      control: true,
+      logger: library,
+      settings: { leaveTimeoutMs: LEAVE_TIMEOUT_MS },
+    })
+    const server = createServer(servePage(page))
+    const stopLogging = logEvents(peer.node, log)
+    try {
+      peer.gateway.attach(server)
+      if (place !== undefined) log.info(`serving at ${await listenAt(server, place)}`)
+      source.follow(peer, log)
+      log.info(`running ${Object.keys(app.actors).join(', ')}; save a file to load it, Ctrl-C stops`)
+      return await untilStopped(peer.node, io, log)
+    } finally {
+      stopLogging()
+      await peer.node.close()
+      server.close().closeAllConnections()
+    }
+  },
+}

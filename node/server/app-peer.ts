@@ -1,0 +1,158 @@
+// A peer with its gateway, whose app can be replaced (ADR 0064). The node then leaves, and another starts on its directory.
+// So an edit takes the path of every deployment, and needs no rules of its own.
+
+import { mkdir, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { rememberNames } from '../actors/type/modules.ts'
+import type { App } from '../actors-module.ts'
+import type { MeshNode, NodeEvents, NodeOptions } from '../api/node.ts'
+import { handOver } from '../hand-over.ts'
+import { createNode } from '../on-demand.ts'
+import { type Gateway, gatewayOver } from '../web/http/gateway.ts'
+import { Guard } from '../web/http/guard.ts'
+import { type GatewayOptions, settingsOf } from '../web/http/options.ts'
+
+interface Running {
+  readonly app: App
+  readonly node: MeshNode
+  readonly guard: Guard
+}
+
+interface Subscription {
+  readonly event: keyof NodeEvents
+  readonly listener: (detail: never) => void
+  end: () => void
+}
+
+const NO_GATEWAY: GatewayOptions = {
+  actors: {},
+  user() {
+    throw new Error('the app has no gateway: write defineMesh({ actors, gateway: defineGateway({ … }) })')
+  },
+}
+
+export class AppPeer {
+  /** Always the present node. Its listeners and `closed` outlast replacements; references to actors do not. */
+  readonly node: MeshNode
+  readonly gateway: Gateway
+  readonly #options: NodeOptions
+  readonly #closed = Promise.withResolvers<void>()
+  readonly #subscriptions = new Set<Subscription>()
+  #running: Running
+  #phase: 'serving' | 'replacing' | 'over' = 'serving'
+  /** Replacements and the end, one after the other. Never rejects. */
+  #turns: Promise<unknown> = Promise.resolve()
+
+  /** Rejects like `createNode`. */
+  static async start(app: App, options: NodeOptions): Promise<AppPeer> {
+    // The directory holds the secret, and is usually inside a project.
+    await mkdir(options.dataDir, { recursive: true, mode: 0o700 })
+      .then(() => writeFile(join(options.dataDir, '.gitignore'), '*\n', { flag: 'wx' }))
+      .catch(() => {}) // The file is there, or createNode says what is wrong with the directory.
+    return new AppPeer(await run(app, options), options)
+  }
+
+  private constructor(running: Running, options: NodeOptions) {
+    this.#options = options
+    this.#running = running
+    this.#adopt(running)
+    const lasting: Partial<MeshNode> = {
+      closed: this.#closed.promise,
+      on: (event, listener) => this.#subscribe(event, listener),
+      leave: () => this.#end((node) => node.leave()),
+      close: () => this.#end((node) => node.close()),
+    }
+    this.node = new Proxy(lasting as MeshNode, {
+      get: (_, key) => {
+        const value = Reflect.get(Object.hasOwn(lasting, key) ? lasting : this.#running.node, key)
+        return typeof value === 'function' ? value.bind(this.#running.node) : value
+      },
+    })
+    const gateway = gatewayOver(() => this.#running.guard)
+    this.gateway = {
+      ...gateway,
+      fetch: (request) => this.settled().then(() => gateway.fetch(request)),
+      close: () => this.settled().then(gateway.close),
+    }
+  }
+
+  /** Resolves when no replacement is under way. */
+  async settled(): Promise<void> {
+    if (this.#phase === 'replacing') await this.#turns
+  }
+
+  /** Rejects if the app does not start. The last one then runs again. */
+  replace(app: App): Promise<void> {
+    return this.#inTurn(async () => {
+      if (this.#phase === 'over') return
+      const last = this.#running
+      this.#phase = 'replacing'
+      await last.guard.close()
+      await handOver(last.node)
+      try {
+        this.#adopt(await run(app, this.#options))
+      } catch (error) {
+        await run(last.app, this.#options).then(
+          (running) => this.#adopt(running),
+          (cause) => this.#fail(`neither the edited app nor the last one starts: ${cause}`),
+        )
+        throw error
+      }
+    })
+  }
+
+  #adopt(running: Running): void {
+    this.#running = running
+    this.#phase = 'serving'
+    for (const each of this.#subscriptions) each.end = running.node.on(each.event, each.listener as never)
+    void running.node.closed.then(() => {
+      if (this.#running !== running || this.#phase === 'replacing') return
+      this.#phase = 'over'
+      this.#closed.resolve()
+    })
+  }
+
+  #fail(text: string): void {
+    this.#phase = 'over'
+    for (const { event, listener } of this.#subscriptions)
+      if (event === 'warning') listener({ code: 'STOPPED', text } as never)
+    this.#closed.resolve()
+  }
+
+  #subscribe(event: Subscription['event'], listener: Subscription['listener']): () => void {
+    const subscription = { event, listener, end: this.#running.node.on(event, listener as never) }
+    this.#subscriptions.add(subscription)
+    return () => {
+      this.#subscriptions.delete(subscription)
+      subscription.end()
+    }
+  }
+
+  /** Does not wait for an earlier end, because `close` cuts a `leave` short. */
+  async #end<T>(how: (node: MeshNode) => Promise<T>): Promise<T> {
+    await this.#inTurn(async () => {
+      this.#phase = 'over'
+    })
+    return how(this.#running.node)
+  }
+
+  #inTurn(work: () => Promise<void>): Promise<void> {
+    const done = this.#turns.then(work)
+    this.#turns = done.catch(() => {})
+    return done
+  }
+}
+
+async function run(app: App, options: NodeOptions): Promise<Running> {
+  const settings = settingsOf((app.gateway as GatewayOptions | undefined) ?? NO_GATEWAY)
+  const node = await createNode({ ...app, ...options })
+  try {
+    const guard = new Guard(node, settings)
+    void node.closed.then(() => guard.close())
+    rememberNames(app.actors)
+    return { app, node, guard }
+  } catch (error) {
+    await node.close()
+    throw error
+  }
+}

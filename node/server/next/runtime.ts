@@ -1,0 +1,110 @@
+// The peer in a running server of Next.js.
+
+import { subscribe } from 'node:diagnostics_channel'
+import { Server } from 'node:http'
+import { createRequire } from 'node:module'
+import type { Socket } from 'node:net'
+import { resolve } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
+import { whyNotImported } from '../../actors-module.ts'
+import type { MeshDefinition } from '../../api/definition.ts'
+import { BadInputError, MeshError, MeshUnavailableError } from '../../api/errors.ts'
+import { exitNow } from '../../peer/platform/exit.ts'
+import { closeServer, type Mesh, runningMesh, type StartOptions, startFrom } from '../process-peer.ts'
+import { isInside } from './standalone.ts'
+
+const isBuilding = (): boolean => process.env['NEXT_PHASE'] === 'phase-production-build'
+
+/**
+ * Starts the peer: export it from the file `instrumentation`, or call it in your own `register`. Requests wait until it has
+ * joined. If it fails, the process ends with code 1, because Next.js would answer 500 for ever.
+ */
+export async function register(options: StartOptions = {}): Promise<void> {
+  if (isBuilding()) return
+  const { ACTOR_MESH_MODULE, MESH_DATA_DIR, NODE_ENV, __NEXT_PRIVATE_STANDALONE_CONFIG } = process.env
+  const isDev = NODE_ENV === 'development'
+  try {
+    if (!ACTOR_MESH_MODULE)
+      throw new BadInputError('next.config lacks the adapter: write export default withMesh({ … })')
+    if (__NEXT_PRIVATE_STANDALONE_CONFIG && !resolvesOutside(options.dataDir ?? MESH_DATA_DIR))
+      throw new BadInputError(
+        `set MESH_DATA_DIR to a lasting directory outside of ${resolve()}, which the next build replaces`,
+      )
+    // `next dev` kills its server a moment after a signal. A lone peer loses nothing by that.
+    const exits = options.exits ?? !isDev
+    const drain = exits ? takeOverShutdown() : undefined
+    await startFrom(resolve(ACTOR_MESH_MODULE), { ...options, exits }, { isDev, ...(drain && { drain }) })
+  } catch (error) {
+    const why = error instanceof MeshError ? error.message : whyNotImported(error)
+    console.error(`actor-mesh: the peer does not start: ${why}`)
+    exitNow(1)
+  }
+}
+
+const resolvesOutside = (dataDir: string | undefined): boolean =>
+  !!dataDir && !isInside(resolve(), resolve(dataDir))
+
+/**
+ * The peer, for route handlers, server actions and server components. Call it for each request. It makes a page dynamic,
+ * because there is no peer in a build. Rejects with MESH_UNAVAILABLE if `register` has not run.
+ */
+export async function getMesh<Definition extends MeshDefinition>(app: Definition): Promise<Mesh<Definition>> {
+  if (isBuilding()) await createRequire(resolve('package.json'))('next/server').connection()
+  return needed(await runningMesh(app))
+}
+
+function needed<T>(mesh: T | undefined): T {
+  if (mesh !== undefined) return mesh
+  throw new MeshUnavailableError(
+    isBuilding()
+      ? 'no peer runs during "next build": use the mesh only in what is rendered for a request'
+      : "no peer runs in this process. Add to instrumentation.ts: export { register } from 'actor-mesh/next'",
+  )
+}
+
+/** The gateway, for `app/mesh/[[...path]]/route.ts`. */
+export const GET = async (request: Request): Promise<Response> =>
+  needed(await runningMesh()).gateway.fetch(request)
+/** The same as {@link GET}. */
+export const POST: typeof GET = GET
+/** The same as {@link GET}. */
+export const OPTIONS: typeof GET = GET
+
+/**
+ * At a signal, Next.js closes its server, waits for the tasks of `after`, and exits. Nothing can be added before that exit.
+ * So its listener is removed, and the returned function does the first two steps.
+ */
+function takeOverShutdown(): () => Promise<void> {
+  for (const signal of ['SIGTERM', 'SIGINT'] as const)
+    for (const listener of process.listeners(signal))
+      if (listener.name === 'cleanup') process.off(signal, listener)
+
+  // The way that Next.js documents for platforms.
+  const tasks = new Set<Promise<unknown>>()
+  const waitUntil = (task: Promise<unknown>): void => {
+    const ended: Promise<unknown> = task.catch(console.error).then(() => tasks.delete(ended))
+    tasks.add(ended)
+  }
+  const key = Symbol.for('@next/request-context')
+  if (!(key in globalThis)) Reflect.set(globalThis, key, { get: () => ({ waitUntil }) })
+
+  // Next.js does not give its server to the app, but the connections know it.
+  let server: Server | undefined
+  let isDraining = false
+  const find = (message: unknown): void => {
+    const { socket } = message as { socket: Socket & { server?: unknown } }
+    if (server || !(socket.server instanceof Server) || `${socket.localPort}` !== process.env['PORT']) return
+    server = socket.server
+    if (isDraining) void closeServer(server)
+  }
+  subscribe('net.server.socket', find)
+  subscribe('http.server.response.finish', find) // of connections from before this moment
+
+  return async () => {
+    isDraining = true
+    if (server !== undefined) await closeServer(server)
+    // A task of `after` is announced when its response has closed.
+    do await Promise.all([...tasks, setImmediate()])
+    while (tasks.size > 0)
+  }
+}

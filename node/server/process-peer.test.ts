@@ -1,0 +1,80 @@
+// `startMesh` in real processes.
+
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { optionsIn } from './environment.ts'
+import { project } from './test-support/project.ts'
+
+const PRELUDE = `import { createServer } from 'node:http'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { Actor, defineMesh } from '${import.meta.resolve('../index.ts')}'
+import { startMesh } from '${import.meta.resolve('./index.ts')}'
+const appOf = (step, more) => defineMesh({
+  actors: { Counter: class extends Actor {
+    state = { count: 0 }
+    add() { return this.state.count += step }
+    async onDeactivate() { await sleep(100); console.log('deactivated at', this.state.count) }
+  } },
+  ...more,
+})
+const add = async (app) => (await startMesh(app)).node.actor(app.actors.Counter, 'a').add()
+`
+
+test('at SIGTERM a running request still uses its actor, and the peer leaves before the process ends', async () => {
+  const { run, folder } = project({
+    'main.js': `${PRELUDE}
+      const app = appOf(1)
+      const mesh = await startMesh(app, { name: 'from code' })
+      const server = createServer(async (_, response) => {
+        console.log('asked')
+        await new Promise((resolve) => process.once('SIGTERM', resolve))
+        await sleep(300)
+        response.end(mesh.node.name + ' ' + await add(app))
+      }).listen(0, '127.0.0.1', () => console.log('http://127.0.0.1:' + server.address().port))
+      mesh.attach(server)
+      setInterval(() => {}, 1000)`,
+  })
+  const server = run(['main.js'], { MESH_DATA_DIR: 'here', MESH_NAME: 'from the environment' })
+  const answer = fetch(await server.origin())
+  await server.prints(/asked/)
+  server.child.kill('SIGTERM')
+  expect(await (await answer).text()).toBe('from code 1')
+  await server.prints(/deactivated at 1/)
+  expect(await server.ended).toBe(0)
+  expect(readFileSync(join(folder, 'here/.gitignore'), 'utf8')).toBe('*\n')
+})
+
+test('a failed start can be repeated, and a new definition replaces the old one unless it fails', async () => {
+  const program = project({
+    'main.js': `${PRELUDE}
+      const broken = () => appOf(100, { services() { throw new Error('no mail') } })
+      const failed = await startMesh(broken()).catch((error) => error.code)
+      const [first, second] = [appOf(1), appOf(10)]
+      const mesh = await startMesh(first)
+      const counts = [await add(first), await add(second), await add(broken()), await add(first)]
+      console.log('result', failed, ...counts, await mesh.node.call('Counter', 'a', 'add', []))
+      await mesh.stop()`,
+  }).run(['main.js'])
+  expect(await program.prints(/result.*\n/)).toBe('result BAD_INPUT 1 11 21 31 41\n')
+  expect(await program.ended).toBe(0)
+})
+
+test('a peer waits for the others that it expects, and a signal ends that', async () => {
+  const program = project({ 'main.js': `${PRELUDE} await startMesh(appOf(1))` }).run(['main.js'], {
+    MESH_JOIN: '127.0.0.1:1, 127.0.0.1:2',
+    MESH_EXPECT: '3',
+    MESH_SECRET: 'ab'.repeat(32),
+  })
+  await program.prints(/still joining/)
+  program.child.kill('SIGTERM')
+  expect(await program.ended).toBe(130)
+})
+
+test.each([
+  [{ MESH_EXPECT: 'three' }, 'not a number of peers'],
+  [{ MESH_JOIN: '' }, 'MESH_JOIN is empty'],
+  [{ MESH_INVITE: '' }, 'MESH_INVITE is empty'],
+  [{ MESH_SECRET: 'a', MESH_SECRET_FILE: 'b' }, 'unset one'],
+  [{ MESH_SECRET_FILE: 'missing' }, 'MESH_SECRET_FILE: there is no file'],
+])('the environment %j is refused', (env, advice) => expect(() => optionsIn(env)).toThrow(advice))
