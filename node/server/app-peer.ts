@@ -25,7 +25,7 @@ interface Subscription {
 }
 
 const NO_GATEWAY: GatewayOptions = {
-  actors: {},
+  actors: () => ({}),
   user() {
     throw new Error('the app has no gateway: write defineMesh({ actors, gateway: defineGateway({ … }) })')
   },

@@ -2,8 +2,11 @@
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, expectTypeOf, test } from 'vitest'
+import { Actor, defineMesh } from '../index.ts'
+import { defineGateway } from '../web/http/index.ts'
 import { optionsIn } from './environment.ts'
+import type { Mesh } from './index.ts'
 import { project } from './test-support/project.ts'
 
 const PRELUDE = `import { createServer } from 'node:http'
@@ -78,3 +81,16 @@ test.each([
   [{ MESH_SECRET: 'a', MESH_SECRET_FILE: 'b' }, 'unset one'],
   [{ MESH_SECRET_FILE: 'missing' }, 'MESH_SECRET_FILE: there is no file'],
 ])('the environment %j is refused', (env, advice) => expect(() => optionsIn(env)).toThrow(advice))
+
+test('the gateway has the types of the definition', () => {
+  class Door extends Actor {
+    open() {}
+  }
+  const gateway = defineGateway({
+    user: () => ({ id: 'guest' }),
+    actors: (expose) => ({ doors: expose(Door, { allow: () => true, methods: { open: [] } }) }),
+  })
+  const app = defineMesh({ actors: { Door }, gateway })
+  type Subject = Parameters<Mesh<typeof app>['gateway']['recheck']>[0]
+  expectTypeOf<Extract<Subject, { type: unknown }>['type']>().toEqualTypeOf<'doors'>()
+})

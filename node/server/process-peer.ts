@@ -25,9 +25,12 @@ export interface StartOptions extends Partial<Omit<NodeOptions, 'actors' | 'gate
 }
 
 type GatewayOf<Definition> = Definition extends {
-  readonly gateway: { readonly actors: infer Actors extends ExposedActors; readonly lists?: infer Lists }
+  readonly gateway: {
+    readonly actors: (expose: never) => infer Actors extends ExposedActors
+    readonly lists?: (exposeIndex: never) => infer Lists extends ExposedLists
+  }
 }
-  ? Gateway<Actors, Lists extends ExposedLists ? Lists : Record<never, never>>
+  ? Gateway<Actors, Lists>
   : Gateway
 
 /** The peer of this process. */

@@ -115,13 +115,13 @@ export class Apart extends Actor {
   ping() {}
 }`,
   'mesh.js': `import { defineMesh } from 'actor-mesh'
-import { defineGateway, expose } from 'actor-mesh/http'
+import { defineGateway } from 'actor-mesh/http'
 import { Counter } from './counter.js'
 export const app = defineMesh({
   actors: { Counter },
   gateway: defineGateway({
     user: () => ({ id: 'guest' }),
-    actors: { Counter: expose(Counter, { allow: () => true, methods: { read: [] } }) },
+    actors: (expose) => ({ Counter: expose(Counter, { allow: () => true, methods: { read: [] } }) }),
   }),
 })`,
 }

@@ -14,7 +14,7 @@ export const PATIENT = { timeout: 30_000 }
 export const APP = {
   'label.ts': "export const label: string = 'first'",
   'mesh.ts': `import { Actor, defineMesh } from 'actor-mesh'
-import { defineGateway, expose } from 'actor-mesh/http'
+import { defineGateway } from 'actor-mesh/http'
 import { label } from './label'
 export class Counter extends Actor {
   static options = { readOnly: ['read'] }
@@ -26,7 +26,7 @@ export const app = defineMesh({
   actors: { Counter },
   gateway: defineGateway({
     user: () => ({ id: 'guest' }),
-    actors: { Counter: expose(Counter, { allow: () => true, methods: { add: [], read: [] } }) },
+    actors: (expose) => ({ Counter: expose(Counter, { allow: () => true, methods: { add: [], read: [] } }) }),
   }),
 })`,
 }
