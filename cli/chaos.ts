@@ -22,6 +22,9 @@ import { loadActors } from './helpers/load-actors.ts'
 import { MAX_TESTNET_PEERS, parseCount, parseDuration, parseNames } from './helpers/parse.ts'
 import { warnIfCrowded, withoutDump } from './helpers/testnet-errors.ts'
 
+/** Its phases last for minutes, so a log needs signs of life. */
+const PLAIN_EVERY_MS = 1000
+
 interface Options extends CommonOptions {
   readonly peers: number
   /** Milliseconds. */
@@ -88,6 +91,7 @@ export const chaosCommand: CommandSpec = {
     const live = new LiveLines(
       json ? run.io.err : run.io.out,
       run.io.isTty && !json ? run.io.steer : undefined,
+      PLAIN_EVERY_MS,
     )
     warnIfCrowded(run.io, peers)
     const ends: (() => Promise<void>)[] = []

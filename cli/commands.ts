@@ -19,6 +19,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Comm
   'Look at actors': {
     actors: async () => (await import('./actors.ts')).actorsCommand,
     find: async () => (await import('./find.ts')).findCommand,
+    workflows: async () => (await import('./workflows.ts')).workflowsCommand,
     explain: async () => (await import('./explain.ts')).explainCommand,
     state: async () => (await import('./state.ts')).stateCommand,
     history: async () => (await import('./history.ts')).historyCommand,

@@ -20,7 +20,7 @@ test('dead-letters: lists them with their causes, and retries or drops those tha
     { ...letter, id: 3, args: ['ada', 1], cause: 'Error: 503' },
     { ...letter, id: 4, args: ['x'.repeat(1000)], cause: 'Error: \u001b[2J' },
   ]
-  const { out } = await run()
+  const { out } = await run('--all')
   expect(out).toContain(
     '3: Mailer/main.mail("ada",1)\n  send from the app, 5 attempts, 1970-01-01T00:00:00.000Z\n  Error: 503\n',
   )
@@ -30,5 +30,14 @@ test('dead-letters: lists them with their causes, and retries or drops those tha
   expect((await run('drop', '--all', '--yes')).out).toBe('dropped 2 dead letters\n')
   for (const wrong of [['drop'], ['drop', '3', '--all'], ['retry', 'x'], ['burn', '3']])
     expect((await run(...wrong)).code).toBe(2)
-  expect(node.asked).toEqual(['retry 3', 'drop 3,4'])
+  node.currentLetters = [
+    ...node.currentLetters,
+    { ...letter, id: 5, args: [], cause: 'Error: 504', at: 1000 },
+  ]
+  expect((await run()).out).toContain(
+    '2 × Mailer.mail: Error: …\n  1970-01-01T00:00:00.000Z to 1970-01-01T00:00:01.000Z\n  3: Mailer/main.mail("ada",1)\n',
+  )
+  expect((await run('retry', '--like', '5')).out).toBe('retried 2 dead letters\n')
+  expect((await run('retry', '--like', '9')).code).toBe(2)
+  expect(node.asked).toEqual(['retry 3', 'drop 3,4', 'retry 3,5'])
 })

@@ -4,7 +4,7 @@ import { shortId } from '../mesh/peer-names.ts'
 import { allows, type Role } from '../mesh/registry/roles.ts'
 import type { MemberStatus } from '../node/api/node.ts'
 import type { CommandSpec } from './helpers/command.ts'
-import { type Column, duration, shortAddress, table, usage } from './helpers/output.ts'
+import { type Column, duration, shortAddress, table, usage, wrap } from './helpers/output.ts'
 
 export const membersCommand: CommandSpec = {
   usage: 'members',
@@ -13,8 +13,16 @@ export const membersCommand: CommandSpec = {
     'Every key that can open a link is listed, with its role. Columns that do not fit are left out; --verbose shows them all, with whole IDs.',
   async run(run) {
     const { dataDir, verbose } = run.options()
-    const members = await run.services.control(dataDir).send('GET /v1/members')
-    run.print(members, () => table(members, columns(verbose), { isWide: verbose }))
+    const client = run.services.control(dataDir)
+    const [members, { rollOut }] = await Promise.all([
+      client.send('GET /v1/members'),
+      client.send('GET /v1/status'),
+    ])
+    run.print(
+      members,
+      () =>
+        table(members, columns(verbose), { isWide: verbose }) + (rollOut ? wrap(`roll-out: ${rollOut}`) : ''),
+    )
     return undefined
   },
 }
@@ -44,6 +52,7 @@ const columns = (isVerbose: boolean): readonly Column<MemberStatus>[] => [
   { title: 'for', value: ({ sinceMs }) => (sinceMs > 0 ? duration(sinceMs) : '') },
   { title: 'role', value: roles },
   { title: 'actors', value: (member) => member.actors, align: 'right' },
+  { title: 'release', value: ({ release = '' }) => (isVerbose ? release : release.slice(0, 16)) },
   { title: 'types', value: (member) => member.types.join(' ') },
   {
     title: 'labels',

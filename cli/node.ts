@@ -42,6 +42,7 @@ interface Options extends CommonOptions {
   readonly keep: boolean
   readonly memory?: string
   readonly metrics?: string
+  readonly release?: string
   readonly http?: string
   readonly page?: string
 }
@@ -112,6 +113,10 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
         false,
       )
       .option('--name <name>', 'for people (default: the host name and the end of the peer id)')
+      .option(
+        '--release <name>',
+        'the release of the app, for people (default: MESH_RELEASE, or a digest of the classes)',
+      )
       .option('--labels <k=v,…>', 'for placement, for example zone=a,disk=ssd', parseLabels)
       .option('--resources <k=n,…>', 'what the actors here share, for example gpu=2,slots=10', parseResources)
       .option('--mdns', 'find peers of the same mesh on the local network', false)
@@ -165,7 +170,7 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
 
 function nodeOptions(options: Options, log: NodeLog, { cwd, env }: Io): NodeOptions {
   const memory = options.memory ?? (env['MESH_MEMORY'] || undefined)
-  const { listen, announce, allow, deny, join, name, labels, resources, metrics } = options
+  const { listen, announce, allow, deny, join, name, labels, resources, metrics, release } = options
   return {
     dataDir: options.dataDir,
     control: true,
@@ -202,6 +207,7 @@ function nodeOptions(options: Options, log: NodeLog, { cwd, env }: Io): NodeOpti
     ...(labels !== undefined && { labels }),
     ...(resources !== undefined && { resources }),
     ...(metrics !== undefined && { metrics }),
+    ...(release !== undefined && { release }),
   }
 }
 

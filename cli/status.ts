@@ -43,6 +43,7 @@ function describe(status: NodeStatus, nameOf: NameOf): string {
       `${head}, term ${status.term}${status.generation > 0 ? ` after ${count(status.generation, 'rescue')}` : ''}`,
     ],
     ['members', status.members],
+    ...(status.rollOut ? ([['roll-out', status.rollOut]] as const) : []),
     [
       'actors',
       `${status.actorsHere} here, ${status.actorsTotal} in the mesh${status.countsComplete ? '' : ' (not all are counted yet)'}`,

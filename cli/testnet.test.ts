@@ -103,13 +103,13 @@ test('on a terminal, lines are rewritten, and one line per phase stays', () => {
   expect(text.endsWith('\u001b[3A\u001b[J')).toBe(true)
 })
 
-test('elsewhere: a line per phase and one every second, without control characters', () => {
+test('elsewhere: one line for each phase, however long, without control characters', () => {
   let text = ''
   const live = new LiveLines((more) => {
     text += more
   })
   for (let at = 0; at < 12_000; at += 250) live.show(progress(at < 3000 ? 'starting' : 'steady load', at, at))
   live.end()
-  expect(text.trimEnd().split('\n')).toHaveLength(12)
+  expect(text).toBe('  0.0 s  starting\n  3.0 s  steady load: 3000 calls acknowledged, 1000/s\n')
   expect(text).not.toContain('\u001b')
 })

@@ -54,7 +54,12 @@ export type {
   MethodRan,
   PeerRecovered,
 } from './api/channels.ts'
-export type { DeadLetter, DeadLetterQuery, DeadLetterRetryOptions } from './api/dead-letters.ts'
+export type {
+  DeadLetter,
+  DeadLetterGroup,
+  DeadLetterQuery,
+  DeadLetterRetryOptions,
+} from './api/dead-letters.ts'
 export { defineMesh, type Job, type MeshDefinition } from './api/definition.ts'
 export {
   ActorDiedError,
@@ -187,6 +192,7 @@ export type { ActorName, ActorStatus, GroupStatus, PeerRef, Risk } from './api/s
 export { type Waited, type WaitOptions, wait } from './api/wait.ts'
 export type { Presence, Watch, WatchState } from './api/watch.ts'
 export type {
+  OpenWorkflow,
   Step,
   StepLimit,
   StepOptions,
@@ -194,8 +200,12 @@ export type {
   TurnOptions,
   UntilOptions,
   Workflow,
+  WorkflowCount,
+  WorkflowPage,
+  WorkflowQuery,
   WorkflowStatus,
   Workflows,
   WorkflowTimeline,
+  WorkflowWait,
 } from './api/workflow-types.ts'
 export { createNode, restoreBackup } from './on-demand.ts'

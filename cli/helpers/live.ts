@@ -1,11 +1,9 @@
-// Live progress. On a terminal, a few lines are rewritten; elsewhere, plain lines appear from time to time.
+// Live progress. On a terminal, a few lines are rewritten; elsewhere, each phase gets a plain line.
 
 import type { PeerGlimpse } from '../../testnet/view.ts'
 import type { Io } from './io.ts'
 import { shortSeconds } from './testnet-text.ts'
 
-/** Interval of the lines within a long phase if there is no terminal. Each phase has at least one. */
-const PLAIN_EVERY_MS = 1_000
 const RATE_OVER_MS = 1_000
 const BAR_CELLS = 30
 /** The rewritten lines must fit on the screen. */
@@ -26,14 +24,16 @@ export interface LiveState {
 export class LiveLines {
   readonly #write: (text: string) => void
   readonly #steer: Io['steer'] | undefined
+  readonly #plainEveryMs: number
   #shown = 0
   #phase = ''
   #plainAt = Number.NEGATIVE_INFINITY
   #mark = { at: 0, acknowledged: 0 }
   #perSecond = 0
 
-  /** Without `steer`, no line is rewritten. */
-  constructor(write: (text: string) => void, steer?: Io['steer']) {
+  /** Without `steer`, no line is rewritten. Then a long phase gets another line after each `plainEveryMs`. */
+  constructor(write: (text: string) => void, steer?: Io['steer'], plainEveryMs = Number.POSITIVE_INFINITY) {
+    this.#plainEveryMs = plainEveryMs
     this.#write = write
     this.#steer = steer
   }
@@ -59,7 +59,7 @@ export class LiveLines {
   }
 
   #plain(progress: LiveState): void {
-    const due = progress.elapsedMs - this.#plainAt >= PLAIN_EVERY_MS
+    const due = progress.elapsedMs - this.#plainAt >= this.#plainEveryMs
     if (progress.phase === this.#phase && !due) return
     this.#phase = progress.phase
     this.#plainAt = progress.elapsedMs
@@ -74,6 +74,7 @@ export class LiveLines {
   }
 
   #summary({ elapsedMs, phase, acknowledged, notes }: LiveState): string {
+    if (!this.#steer && acknowledged === 0) return `${shortSeconds(elapsedMs)}  ${phase}`
     const parts = [`${acknowledged} calls acknowledged`, `${Math.round(this.#perSecond)}/s`, ...notes]
     return `${shortSeconds(elapsedMs)}  ${this.#steer ? '' : `${phase}: `}${parts.join(', ')}`
   }

@@ -82,6 +82,7 @@ const canonical = (d: PeerDescription): string =>
     d.addresses,
     Object.entries(d.labels).sort(([x], [y]) => compareIds(x, y)),
     d.types,
+    d.release ?? '',
     d.canHost,
     d.canKeep,
     d.damaged === true,

@@ -5,6 +5,9 @@ import type { BootId, PeerId, StoreId } from '../ids.ts'
 import type { LogCopy } from '../log-types.ts'
 import type { Resources } from '../resources.ts'
 
+/** Enough for the digest of an image. */
+export const MAX_RELEASE_LENGTH = 128
+
 /** A peer's description of itself. Only the peer itself changes it, with a higher incarnation. */
 export interface PeerDescription {
   readonly name: string
@@ -14,6 +17,8 @@ export interface PeerDescription {
   readonly labels: Readonly<Record<string, string>>
   /** Actor types this peer can run. */
   readonly types: readonly string[]
+  /** The release of its app, only for people; left out if it has none. */
+  readonly release?: string
   /** The resources that its actors share; left out if there are none. */
   readonly resources?: Resources
   /** ID of its encryption key; left out if it has none. */

@@ -10,7 +10,12 @@ import { hasMethod } from '../../mesh/capabilities.ts'
 import { type ActorKey, type BootId, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
 import { Actor, type ActorClass } from '../api/actor.ts'
 import type { ActorOptions } from '../api/actor-options.ts'
-import type { DeadLetter, DeadLetterQuery, DeadLetterRetryOptions } from '../api/dead-letters.ts'
+import type {
+  DeadLetter,
+  DeadLetterGroup,
+  DeadLetterQuery,
+  DeadLetterRetryOptions,
+} from '../api/dead-letters.ts'
 import {
   ActorError,
   BadInputError,
@@ -30,6 +35,7 @@ import { Debounce, NO_LIMIT_MS, within } from '../timing.ts'
 import { DEFAULT_TIMEOUT_MS } from './call/client.ts'
 import { currentScope } from './call/scope.ts'
 import { makeTarget, type Target } from './call/target.ts'
+import { groupLetters } from './letter-groups.ts'
 import type { RuntimeParts } from './parts.ts'
 import {
   causeOf,
@@ -76,7 +82,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   static readonly actorName = DEAD_LETTERS_TYPE
   static readonly [BUILT_IN] = true
   static readonly options: ActorOptions = {
-    readOnly: ['list'],
+    readOnly: ['list', 'groups'],
     retry: { maxDelayMs: 60_000 },
   }
   override state: State = { lastId: 0, bytes: 0, letters: new Map() }
@@ -114,7 +120,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     const id = before?.id ?? ++state.lastId
     state.letters.set(id, { ...work, id, runs: (before?.runs ?? 0) + 1, at: this.#around.clock.wall() })
     state.bytes += sizeOf(work)
-    this.#note()
+    this.#note(id)
   }
 
   /** Makes the further attempts of a send of the app, which has no task queue of its own. */
@@ -123,9 +129,16 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
       this.keep(work)
   }
 
-  list({ actor, limit = MAX_SENDS }: DeadLetterQuery): readonly Letter[] {
+  list({ actor, ids, limit = MAX_SENDS }: DeadLetterQuery): readonly Letter[] {
     const isAbout = ({ target, origin }: Letter): boolean => target === actor || origin.from === actor
-    return (actor === undefined ? this.#all() : this.#all().filter(isAbout)).slice(-limit)
+    const wanted = ids && new Set(ids)
+    const letters = wanted ? this.#all().filter(({ id }) => wanted.has(id)) : this.#all()
+    return (actor === undefined ? letters : letters.filter(isAbout)).slice(-limit)
+  }
+
+  /** Made here, so that the arguments of thousands of letters need not travel. */
+  groups(query: DeadLetterQuery): readonly DeadLetterGroup[] {
+    return groupLetters(this.list(query))
   }
 
   retry(ids: readonly number[], force: boolean): void {
@@ -225,10 +238,9 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     }
   }
 
-  /** The last step of each change, when nothing can throw any more. */
-  #note(): void {
+  /** The last step of each change, when nothing can throw any more. `id`: of the newest letter. */
+  #note(id = [...this.state.letters.keys()].at(-1)): void {
     const { letters } = this.state
-    const id = [...letters.keys()].at(-1)
     // The registry is on every disk, and a cause can contain parts of an encrypted state.
     const isSecret = this.#around.mesh.registry?.keyId !== undefined
     this.#notice = id === undefined ? '' : noticeOf(letters.size, letters.get(id)!, isSecret)
@@ -282,6 +294,10 @@ function noticeOf(count: number, { origin, target, method, cause }: Letter, isSe
   return `${which} ${what} failed for good in ${method.slice(0, 200)}${why}. "mesh dead-letters" lists, retries and drops them`.toWellFormed()
 }
 
+/** From the notice, which begins with their number. */
+export const countLetters = ({ registry }: Pick<MeshHandle, 'registry'>): number =>
+  Number.parseInt(registry?.shards.get(DEAD_LETTERS)?.notices?.[0]?.text ?? '', 10) || 0
+
 /** The class, for one runtime. */
 export const deadLetterStoreOn = (around: Surroundings): ActorClass =>
   class extends DeadLetterStore {
@@ -301,15 +317,8 @@ export class DeadLetters {
   }
 
   async list(query: DeadLetterQuery = {}, timeoutMs?: number): Promise<readonly DeadLetter[]> {
-    const { mesh, makeRef } = this.#init
-    checkHost(mesh, 'reading dead letters')
-    checkNames(query, { actor: true, limit: true }, 'query')
-    if (query.limit !== undefined && !(query.limit >= 1))
-      throw new BadInputError(`limit is ${query.limit}: give a number of at least 1`)
-    // Listing must not create the actor.
-    if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) await mesh.catchUp(timeoutMs)
-    if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) return []
-    const letters = (await this.#call('list', [query], timeoutMs)) as readonly Letter[]
+    const { makeRef } = this.#init
+    const letters = await this.#read<Letter>('list', query, timeoutMs)
     return letters.map(({ id, origin, target, method, args, cause, code, attempts, runs, at }) => ({
       id,
       kind: kindOf(origin),
@@ -325,6 +334,24 @@ export class DeadLetters {
       runs,
       at,
     }))
+  }
+
+  groups(query: DeadLetterQuery = {}): Promise<readonly DeadLetterGroup[]> {
+    return this.#read('groups', query)
+  }
+
+  async #read<Item>(method: string, query: DeadLetterQuery, timeoutMs?: number): Promise<readonly Item[]> {
+    const { mesh } = this.#init
+    checkHost(mesh, 'reading dead letters')
+    checkNames(query, { actor: true, ids: true, limit: true }, 'query')
+    if (query.limit !== undefined && !(query.limit >= 1))
+      throw new BadInputError(`limit is ${query.limit}: give a number of at least 1`)
+    if (query.ids !== undefined && !Array.isArray(query.ids))
+      throw new BadInputError('ids must be a list of the IDs of dead letters, such as group.ids')
+    // Listing must not create the actor.
+    if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) await mesh.catchUp(timeoutMs)
+    if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) return []
+    return (await this.#call(method, [query], timeoutMs)) as readonly Item[]
   }
 
   async end(

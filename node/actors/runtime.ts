@@ -64,6 +64,7 @@ import { KV_TYPE, KvShard } from './kv/shard.ts'
 import { order } from './lifecycle.ts'
 import type { LimitGrant } from './messages/limit-reports.ts'
 import { MEMBER } from './messages/member-requests.ts'
+import { OpenWorkflows } from './open-workflows.ts'
 import type { RuntimeParts } from './parts.ts'
 import { Queries } from './query/queries.ts'
 import { RecheckLog } from './recheck-log.ts'
@@ -134,6 +135,7 @@ export class Runtime {
   readonly kv: KeyValueStore
   /** Sends and alarms that have failed for good. */
   readonly deadLetters: DeadLetters
+  readonly workflows: OpenWorkflows
   /** Backups of the whole mesh. */
   readonly backups: Backups
   readonly eraser: Eraser
@@ -239,6 +241,7 @@ export class Runtime {
     this.#parts = parts
     this.directory = directory
     this.deadLetters = new DeadLetters(parts)
+    this.workflows = new OpenWorkflows(parts)
     this.backups = new Backups({ ...parts, directory, target: (...actor) => this.#appTarget(...actor) })
     this.queries = new Queries(parts, init.rows ?? new MemoryTable())
     this.eraser = new Eraser(parts, () => this.queries.replicas.purge())

@@ -26,10 +26,26 @@ export interface DeadLetter extends ActorName {
   readonly at: number
 }
 
+/** Dead letters with the same type, method and error. Messages that differ only in IDs or numbers count as the same. */
+export interface DeadLetterGroup {
+  readonly type: string
+  readonly method: string
+  /** What their causes have in common, with `…` for the rest. */
+  readonly cause: string
+  readonly code: string | undefined
+  /** Of all its letters, the oldest first: for `retryDeadLetters`, `dropDeadLetters` and `deadLetters`. */
+  readonly ids: readonly number[]
+  /** When the first and the last of them became dead letters, in milliseconds since 1970. */
+  readonly firstAt: number
+  readonly lastAt: number
+}
+
 /** Selects dead letters. */
 export interface DeadLetterQuery {
   /** Only those to or from this actor, as `<type>/<name>`. */
   readonly actor?: string
+  /** Only those with these IDs. Unknown ones are ignored. */
+  readonly ids?: readonly number[]
   /** Only the newest ones. */
   readonly limit?: number
 }

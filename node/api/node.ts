@@ -8,7 +8,7 @@ import type { ActorClass, ActorClasses, AnyActor, AnyRef, RefOf, StateOf } from 
 import type { ActorPage, ActorQuery } from './actor-list.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from './actor-options.ts'
 import type { CallOptions } from './call-options.ts'
-import type { DeadLetter, DeadLetterQuery, DeadLetterRetryOptions } from './dead-letters.ts'
+import type { DeadLetter, DeadLetterGroup, DeadLetterQuery, DeadLetterRetryOptions } from './dead-letters.ts'
 import type { MeshDefinition } from './definition.ts'
 import type { Change, ChangesOptions, IndexOf } from './indexes.ts'
 import type { ActorExplained, ActorState, StateOptions } from './inspection.ts'
@@ -27,6 +27,7 @@ import type {
 import type { PeerMetrics } from './metrics.ts'
 import type { Services } from './services.ts'
 import type { ActorName, GroupStatus, PeerRef, Risk } from './status.ts'
+import type { WorkflowPage, WorkflowQuery } from './workflow-types.ts'
 
 /** Time-outs and limits of the protocol, explained in mesh/settings.ts. Omitted ones keep their defaults. */
 export type NodeSettings = Partial<MeshSettings>
@@ -42,6 +43,11 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
   readonly moved?: boolean
   /** A name for people, which need not be unique. Default: the host name and the end of the peer ID. */
   readonly name?: string
+  /**
+   * Names the release of the app, such as a version or a commit, in up to 128 characters. It is only shown. Default:
+   * `MESH_RELEASE` of the environment, or else `#` and a digest of the actor classes' own source texts.
+   */
+  readonly release?: string
   /** Multiaddresses or `host:port`. Default `/ip4/127.0.0.1/tcp/0`: this machine only, on the last port or any free one. */
   readonly listen?: readonly string[]
   /**
@@ -186,6 +192,10 @@ export interface NodeStatus {
   readonly unsoundCopies: readonly string[]
   /** What one more lost peer would stop or lose; empty if the mesh survives the loss of any one. */
   readonly risks: readonly Risk[]
+  /** The number of dead letters in the mesh. It may be a moment behind. */
+  readonly deadLetters: number
+  /** While live peers with the same classes run different releases, such as `1 of 3 on v2, 2 on v1`; left out otherwise. */
+  readonly rollOut?: string
   /** Sentences for people about what is wrong, including the risks that are not intended. */
   readonly warnings: readonly string[]
   readonly uptimeMs: number
@@ -260,6 +270,8 @@ export interface MemberStatus {
   readonly labels: Readonly<Record<string, string>>
   /** The resources that it offers, by name. */
   readonly resources: Readonly<Record<string, ResourceStatus>>
+  /** Its {@link NodeOptions.release}; left out if it has neither a name nor classes, or is not known. */
+  readonly release?: string
   /** The actor types that can run there, without the mesh's own. */
   readonly types: readonly string[]
   /** The indexes that its classes declare; left out if there are none. */
@@ -538,8 +550,16 @@ export interface MeshNode {
    * to do. Rejects with NOT_FOUND if there is no such actor.
    */
   explainActor(type: ActorClass | string, name: string): Promise<ActorExplained>
+  /**
+   * The open workflows of all actors: their numbers by method, and one page of them. It wakes no actor. Failed ones are
+   * {@link deadLetters}. If any may be missing, `unreadable` says why. Rejects with ROLE_TOO_LOW below the role `host`, and
+   * with BAD_INPUT, also if this peer lacks the encryption key.
+   */
+  workflows(query?: WorkflowQuery): Promise<WorkflowPage>
   /** The sends, alarms and workflows of the whole mesh that have failed for good, oldest first. Rejects like a call. */
   deadLetters(query?: DeadLetterQuery): Promise<readonly DeadLetter[]>
+  /** The same by cause, the largest group first. Rejects like a call. */
+  deadLetterGroups(query?: DeadLetterQuery): Promise<readonly DeadLetterGroup[]>
   /**
    * Sends these dead letters again, with new attempts. Resolves when that is durable. One that fails again returns with
    * another ID. So does an actor's send that later ones have overtaken, with the code OVERTAKEN and without having run.

@@ -141,3 +141,55 @@ export interface StepStatus {
   /** The last five. */
   readonly errors: readonly { readonly at: number; readonly text: string }[]
 }
+
+/** Which workflows `node.workflows` lists. */
+export interface WorkflowQuery {
+  /** Only those of the type with this name. */
+  readonly type?: string | undefined
+  /** Only those that run the method with this name. */
+  readonly method?: string | undefined
+  /** The `next` of the page before. */
+  readonly after?: string | undefined
+  /** The most workflows on the page, from 1 to 1,000. Default 100. */
+  readonly limit?: number | undefined
+}
+
+/** A part of the open workflows of the mesh. While actors move, it can be off for a moment. */
+export interface WorkflowPage {
+  /** Of the whole mesh, whatever the query selects. */
+  readonly counts: readonly WorkflowCount[]
+  /** The oldest first. */
+  readonly workflows: readonly OpenWorkflow[]
+  /** Give it as `after` to get the next page. Undefined on the last one. */
+  readonly next: string | undefined
+  /** Sentences: why workflows may be missing or out of date. Left out otherwise. */
+  readonly unreadable?: readonly string[]
+}
+
+/** The open workflows of one method. */
+export interface WorkflowCount {
+  readonly type: string
+  readonly method: string
+  readonly open: number
+  /** Those with a step that has failed and gets another attempt. */
+  readonly retrying: number
+  /** When the oldest one began, in milliseconds since 1970. */
+  readonly oldestAt: number
+}
+
+/** A workflow that has neither ended nor failed. `type` and `name` are those of its actor. */
+export interface OpenWorkflow extends Pick<WorkflowStatus, 'id' | 'method' | 'startedAt'> {
+  readonly type: string
+  readonly name: string
+  readonly status: 'running' | 'cancelled'
+  /** Up to three of its operations that have not ended, those with errors first. */
+  readonly waitsFor: readonly WorkflowWait[]
+}
+
+/** An operation that has begun and not ended. Times are milliseconds since 1970. */
+export interface WorkflowWait extends Pick<StepStatus, 'name' | 'kind' | 'dueAt'> {
+  readonly status: 'running' | 'waiting'
+  readonly since: number
+  /** The beginning of its last error. */
+  readonly error?: string
+}

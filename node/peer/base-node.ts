@@ -8,7 +8,12 @@ import type { ActorClass, AnyActor, AnyRef, DeactivateReason, RefOf, StateOf } f
 import type { ActorPage, ActorQuery } from '../api/actor-list.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../api/actor-options.ts'
 import type { CallOptions } from '../api/call-options.ts'
-import type { DeadLetter, DeadLetterQuery, DeadLetterRetryOptions } from '../api/dead-letters.ts'
+import type {
+  DeadLetter,
+  DeadLetterGroup,
+  DeadLetterQuery,
+  DeadLetterRetryOptions,
+} from '../api/dead-letters.ts'
 import type { Change, ChangesOptions, IndexOf } from '../api/indexes.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../api/inspection.ts'
 import type { KeyValueStore } from '../api/kv.ts'
@@ -24,6 +29,7 @@ import type {
 import { checkNames } from '../api/option-names.ts'
 import { needed, type Services } from '../api/services.ts'
 import type { GroupStatus } from '../api/status.ts'
+import type { WorkflowPage, WorkflowQuery } from '../api/workflow-types.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
 import { actorPage } from '../ops/observe/actor-pages.ts'
 import type { ActorView } from '../ops/observe/actor-view.ts'
@@ -147,11 +153,17 @@ export abstract class BaseNode {
   deadLetters(query?: DeadLetterQuery): Promise<readonly DeadLetter[]> {
     return this.#parts.runtime.deadLetters.list(query)
   }
+  deadLetterGroups(query?: DeadLetterQuery): Promise<readonly DeadLetterGroup[]> {
+    return this.#parts.runtime.deadLetters.groups(query)
+  }
   retryDeadLetters(ids: readonly number[], options?: DeadLetterRetryOptions): Promise<void> {
     return this.#parts.runtime.deadLetters.end('retry', ids, options)
   }
   dropDeadLetters(ids: readonly number[]): Promise<void> {
     return this.#parts.runtime.deadLetters.end('drop', ids)
+  }
+  workflows(query?: WorkflowQuery): Promise<WorkflowPage> {
+    return this.#parts.runtime.workflows.page(query)
   }
   terminateWorkflow(type: string | ActorClass, name: string, id: string): Promise<void> {
     return this.#parts.runtime.terminateWorkflow(type, name, id)

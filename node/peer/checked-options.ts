@@ -27,6 +27,7 @@ const RULES: Readonly<Record<keyof NodeOptions, Rule>> = {
   dataDir: TEXT,
   moved: FLAG,
   name: TEXT,
+  release: TEXT,
   listen: ADDRESSES,
   announce: ADDRESSES,
   allow: NETWORKS,

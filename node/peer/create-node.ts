@@ -31,6 +31,7 @@ import { meshWarnings } from '../ops/observe/mesh-warnings.ts'
 import { Metrics } from '../ops/observe/metrics.ts'
 import { actorStatusOf, missingLinksOf, peerRef } from '../ops/observe/node-status.ts'
 import { relayWarnings } from '../ops/observe/relayed-links.ts'
+import { releaseOf } from '../ops/observe/releases.ts'
 import { risksOf } from '../ops/observe/risks.ts'
 import { Warnings } from '../ops/observe/warnings.ts'
 import {
@@ -67,6 +68,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
   const memory = memoryBudget(options.memoryBytes, realMemoryLimits())
   if (options.memoryBytes !== undefined) collectWithin(options.memoryBytes)
   const ciphers = ciphersOf(options.encryption)
+  const release = releaseOf(options.release ?? process.env['MESH_RELEASE'], options.actors ?? {})
   const logger = options.logger ?? defaultLog
   const warnFile = (text: string) => logger.warn(text)
   const dataDir = resolve(options.dataDir)
@@ -246,6 +248,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       addresses: network.addresses(),
       labels: options.labels ?? {},
       types: runtime.types,
+      ...(release !== undefined && { release }),
       ...(options.resources && { resources: options.resources }),
       ...describeKeys(ciphers),
       canHost: options.host !== false,

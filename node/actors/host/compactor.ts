@@ -54,9 +54,12 @@ export interface Use {
   readonly shards: ReadonlyMap<ActorKey, ShardEntry>
 }
 
-export function usesOf({ mesh, residents }: HostParts): ReadonlyMap<LogKey, Use> {
+export function usesOf(
+  { mesh, residents }: HostParts,
+  shards = residents.running(),
+): ReadonlyMap<LogKey, Use> {
   const uses = new Map<LogKey, Use & { extent: Segment; shards: Map<ActorKey, ShardEntry> }>()
-  for (const shard of residents.running())
+  for (const shard of shards)
     for (const segment of shard.segments) {
       const use = uses.get(segment.journal) ?? {
         journal: mesh.registry!.journals.get(segment.journal)!,

@@ -51,6 +51,7 @@ import { SeenCalls } from './seen-calls.ts'
 import { ShardChecks } from './shard-checks.ts'
 import { StandIns } from './stand-ins.ts'
 import { Waker } from './waker.ts'
+import { WorkflowCensus } from './workflow-census.ts'
 
 /** How long an inspection waits for an actor's last changes to become durable. */
 const SAVE_MS = 1000
@@ -68,6 +69,7 @@ const CLOSE_HOOKS_MS = 3000
 const CLOSE_CALLS_MS = 1500
 
 export class Host {
+  readonly census: WorkflowCensus
   readonly #init: HostParts
   readonly #residents: Residents
   readonly #activations: ReadonlyMap<ActorKey, Activation>
@@ -107,6 +109,7 @@ export class Host {
     this.#passivator = new Passivator(init)
     this.#releaser = new Releaser(init)
     this.#checks = new ShardChecks(init)
+    this.census = new WorkflowCensus(init)
     this.#scan = new Debounce(init.clock, SCAN_DELAY_MS, () => this.#lookThrough())
     this.#scan.ask()
   }
@@ -446,6 +449,7 @@ export class Host {
     this.#init.reports.stop()
     this.#releaser.stop()
     this.#checks.stop()
+    this.census.stop()
     this.#init.poisonChecks.stop()
     this.#init.taskQueue.places.stop()
     this.#init.wakeUps.stop()

@@ -108,6 +108,14 @@ export class Residents {
     return tenure ? [...new Set([...tenure.awake.keys(), ...tenure.passive.keys()])] : []
   }
 
+  /** The names in memory that have workflows. */
+  *withWorkflows(): Generator<ActorKey> {
+    for (const { awake, passive } of this.#tenures.values()) {
+      for (const [key, { log }] of awake) if (log.now?.taskQueue.workflows.heads.length) yield key
+      for (const [key, { hasWorkflows }] of passive) if (hasWorkflows) yield key
+    }
+  }
+
   shut(shard: ShardEntry): void {
     this.#tenureOf(shard).isShut = true
   }

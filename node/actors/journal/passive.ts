@@ -7,7 +7,9 @@
 import type { ActorLog, WrittenSnapshot } from '../../../checkpoint/records/actor-log.ts'
 import type { Tags } from '../../../checkpoint/records/records.ts'
 
-export interface Passive extends WrittenSnapshot, Pick<Tags, 'absence' | 'endedAt' | 'isHalted'> {
+export interface Passive
+  extends WrittenSnapshot,
+    Pick<Tags, 'absence' | 'endedAt' | 'isHalted' | 'hasWorkflows'> {
   readonly incarnation: number
   readonly epoch: number
   /** Sequence of its record. */
@@ -16,7 +18,7 @@ export interface Passive extends WrittenSnapshot, Pick<Tags, 'absence' | 'endedA
 
 /** With few fields, because a host may have very many of these. */
 export function passiveOf(
-  { incarnation, sequence, absence, endedAt, isHalted, written }: ActorLog,
+  { incarnation, sequence, absence, endedAt, isHalted, written, taskQueue }: ActorLog,
   epoch: number,
 ): Passive {
   const { journal, index, bytes, deltas } = written!
@@ -30,6 +32,7 @@ export function passiveOf(
     deltas,
     ...(absence && { absence, endedAt }),
     ...(isHalted && { isHalted }),
+    ...(taskQueue.workflows.heads.length > 0 && { hasWorkflows: true }),
   }
 }
 

@@ -27,7 +27,13 @@ import type { StoreId } from '../../../mesh/ids.ts'
 import { MAX_ANCESTORS, MAX_AUTHORS } from '../../../mesh/lineage.ts'
 import type { Ballot, Candidacy, LogCopy, Pointer, Replica, Successor } from '../../../mesh/log-types.ts'
 import { MAX_RELAYED, MAX_UNREACHED } from '../../../mesh/membership/settings.ts'
-import type { ClockReading, Fact, PeerDescription, RelayedPeer } from '../../../mesh/membership/types.ts'
+import {
+  type ClockReading,
+  type Fact,
+  MAX_RELEASE_LENGTH,
+  type PeerDescription,
+  type RelayedPeer,
+} from '../../../mesh/membership/types.ts'
 import type { JournalCopy, MeshMessage, RegistryCopy, RelayedMessage } from '../../../mesh/messages.ts'
 import type {
   ActorWork,
@@ -109,6 +115,7 @@ const description = object<PeerDescription>({
   previousKeyIds,
   canHost: flag,
   canKeep: flag,
+  release: optional(text(MAX_RELEASE_LENGTH)),
   damaged: optional(flag),
   torn: optional(flag),
   clockAheadMs: optional(number),

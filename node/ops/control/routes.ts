@@ -40,6 +40,8 @@ export type ControlledNode = Pick<
   | 'actorState'
   | 'explainActor'
   | 'deadLetters'
+  | 'deadLetterGroups'
+  | 'workflows'
   | 'retryDeadLetters'
   | 'dropDeadLetters'
   | 'terminateWorkflow'
@@ -221,15 +223,23 @@ export const ROUTES = {
   ),
 
   'POST /v1/dead-letters': operation(
-    { actor: optional(filled), limit: optional(positive) },
+    { actor: optional(filled), ids: optional(ids), limit: optional(positive) },
     ORDER_MS,
     async (node, query) =>
       (await node.deadLetters(query)).map((letter) => ({ ...letter, args: shortened(letter.args) })),
+  ),
+  'POST /v1/dead-letters/groups': operation({ actor: optional(filled) }, ORDER_MS, (node, query) =>
+    node.deadLetterGroups(query),
   ),
   'POST /v1/dead-letters/retry': operation({ ids, force: optional(flag) }, ORDER_MS, (node, { ids, force }) =>
     node.retryDeadLetters(ids, { force }),
   ),
   'POST /v1/dead-letters/drop': operation({ ids }, ORDER_MS, (node, { ids }) => node.dropDeadLetters(ids)),
+  'POST /v1/workflows': operation(
+    { type: optional(filled), method: optional(filled), after: optional(filled), limit: optional(positive) },
+    ORDER_MS,
+    (node, query) => node.workflows(query),
+  ),
   'POST /v1/terminate': operation({ ...actor, id: filled }, ORDER_MS, (node, { type, name, id }) =>
     node.terminateWorkflow(type, name, id),
   ),

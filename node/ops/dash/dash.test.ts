@@ -208,18 +208,43 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     expect(wrong).toEqual([])
   })
 
-  test('a dead letter is shown with its cause, and dropped after a question', PATIENCE, async () => {
-    await node.actor('Note', 'a').send.fail!()
-    await open('Overview')
-    const row = page.getByRole('listitem').filter({ hasText: 'send from the app' })
-    await row.getByText('RangeError: no <b>ink</b>').waitFor()
-    await row.getByRole('button', { name: 'Retry' }).waitFor()
-    await row.getByRole('button', { name: 'Drop' }).click()
-    await page.getByRole('button', { name: 'Yes' }).click()
-    await row.waitFor({ state: 'detached' })
-    expect(changes.at(-1)).toMatch(/drop dead letters \d+, asked from/)
+  test('open workflows are counted, and lead to their actors', PATIENCE, async () => {
+    await open('Workflows')
+    await see('1 open workflow')
+    await page.getByRole('button', { name: 'Note._publish' }).click()
+    await see('until, waiting for')
+    await page.getByRole('link', { name: 'Note/b' }).click()
+    await see('Workflow "publish"')
     expect(wrong).toEqual([])
   })
+
+  test(
+    'dead letters are in the banner, have one row for each cause, and go after a question',
+    PATIENCE,
+    async () => {
+      for (let n = 0; n < 12; n++) await node.actor('Note', 'a').send.fail!()
+      await open('Overview')
+      await page.locator('.verdict.warn').getByText('12 dead letters need a decision').waitFor()
+      const row = page.locator('.cause')
+      await row.getByText('12', { exact: true }).waitFor()
+      await row.getByText('RangeError: no <b>ink</b>').click()
+      await row.getByText('send from the app').nth(4).waitFor()
+      await page.setViewportSize({ width: 391, height: 800 })
+      await page.waitForFunction('document.documentElement.scrollWidth <= 391')
+      await row.getByRole('button', { name: 'Retry all' }).click()
+      await page.getByRole('button', { name: 'Yes' }).click()
+      await see('--like 13') // All have failed again.
+      await row.getByText('12', { exact: true }).waitFor()
+      await row.getByRole('button', { name: 'Drop all' }).click()
+      await page.getByRole('button', { name: 'Yes' }).click()
+      await row.waitFor({ state: 'detached' })
+      expect(changes.findLast((text) => text.startsWith('dashboard'))).toMatch(
+        /drop dead letters 13,[\d,]+ and 2 more, asked from/,
+      )
+      expect(await node.deadLetters()).toEqual([])
+      expect(wrong).toEqual([])
+    },
+  )
 
   test('actors come in pages, and are found by the beginning of their names', PATIENCE, async () => {
     await Promise.all(Array.from({ length: 110 }, (_, n) => node.actor(Note, `n${100 + n}`).write('')))

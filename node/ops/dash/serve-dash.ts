@@ -69,6 +69,8 @@ const READS: ReadonlySet<string> = new Set<Route>([
   'POST /v1/state',
   'POST /v1/explain',
   'POST /v1/dead-letters',
+  'POST /v1/dead-letters/groups',
+  'POST /v1/workflows',
 ])
 /** What changes something, and is logged. */
 const CHANGES: ReadonlySet<string> = new Set<Route>([
@@ -83,6 +85,7 @@ const CHANGES: ReadonlySet<string> = new Set<Route>([
 const ANSWER_MS = 35_000
 /** Peers without a control socket count only while they are polled. The charts need their last minutes. */
 const KEEP_COUNTING_MS = 30_000
+const LOGGED_IDS = 10
 /** With any port, because ssh may forward another one. */
 const THIS_MACHINE = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/
 
@@ -198,7 +201,11 @@ async function bodyOf(request: IncomingMessage): Promise<unknown> {
 function inWords(path: string, body: unknown, from = 'this machine'): string {
   const { type, name, method, record, ids } = (body ?? {}) as Readonly<Record<string, unknown>>
   const [, route, how] = path.split('/')
-  if (route === 'dead-letters') return `dashboard: ${how} dead letters ${ids}, asked from ${from}`
+  if (route === 'dead-letters') {
+    const all = [ids].flat()
+    const more = all.length > LOGGED_IDS ? ` and ${all.length - LOGGED_IDS} more` : ''
+    return `dashboard: ${how} dead letters ${all.slice(0, LOGGED_IDS)}${more}, asked from ${from}`
+  }
   const what = {
     call: `call ${method} of`,
     rewind: `rewind to record ${record} of`,

@@ -22,6 +22,7 @@ import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { PeerEntry, Segment } from '../../../mesh/registry/types.ts'
 import { amountOf, type Resources } from '../../../mesh/resources.ts'
 import { quarantineReason } from '../../actors/activation/poison-checks.ts'
+import { countLetters } from '../../actors/dead-letters.ts'
 import type { Runtime } from '../../actors/runtime.ts'
 import { isReserved } from '../../actors/type/reserved.ts'
 import type { MemberStatus, MissingLink, NodeStatus, ResourceStatus } from '../../api/node.ts'
@@ -33,6 +34,7 @@ import type { LibP2pNetwork } from '../../net/transport/index.ts'
 import { missingLinks } from './missing-links.ts'
 import { type PlacedActor, partsOf, placedActor, stateOf } from './placed-actor.ts'
 import { relayedLinks } from './relayed-links.ts'
+import { rollOutOf } from './releases.ts'
 import { risksOf, unsoundCopiesOf } from './risks.ts'
 import type { Warnings } from './warnings.ts'
 
@@ -60,6 +62,7 @@ export function nodeStatus(parts: StatusParts): NodeStatus {
   const { rss, heapUsed } = process.memoryUsage()
   const shards = [...(registry?.shards.values() ?? [])]
   const encryption = registry && encryptionStatus(registry)
+  const rollOut = rollOutOf(live(driver))
   return {
     peerId: driver.self,
     name,
@@ -82,6 +85,8 @@ export function nodeStatus(parts: StatusParts): NodeStatus {
     relayedLinks: relayedLinks(driver.members()),
     unsoundCopies: unsoundCopiesOf(driver),
     risks: risksOf(driver),
+    deadLetters: countLetters(driver),
+    ...(rollOut !== undefined && { rollOut }),
     warnings: warnings.full,
     uptimeMs: Math.round(driver.now - startedAt),
     memory: { rss, heapUsed },
@@ -154,6 +159,7 @@ export function memberStatuses(driver: MeshDriver): MemberStatus[] {
       labels: description.labels,
       resources: resourcesOf(driver, boot, description.resources),
       types: description.types.filter((type) => !isReserved(type)),
+      ...(description.release !== undefined && { release: description.release }),
       ...indexesAt(registry?.peers.get(peer)),
       actors: livingIn(hosted.get(boot) ?? []),
       ...dutiesOf(peer, boot, description),

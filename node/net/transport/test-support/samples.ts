@@ -8,6 +8,7 @@ const description = {
   addresses: ['/ip4/1.2.3.4/tcp/1'],
   labels: { zone: 'a' },
   types: ['Counter'],
+  release: 'v2',
   resources: { gpu: 2, slots: 0.5 },
   keyId: 'c0ffee',
   previousKeyIds: ['decade'],

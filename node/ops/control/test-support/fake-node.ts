@@ -1,6 +1,8 @@
 // A node without a mesh, for tests of what sits on top of one: it answers from what the test set, and records what it
 // was asked.
 
+import { actorKey } from '../../../../mesh/ids.ts'
+import { groupLetters } from '../../../actors/letter-groups.ts'
 import type { ActorClass } from '../../../api/actor.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../../../api/actor-options.ts'
 import type { DeadLetter } from '../../../api/dead-letters.ts'
@@ -19,6 +21,7 @@ import type {
   RegistryRescue,
 } from '../../../api/node.ts'
 import type { ActorStatus, GroupStatus } from '../../../api/status.ts'
+import type { WorkflowPage } from '../../../api/workflow-types.ts'
 import { fakeKv } from './fake-kv.ts'
 
 export const FAKE_STATUS: NodeStatus = {
@@ -34,6 +37,7 @@ export const FAKE_STATUS: NodeStatus = {
   actorsHere: 1,
   actorsTotal: 2,
   countsComplete: true,
+  deadLetters: 0,
   resources: { gpu: { offered: 2, used: 1 } },
   registryReplicas: 1,
   registrySafe: true,
@@ -222,7 +226,14 @@ export class FakeNode implements MeshNode {
     return { type, name, answers: true, sentences, advice: ['Start 1 more peer.'], status: FAKE_ACTORS[0]! }
   }
   currentLetters: readonly DeadLetter[] = []
-  deadLetters = async (): Promise<readonly DeadLetter[]> => this.currentLetters
+  deadLetters = async ({ ids }: { ids?: readonly number[] } = {}): Promise<readonly DeadLetter[]> =>
+    this.currentLetters.filter(({ id }) => ids?.includes(id) ?? true)
+  deadLetterGroups = async () =>
+    groupLetters(
+      this.currentLetters.map((letter) => ({ ...letter, target: actorKey(letter.type, letter.name) })),
+    )
+  currentWorkflows: WorkflowPage = { counts: [], workflows: [], next: undefined }
+  workflows = async (): Promise<WorkflowPage> => this.currentWorkflows
   retryDeadLetters = async (ids: readonly number[]): Promise<void> => void this.asked.push(`retry ${ids}`)
   terminateWorkflow = async (type: unknown, name: string, id: string): Promise<void> =>
     void this.asked.push(`terminate ${type}/${name} ${id}`)

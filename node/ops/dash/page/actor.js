@@ -3,7 +3,7 @@
 import { useEffect, useState } from 'preact/hooks'
 import { toneOf } from './actors.js'
 import { Confirm } from './confirm.js'
-import { DeadLetters } from './dead-letters.js'
+import { DeadLetters, useLetters } from './dead-letters.js'
 import { History } from './history.js'
 import { badge, html } from './html.js'
 import { ask, useAnswer, useWatch } from './mesh.js'
@@ -22,6 +22,7 @@ export function Actor({ mesh, type, name }) {
     for (const read of [readState, readHistory, explain]) read()
   }
   const isLive = useWatch({ type, name }, look)
+  const letters = useLetters(mesh, `${type}/${name}`)
   // An actor that does not start cannot be watched. And a call that hangs makes no record.
   useEffect(() => {
     if (document.hidden) return
@@ -39,7 +40,8 @@ export function Actor({ mesh, type, name }) {
       act: () => ask('restart', { type, name, force: true }),
     })
   return html`<div class="row">${title} ${status && badge(toneOf(status.status), status.status)}</div>
-    ${explained.value && html`<${Explained} ...${explained.value} restart=${restart} />`}
+    ${explained.value && html`<${Explained} ...${explained.value} hasLetters=${letters[0].length > 0} restart=${restart} />`}
+    <${DeadLetters} letters=${letters} />
     <${Workflows} workflows=${workflows} />
     <div class="columns">
       <div class="stack">
@@ -64,13 +66,14 @@ export function Actor({ mesh, type, name }) {
       </div>
       <${History} ...${{ mesh, type, name, history, setAsked }} />
     </div>
-    <${DeadLetters} mesh=${mesh} actor=${`${type}/${name}`} />
     <${Confirm} question=${asked} close=${() => setAsked(undefined)} done=${look} />`
 }
 
-function verdictOf({ answers, status, calls }) {
-  if (answers)
-    return status.cause ? ['warn', 'It answers, but a call is quarantined'] : ['good', 'It answers']
+function verdictOf({ answers, status, calls, workflows = [], hasLetters }) {
+  if (answers && status.cause) return ['warn', 'It answers, but a call is quarantined']
+  if (answers && workflows.some(({ error }) => error))
+    return ['warn', 'It answers, but a workflow has failed']
+  if (answers) return hasLetters ? ['warn', 'It answers, but has dead letters'] : ['good', 'It answers']
   return calls?.running.length > 0 && !status.cause
     ? ['active', 'It is working']
     : ['warn', 'It does not answer now']
@@ -82,7 +85,7 @@ function Explained({ sentences, advice, restart, ...explained }) {
   return html`<section class=${`verdict ${tone}`}>
     <div class="row spread">
       <h2>${title}</h2>
-      ${tone !== 'good' && html`<button onClick=${restart}>Interrupt and restart</button>`}
+      ${(!explained.answers || explained.status.cause) && html`<button onClick=${restart}>Interrupt and restart</button>`}
     </div>
     <p class="soft">${sentences.join(' ')}</p>
     ${advice.map((text) => html`<p>${text}</p>`)}

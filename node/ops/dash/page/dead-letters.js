@@ -1,48 +1,90 @@
-// Sends, alarms and workflows that have failed for good, of the mesh or of one actor, each with its cause.
+// Sends, alarms and workflows that have failed for good, of the mesh or of one actor, grouped by their causes.
 
 import { useEffect, useState } from 'preact/hooks'
 import { Confirm } from './confirm.js'
-import { html } from './html.js'
-import { ask } from './mesh.js'
+import { actorLink, badge, html } from './html.js'
+import { ask, useAnswer } from './mesh.js'
 import { plural, time } from './words.js'
 
-const SHOWN = 50
+const GROUPS = 5
+const EXAMPLES = 5
+
+/** `[groups, refresh]`. Asks for nothing while the mesh has no letters. */
+export function useLetters({ status, groups }, actor) {
+  const [{ value = [] }, look] = useAnswer(() => ask('dead-letters/groups', { actor }))
+  useEffect(() => void (status.deadLetters > 0 && !document.hidden && look()), [groups, status.deadLetters])
+  return [status.deadLetters > 0 ? value : [], look]
+}
 
 /** Shows nothing while there are none. */
-export function DeadLetters({ mesh, actor }) {
-  const [letters, setLetters] = useState([])
+export function DeadLetters({ letters: [groups, look] }) {
   const [asked, setAsked] = useState(undefined)
-  const look = () =>
-    ask('dead-letters', { actor, limit: SHOWN }).then(
-      (found) => setLetters(found.toReversed()),
-      () => {}, // the warnings say what is wrong with the mesh
-    )
-  // Reloads with the list of actors, because the first dead letter creates the actor that keeps them.
-  useEffect(() => {
-    if (mesh.actors.some(({ type }) => type === 'mesh:dead-letters')) look()
-  }, [mesh.actors, actor])
-  if (letters.length === 0) return null
-  const rows = letters.map(({ id, kind, type, name, method, args, from, cause, attempts, runs, at }) => {
-    const call = `${type}/${name}.${method}(${args})`
-    const sender = kind === 'send' && ` from ${from ? `${from.type}/${from.name}` : 'the app'}`
-    const confirm = (how, text) => () =>
-      setAsked({ text, act: () => ask(`dead-letters/${how}`, { ids: [id] }) })
-    return html`<li key=${id}>
-      <div class="row">
-        <code>${call}</code>
-        <span class="soft grow">
-          ${kind}${sender}, ${plural(attempts, 'attempt')}${runs > 1 && `, ${runs} runs`}, ${time(at)}
-        </span>
-        <button onClick=${confirm('retry', kind === 'workflow' ? `Continue ${call} at its failed step?` : `Run ${call} again?`)}>Retry</button>
-        <button onClick=${confirm('drop', `Delete ${call}? It will never run.`)}>Drop</button>
-      </div>
-      <div class="bad">${cause}</div>
-    </li>`
-  })
+  const [isWhole, setWhole] = useState(false)
+  if (groups.length === 0) return null
+  const all = groups.flatMap(({ ids }) => ids)
   return html`<section>
-    <h2>Dead letters</h2>
-    <ul class="lines">${rows}</ul>
-    ${letters.length === SHOWN && html`<p class="soft">These are the newest. "mesh dead-letters" lists all.</p>`}
+    <div class="row">
+      <h2 class="grow">Dead letters</h2>
+      ${groups.length > 1 && html`<span class="soft">${plural(groups.length, 'cause')}</span> <${Buttons} ids=${all} what=${plural(all.length, 'dead letter')} which=" everything" setAsked=${setAsked} />`}
+    </div>
+    <ul class="lines">
+      ${(isWhole ? groups : groups.slice(0, GROUPS)).map((group) => html`<${Group} key=${`${group.type}.${group.method} ${group.cause}`} ...${group} setAsked=${setAsked} />`)}
+    </ul>
+    ${!isWhole && groups.length > GROUPS && html`<div><button onClick=${() => setWhole(true)}>Show ${plural(groups.length - GROUPS, 'more cause')}</button></div>`}
     <${Confirm} question=${asked} close=${() => setAsked(undefined)} done=${look} />
   </section>`
+}
+
+/** They act on the letters that were shown, and on none that arrives while the question is open. */
+function Buttons({ ids, what, which = '', force = false, setAsked }) {
+  const confirm = (how, text, options) => () =>
+    setAsked({ text, act: () => ask(`dead-letters/${how}`, { ids, ...options }) })
+  const note = force
+    ? 'Later sends have taken effect, so an old value may replace a new one.'
+    : 'A workflow continues at its failed step.'
+  return html`<button onClick=${confirm('retry', `Retry ${what}? ${note}`, { force })}>Retry${which}</button>
+    <button onClick=${confirm('drop', `Delete ${what}? That work will never run.`)}>Drop${which}</button>`
+}
+
+function Group({ type, method, cause, code, ids, firstAt, lastAt, setAsked }) {
+  const [isOpen, setOpen] = useState(false)
+  const actions = { setAsked, force: code === 'OVERTAKEN' }
+  const span = [...new Set([time(firstAt), time(lastAt)])].join(' to ')
+  return html`<li class="cause">
+    ${badge('bad', ids.length.toLocaleString('en'))}
+    <div>
+      <strong>${type}.${method}</strong> <span class="soft">${span}</span>
+      <details onToggle=${(event) => setOpen(event.target.open)}>
+        <summary>${cause}</summary>
+        ${isOpen && html`<${Examples} ids=${ids.slice(-EXAMPLES)} actions=${actions} />`}
+        ${ids.length > EXAMPLES && html`<p class="soft">These are the newest. "mesh dead-letters --like ${ids[0]}" lists all.</p>`}
+      </details>
+    </div>
+    <div class="row">
+      <${Buttons} ids=${ids} what=${`${plural(ids.length, 'dead letter')} of ${type}.${method}`} which=${ids.length > 1 ? ' all' : ''} ...${actions} />
+    </div>
+  </li>`
+}
+
+function Examples({ ids, actions }) {
+  const [{ letters = [], error }, setAnswer] = useState({})
+  useEffect(() => {
+    ask('dead-letters', { ids }).then(
+      (letters) => setAnswer({ letters }),
+      (error) => setAnswer({ error }),
+    )
+  }, [ids.join()])
+  if (error) return html`<p class="bad" role="alert">${error.message}</p>`
+  return html`<ul class="lines">
+    ${letters.toReversed().map(({ id, kind, type, name, method, args, from, cause, attempts, runs, at }) => {
+      const sender = kind === 'send' && ` from ${from ? `${from.type}/${from.name}` : 'the app'}`
+      return html`<li key=${id} class="example">
+        <div>
+          <code>${actorLink({ type, name })}.${method}(${args})</code>
+          <p class="soft">${kind}${sender}, ${plural(attempts, 'attempt')}${runs > 1 && `, ${runs} runs`}, ${time(at)}: ${cause}</p>
+        </div>
+        <${Buttons} ids=${[id]} what=${`${type}/${name}.${method}(${args})`} ...${actions} />
+      </li>`
+    })}
+  </ul>`
 }

@@ -4,6 +4,7 @@ import { Actor } from './actor.js'
 import { Actors } from './actors.js'
 import { badge, html } from './html.js'
 import { useMesh } from './mesh.js'
+import { OpenWorkflows } from './open-workflows.js'
 import { Overview } from './overview.js'
 import { Peers } from './peers.js'
 import { Reports } from './reports.js'
@@ -11,6 +12,7 @@ import { Reports } from './reports.js'
 const VIEWS = {
   '': ['Overview', Overview],
   actors: ['Actors', Actors],
+  workflows: ['Workflows', OpenWorkflows],
   peers: ['Peers', Peers],
   reports: ['Reports', Reports],
 }

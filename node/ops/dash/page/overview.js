@@ -1,8 +1,8 @@
-// The first view: whether the data is safe, which peers are live, and what the methods do.
+// The first view: what needs a person, whether the data is safe, which peers are live, and what the methods do.
 
 import { Chart } from './chart.js'
-import { DeadLetters } from './dead-letters.js'
-import { actorLink, html } from './html.js'
+import { DeadLetters, useLetters } from './dead-letters.js'
+import { actorLink, badge, html } from './html.js'
 import { actorsIn, hasUnnamed, isThere, liveReplicas, ratesOf, recentMethods, warningsOf } from './mesh.js'
 import { PeerCard } from './peers.js'
 import { duration, plural, rate, sentence } from './words.js'
@@ -15,8 +15,10 @@ export function Overview({ mesh }) {
   const { times, calls, errors, ms } = ratesOf(mesh)
   const members = mesh.members.filter(({ liveness }) => liveness !== 'left')
   const down = mesh.actors.filter(({ status }) => status === 'waiting')
-  return html`<${Verdict} mesh=${mesh} />
+  const letters = useLetters(mesh)
+  return html`<${Verdict} mesh=${mesh} showsLetters=${letters[0].length > 0} />
     <${ActorLines} title="Actors that do not answer" actors=${down} />
+    <${DeadLetters} letters=${letters} />
     <div class="cards">${members.map((member) => html`<${PeerCard} key=${member.peerId} ...${{ mesh, member }} />`)}</div>
     <div class="columns">
       <${Chart} title="Calls a second" times=${times} values=${calls} colour="#6d70f0" inWords=${rate} />
@@ -24,15 +26,33 @@ export function Overview({ mesh }) {
       <${Chart} title="Errors a second" times=${times} values=${errors} colour="#e5484d" inWords=${rate} />
     </div>
     <${Methods} mesh=${mesh} />
-    <${ActorLines} title="Long work" actors=${workingActors(mesh)} />
-    <${DeadLetters} mesh=${mesh} />`
+    <${ActorLines} title="Long work" actors=${workingActors(mesh)} />`
 }
 
-function verdictOf(mesh, copies) {
-  const { head, risks } = mesh.status
-  if (head === null) return ['bad', 'The mesh has no head']
-  if (mesh.groups.some(({ status, count }) => status === 'waiting' && count > 0))
-    return ['bad', 'Some actors wait']
+/** All that is wrong, the worst first, and then how safe the copies are. Only the last one can be good. */
+function findingsOf(mesh, copies) {
+  const { head, deadLetters } = mesh.status
+  const waiting = actorsIn(mesh.groups.filter(({ status }) => status === 'waiting'))
+  const safety = safetyOf(mesh.status, copies)
+  const troubled = mesh.actors.filter(({ status, cause }) => status !== 'waiting' && cause).length
+  const problems = [
+    mesh.error && ['soft', 'This is the last known state'],
+    head === null && ['bad', 'The mesh has no head'],
+    waiting > 0 && ['bad', `${plural(waiting, 'actor does', 'actors do')} not answer`],
+    safety[0] === 'warn' && safety,
+    troubled > 0 && ['warn', `${plural(troubled, 'actor needs', 'actors need')} attention`],
+    deadLetters > 0 && [
+      'warn',
+      `${plural(deadLetters, 'dead letter needs', 'dead letters need')} a decision`,
+    ],
+  ].filter(Boolean)
+  const { length } = warningsOf(mesh)
+  if (problems.length === 0 && length > 0)
+    problems.push(['warn', `The mesh has ${plural(length, 'warning')}`])
+  return head === null || mesh.error ? problems : [...new Set([...problems, safety])]
+}
+
+function safetyOf({ risks }, copies) {
   if (risks.some(({ intended }) => !intended)) return ['warn', 'The mesh cannot spare another peer']
   if (risks.length > 0) return ['active', 'The mesh runs with few copies']
   if (copies.some(({ tone }) => tone !== 'good')) return ['warn', 'Some copies are missing']
@@ -51,20 +71,23 @@ function copiesOf(mesh) {
     .sort((a, b) => b.copies - a.copies)
 }
 
-function Verdict({ mesh }) {
+function Verdict({ mesh, showsLetters }) {
   const copies = copiesOf(mesh)
-  const [tone, title] = verdictOf(mesh, copies)
+  const [[tone, title], ...others] = findingsOf(mesh, copies)
+  const warnings = warningsOf(mesh).filter((text) => !(showsLetters && /^\d+ dead letter/.test(text)))
   const notes = mesh.status.risks.filter(({ intended }) => intended)
   return html`<section class=${`verdict ${tone}`}>
     <div class="row spread">
       <h1 aria-live="polite">${title}</h1>
       <span class="soft">${plural(mesh.members.filter(isThere).length, 'peer')} · ${plural(actorsIn(copies), 'actor')}</span>
     </div>
-    <div class="shares">${copies.map(({ tone, count }) => html`<span class=${tone} style=${{ flexGrow: count }}></span>`)}</div>
+    <div class="shares" hidden=${tone === 'bad' || others.length > 0}>${copies.map(({ tone, count }) => html`<span class=${tone} style=${{ flexGrow: count }}></span>`)}</div>
     <div class="row">
       ${copies.map(({ tone, count, copies }) => html`<span class=${`dot ${tone}`}>${plural(count, 'actor')} with ${plural(copies, 'copy', 'copies')}</span>`)}
+      ${others.map(([tone, text]) => badge(tone, text))}
+      ${mesh.status.rollOut && badge('active', `roll-out: ${mesh.status.rollOut}`)}
     </div>
-    ${warningsOf(mesh).map((text) => html`<p key=${text} class="warning"><${Linked} text=${text} mesh=${mesh} /></p>`)}
+    ${warnings.map((text) => html`<p key=${text} class="warning"><${Linked} text=${text} mesh=${mesh} /></p>`)}
     ${notes.map(({ text }) => html`<p key=${text} class="soft">${sentence(text)}</p>`)}
   </section>`
 }

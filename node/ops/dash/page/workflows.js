@@ -4,7 +4,7 @@ import { badge, html } from './html.js'
 import { duration, plural, time } from './words.js'
 
 const TONES = { done: 'good', failed: 'bad', cancelled: 'warn', running: 'active', waiting: 'soft' }
-const DUE = { step: 'next attempt', until: 'times out', sleep: 'ends' }
+export const DUE = { step: 'next attempt', until: 'times out', sleep: 'ends' }
 
 /** Shows nothing while there are none. */
 export const Workflows = ({ workflows = [] }) =>

@@ -1,0 +1,59 @@
+// `mesh workflows`: counts the open workflows of all actors, and lists the oldest.
+
+import { LARGEST_PAGE } from '../node/api/actor-list.ts'
+import type { OpenWorkflow, WorkflowPage } from '../node/api/workflow-types.ts'
+import type { CommandSpec, CommonOptions } from './helpers/command.ts'
+import { EXIT } from './helpers/exit-codes.ts'
+import { duration, table, wrap } from './helpers/output.ts'
+import { parseCount } from './helpers/parse.ts'
+
+interface Options extends CommonOptions {
+  readonly type?: string
+  readonly method?: string
+  readonly after?: string
+  readonly limit: number
+}
+
+export const workflowsCommand: CommandSpec = {
+  usage: 'workflows',
+  summary: 'Count the open workflows, and list the oldest.',
+  details: 'It wakes no actor. Failed workflows are among the dead letters.',
+  options: (command) => {
+    command
+      .option('--type <type>', 'list only those of this type')
+      .option('--method <name>', 'list only those of this method')
+      .option('--after <next>', 'go on after a page, with the "next" of its JSON')
+      .option('--limit <n>', 'list so many', (text) => parseCount(text, '--limit', 1, LARGEST_PAGE), 20)
+  },
+  async run(run) {
+    const { dataDir, type, method, after, limit } = run.options<Options>()
+    const page = await run.services
+      .control(dataDir)
+      .send('POST /v1/workflows', { type, method, after, limit })
+    run.print(page, () => describe(page))
+    for (const why of page.unreadable ?? [])
+      run.io.err(wrap(`mesh: workflows may be missing: ${why}`, '  ', ''))
+    return page.unreadable ? EXIT.unavailable : EXIT.ok
+  },
+}
+
+const age = (at: number): string => duration(Math.max(0, Date.now() - at))
+
+const waitsOf = ({ waitsFor }: OpenWorkflow): string =>
+  waitsFor
+    .map(({ kind, name, since, error }) => `${kind} "${name}" for ${age(since)}${error ? ` (${error})` : ''}`)
+    .join('; ')
+
+function describe({ counts, workflows, next }: WorkflowPage): string {
+  if (counts.length === 0) return 'no open workflow was found\n'
+  const sums = table(counts, [
+    { title: 'method', value: ({ type, method }) => `${type}.${method}` },
+    { title: 'open', value: ({ open }) => open, align: 'right' },
+    { title: 'retrying', value: ({ retrying }) => retrying, align: 'right' },
+    { title: 'oldest', value: ({ oldestAt }) => age(oldestAt), align: 'right' },
+  ])
+  const lines = workflows.map((each) =>
+    wrap(`${each.type}/${each.name} "${each.id}": ${waitsOf(each) || 'running'}`, '  ', ''),
+  )
+  return `${sums}\n${lines.join('')}${next ? 'and more: raise --limit\n' : ''}`
+}

@@ -1,0 +1,106 @@
+// The request for the open workflows of one host.
+
+import {
+  bytes,
+  count,
+  list,
+  number,
+  object,
+  oneOf,
+  optional,
+  text,
+  tuple,
+} from '../../../checkpoint/shapes.ts'
+import { type ActorKey, actorKey, compareIds } from '../../../mesh/ids.ts'
+import type { OpenWorkflow, WorkflowCount, WorkflowWait } from '../../api/workflow-types.ts'
+import { requestType } from '../../driver/mesh-handle.ts'
+
+/** A host answers after this time with what it has counted so far. */
+export const COUNT_WAIT_MS = 2000
+
+/** A workflow's place in the list. */
+export type ListPlace = readonly [startedAt: number, type: string, name: string, id: string]
+export const listPlace = tuple<ListPlace>(number, text(), text(), text())
+export const placeInList = ({ startedAt, type, name, id }: OpenWorkflow): ListPlace => [
+  startedAt,
+  type,
+  name,
+  id,
+]
+export const comparePlaces = (a: ListPlace, b: ListPlace): number =>
+  a[0] - b[0] || compareIds(a[1], b[1]) || compareIds(a[2], b[2]) || compareIds(a[3], b[3])
+
+/** The first `limit` workflows, the oldest first. */
+export const oldestOf = (all: readonly OpenWorkflow[], limit: number): OpenWorkflow[] =>
+  all.toSorted((a, b) => comparePlaces(placeInList(a), placeInList(b))).slice(0, limit)
+
+/** Adds to the sum for that method. */
+export function addCount(sums: Map<string, WorkflowCount>, more: WorkflowCount): void {
+  const key = `${more.type}.${more.method}`
+  const { open = 0, retrying = 0, oldestAt = more.oldestAt } = sums.get(key) ?? {}
+  sums.set(key, {
+    ...more,
+    open: open + more.open,
+    retrying: retrying + more.retrying,
+    oldestAt: Math.min(oldestAt, more.oldestAt),
+  })
+}
+
+export interface WorkflowsWanted {
+  readonly type?: string | undefined
+  readonly method?: string | undefined
+  readonly after?: ListPlace | undefined
+  readonly limit: number
+}
+
+export interface HostedWorkflows {
+  readonly counts: readonly WorkflowCount[]
+  readonly workflows: readonly OpenWorkflow[]
+  /** Why some may be missing; empty if none is. */
+  readonly doubt: string
+}
+
+const name = text()
+const wait = object<WorkflowWait>({
+  name,
+  kind: oneOf('step', 'turn', 'until', 'sleep'),
+  status: oneOf('running', 'waiting'),
+  since: number,
+  dueAt: optional(number),
+  error: optional(name),
+})
+export const hostedWorkflows = object<HostedWorkflows>({
+  counts: list(
+    object<WorkflowCount>({ type: name, method: name, open: count, retrying: count, oldestAt: number }),
+  ),
+  workflows: list(
+    object<OpenWorkflow>({
+      type: name,
+      name,
+      id: name,
+      method: name,
+      status: oneOf('running', 'cancelled'),
+      startedAt: number,
+      waitsFor: list(wait),
+    }),
+  ),
+  doubt: name,
+})
+
+/** What the answer is encrypted for. */
+export const WORKFLOW_LIST: { readonly what: 'sent'; readonly actor: ActorKey } = {
+  what: 'sent',
+  actor: actorKey('mesh:workflows', 'open'),
+}
+
+/** To each owner of shards. The answer is a {@link HostedWorkflows}, encrypted like their records. */
+export const WORKFLOWS = requestType(
+  'workflows',
+  object<WorkflowsWanted>({
+    type: optional(name),
+    method: optional(name),
+    after: optional(listPlace),
+    limit: count,
+  }),
+  bytes,
+)
