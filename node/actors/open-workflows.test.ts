@@ -17,7 +17,7 @@ class Order extends Actor<{ isPaid: boolean }> {
   }
   async _fulfil(flow: Workflow): Promise<void> {
     await flow.until('payment', () => this.state.isPaid)
-    if (this.context.name === 'o1')
+    if (this.context.name === 'o11')
       await flow.step('ship', () => Promise.reject(new Error('no van')), {
         attempts: 9,
         delayMs: 3_600_000,
@@ -29,7 +29,7 @@ class Order extends Actor<{ isPaid: boolean }> {
 test('open workflows are counted and paged without waking their actors, also after a loss', async () => {
   const mesh = await createTestMesh({ peers: 3, actors: { Order } })
   onTestFinished(() => mesh.close())
-  const names = Array.from({ length: 30 }, (_, n) => `o${n}`)
+  const names = Array.from({ length: 30 }, (_, n) => `o${10 + n}`)
   for (const name of names) await mesh.actor(Order, name).place()
   const listed = async (): Promise<readonly string[]> => {
     const [found, before] = [[] as string[], starts]
@@ -52,7 +52,7 @@ test('open workflows are counted and paged without waking their actors, also aft
 
   for (const name of names.slice(0, 10)) await mesh.actor(Order, name).pay()
   await mesh.advance('20s')
-  expect(await listed()).toEqual(['o1', ...names.slice(10)])
+  expect(await listed()).toEqual(['o11', ...names.slice(10)])
   expect(await mesh.node.workflows({ type: 'Order', limit: 2 })).toMatchObject({
     counts: [{ type: 'Order', method: '_fulfil', open: 21, retrying: 1 }],
     workflows: [
