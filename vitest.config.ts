@@ -34,7 +34,7 @@ const LONG_SIDE_BY_SIDE = [
 /** Small meshes that start many processes or threads. Each start takes a second or two. */
 const LONG_MESHES = [
   'cli/{membership,node-http,process,rescue,testnet,testnet-background}.test.ts',
-  'examples/{basket,chat,examples,tutorial,workflows}.test.ts',
+  'examples/{basket,chat,examples,tracker,tutorial,workflows}.test.ts',
   'node/{backup,hostile-workers,index-files,isolation,type-names}.test.ts',
   'node/web/client/browser.test.ts',
   'node/net/trust/{roles,trust}.test.ts',
@@ -60,7 +60,7 @@ const IN_CONTEXT = ['node/other-realm.test.ts']
 /** Replaces modules, which files that share a process have loaded already. */
 const WITH_MOCKS = ['checkpoint/store/write-ahead-file.test.ts']
 
-/** Examples that are projects have an `npm test` of their own, which examples/workflows.test.ts runs. */
+/** Examples that are projects have an `npm test` of their own, which a long test in examples/ runs. */
 const OF_PROJECTS = ['examples/*/server.test.ts']
 
 const sideBySide = {

@@ -21,6 +21,7 @@
 //                                                     the day with so many deployments: is it right, and level?
 //   node bench/trials.ts crowd --minutes 60 --memory 512 --only deploy
 //                                                     a rolling restart of hosts that have a budget, in MiB
+//   node bench/trials.ts tracker --seconds 10         the Next.js example behind nginx: a roll-out, a kill and a rollback
 //
 // With --json, stdout gets only the numbers, as JSON. Exits with 1 if a trial broke a promise.
 
@@ -37,11 +38,14 @@ import { replacement } from './trials/replacement.ts'
 import { rudeUser } from './trials/rude-user.ts'
 import { scenarios } from './trials/scenarios.ts'
 import { soak } from './trials/soak.ts'
+import { tracker } from './trials/tracker.ts'
 import type { Outcome, Trial } from './trials/trial.ts'
 import { wholeMesh } from './trials/whole-mesh.ts'
 
 /** A trial, with its own defaults. */
-interface Entry extends Pick<Trial, 'peers'>, Partial<Pick<Trial, 'times' | 'minutes' | 'actors'>> {
+interface Entry
+  extends Pick<Trial, 'peers'>,
+    Partial<Pick<Trial, 'times' | 'minutes' | 'seconds' | 'actors'>> {
   readonly run: (trial: Trial) => Promise<Outcome>
 }
 
@@ -59,6 +63,7 @@ const TRIALS: Readonly<Record<string, Entry>> = {
   'rude-user': { peers: 3, minutes: 1, run: rudeUser },
   scenarios: { peers: 5, run: scenarios },
   soak: { peers: 3, times: 10, minutes: 60, actors: 100_000, run: soak },
+  tracker: { peers: 3, seconds: 10, run: tracker },
 }
 
 async function main(): Promise<void> {
@@ -68,7 +73,7 @@ async function main(): Promise<void> {
       times: { type: 'string' },
       peers: { type: 'string' },
       minutes: { type: 'string' },
-      seconds: { type: 'string', default: '600' },
+      seconds: { type: 'string' },
       actors: { type: 'string' },
       rate: { type: 'string', default: '300' },
       megabytes: { type: 'string', default: '500' },
@@ -98,7 +103,7 @@ async function main(): Promise<void> {
       times: Number(values.times ?? trial.times ?? 20),
       peers: Number(values.peers ?? trial.peers),
       minutes: Number(values.minutes ?? trial.minutes ?? 10),
-      seconds: Number(values.seconds),
+      seconds: Number(values.seconds ?? trial.seconds ?? 600),
       actors: Number(values.actors ?? trial.actors ?? 1_000_000),
       rate: Number(values.rate),
       megabytes: Number(values.megabytes),

@@ -23,7 +23,17 @@ import {
 } from './structure.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
-const NOT_OURS = new Set(['node_modules', 'dist', 'coverage', 'mesh-testnet', '.git', 'package-lock.json'])
+const NOT_OURS = new Set([
+  'node_modules',
+  'dist',
+  'coverage',
+  'mesh-testnet',
+  'mesh-data',
+  '.next',
+  'next-env.d.ts',
+  '.git',
+  'package-lock.json',
+])
 const READ = /\.(ts|mts|js|mjs|json|md|sh|txt|ya?ml)$|^\.ci\/|^(LICENSE|\.npmrc|\.gitignore)$/
 
 function readProject(): readonly SourceFile[] {

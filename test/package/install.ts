@@ -30,12 +30,8 @@ export const manifestOf = (folder: string): Manifest =>
 
 const run = promisify(execFile)
 
-/**
- * Packs a checkout as `actor-mesh.tgz` in `app`, and unpacks it into the node_modules there. Beside it are links to its
- * dependencies and to `more`, and nothing else. Another checkout than this one must be built. Resolves with the folder of
- * the package.
- */
-export async function install(app: string, checkout = ROOT, more: readonly string[] = []): Promise<string> {
+/** Packs a checkout as `actor-mesh.tgz` in `app`, and resolves with that path. Another checkout than this one must be built. */
+export async function pack(app: string, checkout = ROOT): Promise<string> {
   const manifest = manifestOf(checkout)
   // A copy without scripts, because `npm pack` would replace the dist/ that others are using.
   const copy = join(app, 'packed')
@@ -48,7 +44,16 @@ export async function install(app: string, checkout = ROOT, more: readonly strin
   const tarball = join(app, 'actor-mesh.tgz')
   renameSync(join(copy, stdout.trim()), tarball)
   rmSync(copy, { recursive: true })
+  return tarball
+}
 
+/**
+ * Packs a checkout, and unpacks it into the node_modules of `app`. Beside it are links to its dependencies and to `more`,
+ * and nothing else. Resolves with the folder of the package.
+ */
+export async function install(app: string, checkout = ROOT, more: readonly string[] = []): Promise<string> {
+  const manifest = manifestOf(checkout)
+  const tarball = await pack(app, checkout)
   const folder = join(app, 'node_modules', manifest.name)
   mkdirSync(folder, { recursive: true })
   await run('tar', ['-xzf', tarball, '-C', folder, '--strip-components=1'])

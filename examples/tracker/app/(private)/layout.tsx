@@ -1,0 +1,23 @@
+import Link from 'next/link'
+import type { ReactNode } from 'react'
+import { signOut } from '../actions.ts'
+import { Form } from '../form.tsx'
+import { requireUser } from '../user.ts'
+import { Account } from './account.tsx'
+
+export default async function Layout({ children }: { children: ReactNode }) {
+  const user = await requireUser()
+  return (
+    <>
+      <header>
+        <Link href="/" className="brand">
+          Tracker
+        </Link>
+        <Account user={user} />
+        <Link href="/settings">Settings</Link>
+        <Form action={signOut} button="Sign out" className="quiet" />
+      </header>
+      <main>{children}</main>
+    </>
+  )
+}

@@ -1,0 +1,5 @@
+import { createClient } from 'actor-mesh/client'
+import type { app } from '@/mesh.ts'
+
+// Next.js serves no WebSockets, so the client need not try one.
+export const client = createClient<typeof app.gateway>({ url: '/mesh', transport: 'http' })

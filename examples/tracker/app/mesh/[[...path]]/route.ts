@@ -1,0 +1,1 @@
+export { GET, OPTIONS, POST } from 'actor-mesh/next'
