@@ -104,7 +104,10 @@ export function whyNotImported(error: unknown): string {
   const stack = (error.stack ?? '').replace(error.message, '')
   const [, file, line] = /(?:file:\/\/|\()?([^\s()]+\.[cm]?[jt]s)(?:\?[\w=]+)?:(\d+)/.exec(stack) ?? []
   const what = `${error.name}: ${error.message}`
-  return file === undefined ? what : `${what} (${file.replace(/^file:\/\//, '')}:${line})`
+  // Node.js does not say where a syntax error in JavaScript is.
+  return file === undefined || /actors-module\.[jt]s$/.test(file)
+    ? what
+    : `${what} (${file.replace(/^file:\/\//, '')}:${line})`
 }
 
 /** The app among the exports of a module. Throws BadInputError. */

@@ -3,7 +3,7 @@
 import { subscribe } from 'node:diagnostics_channel'
 import { Server } from 'node:http'
 import { createRequire } from 'node:module'
-import type { Socket } from 'node:net'
+import { connect, type Socket } from 'node:net'
 import { resolve } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { whyNotImported } from '../../actors-module.ts'
@@ -88,20 +88,21 @@ function takeOverShutdown(): () => Promise<void> {
   const key = Symbol.for('@next/request-context')
   if (!(key in globalThis)) Reflect.set(globalThis, key, { get: () => ({ waitUntil }) })
 
-  // Next.js does not give its server to the app, but the connections know it.
+  // Next.js does not give its server to the app, but a new connection knows it. Others may be from before this moment.
   let server: Server | undefined
-  let isDraining = false
-  const find = (message: unknown): void => {
-    const { socket } = message as { socket: Socket & { server?: unknown } }
-    if (server || !(socket.server instanceof Server) || `${socket.localPort}` !== process.env['PORT']) return
-    server = socket.server
-    if (isDraining) void closeServer(server)
+  const origin = URL.parse(process.env['__NEXT_PRIVATE_ORIGIN'] ?? '')
+  if (origin !== null) {
+    const port = Number(origin.port || 80)
+    subscribe('net.server.socket', (message) => {
+      const { socket } = message as { socket: Socket & { server?: unknown } }
+      if (socket.server instanceof Server && socket.localPort === port) server ??= socket.server
+    })
+    connect(port, origin.hostname.replace(/[[\]]/g, ''))
+      .on('error', () => {})
+      .end()
   }
-  subscribe('net.server.socket', find)
-  subscribe('http.server.response.finish', find) // of connections from before this moment
 
   return async () => {
-    isDraining = true
     if (server !== undefined) await closeServer(server)
     // A task of `after` is announced when its response has closed.
     do await Promise.all([...tasks, setImmediate()])
