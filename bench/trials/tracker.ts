@@ -116,6 +116,7 @@ export async function tracker({ seconds, pace, say, teardown }: Trial): Promise<
     exitCodes,
     requests: phases.reduce((sum, { ms }) => sum + ms.length, 0),
     writes: load.writes,
+    sentTwice: load.sentTwice,
     tickets: users.reduce((sum, { tickets }) => sum + tickets.length, 0),
     webhooks: { events: load.events.length, posts: load.posts },
     'browser behind, ms': spread(load.lags),
@@ -211,7 +212,6 @@ http {
   access_log off;
   ${['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((kind) => `${kind}_temp_path temp;`).join(' ')}
   types { text/javascript js; text/css css; image/svg+xml svg; }
-  map $http_upgrade $connection { default upgrade; '' close; }
   map $upstream_addr $instance { ${instances.map((each, n) => `~:${each}$ ${n};`).join(' ')} }
   upstream tracker { ${instances.map((each) => `server 127.0.0.1:${each} fail_timeout=1s;`).join(' ')} }
   server {
@@ -224,8 +224,6 @@ http {
       add_header X-Instance $instance;
       proxy_set_header Host $http_host;
       proxy_set_header X-Forwarded-Proto $scheme;
-      proxy_set_header Upgrade $http_upgrade;
-      proxy_set_header Connection $connection;
     }
   }
 }`
@@ -247,6 +245,7 @@ class Load {
   /** The webhooks that are due. */
   readonly events: string[] = []
   writes = 0
+  sentTwice = 0
   posts = 0
   running: Promise<unknown> = Promise.resolve()
   readonly #url: string
@@ -449,11 +448,18 @@ class Load {
       body === undefined
         ? { headers: { cookie } }
         : { method: 'POST', body, headers: { cookie, 'idempotency-key': randomUUID() } }
+    // Few writes are under way at the moment of a kill. So some more answers are ignored, as if they were lost.
+    let losesAnswer = body !== undefined && randomInt(10) === 0
     for (;;) {
       const { status, text } = await fetch(this.#url + path, { ...init, redirect: 'manual' })
         .then(async (response) => ({ status: response.status, text: await response.text() }))
         .catch((error) => ({ status: 0, text: String(error) }))
       if (status >= 200 && status < 300) {
+        if (losesAnswer) {
+          losesAnswer = false
+          this.sentTwice++
+          continue
+        }
         phase?.ms.push(performance.now() - began)
         return text
       }
