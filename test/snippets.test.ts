@@ -24,6 +24,7 @@ const DOCUMENTS: readonly { readonly path: string; readonly complete: boolean }[
     'gateway',
     'client',
     'apps',
+    'frameworks',
     'login',
     'yjs',
     'indexes',
