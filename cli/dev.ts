@@ -11,7 +11,6 @@ import { servePage } from '../node/web/http/page.ts'
 import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { ActorsModuleError } from './helpers/errors.ts'
 import { pageFolder } from './helpers/load-gateway.ts'
-import { logEvents } from './helpers/node-events.ts'
 import { nodeLog } from './helpers/node-log.ts'
 import { untilStopped } from './helpers/shutdown.ts'
 
@@ -48,7 +47,7 @@ export const devCommand: CommandSpec = {
       settings: { leaveTimeoutMs: LEAVE_TIMEOUT_MS },
     })
     const server = createServer(servePage(page))
-    const stopLogging = logEvents(peer.node, log)
+    peer.node.on('warning', ({ text }) => log.warn(text))
     try {
       peer.gateway.attach(server)
       if (place !== undefined) log.info(`serving at ${await listenAt(server, place)}`)
@@ -56,7 +55,6 @@ export const devCommand: CommandSpec = {
       log.info(`running ${Object.keys(app.actors).join(', ')}; save a file to load it, Ctrl-C stops`)
       return await untilStopped(peer.node, io, log)
     } finally {
-      stopLogging()
       await peer.node.close()
       server.close().closeAllConnections()
     }

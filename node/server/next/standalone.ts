@@ -7,7 +7,6 @@ import { createRequire, isBuiltin } from 'node:module'
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path'
 import { isFile, spellingsOf } from '../../actors-module.ts'
 import { BadInputError } from '../../api/errors.ts'
-import { PACKAGE_ROOT } from '../../entries.ts'
 
 interface Manifest {
   readonly name?: string
@@ -42,7 +41,6 @@ export function completeStandalone(
   const needs = new Needs()
   needs.addModule(app)
   needs.addPackage('actor-mesh', join(project, 'package.json'))
-  needs.addFolder(fs.realpathSync(PACKAGE_ROOT)) // A project inside the package needs no node_modules to find it.
   for (const file of needs.files) {
     fs.mkdirSync(dirname(placeOf(file)), { recursive: true })
     fs.copyFileSync(file, placeOf(file))
@@ -83,11 +81,6 @@ class Needs {
     if (found === undefined) return
     const folder = fs.realpathSync(found)
     if (folder !== found) this.links.set(found, folder)
-    this.addFolder(folder)
-  }
-
-  /** Of a package, with the packages that it needs. */
-  addFolder(folder: string): void {
     if (this.#packages.has(folder)) return
     this.#packages.add(folder)
     const file = join(folder, 'package.json')

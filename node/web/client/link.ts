@@ -144,6 +144,8 @@ export class GatewayLink {
     const isRefused =
       error && line?.welcome === undefined && this.#isRefusal(error) && this.#settleRefused(line)
     if (Date.now() - (line?.welcomedAt ?? Infinity) > LONGEST_PAUSE_MS) this.#failures = 0
+    // A gateway that stops in order names its own pause. Saves in quick succession must not add to that.
+    if (line?.welcome && error?.code === 'UNAVAILABLE' && error.retryAfter) this.#failures = 0
     if (isRefused) this.#failures = this.#refusals // an earlier outage must not delay the news of a logout
     this.#hangUp()
     this.#turn++
