@@ -5,6 +5,9 @@ import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { isQuarantined } from '../mesh/registry/poison-checks.ts'
 import { STEADY_MS } from '../node/actors/activation/health.ts'
+import { Actor } from '../node/api/actor.ts'
+import { index } from '../node/api/indexes.ts'
+import type { Workflow } from '../node/api/workflow-types.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, LEDGER_KINDS, meshOf, watch } from './actor-stage.ts'
 import { Ledger, WideLedger } from './ledger.ts'
@@ -355,6 +358,73 @@ test('[culprit-ends-one-host] [culprit-awaits-replicas]: a call that its host ha
   await at.mesh.start(host)
   await at.mesh.clock.run(5000)
   expect(await call()).toContain('"size":2')
+  // The third peer has heard the report, too. It must not hold that against the repaired call.
+  await at.move('a', at.ids.find((id) => id !== host && id !== at.owner('a'))!)
+  at.mesh.kill(host)
+  await at.mesh.clock.run(10_000)
+  expect(await call()).toContain('"size":3')
+})
+
+/** Runs the test's code in places that are no method of a call. */
+let reach = (_place: string): void => {}
+
+class Devious extends Actor<{ text: string }> {
+  static readonly actorName = 'Ledger'
+  static readonly options = { readOnly: ['read'] }
+  static readonly indexes = { all: index(({ text }: { text: string }) => void reach(`index ${text}`)) }
+  override state = { text: '' }
+  constructor() {
+    super()
+    reach('constructor')
+  }
+  read(): void {}
+  set(text: string): void {
+    this.state.text = text
+  }
+  begin(): void {
+    for (const id of ['a', 'b', 'c']) this.workflows.start(id, this._work)
+  }
+  async _work(flow: Workflow): Promise<void> {
+    await flow.sleep('a while', 500)
+    await flow.step('only', () => reach(`step ${flow.id}`))
+    await flow.turn('last', () => this.set(flow.id))
+  }
+}
+
+class OwnFields extends Actor {
+  static readonly actorName = 'Ledger'
+  #text = ''
+  set(text: string): void {
+    this.#text = text
+  }
+  getState(): object {
+    reach(`getState ${this.#text}`)
+    return {}
+  }
+  loadState(): void {}
+}
+
+test.each([
+  ['constructor', 'read', Devious],
+  ['index deadly', 'set', Devious],
+  ['getState deadly', 'set', OwnFields],
+  ['step b', 'begin', Devious],
+  ['index b', 'begin', Devious],
+])('[culprit-ends-one-host]: "%s" after a call of %s', async (place, method, type) => {
+  reach = () => {}
+  const at = await meshOf(5, { types: [type, WideLedger] })
+  const reports: boolean[] = []
+  reach = (reached) => {
+    if (reached !== place) return
+    const host = at.owner('a')
+    reports.push(at.runtimes.get(host)!.culprits.reportRunning())
+    at.mesh.freeze(host)
+  }
+  for (const caller of method === 'begin' ? [at.head] : at.ids.slice(0, 2))
+    void at.send(caller, 'a', method, ['deadly'])
+  await at.mesh.clock.run(25_000)
+  expect(reports).toEqual([true])
+  expect(quarantinedOf(at, 'a')).toHaveLength(1)
 })
 
 /** Keeps a closing host waiting. */

@@ -38,7 +38,7 @@ export interface Origin {
   readonly actor: ActorKey
   /** Empty for the actor's start and its hooks. */
   readonly method: string
-  /** Encoded. Undefined for a start and for a workflow. */
+  /** Encoded: those of a call, or the ID of a workflow. Undefined for a start, and for the updates of steps. */
   readonly args?: Uint8Array | undefined
 }
 

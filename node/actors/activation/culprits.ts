@@ -41,7 +41,7 @@ export class Culprits {
     this.#mesh = mesh
     this.#clock = clock
     mesh.answer(CULPRIT, (report) => {
-      this.forget(report.actor, report)
+      this.#forget(report.actor, report)
       if (!report.isWithdrawn)
         this.#reported = [...this.#reported.slice(1 - MOST_CULPRITS), { ...report, at: clock.wall() }]
       return true
@@ -68,7 +68,13 @@ export class Culprits {
     return this.#reported.find((report) => report.actor === actor && covers(report, work()))?.at
   }
 
-  forget(actor: ActorKey, work: Work): void {
+  /** The registry has the report. A host that kept it would hold it against that work long after its repair. */
+  recorded(actor: ActorKey, { method, args }: Work): void {
+    this.#forget(actor, { method, args })
+    this.#tell({ actor, method, args, isWithdrawn: true })
+  }
+
+  #forget(actor: ActorKey, work: Work): void {
     this.#reported = this.#reported.filter((report) => report.actor !== actor || !covers(report, work))
   }
 

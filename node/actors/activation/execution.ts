@@ -148,7 +148,13 @@ export class Execution {
     const change = await runHook(this.#init, hook, control)
     if (!control.goesOn()) return
     const isWanted = (): boolean => control.goesOn() && services.clock.now() < change.deadline
-    const claiming = checkChange(this.#init, { ...change, by: 'hook', isWanted, isPatient: true })
+    const claiming = checkChange(this.#init, {
+      ...change,
+      by: 'hook',
+      work: { method: '' },
+      isWanted,
+      isPatient: true,
+    })
     const endClaim = claiming && (await claiming)
     try {
       if (control.goesOn()) this.#recordHook(hook, change)
@@ -204,7 +210,14 @@ export class Execution {
       return !isOver() && !job.cancellation.isCancelled
     }
     const isPatient = !hasCaller(job) || isSend(job.frame.id) || job.isEntered === true
-    return checkChange(this.#init, { by: 'call', patches, taskQueue, isWanted, isPatient })?.then((end) => {
+    return checkChange(this.#init, {
+      by: 'call',
+      work: job.frame,
+      patches,
+      taskQueue,
+      isWanted,
+      isPatient,
+    })?.then((end) => {
       job.endClaim = end
     })
   }

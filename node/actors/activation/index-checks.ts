@@ -9,7 +9,10 @@ import { decodePatch } from '../../../checkpoint/records/codec.ts'
 import type { Replayed, StoredState } from '../../../checkpoint/records/replay.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { nameOfActor } from '../../../mesh/ids.ts'
+import type { Origin } from '../../api/running-call.ts'
+import { besideCalls } from '../call/scope.ts'
 import { entriesIn, stateAfter } from '../execute/index-entries.ts'
+import type { IndexInfo } from '../type/indexes.ts'
 import type { ActorParts } from './live-actor-init.ts'
 import type { Claimant, EndClaim } from './services.ts'
 
@@ -19,6 +22,8 @@ export type Claiming = Promise<EndClaim> | undefined
 export interface ProposedChange extends Claimant {
   /** Only the record of a call creates a provisional actor. */
   readonly by: 'call' | 'hook' | 'workflow'
+  /** What is blamed if an index function ends the host [culprit-ends-one-host]. */
+  readonly work: Omit<Origin, 'actor'>
   readonly patches: Uint8Array | undefined
   readonly taskQueue: readonly TaskQueueChange[]
 }
@@ -33,7 +38,7 @@ export function checkChange(parts: ActorParts, change: ProposedChange): Claiming
   const creates = log.absence === 'provisional' && by === 'call'
   if (!creates && (log.absence !== undefined || patches === undefined)) return undefined
   const after = stateAfter(log.state, patches && decodePatch(patches, services.makeRef))
-  return check(parts, creates ? undefined : log.state, after, change, by === 'hook')
+  return check(parts, creates ? undefined : log.state, after, change, by === 'hook', change.work)
 }
 
 /** The same for the restore of an actor without an object, whose states may both be from an older release. */
@@ -56,14 +61,18 @@ function check(
   after: object,
   claimant: Claimant,
   mayStayUnfit: boolean,
+  work?: ProposedChange['work'],
 ): Claiming {
   const name = nameOfActor(entry.key)
-  const made = info.indexes.map((index) => ({ index, has: entriesIn(index, after, name) }))
+  const origin = work && { actor: entry.key, method: work.method, args: work.args }
+  const entriesOf = (index: IndexInfo, state: object) =>
+    besideCalls(() => entriesIn(index, state, name), { origin })
+  const made = info.indexes.map((index) => ({ index, has: entriesOf(index, after) }))
   const isFit = made.every(({ has }) => has instanceof Map)
   const compared = made
     .filter(({ index }) => index.isUnique || !isFit)
     .map(({ index, has }) => {
-      const had = typeof before === 'object' ? entriesIn(index, before, name) : before
+      const had = typeof before === 'object' ? entriesOf(index, before) : before
       return { index, has, had, wasUnfit: had !== undefined && !(had instanceof Map) }
     })
   const isLenient = mayStayUnfit || compared.some(({ has, wasUnfit }) => wasUnfit && has instanceof Map)

@@ -303,7 +303,7 @@ export class PoisonChecks {
     try {
       await mesh.command({ kind: 'trying', boot, works }, PATIENCE_MS)
       await mesh.command({ kind: 'tried', boot, works, lostAt, isCulprit: true }, PATIENCE_MS)
-      if (mesh.registry?.shards.servedBy(boot, item.actor, item.epoch)) culprits.forget(item.actor, item)
+      if (mesh.registry?.shards.servedBy(boot, item.actor, item.epoch)) culprits.recorded(item.actor, item)
     } catch {
       // The report stays in force, and the next attempt records it.
     }

@@ -43,6 +43,8 @@ export interface Invocation {
   readonly closure?: number | undefined
   /** Encoded. */
   readonly args: Uint8Array
+  /** The ID of the workflow whose code it is. */
+  readonly workflow?: string
   readonly base: Version
   readonly scope: CallScopeInit
 }

@@ -1,6 +1,6 @@
 // The executor in this thread. It has an object of the class, and runs each method on a draft of the state.
 
-import { decodeArguments, decodeUser } from '../../../checkpoint/records/codec.ts'
+import { decodeArguments, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
@@ -143,7 +143,7 @@ export class LocalExecutor implements Executor {
     const result = kind === 'hook' || isValue ? NOTHING : draft.encodeResult(returned)
     if (result.length > maxBytes) throw tooLarge('result', result.length, maxBytes)
     closeCall(scope)
-    const patches = draft.finish()
+    const patches = this.#info.ownState ? besideCalls(() => draft.finish(), scope) : draft.finish() // runs getState
     if (kind === 'read' || kind === 'watch') refuseChange(this.#info, method, patches)
     if (patches !== undefined && patches.length > maxBytes)
       throw tooLarge('change of state', patches.length, maxBytes)
@@ -186,13 +186,11 @@ export class LocalExecutor implements Executor {
     return { strayed: this.#strayed, origin: { actor: this.#context.key as ActorKey, method: '' } }
   }
 
-  #originOf({ kind, method, args, closure }: Invocation): Origin {
-    const isCall = kind !== 'hook' && kind !== 'workflow' && closure === undefined
-    return {
-      actor: this.#context.key as ActorKey,
-      method: kind === 'hook' ? '' : method,
-      args: isCall ? args : undefined,
-    }
+  #originOf({ kind, method, args, closure, workflow }: Invocation): Origin {
+    const actor = this.#context.key as ActorKey
+    if (kind === 'hook') return { actor, method: '' }
+    if (workflow !== undefined) return { actor, method, args: encode(workflow) }
+    return { actor, method, args: closure === undefined ? args : undefined }
   }
 
   #load(actor: AnyActor, state: object): void {

@@ -15,6 +15,7 @@ import { Debounce } from '../../timing.ts'
 import { LAST_READS_MS } from '../activation/drain.ts'
 import { Jobs } from '../activation/jobs.ts'
 import { LiveActor } from '../activation/live-actor.ts'
+import { quarantinedError, START } from '../activation/poison-checks.ts'
 import { standInsLost } from '../call/call-errors.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
 import { ExecutorLost, versionOf } from '../execute/executor.ts'
@@ -155,7 +156,7 @@ class StandIn {
     this.#services = services
     this.jobs = new Jobs(services, this)
     this.#started = Promise.resolve()
-      .then(() => services.turns.take(() => this.#start()))
+      .then(() => this.#startUnlessQuarantined())
       .catch((error: unknown) =>
         this.end(
           error instanceof ExecutorLost
@@ -222,6 +223,20 @@ class StandIn {
     const { residents } = this.#services
     const { key, epoch } = this.entry
     return residents.shardOf(key)?.epoch !== epoch || isTaken(residents.inMemory(key)?.last)
+  }
+
+  /** Its constructor may have ended a host [culprit-ends-one-host]. */
+  async #startUnlessQuarantined(): Promise<void> {
+    const { poisonChecks, turns } = this.#services
+    const start = () => turns.take(() => this.#start())
+    if (poisonChecks.lostWith(this.entry, () => START) === 0) return start()
+    const endPoisonCheck = await poisonChecks.begin(this.entry, START)
+    if (endPoisonCheck === undefined) return this.end(errorAnswer(quarantinedError(this.entry, START)))
+    try {
+      await start()
+    } finally {
+      endPoisonCheck()
+    }
   }
 
   async #start(): Promise<void> {

@@ -54,7 +54,7 @@ export class Attempt {
 
   /** Call it in the turn that has recorded `step`. Rejects if the actor ends here. */
   async run(
-    { key, method, trace }: WorkflowHead,
+    { id: workflow, key, method, trace }: WorkflowHead,
     step: StepEntry,
     closure: number,
     limitMs: number,
@@ -76,7 +76,7 @@ export class Attempt {
     this.#place?.begun()
     const outcome = await invoke(
       this.#parts,
-      { kind: 'step', method, closure, args },
+      { kind: 'step', method, workflow, closure, args },
       {
         id,
         keyed,

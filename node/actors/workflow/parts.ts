@@ -2,6 +2,7 @@
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import type { Origin } from '../../api/running-call.ts'
 import { mark } from '../../blocked-loop.ts'
 import type { RuntimeEvents } from '../../runtime-events.ts'
 import { type CallScopeInit, ownScope } from '../call/scope.ts'
@@ -36,7 +37,7 @@ export interface WorkflowParts {
   readonly takeTurn: (work: () => Promise<void>) => void
   /** Throws or rejects if the indexes refuse the change (../activation/index-checks.ts). Resolves with the end of its claim. */
   readonly check: (
-    change: Change & { readonly isWanted: () => boolean },
+    change: Change & { readonly work: Omit<Origin, 'actor'>; readonly isWanted: () => boolean },
   ) => Promise<(log: ActorLog) => void> | undefined
   /** Makes one record, in a turn. */
   readonly commit: (patches: Uint8Array | undefined, changes: readonly TaskQueueChange[], did: string) => void
@@ -71,13 +72,14 @@ export async function invoke(
 /** A function whose change the indexes refuse counts as having thrown. Call `endClaim` after the record, or instead of it. */
 export async function checked(
   { check, log }: WorkflowParts,
+  work: Omit<Origin, 'actor'>,
   outcome: Outcome,
   taskQueue: Change['taskQueue'],
   isWanted: () => boolean,
 ): Promise<readonly [outcome: Outcome, endClaim?: () => void]> {
   if ('error' in outcome || !isWanted()) return [outcome]
   try {
-    const end = await check({ patches: outcome.patches, taskQueue, isWanted })
+    const end = await check({ work, patches: outcome.patches, taskQueue, isWanted })
     return [outcome, () => end?.(log)]
   } catch (error) {
     return [{ error: toFrame(error) }]

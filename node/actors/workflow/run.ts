@@ -167,7 +167,7 @@ export class WorkflowRun {
     }
     const outcome = await invoke(
       this.#parts,
-      { kind: 'workflow', method, args: encode([id, args]) },
+      { kind: 'workflow', method, workflow: id, args: encode([id, args]) },
       { cancellation: this.#life, flow: { place: 'workflow', ask: (request) => this.#hear(request) } },
     )
     this.#ending ??= outcome
@@ -419,11 +419,18 @@ export class WorkflowRun {
       if (request.kind === 'mistake') mistake ??= { error: request.error, isMistake: true }
       return NOTED
     }
-    const work = { kind: 'write', method: this.#head.method, closure, args: NO_ARGUMENTS } as const
+    const { id, method } = this.#head
+    const work = { kind: 'write', method, workflow: id, closure, args: NO_ARGUMENTS } as const
     const ran = await invoke(this.#parts, work, { taskQueue, flow: { place: 'turn', ask } })
     if (mistake !== undefined) return mistake
     if (kind !== 'turn' && 'result' in ran && Buffer.compare(ran.result, UNDEFINED) === 0) return undefined
-    const [outcome, endClaim] = await checked(this.#parts, ran, taskQueue.changes, () => !this.#isOver)
+    const [outcome, endClaim] = await checked(
+      this.#parts,
+      { method, args: encode(id) },
+      ran,
+      taskQueue.changes,
+      () => !this.#isOver,
+    )
     this.#endClaim = endClaim
     if ('result' in outcome) this.#change = { patches: outcome.patches, taskQueue: taskQueue.changes }
     return outcome

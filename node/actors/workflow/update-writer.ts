@@ -50,7 +50,7 @@ export class UpdateWriter {
     for (const attempt of heard) attempt.hasUpdates = false
     const args = encodeUser([new Set(wanted.map(({ id }) => id))], 'arguments')
     const ran = await invoke(this.#parts, { kind: 'write', method, closure: STORE_UPDATES, args }, {})
-    const [outcome, endClaim] = await checked(this.#parts, ran, [], () => !this.#isStopped)
+    const [outcome, endClaim] = await checked(this.#parts, { method }, ran, [], () => !this.#isStopped)
     try {
       if (!this.#isStopped) this.#record(outcome, method, wanted, heard)
     } finally {
