@@ -4,12 +4,18 @@
 // No port is opened for that. All peers of a process share the thread, as they share the event loop.
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { getHeapStatistics, promiseHooks } from 'node:v8'
 import { isMainThread, Worker } from 'node:worker_threads'
+import { running } from './api/running-call.ts'
 
 const CHANNEL = 'actor-mesh:watchdog'
 const BEAT_MS = 100
 /** Memory that is taken without one turn of the event loop. A heap can be full long before a hang counts as one. */
 const GROWTH_BYTES = 64 * 2 ** 20
+/** Of the heap's limit, which includes room that only young objects can use. */
+const CROWDED = 0.4
+/** After a crowded heap has grown, its allocations are counted for this long. */
+const COUNT_MS = 10_000
 /** Between two interrupts, because the listener may find nothing to report at first. */
 const AGAIN_MS = 1000
 /** A process that exits resets its connections. The other ends can lose what they have not read by then. */
@@ -48,8 +54,52 @@ function exiting(): void {
   if (tell()) Atomics.wait(shared.beats, 0, shared.beats[0]!, LINGER_MS)
 }
 
+/**
+ * A call can also fill the heap between its waits, while the event loop turns. So while a crowded heap is reaching new sizes,
+ * each promise callback's allocations count for its call. That slows down promises, but a heap that is level costs nothing.
+ */
+class HeapGrowth {
+  readonly #allocated = new WeakMap<object, number>()
+  #largest = 0
+  #until = 0
+  #before = 0
+  #stopHooks: ReturnType<typeof promiseHooks.createHook> | undefined
+
+  look(): void {
+    const { total_heap_size: size, heap_size_limit: limit } = getHeapStatistics()
+    if (size > Math.max(this.#largest, CROWDED * limit)) {
+      this.#largest = size
+      this.#until = performance.now() + COUNT_MS
+      this.#stopHooks ??= promiseHooks.createHook({ before: this.#begin, after: this.#end })
+    } else if (performance.now() > this.#until) this.stop()
+    if (size < CROWDED * limit) this.#largest = 0
+  }
+
+  stop(): void {
+    this.#stopHooks?.()
+    this.#stopHooks = undefined
+  }
+
+  readonly #begin = (): void => {
+    if (running.getStore()?.open) this.#before = getHeapStatistics().used_heap_size
+  }
+
+  readonly #end = (): void => {
+    const call = running.getStore()
+    if (!call?.open) return
+    const known = this.#allocated.get(call) ?? 0
+    const bytes = known + Math.max(0, getHeapStatistics().used_heap_size - this.#before)
+    this.#allocated.set(call, bytes)
+    if (known < GROWTH_BYTES && bytes >= GROWTH_BYTES) tell()
+  }
+}
+
 function start(failed: (error: unknown) => void): () => void {
-  const timer = setInterval(() => Atomics.add(shared.beats, 0, 1), BEAT_MS).unref()
+  const growth = new HeapGrowth()
+  const timer = setInterval(() => {
+    Atomics.add(shared.beats, 0, 1)
+    growth.look()
+  }, BEAT_MS).unref()
   process.prependListener('exit', exiting)
   subscribe(CHANNEL, tell)
   let thread: Worker | undefined
@@ -67,6 +117,7 @@ function start(failed: (error: unknown) => void): () => void {
   }
   return () => {
     clearInterval(timer)
+    growth.stop()
     process.off('exit', exiting)
     unsubscribe(CHANNEL, tell)
     void thread?.terminate()

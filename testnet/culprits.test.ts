@@ -1,6 +1,6 @@
 // Three real processes, which nobody restarts: one poison message must leave two of them.
 
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Way } from './test-support/deadly-actors.ts'
 import { createTestnet, type Testnet } from './testnet.ts'
 
@@ -42,6 +42,14 @@ test.each([
   const logs = () => net.peers.map((peer) => peer.logTail()).join()
   await expect.poll(logs, { timeout: 30_000 }).toContain('is quarantined')
   expect(await net.call(CALLER, 'Deadly', 'x', 'add')).toBe(2)
+  expect(await answering(net)).toBe(3)
+})
+
+test('[culprit-ends-one-host]: a call that fills the heap between its waits', async () => {
+  vi.stubEnv('NODE_OPTIONS', '--max-old-space-size=400')
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const net = await start()
+  await expect(net.call(CALLER, 'Deadly', 'x', 'hoard')).rejects.toThrow('quarantined')
   expect(await answering(net)).toBe(3)
 })
 

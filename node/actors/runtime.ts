@@ -245,7 +245,7 @@ export class Runtime {
     this.backups = new Backups({ ...parts, directory, target: (...actor) => this.#appTarget(...actor) })
     this.queries = new Queries(parts, init.rows ?? new MemoryTable())
     this.eraser = new Eraser(parts, () => this.queries.replicas.purge())
-    this.culprits = new Culprits(mesh, clock)
+    this.culprits = new Culprits(mesh, clock, parts.closed)
     this.services = init.services
     this.jobs = new DeclaredJobs(parts, init.jobs ?? {}, init.harness?.holdAlarm)
     this.#daemons = new Daemons(parts, (type) =>

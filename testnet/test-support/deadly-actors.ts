@@ -1,5 +1,6 @@
 // An actor that ends the process of its host, in several ways and from several places.
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Actor, type Workflow } from '../../node/index.ts'
 
 function block(ms: number): void {
@@ -42,6 +43,9 @@ export class Deadly extends Actor {
   async later(way: Way): Promise<void> {
     await new Promise(setImmediate)
     WAYS[way]()
+  }
+  async hoard(): Promise<void> {
+    for (const pages: number[][] = []; ; await sleep(10)) pages.push(Array<number>(100_000).fill(0.5))
   }
   remind(way: Way): void {
     this.schedule.after(500, this.later, way)

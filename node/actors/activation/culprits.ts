@@ -2,7 +2,7 @@
 // three lost hosts to find it (poison-checks.ts), which is more than a small mesh can spare.
 //
 // - [culprit-ends-one-host] Work that its host has named is quarantined at the next owner, before it has run there.
-// - [survivor-withdraws] A host that goes on after all takes that back.
+// - [survivor-withdraws] A host that outlives that work takes it back.
 //
 // This is a hint: if it gets lost, the count of lost hosts still applies.
 
@@ -18,6 +18,8 @@ import { digestOf } from '../call/unanswered.ts'
 
 const MOST_CULPRITS = 1000
 const ASK_MS = 1000
+/** How often a host looks whether the call that it has named is over. */
+const WITHDRAW_MS = 100
 
 interface Report extends Work {
   readonly actor: ActorKey
@@ -34,10 +36,12 @@ export const CULPRIT = requestType(
 export class Culprits {
   readonly #mesh: MeshHandle
   readonly #clock: Clock
+  readonly #isClosed: () => boolean
   /** What other hosts have reported, and when, until the registry has it. */
   #reported: readonly (Report & { readonly at: number })[] = []
 
-  constructor(mesh: MeshHandle, clock: Clock) {
+  constructor(mesh: MeshHandle, clock: Clock, isClosed: () => boolean) {
+    this.#isClosed = isClosed
     this.#mesh = mesh
     this.#clock = clock
     mesh.answer(CULPRIT, (report) => {
@@ -50,15 +54,21 @@ export class Culprits {
 
   /** Names the work whose code is running. False if that is no code of this peer's actors. Needs no event loop. */
   readonly reportRunning = (): boolean => {
-    const origin = running.getStore()?.origin
+    const call = running.getStore()
+    const origin = call?.origin
     const shard = origin && this.#mesh.registry?.shards.of(origin.actor)
     if (origin === undefined || shard?.owner !== this.#mesh.boot) return false
     const { actor, method } = origin
     const args = origin.args === undefined || shard.options.keyId !== undefined ? '' : digestOf(origin.args)
+    const withdraw = (): void => {
+      if (call?.open && this.#mesh.boot === shard.owner && !this.#isClosed())
+        this.#clock.setTimer(WITHDRAW_MS, withdraw)
+      else this.#tell({ actor, method, args, isWithdrawn: true }) // [survivor-withdraws]
+    }
     outside(() => {
       this.#tell({ actor, method, args })
       this.#mesh.flush()
-      this.#clock.setTimer(0, () => this.#tell({ actor, method, args, isWithdrawn: true })) // [survivor-withdraws]
+      this.#clock.setTimer(0, withdraw)
     })
     return true
   }
