@@ -21,6 +21,8 @@ import { BUILT_IN, JOBS_TYPE } from './type/reserved.ts'
 const RETRY_MS = 5000
 /** The pause of a host whose clock is ahead of that of the built-in actor. */
 const AHEAD_MS = 1000
+/** A last run that is further in the future comes from a wrong clock, and must not silence its job until then. */
+const SET_BACK_MS = 3600_000
 const MEMBERS: Readonly<Record<keyof Job, true>> = {
   cron: true,
   timeZone: true,
@@ -48,9 +50,10 @@ export const jobLogOn = (clock: Clock): ActorClass =>
     async tick(id: string, job: Job, waitedFor: number | undefined): Promise<number | undefined> {
       const [known, now] = [this.state.jobs.get(id), clock.wall()]
       const calendar = `${job.cron} ${job.timeZone}`
-      const dueAt = waitedFor ?? (known?.calendar === calendar ? known.nextAt : undefined) // [missed-job-runs-late]
-      const lastAt = known?.lastAt ?? 0
-      const isDue = dueAt !== undefined && dueAt <= now && dueAt > lastAt // [job-runs-once]
+      const lastAt = known !== undefined && known.lastAt < now + SET_BACK_MS ? known.lastAt : 0
+      const stored = known?.calendar === calendar ? known.nextAt : undefined // [missed-job-runs-late]
+      const dueAt = Math.max(...[waitedFor, stored].map((at = 0) => (at <= now ? at : 0)))
+      const isDue = dueAt > lastAt // [job-runs-once]
       if (isDue) await this.context.actor(job.actor, job.name ?? id).send[job.method]!(new Date(dueAt))
       const nextAt = nextTime([job.cron, job.timeZone], 0, now)
       this.state.jobs.set(id, { calendar, nextAt, lastAt: isDue ? dueAt : lastAt })
