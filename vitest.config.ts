@@ -20,10 +20,15 @@ const SIDE_BY_SIDE = [
   'test/**/*.test.ts',
 ]
 
-/** Those of them that take more than about ten seconds: many seeds, large files, or the whole package. */
+/** Those of them that take more than about ten seconds: many seeds or scenarios, many processes, large files, or the whole package. */
 const LONG_SIDE_BY_SIDE = [
   'checkpoint/store/{damage,hypercore-store,hypercore-store.crash}.test.ts',
   'sim/{half-broken,overload,scenarios,slow-take-over,storms,swarm}.test.ts',
+  'sim/{consistent-cuts,damaged-disks,hand-over,keys,placement,recoveries,relays,rescue,shards,upgrades}.test.ts',
+  'sim/actors-{blame,edges,existence,history,isolation,lifecycle,repairs,sends,stops,task-queue}.test.ts',
+  'mesh/membership/simulation.test.ts',
+  'cli/bad-input.test.ts',
+  'testnet/in-process/finishing.test.ts',
   'sim/swarm/rescue-seed.test.ts',
   'sim/{model,scale,sequences}/*.test.ts',
   'testnet/in-process/many-workflows.test.ts',
