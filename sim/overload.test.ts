@@ -137,6 +137,7 @@ test('[blame-only-running-work]: a record that was late, but is committed, lets 
   }
   const mesh = { command, registry: { shards: { of: () => entry } } }
   const poisonChecks = new PoisonChecks({
+    culprits: { reportedAt: () => undefined },
     clock: new PeerClock(time, (run) => run(), 0),
     boot: 'p/1',
     mesh,
