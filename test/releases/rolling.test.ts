@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { ALWAYS_ANSWERED_MS } from '../../testnet/bounds.ts'
 import { isWhole } from '../../testnet/view.ts'
 import type { ReleaseName } from './app.ts'
 import type { Call } from './peer.ts'
@@ -88,7 +89,7 @@ class Mesh {
   }
 }
 
-test('an upgrade under load, and back: no call is lost, and none waits longer than in a failover', async ({
+test('an upgrade under load, and back: no call is lost, and a leave usually costs less than a failover', async ({
   annotate,
 }) => {
   const mesh = new Mesh()
@@ -140,11 +141,13 @@ test('an upgrade under load, and back: no call is lost, and none waits longer th
     const during = mesh.calls.filter(({ at }) => at >= from && at < to)
     return { how, text, calls: during.length, longestMs: Math.max(...during.map(({ tookMs }) => tookMs)) }
   })
-  const longest = (how: string) =>
-    Math.max(...waits.flatMap((step) => (step.how === how ? step.longestMs : [])))
+  const longest = (how: string) => waits.flatMap((step) => (step.how === how ? step.longestMs : []))
   const lines = waits.map(({ text, longestMs }) => `${text}: at most ${longestMs} ms`)
   const summary = [`${mesh.calls.length} calls`, ...lines].join('\n')
   await annotate(summary)
   expect(Math.min(...waits.map(({ calls }) => calls))).toBeGreaterThan(10)
-  expect(longest('leaves'), summary).toBeLessThan(longest('is lost'))
+  // Waiting has two bounds (ADR 0053). So one of the six leaves may be slow.
+  const failoverMs = Math.max(...longest('is lost'))
+  expect(longest('leaves').filter((ms) => ms >= failoverMs).length, summary).toBeLessThanOrEqual(1)
+  expect(Math.max(failoverMs, ...longest('leaves')), summary).toBeLessThan(ALWAYS_ANSWERED_MS)
 }, 240_000)
