@@ -4,6 +4,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'
 import { defineMesh, type Job } from '../../node/api/definition.ts'
 import { createTestMesh } from './create.ts'
+import { runtimeMesh } from './test-support/runtime-mesh.ts'
 
 class Reports extends Actor {
   override state = { made: [] as string[] }
@@ -69,6 +70,50 @@ test('[missed-job-runs-late]: once for all the times at which the mesh was down'
   await mesh.deploy()
   await mesh.advance('1 day')
   expect(await reports.made()).toEqual(['02T03', '05T03'])
+})
+
+/** Peers whose clocks the test sets. `runs` counts the days from the first run to each one. */
+function withClocks() {
+  const DAY_MS = 24 * 3600_000
+  const mesh = runtimeMesh()
+  const times: number[] = []
+  class Spy extends Actor {
+    make(dueAt: Date): void {
+      times.push(dueAt.getTime())
+    }
+  }
+  return {
+    mesh,
+    add: (name: string, jobs: Record<string, Job>) => mesh.add(name, { Reports: Spy }, { jobs }),
+    runs: () => times.map((time) => (time - times[0]!) / DAY_MS),
+    async moveClocks(days: number): Promise<void> {
+      for (const { clock } of mesh.nodes.values()) clock.jump(days * DAY_MS)
+      await mesh.clock.run(30_000) // actors follow a clock when it has settled
+    },
+  }
+}
+
+test('[missed-job-runs-late]: also if the host that returns still waits for a time that has run', async () => {
+  const { mesh, add, runs, moveClocks } = withClocks()
+  await add('late', { nightly: at(3) })
+  await add('punctual', { nightly: at(3) })
+  await add('other', {})
+  await moveClocks(0)
+  mesh.isolate('late')
+  await moveClocks(1)
+  expect(runs()).toEqual([0])
+  mesh.crash('punctual')
+  await moveClocks(1)
+  mesh.network.heal()
+  await moveClocks(0)
+  expect(runs()).toEqual([0, 1])
+})
+
+test('a job that has run by a clock that was a year ahead goes on when the clock is right', async () => {
+  const { add, runs, moveClocks } = withClocks()
+  await add('only', { nightly: at(3) })
+  for (const days of [0, 365, 1, -365, 1]) await moveClocks(days)
+  expect(runs()).toEqual([0, 365, 1])
 })
 
 test.each([
