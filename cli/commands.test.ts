@@ -235,6 +235,15 @@ test('history, rewind and terminate', async () => {
   ])
 })
 
+test('a peer that is invited to another machine listens, so that the mesh does not depend on the first one', async () => {
+  const node = await fakeNode()
+  const members = node.members()
+  node.members = () => members.map((member) => ({ ...member, addresses: ['/ip4/192.0.2.7/tcp/4001'] }))
+  expect((await cli(['invite'], { node })).out).toBe(
+    'MESH_INVITE=mesh2-fake-invite mesh node --listen 0.0.0.0:4001\n',
+  )
+})
+
 test('create, leave, invite and reports', async () => {
   const node = await fakeNode()
   const created = await cli(['create', 'Counter/new', '3', 'x'], { node })

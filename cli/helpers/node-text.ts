@@ -9,13 +9,19 @@ import { count, facts, shortAddress } from './output.ts'
 
 type Env = Readonly<Record<string, string | undefined>>
 
+const LISTEN_FOR_ALL = '--listen 0.0.0.0:4001'
+
 /** The command that started this program: `npx mesh` or `mesh`. */
 const invocation = (env: Env): string => (env['npm_command'] === 'exec' ? 'npx mesh' : 'mesh')
 
-/** The command that adds a peer, to be typed elsewhere. Other users can see arguments, but not the environment. */
+/**
+ * The command that adds a peer, to be typed elsewhere. Other users can see arguments, but not the environment.
+ * `dataDir` is for a peer on this machine. One on another machine must listen: else the invited peers would reach each
+ * other only through this one, and the mesh would stop with it.
+ */
 export function inviteCommandLine(invite: string, env: Env, actors?: string, dataDir?: string): string {
-  const more = [dataDir && ` --data-dir ${quote(dataDir)}`, actors && ` --actors ${quote(actors)}`]
-  return `MESH_INVITE=${invite} ${invocation(env)} node${more.filter(Boolean).join('')}`
+  const where = dataDir === undefined ? LISTEN_FOR_ALL : `--data-dir ${quote(dataDir)}`
+  return `MESH_INVITE=${invite} ${invocation(env)} node ${where}${actors ? ` --actors ${quote(actors)}` : ''}`
 }
 
 const quote = (text: string): string =>
@@ -74,7 +80,7 @@ export function startText({ node, types, env, isVerbose }: StartText): string {
       ? `To add a peer, run "${invocation(env)} invite" on an admin, such as the first peer.\n`
       : `To add a peer, run "${invocation(env)} invite --data-dir ${quote(node.dataDir)}": it prints the command.\n`
   const reach = next
-    ? 'This peer listens on this machine only. For peers elsewhere, start it with --listen 0.0.0.0:4001.\n'
+    ? `This peer listens on this machine only. For peers elsewhere, start it with ${LISTEN_FOR_ALL}.\n`
     : ''
   return `${node.name} is up\n${about}\n${add}${reach}\n`
 }
