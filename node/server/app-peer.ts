@@ -1,8 +1,6 @@
 // A peer with its gateway, whose app can be replaced (ADR 0064). The node then leaves, and another starts on its directory.
 // So an edit takes the path of every deployment, and needs no rules of its own.
 
-import { mkdir, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
 import { rememberNames } from '../actors/type/modules.ts'
 import type { App } from '../actors-module.ts'
 import type { MeshNode, NodeEvents, NodeOptions } from '../api/node.ts'
@@ -45,10 +43,6 @@ export class AppPeer {
 
   /** Rejects like `createNode`. */
   static async start(app: App, options: NodeOptions): Promise<AppPeer> {
-    // The directory holds the secret, and is usually inside a project.
-    await mkdir(options.dataDir, { recursive: true, mode: 0o700 })
-      .then(() => writeFile(join(options.dataDir, '.gitignore'), '*\n', { flag: 'wx' }))
-      .catch(() => {}) // The file is there, or createNode says what is wrong with the directory.
     return new AppPeer(await run(app, options), options)
   }
 
