@@ -106,7 +106,7 @@ export class KeyReusedError extends MeshError {
   }
 }
 
-/** The actor remembers 10,000 idempotency keys and sessions, or 64 MiB of their results. It takes new ones as old ones expire. */
+/** The actor's 256 MiB for idempotency keys and sessions are full, or the share of their `keyOwner`. It takes new ones as old ones expire. */
 export class TooManyKeysError extends MeshError {
   override name = 'TooManyKeysError'
   constructor(message: string) {
