@@ -146,13 +146,20 @@ test.each([
   expect(code).toBe(0)
 })
 
+async function compile(source: string, options: string): Promise<unknown> {
+  writeFileSync(join(app, 'types.ts'), source)
+  const strict = `--noEmit --strict --skipLibCheck false --module nodenext ${options}`
+  return node(join(ROOT, 'node_modules/typescript/bin/tsc'), ...strict.split(' '), 'types.ts')
+}
+
 test('the types of all exports are complete', async () => {
   const names = Object.keys(manifestOf(installed).exports).filter((name) => name !== './package.json')
   const lines = names.map((name, i) => `export * as entry${i} from '${join('actor-mesh', name)}'`)
-  writeFileSync(join(app, 'types.ts'), lines.join('\n'))
-  const options = '--noEmit --strict --skipLibCheck false --module nodenext --types node'.split(' ')
-  const compiler = join(ROOT, 'node_modules/typescript/bin/tsc')
-  expect(await node(compiler, ...options, 'types.ts')).toEqual({ code: 0, out: '', err: '' })
+  expect(await compile(lines.join('\n'), '--types node')).toEqual({ code: 0, out: '', err: '' })
+})
+
+test('the types of a test mesh need neither those of Node.js nor a new target', async () => {
+  expect(await compile("import 'actor-mesh/test'", '--target es2022')).toEqual({ code: 0, out: '', err: '' })
 })
 
 test('the public API changes only on purpose', async () => {

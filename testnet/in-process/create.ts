@@ -32,6 +32,7 @@ export function createTestMesh<Actors extends ActorClasses>(
   return startTestMesh(options as TestMeshOptions)
 }
 
+/** @internal The types of a saboteur reach into the runtime, and would need those of Node.js. */
 export async function startTestMesh(options: TestMeshOptions, saboteur?: Saboteur): Promise<TestMesh> {
   if (hasFakeTimers)
     throw new BadInputError(
