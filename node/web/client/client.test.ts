@@ -25,6 +25,12 @@ describe.each(['websocket', 'http'] as const)('by %s', (transport) => {
       expect(await room.echo(value)).toEqual(value)
   })
 
+  test('a method can be named watch', async () => {
+    const room = roomOf({ url: (await serve()).url, transport })
+    expect(await room.watch('a film')).toBe('watching a film')
+    expect(await until(room.watch.last(1), () => true)).toEqual([])
+  })
+
   test('errors have a code, and leave the client usable', async () => {
     const client = clientOf({ url: (await serve()).url, transport })
     const room = client.actor('Room', randomUUID())

@@ -34,10 +34,18 @@ export function createClient<Gateway extends HasApi = HasApi>(options: ClientOpt
   })
   const watches = new ClientWatches(session)
 
-  const refOf = (type: string, name: string, options: ClientCallOptions): unknown =>
-    withMethods(async (method, args) => session.call({ type, name, method }, encoded(args), options), {
+  const refOf = (type: string, name: string, options: ClientCallOptions): unknown => {
+    const call = async (method: string, args: unknown[]) =>
+      session.call({ type, name, method }, encoded(args), options)
+    // As in the mesh, `ref.watch(…)` calls a method of that name.
+    const callWatch = (...args: unknown[]) => call('watch', args)
+    return withMethods(call, {
       '~key': `${session.id} ${type}/${name}`,
-      watch: withMethods((method, args) => watches.watch({ type, name, method }, encoded(args)), {}),
+      watch: withMethods(
+        (method, args) => watches.watch({ type, name, method }, encoded(args)),
+        {},
+        callWatch,
+      ),
       presence: (value: unknown, onError?: OnError) => presenceOf(session, type, name, value, onError),
       with(more: ClientCallOptions) {
         // It must fit into a header.
@@ -46,6 +54,7 @@ export function createClient<Gateway extends HasApi = HasApi>(options: ClientOpt
         return refOf(type, name, { ...options, ...more })
       },
     })
+  }
 
   const listOf = (name: string, args: readonly unknown[], options: ClientCallOptions): unknown => {
     const page = { type: LISTS, name, method: 'page' }
@@ -73,8 +82,12 @@ export function createClient<Gateway extends HasApi = HasApi>(options: ClientOpt
 }
 
 /** Each name is a method, except those that JavaScript looks up when it awaits or prints an object. */
-const withMethods = (invoke: (method: string, args: unknown[]) => unknown, members: object): unknown =>
-  new Proxy(members, {
+const withMethods = (
+  invoke: (method: string, args: unknown[]) => unknown,
+  members: object,
+  target = members,
+): unknown =>
+  new Proxy(target, {
     get: (_, name) =>
       typeof name === 'symbol' || name in members || name === 'then' || name === 'toJSON'
         ? Reflect.get(members, name)

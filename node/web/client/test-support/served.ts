@@ -43,6 +43,9 @@ class Room extends Actor<{ said: { from: string; text: string }[] }, { user: Use
   refuse() {
     throw new PublicError('FULL', 'the room is full', { data: { until: new Date(5) } })
   }
+  watch(what: string) {
+    return `watching ${what}`
+  }
   unlisted() {}
 }
 
@@ -72,6 +75,7 @@ export async function serve(limits: Partial<GatewayLimits> = {}) {
           refuse: [],
           rich: [],
           now: [],
+          watch: [z.string()],
         },
         presence: z.string().max(10),
       }),
