@@ -2,8 +2,10 @@
 
 import type { EventEmitter } from 'node:events'
 import { type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from 'node:http'
+import { Server as NetServer } from 'node:net'
 import { type Duplex, pipeline, Readable } from 'node:stream'
 import { WebSocketServer } from 'ws'
+import { BadInputError } from '../../api/errors.ts'
 import { inTurns } from '../../http-turns.ts'
 import { BYTES_OF } from './budget.ts'
 import { ClientConnection } from './connection.ts'
@@ -38,7 +40,13 @@ function socketServerOf(guard: Guard): WebSocketServer {
   })
 }
 
+/** Throws BadInputError. */
 export function attach(current: () => Guard, server: Server): void {
+  // An app of Express emits events too, but no requests.
+  if (!(server instanceof NetServer))
+    throw new BadInputError(
+      'attach needs a server of node:http or node:https. With Express, give the result of app.listen(), and with Hono that of serve(app)',
+    )
   const serve = inTurns((incoming, response) => void respond(current(), incoming, response))
   // All listeners get every request, and frameworks add theirs at any time. So `emit` intercepts the gateway's requests.
   const events: EventEmitter = server

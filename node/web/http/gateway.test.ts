@@ -1,4 +1,4 @@
-import { once } from 'node:events'
+import { EventEmitter, once } from 'node:events'
 import { get } from 'node:http'
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
@@ -114,4 +114,10 @@ test('metrics name only what is exposed', async () => {
     expect.stringMatching(/"Room\/view".*"200"/),
     expect.stringMatching(/"_OTHER".*"404"/),
   ])
+})
+
+test('an app of Express is not taken for a server', async () => {
+  await using mesh = await createTestMesh({ actors: { Room } })
+  const gateway = createGateway(mesh.node, { user, actors: () => ({}) })
+  expect(() => gateway.attach(new EventEmitter() as never)).toThrow('give the result of app.listen()')
 })
