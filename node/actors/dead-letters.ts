@@ -4,6 +4,7 @@
 //
 // The actor puts a sentence about its letters into the registry. So every peer can warn of them without waking it.
 
+import { createHash } from 'node:crypto'
 import { decodeArguments, encode } from '../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import { hasMethod } from '../../mesh/capabilities.ts'
@@ -67,6 +68,8 @@ interface State {
   bytes: number
   /** By ID, the oldest first. */
   letters: Map<number, Letter>
+  /** The IDs of the letters of alarms, by {@link alarmOf}. */
+  alarms: Map<string, number>
 }
 
 interface Surroundings {
@@ -85,7 +88,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     readOnly: ['list', 'groups'],
     retry: { maxDelayMs: 60_000 },
   }
-  override state: State = { lastId: 0, bytes: 0, letters: new Map() }
+  override state: State = { lastId: 0, bytes: 0, letters: new Map(), alarms: new Map() }
   readonly #around: Surroundings
   readonly #publishing: Debounce
   #notice = ''
@@ -110,8 +113,8 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   keep(work: FailedWork): void {
     if (work.method === RESOLVE_WORKFLOW) return // The workflow has ended with its actor.
     const { state } = this
-    const before =
-      work.origin.alarm === undefined ? undefined : this.#all().find((each) => isSameAlarm(each, work))
+    const alarm = alarmOf(work)
+    const before = alarm === undefined ? undefined : state.letters.get(state.alarms.get(alarm) ?? 0)
     if (before !== undefined) this.#remove(before)
     if (state.letters.size >= MAX_SENDS || state.bytes + sizeOf(work) > MAX_SEND_BYTES)
       throw new TaskQueueFullError(
@@ -119,6 +122,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
       )
     const id = before?.id ?? ++state.lastId
     state.letters.set(id, { ...work, id, runs: (before?.runs ?? 0) + 1, at: this.#around.clock.wall() })
+    if (alarm !== undefined) state.alarms.set(alarm, id)
     state.bytes += sizeOf(work)
     this.#note(id)
   }
@@ -209,6 +213,8 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   #remove(letter: Letter): void {
     this.state.letters.delete(letter.id)
     this.state.bytes -= sizeOf(letter)
+    const alarm = alarmOf(letter)
+    if (alarm !== undefined) this.state.alarms.delete(alarm)
   }
 
   #send({ origin, target, incarnation, method, args, init }: FailedWork, later = {}, how = 'retry'): void {
@@ -276,13 +282,12 @@ function toRetry(letters: readonly Letter[], force: boolean): readonly Letter[] 
   })
 }
 
-/** An interval that fails each time has one letter, not thousands. */
-const isSameAlarm = (a: FailedWork, b: FailedWork): boolean =>
-  a.origin.alarm === b.origin.alarm &&
-  a.target === b.target &&
-  a.incarnation === b.incarnation &&
-  a.method === b.method &&
-  Buffer.compare(a.args, b.args) === 0
+/** The same for all runs of an alarm. So an interval that fails each time has one letter, not thousands. */
+function alarmOf({ origin: { alarm }, target, incarnation, method, args }: FailedWork): string | undefined {
+  if (alarm === undefined) return undefined
+  const digest = createHash('sha256').update(JSON.stringify([alarm, target, incarnation, method]))
+  return digest.update(args).digest('base64').slice(0, 22)
+}
 
 const kindOf = ({ alarm, workflow, call }: FailedWork['origin']): DeadLetter['kind'] =>
   workflow ? 'workflow' : call ? 'call' : alarm === undefined ? 'send' : 'alarm'

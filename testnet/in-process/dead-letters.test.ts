@@ -283,6 +283,16 @@ test('an interval is retried until its next time, keeps its rhythm, and has one 
   expect(await sent()).toEqual(['ada'])
 })
 
+test("the letter of an interval begins anew after it was dropped, and is no other actor's", async () => {
+  const { mesh, node, order } = await stage()
+  outside.failures = Infinity
+  await Promise.all([order.nag(10_000), mesh.actor(Order, 'other').nag(10_000)])
+  await mesh.advance('19 seconds')
+  await node.dropDeadLetters([1])
+  await mesh.advance('20 seconds')
+  expect((await node.deadLetters()).map(({ id, runs }) => `${id}: ${runs}`).sort()).toEqual(['2: 3', '3: 2'])
+})
+
 test('work whose method a release has renamed is a dead letter, and runs when the method is back', async () => {
   class Renamed extends Actor {}
   const { mesh, node, order, sent } = await stage()
