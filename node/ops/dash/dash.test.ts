@@ -44,6 +44,15 @@ class Note extends Actor<{ text: string; edits: number }> {
   }
 }
 
+class Brittle extends Actor {
+  static readonly options = { maxRestarts: 0 }
+  static isBroken = false
+  protected override onActivate(): void {
+    if (Brittle.isBroken) throw new Error('no start')
+  }
+  touch(): void {}
+}
+
 const directory = mkdtempSync(join(tmpdir(), 'dash-'))
 let node: MeshNode
 const changes: string[] = []
@@ -53,7 +62,7 @@ beforeAll(async () => {
   node = await createNode({
     dataDir: join(directory, 'data'),
     name: 'berlin',
-    actors: { Note },
+    actors: { Note, Brittle },
     dashboard: true,
     logger: { ...logger, debug: () => {}, info: () => {}, error: () => {}, fatal: () => {} } as never,
   })
@@ -153,7 +162,9 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     await page.getByLabel('Arguments').fill('"second"')
     await page.getByRole('button', { name: 'Call' }).click()
     await see('Call write("second") on Note/a?')
-    await page.getByRole('button', { name: 'Yes' }).click()
+    await page
+      .getByRole('button', { name: 'Yes' })
+      .evaluate((yes: { click(): void }) => [yes.click(), yes.click()]) // a double click
     await see('text: "second"')
     const writes = page.getByRole('button', { name: 'write' })
     await writes.nth(1).waitFor()
@@ -169,6 +180,7 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     expect(changes.join()).toMatch(
       /call write of Note\/a.*rewind to record \d+ of Note\/a, asked from 127\.0\.0\.1/,
     )
+    expect(changes.filter((text) => text.includes('call write'))).toHaveLength(1)
     expect(changes.join()).not.toContain('second')
     expect(wrong).toEqual([])
   })
@@ -285,6 +297,19 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     await expect
       .poll(cells, PATIENCE)
       .toBe('Actor|key 1|key 2|letters|Note/y|<b>, too|2|8|Note/x|<b>, too|1|8')
+    expect(wrong).toEqual([])
+  })
+
+  test('a halted actor makes the banner red, until it is deleted', PATIENCE, async () => {
+    await node.actor(Brittle, 'a').touch()
+    Brittle.isBroken = true
+    await node.restartActor(Brittle, 'a').catch(() => {})
+    await expect(node.actor(Brittle, 'a').touch()).rejects.toThrow('halted')
+    await open('Overview')
+    await page.locator('.verdict.bad').getByText('1 actor does not answer').waitFor()
+    await page.locator('li', { hasText: 'Brittle/a' }).getByText('no start').waitFor()
+    await node.deleteActor(Brittle, 'a')
+    await page.locator('.verdict.bad').waitFor({ state: 'detached' })
     expect(wrong).toEqual([])
   })
 

@@ -11,7 +11,8 @@ export function Confirm({ question, close, done }) {
     if (question) dialog.current.showModal()
     else dialog.current.close()
   }, [question])
-  const act = async () => {
+  const act = async ({ currentTarget: button }) => {
+    button.disabled = true // A double click must not make two calls.
     try {
       await question.act()
       close()
@@ -19,6 +20,7 @@ export function Confirm({ question, close, done }) {
     } catch (failure) {
       setError(failure.message)
     }
+    button.disabled = false
   }
   return html`<dialog ref=${dialog} onClose=${close}>
     <p>${question?.text}</p>
