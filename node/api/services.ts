@@ -14,9 +14,12 @@ export interface Services {}
 
 /**
  * The services, or a function that makes them when a peer starts. If its result has a method `[Symbol.asyncDispose]`, that
- * runs when the peer has closed.
+ * runs when the peer has closed, and gets 3 s.
  */
 export type ServicesOption<Given = Services> = Given | (() => Given | Promise<Given>)
+
+/** A pool that waits for a lost connection must not keep a process from ending. */
+export const CLOSE_SERVICES_MS = 3000
 
 export interface OpenServices {
   readonly services: Services | undefined

@@ -10,9 +10,10 @@ import { watchStrayErrors } from '../actors/execute/stray-errors.ts'
 import { Runtime } from '../actors/runtime.ts'
 import { fileOf } from '../actors/type/modules.ts'
 import { checkLabels, checkResources } from '../actors/type/placement.ts'
+import { threadsEnded } from '../actors/worker/thread.ts'
 import type { Audit } from '../api/membership.ts'
 import type { MeshNode, NodeOptions } from '../api/node.ts'
-import { openServices } from '../api/services.ts'
+import { CLOSE_SERVICES_MS, openServices } from '../api/services.ts'
 import { MeshDriver } from '../driver/driver.ts'
 import { live } from '../driver/presence.ts'
 import { isHost } from '../driver/rights.ts'
@@ -42,6 +43,7 @@ import {
   realPause,
   realRandom,
 } from '../real-world.ts'
+import { within } from '../timing.ts'
 import { watchProcess } from '../watchdog.ts'
 import { checkOptions, settingsOf } from './checked-options.ts'
 import { defaultLog } from './default-log.ts'
@@ -73,8 +75,11 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
   const warnFile = (text: string) => logger.warn(text)
   const dataDir = resolve(options.dataDir)
   const { services, close } = await openServices(options.services)
-  const closeServices = () =>
-    close().catch((err) => logger.warn({ err }, 'the services have failed to close'))
+  const closeServices = async (): Promise<void> => {
+    const closing = close().catch((err) => logger.warn({ err }, 'the services have failed to close'))
+    const [isLate] = await Promise.all([within(realClock, closing, CLOSE_SERVICES_MS, true), threadsEnded()])
+    if (isLate === true) logger.warn(`the services have not closed within ${CLOSE_SERVICES_MS} ms`)
+  }
   const watch = watchDisk(storeIn(dataDir), settings.diskTimeoutMs)
   const unwatch = watchStrayErrors()
   const undo: (() => unknown)[] = [unwatch, closeServices, () => watch.stop()]

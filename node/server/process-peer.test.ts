@@ -63,6 +63,34 @@ test('a failed start can be repeated, and a new definition replaces the old one 
   expect(await program.ended).toBe(0)
 })
 
+test.each([0, 1e9])(
+  'the services of workers are closed before the end, also if those of the peer take %d ms',
+  async (ms) => {
+    const { run, folder } = project({
+      'mesh.js': `import { appendFileSync } from 'node:fs'
+      import { setTimeout as sleep } from 'node:timers/promises'
+      import { isMainThread } from 'node:worker_threads'
+      import { Actor, defineMesh } from '${import.meta.resolve('../index.ts')}'
+      export class Alone extends Actor {
+        static options = { isolation: { worker: import.meta.url } }
+        touch() {}
+      }
+      const close = () => isMainThread ? sleep(${ms}) : sleep(300).then(() => appendFileSync('closed', 'worker '))
+      export const app = defineMesh({ actors: { Alone }, services: () => ({ [Symbol.asyncDispose]: close }) })`,
+      'main.js': `${PRELUDE}
+      const { app, Alone } = await import('./mesh.js')
+      const { node } = await startMesh(app)
+      for (const name of ['deleted', 'running']) await node.actor(Alone, name).touch()
+      await node.deleteActor(Alone, 'deleted')
+      process.kill(process.pid, 'SIGTERM')`,
+    })
+    const program = run(['main.js'])
+    if (ms > 0) await program.prints(/the services have not closed/)
+    expect(await program.ended).toBe(0)
+    expect(readFileSync(join(folder, 'closed'), 'utf8')).toBe('worker worker ')
+  },
+)
+
 test('a peer waits for the others that it expects, and a signal ends that', async () => {
   const program = project({ 'main.js': `${PRELUDE} await startMesh(appOf(1))` }).run(['main.js'], {
     MESH_JOIN: '127.0.0.1:1, 127.0.0.1:2',

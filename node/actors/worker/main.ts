@@ -3,7 +3,7 @@
 
 import { receiveMessageOnPort, workerData } from 'node:worker_threads'
 import { importApp } from '../../actors-module.ts'
-import { openServices } from '../../api/services.ts'
+import { type OpenServices, openServices } from '../../api/services.ts'
 import { realClock } from '../../real-world.ts'
 import { UnfitState } from '../execute/migration.ts'
 import { textOf, toFrame } from '../messages/remote-error.ts'
@@ -42,24 +42,31 @@ function ask(syncRequest: SyncRequest): AnswerTo {
 }
 
 /** A module that fails to load is this peer's fault, so it does not count against the actor's restarts. */
-async function load(module: string): Promise<Pick<WorkerSideInit, 'classes' | 'services'>> {
+async function load(module: string): Promise<Pick<WorkerSideInit, 'classes'> & OpenServices> {
   try {
     const app = await importApp(module, 'index-in-worker')
-    return { classes: app.actors, services: (await openServices(app.services)).services }
+    return { classes: app.actors, ...(await openServices(app.services)) }
   } catch (error) {
     throw new UnfitState(`${module} can't be loaded in a worker: ${textOf(error)}`)
   }
 }
 
+let closeServices = async (): Promise<void> => {}
 try {
-  const app = await load(start.module)
+  const { close, ...app } = await load(start.module)
+  closeServices = () =>
+    close().catch((error) =>
+      console.error('actor-mesh: the services of a worker have failed to close:', error),
+    )
   const post = (message: FromWorker, buffers: ArrayBuffer[]): void => port.postMessage(message, buffers)
   const workerSide = new WorkerSide({ start, module: start.module, ...app, post, ask, clock: realClock })
   port.on('message', (message: ToWorker) => workerSide.hear(message))
   const initial = own(workerSide.initial)
-  const ready: FromWorker = { t: 'ready', initial }
+  port.on('close', () => closeServices().then(() => process.exit()))
+  const ready: FromWorker = { t: 'ready', initial, mustClose: Symbol.asyncDispose in (app.services ?? {}) }
   port.postMessage(ready, moved(initial))
 } catch (error) {
+  await closeServices()
   const broken: FromWorker = { t: 'broken', error: toFrame(error) }
   port.postMessage(broken)
 }

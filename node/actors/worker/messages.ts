@@ -128,7 +128,8 @@ export type AnswerTo =
   | { readonly error: ErrorFrame }
 
 export type FromWorker =
-  | { readonly t: 'ready'; readonly initial: Uint8Array }
+  /** `mustClose`: the thread has services to close, and then ends by itself, once its line is closed. */
+  | { readonly t: 'ready'; readonly initial: Uint8Array; readonly mustClose?: boolean }
   /** The object, or its replacement, has begun with the state. */
   | { readonly t: 'begun' }
   | { readonly t: 'broken'; readonly error: ErrorFrame }

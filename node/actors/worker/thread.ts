@@ -2,8 +2,10 @@
 
 import { inspect } from 'node:util'
 import { isError } from '../../../checkpoint/realms.ts'
+import { CLOSE_SERVICES_MS } from '../../api/services.ts'
 import { entryUrl } from '../../entries.ts'
 import type { Clock } from '../../ports.ts'
+import { within } from '../../timing.ts'
 import type { Isolation } from '../type/isolation.ts'
 import type { AnswerTo, FromWorker, SyncChannel, SyncRequest, ToWorker, WorkerStart } from './messages.ts'
 import { beatEveryMs, Watchdog } from './watchdog.ts'
@@ -22,7 +24,7 @@ export interface ThreadInit {
 
 export interface Thread {
   post(message: ToWorker, buffers: ArrayBuffer[]): void
-  /** Ends the thread at once, whatever it is doing. */
+  /** Nothing is heard of the thread any more. It ends at once, whatever it is doing, unless it has services to close. */
   end(): void
 }
 
@@ -36,6 +38,12 @@ const MAIN = new URL(entryUrl('worker'))
  * size, 4 of 24 workers that filled their heaps did that; with 16 MB and less, none of 72.
  */
 const YOUNG_MB = 8
+
+/** The threads that are closing their services. */
+const ending = new Set<Promise<unknown>>()
+
+/** A peer waits for this, because its process may end next. */
+export const threadsEnded = (): Promise<unknown> => Promise.all(ending)
 
 export const startWorkers =
   (clock: Clock): StartThread =>
@@ -65,16 +73,21 @@ export const startWorkers =
         ...(memoryMb === undefined ? {} : { maxOldGenerationSizeMb: memoryMb }),
       },
     })
+    const exited = new Promise((resolve) => worker.once('exit', resolve))
+    let mustClose = false
     const watchdog = new Watchdog({
       clock,
       beats,
       unresponsiveMs,
-      hangs: () =>
+      hangs: () => {
+        mustClose = false
         lost(
           `its worker did not answer for ${unresponsiveMs} ms. Its code never awaits anything, or needs a larger unresponsiveMs`,
-        ),
+        )
+      },
     })
     line.port1.on('message', (message: FromWorker) => {
+      if (message.t === 'ready') mustClose = message.mustClose === true
       if (message.t === 'ask') give({ ...syncRequests, answers: asked.port1 }, answer(message.syncRequest))
       else hear(message)
     })
@@ -88,7 +101,12 @@ export const startWorkers =
         watchdog.stop()
         line.port1.close()
         asked.port1.close()
-        void worker.terminate()
+        if (!mustClose) return void worker.terminate()
+        const ended = within(clock, exited, CLOSE_SERVICES_MS, undefined).then(() => {
+          ending.delete(ended)
+          void worker.terminate()
+        })
+        ending.add(ended)
       },
     }
   }
