@@ -81,7 +81,7 @@ const standalone = (name: string, flags: string): Setup =>
   withNext(
     name,
     `OUTPUT=standalone next build ${flags} && mv .next/standalone ../image`,
-    `env MESH_DATA_DIR=../data HOSTNAME=127.0.0.1 PORT=${FREE_PORT} node ../image/server.js`,
+    `env MESH_DATA_DIR=$PWD/../data HOSTNAME=127.0.0.1 PORT=${FREE_PORT} node ../image/server.js`,
   )
 
 const served = (name: string, tools: readonly string[], files: Setup['files']): Setup => ({

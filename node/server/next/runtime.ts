@@ -4,12 +4,13 @@ import { subscribe } from 'node:diagnostics_channel'
 import { Server } from 'node:http'
 import { createRequire } from 'node:module'
 import { connect, type Socket } from 'node:net'
-import { resolve } from 'node:path'
+import { isAbsolute, resolve, sep } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { whyNotImported } from '../../actors-module.ts'
 import type { MeshDefinition } from '../../api/definition.ts'
 import { BadInputError, MeshError, MeshUnavailableError } from '../../api/errors.ts'
 import { exitNow } from '../../peer/platform/exit.ts'
+import { dataDirIn } from '../environment.ts'
 import { closeServer, type Mesh, runningMesh, type StartOptions, startFrom } from '../process-peer.ts'
 import { isInside } from './standalone.ts'
 
@@ -21,15 +22,12 @@ const isBuilding = (): boolean => process.env['NEXT_PHASE'] === 'phase-productio
  */
 export async function register(options: StartOptions = {}): Promise<void> {
   if (isBuilding()) return
-  const { ACTOR_MESH_MODULE, MESH_DATA_DIR, NODE_ENV, __NEXT_PRIVATE_STANDALONE_CONFIG } = process.env
+  const { ACTOR_MESH_MODULE, NODE_ENV, __NEXT_PRIVATE_STANDALONE_CONFIG } = process.env
   const isDev = NODE_ENV === 'development'
   try {
     if (!ACTOR_MESH_MODULE)
       throw new BadInputError('next.config lacks the adapter: write export default withMesh({ … })')
-    if (__NEXT_PRIVATE_STANDALONE_CONFIG && !resolvesOutside(options.dataDir ?? MESH_DATA_DIR))
-      throw new BadInputError(
-        `set MESH_DATA_DIR to a lasting directory outside of ${resolve()}, which the next build replaces`,
-      )
+    checkDataDir(options.dataDir ?? dataDirIn(process.env), !!__NEXT_PRIVATE_STANDALONE_CONFIG)
     // `next dev` kills its server a moment after a signal. A lone peer loses nothing by that.
     const exits = options.exits ?? !isDev
     const drain = exits ? takeOverShutdown() : undefined
@@ -41,8 +39,18 @@ export async function register(options: StartOptions = {}): Promise<void> {
   }
 }
 
-const resolvesOutside = (dataDir: string | undefined): boolean =>
-  !!dataDir && !isInside(resolve(), resolve(dataDir))
+/** Refuses a place that the next build deletes. A standalone server runs in its own folder, so even `../data` is one. */
+function checkDataDir(dataDir: string, isStandalone: boolean): void {
+  const path = resolve(dataDir)
+  if (isStandalone && (!isAbsolute(dataDir) || isInside(resolve(), path)))
+    throw new BadInputError(
+      `set MESH_DATA_DIR to the absolute path of a lasting directory outside of ${resolve()}, which the next build replaces`,
+    )
+  if (path.split(sep).includes('.next'))
+    throw new BadInputError(
+      `the next build would delete ${path}: set MESH_DATA_DIR to a place outside of .next`,
+    )
+}
 
 /**
  * The peer, for route handlers, server actions and server components. Call it for each request. It makes a page dynamic,
@@ -76,8 +84,9 @@ export const OPTIONS: typeof GET = GET
  */
 function takeOverShutdown(): () => Promise<void> {
   for (const signal of ['SIGTERM', 'SIGINT'] as const)
+    // Its name, `cleanup`, may be that of a listener of the app, too.
     for (const listener of process.listeners(signal))
-      if (listener.name === 'cleanup') process.off(signal, listener)
+      if (String(listener).includes('cleanupStarted')) process.off(signal, listener)
 
   // The way that Next.js documents for platforms.
   const tasks = new Set<Promise<unknown>>()
