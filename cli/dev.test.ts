@@ -44,6 +44,46 @@ test('each save runs with the old state under an open page, and a bad one change
   expect(await dev.ended).toBe(0)
 })
 
+test('an edit that hangs blocks neither the next save nor Ctrl-C', async () => {
+  const { run, save } = project(APP)
+  const dev = run([MESH, 'dev', 'mesh.ts', '--http', '0'])
+  const page = openPage(await dev.origin())
+  expect(await page.add()).toBe(1)
+  const hang = "await new Promise(() => console.log('hangs'))"
+  const inServices = APP['mesh.ts'].replace('actors: { Counter },', `$& async services() { ${hang} },`)
+  for (const text of [`${APP['mesh.ts']}\n${hang}`, inServices]) {
+    save('mesh.ts', text)
+    await dev.prints(/hangs/)
+    save('mesh.ts', APP['mesh.ts'])
+    await dev.prints(/loaded mesh\.ts/)
+  }
+  expect(await page.add()).toBe(2)
+  save('mesh.ts', inServices)
+  await dev.prints(/hangs/)
+  dev.child.kill('SIGINT')
+  expect(await dev.ended).toBe(0)
+})
+
+test('edits of indexes, options, jobs and the name of a class lose no state', async () => {
+  const { run, save } = project(APP)
+  const dev = run([MESH, 'dev', 'mesh.ts', '--http', '0'])
+  const page = openPage(await dev.origin())
+  const edit = async (from: string, to: string, outcome = /loaded mesh\.ts/) => {
+    save('mesh.ts', APP['mesh.ts'].replace('Actor,', 'Actor, unique,').replaceAll(from, to))
+    await dev.prints(outcome)
+  }
+  expect(await page.add()).toBe(1)
+  await edit('static options', 'static indexes = { n: unique((s) => s.count) }\n$&')
+  expect(await page.add()).toBe(2)
+  await edit('readOnly:', 'daemon: true, $&', /last good code serves on: .*needs another actorName/)
+  expect(await page.add()).toBe(3)
+  await edit('actors: { Counter }', 'actors: { Tally: Counter }', /no peer has the class .* Counter \(1\)/)
+  expect(await page.add()).toBe(1)
+  const job = "{ cron: '* * * * * *', timeZone: 'UTC', actor: 'Counter', name: 'a', method: 'add' }"
+  await edit('actors: { Counter },', `$& jobs: { tick: ${job} },`)
+  await expect.poll(() => Number(page.shown()?.split(' ')[1]), PATIENT).toBeGreaterThan(3)
+})
+
 test('an alias of a bundler is refused with advice', async () => {
   const dev = project({ 'mesh.ts': "import '@/label'" }).run([MESH, 'dev', 'mesh.ts'])
   await dev.prints(/mesh\.ts imports @\/label.*write a relative path/)

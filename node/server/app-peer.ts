@@ -4,6 +4,7 @@
 import { rememberNames } from '../actors/type/modules.ts'
 import type { App } from '../actors-module.ts'
 import type { MeshNode, NodeEvents, NodeOptions } from '../api/node.ts'
+import type { ServicesOption } from '../api/services.ts'
 import { handOver } from '../hand-over.ts'
 import { createNode } from '../on-demand.ts'
 import { type Gateway, gatewayOver } from '../web/http/gateway.ts'
@@ -40,6 +41,7 @@ export class AppPeer {
   #phase: 'serving' | 'replacing' | 'over' = 'serving'
   /** Replacements and the end, one after the other. Never rejects. */
   #turns: Promise<unknown> = Promise.resolve()
+  #overtake = (): void => {}
 
   /** Rejects like `createNode`. */
   static async start(app: App, options: NodeOptions): Promise<AppPeer> {
@@ -77,14 +79,14 @@ export class AppPeer {
 
   /** Rejects if the app does not start. The last one then runs again. */
   replace(app: App): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#inTurn(async (overtaken) => {
       if (this.#phase === 'over') return
       const last = this.#running
       this.#phase = 'replacing'
       await last.guard.close()
       await handOver(last.node)
       try {
-        this.#adopt(await run(app, this.#options))
+        this.#adopt(await run(app, this.#options, overtaken))
       } catch (error) {
         await run(last.app, this.#options).then(
           (running) => this.#adopt(running),
@@ -130,16 +132,24 @@ export class AppPeer {
     return how(this.#running.node)
   }
 
-  #inTurn(work: () => Promise<void>): Promise<void> {
-    const done = this.#turns.then(work)
+  /** `overtaken` resolves when the next turn waits. */
+  #inTurn(work: (overtaken: Promise<void>) => Promise<void>): Promise<void> {
+    this.#overtake()
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#overtake = resolve
+    const done = this.#turns.then(() => work(promise))
     this.#turns = done.catch(() => {})
     return done
   }
 }
 
-async function run(app: App, options: NodeOptions): Promise<Running> {
+async function run(app: App, options: NodeOptions, overtaken?: Promise<void>): Promise<Running> {
   const settings = settingsOf((app.gateway as GatewayOptions | undefined) ?? NO_GATEWAY)
-  const node = await createNode({ ...app, ...options })
+  const { services, ...rest } = { ...app, ...options }
+  const node = await createNode({
+    ...rest,
+    ...(services && { services: overtaken ? unless(overtaken, services) : services }),
+  })
   try {
     const guard = new Guard(node, settings)
     void node.closed.then(() => guard.close())
@@ -148,5 +158,16 @@ async function run(app: App, options: NodeOptions): Promise<Running> {
   } catch (error) {
     await node.close()
     throw error
+  }
+}
+
+/** Services that wait for ever, as for a database that is down, must block neither the next edit nor the end. */
+function unless(overtaken: Promise<void>, services: ServicesOption): ServicesOption {
+  if (typeof services !== 'function') return services
+  return async () => {
+    const making = Promise.resolve(services())
+    if (await Promise.race([making.then(() => true), overtaken.then(() => {})])) return making
+    making.then((late) => late[Symbol.asyncDispose]?.()).catch(() => {})
+    throw new Error('it was still waiting at the next edit, or at the stop')
   }
 }

@@ -10,6 +10,8 @@ import type { AppPeer } from './app-peer.ts'
 
 /** Polling also works with editors that replace a file, and in containers with a mounted folder. */
 const POLL_MS = 100
+/** Longer than the old node may take to leave. */
+const SLOW_MS = 10_000
 
 export interface Reporter {
   info(text: string): void
@@ -52,25 +54,37 @@ export class AppSource {
 
   /** Gives each edit to the peer, until that closes. The returned function looks at once, and never rejects. */
   follow(peer: AppPeer, reporter: Reporter): () => Promise<void> {
-    const reload = async (): Promise<void> => {
-      const [edited] = [...this.#stamps].find(([file, stamp]) => stampOf(file) !== stamp) ?? []
-      if (edited === undefined) return
-      const began = performance.now()
+    // An edit may never finish loading, so a newer one does not wait for it. Only the newest counts.
+    let edits = 0
+    let loading: PromiseWithResolvers<void> | undefined
+    const reload = async (name: string): Promise<void> => {
+      const [edit, began] = [++edits, performance.now()]
+      const isNewest = (): boolean => edit === edits
+      const slow = `${name} is still loading. If its top level or its services hang, mend them and save again`
+      const timer = setTimeout(() => isNewest() && reporter.error(slow), SLOW_MS).unref()
+      loading ??= Promise.withResolvers()
       try {
-        await peer.replace(await this.load())
-        reporter.info(`loaded ${basename(edited)} in ${Math.round(performance.now() - began)} ms`)
+        const app = await this.load()
+        if (isNewest()) await peer.replace(app)
+        if (isNewest()) reporter.info(`loaded ${name} in ${Math.round(performance.now() - began)} ms`)
       } catch (error) {
-        reporter.error(`${basename(edited)}: ${notLoaded(error)}`)
+        if (isNewest()) reporter.error(`${name}: ${notLoaded(error)}`)
       }
+      clearTimeout(timer)
+      if (!isNewest()) return
+      loading?.resolve()
+      loading = undefined
     }
-    let looking: Promise<void> | undefined
-    const look = (): Promise<void> =>
-      (looking ??= reload().finally(() => {
-        looking = undefined
-      }))
+    const look = (): void => {
+      const [edited] = [...this.#stamps].find(([file, stamp]) => stampOf(file) !== stamp) ?? []
+      if (edited !== undefined) void reload(basename(edited))
+    }
     const timer = setInterval(look, POLL_MS).unref()
     void peer.node.closed.then(() => clearInterval(timer))
-    return () => look().then(look) // The first may have begun before the save.
+    return async () => {
+      look()
+      await loading?.promise
+    }
   }
 }
 
