@@ -3,7 +3,7 @@
 import { defineMesh } from 'actor-mesh'
 import { defineGateway } from 'actor-mesh/http'
 import { z } from 'zod'
-import { ownerOf, PRIORITIES, Reports, Ticket, User } from './server/actors.ts'
+import { PRIORITIES, Reports, Ticket, User } from './server/actors.ts'
 import { userOf } from './server/login.ts'
 import { createWebhooks } from './server/webhooks.ts'
 
@@ -29,7 +29,7 @@ export const app = defineMesh({
         },
       }),
       Ticket: expose(Ticket, {
-        allow: (user, { name }) => ownerOf(name) === user.id,
+        allow: (user, { name }) => name.startsWith(`${user.id}_`),
         methods: {
           open: [text(120), z.enum(PRIORITIES)],
           addNote: [text(2000)],

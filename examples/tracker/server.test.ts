@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { createHmac } from 'node:crypto'
 import { once } from 'node:events'
+import { stat } from 'node:fs/promises'
 import { createServer, type IncomingHttpHeaders } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import { type AddressInfo, createServer as createTcpServer } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { createGateway } from 'actor-mesh/http'
@@ -61,6 +62,26 @@ test('a session ends by signing out, or after 30 days', async () => {
   assert.equal(await userOf(mesh.node, phone), undefined)
 })
 
+test('a logout can be repeated, and a made-up cookie causes no recheck', async () => {
+  await using mesh = await createTestMesh(options)
+  const cookie = await signUp(mesh.node, EMAIL, PASSWORD)
+  const [id] = await namesOf(mesh, User)
+  const rechecked: string[] = []
+  const gateway = { recheck: async ({ user }: { user: string }) => void rechecked.push(user) }
+  for (const value of [`${id}.${'a'.repeat(43)}`, cookie.value, cookie.value])
+    await signOut({ node: mesh.node, gateway }, headersOf({ ...cookie, value }))
+  assert.deepEqual(rechecked, [id, id])
+})
+
+test('a flood of sign-ups leaves threads for the disk', async () => {
+  await using mesh = await createTestMesh(options)
+  const flood = [1, 2, 3, 4, 5].map((n) => signUp(mesh.node, `${n}@example.com`, PASSWORD))
+  await Promise.resolve()
+  await stat('.')
+  assert.deepEqual(await namesOf(mesh, User), [])
+  await Promise.all(flood)
+})
+
 test('a password can be guessed ten times in ten minutes', async () => {
   await using mesh = await createTestMesh(options)
   await signUp(mesh.node, EMAIL, PASSWORD)
@@ -97,6 +118,7 @@ test('users reach only what is theirs', async () => {
     assert.equal((await call(other, path, ...args)).status, 403, path)
     assert.ok((await call(owner, path, ...args)).ok, path)
   }
+  assert.equal((await call(owner, `Ticket/${id}/open`, 'Not in the export', 'low')).status, 403)
   for (const method of ['guess', 'leave', 'startSession'])
     assert.equal((await call(owner, `User/${id}/${method}`)).status, 404)
   assert.equal(await (await call(owner, 'lists/tickets/count', 'closed')).json(), 1)
@@ -149,6 +171,15 @@ test('a webhook is signed, and reaches a private address only if that is allowed
   const { headers, body } = got[1]
   const signature = createHmac('sha256', 'key').update(`id.${headers['webhook-timestamp']}.${body}`)
   assert.equal(headers['webhook-signature'], `v1,${signature.digest('base64')}`)
+})
+
+test('a receiver that breaks the protocol after its status does no harm', async () => {
+  const answer = 'HTTP/1.1 500 No\r\ntransfer-encoding: chunked\r\n\r\nno chunk\r\n'
+  await using server = createTcpServer((socket) => socket.once('data', () => socket.end(answer)))
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  const event = { type: 'report', timestamp: new Date(), data: {} }
+  await assert.rejects(createWebhooks({ allowPrivate: true }).post({ url, secret: '' }, 'id', event), /500/)
 })
 
 test('each night, each user gets a report', async () => {

@@ -46,7 +46,8 @@ export class User extends Actor<UserState> {
   startSession(digest: string) {
     if (!this.state.email) throw new PublicError('DELETED', 'This account has been deleted.')
     const end = new Date(Date.now() + 30 * DAY)
-    this.state.sessions = new Map([...this.state.sessions].slice(-19)).set(digest, end)
+    const open = [...this.state.sessions].filter(([known]) => this.sessionEnd(known))
+    this.state.sessions = new Map(open.slice(-19)).set(digest, end)
     this.state.guesses = []
     return end
   }
@@ -56,8 +57,11 @@ export class User extends Actor<UserState> {
     return end && end.getTime() > Date.now() ? end : undefined
   }
 
+  /** The session stays known, so that a logout that failed half-way can be repeated. */
   endSession(digest: string) {
-    this.state.sessions.delete(digest)
+    if (!this.state.sessions.has(digest)) return false
+    this.state.sessions.set(digest, new Date(0))
+    return true
   }
 
   profile() {
@@ -116,7 +120,7 @@ type TicketState = {
 }
 
 /** A ticket's name is `<owner>_<ID>`. The page chooses the ID, so a form that is sent twice means one ticket. */
-export const ownerOf = (ticket: string) => ticket.split('_')[0]
+const ownerOf = (ticket: string) => ticket.split('_')[0]
 
 export class Ticket extends Actor<TicketState> {
   static readonly options = { creates: ['open'], readOnly: ['view'] } as const

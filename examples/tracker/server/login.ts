@@ -1,6 +1,7 @@
 // Passwords and session tokens stay in this file. Actors get only their hashes, so no log or dead letter can have them.
 
 import { hash, randomBytes, randomUUID, scrypt, timingSafeEqual } from 'node:crypto'
+import { promisify } from 'node:util'
 import { type MeshNode, PublicError, TakenError } from 'actor-mesh'
 import { ifMissing, User } from './actors.ts'
 
@@ -10,12 +11,14 @@ const SESSION = new RegExp(`(?:^|; *)${COOKIE}=([0-9a-f-]{36})\\.([\\w-]{43})(?:
 /** One of OWASP's settings. It takes 32 MiB, in a thread of Node's pool. */
 const COST = { N: 2 ** 15, r: 8, p: 3, maxmem: 2 ** 26 }
 
+let lastStretch: Promise<unknown> = Promise.resolve()
+
+/** One at a time. The peer writes to its disk in the same four threads, so a flood of logins would stop all writes. */
 function stretch(password: string, salt: string): Promise<Buffer> {
-  return new Promise((resolve, reject) =>
-    scrypt(password.normalize('NFKC'), salt, 32, COST, (error, key) =>
-      error ? reject(error) : resolve(key),
-    ),
-  )
+  const run = promisify<string, string, number, typeof COST, Buffer>(scrypt)
+  const key = lastStretch.then(() => run(password.normalize('NFKC'), salt, 32, COST))
+  lastStretch = key.catch(() => {})
+  return key
 }
 
 async function isPassword(node: MeshNode, id: string, password: string) {
@@ -71,8 +74,9 @@ type Mesh = { node: MeshNode; gateway: { recheck(what: { user: string }): Promis
 export async function signOut({ node, gateway }: Mesh, headers: Headers) {
   const session = sessionOf(headers)
   if (!session) return
-  await node.actor(User, session.id).endSession(session.digest).catch(ifMissing)
-  await gateway.recheck({ user: session.id })
+  const isKnown = await node.actor(User, session.id).endSession(session.digest).catch(ifMissing)
+  // A recheck makes work for every peer, so a made-up cookie gets none.
+  if (isKnown) await gateway.recheck({ user: session.id })
 }
 
 export async function deleteAccount({ node, gateway }: Mesh, id: string, password: string) {

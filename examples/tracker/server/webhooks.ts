@@ -1,7 +1,6 @@
 // Webhooks in the format of https://www.standardwebhooks.com, so receivers can check them with its libraries.
 
 import { createHmac } from 'node:crypto'
-import { once } from 'node:events'
 import http from 'node:http'
 import https from 'node:https'
 import type { Services, Workflow } from 'actor-mesh'
@@ -49,9 +48,12 @@ export function createWebhooks({ allowPrivate }: { allowPrivate: boolean }) {
         agent,
         signal,
       })
-      const [response] = await once(request.end(body), 'response')
-      response.destroy()
-      if (response.statusCode >= 300) throw new Error(`The receiver answered with ${response.statusCode}.`)
+      // The listener for errors stays, because a receiver can cause one after its status, too.
+      const response = await new Promise<http.IncomingMessage>((resolve, reject) =>
+        request.on('response', resolve).on('error', reject).end(body),
+      )
+      const { statusCode = 0 } = response.destroy()
+      if (statusCode < 200 || statusCode >= 300) throw new Error(`The receiver answered with ${statusCode}.`)
     },
   }
 }
