@@ -62,6 +62,7 @@ beforeAll(async () => {
   node = await createNode({
     dataDir: join(directory, 'data'),
     name: 'berlin',
+    release: 'example.com/shop/web:1.20.3',
     actors: { Note, Brittle },
     dashboard: true,
     logger: { ...logger, debug: () => {}, info: () => {}, error: () => {}, fatal: () => {} } as never,
@@ -142,6 +143,7 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     await page.waitForFunction('document.documentElement.scrollWidth <= 390')
     await open('Peers')
     await see('berlin')
+    await see('example…b:1.20.3')
     await open('Reports')
     await see('No peer was lost.')
     await open('Actors')

@@ -6,6 +6,9 @@ import { bytes, duration, plural } from './words.js'
 
 const TONES = { alive: 'good', suspect: 'warn', busy: 'warn', dead: 'bad', left: 'soft' }
 
+/** A commit is known by its beginning, and an image's tag by its end. */
+const short = (release) => (release?.length > 16 ? `${release.slice(0, 7)}…${release.slice(-8)}` : release)
+
 export const Peers = ({ mesh }) => html`<h1>${plural(mesh.members.length, 'peer')}</h1>
   ${mesh.status.rollOut && html`<p>${badge('active', `roll-out: ${mesh.status.rollOut}`)}</p>`}
   <div class="columns">
@@ -38,7 +41,7 @@ export function PeerCard({ mesh, member, isWhole }) {
   ]
   return html`<section class=${isThere(member) ? '' : 'gone'}>
     <div class="row spread">
-      <h2 title=${peerId}>${name} <code class="soft" title=${`release ${member.release}`}>${member.release?.slice(0, 16)}</code></h2>
+      <h2 title=${peerId}>${name} <code class="soft" title=${`release ${member.release}`}>${short(member.release)}</code></h2>
       <span>${head && badge('active', 'head')} ${badge(TONES[liveness], expelled ? 'expelled' : liveness)}</span>
     </div>
     ${facts(isWhole ? [...load, ...more] : load)}
