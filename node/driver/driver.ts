@@ -365,7 +365,10 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#reportWay(peer, 'link')
   }
   disconnected(peer: PeerId, boot: BootId, refused: boolean): void {
-    if (this.#linked.get(peer)?.boot === boot) this.#linked.delete(peer)
+    if (this.#linked.get(peer)?.boot === boot) {
+      this.#linked.delete(peer)
+      this.#requests.linkLost(peer)
+    }
     this.#input({ type: 'disconnected', peer, boot, refused })
     this.#reportWay(peer, 'none')
   }

@@ -154,9 +154,9 @@ export class Fenced extends Error {
 /** The peer is unreachable or has timed out, so further requests to it are pointless for now. */
 export class SilentPeer extends Error {
   override name = 'SilentPeer'
-  readonly wasAsked: boolean
-  constructor(wasAsked: boolean) {
-    super(wasAsked ? 'does not answer' : 'is not connected')
-    this.wasAsked = wasAsked
+  readonly isConnected: boolean
+  constructor(isConnected: boolean) {
+    super(isConnected ? 'does not answer' : 'is not connected')
+    this.isConnected = isConnected
   }
 }

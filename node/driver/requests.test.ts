@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { anything, count, text } from '../../checkpoint/shapes.ts'
 import { bootId, peerId } from '../../mesh/ids.ts'
+import { runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import type { Clock, ServiceFrame } from '../ports.ts'
 import { requestType, type ServiceListener, SilentPeer } from './mesh-handle.ts'
 import { Requests } from './requests.ts'
@@ -75,4 +76,18 @@ test('only the peer that was asked can answer, and malformed frames are dropped'
   listeners.get('a tell')!(b, boot, { id, answer: 2 })
   expect(await answer).toBe(2)
   expect(sent).toHaveLength(1)
+})
+
+test('[lost-link-ends-requests] nobody waits for the answer of a peer that has ended, and other requests go on', async () => {
+  const mesh = runtimeMesh()
+  const { peer: asker } = await mesh.add('a', [])
+  const outcomes = new Map<string, unknown>()
+  for (const name of ['b', 'c'])
+    (await mesh.add(name, [])).peer.answer(LENGTH, () => new Promise<number>(() => {}))
+  for (const name of ['b', 'c'])
+    asker.ask(peerId(name), LENGTH, '', 3000).catch((error) => outcomes.set(name, error))
+  await mesh.clock.run(100)
+  mesh.crash('b')
+  await mesh.clock.run(100)
+  expect([...outcomes]).toEqual([['b', new SilentPeer(false)]])
 })

@@ -1,5 +1,8 @@
 // Requests between peers, and their answers: about journals, backups, metrics and the like. Each request has an ID,
 // which its answer repeats, and a deadline. Both are checked on arrival. Calls have their own frames.
+//
+// - [lost-link-ends-requests] A request fails when the link to its peer ends. Otherwise whoever could ask another replica
+//   would first wait out the deadline, and so would the calls behind it, at each deployment.
 
 import { isError } from '../../checkpoint/realms.ts'
 import { anything, object, optional, text, tryRead } from '../../checkpoint/shapes.ts'
@@ -93,6 +96,11 @@ export class Requests implements Pick<MeshHandle, 'answer' | 'ask'> {
     } catch (cause) {
       throw new Error('sent an answer that this version does not understand', { cause })
     }
+  }
+
+  /** [lost-link-ends-requests] */
+  linkLost(peer: PeerId): void {
+    for (const open of this.#open.values()) if (open.peer === peer) open.end(new SilentPeer(false))
   }
 
   /** No more answers will be heard. */

@@ -193,7 +193,7 @@ export class ChangeFeed {
       return openStates(this.#parts, asked, await this.#parts.requests.ask(owner, STATES, asked, timeoutMs))
     } catch (error) {
       const { cause } = error as Error
-      if (cause instanceof SilentPeer && cause.wasAsked)
+      if (cause instanceof SilentPeer && cause.isConnected)
         this.#statesMs = Math.min(2 * timeoutMs, STATES_MOST_MS)
       throw error
     }
