@@ -8,8 +8,8 @@ import { outside } from '../../api/running-call.ts'
 import { Fifo } from '../../fifo.ts'
 import type { Clock } from '../../ports.ts'
 
-/** Far less than any time-out of the protocol, and far more than a round of the event loop costs. */
-const SLICE_MS = 20
+/** A durable call needs several rounds of the event loop, and waits for a slice in each. A round itself costs far less. */
+const SLICE_MS = 5
 /** The most async tasks that one slice starts. Their cost after an `await` cannot be measured in time. */
 const SLICE_PROMISES = 64
 

@@ -50,6 +50,21 @@ describe('a budget', () => {
     expect(answers).toHaveLength(5)
   })
 
+  it('[savings-are-paced]: spends saved-up time with pauses, which are short even after a long call', async () => {
+    const budget = new Budget(settingsWith().budget)
+    const work = vi.fn(() => budget.callMs.pay(10))
+    for (let n = 0; n < 10; n++) void budget.inTurn('time', work)
+    for (let n = 0; n < 10; n++) void budget.paced(work)
+    expect(work).toHaveBeenCalledTimes(2)
+    await vi.advanceTimersByTimeAsync(600)
+    expect(work.mock.calls.length).toBeLessThan(12)
+    await vi.advanceTimersByTimeAsync(900)
+    expect(work).toHaveBeenCalledTimes(20)
+    budget.callMs.pay(300)
+    budget.check()
+    expect(budget.callMs.pauseMs).toBeLessThanOrEqual(500)
+  })
+
   it('[watches-pay-apart]: ends a watch that takes too long or grows too large, and still admits calls', () => {
     const budget = new Budget(settingsWith().budget)
     const [relay, subscribe, end] = [vi.fn(), vi.fn(), vi.fn()]

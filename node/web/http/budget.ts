@@ -3,6 +3,8 @@
 //
 // - [answers-are-reserved] A request waits until there is room for the largest answer that its method has given.
 //   Otherwise a few bytes could order gigabytes before the first of them is paid.
+// - [savings-are-paced] Saved-up time is spent with pauses. Otherwise a user within the budget could take the event loop
+//   for half a second in a row. This is the peak rate beside the committed one, as in RFC 2698. It delays, and never refuses.
 // - [watches-pay-apart] Other users cause the costs of a watch. These can end watches, but never keep a user from calling.
 
 import { TokenBucket } from 'limiter'
@@ -25,11 +27,23 @@ const RESERVED_SHARE = 0.25
 const RESERVED_MS = 250
 /** Less than the time for a `hello`, which may be the next message. */
 const TURN_MS = 5000
+/** The peak rate in multiples of `callMsPerSecond`, and how many seconds of it may be spent at once, or be owed. */
+const PEAK = { times: 6, burstSeconds: 0.1, debtSeconds: 0.5 } as const
 
 const beyond = (limit: keyof UserBudget, waitMs = 0): RequestRefused =>
   new RequestRefused('TOO_MANY_REQUESTS', `You have used up your budget of ${limit}.`, {
     retryAfter: Math.max(1, Math.ceil(waitMs / 1000)),
   })
+
+function fullBucket(
+  bucketSize: number,
+  tokensPerInterval: number,
+  interval: 'second' | 'minute',
+): TokenBucket {
+  const bucket = new TokenBucket({ bucketSize, tokensPerInterval, interval })
+  bucket.content = bucketSize
+  return bucket
+}
 
 /** A token bucket that begins full, and can be in debt. */
 class Rate {
@@ -44,12 +58,7 @@ class Rate {
     interval: 'second' | 'minute' = 'second',
   ) {
     this.#name = name
-    this.#bucket = new TokenBucket({
-      bucketSize: intervals * limits[name],
-      tokensPerInterval: limits[name],
-      interval,
-    })
-    this.#bucket.content = this.#bucket.bucketSize
+    this.#bucket = fullBucket(intervals * limits[name], limits[name], interval)
   }
 
   get isFull(): boolean {
@@ -93,6 +102,29 @@ class Rate {
   }
 }
 
+/** [savings-are-paced] */
+class PacedRate extends Rate {
+  readonly #peak: TokenBucket
+
+  constructor(limits: UserBudget, name: keyof UserBudget, seconds: number) {
+    super(limits, name, seconds)
+    const perSecond = PEAK.times * limits[name]
+    this.#peak = fullBucket(PEAK.burstSeconds * perSecond, perSecond, 'second')
+  }
+
+  /** Until more may be spent. */
+  get pauseMs(): number {
+    return this.#peak.getWaitTime(0)
+  }
+
+  override pay(tokens: number): void {
+    super.pay(tokens)
+    const peak = this.#peak
+    peak.drip()
+    peak.content = Math.max(peak.content - tokens, -PEAK.debtSeconds * peak.tokensPerInterval)
+  }
+}
+
 /** Bytes that count until they are set to 0. */
 export type Holding = (bytes: number) => void
 
@@ -107,7 +139,7 @@ interface Turn {
 export class Budget {
   readonly requests: Rate
   readonly bytes: Rate
-  readonly callMs: Rate
+  readonly callMs: PacedRate
   /** [watches-pay-apart] */
   readonly watchMs: Rate
   readonly newActors: Rate
@@ -122,7 +154,7 @@ export class Budget {
     this.requests = new Rate(limits, 'requestsPerSecond', 5)
     this.bytes = new Rate(limits, 'bytesPerSecond', 5)
     // Times save up more, because a garbage collection counts for whoever it interrupts.
-    this.callMs = new Rate(limits, 'callMsPerSecond', 20)
+    this.callMs = new PacedRate(limits, 'callMsPerSecond', 20)
     this.watchMs = new Rate(limits, 'watchMsPerSecond', 20)
     this.newActors = new Rate(limits, 'newActorsPerMinute', 1, 'minute')
   }
@@ -183,6 +215,14 @@ export class Budget {
     })
   }
 
+  /** For work that is under way, and so cannot wait behind the turns. It begins at once unless a pause is due. */
+  async paced<Result>(work: () => Result): Promise<Result> {
+    const until = performance.now() + TURN_MS
+    while (this.callMs.pauseMs > 0 && performance.now() < until)
+      await new Promise((resume) => setTimeout(resume, this.callMs.pauseMs))
+    return work()
+  }
+
   get #deepest(): Rate {
     return this.bytes.waitMs() > this.callMs.waitMs() ? this.bytes : this.callMs
   }
@@ -191,9 +231,9 @@ export class Budget {
     for (let turn = this.#turns.first; turn !== undefined; turn = this.#turns.first) {
       clearTimeout(this.#timer)
       const obstacle = this.#obstacleOf(turn)
-      const leftMs = turn.until - performance.now()
-      if (obstacle !== undefined && leftMs > 0) {
-        this.#timer = setTimeout(this.#advance, Math.min(obstacle.waitMs(1), leftMs))
+      const waitMs = Math.min(obstacle?.waitMs(1) ?? this.callMs.pauseMs, turn.until - performance.now())
+      if (waitMs > 0) {
+        this.#timer = setTimeout(this.#advance, waitMs)
         return
       }
       this.#turns.shift()

@@ -212,7 +212,7 @@ export class ClientConnection {
       visit
         .reach(() => guard.call(admitted, keys))
         .then(async (result) => {
-          const text = guard.resultText(admitted, result)
+          const text = await guard.resultText(admitted, result)
           const unsent = budget.hold(text.length)
           if (!wish.isRead) await this.#showChanges(wish)
           unsent(0)

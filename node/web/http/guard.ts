@@ -383,18 +383,22 @@ export class Guard {
     return true
   }
 
-  /** The text of a result. Throws RequestRefused if the user is far beyond the budget. */
-  resultText(asked: Asked, result: unknown): string {
+  /** The text of a result. Rejects with RequestRefused if the user is far beyond the budget. */
+  async resultText(asked: Asked, result: unknown): Promise<string> {
     const { budget, wish, encoding, visit } = asked
+    // A value that repeats itself has a short text, but came from its host in full.
+    const bytes = weigh(result, Infinity)
+    const holding = budget.hold(0)
     let text: string | undefined
     try {
       if (wish.isRead) visit.changedNothing()
       budget.checkAnswer(wish.isRead)
-      text = budget.callMs.time(() => encodeValue(result, encoding))
+      holding(bytes)
+      text = await budget.paced(() => budget.callMs.time(() => encodeValue(result, encoding)))
       return text
     } finally {
-      // A value that repeats itself has a short text, but came from its host in full.
-      this.#payForAnswer(asked, Math.max(text?.length ?? 0, weigh(result, Infinity)))
+      holding(0)
+      this.#payForAnswer(asked, Math.max(text?.length ?? 0, bytes))
     }
   }
 

@@ -115,7 +115,8 @@ async function serve(
   })
   if (wish.kind === 'call') {
     const result = await visit.reach(() => guard.call(admitted, keys))
-    return { status: 200, headers: headersFor('application/json'), body: guard.resultText(admitted, result) }
+    const body = await guard.resultText(admitted, result)
+    return { status: 200, headers: headersFor('application/json'), body }
   }
   const explain = (error: unknown): string => visit.failed(error, (problem) => problemText(problem, encoding))
   const events = await visit.reach(() => eventStream(guard, seat, admitted, explain))
