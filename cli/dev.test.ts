@@ -84,8 +84,8 @@ test('edits of indexes, options, jobs and the name of a class lose no state', as
   await expect.poll(() => Number(page.shown()?.split(' ')[1]), PATIENT).toBeGreaterThan(3)
 })
 
-test('an alias of a bundler is refused with advice', async () => {
-  const dev = project({ 'mesh.ts': "import '@/label'" }).run([MESH, 'dev', 'mesh.ts'])
-  await dev.prints(/mesh\.ts imports @\/label.*write a relative path/)
+test.each(['@/label', '$app/env'])('the alias %s of a bundler is refused with advice', async (alias) => {
+  const dev = project({ 'mesh.ts': `import '${alias}'` }).run([MESH, 'dev', 'mesh.ts'])
+  expect(await dev.prints(/mesh\.ts imports .*write a relative path/)).toContain(alias)
   expect(await dev.ended).not.toBe(0)
 })

@@ -37,9 +37,9 @@ export const spellingsOf = (specifier: string): readonly string[] => [
 export const isFile = (path: string | URL): boolean => existsSync(path) && statSync(path).isFile()
 
 function completed(specifier: string, parent: string, load: Load): string {
-  if (/^[@~]\//.test(specifier))
+  if (/^([@~]\/|\$\w)/.test(specifier))
     throw new BadInputError(
-      `${fileURLToPath(parent)} imports ${specifier}. Node.js loads this file, and knows no aliases of a bundler: write a relative path`,
+      `${fileURLToPath(parent)} imports ${specifier}. Node.js loads this file, and knows no aliases of a bundler: write a relative path, and take settings from process.env`,
     )
   if (!specifier.startsWith('.') || !parent.startsWith('file:')) return specifier
   const found = spellingsOf(specifier).find((each) => isFile(new URL(each, parent)))
