@@ -2,7 +2,7 @@
 // answer until those before it are sent. So one packet with thousands of requests, from a client that reads nothing,
 // would put thousands of answers into memory.
 
-import type { RequestListener } from 'node:http'
+import { createServer, type RequestListener, type Server } from 'node:http'
 import type { Socket } from 'node:net'
 
 /** Browsers send no request before the last one is answered, and load generators about ten. */
@@ -24,3 +24,14 @@ export const inTurns =
       if (!socket.destroyed) queueMicrotask(() => listener(request, response)) // Node.js is still setting it up
     })
   }
+
+const peerServers = new WeakSet<Server>()
+
+/** A server of the peer itself, such as that of its health checks. Unlike those of the app, it answers while the peer leaves. */
+export function createPeerServer(listener: RequestListener): Server {
+  const server = createServer(inTurns(listener))
+  peerServers.add(server)
+  return server
+}
+
+export const isPeerServer = (server: Server): boolean => peerServers.has(server)

@@ -13,6 +13,10 @@ export const LEAVE_TIMEOUT_MS = 5000
 
 export const dataDirIn = (env: Environment): string => env['MESH_DATA_DIR'] || './mesh-data'
 
+/** Frameworks run the app's modules while they build it. SvelteKit does that in threads which have this variable. */
+export const isBuild = (env: Environment): boolean =>
+  env['NEXT_PHASE'] === 'phase-production-build' || env['SVELTEKIT_FORK'] !== undefined
+
 /** An empty invite is refused, because the peer would found a mesh of its own. */
 export function inviteIn(env: Environment): string | undefined {
   if (env['MESH_INVITE'] !== '') return env['MESH_INVITE']

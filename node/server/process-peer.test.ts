@@ -1,6 +1,6 @@
 // `startMesh` in real processes.
 
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, expectTypeOf, test } from 'vitest'
 import { Actor, defineMesh } from '../index.ts'
@@ -47,6 +47,47 @@ test('at SIGTERM a running request still uses its actor, and the peer leaves bef
   expect(await server.ended).toBe(0)
   expect(readFileSync(join(folder, 'here/.gitignore'), 'utf8')).toBe('*\n')
 })
+
+test('at SIGTERM a server that is not attached ends in order, too, and the health checks answer meanwhile', async () => {
+  const program = project({
+    'main.js': `${PRELUDE}
+      const app = appOf(1)
+      const metrics = await new Promise((resolve) => createServer().listen(0, '127.0.0.1', function () {
+        const { port } = this.address()
+        this.close(() => resolve('127.0.0.1:' + port))
+      }))
+      await startMesh(app, { metrics })
+      const health = async () => (await fetch('http://' + metrics + '/livez', { headers: { connection: 'close' } })).status
+      await health()
+      const serve = (listener) => createServer(listener).listen(0, '127.0.0.1', function () {
+        console.log('http://127.0.0.1:' + this.address().port)
+      })
+      const framework = serve(async (_, response) => {
+        console.log('asked')
+        await new Promise((resolve) => process.once('SIGTERM', resolve))
+        await sleep(1500)
+        response.end([await add(app), await health(), other.listening].join())
+      })
+      process.on('SIGTERM', () => framework.close((error) => console.log('closed', error?.code ?? 'well')))
+      const other = serve((_, response) => response.end())`,
+  }).run(['main.js'])
+  const answer = fetch(await program.origin(), { headers: { connection: 'close' } })
+  await fetch(await program.origin())
+  await program.prints(/asked/)
+  program.child.kill('SIGTERM')
+  expect(await (await answer).text()).toBe('1,200,false')
+  await program.prints(/closed well/)
+  expect(await program.ended).toBe(0)
+})
+
+test.each([{ SVELTEKIT_FORK: 'true' }, { NEXT_PHASE: 'phase-production-build' }])(
+  'a build with %j starts no peer, and is told what to do',
+  async (env) => {
+    const { run, folder } = project({ 'main.js': `${PRELUDE} await startMesh(appOf(1))` })
+    await run(['main.js'], env).prints(/no peer runs during a build: call/)
+    expect(existsSync(join(folder, 'mesh-data'))).toBe(false)
+  },
+)
 
 test('a failed start can be repeated, and a new definition replaces the old one unless it fails', async () => {
   const program = project({

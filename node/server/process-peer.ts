@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { rememberNames } from '../actors/type/modules.ts'
 import type { App } from '../actors-module.ts'
 import { definitionOf, type MeshDefinition } from '../api/definition.ts'
-import { BadInputError } from '../api/errors.ts'
+import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { MeshNode, NodeOptions } from '../api/node.ts'
 import { handOver } from '../hand-over.ts'
 import { exitNow } from '../peer/platform/exit.ts'
@@ -13,13 +13,14 @@ import type { ExposedActors, ExposedLists } from '../web/http/expose.ts'
 import type { Gateway } from '../web/http/gateway.ts'
 import { AppPeer } from './app-peer.ts'
 import { AppSource, notLoaded, type Reporter } from './app-source.ts'
-import { LEAVE_TIMEOUT_MS, optionsIn } from './environment.ts'
+import { isBuild, LEAVE_TIMEOUT_MS, optionsIn } from './environment.ts'
+import { AppRequests, closeServer } from './requests.ts'
 
 /** Options of `startMesh`. Those of the node override the environment. */
 export interface StartOptions extends Partial<Omit<NodeOptions, 'actors' | 'gateway' | 'jobs'>> {
   /**
    * Run `stop` and end the process at SIGTERM and SIGINT, and when the node closes without `stop`: with code 1 if it has
-   * failed, else with 0. Default true.
+   * failed, else with 0. All HTTP servers of the app are then closed like attached ones. Default true.
    */
   readonly exits?: boolean
 }
@@ -62,8 +63,6 @@ interface Started {
 }
 
 const SIGNALS = ['SIGTERM', 'SIGINT'] as const
-/** How often a closing server looks for connections whose last request has ended. */
-const IDLE_POLL_MS = 50
 
 const terminal: Reporter = {
   info: (text) => process.stdout.write(`actor-mesh: ${text}\n`),
@@ -75,7 +74,8 @@ let started: Promise<Started> | undefined
 
 /**
  * Starts the peer of this process, with the settings of the environment (docs/guide/frameworks.md). It waits for the other
- * peers as long as it takes. Rejects like `createNode`; it can be called again then.
+ * peers as long as it takes. Rejects like `createNode`; it can be called again then. In a build of SvelteKit or Next.js,
+ * it rejects with MESH_UNAVAILABLE.
  *
  * Later calls give the same peer, and their options do not count. With a new definition, as after a dev server has
  * evaluated an edit, the peer loads that one.
@@ -85,6 +85,11 @@ export async function startMesh<Definition extends MeshDefinition>(
   options: StartOptions = {},
 ): Promise<Mesh<Definition>> {
   const definition = checked(app)
+  if (isBuild(process.env))
+    throw new MeshUnavailableError(
+      'no peer runs during a build: call startMesh neither at the top of a module nor for a prerendered page. ' +
+        'In the hook init of SvelteKit, write: if (!building) await startMesh(app)',
+    )
   started ??= start(options, async (nodeOptions) => {
     const peer = await AppPeer.start(definition, nodeOptions)
     const seen = new WeakSet([definitionOf(app)!])
@@ -140,8 +145,10 @@ function start(
   let exit = (): void => exitNow(130)
   const onSignal = (): void => exit()
   if (exits) for (const signal of SIGNALS) process.on(signal, onSignal)
+  const appRequests = exits ? new AppRequests() : undefined
   const forget = (): void => {
     started = undefined
+    appRequests?.forget()
     for (const signal of SIGNALS) process.off(signal, onSignal)
   }
   const starting = (async () => {
@@ -158,8 +165,13 @@ function start(
     const { node, gateway } = peer
     const servers = new Set<Server>()
     let stopping: Promise<void> | undefined
-    const stop = async (): Promise<void> => {
-      const requests = Promise.allSettled([gateway.close(), drain?.(), ...[...servers].map(closeServer)])
+    const stop = async (others?: Promise<void>): Promise<void> => {
+      const requests = Promise.allSettled([
+        gateway.close(),
+        drain?.(),
+        others,
+        ...[...servers].map(closeServer),
+      ])
       await Promise.race([requests, sleep(leaveTimeoutMs, undefined, { ref: false })])
       await handOver(node, (why) => terminal.error(`handing over failed: ${why}`))
       forget()
@@ -180,19 +192,14 @@ function start(
       if (given.logger) given.logger.warn({ code: warning.code }, warning.text)
       else terminal.error(warning.text)
     })
-    exit = () => void mesh.stop().then(() => exitNow(code))
+    exit = () => {
+      stopping ??= stop(appRequests?.drain())
+      void stopping.then(() => exitNow(code))
+    }
     // A server without its peer would answer 500 for ever.
     void node.closed.then(() => stopping ?? (exits ? exit() : mesh.stop()))
     return { mesh, meet }
   })()
   starting.catch(forget)
   return starting
-}
-
-/** Accepts no more connections, and resolves when the running requests have their answers. */
-export async function closeServer(server: Server): Promise<void> {
-  server.prependListener('request', (_, response) => response.setHeader('connection', 'close'))
-  const timer = setInterval(() => server.closeIdleConnections(), IDLE_POLL_MS).unref()
-  await new Promise((resolve) => server.close(resolve))
-  clearInterval(timer)
 }

@@ -9,11 +9,11 @@
 
 import { randomBytes } from 'node:crypto'
 import { chmodSync, renameSync } from 'node:fs'
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { createConnection } from 'node:net'
 import { dirname, join } from 'node:path'
 import { type Reader, WrongShape } from '../../../checkpoint/shapes.ts'
-import { inTurns } from '../../http-turns.ts'
+import { createPeerServer } from '../../http-turns.ts'
 import { chooseSocketPath, identityOf, readLocation, removeLocation, writeLocation } from './location.ts'
 import { errorToWire, MAX_BODY_BYTES } from './wire.ts'
 
@@ -57,7 +57,7 @@ export async function serve(
   if (old !== undefined && (await answers(old))) throw inUse()
   if (old !== undefined) removeLocation(directory, old) // [keep-live-socket]: left behind by a kill
   const socket = chooseSocketPath(directory)
-  const server = createServer(inTurns((request, response) => void respond(routes, request, response)))
+  const server = createPeerServer((request, response) => void respond(routes, request, response))
   // [remove-only-own-socket]: a closing server removes the path on which it began to listen, whoever has it by then.
   const first = join(dirname(socket), `.${randomBytes(4).toString('hex')}`)
   await listen(server, first)

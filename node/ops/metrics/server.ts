@@ -1,9 +1,9 @@
 // The HTTP server for Prometheus and for the health checks of orchestrators. It listens while the
 // peer is still joining, because that can take long.
 
-import { createServer, type ServerResponse } from 'node:http'
+import type { ServerResponse } from 'node:http'
 import { listenAt, placeOf } from '../../http-listening.ts'
-import { inTurns } from '../../http-turns.ts'
+import { createPeerServer } from '../../http-turns.ts'
 import { report } from './instruments.ts'
 import type { MeasuredNode } from './peer-state.ts'
 import { reportProcess } from './process.ts'
@@ -36,20 +36,18 @@ export async function serveMetrics(listen: string, node: MeasuredNode): Promise<
     '/readyz': async (response) => verdict(response, await node.readiness.whyNotReady()),
     '/servingz': async (response) => verdict(response, await node.readiness.whyNotServing()),
   }
-  const server = createServer(
-    inTurns(async (request, response) => {
-      const path = request.url?.split('?', 1)[0] ?? ''
-      const page = Object.hasOwn(pages, path) ? pages[path] : undefined
-      if (page === undefined) return answer(response, 404, `there is ${Object.keys(pages).join(', ')}\n`)
-      if (request.method !== 'GET' && request.method !== 'HEAD')
-        return answer(response, 405, 'only GET is possible here\n')
-      try {
-        await page(response)
-      } catch (error) {
-        answer(response, 500, `the peer cannot be measured: ${(error as Error).message}\n`)
-      }
-    }),
-  )
+  const server = createPeerServer(async (request, response) => {
+    const path = request.url?.split('?', 1)[0] ?? ''
+    const page = Object.hasOwn(pages, path) ? pages[path] : undefined
+    if (page === undefined) return answer(response, 404, `there is ${Object.keys(pages).join(', ')}\n`)
+    if (request.method !== 'GET' && request.method !== 'HEAD')
+      return answer(response, 405, 'only GET is possible here\n')
+    try {
+      await page(response)
+    } catch (error) {
+      answer(response, 500, `the peer cannot be measured: ${(error as Error).message}\n`)
+    }
+  })
   server.setTimeout(IDLE_MS)
   const url = await listenAt(server, place)
   const stops = [report(meter, () => [node]), reportProcess(meter)]

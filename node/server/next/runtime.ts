@@ -10,18 +10,17 @@ import { whyNotImported } from '../../actors-module.ts'
 import type { MeshDefinition } from '../../api/definition.ts'
 import { BadInputError, MeshError, MeshUnavailableError } from '../../api/errors.ts'
 import { exitNow } from '../../peer/platform/exit.ts'
-import { dataDirIn } from '../environment.ts'
-import { closeServer, type Mesh, runningMesh, type StartOptions, startFrom } from '../process-peer.ts'
+import { dataDirIn, isBuild } from '../environment.ts'
+import { type Mesh, runningMesh, type StartOptions, startFrom } from '../process-peer.ts'
+import { closeServer } from '../requests.ts'
 import { isInside } from './standalone.ts'
-
-const isBuilding = (): boolean => process.env['NEXT_PHASE'] === 'phase-production-build'
 
 /**
  * Starts the peer: export it from the file `instrumentation`, or call it in your own `register`. Requests wait until it has
  * joined. If it fails, the process ends with code 1, because Next.js would answer 500 for ever.
  */
 export async function register(options: StartOptions = {}): Promise<void> {
-  if (isBuilding()) return
+  if (isBuild(process.env)) return
   const { ACTOR_MESH_MODULE, NODE_ENV, __NEXT_PRIVATE_STANDALONE_CONFIG } = process.env
   const isDev = NODE_ENV === 'development'
   try {
@@ -57,14 +56,14 @@ function checkDataDir(dataDir: string, isStandalone: boolean): void {
  * because there is no peer in a build. Rejects with MESH_UNAVAILABLE if `register` has not run.
  */
 export async function getMesh<Definition extends MeshDefinition>(app: Definition): Promise<Mesh<Definition>> {
-  if (isBuilding()) await createRequire(resolve('package.json'))('next/server').connection()
+  if (isBuild(process.env)) await createRequire(resolve('package.json'))('next/server').connection()
   return needed(await runningMesh(app))
 }
 
 function needed<T>(mesh: T | undefined): T {
   if (mesh !== undefined) return mesh
   throw new MeshUnavailableError(
-    isBuilding()
+    isBuild(process.env)
       ? 'no peer runs during "next build": use the mesh only in what is rendered for a request'
       : "no peer runs in this process. Add to instrumentation.ts: export { register } from 'actor-mesh/next'",
   )
