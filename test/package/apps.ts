@@ -167,6 +167,34 @@ import { mesh } from 'actor-mesh/vite'
 export default { plugins: [mesh('./mesh.js'), devServer({ entry: 'server.js' })] }`,
 }
 
+const IN_SVELTEKIT = `import { startMesh } from 'actor-mesh/server'
+import { Counter } from '../../../counter.js'
+import { app } from '../../../mesh.js'
+${HANDLERS}`
+
+export const SVELTEKIT = {
+  ...APP,
+  'vite.config.js': `import adapter from '@sveltejs/adapter-node'
+import { sveltekit } from '@sveltejs/kit/vite'
+import { mesh } from 'actor-mesh/vite'
+export default { plugins: [sveltekit({ adapter: adapter() }), mesh('./mesh.js')] }`,
+  'src/app.html': '<html><head>%sveltekit.head%</head><body><div>%sveltekit.body%</div></body></html>',
+  'src/hooks.server.js': `import { building } from '$app/env'
+import { startMesh } from 'actor-mesh/server'
+import { app } from '../mesh.js'
+export const init = async () => {
+  if (!building) await startMesh(app)
+}`,
+  'src/routes/mesh/[...path]/+server.js': `import { startMesh } from 'actor-mesh/server'
+import { app } from '../../../../mesh.js'
+export const fallback = async ({ request }) => (await startMesh(app)).gateway.fetch(request)`,
+  'src/routes/count/+server.js': `${IN_SVELTEKIT}
+if (process.env.TOO_EARLY) await startMesh(app)
+export const GET = async () => new Response(await count((await startMesh(app)).node))`,
+  'src/routes/slow/+server.js': `${IN_SVELTEKIT}
+export const GET = async () => new Response(await slow((await startMesh(app)).node))`,
+}
+
 const IN_NEXT = `import { getMesh } from 'actor-mesh/next'
 import { Apart, Counter } from '../../counter.js'
 import { app } from '../../mesh.js'

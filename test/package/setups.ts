@@ -12,6 +12,13 @@ const YARN = '@yarnpkg/cli-dist@4.19.0'
 
 const BUNDLED = 'actor-mesh cannot run inside a bundle'
 const HONO = ['hono@4.13.28', '@hono/node-server@2.2.0']
+const SVELTEKIT = [
+  '@sveltejs/kit@3.7.0',
+  '@sveltejs/adapter-node@6.0.6',
+  '@sveltejs/vite-plugin-svelte@7.4.0',
+  'svelte@5.63.0',
+  VITE,
+]
 const READ = '/mesh/Counter/visits/read'
 /** A standalone server takes 0 for 3000. */
 const FREE_PORT = `$(node -e "net.createServer().listen(0, function () { console.log('%s', this.address().port), this.close() })")`
@@ -164,6 +171,15 @@ export const SETUPS: readonly Setup[] = [
   standalone('Next.js, standalone', ''),
   standalone('Next.js, standalone by webpack', '--webpack'),
   withNext('Next.js, `next dev`', undefined, 'next dev --hostname 127.0.0.1 --port 0'),
+  {
+    ...served('SvelteKit', SVELTEKIT, apps.SVELTEKIT),
+    steps: [
+      'TOO_EARLY=1 vite build 2>&1 | tee /dev/stderr | grep "no peer runs during a build"',
+      'vite build',
+      'test ! -e mesh-data',
+    ],
+    app: 'env HOST=127.0.0.1 PORT=0 node build',
+  },
   served('Express', ['express@5.3.0'], apps.EXPRESS),
   served('Hono', HONO, apps.HONO),
   {
