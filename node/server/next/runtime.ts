@@ -82,8 +82,8 @@ export const OPTIONS: typeof GET = GET
  * So its listener is removed, and the returned function does the first two steps.
  */
 function takeOverShutdown(): () => Promise<void> {
+  // Its name, `cleanup`, may be that of a listener of the app, too.
   for (const signal of ['SIGTERM', 'SIGINT'] as const)
-    // Its name, `cleanup`, may be that of a listener of the app, too.
     for (const listener of process.listeners(signal))
       if (String(listener).includes('cleanupStarted')) process.off(signal, listener)
 
