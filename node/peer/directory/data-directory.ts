@@ -1,6 +1,6 @@
 // The files in a peer's data directory, and errors about the directory in words.
 
-import { mkdir, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isError } from '../../../checkpoint/realms.ts'
 import { count, list, object, record, text } from '../../../checkpoint/shapes.ts'
@@ -50,9 +50,9 @@ export async function openDataDirectory(
   { disk, isJoining, warn, ...forStore }: DirectoryOpening,
 ): Promise<DataDirectory> {
   try {
-    const isNew = (await mkdir(path, { recursive: true, mode: 0o700 })) !== undefined
-    // It holds the secret, and is often inside a project. One that was there before may hold the user's files, too.
-    if (isNew) await writeFile(join(path, '.gitignore'), '*\n')
+    await mkdir(path, { recursive: true, mode: 0o700 })
+    // It will hold the secret, and is often inside a project. One that is not empty may hold the user's files, too.
+    if ((await readdir(path)).length === 0) await writeFile(join(path, '.gitignore'), '*\n')
   } catch (cause) {
     const why = isError(cause) ? cause.message : String(cause)
     throw new DataDirectoryError(
