@@ -151,3 +151,9 @@ test('after any order of events, the tasks come to rest with every call, order, 
   })
   expect(unserved.slice(0, 3)).toEqual([])
 })
+
+test('[copy-without-object] a copy does not wait for a start that hangs or fails', () => {
+  const situation = { log: 'actor', mailbox: 'call', isSaved: true } as const
+  for (const phase of ['starting', 'pausing'] as const)
+    expect(next({ ...ASLEEP, phase }, 'copy', situation).effects, phase).toEqual(['copy'])
+})
