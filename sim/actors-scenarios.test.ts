@@ -689,39 +689,42 @@ test('[repeat-outlives-actor] a call that one incarnation has run is never execu
   expect(await at.tokens(zero, 'a')).toEqual([])
 })
 
-test('moveWithoutDrain: a release waits for the method that runs, so nothing is acknowledged behind it', async () => {
-  const at = await meshOf(5)
-  const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
-  await at.place('a', one, 'a1')
-  await at.place('b', two, 'b1')
-  let nested: SentFrame | undefined
-  at.onFrame = (sent) => {
-    if (nested || sent.frame.kind !== 'call' || sent.from !== one || sent.to !== two) return true
-    nested = sent
-    return false
-  }
-  const call = at.send(three, 'a', 'slowly', ['s', 'Ledger', 'b', 1])
-  await at.mesh.until('it runs', () => nested !== undefined)
-  const { key: shard, epoch } = at.entry('a')!
-  const { driver } = at.mesh.peers.get(zero)!
-  let released = false
-  at.mesh.network.trace = (_from, _to, message) => {
-    if (message.kind === 'cmd' && message.issued.command.kind === 'released')
-      released ||= message.issued.command.shards.some((each) => each.shard === shard)
-  }
-  await at.mesh.await(driver.command({ kind: 'move', shard, epoch, to: three }))
-  await at.mesh.until('the host knows', () => at.entry('a', one)?.status.kind === 'moving')
-  await at.mesh.clock.run(1000)
-  expect(released).toBe(false)
-  at.repeat(nested!, two)
-  const { size } = (await at.mesh.await(call, 90_000)) as Seen
-  expect(size).toBe(2)
-  await at.mesh.until(
-    'it moved',
-    () => at.entry('a', two)!.epoch > epoch && at.entry('a', two)!.owner !== null,
-  )
-  expect(await at.tokens(two, 'a')).toEqual(['a1', 's'])
-})
+test.each(LEDGER_KINDS)(
+  'moveWithoutDrain: a release waits for the method that runs, so nothing is acknowledged behind it, %s',
+  async (_, types) => {
+    const at = await meshOf(5, { types })
+    const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
+    await at.place('a', one, 'a1')
+    await at.place('b', two, 'b1')
+    let nested: SentFrame | undefined
+    at.onFrame = (sent) => {
+      if (nested || sent.frame.kind !== 'call' || sent.from !== one || sent.to !== two) return true
+      nested = sent
+      return false
+    }
+    const call = at.send(three, 'a', 'slowly', ['s', 'Ledger', 'b', 1])
+    await at.mesh.until('it runs', () => nested !== undefined)
+    const { key: shard, epoch } = at.entry('a')!
+    const { driver } = at.mesh.peers.get(zero)!
+    let released = false
+    at.mesh.network.trace = (_from, _to, message) => {
+      if (message.kind === 'cmd' && message.issued.command.kind === 'released')
+        released ||= message.issued.command.shards.some((each) => each.shard === shard)
+    }
+    await at.mesh.await(driver.command({ kind: 'move', shard, epoch, to: three }))
+    await at.mesh.until('the host knows', () => at.entry('a', one)?.status.kind === 'moving')
+    await at.mesh.clock.run(1000)
+    expect(released).toBe(false)
+    at.repeat(nested!, two)
+    const { size } = (await at.mesh.await(call, 90_000)) as Seen
+    expect(size).toBe(2)
+    await at.mesh.until(
+      'it moved',
+      () => at.entry('a', two)!.epoch > epoch && at.entry('a', two)!.owner !== null,
+    )
+    expect(await at.tokens(two, 'a')).toEqual(['a1', 's'])
+  },
+)
 
 test('retireEarly: an old journal remains a segment until the copy of its actor is acknowledged', async () => {
   const at = await meshOf(7)

@@ -296,13 +296,15 @@ async function expectNoLateSend(
   await at.call(zero, 'b', 'post', 'x', 'WideLedger', 'wide')
   await at.mesh.await(runtimeOf(at).delete('Ledger', 'b', { keepName: end === 'stop' }))
   await at.mesh.clock.run(2000)
-  await at.call(zero, 'wide', 'add', 's2')
+  // Only a snapshot forgets ended senders. A change that is far larger than the state is written as one.
+  const large = 's2'.padEnd(8000, '.')
+  await at.call(zero, 'wide', 'add', large)
   await at.mesh.clock.run(2000)
   await meanwhile(at)
   await at.mesh.clock.run(1000)
   at.repeat(late!, two)
   await at.mesh.clock.run(1000)
-  expect(await at.tokens(zero, 'wide')).toEqual(['s1', 'x.sent', 's2'])
+  expect(await at.tokens(zero, 'wide')).toEqual(['s1', 'x.sent', large])
 }
 
 test('[ended-sender-stays-refused] a stopped actor sends nothing when the next one has its name', () =>

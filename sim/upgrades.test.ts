@@ -7,7 +7,7 @@ import { versionAt } from '../mesh/capabilities.ts'
 import { actorKey, type PeerId, typeOfActor } from '../mesh/ids.ts'
 import { ActorUnavailableError } from '../node/api/errors.ts'
 import type { ActorMesh } from './actor-mesh.ts'
-import { code, meshOf } from './actor-stage.ts'
+import { code, meshOf, watch } from './actor-stage.ts'
 import { Ledger, type LedgerState, WideLedger } from './ledger.ts'
 
 class NewerLedger extends Ledger {
@@ -81,6 +81,7 @@ test('a peer with the older class joins, and the others leave: it gets no state 
 })
 
 test('[owner-can-read-state]: a host is lost at any moment of a migration: the next one can read its records', async () => {
+  const wasAnswered = new Set<boolean>()
   for (let ms = 0; ms < 120; ms += 5) {
     const { at, ids, problems } = await mixed(4, new Set([2, 3]))
     const [zero, one, two] = ids
@@ -91,12 +92,15 @@ test('[owner-can-read-state]: a host is lost at any moment of a migration: the n
       .driver.command({ kind: 'move', shard, epoch, to: two })
       .catch(() => {})
     await at.mesh.until('it is at its new owner', () => at.entry('a')?.owner === at.boot(two))
+    const migrating = watch(at.send(two, 'a', 'size')) // A move alone starts no actor.
     await at.mesh.clock.run(ms)
+    wasAnswered.add(migrating.settled)
     at.mesh.kill(two)
     const tokens = await at.tokens(one, 'a')
     expect(tokens.slice(0, 1)).toEqual(['a1'])
     expect(problems).toEqual([])
   }
+  expect([...wasAnswered], 'the moments span the whole migration').toEqual([false, true])
 })
 
 test('[owner-can-read-state]: an owner that finds a state too new for it loses the shard to a peer that can read it', async () => {

@@ -1,6 +1,6 @@
 // Moves of an actor that is serving callers.
 
-import { beforeEach, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../api/actor.ts'
 import type { ActorOptions } from '../api/actor-options.ts'
@@ -22,19 +22,30 @@ class Import extends Actor<{ rows: number[] }> {
   }
 }
 
+class Dedicated extends Import {
+  static readonly actorName = 'Import'
+  static override readonly options: ActorOptions = { ...Import.options, spread: 'peer' }
+}
+
+/** A hashed shard is drained before its actors stop. The actor of a dedicated shard stops at once, and drains itself. */
+const KINDS = [
+  ['in a hashed shard', Import],
+  ['in a dedicated shard', Dedicated],
+] as const
+
 const KEY = 'Import/x'
 let mesh: RuntimeMesh
 let looks = 0
 const pause = (ms: number): Promise<void> => new Promise((resolve) => void mesh.clock.set(ms, resolve))
 const actor = (timeoutMs = 120_000) => mesh.node('app').runtime.ref(Import, 'x').with({ timeoutMs })
 
-beforeEach(async () => {
+async function start(type: typeof Import): Promise<void> {
   looks = 0
   mesh = runtimeMesh()
   await mesh.add('app', [])
-  for (const name of 'abc') await mesh.add(name, [Import])
+  for (const name of 'abc') await mesh.add(name, [type])
   await mesh.await(actor().run(0, 0))
-})
+}
 
 /** Resolves when the actor has another owner, with the time that this took. */
 async function move(): Promise<number> {
@@ -45,28 +56,36 @@ async function move(): Promise<number> {
   return mesh.clock.now - since
 }
 
-test('[drain-before-leaving]: before a move, reads are answered while a long call ends; writes wait and run at the next owner', async () => {
-  const running = actor().run(1, 30_000)
-  await mesh.clock.run(100)
-  const host = mesh.hostOf(KEY)
-  await mesh.await(mesh.move(KEY))
-  await mesh.clock.run(1000)
-  const waiting = actor().run(2, 0)
-  for (let time = 0; time < 5; time++) {
-    expect(await mesh.await(actor(500).progress())).toEqual([0])
-    await mesh.clock.run(5000)
-  }
-  expect(await mesh.await(running)).toBe(2)
-  expect(await mesh.await(waiting)).toBe(3)
-  expect(mesh.hostOf(KEY)).not.toBe(host)
-  expect(await mesh.await(actor().progress())).toEqual([0, 1, 2])
-})
+test.each(KINDS)(
+  '[drain-before-leaving]: before a move, reads are answered while a long call ends; writes wait and run at the next owner, %s',
+  async (_, type) => {
+    await start(type)
+    const running = actor().run(1, 30_000)
+    await mesh.clock.run(100)
+    const host = mesh.hostOf(KEY)
+    await mesh.await(mesh.move(KEY))
+    await mesh.clock.run(1000)
+    const waiting = actor().run(2, 0)
+    for (let time = 0; time < 5; time++) {
+      expect(await mesh.await(actor(500).progress())).toEqual([0])
+      await mesh.clock.run(5000)
+    }
+    expect(await mesh.await(running)).toBe(2)
+    expect(await mesh.await(waiting)).toBe(3)
+    expect(mesh.hostOf(KEY)).not.toBe(host)
+    expect(await mesh.await(actor().progress())).toEqual([0, 1, 2])
+  },
+)
 
-test('[drain-before-leaving]: a long read does not delay a move: it begins again at the next owner', async () => {
-  const look = actor().look(5500)
-  await mesh.clock.run(100)
-  expect(await move()).toBeLessThan(2000)
-  expect(await mesh.await(actor().run(1, 0))).toBe(2)
-  await mesh.await(look)
-  expect(looks).toBe(2)
-})
+test.each(KINDS)(
+  '[drain-before-leaving]: a long read does not delay a move: it begins again at the next owner, %s',
+  async (_, type) => {
+    await start(type)
+    const look = actor().look(5500)
+    await mesh.clock.run(100)
+    expect(await move()).toBeLessThan(2000)
+    expect(await mesh.await(actor().run(1, 0))).toBe(2)
+    await mesh.await(look)
+    expect(looks).toBe(2)
+  },
+)

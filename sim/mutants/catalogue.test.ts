@@ -16,6 +16,18 @@ test.each(MUTANTS)('$name: its patch fits, and the tests that it names exist', (
   for (const { file, title } of tests) expect(read(file)).toContain(title?.split(',')[0] ?? '')
 })
 
+test('no patch uses a private member that was renamed or removed, because its source would not load', () => {
+  const unknown = MUTANTS.flatMap(({ name, patch }) =>
+    patch.flatMap(({ file, replace }) => {
+      const patched = patch.filter((hunk) => hunk.file === file).reduce(applyHunk, read(file))
+      return [...replace.matchAll(/\.(#\w+)/g)]
+        .filter(([, member]) => !new RegExp(`[^.]${member}\\b`).test(patched))
+        .map(([, member]) => `${name}: ${member}`)
+    }),
+  )
+  expect(unknown).toEqual([])
+})
+
 test('every bug names a directed test, because any change gives a seed another run', () => {
   const isDirected = ({ file, title = '' }: Detector): boolean =>
     !/^sim\/swarm(\.|\/rescue-seed)/.test(file) && !/seed \d/.test(title)
