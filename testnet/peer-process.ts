@@ -46,6 +46,8 @@ const EVENTS: readonly (keyof NodeEvents)[] = [
 const EXIT_AFTER_MS = 100
 
 let node: MeshNode | undefined
+/** Clients may be asked for while the peer is still starting. */
+const started = Promise.withResolvers<MeshNode>()
 /** The testnet asked the process to end. */
 let asked = false
 let load: Load | undefined
@@ -77,6 +79,7 @@ async function start({ actors, routes, ...options }: PeerOptions): Promise<PeerS
   if (routes !== undefined) redirect(routes)
   const logger = pino({ level: process.env['TESTNET_LOG_LEVEL'] ?? 'info', base: null }, { write: print })
   node = await createNode({ ...options, ...(await importApp(actors)), logger })
+  started.resolve(node)
   for (const event of EVENTS) {
     node.on(
       event,
@@ -142,7 +145,9 @@ const handlers: {
   },
   unload,
   drive: async (plan) => {
-    clients = rest().then(() => Clients.start(running(), plan, (event) => send({ kind: 'operation', event })))
+    clients = rest().then(async () =>
+      Clients.start(await started.promise, plan, (event) => send({ kind: 'operation', event })),
+    )
     await clients
     return undefined
   },

@@ -5,6 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
+import { entryUrl } from '../../node/entries.ts'
+import { createTestnet } from '../testnet.ts'
 import { CHAOS_ACTORS, runChaos } from './chaos.ts'
 import { detections, recoveries, unavailable } from './measure.ts'
 import { FAULT_KINDS, planOf } from './plan.ts'
@@ -69,6 +71,19 @@ test('no call fails through a deployment [deploy-drains-first]', async () => {
   expect(result.faults).toMatchObject([{ kind: 'deploy', tookMs: expect.any(Number) }])
   expect(result.history.filter(({ end }) => end === undefined)).toEqual([])
   expect(result.ok).toBe(true)
+}, 120_000)
+
+test('clients that are asked for while their peer starts begin after that, and stop no deployment', async () => {
+  const net = await createTestnet(1, { actors: CHAOS_ACTORS, teardown: onTestFinished })
+  await net.stop(0)
+  const starting = net.start(0)
+  await expect.poll(() => net.peer(0).state.kind, { interval: 1 }).toBe('running')
+  const plan = { names: ['counter'], clients: 1, paceMs: 60, timeoutMs: 10_000, seed: 1, prefix: 'early' }
+  await Promise.all([
+    net.peer(0).request('drive', { ...plan, workloads: entryUrl('chaos-workloads') }),
+    starting,
+  ])
+  expect(await net.deploy()).toMatchObject([{ peer: 0 }])
 }, 120_000)
 
 test.each([
