@@ -167,7 +167,7 @@ function unless(overtaken: Promise<void>, services: ServicesOption): ServicesOpt
   return async () => {
     const making = Promise.resolve(services())
     if (await Promise.race([making.then(() => true), overtaken.then(() => {})])) return making
-    making.then((late) => late[Symbol.asyncDispose]?.()).catch(() => {})
+    making.then((late) => (late as Partial<AsyncDisposable>)[Symbol.asyncDispose]?.()).catch(() => {})
     throw new Error('it was still waiting at the next edit, or at the stop')
   }
 }
