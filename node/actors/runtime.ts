@@ -187,7 +187,7 @@ export class Runtime {
     const reader = new JournalReader({ mesh, store, clock, indexes, cache })
     const acknowledged = (journal: LogKey): number | undefined => this.#hosting.journals.acknowledged(journal)
     serveRestores(mesh, { store, indexes, acknowledged })
-    const history = new HistoryReader({ mesh, store, reader, acknowledged, cipher, pause, wall: clock.wall })
+    const history = new HistoryReader({ mesh, store, reader, acknowledged, cipher, pause, clock })
     const exchange = new Exchange(mesh, {
       receive: (frame, reply) => this.#hosting.host.receive(frame, reply),
       cancel: (frame) => this.#hosting.host.cancel(frame),

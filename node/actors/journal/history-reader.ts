@@ -26,7 +26,9 @@ import { classKey } from '../../../mesh/registry/class.ts'
 import type { JournalEntry, Segment } from '../../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
 import type { ActorHistory, HistoryKind, HistoryOptions, HistoryRecord } from '../../api/history.ts'
-import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import { type MeshHandle, SilentPeer } from '../../driver/mesh-handle.ts'
+import type { Clock } from '../../ports.ts'
+import { sleep } from '../../timing.ts'
 import { cipherFor } from '../messages/encryption.ts'
 import { LENGTH } from '../messages/journal-requests.ts'
 import { textOf } from '../messages/remote-error.ts'
@@ -40,6 +42,8 @@ const DEFAULT_LIMIT = 50
 const MAX_LIMIT = 1000
 /** A head answers within milliseconds, unless there is none at the moment. */
 const CATCH_UP_MS = 2000
+/** The journals of a writer that has ended are usually recovered within this time. */
+const RECOVERY = { ms: 3000, pollMs: 50 } as const
 /** Higher than any record number: ten thousand records a second for three years. */
 const NO_BOUND = 2 ** 40
 
@@ -49,7 +53,7 @@ export interface HistoryReaderInit {
   readonly reader: JournalReader
   readonly acknowledged: (journal: LogKey) => number | undefined
   readonly cipher: Keyring | undefined
-  readonly wall: () => number
+  readonly clock: Clock
   /** Lets other work run between two slices of a replay. */
   readonly pause: () => Promise<void>
 }
@@ -98,7 +102,7 @@ export class HistoryReader {
       records,
       missing: missingIn(records, options.before, found.length <= limit),
       unreadable: [...behind, ...unreadable],
-      promised: kept && promisedOf(kept, newest[0]?.sequence ?? 0, this.#init.wall()),
+      promised: kept && promisedOf(kept, newest[0]?.sequence ?? 0, this.#init.clock.wall()),
     }
   }
 
@@ -263,6 +267,8 @@ export class HistoryReader {
           const lines = await this.#linesOf(segment, entry, before, limit)
           return lines.map((line) => ({ ...line, segment }))
         } catch (error) {
+          const { cause } = Object(error)
+          if (cause instanceof SilentPeer && !cause.isConnected) await this.#recovered(journal)
           unreadable.push(isError(error) ? error.message : String(error))
           return []
         }
@@ -271,6 +277,14 @@ export class HistoryReader {
     // Carried records may still be in the older journal, too.
     const byNumber = new Map(found.flat().map((line) => [line.sequence, line]))
     return { found: [...byNumber.values()].sort((a, b) => b.sequence - a.sequence), unreadable }
+  }
+
+  /** Resolves when the journal is no longer open, so that it can be read again, or when that takes too long. */
+  async #recovered({ key }: JournalEntry): Promise<void> {
+    const { mesh, clock } = this.#init
+    const until = clock.now() + RECOVERY.ms
+    while (mesh.registry?.journals.get(key)?.status.kind === 'open' && clock.now() < until)
+      await sleep(clock, RECOVERY.pollMs)
   }
 
   /** If the writer does not answer, it is the length of this peer's replica, and `doubts` gets the reason. */
@@ -291,7 +305,9 @@ export class HistoryReader {
       return await reader.ask(writer, LENGTH, key)
     } catch (error) {
       const why = isError(error) ? error.message : String(error)
-      throw new Error(`journal ${key.slice(0, 8)} is open at ${knownNames(mesh)(writer)}, which ${why}`)
+      throw new Error(`journal ${key.slice(0, 8)} is open at ${knownNames(mesh)(writer)}, which ${why}`, {
+        cause: error,
+      })
     }
   }
 
