@@ -201,17 +201,20 @@ describe('the index of sleeping actors', () => {
     'it %s, in a mesh of %i: every actor is there, with all copies',
     { timeout: 120_000 },
     async (_how, size, spoil) => {
-      const [first, ...others] = await meshOf(size, options)
+      const nodes = await meshOf(size, options)
+      // Only the replicas of a cold segment have an index, and all actors may have fallen asleep in open journals.
+      const indexed = () => nodes.find(({ dataDir }) => existsSync(join(dataDir, 'index')))
+      let rounds = 0
+      while (indexed() === undefined) await addToAll(nodes[0], ++rounds)
+      const first = indexed()!
+      const others = nodes.filter((node) => node !== first)
       const { dataDir } = first
-      await addToAll(first, 1)
-      // They may all have fallen asleep in a journal that is still open.
-      while (!existsSync(join(dataDir, 'index'))) await add(first)
       await whole([first, ...others])
       await first.close()
       spoil(dataDir)
       const again = await start({ ...options, dataDir })
       await whole([again, ...others])
-      await addToAll(again, 2)
+      await addToAll(again, rounds + 1)
       const { actors } = await again.actors({ type: Sleeper, limit: 1000 })
       expect(actors.map(({ name }) => name)).toEqual(names.toSorted())
       await expect.poll(() => again.status().actorsTotal, { timeout: 30_000 }).toBe(names.length + 1)
