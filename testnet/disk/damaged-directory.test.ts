@@ -204,8 +204,8 @@ describe('the index of sleeping actors', () => {
       const nodes = await meshOf(size, options)
       // Only the replicas of a cold segment have an index, and all actors may have fallen asleep in open journals.
       const indexed = () => nodes.find(({ dataDir }) => existsSync(join(dataDir, 'index')))
-      let rounds = 0
-      while (indexed() === undefined) await addToAll(nodes[0], ++rounds)
+      await addToAll(nodes[0], 1)
+      while (indexed() === undefined) await add(nodes[0])
       const first = indexed()!
       const others = nodes.filter((node) => node !== first)
       const { dataDir } = first
@@ -214,7 +214,7 @@ describe('the index of sleeping actors', () => {
       spoil(dataDir)
       const again = await start({ ...options, dataDir })
       await whole([again, ...others])
-      await addToAll(again, rounds + 1)
+      await addToAll(again, 2)
       const { actors } = await again.actors({ type: Sleeper, limit: 1000 })
       expect(actors.map(({ name }) => name)).toEqual(names.toSorted())
       await expect.poll(() => again.status().actorsTotal, { timeout: 30_000 }).toBe(names.length + 1)
