@@ -176,7 +176,9 @@ test('when the addresses of a machine change, the other peers learn the new ones
   onTestFinished(() => spy.mockRestore())
   const told = () => b.members().find(({ peerId }) => peerId === a.peerId)?.addresses
   await vi.waitFor(() => expect(told()).toEqual(moved), 20_000)
-  expect(decodeInvite(await b.invite()).addresses).toEqual([...addressesOf(b), ...moved])
+  // The network, which names the addresses for an invite, hears of them after the membership.
+  const invited = async () => decodeInvite(await b.invite()).addresses
+  await expect.poll(invited, { interval: 250, timeout: 5000 }).toEqual([...addressesOf(b), ...moved])
 })
 
 /** A logger that records its messages. */
