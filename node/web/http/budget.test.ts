@@ -38,6 +38,14 @@ describe('a budget', () => {
     )
   })
 
+  it('refuses no work whose token arrives just as its wait is computed', async () => {
+    const budget = new Budget(settingsWith().budget)
+    vi.spyOn(budget.requests, 'waitMs').mockReturnValueOnce(1)
+    const turn = Promise.allSettled([budget.inTurn('request', () => 'done')])
+    await vi.advanceTimersByTimeAsync(1)
+    expect(await turn).toEqual([{ status: 'fulfilled', value: 'done' }])
+  })
+
   it('[answers-are-reserved]: begins few calls with large answers at a time, but waits for no slow one', async () => {
     const budget = new Budget(settingsWith().budget)
     const answers: (() => void)[] = []

@@ -231,9 +231,10 @@ export class Budget {
     for (let turn = this.#turns.first; turn !== undefined; turn = this.#turns.first) {
       clearTimeout(this.#timer)
       const obstacle = this.#obstacleOf(turn)
-      const waitMs = Math.min(obstacle?.waitMs(1) ?? this.callMs.pauseMs, turn.until - performance.now())
-      if (waitMs > 0) {
-        this.#timer = setTimeout(this.#advance, waitMs)
+      const leftMs = turn.until - performance.now()
+      const waitMs = obstacle?.waitMs(1) ?? this.callMs.pauseMs
+      if (leftMs > 0 && (obstacle !== undefined || waitMs > 0)) {
+        this.#timer = setTimeout(this.#advance, Math.min(waitMs, leftMs))
         return
       }
       this.#turns.shift()
