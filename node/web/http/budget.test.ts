@@ -46,6 +46,26 @@ describe('a budget', () => {
     expect(await turn).toEqual([{ status: 'fulfilled', value: 'done' }])
   })
 
+  it('charges work only for its own processor time, and does not read that for each small piece', () => {
+    const { callMs } = new Budget(settingsWith().budget)
+    let usedMs = 0
+    const cpuUsage = vi
+      .spyOn(process, 'cpuUsage')
+      .mockImplementation((before) => ({ user: 1000 * usedMs - (before?.user ?? 0), system: 0 }))
+    onTestFinished(() => cpuUsage.mockRestore())
+    const pay = vi.spyOn(callMs, 'pay')
+    const pass = (clockMs: number, processorMs: number): void => {
+      vi.advanceTimersByTime(clockMs)
+      usedMs += processorMs
+    }
+    pass(3_600_000, 0) // The fake clock begins before the last real reading.
+    for (let n = 0; n < 100; n++) callMs.time(() => {})
+    expect(cpuUsage).toHaveBeenCalledTimes(1)
+    pass(50, 50) // Others work.
+    callMs.time(() => pass(200, 7)) // The process is mostly paused.
+    expect(pay).toHaveBeenLastCalledWith(7)
+  })
+
   it('[answers-are-reserved]: begins few calls with large answers at a time, but waits for no slow one', async () => {
     const budget = new Budget(settingsWith().budget)
     const answers: (() => void)[] = []

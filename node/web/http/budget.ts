@@ -29,6 +29,16 @@ const RESERVED_MS = 250
 const TURN_MS = 5000
 /** The peak rate in multiples of `callMsPerSecond`, and how many seconds of it may be spent at once, or be owed. */
 const PEAK = { times: 6, burstSeconds: 0.1, debtSeconds: 0.5 } as const
+/** Reading the processor time is a system call that costs more than most work. So a reading serves all users this long. */
+const CPU_READING_MS = 1
+
+let cpuReading = { at: performance.now(), usage: process.cpuUsage() }
+
+function recentCpuUsage(): NodeJS.CpuUsage {
+  const at = performance.now()
+  if (at - cpuReading.at > CPU_READING_MS) cpuReading = { at, usage: process.cpuUsage() }
+  return cpuReading.usage
+}
 
 const beyond = (limit: keyof UserBudget, waitMs = 0): RequestRefused =>
   new RequestRefused('TOO_MANY_REQUESTS', `You have used up your budget of ${limit}.`, {
@@ -91,12 +101,12 @@ class Rate {
 
   /** Pays the milliseconds of `work`. The clock also counts other processes, and the processor time other threads. */
   time<Result>(work: () => Result): Result {
-    const [since, used] = [performance.now(), process.cpuUsage()]
+    const [used, since] = [recentCpuUsage(), performance.now()]
     try {
       return work()
     } finally {
       const ms = performance.now() - since
-      const spent = ms > 1 ? process.cpuUsage(used) : undefined
+      const spent = ms > CPU_READING_MS ? process.cpuUsage(used) : undefined
       this.pay(spent ? Math.min(ms, (spent.user + spent.system) / 1000) : ms)
     }
   }
