@@ -13,9 +13,16 @@ export const LEAVE_TIMEOUT_MS = 5000
 
 export const dataDirIn = (env: Environment): string => env['MESH_DATA_DIR'] || './mesh-data'
 
-/** Frameworks run the app's modules while they build it. SvelteKit does that in threads which have this variable. */
-export const isBuild = (env: Environment): boolean =>
-  env['NEXT_PHASE'] === 'phase-production-build' || env['SVELTEKIT_FORK'] !== undefined
+/**
+ * Frameworks run the app's modules while they build it. Most do that in the process of their command, such as
+ * `astro build`. Next.js and SvelteKit use workers, which have these variables.
+ */
+export function isBuild({ env, argv }: Pick<NodeJS.Process, 'env' | 'argv'>): boolean {
+  const [, program = '', command] = argv
+  const isInstalledTool = program.split(/[\\/]/).includes('node_modules')
+  if (isInstalledTool && (command === 'build' || command === 'generate')) return true
+  return env['NEXT_PHASE'] === 'phase-production-build' || env['SVELTEKIT_FORK'] !== undefined
+}
 
 /** An empty invite is refused, because the peer would found a mesh of its own. */
 export function inviteIn(env: Environment): string | undefined {

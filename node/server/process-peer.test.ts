@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { expect, expectTypeOf, test } from 'vitest'
 import { Actor, defineMesh } from '../index.ts'
 import { defineGateway } from '../web/http/index.ts'
-import { optionsIn } from './environment.ts'
+import { isBuild, optionsIn } from './environment.ts'
 import type { Mesh } from './index.ts'
 import { project } from './test-support/project.ts'
 
@@ -88,6 +88,17 @@ test.each([{ SVELTEKIT_FORK: 'true' }, { NEXT_PHASE: 'phase-production-build' }]
     expect(existsSync(join(folder, 'mesh-data'))).toBe(false)
   },
 )
+
+test.each([
+  ['/app/node_modules/.bin/astro build', true],
+  ['/app/node_modules/.bin/nuxt generate', true],
+  ['C:\\app\\node_modules\\vite\\bin\\vite.js build', true],
+  ['/app/node_modules/.bin/astro dev', false],
+  ['/app/build', false],
+  ['/app/report.js generate', false],
+])('"node %s" is a build: %s', (command, expected) => {
+  expect(isBuild({ env: {}, argv: ['node', ...command.split(' ')] })).toBe(expected)
+})
 
 test('a failed start can be repeated, and a new definition replaces the old one unless it fails', async () => {
   const program = project({

@@ -85,7 +85,7 @@ export async function startMesh<Definition extends MeshDefinition>(
   options: StartOptions = {},
 ): Promise<Mesh<Definition>> {
   const definition = checked(app)
-  if (isBuild(process.env))
+  if (isBuild(process))
     throw new MeshUnavailableError(
       'no peer runs during a build: call startMesh neither at the top of a module nor for a prerendered page. ' +
         'In the hook init of SvelteKit, write: if (!building) await startMesh(app)',

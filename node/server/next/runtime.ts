@@ -20,7 +20,7 @@ import { isInside } from './standalone.ts'
  * joined. If it fails, the process ends with code 1, because Next.js would answer 500 for ever.
  */
 export async function register(options: StartOptions = {}): Promise<void> {
-  if (isBuild(process.env)) return
+  if (isBuild(process)) return
   const { ACTOR_MESH_MODULE, NODE_ENV, __NEXT_PRIVATE_STANDALONE_CONFIG } = process.env
   const isDev = NODE_ENV === 'development'
   try {
@@ -56,14 +56,14 @@ function checkDataDir(dataDir: string, isStandalone: boolean): void {
  * because there is no peer in a build. Rejects with MESH_UNAVAILABLE if `register` has not run.
  */
 export async function getMesh<Definition extends MeshDefinition>(app: Definition): Promise<Mesh<Definition>> {
-  if (isBuild(process.env)) await createRequire(resolve('package.json'))('next/server').connection()
+  if (isBuild(process)) await createRequire(resolve('package.json'))('next/server').connection()
   return needed(await runningMesh(app))
 }
 
 function needed<T>(mesh: T | undefined): T {
   if (mesh !== undefined) return mesh
   throw new MeshUnavailableError(
-    isBuild(process.env)
+    isBuild(process)
       ? 'no peer runs during "next build": use the mesh only in what is rendered for a request'
       : "no peer runs in this process. Add to instrumentation.ts: export { register } from 'actor-mesh/next'",
   )
