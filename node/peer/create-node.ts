@@ -25,9 +25,10 @@ import { auditsOf } from '../net/trust/audit.ts'
 import { Authorizer } from '../net/trust/authorizer.ts'
 import { Credentials } from '../net/trust/credentials.ts'
 import { offerMetrics } from '../ops/metrics/offer.ts'
-import { countHeadChanges, peerState } from '../ops/metrics/peer-state.ts'
+import { peerState } from '../ops/metrics/peer-state.ts'
 import { ActorView } from '../ops/observe/actor-view.ts'
 import { diskUse, freeBytes, inTime, keptLogs } from '../ops/observe/disk-use.ts'
+import { HeadChanges } from '../ops/observe/head-changes.ts'
 import { meshWarnings } from '../ops/observe/mesh-warnings.ts'
 import { Metrics } from '../ops/observe/metrics.ts'
 import { actorStatusOf, missingLinksOf, peerRef } from '../ops/observe/node-status.ts'
@@ -260,14 +261,15 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       canKeep: options.keep !== false,
     }
     const startedAt = performance.now()
+    const headChanges = new HeadChanges(driver)
     const warnings = new Warnings({
       background: driver.background,
       runtime,
       ofMesh: () => [
         ...relayWarnings(driver.members(), missingLinksOf({ driver, network })),
         ...meshWarnings(driver, performance.now() - startedAt),
+        ...headChanges.warnings(performance.now()),
       ],
-      head: () => driver.head() && peerRef(driver, driver.head()!).name,
       freeBytes: () => freeBytes(directory.path),
       busyTimeoutMs: settings.busyTimeoutMs,
       warn: (code, text) => driver.warning(code, text),
@@ -308,7 +310,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       },
     })
     const { readiness } = node
-    const headChanges = countHeadChanges(node)
+    node.on('head:changed', ({ head }) => head && headChanges.began(head, performance.now()))
     const state = () =>
       peerState({
         driver,

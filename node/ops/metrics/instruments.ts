@@ -48,7 +48,7 @@ const OBSERVED: readonly Observed[] = [
     name: 'actor_mesh.head.changes',
     isCounter: true,
     unit: '{change}',
-    description: 'How often another peer became the head, as the peer saw it.',
+    description: 'How often the head was replaced without a hand-over, as the peer saw it.',
     values: ({ headChanges }) => [[headChanges]],
   },
   {

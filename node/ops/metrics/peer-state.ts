@@ -7,7 +7,6 @@ import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import type { ReplicaStatus } from '../../actors/query/index-service.ts'
 import type { Runtime } from '../../actors/runtime.ts'
 import type { BackgroundMetrics, DiskMetrics } from '../../api/metrics.ts'
-import type { MeshNode } from '../../api/node.ts'
 import type { Risk } from '../../api/status.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { type PlacedActor, partsOf, stateOf } from '../observe/placed-actor.ts'
@@ -67,18 +66,7 @@ export interface PeerStateParts {
   readonly disk: () => Promise<DiskMetrics>
   readonly warnings: { readonly texts: readonly string[] }
   readonly risks: () => readonly Risk[]
-  readonly headChanges: () => number
-}
-
-/** Counts from now on how often another peer becomes the head. */
-export function countHeadChanges(node: Pick<MeshNode, 'on'>): () => number {
-  let last: string | undefined
-  let changes = 0
-  node.on('head:changed', ({ head }) => {
-    if (last !== undefined && head !== null && head.peerId !== last) changes++
-    last = head?.peerId ?? last
-  })
-  return () => changes
+  readonly headChanges: { readonly count: number }
 }
 
 export async function peerState(parts: PeerStateParts): Promise<PeerState> {
@@ -89,7 +77,7 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
     disk: await disk(),
     background: driver.background.metrics,
     isHead: driver.isHead,
-    headChanges: headChanges(),
+    headChanges: headChanges.count,
     warnings: warnings.texts.length,
     risks: parts.risks(),
     members: living.length,

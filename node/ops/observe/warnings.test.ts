@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { parseActorKey } from '../../../mesh/ids.ts'
+import type { Liveness } from '../../../mesh/membership/types.ts'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import { CallWarnings } from './call-warnings.ts'
@@ -52,7 +53,6 @@ async function watched(
     background,
     runtime,
     ofMesh,
-    head: () => 'a',
     busyTimeoutMs: 10_000,
     freeBytes: async () => 100 * GB,
     warn: (code, text) => void told.push(`${code} ${text}`),
@@ -210,12 +210,36 @@ test('a warning of the mesh that comes and goes is told once, and one of a momen
   expect(peer.told).toEqual(['X it is bad', 'X over: it is good'])
 })
 
-test('a head that changes often causes a warning, and one that is replaced is not', () => {
-  const changes = new HeadChanges()
-  const at = (head: string | undefined, second: number) => changes.look(head, second * 1000)
-  expect([at('a', 0), at(undefined, 5), at('b', 10), at('b', 11), at('a', 20)].flat()).toEqual([])
-  expect(at('b', 60)).toMatchObject([{ text: expect.stringMatching(/changed 3 times .* now to b\./) }])
-  expect(at('b', 131)).toEqual([])
+function watchedHeads() {
+  const liveness = new Map<string, Liveness>()
+  const peers = new Map<string, { leaving: boolean }>()
+  const members = () => ['a', 'b', 'c'].map((peer) => ({ peer, liveness: liveness.get(peer) ?? 'alive' }))
+  const changes = new HeadChanges({ members, registry: { peers } } as never)
+  const begin = (head: string, second: number) => {
+    changes.began({ peerId: head, name: head }, second * 1000)
+    return changes.warnings(second * 1000)
+  }
+  return { changes, liveness, peers, begin }
+}
+
+test('a head that is lost often causes a warning, and one that is replaced does not', () => {
+  const { changes, liveness, begin } = watchedHeads()
+  expect([begin('a', 0), begin('b', 10), begin('b', 11), begin('c', 20)].flat()).toEqual([])
+  liveness.set('c', 'dead')
+  expect(begin('a', 60)).toMatchObject([{ text: expect.stringMatching(/lost 3 times .* is now a\./) }])
+  expect(changes.warnings(131_000)).toEqual([])
+  expect(changes.count).toBe(3)
+})
+
+test('the hand-overs of a deployment are no losses of the head', () => {
+  const { changes, liveness, peers, begin } = watchedHeads()
+  begin('a', 0)
+  peers.set('a', { leaving: true })
+  begin('b', 5)
+  liveness.set('b', 'left')
+  begin('c', 10)
+  expect(begin('a', 15)).toEqual([])
+  expect(changes.count).toBe(0)
 })
 
 test('a disk that will be full is told in time, and one that a backup fills for a moment is not', () => {

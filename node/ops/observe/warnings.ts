@@ -6,15 +6,12 @@ import type { Block } from '../../blocked-loop.ts'
 import { Blocks } from './blocks.ts'
 import { CallWarnings, runsOf } from './call-warnings.ts'
 import { DiskTrend } from './disk-trend.ts'
-import { HeadChanges } from './head-changes.ts'
 import { inFull, LastingWarnings, type Warning } from './lasting-warnings.ts'
 
 export interface WarningsInit {
   readonly runtime: Pick<Runtime, 'activity' | 'problemOf' | 'savedOf'>
   /** What is wrong with the mesh, as this peer sees it. */
   readonly ofMesh: () => readonly Warning[]
-  /** The name of the current head. */
-  readonly head: () => string | undefined
   /** Bytes that the peer's disk has left. */
   readonly freeBytes: () => Promise<number>
   readonly background: Pick<Background, 'share' | 'backlog'>
@@ -31,7 +28,6 @@ export class Warnings {
   readonly #init: WarningsInit
   readonly #calls: CallWarnings
   readonly #blocks: Blocks
-  readonly #head = new HeadChanges()
   readonly #disk = new DiskTrend()
   readonly #lasting = new LastingWarnings()
   #diskAt = Number.NEGATIVE_INFINITY
@@ -72,12 +68,7 @@ export class Warnings {
         () => {}, // a disk that can't be asked fails at the next write, which stops the peer
       )
     }
-    this.#ofPeer = [
-      ...this.#calls.look(now),
-      ...this.#head.look(this.#init.head(), now),
-      ...this.#disk.look(),
-      ...ofBacklog(this.#init.background),
-    ]
+    this.#ofPeer = [...this.#calls.look(now), ...this.#disk.look(), ...ofBacklog(this.#init.background)]
     for (const { code, text } of this.#lasting.toReport(this.#present, now)) this.#init.warn(code, text)
   }
 }
