@@ -58,7 +58,7 @@ describe('a budget', () => {
       vi.advanceTimersByTime(clockMs)
       usedMs += processorMs
     }
-    pass(3_600_000, 0) // The fake clock begins before the last real reading.
+    pass(3_600_000, 0) // Any earlier reading is old now.
     for (let n = 0; n < 100; n++) callMs.time(() => {})
     expect(cpuUsage).toHaveBeenCalledTimes(1)
     pass(50, 50) // Others work.

@@ -36,7 +36,7 @@ let cpuReading = { at: performance.now(), usage: process.cpuUsage() }
 
 function recentCpuUsage(): NodeJS.CpuUsage {
   const at = performance.now()
-  if (at - cpuReading.at > CPU_READING_MS) cpuReading = { at, usage: process.cpuUsage() }
+  if (Math.abs(at - cpuReading.at) > CPU_READING_MS) cpuReading = { at, usage: process.cpuUsage() }
   return cpuReading.usage
 }
 
