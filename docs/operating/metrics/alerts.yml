@@ -78,7 +78,7 @@ groups:
           description: Start the missing peers again, or add one.
 
       - alert: ActorMeshHeadChangesOften
-        expr: max by (job) (increase(actor_mesh_head_changes_total[10m])) > 3
+        expr: max by (job) (increase(actor_mesh_head_changes_total[10m])) > 2
         labels: { severity: warning }
         annotations:
           summary: The head of {{ $labels.job }} changes again and again.

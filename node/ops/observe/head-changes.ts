@@ -43,7 +43,10 @@ export class HeadChanges {
     ]
   }
 
-  /** A head hands over when it leaves, or when a peer with a lower ID is back. */
+  /**
+   * A head hands over when it leaves, or when a peer with a lower ID is back. The latter may also have won an election,
+   * which looks the same from here. But then it had lost the head before, and that was counted.
+   */
   #hasHandedOver(former: PeerId, next: PeerId): boolean {
     const liveness = this.#mesh.members().find(({ peer }) => peer === former)?.liveness
     if (liveness === 'left' || this.#mesh.registry?.peers.get(former)?.leaving) return true
