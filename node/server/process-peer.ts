@@ -74,7 +74,7 @@ let started: Promise<Started> | undefined
 
 /**
  * Starts the peer of this process, with the settings of the environment (docs/guide/frameworks.md). It waits for the other
- * peers as long as it takes. Rejects like `createNode`; it can be called again then. In a build of SvelteKit or Next.js,
+ * peers as long as it takes. Rejects like `createNode`; it can be called again then. In a framework's build,
  * it rejects with MESH_UNAVAILABLE.
  *
  * Later calls give the same peer, and their options do not count. With a new definition, as after a dev server has
