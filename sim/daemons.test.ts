@@ -183,6 +183,21 @@ test('the daemon of a new peer can be called through a peer that has not heard o
   expect(await at.mesh.await(added)).toMatch('"size":1')
 })
 
+test('a send to the daemon of a peer that has not joined is a dead letter, and arrives if it is retried after that', async () => {
+  const at = await meshWithAgents(3)
+  const [sender, fourth] = [at.head, at.mesh.name(3)]
+  const { deadLetters } = at.runtimes.get(sender)!
+  await at.call(sender, sender, 'post', 'early', 'Ledger', fourth)
+  await at.mesh.clock.run(5000)
+  const letters = await at.mesh.await(deadLetters.list())
+  expect(letters).toMatchObject([{ args: ['early.sent'], code: 'BAD_INPUT' }])
+  const { driver } = await at.mesh.start(fourth)
+  await at.mesh.until('it is admitted', () => driver.admitted)
+  await at.mesh.await(deadLetters.end('retry', [letters[0]!.id]))
+  await at.mesh.clock.run(5000)
+  expect(await at.tokens(sender, fourth)).toEqual(['early.sent'])
+})
+
 test('only force deletes a daemon whose peer is away, because its last sends would be lost', async () => {
   const at = await meshWithAgents(4)
   const id = otherThanHead(at)

@@ -30,6 +30,8 @@ export class LedgerHistory {
   readonly #owed: Owed[] = []
   /** Calls that were unanswered when the shard of their actor was dropped. */
   readonly #repeatable = new Set<string>()
+  /** Calls that have named the daemon of a peer whose joining their caller had not seen. */
+  readonly #early = new Set<string>()
   #answered = 0
   /** Called when a caller learns that its token is durable. */
   onWrote: (actor: string, token: string) => void = () => {}
@@ -46,6 +48,10 @@ export class LedgerHistory {
   }
   never(actor: string, token: string): void {
     this.#never.set(actor, (this.#never.get(actor) ?? new Set()).add(token))
+  }
+  /** The call names a daemon whose peer may not have joined yet. A send to it is refused, and must be a dead letter. */
+  early(token: string): void {
+    this.#early.add(token)
   }
   /** A deletion without an owner loses the actor's undelivered sends, and its answers for repeats. */
   dropped(actor: string): void {
@@ -120,6 +126,7 @@ export class LedgerHistory {
         ({ method, code }) =>
           method === 'addIfLucky' ||
           code === 'QUARANTINED' ||
+          (code === 'BAD_INPUT' && this.#early.has(rootOf(owed.what))) ||
           (code === 'ACTOR_DIED' && this.lives.mayHaveEnded(owed.by)) ||
           (method === 'relay' && code === 'REENTRANT_CALL'),
       )

@@ -23,6 +23,7 @@ const SYNCED = { durability: 'synced' } as const
 
 /** Short enough that most alarms are due while faults happen. */
 const LONGEST_ALARM_MS = 4000
+const DAEMON = 'DaemonLedger'
 
 /** Undefined if the call has failed. */
 type Call = (method: string, ...args: unknown[]) => Promise<Seen | undefined>
@@ -59,9 +60,11 @@ export class Workload {
       }),
     )
     this.#placed = ledgers.length
-    const type = 'DaemonLedger'
     const daemons = profile.daemons ? peers : []
-    this.actors = [...ledgers, ...daemons.map((name) => ({ type, name, key: actorKey(type, name) }))]
+    this.actors = [
+      ...ledgers,
+      ...daemons.map((name) => ({ type: DAEMON, name, key: actorKey(DAEMON, name) })),
+    ]
   }
 
   /** Adds a runtime to a new process, and starts its clients. `others`: its classes besides the ledgers. */
@@ -159,7 +162,8 @@ export class Workload {
     const token = `${peer.id}#${this.#next++}`
     const start = mesh.clock.now
     const now = (): number => mesh.clock.now
-    const { boot } = peer.driver
+    const { boot, registry } = peer.driver
+    if (other.type === DAEMON && !registry?.peers.has(other.name as PeerId)) history.early(token)
     const call = async <Result = Seen>(method: string, ...args: unknown[]): Promise<Result | undefined> => {
       const over = this.onCall(peer, actor.key)
       try {
