@@ -12,7 +12,7 @@ import { LongestFirst } from './test/longest-first.ts'
 const SIDE_BY_SIDE = [
   'mesh/**/*.test.ts',
   'checkpoint/**/*.test.ts',
-  'node/actors/**/*.test.ts',
+  'node/actors/**/!(*.real).test.ts', // those named so use real disks, sockets or threads
   'sim/**/*.test.ts',
   'testnet/check/**/*.test.ts',
   'testnet/in-process/**/*.test.ts',
@@ -40,7 +40,7 @@ const LONG_SIDE_BY_SIDE = [
 const LONG_MESHES = [
   'cli/{membership,node-http,process,rescue,testnet,testnet-background}.test.ts',
   'examples/{basket,chat,examples,tracker,tutorial,workflows}.test.ts',
-  'node/{backup,hostile-workers,index-files,isolation,type-names}.test.ts',
+  'node/actors/*/{backup,hostile-workers,index-files,isolation,type-names}.real.test.ts',
   'node/web/client/browser.test.ts',
   'node/net/trust/{roles,trust}.test.ts',
   'testnet/{backup,culprits,faults,history,isolation,kv,missing-links,task-queue,testnet,upgrade}.test.ts',
@@ -60,7 +60,7 @@ const ALONE = [
 ]
 
 /** In a context of its own, as apps may test theirs. */
-const IN_CONTEXT = ['node/other-realm.test.ts']
+const IN_CONTEXT = ['node/peer/other-realm.test.ts']
 
 /** Replaces modules, which files that share a process have loaded already. */
 const WITH_MOCKS = ['checkpoint/store/write-ahead-file.test.ts']

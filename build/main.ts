@@ -26,7 +26,7 @@ writeFileSync(
       'node/web/http',
       'node/web/client',
       'node/web/react',
-      'node/server',
+      'node/adapters',
       'testnet/in-process',
     ]),
   ),

@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { printable } from '../node/printable.ts'
+import { printable } from '../node/ops/observe/printable.ts'
 import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
 

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { APP, openPage, PATIENT, project } from '../node/server/test-support/project.ts'
+import { APP, openPage, PATIENT, project } from '../node/adapters/test-support/project.ts'
 
 const MESH = join(import.meta.dirname, '../bin/mesh.mjs')
 

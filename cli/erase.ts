@@ -1,7 +1,7 @@
 // `mesh erase`: removes the data of deleted actors from the files of all peers now.
 
 import type { EraseOptions, EraseOutcome } from '../node/api/node.ts'
-import { printable } from '../node/printable.ts'
+import { printable } from '../node/ops/observe/printable.ts'
 import type { CommandSpec, CommonOptions } from './helpers/command.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 

@@ -2,7 +2,7 @@
 
 import { withNames } from '../mesh/peer-names.ts'
 import type { StepStatus, WorkflowTimeline } from '../node/api/workflow-types.ts'
-import { printable } from '../node/printable.ts'
+import { printable } from '../node/ops/observe/printable.ts'
 import { argument, type CommandSpec } from './helpers/command.ts'
 import { count, duration, wrap } from './helpers/output.ts'
 import { findActor, peerNames } from './helpers/peers.ts'

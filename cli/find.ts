@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { AnswerOf } from '../node/ops/control/routes.ts'
 import { ControlError } from '../node/ops/control/wire.ts'
-import { printable } from '../node/printable.ts'
+import { printable } from '../node/ops/observe/printable.ts'
 import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
 import { count, table } from './helpers/output.ts'
 import { parseArgument, parseCount, parseDuration } from './helpers/parse.ts'

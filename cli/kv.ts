@@ -2,7 +2,7 @@
 
 import type { KvChange, KvEntry } from '../node/api/kv.ts'
 import type { ControlClient } from '../node/ops/control/client.ts'
-import { printable } from '../node/printable.ts'
+import { printable } from '../node/ops/observe/printable.ts'
 import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
 import { UsageError } from './helpers/errors.ts'

@@ -2,10 +2,10 @@
 
 import { resolve } from 'node:path'
 import { Option } from 'commander'
+import { inviteIn, LEAVE_TIMEOUT_MS, parseBytes } from '../node/adapters/environment.ts'
+import { readKeys, readSecret } from '../node/adapters/secret-files.ts'
 import type { MeshNode, NodeOptions } from '../node/api/node.ts'
-import { MIN_MEMORY_BYTES } from '../node/memory-budget.ts'
-import { inviteIn, LEAVE_TIMEOUT_MS, parseBytes } from '../node/server/environment.ts'
-import { readKeys, readSecret } from '../node/server/secret-files.ts'
+import { MIN_MEMORY_BYTES } from '../node/limits/memory-budget.ts'
 import { type CommandSpec, type CommonOptions, collect, type Run } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'

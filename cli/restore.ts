@@ -1,8 +1,8 @@
 // `mesh restore`: brings back what a backup has, or one actor of it.
 
 import { resolve } from 'node:path'
-import { restoreBackup } from '../node/on-demand.ts'
-import { readKeys } from '../node/server/secret-files.ts'
+import { readKeys } from '../node/adapters/secret-files.ts'
+import { restoreBackup } from '../node/peer/on-demand.ts'
 import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
 import { UsageError } from './helpers/errors.ts'

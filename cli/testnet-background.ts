@@ -3,7 +3,7 @@
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Command } from 'commander'
-import { printable } from '../node/printable.ts'
+import { printable } from '../node/ops/observe/printable.ts'
 import { BackgroundTestnet, upInBackground } from '../testnet/background/client.ts'
 import type { BackgroundPeer, BackgroundStatus } from '../testnet/background/wire.ts'
 import { DEMO_ACTORS } from '../testnet/testnet.ts'

@@ -208,4 +208,4 @@ export type {
   WorkflowTimeline,
   WorkflowWait,
 } from './api/workflow-types.ts'
-export { createNode, restoreBackup } from './on-demand.ts'
+export { createNode, restoreBackup } from './peer/on-demand.ts'

@@ -8,6 +8,7 @@ import type { JournalEntry, RegistryState, ShardEntry } from '../mesh/registry/t
 import type { MeshSettings } from '../mesh/settings.ts'
 import { KV_TYPE } from '../node/actors/kv/shard.ts'
 import type { Frame } from '../node/actors/messages/frames.ts'
+import { Runtime } from '../node/actors/runtime.ts'
 import {
   BLOCKS,
   DUE,
@@ -18,13 +19,12 @@ import {
   RANGE,
   SUMMARY,
   TRACES,
-} from '../node/actors/messages/journal-requests.ts'
-import { Runtime } from '../node/actors/runtime.ts'
+} from '../node/actors/storage/index/journal-requests.ts'
 import { DEAD_LETTERS_TYPE, LIMITS_TYPE } from '../node/actors/type/reserved.ts'
 import type { ActorClasses } from '../node/api/actor.ts'
 import { type MeshHandle, type RequestType, requestType } from '../node/driver/mesh-handle.ts'
-import { describeKeys } from '../node/encryption-key.ts'
-import type { AlarmFailed, SendFailed } from '../node/runtime-events.ts'
+import { describeKeys } from '../node/net/trust/encryption-key.ts'
+import type { AlarmFailed, SendFailed } from '../node/ports/runtime-events.ts'
 import { SimMesh, type SimOptions, type SimPeer } from '../testnet/in-process/mesh.ts'
 import { seededRandom } from '../testnet/random.ts'
 import { Ledger, type Listed, WideLedger } from './ledger.ts'

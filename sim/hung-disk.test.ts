@@ -5,7 +5,7 @@ import type { LogStore } from '../checkpoint/store/port.ts'
 import { logKey } from '../mesh/ids.ts'
 import { defaultMeshSettings } from '../mesh/settings.ts'
 import { DiskWatch } from '../node/driver/disk-watch.ts'
-import { sleep } from '../node/timing.ts'
+import { sleep } from '../node/ports/timing.ts'
 import { PeerClock, VirtualClock } from '../testnet/in-process/clock.ts'
 import { Stage } from './stage.ts'
 

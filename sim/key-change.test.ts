@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import { Cipher } from '../checkpoint/records/cipher.ts'
 import { type PeerId, peerId } from '../mesh/ids.ts'
-import { encryptionStatus } from '../node/encryption-key.ts'
+import { encryptionStatus } from '../node/net/trust/encryption-key.ts'
 import { seededRandom } from '../testnet/random.ts'
 import type { ActorMesh, ActorMeshOptions } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { peerId } from '../mesh/ids.ts'
-import type { NetworkListener } from '../node/ports.ts'
+import type { NetworkListener } from '../node/ports/ports.ts'
 import { VirtualClock } from '../testnet/in-process/clock.ts'
 import { SimNetwork } from '../testnet/in-process/network.ts'
 import { behindBridge, ring } from './cuts.ts'

@@ -7,7 +7,7 @@ import type { StartThread, Thread, ThreadInit } from '../node/actors/worker/thre
 import { WorkerSide } from '../node/actors/worker/worker-side.ts'
 import type { ActorClasses } from '../node/api/actor.ts'
 import { outside } from '../node/api/running-call.ts'
-import type { Clock } from '../node/ports.ts'
+import type { Clock } from '../node/ports/ports.ts'
 
 /** The isolation option of a class that runs in a simulated thread. */
 export const SIM_ISOLATION = { worker: 'file:///simulated.ts' } as const

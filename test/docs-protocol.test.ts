@@ -71,7 +71,7 @@ test.each([
 })
 
 test('the steps of a backup, the services, and the reasons for refused commands', () => {
-  const [, steps = ''] = /type Step = (.*)/.exec(read('node/actors/consistent-cut.ts')) ?? []
+  const [, steps = ''] = /type Step = (.*)/.exec(read('node/actors/backup/consistent-cut.ts')) ?? []
   expect(firstCells('step')).toEqual([...steps.matchAll(/'([\w-]+)'/g)].map((match) => match[1]!).sort())
   const [, reasons = ''] = /type RejectReason =([\s\S]*?)\n\n/.exec(read('mesh/registry/types.ts')) ?? []
   expect(firstCells('reason')).toEqual([...reasons.matchAll(/'([\w-]+)'/g)].map((match) => match[1]!).sort())

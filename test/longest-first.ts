@@ -11,7 +11,7 @@ const LONG = [
   'testnet/upgrade.test.ts',
   'testnet/missing-links.test.ts',
   'testnet/history.test.ts',
-  'node/type-names.test.ts',
+  'node/actors/type/type-names.real.test.ts',
   'examples/basket.test.ts',
   'examples/workflows.test.ts',
 ]

@@ -4,7 +4,7 @@
 import { createServer, request as httpRequest, type IncomingMessage, type ServerResponse } from 'node:http'
 import { type AddressInfo, connect } from 'node:net'
 import { type Duplex, pipeline } from 'node:stream'
-import { listenAt } from '../node/http-listening.ts'
+import { listenAt } from '../node/net/http/http-listening.ts'
 import { servePage } from '../node/web/http/page.ts'
 import type { Peer } from './peer.ts'
 

@@ -1,4 +1,4 @@
-// Next.js bundles the files of this folder in place of the package's entries for servers (node/server/next/config.ts).
+// Next.js bundles the files of this folder in place of the package's entries for servers (node/adapters/next/config.ts).
 // They have Node.js load the real ones, in a way that no bundler follows.
 
 module.exports = (entry) => {

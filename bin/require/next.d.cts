@@ -1,1 +1,1 @@
-export * from '../../dist/node/server/next/index.js'
+export * from '../../dist/node/adapters/next/index.js'

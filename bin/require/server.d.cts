@@ -1,1 +1,1 @@
-export * from '../../dist/node/server/index.js'
+export * from '../../dist/node/adapters/index.js'

@@ -1,1 +1,1 @@
-export * from '../../dist/node/server/vite.js'
+export * from '../../dist/node/adapters/vite.js'

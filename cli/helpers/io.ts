@@ -4,8 +4,8 @@ import { createInterface } from 'node:readline'
 import { isatty } from 'node:tty'
 import type { MeshNode, NodeOptions } from '../../node/api/node.ts'
 import type { ControlClient } from '../../node/ops/control/client.ts'
+import { printableLines } from '../../node/ops/observe/printable.ts'
 import { exitNow } from '../../node/peer/platform/exit.ts'
-import { printableLines } from '../../node/printable.ts'
 
 /** The terminal and the process. */
 export interface Io {

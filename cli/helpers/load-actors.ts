@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { type App, importApp, whyNotImported } from '../../node/actors-module.ts'
+import { type App, importApp, whyNotImported } from '../../node/actors/type/actors-module.ts'
 import { BadInputError } from '../../node/api/errors.ts'
 import { ActorsModuleError } from './errors.ts'
 

@@ -3,7 +3,7 @@
 
 import { type Logger, pino } from 'pino'
 import { shortId, withNames } from '../../mesh/peer-names.ts'
-import { inWords, type LogLine, printable } from '../../node/printable.ts'
+import { inWords, type LogLine, printable } from '../../node/ops/observe/printable.ts'
 import type { Io } from './io.ts'
 
 const WARN = 40

@@ -1,7 +1,7 @@
 // Formats text for people: aligned columns, short IDs, durations.
 
 import type { ResourceStatus } from '../../node/api/node.ts'
-import { printable } from '../../node/printable.ts'
+import { printable } from '../../node/ops/observe/printable.ts'
 
 export interface Column<Row> {
   readonly title: string

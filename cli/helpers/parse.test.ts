@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { printable } from '../../node/printable.ts'
-import { parseBytes } from '../../node/server/environment.ts'
+import { parseBytes } from '../../node/adapters/environment.ts'
+import { printable } from '../../node/ops/observe/printable.ts'
 import { duration, percentile, table } from './output.ts'
 import {
   parseActor,

@@ -3,7 +3,7 @@
 
 import type { Logger } from 'pino'
 import type { MeshNode } from '../../node/api/node.ts'
-import { handOver } from '../../node/hand-over.ts'
+import { handOver } from '../../node/ops/control/hand-over.ts'
 import { EXIT, type ExitCode } from './exit-codes.ts'
 import type { Io } from './io.ts'
 import { count } from './output.ts'

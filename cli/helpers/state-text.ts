@@ -1,6 +1,6 @@
 // Shows a value on a terminal: nested, with large parts shortened. Each says how much it leaves out.
 
-import { printable } from '../../node/printable.ts'
+import { printable } from '../../node/ops/observe/printable.ts'
 import { UsageError } from './errors.ts'
 import { count } from './output.ts'
 

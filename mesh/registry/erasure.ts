@@ -2,7 +2,7 @@
 //
 // 1. `erase`: every journal so far is rolled, compacted and retired.
 // 2. `compacted`: the head begins new terms, until replicas retire the registry's log, too.
-// 3. `purged`: each peer has rewritten the files that had the retired logs (node/actors/eraser.ts).
+// 3. `purged`: each peer has rewritten the files that had the retired logs (node/actors/storage/erasure/eraser.ts).
 //
 // - [erasure-covers-all-journals] Step 1 ends only when no older journal is left that an owner could compact. A shard
 //   without an owner does not hold up the others: steps 2 and 3 are repeated once its segments are gone.

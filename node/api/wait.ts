@@ -1,8 +1,8 @@
 // Waits for the first few of many promises, so that an app can use them while the others continue.
 
-import type { Clock } from '../ports.ts'
-import { realClock } from '../real-world.ts'
-import { MAX_TIMEOUT_MS } from '../timing.ts'
+import type { Clock } from '../ports/ports.ts'
+import { realClock } from '../ports/real-world.ts'
+import { MAX_TIMEOUT_MS } from '../ports/timing.ts'
 import { BadInputError } from './errors.ts'
 
 /** Options of `wait`. */

@@ -4,7 +4,7 @@
 import { isBytes } from '../../checkpoint/realms.ts'
 import { type BootId, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import type { CallRelays } from '../../mesh/relays.ts'
-import type { Network, ServiceFrame } from '../ports.ts'
+import type { Network, ServiceFrame } from '../ports/ports.ts'
 import type { Packing, ServiceListener } from './mesh-handle.ts'
 
 export class CallFrames {

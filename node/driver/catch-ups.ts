@@ -4,7 +4,7 @@
 //   be older than something that the caller has heard of.
 
 import { MeshUnavailableError } from '../api/errors.ts'
-import type { Clock } from '../ports.ts'
+import type { Clock } from '../ports/ports.ts'
 
 /** Called without an error when the peer has caught up. */
 type Waiting = (error?: unknown) => void

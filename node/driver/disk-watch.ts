@@ -12,7 +12,7 @@
 
 import { StoreHungError } from '../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
-import type { Clock } from '../ports.ts'
+import type { Clock } from '../ports/ports.ts'
 
 export interface DiskWatchInit {
   readonly clock: Clock

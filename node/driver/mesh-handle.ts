@@ -9,8 +9,8 @@ import type { Member } from '../../mesh/membership/types.ts'
 import type { Role } from '../../mesh/registry/roles.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
 import type { MeshSettings } from '../../mesh/settings.ts'
-import type { Background } from '../background.ts'
-import type { ServiceFrame } from '../ports.ts'
+import type { ServiceFrame } from '../ports/ports.ts'
+import type { Background } from '../scheduling/background.ts'
 
 /** How another peer can be reached now: over a link, not at all, or through other peers, where frames may get lost. */
 export type Way = 'link' | 'none' | 'forwarding'

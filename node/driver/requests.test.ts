@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { anything, count, text } from '../../checkpoint/shapes.ts'
 import { bootId, peerId } from '../../mesh/ids.ts'
 import { runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
-import type { Clock, ServiceFrame } from '../ports.ts'
+import type { Clock, ServiceFrame } from '../ports/ports.ts'
 import { requestType, type ServiceListener, SilentPeer } from './mesh-handle.ts'
 import { Requests } from './requests.ts'
 

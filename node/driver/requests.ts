@@ -8,7 +8,7 @@ import { isError } from '../../checkpoint/realms.ts'
 import { anything, object, optional, text, tryRead } from '../../checkpoint/shapes.ts'
 import type { PeerId } from '../../mesh/ids.ts'
 import { allows } from '../../mesh/registry/roles.ts'
-import type { Clock } from '../ports.ts'
+import type { Clock } from '../ports/ports.ts'
 import { type MeshHandle, type RequestType, SilentPeer } from './mesh-handle.ts'
 import { RequestIds } from './request-ids.ts'
 

@@ -3,8 +3,8 @@
 
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { LogKey } from '../../mesh/ids.ts'
-import type { Background } from '../background.ts'
-import type { Clock } from '../ports.ts'
+import type { Clock } from '../ports/ports.ts'
+import type { Background } from '../scheduling/background.ts'
 
 /** Read at a time. Writes to the same log wait for that, about a millisecond… */
 const STEP_BYTES = 256 * 1024

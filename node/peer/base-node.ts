@@ -2,7 +2,7 @@
 
 import { peerId } from '../../mesh/ids.ts'
 import type { Report } from '../../mesh/registry/types.ts'
-import { deleteType } from '../actors/lifecycle.ts'
+import { deleteType } from '../actors/admin/lifecycle.ts'
 import { refuseReserved } from '../actors/type/reserved.ts'
 import type { ActorClass, AnyActor, AnyRef, DeactivateReason, RefOf, StateOf } from '../api/actor.ts'
 import type { ActorPage, ActorQuery } from '../api/actor-list.ts'

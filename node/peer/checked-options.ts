@@ -6,7 +6,7 @@ import { defaultMeshSettings, type MeshSettings } from '../../mesh/settings.ts'
 import { BadInputError } from '../api/errors.ts'
 import type { NodeOptions, NodeSettings } from '../api/node.ts'
 import { checkNames } from '../api/option-names.ts'
-import { MIN_MEMORY_BYTES } from '../memory-budget.ts'
+import { MIN_MEMORY_BYTES } from '../limits/memory-budget.ts'
 
 type Rule = readonly [isRight: (value: unknown) => boolean, wanted: string]
 

@@ -17,13 +17,13 @@ import { CLOSE_SERVICES_MS, openServices } from '../api/services.ts'
 import { MeshDriver } from '../driver/driver.ts'
 import { live } from '../driver/presence.ts'
 import { isHost } from '../driver/rights.ts'
-import { checkKeyOf, ciphersOf, describeKeys, rememberKeys } from '../encryption-key.ts'
-import { memoryBudget } from '../memory-budget.ts'
+import { memoryBudget } from '../limits/memory-budget.ts'
 import { registryCodec } from '../net/transport/codec.ts'
 import { peerIdOf, startNetwork } from '../net/transport/index.ts'
 import { auditsOf } from '../net/trust/audit.ts'
 import { Authorizer } from '../net/trust/authorizer.ts'
 import { Credentials } from '../net/trust/credentials.ts'
+import { checkKeyOf, ciphersOf, describeKeys, rememberKeys } from '../net/trust/encryption-key.ts'
 import { offerMetrics } from '../ops/metrics/offer.ts'
 import { peerState } from '../ops/metrics/peer-state.ts'
 import { ActorView } from '../ops/observe/actor-view.ts'
@@ -43,9 +43,8 @@ import {
   realMemoryLimits,
   realPause,
   realRandom,
-} from '../real-world.ts'
-import { within } from '../timing.ts'
-import { watchProcess } from '../watchdog.ts'
+} from '../ports/real-world.ts'
+import { within } from '../ports/timing.ts'
 import { checkOptions, settingsOf } from './checked-options.ts'
 import { defaultLog } from './default-log.ts'
 import { openDataDirectory } from './directory/data-directory.ts'
@@ -58,6 +57,7 @@ import { Node } from './node.ts'
 import { NodeEventSource } from './node-events.ts'
 import { meshErrorOf } from './transport-errors.ts'
 import { typesWithoutClass } from './types-without-class.ts'
+import { watchProcess } from './watchdog.ts'
 
 /** Code that blocks this long is reported while the other peers still wait for this one. */
 const LEAST_HANG_MS = 1000

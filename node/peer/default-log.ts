@@ -3,7 +3,7 @@
 import { isError } from '../../checkpoint/realms.ts'
 import type { ActorError } from '../api/errors.ts'
 import type { Logger } from '../api/logger.ts'
-import { logText } from '../printable.ts'
+import { logText } from '../ops/observe/printable.ts'
 
 const MAX_CAUSES = 8
 

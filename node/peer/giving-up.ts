@@ -14,7 +14,7 @@ import { Fenced } from '../driver/mesh-handle.ts'
 import { missingRegistryReplicas } from '../driver/presence.ts'
 import { checkHost } from '../driver/rights.ts'
 import { peerRef } from '../ops/observe/node-status.ts'
-import { until } from '../real-world.ts'
+import { until } from '../ports/real-world.ts'
 
 /**
  * Without a majority, a recovery first gives every replica time to answer. After this long, the result is left to

@@ -27,7 +27,7 @@ import {
 } from '../net/transport/index.ts'
 import { SigningKey } from '../net/transport/secret.ts'
 import type { Credentials } from '../net/trust/credentials.ts'
-import { until } from '../real-world.ts'
+import { until } from '../ports/real-world.ts'
 import type { DataDirectory } from './directory/data-directory.ts'
 import { storeIsGone, WITHOUT_ANY_STORE } from './directory/own-store.ts'
 

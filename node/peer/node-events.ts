@@ -20,7 +20,7 @@ import { BadInputError } from '../api/errors.ts'
 import type { ActorHere, NodeEvents } from '../api/node.ts'
 import { outside } from '../api/running-call.ts'
 import type { ActorName, PeerRef } from '../api/status.ts'
-import type { RuntimeEvents } from '../runtime-events.ts'
+import type { RuntimeEvents } from '../ports/runtime-events.ts'
 
 const nameOf = (key: ActorKey): ActorName => ({ type: typeOfActor(key), name: nameOfActor(key) })
 

@@ -25,11 +25,11 @@ import { livingIn } from '../../mesh/registry/shard-table.ts'
 import { decodeRegistry } from '../../mesh/registry/state.ts'
 import { BadInputError, DataDirectoryError } from '../api/errors.ts'
 import type { NodeOptions, RestoreOutcome } from '../api/node.ts'
-import { ciphersOf } from '../encryption-key.ts'
 import { writeCheckedFile } from '../net/transport/checked-file.ts'
 import { createSecret, loadIdentity, peerIdOf, writeSecretFile } from '../net/transport/index.ts'
 import { writePrivateFile } from '../net/transport/private-file.ts'
-import { realRandom } from '../real-world.ts'
+import { ciphersOf } from '../net/trust/encryption-key.ts'
+import { realRandom } from '../ports/real-world.ts'
 import { STRAYS, storeIn } from './directory/own-store.ts'
 
 /** Apps call it through on-demand.ts, which describes it. */

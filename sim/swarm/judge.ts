@@ -1,7 +1,7 @@
 // Plays one run of the simulator, and sorts what went wrong in it: safety, liveness, or a crash.
 
 import type { MeshMessage } from '../../mesh/messages.ts'
-import type { ServiceFrame } from '../../node/ports.ts'
+import type { ServiceFrame } from '../../node/ports/ports.ts'
 import { TooManyEvents } from '../../testnet/in-process/clock.ts'
 import { NotInTime, type SimMesh } from '../../testnet/in-process/mesh.ts'
 import type { Availability } from '../availability.ts'

@@ -3,7 +3,7 @@
 
 import type { MeshSettings } from '../../mesh/settings.ts'
 import { defaultMeshSettings } from '../../mesh/settings.ts'
-import type { RuntimeLimits } from '../../node/runtime-limits.ts'
+import type { RuntimeLimits } from '../../node/limits/runtime-limits.ts'
 import { seededRandom } from '../../testnet/random.ts'
 import { drawPlacing, type Placing } from './placing.ts'
 

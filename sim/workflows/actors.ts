@@ -4,7 +4,7 @@ import { Actor } from '../../node/api/actor.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
 import { PublicError } from '../../node/api/errors.ts'
 import type { Step, Workflow } from '../../node/api/workflow-types.ts'
-import { sleep } from '../../node/timing.ts'
+import { sleep } from '../../node/ports/timing.ts'
 import type { SimPeer } from '../../testnet/in-process/mesh.ts'
 import type { Payment, Program } from './program.ts'
 

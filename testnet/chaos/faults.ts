@@ -11,7 +11,7 @@
 
 import { appendFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { MAX_TIMEOUT_MS } from '../../node/timing.ts'
+import { MAX_TIMEOUT_MS } from '../../node/ports/timing.ts'
 import { DAMAGES, damageStore } from '../disk/damage.ts'
 import { canFillDisk } from '../disk/full.ts'
 import type { LinkChange } from '../links/links.ts'

@@ -1,7 +1,7 @@
 // Virtual time. Events run in the order of their times, and simultaneous ones in the order in which they were set. All
 // promises settle between two events, so a run depends only on its seed.
 
-import type { Clock } from '../../node/ports.ts'
+import type { Clock } from '../../node/ports/ports.ts'
 
 class Timer {
   readonly at: number

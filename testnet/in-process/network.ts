@@ -10,7 +10,7 @@ import type { Fact } from '../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
 import { decodeMeshMessage } from '../../node/net/transport/codec.ts'
 import { LINK_DEAD_MS } from '../../node/net/transport/limits.ts'
-import type { Network, NetworkListener, ServiceFrame } from '../../node/ports.ts'
+import type { Network, NetworkListener, ServiceFrame } from '../../node/ports/ports.ts'
 import type { VirtualClock } from './clock.ts'
 import { Contact } from './contact.ts'
 

@@ -1,7 +1,7 @@
 // Checks what a test gives to its mesh, before anything starts or changes.
 
 import { inspect, types } from 'node:util'
-import { checkJobs } from '../../node/actors/declared-jobs.ts'
+import { checkJobs } from '../../node/actors/system/declared-jobs.ts'
 import { ActorTypes } from '../../node/actors/type/known-types.ts'
 import { checkLabels, checkResources } from '../../node/actors/type/placement.ts'
 import { definitionOf } from '../../node/api/definition.ts'

@@ -17,7 +17,7 @@
 import * as timers from 'node:timers'
 import { defaultMeshSettings } from '../../mesh/settings.ts'
 import { outside } from '../../node/api/running-call.ts'
-import type { Clock } from '../../node/ports.ts'
+import type { Clock } from '../../node/ports/ports.ts'
 import { acts, rests } from './actor-date.ts'
 import { VirtualClock } from './clock.ts'
 import { type Run, type Runs, realMs, waitsOutside } from './runs.ts'

@@ -7,8 +7,8 @@
 
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { OverloadedError } from '../../api/errors.ts'
-import type { Clock } from '../../ports.ts'
-import { type RuntimeLimits, weightOfCall } from '../../runtime-limits.ts'
+import { type RuntimeLimits, weightOfCall } from '../../limits/runtime-limits.ts'
+import type { Clock } from '../../ports/ports.ts'
 import { Patience } from '../call/patience.ts'
 import { type Answer, type CallFrame, refusal } from '../messages/frames.ts'
 

@@ -6,7 +6,7 @@
 //   cut off.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import type { Clock } from '../../ports.ts'
+import type { Clock } from '../../ports/ports.ts'
 import type { Relaxed } from '../type/checkpoint-policy.ts'
 
 /** The limit for unsaved calls, in checkpoints: one that is being written, and the next one. */

@@ -12,8 +12,8 @@ import type { Work } from '../../../mesh/registry/types.ts'
 import { outside, running } from '../../api/running-call.ts'
 import { type MeshHandle, requestType } from '../../driver/mesh-handle.ts'
 import { live } from '../../driver/presence.ts'
-import type { Clock } from '../../ports.ts'
-import { name, singleActor } from '../../registry-shapes.ts'
+import { name, singleActor } from '../../driver/registry-shapes.ts'
+import type { Clock } from '../../ports/ports.ts'
 import { digestOf } from '../call/unanswered.ts'
 
 const MOST_CULPRITS = 1000

@@ -7,7 +7,7 @@
 //   one that hangs, nor for one that needs it by way of a third actor's mailbox.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
-import type { Clock } from '../../ports.ts'
+import type { Clock } from '../../ports/ports.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { isFromTaskQueue } from './callers.ts'
 

@@ -9,8 +9,8 @@ import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { type MethodRan, methodRan } from '../../api/channels.ts'
 import { BadInputError, CallTimeoutError } from '../../api/errors.ts'
-import { mark } from '../../blocked-loop.ts'
-import { type RunSpan, tracing } from '../../tracing.ts'
+import { type RunSpan, tracing } from '../../ports/tracing.ts'
+import { mark } from '../../scheduling/blocked-loop.ts'
 import { dropped } from '../call/call-errors.ts'
 import {
   type Done,

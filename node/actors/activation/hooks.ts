@@ -4,7 +4,7 @@
 import { encode } from '../../../checkpoint/records/codec.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
-import { within } from '../../timing.ts'
+import { within } from '../../ports/timing.ts'
 import { ActorHookTimeout } from '../call/call-errors.ts'
 import { Cancellation, unlessAborted } from '../call/cancellation.ts'
 import { ownScope } from '../call/scope.ts'

@@ -2,7 +2,7 @@
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import type { Executor } from '../execute/executor.ts'
-import type { JournalSide } from '../journal/journal-writer.ts'
+import type { JournalSide } from '../storage/write/journal-writer.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { Job, Jobs } from './jobs.ts'

@@ -4,7 +4,7 @@ import { type BootId, bootId, peerId } from '../../../mesh/ids.ts'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import { MailboxFullError } from '../../api/errors.ts'
-import type { ServiceFrame } from '../../ports.ts'
+import type { ServiceFrame } from '../../ports/ports.ts'
 import { Mailbox } from './mailbox.ts'
 
 const caller = (index: number): BootId => bootId(peerId(`p${index}`), '0'.repeat(32))

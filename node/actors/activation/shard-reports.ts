@@ -13,10 +13,10 @@ import type {
   ShardEpoch,
   Tally,
 } from '../../../mesh/registry/types.ts'
-import { Batches } from '../../command-batches.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
-import type { Clock } from '../../ports.ts'
-import { Debounce, NO_LIMIT_MS, within } from '../../timing.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { Debounce, NO_LIMIT_MS, within } from '../../ports/timing.ts'
+import { Batches } from '../../scheduling/command-batches.ts'
 import { wasStopped } from '../call/call-errors.ts'
 import { unlessAborted } from '../call/cancellation.ts'
 import type { CallFrame } from '../messages/frames.ts'

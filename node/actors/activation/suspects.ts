@@ -4,7 +4,7 @@
 // - [client-repeat-is-suspect] A gateway can end together with the host, and the next one knows nothing of that. So calls
 //   with a key, and up to 100 watches at a time, are suspects until a shard that has crashed runs steadily.
 
-import { sleep } from '../../timing.ts'
+import { sleep } from '../../ports/timing.ts'
 import type { CallFrame, Reply } from '../messages/frames.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { isStandIn } from '../type/actor-entry.ts'

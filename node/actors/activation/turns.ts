@@ -5,8 +5,8 @@
 // to do runs every call at once, and on virtual time nothing ever waits here.
 
 import { outside } from '../../api/running-call.ts'
-import { Fifo } from '../../fifo.ts'
-import type { Clock } from '../../ports.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { Fifo } from '../../scheduling/fifo.ts'
 
 /** A durable call needs several rounds of the event loop, and waits for a slice in each. A round itself costs far less. */
 const SLICE_MS = 5

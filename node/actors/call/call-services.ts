@@ -2,7 +2,7 @@
 
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
-import type { Clock } from '../../ports.ts'
+import type { Clock } from '../../ports/ports.ts'
 import type { CallNumbers } from './call-numbers.ts'
 import type { Exchange } from './exchange.ts'
 import type { UnusedShards } from './locate.ts'

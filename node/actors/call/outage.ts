@@ -1,8 +1,8 @@
 // Why a call cannot reach its actor, since when, and how long it pauses before it looks again.
 
 import type { Executed } from '../../api/errors.ts'
-import type { Clock } from '../../ports.ts'
-import { Backoff } from '../../timing.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { Backoff } from '../../ports/timing.ts'
 import { timedOut, unavailable } from './call-errors.ts'
 import type { Target } from './target.ts'
 

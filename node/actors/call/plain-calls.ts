@@ -15,7 +15,7 @@ import {
   where,
 } from '../../../checkpoint/shapes.ts'
 import { isBoot, type PeerId, peerOfBoot, typeOfActor } from '../../../mesh/ids.ts'
-import { singleActor } from '../../registry-shapes.ts'
+import { singleActor } from '../../driver/registry-shapes.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { DEAD_LETTERS_TYPE, isReserved, LIMITS_TYPE } from '../type/reserved.ts'
 

@@ -3,8 +3,8 @@
 // calls would have been answered, and peers fall so far behind that they seem lost.
 
 import type { ActorKey, BootId } from '../../../mesh/ids.ts'
-import type { Clock } from '../../ports.ts'
-import { Pace } from '../../timing.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { Pace } from '../../ports/timing.ts'
 
 const PER_TURN = 100
 /** Paces calls that their host does not have yet: 4,000 actors a second. */

@@ -19,7 +19,7 @@ import {
 } from '../../api/running-call.ts'
 import type { ScheduledCall } from '../../api/schedule-types.ts'
 import type { WorkflowStatus } from '../../api/workflow-types.ts'
-import type { RunSpan } from '../../tracing.ts'
+import type { RunSpan } from '../../ports/tracing.ts'
 import type { FlowRequest } from '../messages/flow-requests.ts'
 import { toFrame } from '../messages/remote-error.ts'
 import type { TypeInfo } from '../type/type-info.ts'

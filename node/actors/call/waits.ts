@@ -2,8 +2,8 @@
 // it waits for itself (cycles.ts).
 
 import type { ActorKey } from '../../../mesh/ids.ts'
-import type { Clock } from '../../ports.ts'
-import { Backoff } from '../../timing.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { Backoff } from '../../ports/timing.ts'
 import type { Awaited } from '../messages/cycle-frames.ts'
 
 /** A call for which a run waits. */

@@ -9,8 +9,8 @@
 
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { outside } from '../../api/running-call.ts'
-import { Fifo } from '../../fifo.ts'
-import type { Clock } from '../../ports.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { Fifo } from '../../scheduling/fifo.ts'
 import { Patience } from './patience.ts'
 
 /** About 4,000 small calls, by `weightOfCall`. That keeps hosts busy across an ocean, and is read in a tenth of a second. */

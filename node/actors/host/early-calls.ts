@@ -1,7 +1,7 @@
 // Calls that are early, because their callers know a newer registry than this peer. They wait until the registry here
 // has caught up, for a limited time and in a limited number.
 
-import type { Clock } from '../../ports.ts'
+import type { Clock } from '../../ports/ports.ts'
 import type { CallFrame, Reply } from '../messages/frames.ts'
 
 /** A connected peer catches up within a heartbeat. This leaves room for a change of head. */

@@ -11,9 +11,9 @@ import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
-import { mark, markOwn } from '../../blocked-loop.ts'
-import { singleActor } from '../../registry-shapes.ts'
-import { Debounce, within } from '../../timing.ts'
+import { singleActor } from '../../driver/registry-shapes.ts'
+import { Debounce, within } from '../../ports/timing.ts'
+import { mark, markOwn } from '../../scheduling/blocked-loop.ts'
 import { Activation } from '../activation/activation.ts'
 import type { Saved } from '../activation/activation-log.ts'
 import { type Activity, type ActivityDetails, IDLE, type Unfinished } from '../activation/activity.ts'
@@ -34,14 +34,14 @@ import type { Answer, CallFrame, CancelFrame, Reply } from '../messages/frames.t
 import { errorAnswer, MOVED, refusal } from '../messages/frames.ts'
 import type { Member, Name } from '../messages/member-requests.ts'
 import { isPresence, type WatchFrame } from '../messages/watch-frames.ts'
+import { CompactionWriter } from '../storage/compaction/compaction-writer.ts'
+import { Compactor, usesOf } from '../storage/compaction/compactor.ts'
 import { ALARM_LATE_MS } from '../task-queue/limits.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { entryIn, isStandIn, NO_INCARNATION } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
 import { checkMethod } from '../type/type-info.ts'
 import { NOT_HERE, type Watchable } from '../watch/watched-actor.ts'
-import { CompactionWriter } from './compaction-writer.ts'
-import { Compactor, usesOf } from './compactor.ts'
 import { EarlyCalls } from './early-calls.ts'
 import { Passivator } from './passivator.ts'
 import { Releaser } from './releaser.ts'
@@ -98,7 +98,7 @@ export class Host {
     })
     const init = { ...services, residents }
     const revisits = new Revisits(init)
-    const compactionWriter = new CompactionWriter(init, revisits)
+    const compactionWriter = new CompactionWriter(init, (name) => revisits.addActor(name))
     this.#init = init
     this.#residents = residents
     this.#activations = residents.awake

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { type NodeInit, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
-import { ACTOR_BYTES } from '../../runtime-limits.ts'
+import { ACTOR_BYTES } from '../../limits/runtime-limits.ts'
 
 const roomFor = (small: number): number => (small + 0.5) * ACTOR_BYTES
 

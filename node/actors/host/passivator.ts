@@ -3,8 +3,8 @@
 // - [actors-within-budget] The weights of the awake actors add up to at most `actorBytes`, unless they cannot leave.
 // - [one-giant-stays] No actor counts for the whole limit. Otherwise a state beyond it would be loaded for every call.
 
-import { ACTOR_BYTES } from '../../runtime-limits.ts'
-import { Debounce } from '../../timing.ts'
+import { ACTOR_BYTES } from '../../limits/runtime-limits.ts'
+import { Debounce } from '../../ports/timing.ts'
 import type { Activation, ActivationUse } from '../activation/activation.ts'
 import { Lru } from './lru.ts'
 import type { HostParts } from './residents.ts'

@@ -8,17 +8,17 @@
 // - [few-shards-at-a-time] Shards with many awake actors take turns, and serve until theirs has come. By then, the replicas
 //   have indexed the open journal, so the next owner finds each actor at once.
 
-import { FIRST_DUE } from '../../../checkpoint/records/cold-segment-index.ts'
 import { type ActorKey, actorKey, isHashed, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import { sameClass } from '../../../mesh/registry/class.ts'
 import type { ShardEntry, ShardEpoch } from '../../../mesh/registry/types.ts'
-import { Batches } from '../../command-batches.ts'
-import { Backoff, Signal, sleep, within } from '../../timing.ts'
+import { Backoff, Signal, sleep, within } from '../../ports/timing.ts'
+import { Batches } from '../../scheduling/command-batches.ts'
 import type { Departure } from '../activation/activation.ts'
 import { isLasting } from '../activation/activation-log.ts'
 import { Drain, LONG_CALL_MS, tenureKey } from '../activation/drain.ts'
-import { DUE } from '../messages/journal-requests.ts'
-import { pagesOfNames } from './compactor.ts'
+import { pagesOfNames } from '../storage/compaction/compactor.ts'
+import { FIRST_DUE } from '../storage/index/cold-segment-index.ts'
+import { DUE } from '../storage/index/journal-requests.ts'
 import type { HostParts } from './residents.ts'
 
 /** How long a hashed shard waits for its long calls. A leaving peer uses its own deadline instead. */

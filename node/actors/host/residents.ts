@@ -5,16 +5,16 @@
 // - [memory-has-own-records] Memory has every name that has written into a journal of this boot during its shard's current
 //   epoch, until that journal is retired or in the index on disk. Such a segment is not read to find a name.
 
-import type { WrittenSnapshot } from '../../../checkpoint/records/actor-log.ts'
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, type BootId, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { Segment, ShardEntry } from '../../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { Activation, type ActivationInit } from '../activation/activation.ts'
 import type { HostServices } from '../activation/services.ts'
-import { type Passive, passiveOf } from '../journal/passive.ts'
-import { type Newest, newestOf } from '../journal/restore.ts'
 import { type Answer, MOVED } from '../messages/frames.ts'
+import type { StoredName } from '../storage/compaction/parts.ts'
+import { type Passive, passiveOf } from '../storage/read/passive.ts'
+import { type Newest, newestOf } from '../storage/read/restore.ts'
 import type { WakeUps } from '../task-queue/alarm-clock.ts'
 import { entryIn, NO_INCARNATION } from '../type/actor-entry.ts'
 import type { ActorTypes } from '../type/known-types.ts'
@@ -34,23 +34,7 @@ export interface HostParts extends HostInit {
   readonly residents: Residents
 }
 
-/** A name's newest record. */
-export type Last = Pick<Passive, 'incarnation' | 'sequence' | 'absence' | 'endedAt' | 'isHalted'>
-
-/** What is known of a name. Valid only until the next `await`. */
-export interface Resident {
-  readonly key: ActorKey
-  readonly shard: ShardEntry
-  readonly activation: Activation | undefined
-  /** Undefined if it has no record. */
-  readonly last: Last | undefined
-  /** Where its newest acknowledged record is, if that is known. */
-  readonly journal: LogKey | undefined
-  /** Defined if it was found in a segment. */
-  readonly newest?: Newest | undefined
-  /** Defined if this boot has written it into a few blocks. */
-  readonly written?: WrittenSnapshot | undefined
-}
+export type Resident = StoredName<Activation>
 
 export interface ResidentsDelegate extends Pick<ActivationInit, 'standIn' | 'use'> {
   deleted(): void

@@ -2,11 +2,11 @@
 // their waits end or their replay fails, and only running them shows that. Progress is not stored: the next owner finds the
 // remaining actors in the same way.
 
-import type { Due } from '../../../checkpoint/records/cold-segment-index.ts'
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, parseActorKey } from '../../../mesh/ids.ts'
 import type { Segment, ShardEntry } from '../../../mesh/registry/types.ts'
-import { sleep, within } from '../../timing.ts'
+import { sleep, within } from '../../ports/timing.ts'
+import type { Due } from '../storage/index/cold-segment-index.ts'
 import type { HostParts, Resident } from './residents.ts'
 
 /** Twenty starts a second go unnoticed beside calls, and reach 70,000 actors in an hour. */
@@ -21,7 +21,7 @@ type Visit = () => Promise<void>
 
 export const isOfFormerOwner = ({ epoch }: Segment, shard: ShardEntry): boolean => epoch < shard.epoch
 
-export const needsRevisit = ({ newest, shard }: Resident): boolean =>
+const needsRevisit = ({ newest, shard }: Pick<Resident, 'newest' | 'shard'>): boolean =>
   newest?.hasWorkflows === true && isOfFormerOwner(newest.segment, shard)
 
 export class Revisits {
@@ -39,8 +39,8 @@ export class Revisits {
   }
 
   /** For an actor that compaction has copied, whose new record no longer shows that it came from a former owner. */
-  addActor(key: ActorKey): void {
-    this.#add(() => this.#start(key, () => true))
+  addActor(name: Pick<Resident, 'key' | 'newest' | 'shard'>): void {
+    if (needsRevisit(name)) this.#add(() => this.#start(name.key, () => true))
   }
 
   /** `read` pages through the segment's index by due time, and returns nothing once the segment is gone. */

@@ -4,9 +4,9 @@
 import { isFreed, isTombstone } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, isHashed, typeOfActor } from '../../../mesh/ids.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
-import { Debounce } from '../../timing.ts'
+import { Debounce } from '../../ports/timing.ts'
 import { STEADY_MS } from '../activation/health.ts'
-import { EXPIRY_LOOK_MS, isExpired } from '../journal/passive.ts'
+import { EXPIRY_LOOK_MS, isExpired } from '../storage/read/passive.ts'
 import { isReserved } from '../type/reserved.ts'
 import type { HostParts, Resident } from './residents.ts'
 

@@ -6,12 +6,12 @@
 // - [wake-progress-is-durable] The registry stores up to where a list's entries are all obsolete, so that the next owner
 //   begins there. Only an acknowledged record makes an entry obsolete. An accepted data loss resets that mark.
 
-import { type Due, dueOf } from '../../../checkpoint/records/cold-segment-index.ts'
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, type LogKey, parseActorKey } from '../../../mesh/ids.ts'
-import { Backoff, sleep, within } from '../../timing.ts'
+import { Backoff, sleep, within } from '../../ports/timing.ts'
+import { segmentsIn, type Use } from '../storage/compaction/compactor.ts'
+import { type Due, dueOf } from '../storage/index/cold-segment-index.ts'
 import { WakeUps } from '../task-queue/alarm-clock.ts'
-import { segmentsIn, type Use } from './compactor.ts'
 import type { HostParts, Resident } from './residents.ts'
 import { isOfFormerOwner, type Revisits } from './revisits.ts'
 

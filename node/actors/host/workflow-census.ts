@@ -2,7 +2,6 @@
 // have any, so no other record is read. A sleeping one is read once, and again only after it has changed. All of this
 // happens on request, and is forgotten a minute after the last one.
 
-import { type Due, FIRST_DUE } from '../../../checkpoint/records/cold-segment-index.ts'
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import type { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import type { StepEntry } from '../../../checkpoint/records/workflows.ts'
@@ -10,9 +9,7 @@ import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import type { OpenWorkflow, WorkflowCount, WorkflowWait } from '../../api/workflow-types.ts'
-import { within } from '../../timing.ts'
-import type { Passive } from '../journal/passive.ts'
-import { readBack, restore } from '../journal/restore.ts'
+import { within } from '../../ports/timing.ts'
 import { cipherFor } from '../messages/encryption.ts'
 import {
   addCount,
@@ -23,7 +20,10 @@ import {
   placeInList,
   type WorkflowsWanted,
 } from '../messages/open-workflow-requests.ts'
-import { usesOf } from './compactor.ts'
+import { usesOf } from '../storage/compaction/compactor.ts'
+import { type Due, FIRST_DUE } from '../storage/index/cold-segment-index.ts'
+import type { Passive } from '../storage/read/passive.ts'
+import { readBack, restore } from '../storage/read/restore.ts'
 import type { HostParts, Resident } from './residents.ts'
 
 /** Each takes some hundred bytes while somebody looks. */

@@ -11,8 +11,8 @@ import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { CallCancelledError, MeshError, MeshUnavailableError } from '../../api/errors.ts'
 import type { KvChange, KvEntry, KvWatchOptions } from '../../api/kv.ts'
-import type { Clock } from '../../ports.ts'
-import { Backoff, Signal, sleep } from '../../timing.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { Backoff, Signal, sleep } from '../../ports/timing.ts'
 import type { ShardChanges, ShardEntry, ShardQuery } from './shard.ts'
 
 const PAUSE_FIRST_MS = 20

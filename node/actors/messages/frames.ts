@@ -26,7 +26,7 @@ import {
 } from '../../../checkpoint/shapes.ts'
 import type { ActorKey, BootId } from '../../../mesh/ids.ts'
 import type { Executed } from '../../api/errors.ts'
-import type { TraceHeaders } from '../../tracing.ts'
+import type { TraceHeaders } from '../../ports/tracing.ts'
 import { type AwaitedRun, type Edge, MAX_LINKS, type ProbeFrame, type RefuseFrame } from './cycle-frames.ts'
 import { type ErrorFrame, MAX_CAUSES, toFrame } from './remote-error.ts'
 

@@ -4,7 +4,7 @@ import { absence, type Tags } from '../../../checkpoint/records/records.ts'
 import { count, flag, nullable, object, optional } from '../../../checkpoint/shapes.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
-import { singleActor } from '../../registry-shapes.ts'
+import { singleActor } from '../../driver/registry-shapes.ts'
 
 export interface Name {
   readonly actor: ActorKey

@@ -15,7 +15,7 @@ import {
 import type { ActorKey, BootId, LogKey } from '../../../mesh/ids.ts'
 import type { IndexStatus } from '../../api/indexes.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
-import { log, name, singleActor } from '../../registry-shapes.ts'
+import { log, name, singleActor } from '../../driver/registry-shapes.ts'
 
 /** A writer holds a {@link TAIL} with `after` for at most this long. So a reader soon notices that it is cut off. */
 export const TAIL_WAIT_MS = 3000

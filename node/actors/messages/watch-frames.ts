@@ -13,7 +13,7 @@ import {
   variants,
 } from '../../../checkpoint/shapes.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import type { TraceHeaders } from '../../tracing.ts'
+import type { TraceHeaders } from '../../ports/tracing.ts'
 import { errorFrame, MAX_HEADER } from './frames.ts'
 import type { ErrorFrame } from './remote-error.ts'
 

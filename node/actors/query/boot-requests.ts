@@ -4,8 +4,8 @@
 import { type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import type { MeshHandle, RequestType, Way } from '../../driver/mesh-handle.ts'
-import type { Clock } from '../../ports.ts'
-import { Signal } from '../../timing.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { Signal } from '../../ports/timing.ts'
 
 /** Forwarded frames get lost without notice, so older requests are made again. */
 const FORWARDED_MS = 3000

@@ -11,8 +11,7 @@ import type { Place } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, type BootId, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { JournalEntry, RegistryState } from '../../../mesh/registry/types.ts'
 import { SilentPeer } from '../../driver/mesh-handle.ts'
-import { Signal } from '../../timing.ts'
-import { openSegments } from '../journal/restore.ts'
+import { Signal } from '../../ports/timing.ts'
 import {
   type Cut,
   type Mention,
@@ -25,6 +24,7 @@ import {
   TAIL_WAIT_MS,
   type Tail,
 } from '../messages/query-requests.ts'
+import { openSegments } from '../storage/read/restore.ts'
 import {
   advanced,
   blockAt,

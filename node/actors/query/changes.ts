@@ -10,7 +10,7 @@ import {
 } from '../../api/errors.ts'
 import type { Change, ChangesOptions } from '../../api/indexes.ts'
 import { checkHost } from '../../driver/rights.ts'
-import { Backoff, sleep } from '../../timing.ts'
+import { Backoff, sleep } from '../../ports/timing.ts'
 import { feedLoops } from '../call/feed-loops.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { ChangeFeed, type FeedItem } from './change-feed.ts'

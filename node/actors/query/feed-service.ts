@@ -17,8 +17,6 @@ import {
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import { TooLargeError } from '../../api/errors.ts'
 import type { Resident } from '../host/residents.ts'
-import type { Passive } from '../journal/passive.ts'
-import { newestOf, readBack, restore } from '../journal/restore.ts'
 import { cipherFor } from '../messages/encryption.ts'
 import {
   type Mention,
@@ -32,6 +30,8 @@ import {
   type Tail,
   type TailRequest,
 } from '../messages/query-requests.ts'
+import type { Passive } from '../storage/read/passive.ts'
+import { newestOf, readBack, restore } from '../storage/read/restore.ts'
 import { covers } from './cursor.ts'
 import type { QueryParts } from './parts.ts'
 import type { ActorRows, PresentClasses, Stored } from './present-classes.ts'

@@ -10,7 +10,7 @@ import { CallCancelledError, IndexNotReadyError, MeshUnavailableError } from '..
 import type { IndexStatus, QueryOptions } from '../../api/indexes.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Watch, WatchState } from '../../api/watch.ts'
-import { Backoff, Debounce, Signal, sleep, within } from '../../timing.ts'
+import { Backoff, Debounce, Signal, sleep, within } from '../../ports/timing.ts'
 import { about } from '../call/call-errors.ts'
 import { anySignal, unlessAborted } from '../call/cancellation.ts'
 import { timeoutOf } from '../call/client.ts'

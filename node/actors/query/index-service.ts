@@ -11,7 +11,7 @@ import { encode } from '../../../checkpoint/records/codec.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import type { SortedTable } from '../../../checkpoint/store/sorted-table.ts'
 import type { IndexPage, IndexStatus } from '../../api/indexes.ts'
-import { Debounce, NO_LIMIT_MS, pollUntil, Signal } from '../../timing.ts'
+import { Debounce, NO_LIMIT_MS, pollUntil, Signal } from '../../ports/timing.ts'
 import {
   MOST_ROWS,
   QUERY,

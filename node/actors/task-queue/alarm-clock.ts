@@ -5,7 +5,7 @@
 
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { STEP_MS } from '../../../mesh/membership/clocks.ts'
-import type { Clock } from '../../ports.ts'
+import type { Clock } from '../../ports/ports.ts'
 
 /** After the clock was set or the machine slept, alarms are late by at most this, plus the time until the clock has settled. */
 const LOOK_MS = 5000

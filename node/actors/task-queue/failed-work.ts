@@ -1,5 +1,5 @@
 // What becomes of a send or an alarm that fails: another attempt, or a dead letter. A dead letter is an ordinary send to
-// the actor that keeps them all (../dead-letters.ts), so it gets there exactly once.
+// the actor that keeps them all (../system/dead-letters.ts), so it gets there exactly once.
 //
 // - [retry-keeps-order] Unless it is forced, the retry of an actor's send never runs after a later send from there to the
 //   same target. The target decides that in the retry's turn, so no send can come in between.

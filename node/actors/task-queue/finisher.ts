@@ -3,8 +3,8 @@
 
 import type { CallEntry } from '../../../checkpoint/records/task-queue.ts'
 import { actorCaller, type CallerId } from '../../../mesh/ids.ts'
-import type { Clock } from '../../ports.ts'
-import { Backoff } from '../../timing.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { Backoff } from '../../ports/timing.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { type ErrorFrame, plainError } from '../messages/remote-error.ts'
 import { ownCall, type TaskQueueDelegate } from './task-queue-runner.ts'

@@ -24,7 +24,7 @@
 import type { CallLowWaterMarks } from '../../../checkpoint/records/call-table.ts'
 import type { SendEntry, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorCaller, type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
-import { Backoff, Debounce, NO_LIMIT_MS, Signal } from '../../timing.ts'
+import { Backoff, Debounce, NO_LIMIT_MS, Signal } from '../../ports/timing.ts'
 import { nameOfCall } from '../call/keys.ts'
 import { attemptOf } from '../messages/frames.ts'
 import { DEFAULT_RETRY, pauseAfter } from '../type/retry-policy.ts'

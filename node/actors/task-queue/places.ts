@@ -4,8 +4,8 @@
 import type { BootId } from '../../../mesh/ids.ts'
 import { outside } from '../../api/running-call.ts'
 import type { StepLimit } from '../../api/workflow-types.ts'
-import type { Clock } from '../../ports.ts'
-import { Backoff, Signal } from '../../timing.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { Backoff, Signal } from '../../ports/timing.ts'
 import type { ReportUse } from '../messages/limit-reports.ts'
 
 /** Bounds of the backoff with which this host polls for slots that other hosts have freed. */

@@ -5,7 +5,7 @@
 // abandoned, and the first send goes alone again. So errors, retries and outages concern one send at a time.
 
 import type { SendEntry } from '../../../checkpoint/records/task-queue.ts'
-import type { Clock } from '../../ports.ts'
+import type { Clock } from '../../ports/ports.ts'
 import type { Delivered } from '../call/client.ts'
 import { MAX_UNDER_WAY, MAX_UNDER_WAY_BYTES, PROMPT_ANSWER_MS } from './limits.ts'
 

@@ -5,7 +5,7 @@ import type { StepEntry, WorkflowHead } from '../../../checkpoint/records/workfl
 import { BadInputError, TaskQueueFullError, UnknownMethodError } from '../../api/errors.ts'
 import type { WorkflowsView } from '../../api/running-call.ts'
 import type { WorkflowStatus } from '../../api/workflow-types.ts'
-import { traceForLater } from '../../tracing.ts'
+import { traceForLater } from '../../ports/tracing.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { checkId, MAX_WORKFLOWS, storedArguments } from './limits.ts'
 import type { TaskQueueServices } from './services.ts'

@@ -3,7 +3,7 @@
 import type { RetryOptions } from '../../api/actor-options.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
-import { MAX_TIMEOUT_MS } from '../../timing.ts'
+import { MAX_TIMEOUT_MS } from '../../ports/timing.ts'
 
 export type RetryPolicy = Required<RetryOptions>
 

@@ -4,7 +4,7 @@ import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/code
 import { type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
-import type { TraceHeaders } from '../../tracing.ts'
+import type { TraceHeaders } from '../../ports/tracing.ts'
 import { difference, encodePatch } from '../execute/diff.ts'
 import type { Done } from '../execute/executor.ts'
 import { overlap, type Place } from '../execute/footprint.ts'

@@ -4,8 +4,8 @@
 import type { ActorKey, BootId } from '../../../mesh/ids.ts'
 import type { BootEntry } from '../../../mesh/registry/types.ts'
 import { OverloadedError } from '../../api/errors.ts'
-import type { Clock } from '../../ports.ts'
-import { Debounce } from '../../timing.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { Debounce } from '../../ports/timing.ts'
 import { toFrame } from '../messages/remote-error.ts'
 import {
   type GotFrame,

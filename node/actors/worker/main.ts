@@ -2,11 +2,11 @@
 // started it for everything else.
 
 import { receiveMessageOnPort, workerData } from 'node:worker_threads'
-import { importApp } from '../../actors-module.ts'
 import { type OpenServices, openServices } from '../../api/services.ts'
-import { realClock } from '../../real-world.ts'
+import { realClock } from '../../ports/real-world.ts'
 import { UnfitState } from '../execute/migration.ts'
 import { textOf, toFrame } from '../messages/remote-error.ts'
+import { importApp } from '../type/actors-module.ts'
 import {
   type AnswerTo,
   type FromWorker,

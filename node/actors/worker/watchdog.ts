@@ -1,7 +1,7 @@
 // Notices that a worker's event loop is blocked. It counts checks instead of time, so that a pause of the peer's own thread
 // is not blamed on the worker.
 
-import type { Clock } from '../../ports.ts'
+import type { Clock } from '../../ports/ports.ts'
 
 /** After this many checks without a beat, the worker is ended. */
 const LOOKS = 8

@@ -2,8 +2,8 @@
 // This is the side in the peer's thread, which also makes the calls of the methods, each in the scope of its run.
 
 import { encodePieces } from '../../../checkpoint/records/pieces.ts'
-import type { Clock } from '../../ports.ts'
-import { within } from '../../timing.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { within } from '../../ports/timing.ts'
 import { CallScope } from '../call/scope.ts'
 import {
   ACTIVATE_MS,

@@ -11,7 +11,7 @@
 import type { BootId } from '../../../mesh/ids.ts'
 import { Actor, type ActorClass } from '../../api/actor.ts'
 import type { StepLimit } from '../../api/workflow-types.ts'
-import type { Clock } from '../../ports.ts'
+import type { Clock } from '../../ports/ports.ts'
 import type { LimitGrant, LimitUse } from '../messages/limit-reports.ts'
 import { BUILT_IN, LIMITS_TYPE } from '../type/reserved.ts'
 

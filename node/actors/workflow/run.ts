@@ -31,7 +31,7 @@ import {
   TooLargeError,
   WorkflowCancelledError,
 } from '../../api/errors.ts'
-import { sleep } from '../../timing.ts'
+import { sleep } from '../../ports/timing.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import type { FlowRequest, NameRequest } from '../messages/flow-requests.ts'
 import { errorFrame } from '../messages/frames.ts'

@@ -1,7 +1,7 @@
 // Keeps one run for each open workflow in the task queue of a live actor.
 
 import { outside } from '../../api/running-call.ts'
-import { pollUntil } from '../../timing.ts'
+import { pollUntil } from '../../ports/timing.ts'
 import type { WorkflowRunner } from '../task-queue/task-queue-runner.ts'
 import type { Attempt } from './attempt.ts'
 import type { WorkflowParts } from './parts.ts'

@@ -1,7 +1,7 @@
 // Makes records of the updates that the steps of one actor have made in its executor (../execute/updates.ts).
 
 import { decodeUser, encodeUser } from '../../../checkpoint/records/codec.ts'
-import { Debounce } from '../../timing.ts'
+import { Debounce } from '../../ports/timing.ts'
 import type { Outcome } from '../execute/executor.ts'
 import { STORE_UPDATES } from '../messages/flow-requests.ts'
 import type { ErrorFrame } from '../messages/remote-error.ts'

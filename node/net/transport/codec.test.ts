@@ -5,7 +5,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { LogKey, PeerId } from '../../../mesh/ids.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
-import type { ServiceFrame } from '../../ports.ts'
+import type { ServiceFrame } from '../../ports/ports.ts'
 import { Lane } from './chunks.ts'
 import {
   decodeFacts,

@@ -11,7 +11,7 @@ import { tryRead } from '../../../checkpoint/shapes.ts'
 import type { Codec } from '../../../mesh/env.ts'
 import type { Fact } from '../../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
-import type { ServiceFrame } from '../../ports.ts'
+import type { ServiceFrame } from '../../ports/ports.ts'
 import { Lane } from './chunks.ts'
 import {
   facts,

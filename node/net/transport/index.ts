@@ -1,4 +1,4 @@
-// The transport: `Network` (node/ports.ts) on libp2p, and the files and strings a peer needs to take part.
+// The transport: `Network` (node/ports/ports.ts) on libp2p, and the files and strings a peer needs to take part.
 //
 //   const network = await startNetwork({ identity, boot, trust, meshId, name }, listener)
 //   await network.connectTo(['192.168.1.5:4001'])

@@ -165,8 +165,7 @@ export const WARNING_REPEAT_MS = 60_000
 export const STOP_DEADLINE_MS = 900
 /** The part of it for queued frames, and as much again for the peers' confirmations. */
 export const STOP_FLUSH_MS = 200
-/** Length of a name or an address that a peer reports about itself. */
-export const MAX_TEXT = 512
+export { MAX_TEXT } from '../../driver/registry-shapes.ts'
 export const MAX_ADDRESSES = 64
 
 /** Previous encryption keys of a peer. Their IDs are part of its gossip; a change needs one, and old backups a few. */

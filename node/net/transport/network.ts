@@ -18,7 +18,7 @@ import { type BootId, type PeerId, peerId } from '../../../mesh/ids.ts'
 import type { ProbeResult } from '../../../mesh/input.ts'
 import type { Fact } from '../../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
-import type { Network, NetworkListener, ServiceFrame } from '../../ports.ts'
+import type { Network, NetworkListener, ServiceFrame } from '../../ports/ports.ts'
 import { AddressFilter, type AddressLists, isPrivate } from './address-lists.ts'
 import {
   acrossNetworks,

@@ -46,7 +46,6 @@ import type {
   ShardEpoch,
   Tally,
 } from '../../../mesh/registry/types.ts'
-import type { ServiceFrame } from '../../ports.ts'
 import {
   actor,
   anyKeyId,
@@ -66,7 +65,8 @@ import {
   time,
   types,
   yes,
-} from '../../registry-shapes.ts'
+} from '../../driver/registry-shapes.ts'
+import type { ServiceFrame } from '../../ports/ports.ts'
 import { MAX_ADDRESSES, MAX_PREVIOUS_KEYS } from './limits.ts'
 
 /** Limit for lists that grow with the number of actors or blocks. */

@@ -9,7 +9,7 @@ import { BadInputError, MeshUnavailableError, RoleTooLowError } from '../../api/
 import type { PeerRef } from '../../api/status.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { Fenced } from '../../driver/mesh-handle.ts'
-import { until } from '../../real-world.ts'
+import { until } from '../../ports/real-world.ts'
 import type { LibP2pNetwork } from '../transport/network.ts'
 import type { Authorizer } from './authorizer.ts'
 

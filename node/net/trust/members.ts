@@ -20,7 +20,7 @@ import type {
 } from '../../api/membership.ts'
 import { checkNames } from '../../api/option-names.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
-import { until } from '../../real-world.ts'
+import { until } from '../../ports/real-world.ts'
 import { checkAdmin, checkRoleName, commit, ownRole, refsOf, type TrustParts } from './commands.ts'
 
 /** After a peer has joined or was lost, the replicas are in order again within this time. */

@@ -13,7 +13,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { createConnection } from 'node:net'
 import { dirname, join } from 'node:path'
 import { type Reader, WrongShape } from '../../../checkpoint/shapes.ts'
-import { createPeerServer } from '../../http-turns.ts'
+import { createPeerServer } from '../../net/http/http-turns.ts'
 import { chooseSocketPath, identityOf, readLocation, removeLocation, writeLocation } from './location.ts'
 import { errorToWire, MAX_BODY_BYTES } from './wire.ts'
 

@@ -2,8 +2,8 @@
 // peer is still joining, because that can take long.
 
 import type { ServerResponse } from 'node:http'
-import { listenAt, placeOf } from '../../http-listening.ts'
-import { createPeerServer } from '../../http-turns.ts'
+import { listenAt, placeOf } from '../../net/http/http-listening.ts'
+import { createPeerServer } from '../../net/http/http-turns.ts'
 import { report } from './instruments.ts'
 import type { MeasuredNode } from './peer-state.ts'
 import { reportProcess } from './process.ts'

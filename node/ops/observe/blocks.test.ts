@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
-import { Background } from '../../background.ts'
 import { Actor, createNode } from '../../index.ts'
-import { realClock } from '../../real-world.ts'
+import { realClock } from '../../ports/real-world.ts'
+import { Background } from '../../scheduling/background.ts'
 import { Blocks } from './blocks.ts'
 
 const block = (): void => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1300)

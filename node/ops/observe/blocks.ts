@@ -1,6 +1,6 @@
 // Tells a person what has blocked this peer's event loop (blocked-loop.ts), and what to do about it.
 
-import type { Block } from '../../blocked-loop.ts'
+import type { Block } from '../../scheduling/blocked-loop.ts'
 
 /** The same cause is reported again after this time, or if it has blocked twice as long. */
 const REPEAT_MS = 60_000

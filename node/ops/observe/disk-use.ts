@@ -7,8 +7,8 @@ import type { LogKey } from '../../../mesh/ids.ts'
 import type { Replica } from '../../../mesh/log-types.ts'
 import type { DiskMetrics } from '../../api/metrics.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
-import type { Clock } from '../../ports.ts'
-import { within } from '../../timing.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { within } from '../../ports/timing.ts'
 
 /** Must be shorter than the two seconds after which a request for metrics times out. */
 const DISK_MS = 1000

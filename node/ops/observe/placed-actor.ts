@@ -6,7 +6,7 @@ import { sizeOf } from '../../../mesh/registry/shard-table.ts'
 import type { Notice, PoisonCheck, RegistryState, ShardEntry } from '../../../mesh/registry/types.ts'
 import { adviceForHalted } from '../../actors/activation/health.ts'
 import { START } from '../../actors/activation/poison-checks.ts'
-import type { FoundActor } from '../../actors/directory.ts'
+import type { FoundActor } from '../../actors/admin/directory.ts'
 import type { ActorStatus } from '../../api/status.ts'
 
 /** The placement of a name. The actor need not exist. */

@@ -22,8 +22,8 @@ import type { PeerEntry } from '../../../mesh/registry/types.ts'
 import type { ReplicaStatus } from '../../actors/query/index-service.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
-import type { Clock } from '../../ports.ts'
-import { sleep } from '../../timing.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { sleep } from '../../ports/timing.ts'
 import { type Obstacle, obstaclesOf, outageOf } from './risks.ts'
 
 /** For all steps of a check together, so that it ends within the five seconds of a usual probe. */

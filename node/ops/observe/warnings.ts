@@ -1,8 +1,8 @@
 // Collects the warnings about this peer and its mesh, for `status()`, the log and the metrics.
 
 import type { Runtime } from '../../actors/runtime.ts'
-import type { Background } from '../../background.ts'
-import type { Block } from '../../blocked-loop.ts'
+import type { Background } from '../../scheduling/background.ts'
+import type { Block } from '../../scheduling/blocked-loop.ts'
 import { Blocks } from './blocks.ts'
 import { CallWarnings, runsOf } from './call-warnings.ts'
 import { DiskTrend } from './disk-trend.ts'

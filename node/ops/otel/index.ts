@@ -5,7 +5,7 @@
 //   instrument()   // after the SDK has started
 
 import { metrics, trace } from '@opentelemetry/api'
-import { tracing } from '../../tracing.ts'
+import { tracing } from '../../ports/tracing.ts'
 import { report } from '../metrics/instruments.ts'
 import { measuredNodes } from '../metrics/offer.ts'
 import { tracerWith } from './tracer.ts'

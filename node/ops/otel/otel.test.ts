@@ -21,7 +21,7 @@ import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-
 import { Counter } from '../../actors/test-support/types.ts'
 import { Actor } from '../../api/actor.ts'
 import type { Workflow } from '../../api/workflow-types.ts'
-import { sleep } from '../../timing.ts'
+import { sleep } from '../../ports/timing.ts'
 import { served } from '../../web/http/test-support/served.ts'
 import { offerMetrics } from '../metrics/offer.ts'
 import type { PeerState } from '../metrics/peer-state.ts'

@@ -11,7 +11,7 @@ import {
   SpanStatusCode,
   trace,
 } from '@opentelemetry/api'
-import type { TracedMethod, Tracer } from '../../tracing.ts'
+import type { TracedMethod, Tracer } from '../../ports/tracing.ts'
 import { attributesOfCall } from '../metrics/instruments.ts'
 
 /** Marks a deferred call. Its run links to the caller's span instead of being its child. */

@@ -4,7 +4,7 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { openFile, writeAll } from '../../../checkpoint/store/files.ts'
 import { DiskWatch } from '../../driver/disk-watch.ts'
-import { realClock } from '../../real-world.ts'
+import { realClock } from '../../ports/real-world.ts'
 
 /** Watches the disk of a directory. */
 export const watchDisk = (path: string, timeoutMs: number): DiskWatch =>

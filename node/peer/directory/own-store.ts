@@ -18,7 +18,7 @@ import {
 import { openHypercoreStore } from '../../../checkpoint/store/hypercore-store.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import { type DataDirectoryCode, DataDirectoryError } from '../../api/errors.ts'
-import { realRandom } from '../../real-world.ts'
+import { realRandom } from '../../ports/real-world.ts'
 
 /** Files that a file system or a desktop puts into an empty directory. */
 export const STRAYS = new Set(['lost+found', '.DS_Store'])

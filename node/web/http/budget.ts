@@ -8,7 +8,7 @@
 // - [watches-pay-apart] Other users cause the costs of a watch. These can end watches, but never keep a user from calling.
 
 import { TokenBucket } from 'limiter'
-import { Fifo } from '../../fifo.ts'
+import { Fifo } from '../../scheduling/fifo.ts'
 import type { UserBudget } from './options.ts'
 import { RequestRefused } from './problems.ts'
 

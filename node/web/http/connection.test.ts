@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { describe, expect, it } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { type Patch, patched } from '../../../checkpoint/records/patches.ts'
-import { realPause } from '../../real-world.ts'
+import { realPause } from '../../ports/real-world.ts'
 import { connect, LOBBY, SESSION, served } from './test-support/served.ts'
 
 const ADA = { id: 'ada' }

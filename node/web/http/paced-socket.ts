@@ -2,7 +2,7 @@
 // client does not read the answers or its user is in debt. What it does not take waits in the network.
 
 import type { Writable } from 'node:stream'
-import { Fifo } from '../../fifo.ts'
+import { Fifo } from '../../scheduling/fifo.ts'
 import { type Budget, BYTES_OF, type Holding } from './budget.ts'
 import { MAX_LINE } from './decode.ts'
 import type { GatewayLimits } from './options.ts'

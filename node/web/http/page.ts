@@ -4,7 +4,7 @@ import type { Stats } from 'node:fs'
 import type { RequestListener } from 'node:http'
 import { pipeline } from 'node:stream'
 import send from '@fastify/send'
-import { inTurns } from '../../http-turns.ts'
+import { inTurns } from '../../net/http/http-turns.ts'
 
 /** Only the page knows where its scripts come from: it can say so in a <meta>. HSTS belongs to whoever ends TLS. */
 const PROTECTIONS = new Map([

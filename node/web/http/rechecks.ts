@@ -4,7 +4,7 @@
 //   missed. A check that was running when a request arrived may have seen the old rights, so another one follows.
 
 import { hash } from 'node:crypto'
-import { KEPT_RECHECKS, type RecentRechecks, RecheckLog } from '../../actors/recheck-log.ts'
+import { KEPT_RECHECKS, type RecentRechecks, RecheckLog } from '../../actors/system/recheck-log.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import type { MeshNode } from '../../api/node.ts'
 import type { Watch, WatchState } from '../../api/watch.ts'

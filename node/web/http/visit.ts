@@ -2,7 +2,7 @@
 
 import { type GatewayAnswered, gatewayAnswered } from '../../api/channels.ts'
 import type { Executed } from '../../api/errors.ts'
-import { type RunSpan, type TraceHeaders, tracing } from '../../tracing.ts'
+import { type RunSpan, type TraceHeaders, tracing } from '../../ports/tracing.ts'
 import type { Guard, Wish } from './guard.ts'
 import { INTERNAL, problemOf } from './problems.ts'
 import type { Problem } from './protocol.ts'

@@ -16,6 +16,10 @@ import { emptyRegistry, encodeRegistry, type RegistryTable } from '../../../mesh
 import type { IssuedCommand } from '../../../mesh/registry/types.ts'
 import { CULPRIT } from '../../../node/actors/activation/culprits.ts'
 import { difference } from '../../../node/actors/execute/diff.ts'
+import { MEMBER } from '../../../node/actors/messages/member-requests.ts'
+import { pack, readBody } from '../../../node/actors/messages/packed.ts'
+import { fromFrame, toFrame } from '../../../node/actors/messages/remote-error.ts'
+import { readWatchFrame } from '../../../node/actors/messages/watch-frames.ts'
 import {
   BLOCKS,
   DUE,
@@ -26,11 +30,7 @@ import {
   RANGE,
   SUMMARY,
   TRACES,
-} from '../../../node/actors/messages/journal-requests.ts'
-import { MEMBER } from '../../../node/actors/messages/member-requests.ts'
-import { pack, readBody } from '../../../node/actors/messages/packed.ts'
-import { fromFrame, toFrame } from '../../../node/actors/messages/remote-error.ts'
-import { readWatchFrame } from '../../../node/actors/messages/watch-frames.ts'
+} from '../../../node/actors/storage/index/journal-requests.ts'
 import { digestOfValue, nextValue } from '../../../node/actors/watch/values.ts'
 import { ActorUnavailableError, UnserialisableStateError } from '../../../node/api/errors.ts'
 import {

@@ -16,7 +16,7 @@ import type { CommandResult, JournalEntry, RegistryState } from '../../../mesh/r
 import type { MeshSettings } from '../../../mesh/settings.ts'
 import { Runtime, type RuntimeInit } from '../../../node/actors/runtime.ts'
 import type { MeshDriver } from '../../../node/driver/driver.ts'
-import { sleep } from '../../../node/timing.ts'
+import { sleep } from '../../../node/ports/timing.ts'
 import { SimMesh, type SimPeer } from '../mesh.ts'
 import { ExactClock } from './clocks.ts'
 

@@ -6,7 +6,7 @@
 // - [no-lane-starves] Among the others, the more urgent lane goes first, but a lane that has waited for PATIENCE_CHUNKS
 //   gets a turn.
 
-import { Fifo } from '../../../fifo.ts'
+import { Fifo } from '../../../scheduling/fifo.ts'
 import { HEADER_BYTES, LANES, Lane, writeHeader } from '../chunks.ts'
 import { CHUNK_BYTES, COPIED_BYTES, PATIENCE_CHUNKS } from '../limits.ts'
 

@@ -4,7 +4,7 @@
 import type { Connection } from '@libp2p/interface'
 import type { BootId, PeerId } from '../../../../mesh/ids.ts'
 import type { MeshMessage } from '../../../../mesh/messages.ts'
-import type { ServiceFrame } from '../../../ports.ts'
+import type { ServiceFrame } from '../../../ports/ports.ts'
 import { relayOf } from '../addresses.ts'
 import { Lane } from '../chunks.ts'
 import {

@@ -7,7 +7,7 @@ import { pino } from 'pino'
 import { expect, onTestFinished, vi } from 'vitest'
 import { MeshDriver } from '../../../driver/driver.ts'
 import { Actor, createNode, type MeshNode, type NodeOptions, type Role } from '../../../index.ts'
-import type { Network } from '../../../ports.ts'
+import type { Network } from '../../../ports/ports.ts'
 
 export class Counter extends Actor<{ count: number }> {
   static readonly options = { readOnly: ['get'], retry: { attempts: 2 } } as const

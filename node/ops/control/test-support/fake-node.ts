@@ -2,7 +2,7 @@
 // was asked.
 
 import { actorKey } from '../../../../mesh/ids.ts'
-import { groupLetters } from '../../../actors/letter-groups.ts'
+import { groupLetters } from '../../../actors/system/letter-groups.ts'
 import type { ActorClass } from '../../../api/actor.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../../../api/actor-options.ts'
 import type { DeadLetter } from '../../../api/dead-letters.ts'

@@ -1,0 +1,15 @@
+// What the features of one runtime share. It lasts through all boots of its peer.
+
+import type { LogStore } from '../../../checkpoint/store/port.ts'
+import type { CallServices } from '../call/call-services.ts'
+import type { Client } from '../call/client.ts'
+import type { Indexes } from '../storage/index/indexes.ts'
+import type { Hosting, PeerParts } from './hosting.ts'
+
+export interface RuntimeParts extends PeerParts, Pick<CallServices, 'closed' | 'checkOpen'> {
+  readonly store: LogStore
+  readonly indexes: Indexes
+  readonly client: Client
+  /** The host and journals of the current boot. */
+  readonly hosting: () => Hosting
+}

@@ -1,0 +1,111 @@
+// Copies live data from older journals into the current one: states, retained history and tombstones. compactor.ts says
+// when. A passivated actor is copied without being started.
+//
+// - [copied-means-acked] A name counts as copied only when its copy is acknowledged, because the old journals are
+//   deleted afterwards.
+// - [copy-latest-incarnation] A name is looked up right before it is copied. Otherwise an earlier incarnation could
+//   overwrite the current one.
+// - [copy-without-object] A log is copied whether or not it has an object, because its start may fail for a long time.
+// - [tombstone-outlives-records] A tombstone stays while it answers repeats or keeps its name, and as long as an older
+//   segment has a record of its name.
+
+import { isFreed, isTombstone } from '../../../../checkpoint/records/records.ts'
+import { type ActorKey, isHashed, type LogKey, typeOfActor } from '../../../../mesh/ids.ts'
+import type { JournalClass } from '../../../../mesh/log-types.ts'
+import { isOnDisks } from '../../../../mesh/registry/cold-segments.ts'
+import { within } from '../../../ports/timing.ts'
+import { entryIn } from '../../type/actor-entry.ts'
+import { isExpired } from '../read/passive.ts'
+import { newestOf } from '../read/restore.ts'
+import { carryHistories, newKeyFor, type Promised } from './history-carrier.ts'
+import type { CompactionParts, StoredName } from './parts.ts'
+
+/** Compaction goes on without an actor whose copy takes longer. That copy keeps running. */
+const PATIENCE_MS = 5000
+/** Each roll in between makes the next journal larger, so few tries are enough. */
+const MOST_TRIES = 8
+
+export class CompactionWriter {
+  /** By type: the time of the latest deletion whose tombstone was not copied [cursor-expires]. */
+  readonly forgottenAt = new Map<string, number>()
+  readonly #init: CompactionParts
+  readonly #copied: (name: StoredName) => void
+
+  constructor(init: CompactionParts, copied: (name: StoredName) => void) {
+    this.#copied = copied
+    this.#init = init
+  }
+
+  /**
+   * Copies the names out of `from`, and resolves with those that failed. Starts over if the current journal is rolled, so
+   * that one journal has a whole history. Rejects if nothing can be copied.
+   */
+  async copy(wanted: JournalClass, names: readonly ActorKey[], from: LogKey): Promise<ReadonlySet<ActorKey>> {
+    const { reader, journals, residents, mesh, cipher, slicing, clock } = this.#init
+    const room = { bytes: 0 }
+    for (let tries = 0; tries < MOST_TRIES; tries++) {
+      const journal = await journals.current(wanted)
+      const to = journal.key
+      const promised: Promised[] = []
+      const open = new Set(names)
+      const copy = async (key: ActorKey): Promise<void> => {
+        await residents.with(key, (resident) => this.#copyOne(resident, from, to, promised)) // [copy-latest-incarnation]
+        open.delete(key) // [copied-means-acked]
+      }
+      const copies: Promise<void>[] = []
+      for (const key of names) {
+        const turn = mesh.background.spend('compaction', 1)
+        if (turn) await turn // Without a pause, the names share their lookups and blocks.
+        copies.push(copy(key).catch(() => {}))
+      }
+      await within(clock, Promise.all(copies), PATIENCE_MS, undefined)
+      const failed = new Set(open)
+      const newKey = cipher && newKeyFor(to, mesh.registry!, { keys: cipher, pause: slicing.pause })
+      const carriage = { side: journals.side(wanted), from, to, newKey, room }
+      if (!journal.rolled && (await carryHistories(reader, promised, carriage)) && !journal.rolled)
+        return failed
+    }
+    throw new Error('no journal took the copies')
+  }
+
+  /** [tombstone-outlives-records]. Throws SegmentUnreachable. */
+  async needsTombstone({ key, shard, last }: StoredName, journal: LogKey): Promise<boolean> {
+    const { journals, reader, clock } = this.#init
+    if (last === undefined || !isFreed(last) || !isExpired(last, clock.wall()) || !isHashed(shard.key))
+      return true
+    if (!journals.olderAreClosed(journal)) return true // open journals are not yet listed as segments
+    const others = shard.segments.filter((segment) => segment.journal !== journal)
+    return (await newestOf(reader, key, others)) !== undefined
+  }
+
+  async #copyOne(resident: StoredName, from: LogKey, to: LogKey, promised: Promised[]): Promise<void> {
+    const { types, mesh, residents } = this.#init
+    const { key, shard, last, activation, journal: at } = resident
+    if (last === undefined) return
+    const kept = types.find(typeOfActor(key))?.history
+    if (kept && !isTombstone(last)) promised.push({ entry: entryIn(shard, key, last.incarnation), kept })
+    const journal = at && mesh.registry!.journals.get(at)
+    const isLasting = journal !== undefined && (journal.status.kind === 'open' || isOnDisks(journal)) // [move-rewrites-nothing]
+    // A shard that has returned to its owner has the current journal as a segment, so `from` can be `to`.
+    const isElsewhere = at !== from && (at === to || isLasting)
+    // A copy also erases the answers in memory, which the next snapshot would write again.
+    if (isElsewhere && !(activation !== undefined && mesh.registry!.erasure.answers)) return
+    if (activation === undefined && at === from && isExpired(last, this.#init.clock.wall()))
+      return (await this.needsTombstone(resident, from))
+        ? residents.with(key, (now) => this.#write(now, to))
+        : this.#forget(typeOfActor(key), last.endedAt!)
+    await this.#write(resident, to)
+    this.#copied(resident)
+  }
+
+  #forget(type: string, endedAt: number): void {
+    this.forgottenAt.set(type, Math.max(endedAt, this.forgottenAt.get(type) ?? 0))
+  }
+
+  async #write(resident: StoredName, to: LogKey): Promise<void> {
+    if (resident.shard.status.kind !== 'running') throw new Error(`${resident.key} is leaving`)
+    const activation = this.#init.residents.activationOf(resident)
+    await activation.copyTo(to) // [copy-without-object]
+    void this.#init.mesh.background.spend('compaction', 0, activation.log.now?.bytes) // The next names wait for it.
+  }
+}

@@ -1,0 +1,399 @@
+// Decides what becomes of the older journals that the shards here have as segments (ADR 0042). One in which few actors
+// sleep is compacted: what is needed of it is copied, and the shards drop it with `trim`, so that it can be retired. Any
+// other stays as a cold segment, until half of it is garbage. All this follows from the registry, so it continues after any
+// interruption.
+//
+// - [copy-before-drop] A shard drops a segment only after each of its names there was copied. A name that fails keeps
+//   only its own shard from that.
+// - [count-before-drop] The creations and deletions in a segment are counted before it is dropped.
+// - [move-rewrites-nothing] A shard that has moved leaves its records in the open journal of its former owner, unless that is
+//   tiny, or the shard keeps returning to it. When the journal has ended, it is judged like any other.
+
+import { type ActorKey, isHashed, type LogKey, peerOfBoot } from '../../../../mesh/ids.ts'
+import { classKey, sameClass } from '../../../../mesh/registry/class.ts'
+import { isBeforeErasure } from '../../../../mesh/registry/erasure.ts'
+import type { JournalEntry, Segment, ShardEntry, Tally } from '../../../../mesh/registry/types.ts'
+import { Backoff, Debounce, sleep } from '../../../ports/timing.ts'
+import type { Extent } from '../index/cold-segment-index.ts'
+import type { JournalReader } from '../read/journal-reader.ts'
+import { EXPIRY_LOOK_MS } from '../read/passive.ts'
+import type { CompactionWriter } from './compaction-writer.ts'
+import type { CompactionParts } from './parts.ts'
+import { sleepingBytes } from './sleeping-bytes.ts'
+
+/** Names that are copied at a time: enough to fill a block and share a sync, few enough to leave room for calls. */
+const NAMES_AT_A_TIME = 128
+/** Limits such a batch by the size of its states in memory. Those on disk are bounded by their journal. */
+const BYTES_AT_A_TIME = 2 * 1024 * 1024
+/** Keeps a command much smaller than a registry block. */
+const SHARDS_PER_COMMAND = 500
+/** A journal with less live data than this share of a full one is compacted, because that is cheap. */
+const FEW = 1 / 64
+/**
+ * A cold segment is sparse if less than this share of it is needed, as in Kafka's log cleaner. So cold segments take at most
+ * twice their live data, and compaction writes at most one byte for each that it frees.
+ */
+const SPARSE = 1 / 2
+/** A cold segment with less live data than this share of a full journal is sparse, too, so that small ones are merged. */
+const SMALL = 1 / 5
+/** Of one shard in one open journal. Each move adds one, and during an upgrade a shard may move every second. */
+const MOST_SEGMENTS = 4
+/** The least time between two estimates of live data ("weighings") in cold segments. */
+const WEIGH_MS = 1000
+/** For each cold segment. A weighing costs as much as hundreds of calls, and in an app the deletions never end. */
+const REST_AFTER_DELETIONS_MS = 20_000
+/** Tombstones expire without an event, so all cold segments are weighed again in each such period of the wall clock. */
+const PERIOD_MS = 6 * 3600_000
+const RETRY_FIRST_MS = 100
+const RETRY_MOST_MS = 5000
+
+/** A journal, and the shards here that have it as a segment. */
+export interface Use {
+  readonly journal: JournalEntry
+  readonly extent: Extent
+  readonly shards: ReadonlyMap<ActorKey, ShardEntry>
+}
+
+export function usesOf(
+  { mesh, residents }: CompactionParts,
+  shards = residents.running(),
+): ReadonlyMap<LogKey, Use> {
+  const uses = new Map<LogKey, Use & { extent: Segment; shards: Map<ActorKey, ShardEntry> }>()
+  for (const shard of shards)
+    for (const segment of shard.segments) {
+      const use = uses.get(segment.journal) ?? {
+        journal: mesh.registry!.journals.get(segment.journal)!,
+        extent: segment,
+        shards: new Map(),
+      }
+      if (segment.length > use.extent.length) use.extent = segment
+      uses.set(segment.journal, use)
+      use.shards.set(shard.key, shard)
+    }
+  return uses
+}
+
+export const segmentsIn = ({ segments }: ShardEntry, journal: LogKey): readonly Segment[] =>
+  segments.filter((segment) => segment.journal === journal)
+
+interface KnownColdSegment {
+  /** The shards that it was checked for, with their epochs. */
+  readonly surveyed: Map<ActorKey, number>
+  verdict: Verdict | undefined
+  /** {@link Compactor.#changes} when it was weighed. */
+  weighedAt: number
+}
+
+type Verdict = 'compact' | 'sparse' | 'keep'
+
+export class Compactor {
+  readonly #init: CompactionParts
+  readonly #compactionWriter: CompactionWriter
+  /** Journals that are being worked on, or wait for a retry. */
+  readonly #busy = new Set<LogKey>()
+  /** By open journal: the shards that leave their records in it [move-rewrites-nothing]. */
+  readonly #staying = new Map<LogKey, ReadonlyMap<ActorKey, ShardEntry>>()
+  /** The bytes of recent journals. */
+  readonly #sizes = new Map<LogKey, number>()
+  readonly #pauses = new Map<LogKey, Backoff>()
+  readonly #coldSegments = new Map<LogKey, KnownColdSegment>()
+  /** There can be hundreds of cold segments, so they take turns. */
+  #isOnColdSegment = false
+  /** Counts the events after which less of a cold segment may be needed. */
+  #changes = 0
+  #mayWeighAt = Number.NEGATIVE_INFINITY
+  #mayHeedDeletionsAt = Number.NEGATIVE_INFINITY
+  #period = 0
+  readonly #later: Debounce
+  readonly #expiry: Debounce
+  readonly #deletions: Debounce
+  #stopped = false
+
+  constructor(init: CompactionParts, compactionWriter: CompactionWriter) {
+    this.#init = init
+    this.#compactionWriter = compactionWriter
+    this.#later = new Debounce(init.clock, WEIGH_MS, () => this.look())
+    this.#expiry = new Debounce(init.clock, EXPIRY_LOOK_MS, () => this.look())
+    this.#deletions = new Debounce(init.clock, WEIGH_MS, () => {
+      this.#mayHeedDeletionsAt = init.clock.now() + REST_AFTER_DELETIONS_MS * this.#coldSegments.size
+      this.#changes++
+      this.look()
+    })
+  }
+
+  /** A journal was rolled. Its records have made garbage of older ones. */
+  rolled(): void {
+    this.#changes++
+  }
+
+  /** An actor was deleted. A short record can make much garbage, so this does not wait for a roll. */
+  deleted(): void {
+    if (!this.#stopped)
+      this.#deletions.ask(Math.max(WEIGH_MS, this.#mayHeedDeletionsAt - this.#init.clock.now()))
+  }
+
+  /** The registry has changed. */
+  look(uses = usesOf(this.#init)): void {
+    if (this.#stopped) return
+    for (const known of [this.#coldSegments, this.#pauses, this.#staying, this.#sizes])
+      for (const key of known.keys()) if (!uses.has(key)) known.delete(key)
+    const free = [...uses.values()].filter(({ journal }) => !this.#busy.has(journal.key))
+    // At once: a recent journal has its index in memory, and nobody replaces its lost replicas.
+    for (const use of free)
+      if (use.journal.coldSegment === undefined && this.#unsettled(use).length > 0)
+        void this.#work(use, this.#settle(use))
+    if (!this.#isOnColdSegment) this.#tend(free.filter(({ journal }) => journal.coldSegment !== undefined))
+    this.#noteBacklog(uses)
+  }
+
+  /** An erasure does not count. It rewrites everything, and calls do not add to it [background-keeps-up]. */
+  #noteBacklog(uses: ReadonlyMap<LogKey, Use>): void {
+    let bytes = 0
+    for (const [key, { journal }] of uses)
+      if (this.#coldSegments.get(key)?.verdict === 'compact') bytes += journal.coldSegment!.bytes
+      else if (journal.coldSegment === undefined && journal.status.kind !== 'open')
+        bytes += this.#sizes.get(key) ?? 0
+    this.#init.mesh.background.backlog.compaction = bytes
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#later.stop()
+    this.#expiry.stop()
+    this.#deletions.stop()
+  }
+
+  async #work({ journal: { key, coldSegment } }: Use, work: Promise<void>): Promise<void> {
+    this.#busy.add(key)
+    if (coldSegment) this.#isOnColdSegment = true
+    // A segment could not be read, an actor has left, or there was no head. The registry still says what has to be done.
+    const hasFailed = await work.then(
+      () => false,
+      () => true,
+    )
+    if (coldSegment) this.#isOnColdSegment = false
+    if (hasFailed && !this.#stopped) {
+      const pause = this.#pauses.get(key) ?? new Backoff(RETRY_FIRST_MS, RETRY_MOST_MS)
+      this.#pauses.set(key, pause)
+      this.#later.ask()
+      await sleep(this.#init.clock, pause.next())
+    }
+    this.#busy.delete(key)
+    this.look()
+  }
+
+  async #settle(use: Use): Promise<void> {
+    const { mesh, reader } = this.#init
+    const { key: journal, status } = use.journal
+    // Without a local replica, the size is unknown. An unreadable journal is compacted: its actors may all be in memory.
+    const bytes = this.#hasToGo(use) ? 0 : await reader.sizeHere(use.extent)
+    this.#sizes.set(journal, bytes)
+    if (status.kind === 'open') {
+      const isTiny = bytes < FEW * mesh.settings.journalMaxBytes
+      const pilesUp = use.shards.values().some((shard) => segmentsIn(shard, journal).length > MOST_SEGMENTS)
+      return isTiny || pilesUp ? this.#compact(use) : this.#surveyOpen(use)
+    }
+    const verdict = await this.#weigh(use, bytes).catch(() => 'compact')
+    if (verdict === 'compact') await this.#compact(use)
+    else await mesh.command({ kind: 'markCold', journal, bytes })
+  }
+
+  #unsettled(use: Use): readonly ShardEntry[] {
+    const { key, status, boot } = use.journal
+    // The journal of a peer that is handing over ends in a moment, and is judged then.
+    if (
+      status.kind === 'open' &&
+      this.#init.mesh.registry!.peers.get(peerOfBoot(boot))?.leaving &&
+      !this.#hasToGo(use)
+    )
+      return []
+    const staying = status.kind === 'open' && !this.#hasToGo(use) ? this.#staying.get(key) : undefined
+    return [...use.shards.values()].filter((shard) => staying?.get(shard.key)?.epoch !== shard.epoch)
+  }
+
+  async #surveyOpen(use: Use): Promise<void> {
+    await this.#countAndTrim(use, this.#unsettled(use))
+    this.#staying.set(use.journal.key, use.shards)
+  }
+
+  #tend(coldSegments: readonly Use[]): void {
+    const period = Math.floor(this.#init.clock.wall() / PERIOD_MS)
+    if (period !== this.#period) this.#changes++
+    this.#period = period
+    if (coldSegments.length > 0) this.#expiry.ask()
+
+    // One sparse cold segment is left alone. Its actors would only make the next journal a sparse one, again and again.
+    const sparse = coldSegments.filter((use) => this.#known(use).verdict === 'sparse')
+    for (const alike of Map.groupBy(sparse, ({ journal }) => classKey(journal.class)).values())
+      if (alike.length > 1) for (const use of alike) this.#known(use).verdict = 'compact'
+
+    const fresh = coldSegments.find((use) => this.#unsurveyed(use).length > 0)
+    if (fresh) return void this.#work(fresh, this.#survey(fresh))
+    // The oldest first, because that makes tombstones in the others unnecessary.
+    const [due] = coldSegments
+      .filter((use) => this.#known(use).verdict === 'compact' || this.#hasToGo(use))
+      .sort((a, b) => a.journal.order - b.journal.order)
+    if (due) return void this.#work(due, this.#compact(due))
+    const [oldest] = coldSegments.toSorted((a, b) => this.#known(a).weighedAt - this.#known(b).weighedAt)
+    if (oldest === undefined || this.#known(oldest).weighedAt === this.#changes) return
+    if (this.#init.clock.now() < this.#mayWeighAt) this.#later.ask()
+    else void this.#work(oldest, this.#weighAgain(oldest))
+  }
+
+  #known({ journal: { key } }: Use): KnownColdSegment {
+    const known = this.#coldSegments.get(key) ?? { surveyed: new Map(), verdict: undefined, weighedAt: -1 }
+    this.#coldSegments.set(key, known)
+    return known
+  }
+
+  #unsurveyed(use: Use): readonly ShardEntry[] {
+    const { surveyed } = this.#known(use)
+    return [...use.shards.values()].filter(({ key, epoch }) => surveyed.get(key) !== epoch)
+  }
+
+  /** Whether the journal must be compacted: for an erasure, or because a shard's journal class has changed. */
+  #hasToGo({ journal, shards }: Use): boolean {
+    return (
+      isBeforeErasure(this.#init.mesh.registry!, journal) ||
+      shards.values().some(({ options }) => !sameClass(options.class, journal.class))
+    )
+  }
+
+  async #weighAgain(use: Use): Promise<void> {
+    const weighedAt = this.#changes
+    this.#mayWeighAt = this.#init.clock.now() + WEIGH_MS
+    const verdict = await this.#weigh(use, use.journal.coldSegment!.bytes)
+    Object.assign(this.#known(use), { verdict, weighedAt })
+    if (verdict === 'compact') this.#changes++ // tombstones in other segments may become droppable
+  }
+
+  async #weigh({ extent }: Use, bytes: number): Promise<Verdict> {
+    if (bytes === 0) return 'compact'
+    const { journalMaxBytes, journalMaxBlocks } = this.#init.mesh.settings
+    const full = Math.max(bytes, Math.min(journalMaxBytes, (bytes * journalMaxBlocks) / extent.length))
+    const needed = bytes < FEW * full ? 0 : await sleepingBytes(this.#init, this.#compactionWriter, extent)
+    if (needed < FEW * full) return 'compact'
+    return needed < Math.max(SPARSE * bytes, SMALL * full) ? 'sparse' : 'keep'
+  }
+
+  /** Every shard of a host gets each of its journals as a segment. Those that have nothing in one that stays drop it. */
+  async #countAndTrim(use: Use, shards: readonly ShardEntry[]): Promise<void> {
+    const present = await this.#count(use, shards)
+    await this.#trim(
+      use,
+      shards.filter(({ key }) => !present.has(key)),
+    )
+  }
+
+  async #survey(use: Use): Promise<void> {
+    await this.#countAndTrim(use, this.#unsurveyed(use))
+    const { surveyed } = this.#known(use)
+    surveyed.clear()
+    for (const { key, epoch } of use.shards.values()) surveyed.set(key, epoch)
+  }
+
+  /** [count-before-drop]. Resolves with the shards that have records in the journal. */
+  async #count({ extent }: Use, shards: readonly ShardEntry[]): Promise<ReadonlySet<ActorKey>> {
+    const { mesh, reader } = this.#init
+    const summary = new Map(shards.length === 0 ? [] : await reader.summary(extent))
+    const untold = shards.flatMap((shard) => {
+      const epochs = segmentsIn(shard, extent.journal).map(({ epoch }) => epoch)
+      const isTold = ([epoch, created, deleted]: Tally): boolean =>
+        shard.census?.tallies.some(
+          (told) => told[0] === epoch && told[1] >= created && told[2] >= deleted,
+        ) === true
+      const tallies = summary.get(shard.key)?.filter((tally) => epochs.includes(tally[0]) && !isTold(tally))
+      return tallies?.map((tally) => ({ shard: shard.key, tally })) ?? []
+    })
+    if (untold.length > 0) await mesh.command({ kind: 'counted', shards: untold })
+    return new Set(summary.keys())
+  }
+
+  async #compact(use: Use): Promise<void> {
+    const { residents } = this.#init
+    const { key: journal } = use.journal
+    const left = new Map(use.shards)
+    const shardOf = (name: ActorKey): ShardEntry | undefined => left.get(residents.shardOf(name)?.key ?? name)
+    const unread = [...left.values()].filter(
+      (shard) =>
+        isHashed(shard.key) &&
+        segmentsIn(shard, journal).some(
+          (segment) => segment.length > 0 && !residents.isInMemory(segment, shard),
+        ),
+    )
+    for (const { options } of unread) this.#init.journals.prepare(options.class) // it opens while the names are read
+    // Names that are known without reading come first, because the journal may be out of reach.
+    const known = [...left.values()].flatMap((shard) =>
+      isHashed(shard.key) ? (unread.includes(shard) ? [] : residents.namesIn(shard)) : shard.key,
+    )
+    const failed = new Set<ShardEntry | undefined>()
+    const copy = async (names: readonly ActorKey[]): Promise<void> => {
+      const own = names.filter((name) => shardOf(name) !== undefined)
+      for (const alike of Map.groupBy(own, (name) => classKey(shardOf(name)!.options.class)).values()) {
+        const wanted = alike.map(shardOf).find(Boolean)?.options.class
+        for (const name of wanted ? await this.#compactionWriter.copy(wanted, alike, journal) : [])
+          failed.add(shardOf(name)) // [copy-before-drop]
+      }
+    }
+    for (const names of this.#portionsOf(known)) await copy(names)
+    const done = [...left.values()].filter((shard) => !unread.includes(shard))
+    await this.#trim(
+      use,
+      done.filter((shard) => !failed.has(shard)),
+    )
+    for (const { key } of done) left.delete(key)
+
+    if (unread.length > 0)
+      for await (const names of pagesOfNames(this.#init.reader, use.extent)) await copy(names)
+    await this.#count(use, unread)
+    await this.#trim(
+      use,
+      unread.filter((shard) => !failed.has(shard)),
+    )
+    if (failed.size > 0) throw new Error(`some actors could not be copied out of ${journal}`)
+  }
+
+  *#portionsOf(names: readonly ActorKey[]): Iterable<readonly ActorKey[]> {
+    let [from, bytes] = [0, 0]
+    for (const [n, name] of names.entries()) {
+      bytes += this.#init.residents.awake.get(name)?.log.now?.bytes ?? 0
+      if (n + 1 - from < NAMES_AT_A_TIME && bytes < BYTES_AT_A_TIME && n + 1 < names.length) continue
+      yield names.slice(from, n + 1)
+      from = n + 1
+      bytes = 0
+    }
+  }
+
+  async #trim({ journal: { key: journal } }: Use, shards: readonly ShardEntry[]): Promise<void> {
+    const { mesh, boot } = this.#init
+    for (let from = 0; from < shards.length && !this.#stopped; from += SHARDS_PER_COMMAND) {
+      const some = shards.slice(from, from + SHARDS_PER_COMMAND).map((shard) => ({
+        shard: shard.key,
+        epoch: shard.epoch,
+        upTo: Math.max(...segmentsIn(shard, journal).map(({ epoch }) => epoch)),
+      }))
+      const forgotten = [...this.#compactionWriter.forgottenAt]
+      await mesh.command({
+        kind: 'trim',
+        journal,
+        boot,
+        shards: some,
+        ...(forgotten.length > 0 && { forgotten }),
+      })
+    }
+  }
+}
+
+/** The names with any record in a journal, a few at a time. */
+export async function* pagesOfNames(
+  reader: JournalReader,
+  extent: Extent,
+  prefix = '',
+): AsyncGenerator<readonly ActorKey[]> {
+  for (let after = ''; ; ) {
+    const names = await reader.names(extent, { prefix, after, limit: NAMES_AT_A_TIME })
+    yield names
+    if (names.length < NAMES_AT_A_TIME) return
+    after = names.at(-1)!
+  }
+}

@@ -1,0 +1,59 @@
+// What compaction needs of its host. Only a name's activation may write its records [one-activation], so compaction finds
+// out what to copy, and asks the activation to do it.
+
+import type { ActorLog, Slicing, WrittenSnapshot } from '../../../../checkpoint/records/actor-log.ts'
+import type { Keyring } from '../../../../checkpoint/records/keyring.ts'
+import type { ActorKey, BootId, LogKey } from '../../../../mesh/ids.ts'
+import type { Segment, ShardEntry } from '../../../../mesh/registry/types.ts'
+import type { MeshHandle } from '../../../driver/mesh-handle.ts'
+import type { Clock } from '../../../ports/ports.ts'
+import type { ActorTypes } from '../../type/known-types.ts'
+import type { JournalReader } from '../read/journal-reader.ts'
+import type { Passive } from '../read/passive.ts'
+import type { Newest } from '../read/restore.ts'
+import type { JournalWriter } from '../write/journal-writer.ts'
+
+/** An activation, as compaction sees it. */
+interface RecordWriter {
+  readonly log: { readonly now: ActorLog | undefined }
+  readonly jobs: { readonly usedAt: number }
+  copyTo(journal: LogKey): Promise<unknown>
+}
+
+/** What a host knows of a name. Valid only until the next `await`. */
+export interface StoredName<Writer = RecordWriter> {
+  readonly key: ActorKey
+  readonly shard: ShardEntry
+  readonly activation: Writer | undefined
+  /** Its newest record. Undefined if it has none. */
+  readonly last: Pick<Passive, 'incarnation' | 'sequence' | 'absence' | 'endedAt' | 'isHalted'> | undefined
+  /** Where its newest acknowledged record is, if that is known. */
+  readonly journal: LogKey | undefined
+  /** Defined if it was found in a segment. */
+  readonly newest?: Newest | undefined
+  /** Defined if this boot has written it into a few blocks. */
+  readonly written?: WrittenSnapshot | undefined
+}
+
+/** Implemented and explained in host/residents.ts. */
+interface StoredNames {
+  readonly awake: ReadonlyMap<ActorKey, RecordWriter>
+  running(): readonly ShardEntry[]
+  shardOf(key: ActorKey): ShardEntry | undefined
+  namesIn(shard: ShardEntry): readonly ActorKey[]
+  isInMemory(segment: Segment, shard: ShardEntry): boolean
+  with<Result>(key: ActorKey, work: (name: StoredName) => Result | Promise<Result>): Promise<Result>
+  activationOf(name: StoredName): RecordWriter
+}
+
+export interface CompactionParts {
+  readonly boot: BootId
+  readonly mesh: MeshHandle
+  readonly clock: Clock
+  readonly types: ActorTypes
+  readonly reader: JournalReader
+  readonly journals: JournalWriter
+  readonly cipher: Keyring | undefined
+  readonly slicing: Slicing
+  readonly residents: StoredNames
+}

@@ -1,0 +1,73 @@
+// Estimates the live data in a journal, which compaction would have to copy. It looks at a sample of the
+// records, so the cost does not depend on the journal. Actors in use do not count: they soon write into the next journal.
+
+import { type AnyEntry, isTombstone, readEntries } from '../../../../checkpoint/records/records.ts'
+import { typeOfActor } from '../../../../mesh/ids.ts'
+import { seemsPromised } from '../../type/kept-history.ts'
+import type { Extent } from '../index/cold-segment-index.ts'
+import type { CompactionWriter } from './compaction-writer.ts'
+import type { CompactionParts, StoredName } from './parts.ts'
+
+const IN_USE_MS = 2000
+const BLOCKS = 32
+const RECORDS_PER_BLOCK = 8
+
+/** Rejects if the journal cannot be read. The shards of other hosts are taken to be like those here. */
+export async function sleepingBytes(
+  parts: CompactionParts,
+  compactionWriter: CompactionWriter,
+  { journal, length }: Extent,
+): Promise<number> {
+  const { mesh, reader, residents, types, clock, boot } = parts
+
+  const isNeeded = (resident: StoredName, record: AnyEntry, block: number): boolean | Promise<boolean> => {
+    const { key, last, activation, newest, written } = resident
+    if (last?.incarnation !== record.incarnation) return false
+    const isInUse = activation !== undefined && clock.now() - activation.jobs.usedAt < IN_USE_MS
+    const chain = newest?.blocks ?? (written ? [written.index, ...written.deltas] : [])
+    const isInChain =
+      record.kind !== 'carried' && (record.sequence === last.sequence || chain.includes(block))
+    const isThere = !isInUse && resident.journal === journal && isInChain
+    if (isTombstone(last))
+      return (
+        isThere && record.sequence === last.sequence && compactionWriter.needsTombstone(resident, journal)
+      )
+    if (isThere && (newest === undefined || newest.wakeAt !== undefined)) return true
+    const kept = types.find(typeOfActor(key))?.history
+    const newer = last.sequence - record.sequence
+    return kept !== undefined && seemsPromised(kept, newer, clock.wall() - record.at)
+  }
+
+  const blocks = Math.min(BLOCKS, length)
+  const bytes = { named: 0, here: 0, needed: 0 }
+  for (let n = 0; n < blocks; n++) {
+    const index = Math.floor(((n + 0.5) * length) / blocks)
+    const [block] = await reader.blocksAt(journal, [index])
+    await mesh.background.spend('compaction', RECORDS_PER_BLOCK, block!.length)
+    const share = (block!.length * length) / blocks / RECORDS_PER_BLOCK
+    const looks = sampleOf(block!).map(async (record) => {
+      const shard = mesh.registry?.shards.of(record.actor)
+      if (!shard?.segments.some((segment) => segment.journal === journal)) return
+      bytes.named += share
+      if (shard.owner !== boot) return
+      bytes.here += share
+      if (await residents.with(record.actor, (resident) => isNeeded(resident, record, index)))
+        bytes.needed += share
+    })
+    await Promise.all(looks)
+  }
+  return bytes.here === 0 ? 0 : (bytes.needed / bytes.here) * bytes.named
+}
+
+/** Records at equal distances in bytes, so a large one can be there several times. */
+function sampleOf(block: Uint8Array): readonly AnyEntry[] {
+  const entries = readEntries(block)
+  const lineBytes = (entries[0]?.offset ?? 0) / entries.length
+  const sample: AnyEntry[] = []
+  let end = 0
+  for (const entry of entries) {
+    end += lineBytes + entry.length
+    while (((sample.length + 0.5) * block.length) / RECORDS_PER_BLOCK < end) sample.push(entry)
+  }
+  return sample
+}

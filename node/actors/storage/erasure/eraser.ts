@@ -1,0 +1,137 @@
+// One peer's part in an erasure (mesh/registry/erasure.ts): it orders one, and purges its own files. The registry says
+// whether a purge is due, so a peer that was away or has crashed makes up for it.
+//
+// - [purge-after-drop] A peer purges its files only after it has dropped the logs that the erasure has retired.
+
+import type { LogStore } from '../../../../checkpoint/store/port.ts'
+import { generationOf } from '../../../../mesh/generation.ts'
+import type { PeerId } from '../../../../mesh/ids.ts'
+import type { LogHardState } from '../../../../mesh/log-types.ts'
+import { knownNames } from '../../../../mesh/peer-names.ts'
+import { TERMS_KEPT, uncompactedShards, unpurgedPeers } from '../../../../mesh/registry/erasure.ts'
+import type { Erasure } from '../../../../mesh/registry/types.ts'
+import { BadInputError, MeshUnavailableError } from '../../../api/errors.ts'
+import type { EraseOptions, EraseOutcome } from '../../../api/node.ts'
+import { checkNames } from '../../../api/option-names.ts'
+import type { MeshHandle } from '../../../driver/mesh-handle.ts'
+import { checkHost } from '../../../driver/rights.ts'
+import type { Clock } from '../../../ports/ports.ts'
+import type { RuntimeLogger } from '../../../ports/runtime-events.ts'
+import { Debounce, pollUntil } from '../../../ports/timing.ts'
+import type { Indexes } from '../index/indexes.ts'
+
+interface EraserParts {
+  readonly mesh: MeshHandle
+  readonly clock: Clock
+  readonly store: LogStore
+  readonly indexes: Indexes
+  readonly logger: RuntimeLogger
+}
+
+/** Enough to rewrite a few gigabytes. */
+const DEFAULT_WAIT_MS = 10 * 60_000
+/** Dropping a log takes a few syncs, and no event reports its end. */
+const LOOK_MS = 100
+/** The pause after a failed purge. Long, because a purge rewrites the whole store, and the disk may be full. */
+const RETRY_MS = 60_000
+
+export class Eraser {
+  readonly #init: EraserParts
+  readonly #purgeRows: () => Promise<void>
+  readonly #look: Debounce
+  readonly #retry: Debounce
+  #isPurging = false
+  #stopped = false
+
+  constructor(init: EraserParts, purgeRows: () => Promise<void>) {
+    this.#purgeRows = purgeRows
+    this.#init = init
+    this.#look = new Debounce(init.clock, LOOK_MS, () => this.registryChanged())
+    this.#retry = new Debounce(init.clock, RETRY_MS, () => this.#purgeEnded())
+  }
+
+  async erase(options: EraseOptions = {}): Promise<EraseOutcome> {
+    const { mesh, clock } = this.#init
+    checkHost(mesh, 'erasing')
+    checkNames(options, { waitMs: true, check: true }, 'options')
+    const { waitMs = DEFAULT_WAIT_MS, check } = options
+    if (!(waitMs >= 0)) throw new BadInputError(`waitMs is ${waitMs}: give 0 or more milliseconds`)
+    if (check) await mesh.catchUp()
+    else {
+      const result = await mesh.command({ kind: 'erase', at: 0, answers: true })
+      if (!result.ok) throw new MeshUnavailableError(`the erasure has not begun: ${result.detail}`)
+    }
+    const isAway = (peer: PeerId): boolean =>
+      !mesh
+        .members()
+        .some((each) => each.peer === peer && each.liveness !== 'dead' && each.liveness !== 'left')
+    await pollUntil(
+      clock,
+      () => unpurgedPeers(mesh.registry!).every(isAway),
+      waitMs,
+      () => this.#stopped,
+    )
+    return this.#outcome()
+  }
+
+  registryChanged(): void {
+    const { mesh } = this.#init
+    const { registry } = mesh
+    if (this.#isPurging || this.#stopped || !mesh.admitted || registry?.erasure.left === undefined) return
+    if (!unpurgedPeers(registry).includes(mesh.self)) return
+    const { erasure, journals } = registry
+    const term = mesh.pointer!.term
+    const old = mesh.logsOnDisk.filter((log) => isBefore(erasure, log) && !journals.has(log.key))
+    const isAboutToGo = ({ retired, class: logClass, order }: LogHardState): boolean =>
+      retired === true || (logClass === 'registry' && generationOf(order) === generationOf(term))
+    if (old.some(isAboutToGo))
+      this.#look.ask() // [purge-after-drop]
+    else void this.#purge(erasure.round, old.length > 0)
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#look.stop()
+    this.#retry.stop()
+  }
+
+  async #purge(round: number, retains: boolean): Promise<void> {
+    const { mesh, store, indexes, logger } = this.#init
+    this.#isPurging = true
+    try {
+      await store.purge()
+      await indexes.purge()
+      await this.#purgeRows()
+      const result = await mesh.command({ kind: 'purged', round, retains })
+      if (!result.ok) throw new Error(result.detail)
+      this.#purgeEnded()
+    } catch (err) {
+      if (this.#stopped) return
+      logger.warn(
+        { err },
+        'erasing deleted data from the files of this peer failed. It is tried again in a minute',
+      )
+      this.#retry.ask()
+    }
+  }
+
+  #purgeEnded(): void {
+    this.#isPurging = false
+    this.registryChanged()
+  }
+
+  #outcome(): EraseOutcome {
+    const { mesh } = this.#init
+    const registry = mesh.registry!
+    const { at, left, purged } = registry.erasure
+    const nameOf = knownNames(mesh)
+    const named = (peer: PeerId) => ({ peerId: peer, name: nameOf(peer) })
+    const pending = unpurgedPeers(registry).map(named)
+    const retaining = purged.flatMap(({ peer, retains }) => (retains ? named(peer) : []))
+    const shards = uncompactedShards(registry).map(({ key }) => key)
+    return { at, done: left === 0 && pending.length + retaining.length === 0, pending, retaining, shards }
+  }
+}
+
+const isBefore = (erasure: Erasure, { class: logClass, order }: LogHardState): boolean =>
+  order >= 0 && (logClass === 'registry' ? order <= erasure.term - TERMS_KEPT : order < erasure.order)

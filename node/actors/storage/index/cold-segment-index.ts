@@ -1,0 +1,248 @@
+// The index of the cold segments in this store, on disk: their actors by name, and by the time when they are due. It is
+// made from the logs and from nothing else, so a damaged index is deleted and made again. A cold segment is identified by
+// its opening order.
+//
+//     n <name>                   its traces in all cold segments, so one read finds an actor among any number of them
+//     j <order> <name>           all blocks of that cold segment with records of the name
+//     t <order> <time> <name>    it is due then; with the time NEVER: it has workflows that wait
+//     a <order>                  the cold segment's key and length, and whether its rows are complete
+//     s <order>                  its summary
+//
+// - [only-complete-index] The rows of a cold segment count only while they are complete. Its `a` row is written before
+//   the first of them, and deleted after the last, so the remains of a crash are found.
+
+import type { ActorKey, LogKey, Tally } from '../../../../checkpoint/mesh-types.ts'
+import { decode, encode } from '../../../../checkpoint/records/codec.ts'
+import type { JournalIndex, Trace } from '../../../../checkpoint/records/journal-index.ts'
+import { type Absence, NEVER } from '../../../../checkpoint/records/records.ts'
+import type { Throttle } from '../../../../checkpoint/records/slices.ts'
+import type { Change, SortedTable } from '../../../../checkpoint/store/sorted-table.ts'
+
+/** Names in one write. Preparing it takes some milliseconds. */
+const NAMES_PER_WRITE = 256
+/** Changing the rows of a name costs as much as indexing this many records in memory. */
+const NAME_RECORDS = 8
+/** Enough for every safe integer. */
+const DIGITS = 11
+/** Sorts after every name, because no name is this long. */
+const LAST = '\uffff'.repeat(513)
+const PRESENT = Uint8Array.of(1)
+
+/** A journal up to a length. */
+export interface Extent {
+  readonly journal: LogKey
+  readonly order: number
+  readonly length: number
+}
+
+/** A trace in the journal with that opening order. */
+export interface PlacedTrace extends Trace {
+  readonly order: number
+}
+
+/** A name with its traces, in each journal the newest first. */
+export type NameRow = readonly [actor: ActorKey, traces: readonly PlacedTrace[]]
+
+/** The first `limit` names that begin with `prefix` and come after `after`. */
+export interface NameRange {
+  readonly prefix: string
+  readonly after: string
+  readonly limit: number
+}
+
+/** An actor that was active is due at once. Its last block's index serves as its time, which keeps the order of calls. */
+export type Due = readonly [at: number, actor: ActorKey]
+
+/** Sorts before every entry. */
+export const FIRST_DUE: Due = [0, '' as ActorKey]
+
+export const dueOf = ({ wakeAt, blocks }: Trace): number => wakeAt ?? blocks.at(-1)!
+
+/** The times under which an actor is listed. */
+export const timesOf = (trace: Trace): readonly number[] => [
+  ...(dueOf(trace) === NEVER ? [] : [dueOf(trace)]),
+  ...(trace.hasWorkflows ? [NEVER] : []),
+]
+
+/** The shards that have records in a journal, each with its last tallies there. */
+export type Summary = readonly (readonly [shard: ActorKey, tallies: readonly Tally[]])[]
+
+type TraceLine = [
+  order: number,
+  incarnation: number,
+  epoch: number,
+  sequence: number,
+  blocks: readonly number[],
+  wakeAt: number | null,
+  absence: Absence | null,
+  endedAt: number | null,
+  hasWorkflows: boolean,
+  isHalted: boolean,
+]
+
+const digits = (number: number): string => number.toString(36).padStart(DIGITS, '0')
+const within = (family: 'j' | 't', order: number): string => `${family}${order.toString(36)} `
+
+/** The lowest text that the range includes. */
+export const startOf = ({ prefix, after }: NameRange): string => (after < prefix ? prefix : `${after}\0`)
+
+export class ColdSegmentIndex {
+  readonly #table: SortedTable
+  readonly #throttle: Throttle
+
+  constructor(table: SortedTable, throttle: Throttle) {
+    this.#table = table
+    this.#throttle = throttle
+  }
+
+  /** Every cold segment with rows here. */
+  async list(): Promise<readonly (Extent & { readonly isComplete: boolean })[]> {
+    const rows = await this.#table.range('a', 'b', Number.POSITIVE_INFINITY)
+    return rows.map(([, value]) => decode(value) as Extent & { isComplete: boolean })
+  }
+
+  /** `index` has read all of the cold segment. Only one cold segment may be added or removed at a time. */
+  async add(extent: Extent, index: JournalIndex, summary: Summary): Promise<void> {
+    const { order, length } = extent
+    const names = [...index.actors()]
+    await this.#table.write([lineOf(extent, false)]) // [only-complete-index]
+    for (let from = 0; from < names.length; from += NAMES_PER_WRITE) {
+      const changes: Change[] = []
+      for (const [actor, others] of await this.find(names.slice(from, from + NAMES_PER_WRITE))) {
+        await this.#throttle(NAME_RECORDS)
+        const traces = index.traces(actor, length)
+        changes.push(rowOf(actor, [...others, ...traces.map((trace) => ({ ...trace, order }))]))
+        changes.push([within('j', order) + actor, encode(index.blocks(actor, length))])
+        for (const at of traces.flatMap(timesOf))
+          changes.push([within('t', order) + digits(at) + actor, PRESENT])
+      }
+      await this.#table.write(changes)
+    }
+    await this.#table.write([[`s${order}`, encode(summary)], lineOf(extent, true)])
+  }
+
+  async remove(extent: Extent): Promise<void> {
+    const { order } = extent
+    await this.#table.write([lineOf(extent, false)]) // [only-complete-index]
+    for (let after = ''; ; ) {
+      const names = await this.namesIn(order, { prefix: '', after, limit: NAMES_PER_WRITE })
+      if (names.length === 0) return this.#table.write([[`s${order}`], [`a${order}`]])
+      const changes: Change[] = []
+      for (const [actor, traces] of await this.find(names)) {
+        await this.#throttle(NAME_RECORDS)
+        changes.push(
+          rowOf(
+            actor,
+            traces.filter((trace) => trace.order !== order),
+          ),
+          [within('j', order) + actor],
+        )
+        for (const trace of traces)
+          if (trace.order === order)
+            for (const at of timesOf(trace)) changes.push([within('t', order) + digits(at) + actor])
+      }
+      await this.#table.write(changes)
+      after = names.at(-1)!
+    }
+  }
+
+  async find(actors: readonly ActorKey[]): Promise<readonly NameRow[]> {
+    const values = await this.#table.get(actors.map((actor) => `n${actor}`))
+    return actors.map((actor, n) => [actor, tracesIn(values[n])])
+  }
+
+  async range(range: NameRange): Promise<readonly NameRow[]> {
+    const rows = await this.#table.range(`n${startOf(range)}`, `n${range.prefix}${LAST}`, range.limit)
+    return rows.map(([key, value]) => [key.slice(1) as ActorKey, tracesIn(value)])
+  }
+
+  async namesIn(order: number, range: NameRange): Promise<readonly ActorKey[]> {
+    const start = within('j', order)
+    const rows = await this.#table.range(start + startOf(range), start + range.prefix + LAST, range.limit)
+    return rows.map(([key]) => key.slice(start.length) as ActorKey)
+  }
+
+  async blocks(order: number, actor: ActorKey): Promise<readonly number[]> {
+    const [value] = await this.#table.get([within('j', order) + actor])
+    return value === undefined ? [] : (decode(value) as number[])
+  }
+
+  async due(order: number, [at, actor]: Due, limit: number): Promise<readonly Due[]> {
+    const start = within('t', order)
+    const rows = await this.#table.range(`${start}${digits(at)}${actor}\0`, start + LAST, limit)
+    const name = start.length + DIGITS
+    return rows.map(([key]) => [
+      Number.parseInt(key.slice(start.length, name), 36),
+      key.slice(name) as ActorKey,
+    ])
+  }
+
+  async summary(order: number): Promise<Summary> {
+    const [value] = await this.#table.get([`s${order}`])
+    // An empty summary would let every shard drop the cold segment.
+    if (value === undefined) throw new Error(`cold segment ${order} has no summary`)
+    return decode(value) as Summary
+  }
+}
+
+const lineOf = ({ journal, order, length }: Extent, isComplete: boolean): Change => [
+  `a${order}`,
+  encode({ journal, order, length, isComplete }),
+]
+
+function rowOf(actor: ActorKey, traces: readonly PlacedTrace[]): Change {
+  const lines = traces.map(
+    ({
+      order,
+      incarnation,
+      epoch,
+      sequence,
+      blocks,
+      wakeAt = null,
+      absence = null,
+      endedAt = null,
+      hasWorkflows = false,
+      isHalted = false,
+    }): TraceLine => [
+      order,
+      incarnation,
+      epoch,
+      sequence,
+      blocks,
+      wakeAt,
+      absence,
+      endedAt,
+      hasWorkflows,
+      isHalted,
+    ],
+  )
+  return lines.length === 0 ? [`n${actor}`] : [`n${actor}`, encode(lines)]
+}
+
+const tracesIn = (value: Uint8Array | undefined): readonly PlacedTrace[] =>
+  value === undefined
+    ? []
+    : (decode(value) as TraceLine[]).map(
+        ([
+          order,
+          incarnation,
+          epoch,
+          sequence,
+          blocks,
+          wakeAt,
+          absence,
+          endedAt,
+          hasWorkflows,
+          isHalted,
+        ]) => ({
+          order,
+          incarnation,
+          epoch,
+          sequence,
+          blocks,
+          wakeAt: wakeAt ?? undefined,
+          ...(absence && { absence, endedAt: endedAt ?? undefined }),
+          ...(hasWorkflows && { hasWorkflows }),
+          ...(isHalted && { isHalted }),
+        }),
+      )

@@ -1,0 +1,441 @@
+// Indexes the journals in this peer's store by actor. Recent journals have an index in memory. Cold segments get one on
+// disk, in the background, as soon as this store has all their blocks.
+//
+// Each answer is undefined if this store lacks blocks that it would depend on.
+//
+// - [replicas-index-ahead] A replica indexes the open journals of hosts with many actors while they grow. So it can take
+//   over their shards at once. Such journals become cold segments, and would be indexed then anyway.
+// - [awaited-index-does-not-rest] Indexing is background work, except while a call or an alarm may be waiting for it.
+//   Memory waits for it, too, if a cold segment has very many names: they leave memory only when they are on disk.
+
+import { JournalIndex, type KeepBlock } from '../../../../checkpoint/records/journal-index.ts'
+import { UnreadableBlock } from '../../../../checkpoint/records/records.ts'
+import type { Throttle } from '../../../../checkpoint/records/slices.ts'
+import type { LogStore } from '../../../../checkpoint/store/port.ts'
+import { placeOf, type SortedTable } from '../../../../checkpoint/store/sorted-table.ts'
+import { type ActorKey, type BootId, compareIds, type LogKey } from '../../../../mesh/ids.ts'
+import { sizeOf } from '../../../../mesh/registry/shard-table.ts'
+import type { JournalEntry, Tally } from '../../../../mesh/registry/types.ts'
+import type { MeshHandle } from '../../../driver/mesh-handle.ts'
+import type { Clock } from '../../../ports/ports.ts'
+import { Debounce, Signal } from '../../../ports/timing.ts'
+import {
+  ColdSegmentIndex,
+  type Due,
+  type Extent,
+  type NameRange,
+  type NameRow,
+  type Summary,
+  startOf,
+  timesOf,
+} from './cold-segment-index.ts'
+import { blocksUpTo, type HistoryLine, type HistoryRequest, historyOf } from './history-scan.ts'
+import type { Rows, Wanted } from './journal-requests.ts'
+
+const AGAIN_MS = 5000
+const AHEAD_EVERY_MS = 1000
+/** With fewer actors, their newest records are near the end of a journal, and the rest is history. */
+const MANY_ACTORS = 2000
+/** They take some megabytes at each replica, and twice as much at their host. */
+const MANY_NAMES = 30_000
+/** Awaited indexing still yields to the event loop after this many records, which take some milliseconds. */
+const RECORDS_PER_SLICE = 2048
+
+export interface IndexesInit {
+  readonly mesh: MeshHandle
+  readonly store: LogStore
+  readonly table: SortedTable
+  readonly clock: Clock
+  readonly pause: () => Promise<void>
+  readonly keep: KeepBlock
+  /** Another cold segment is in the index on disk. */
+  readonly added: () => void
+  readonly failed: (error: unknown) => void
+}
+
+/** The index on disk has failed, and is made again. */
+export class IndexFailed extends Error {}
+
+export class Indexes {
+  readonly #init: IndexesInit
+  readonly #disk: ColdSegmentIndex
+  readonly #recent = new Map<LogKey, JournalIndex>()
+  /** The cold segments that are complete on disk. A new object after each change, so that a reader can tell. */
+  #onDisk: ReadonlyMap<LogKey, Extent> = new Map()
+  #isLoaded = false
+  readonly #adding = new Map<LogKey, Promise<boolean>>()
+  /** Serialises changes of the index on disk. */
+  #turn: Promise<unknown> = Promise.resolve()
+  readonly #again: Debounce
+  readonly #ahead: Debounce
+  #isReadingAhead = false
+  /** The last list of due times that was made of each recent journal. */
+  readonly #dueLists = new WeakMap<JournalIndex, { length: number; lines: Promise<readonly Due[]> }>()
+  /** The number of requests that wait for indexing [awaited-index-does-not-rest]. */
+  #awaited = 0
+  /** The index that is on its way to the disk. */
+  #writing: JournalIndex | undefined
+  readonly #hurry: Signal
+  #recordsInSlice = 0
+  #stopped = false
+
+  constructor(init: IndexesInit) {
+    this.#init = init
+    this.#disk = new ColdSegmentIndex(init.table, this.#throttle)
+    this.#hurry = new Signal(init.clock)
+    this.#ahead = new Debounce(init.clock, AHEAD_EVERY_MS, () => void this.#readAhead())
+    this.#again = new Debounce(init.clock, AGAIN_MS, () => this.registryChanged())
+  }
+
+  isOnDisk(journal: LogKey): boolean {
+    return this.#onDisk.has(journal)
+  }
+
+  registryChanged(): void {
+    const { registry, self, admitted } = this.#init.mesh
+    if (registry === undefined || !admitted) return // until then, the registry may be an old one
+    for (const journal of this.#recent.keys())
+      if (!registry.journals.has(journal)) this.#recent.delete(journal)
+    for (const extent of this.#onDisk.values()) if (!this.#isWanted(extent)) this.#remove(extent)
+    const store = registry.peers.get(self)!.store
+    for (const { key, coldSegment, boot } of registry.journals.values()) {
+      const isHeld =
+        coldSegment?.whole.includes(store) ||
+        (coldSegment && (boot === this.#init.mesh.boot || this.#recent.has(key)))
+      if (isHeld && !this.#onDisk.has(key)) this.#add(key).catch(() => this.#stopped || this.#again.ask())
+    }
+    if (!this.#isReadingAhead && !this.#stopped) this.#ahead.ask()
+  }
+
+  /** [replicas-index-ahead] */
+  async #readAhead(): Promise<void> {
+    const { mesh, store } = this.#init
+    const actors = new Map<BootId | null, number>()
+    for (const shard of mesh.registry?.shards.values() ?? [])
+      actors.set(shard.owner, (actors.get(shard.owner) ?? 0) + sizeOf(shard))
+    const isWanted = ({ boot, status, replicas }: JournalEntry): boolean =>
+      status.kind === 'open' &&
+      boot !== mesh.boot &&
+      (actors.get(boot) ?? 0) >= MANY_ACTORS &&
+      replicas.some(({ peer }) => peer === mesh.self)
+    const wanted = [...(mesh.registry?.journals.values() ?? [])].filter(isWanted)
+    this.#isReadingAhead = true
+    // A request that depends on an unreadable block reports it.
+    await Promise.allSettled(wanted.map(async ({ key }) => this.#recentOf(key).read(await store.length(key))))
+    this.#isReadingAhead = false
+    if (wanted.length > 0 && !this.#stopped) this.#ahead.ask()
+  }
+
+  /** Indexes all that this store has of a recent journal, because its actors may come here at any moment. */
+  async prepare(journal: LogKey): Promise<void> {
+    await this.#awaiting(this.#recentOf(journal).read(await this.#init.store.length(journal)))
+  }
+
+  readonly #throttle: Throttle = (records, bytes) => {
+    const { mesh, pause } = this.#init
+    if (this.#awaited === 0 && (this.#writing?.size ?? 0) < MANY_NAMES) {
+      const turn = mesh.background.spend('indexing', records, bytes)
+      return turn && this.#hurry.unless(turn)
+    }
+    this.#recordsInSlice += records
+    if (this.#recordsInSlice < RECORDS_PER_SLICE) return undefined
+    this.#recordsInSlice = 0
+    return pause()
+  }
+
+  /** [awaited-index-does-not-rest] */
+  #awaiting<Result>(work: Promise<Result>): Promise<Result> {
+    this.#awaited++
+    this.#hurry.raise()
+    return work.finally(() => this.#awaited--)
+  }
+
+  /** Resolves when the files of the index have nothing of retired journals. */
+  async purge(): Promise<void> {
+    await this.#inTurn(() => this.#load())
+    await this.#inTurn(() => this.#guarded(this.#init.table.purge()))
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#again.stop()
+    this.#ahead.stop()
+  }
+
+  /**
+   * The traces (positions of the newest records) of these names in that journal, and in any others that are read at no
+   * extra cost. Names that may depend on an unreadable block are left out. Throws if none remains.
+   */
+  async find(extent: Extent, actors: readonly ActorKey[]): Promise<Rows | undefined> {
+    try {
+      return await this.#findAll(extent, actors)
+    } catch (error) {
+      if (!(error instanceof UnreadableBlock)) throw error
+      const alone = await Promise.allSettled(actors.map((actor) => this.#findAll(extent, [actor])))
+      const readable = actors.filter((_, n) => alone[n]!.status === 'fulfilled')
+      if (readable.length === 0) throw error
+      return this.#findAll(extent, readable)
+    }
+  }
+
+  #findAll(extent: Extent, actors: readonly ActorKey[]): Promise<Rows | undefined> {
+    return this.#answer(
+      extent,
+      (disk, orders) => disk.find(actors).then((rows) => ({ orders, rows })),
+      (index) => rowsOf(index, extent, actors),
+      actors,
+    )
+  }
+
+  /** The same for a range of names. The length 0 stands for all that this store has. */
+  async range(asked: Extent, range: NameRange): Promise<Rows | undefined> {
+    const extent = { ...asked, length: asked.length || (await this.#init.store.length(asked.journal)) }
+    // A retired journal would look empty.
+    const { registry } = this.#init.mesh
+    if (registry && asked.order < registry.nextOrder && !registry.journals.has(asked.journal))
+      return undefined
+    return this.#answer(
+      extent,
+      (disk, orders) => disk.range(range).then((rows) => ({ orders, rows })),
+      (index) => rowsOf(index, extent, namesOf(index, range)),
+    )
+  }
+
+  /** The names with any record in that very journal. */
+  names(extent: Extent, range: NameRange): Promise<readonly ActorKey[] | undefined> {
+    return this.#answer(
+      extent,
+      (disk) => disk.namesIn(extent.order, range),
+      (index) => namesOf(index, range),
+    )
+  }
+
+  /** The blocks with the wanted records, ascending. */
+  async blocks(extent: Extent, { actor, upTo }: Wanted): Promise<readonly number[] | undefined> {
+    if (upTo === undefined) return this.#blocksOf(extent, actor)
+    const only = await this.#inColdSegment(extent, actor)
+    return blocksUpTo(this.#init.store, extent.journal, { actor, ...upTo }, { ...extent, ...upTo }, only)
+  }
+
+  async history(request: Extent & HistoryRequest): Promise<readonly HistoryLine[] | undefined> {
+    return historyOf(
+      this.#init.store,
+      request.journal,
+      request,
+      await this.#inColdSegment(request, request.actor),
+    )
+  }
+
+  /** The end of a recent journal is read faster than it is indexed. */
+  async #inColdSegment(extent: Extent, actor: ActorKey): Promise<readonly number[] | undefined> {
+    return this.#coldExtent(extent.journal) && this.#blocksOf(extent, actor)
+  }
+
+  #blocksOf(extent: Extent, actor: ActorKey): Promise<readonly number[] | undefined> {
+    return this.#answer(
+      extent,
+      // Blocks beyond the segment's length do not count [read-only-committed].
+      async (disk) => (await disk.blocks(extent.order, actor)).filter((block) => block < extent.length),
+      (index) => index.blocks(actor, extent.length),
+    )
+  }
+
+  /** `isUrgent`: the request has a time-out, after which the work on a recent journal would begin again. */
+  async summary(extent: Extent, isUrgent = false): Promise<Summary | undefined> {
+    // Only compaction asks, which can wait for the background.
+    if (!this.#onDisk.has(extent.journal) && this.#coldExtent(extent.journal)) await this.#add(extent.journal)
+    return this.#answer(
+      extent,
+      (disk) => disk.summary(extent.order),
+      (index) => {
+        const summary = this.#summaryOf(index, extent.length)
+        return isUrgent ? this.#awaiting(summary) : summary
+      },
+    )
+  }
+
+  /** The actors that are due next after that one. */
+  due(extent: Extent, after: Due, limit: number): Promise<readonly Due[] | undefined> {
+    return this.#answer(
+      extent,
+      (disk) => disk.due(extent.order, after, limit),
+      async (index) => {
+        const { length } = extent
+        if (this.#dueLists.get(index)?.length !== length)
+          this.#dueLists.set(index, { length, lines: this.#awaiting(this.#dueIn(index, length)) })
+        const lines = await this.#dueLists.get(index)!.lines
+        const first = lines.findIndex((line) => compareDue(line, after) > 0)
+        return first < 0 ? [] : lines.slice(first, first + limit)
+      },
+    )
+  }
+
+  async #dueIn(index: JournalIndex, length: number): Promise<readonly Due[]> {
+    const lines: Due[] = []
+    for (const actor of index.mayBeDue()) {
+      await this.#throttle(1)
+      for (const at of new Set(index.traces(actor, length).flatMap(timesOf))) lines.push([at, actor])
+    }
+    return lines.sort(compareDue)
+  }
+
+  /** `actors`: only their newest traces are needed. */
+  async #answer<Answer>(
+    { journal, length }: Extent,
+    onDisk: (disk: ColdSegmentIndex, orders: readonly number[]) => Promise<Answer>,
+    inMemory: (index: JournalIndex) => Answer | Promise<Answer>,
+    actors: readonly (ActorKey | undefined)[] = [undefined],
+  ): Promise<Answer | undefined> {
+    if (this.#onDisk.has(journal)) return this.#read(journal, onDisk)
+    // There may be more cold segments than fit into memory.
+    if (!this.#recent.has(journal) && this.#coldExtent(journal) !== undefined)
+      return (await this.#awaiting(this.#add(journal))) ? this.#read(journal, onDisk) : undefined
+    const index = this.#recentOf(journal)
+    for (const actor of actors)
+      if (!index.knows(length, actor) && !(await this.#awaiting(index.read(length, actor)))) return undefined
+    return inMemory(index)
+  }
+
+  #recentOf(journal: LogKey): JournalIndex {
+    const { store, keep } = this.#init
+    const index = this.#recent.get(journal) ?? new JournalIndex(journal, store, this.#throttle, keep)
+    this.#recent.set(journal, index)
+    return index
+  }
+
+  /** Only cold segments that were complete all the while count [only-complete-index]. */
+  async #read<Answer>(
+    journal: LogKey,
+    read: (disk: ColdSegmentIndex, orders: readonly number[]) => Promise<Answer>,
+  ): Promise<Answer | undefined> {
+    for (let before = this.#onDisk; before.has(journal); before = this.#onDisk) {
+      const orders = [...before.values()].map(({ order }) => order)
+      const answer = read(this.#disk, orders)
+      await answer.catch(() => {}) // it may fail only because its rows were removed meanwhile
+      if (before === this.#onDisk) return this.#guarded(answer)
+    }
+    return undefined
+  }
+
+  /** Resolves with false if it is no cold segment, or this store lacks a part of it. */
+  #add(journal: LogKey): Promise<boolean> {
+    const adding =
+      this.#adding.get(journal) ?? this.#addIfHeld(journal).finally(() => this.#adding.delete(journal))
+    this.#adding.set(journal, adding)
+    return adding
+  }
+
+  async #addIfHeld(journal: LogKey): Promise<boolean> {
+    const extent = this.#coldExtent(journal)
+    if (extent === undefined || (await this.#init.store.length(journal)) < extent.length) return false
+    if (!this.#isLoaded) await this.#inTurn(() => this.#load())
+    if (this.#onDisk.has(journal)) return true
+    const { registry, background } = this.#init.mesh
+    const bytes = registry?.journals.get(journal)?.coldSegment?.bytes ?? 0
+    background.backlog.indexing += bytes
+    try {
+      await this.#inTurn(() => this.#write(extent))
+    } finally {
+      background.backlog.indexing -= bytes
+    }
+    return this.#onDisk.has(journal)
+  }
+
+  async #write(extent: Extent): Promise<void> {
+    const { journal, length } = extent
+    if (!this.#isWanted(extent) || this.#stopped) return
+    const index = this.#recentOf(journal)
+    this.#writing = index
+    try {
+      if (!(await index.read(length))) return
+      await this.#guarded(this.#disk.add(extent, index, await this.#summaryOf(index, length)))
+    } finally {
+      this.#writing = undefined
+    }
+    this.#onDisk = new Map(this.#onDisk).set(journal, extent)
+    this.#recent.delete(journal)
+    if (!this.#isWanted(extent)) this.#remove(extent)
+    this.#init.added()
+  }
+
+  async #load(): Promise<void> {
+    if (this.#isLoaded) return
+    const found = await this.#guarded(this.#disk.list())
+    this.#isLoaded = true
+    this.#onDisk = new Map(found.map((extent) => [extent.journal, extent]))
+    for (const extent of found) if (!extent.isComplete || !this.#isWanted(extent)) this.#remove(extent)
+  }
+
+  #remove(extent: Extent): void {
+    this.#onDisk = new Map([...this.#onDisk].filter(([journal]) => journal !== extent.journal))
+    this.#inTurn(() => this.#guarded(this.#disk.remove(extent))).catch(() => {}) // a failure discards the whole index
+  }
+
+  async #guarded<Result>(work: Promise<Result>): Promise<Result> {
+    try {
+      return await work
+    } catch (cause) {
+      if (!this.#stopped) this.#discard(cause)
+      throw new IndexFailed('its index of sleeping actors has failed, and is being made again', { cause })
+    }
+  }
+
+  #discard(cause: unknown): void {
+    this.#init.failed(cause)
+    this.#onDisk = new Map()
+    this.#again.ask()
+    this.#inTurn(() => {
+      this.#onDisk = new Map()
+      this.#isLoaded = false
+      return this.#init.table.clear()
+    }).catch(this.#init.failed)
+  }
+
+  #inTurn(work: () => Promise<void>): Promise<void> {
+    const done = this.#turn.then(work)
+    this.#turn = done.catch(() => {})
+    return done
+  }
+
+  /** An accepted loss can shorten a cold segment. */
+  #isWanted({ journal, length }: Extent): boolean {
+    return this.#coldExtent(journal)?.length === length
+  }
+
+  #coldExtent(journal: LogKey): Extent | undefined {
+    const { mesh } = this.#init
+    const entry = mesh.registry?.journals.get(journal)
+    if (entry?.coldSegment === undefined || entry.status.kind === 'open') return undefined
+    return { journal, order: entry.order, length: entry.status.length }
+  }
+
+  async #summaryOf(index: JournalIndex, length: number): Promise<Summary> {
+    const { shards } = this.#init.mesh.registry!
+    const found = new Map<ActorKey, Map<number, Tally>>()
+    for (const actor of index.actors()) {
+      await this.#throttle(1)
+      const shard = shards.keyOf(actor)
+      const newest = found.get(shard) ?? found.set(shard, new Map()).get(shard)!
+      for (const [epoch, created, deleted] of index.tallies(actor, length)) {
+        const before = newest.get(epoch) ?? [epoch, 0, 0]
+        newest.set(epoch, [epoch, Math.max(created, before[1]), Math.max(deleted, before[2])])
+      }
+    }
+    return [...found].map(([shard, newest]) => [shard, [...newest.values()]])
+  }
+}
+
+const compareDue = (a: Due, b: Due): number => a[0] - b[0] || compareIds(a[1], b[1])
+
+function rowsOf(index: JournalIndex, { order, length }: Extent, actors: readonly ActorKey[]): Rows {
+  const rowOf = (actor: ActorKey): NameRow => [
+    actor,
+    index.traces(actor, length).map((trace) => ({ ...trace, order })),
+  ]
+  return { orders: [order], rows: actors.map(rowOf) }
+}
+
+function namesOf({ names }: JournalIndex, range: NameRange): readonly ActorKey[] {
+  const first = placeOf(names, startOf(range))
+  return names.slice(first, first + range.limit).filter((name) => name.startsWith(range.prefix))
+}

@@ -1,0 +1,62 @@
+// The requests and answers of peers about journals, including malformed ones.
+
+import { expect, test } from 'vitest'
+import { tryRead } from '../../../../checkpoint/shapes.ts'
+import { BLOCKS, DUE, FIND, HISTORY, LENGTH, NAMES, RANGE, SUMMARY, TRACES } from './journal-requests.ts'
+
+const actor = 'A/x'
+const extent = { journal: 'j', order: 1, length: 3 }
+const upTo = { incarnation: 1, epoch: 1, sequence: 2 }
+const range = { ...extent, prefix: 'A/', after: '', limit: 5 }
+const trace = { ...upTo, order: 1, blocks: [0, 2], absence: 'deleted' }
+const rowsOf = (...traces: unknown[]) => ({ orders: [1], rows: [[actor, traces]] })
+const find = { ...extent, wanted: [{ actor }, { actor, upTo }] }
+const history = { ...extent, before: 9, limit: 5, actor: 'A/x', incarnation: 1 }
+const line = {
+  ...{ sequence: 2, epoch: 1, kind: 'snapshot', at: 0, bytes: 9, method: 'm', caller: null },
+  folded: [[2, 'm', 'b']],
+}
+
+/** Each reader, with a right value and wrong ones. */
+const readers: readonly (readonly [(value: unknown) => unknown, unknown, ...unknown[]])[] = [
+  [
+    FIND.body,
+    find,
+    { ...find, wanted: [{ actor, upTo: { ...upTo, sequence: 'two' } }] },
+    { ...find, wanted: [{ actor }, null] },
+  ],
+  [FIND.answer, [[0], 'unreadable'], [0], [[-1]], [null], 'unreadable'],
+  [TRACES.body, { ...extent, actors: [actor] }, { ...extent, actors: [1] }],
+  [TRACES.answer, rowsOf(trace, { ...trace, wakeAt: 7 }), rowsOf({ ...trace, blocks: [-1] }), rowsOf(null)],
+  [RANGE.body, range, { ...range, limit: -1 }],
+  [NAMES.answer, [actor], [null]],
+  [SUMMARY.answer, [['A shard 1', [[1, 2, 0]]]], [['A shard 1', [[1]]]]],
+  [DUE.body, { ...extent, after: [0, ''], limit: 5 }, { ...extent, after: [0.5, ''], limit: 5 }],
+  [DUE.answer, [[7, actor]], [[actor, 7]]],
+  [BLOCKS.body, { journal: 'j', indexes: [0, 2] }, { journal: 'j', indexes: [-1] }],
+  [BLOCKS.answer, [new Uint8Array(1)], ['proof']],
+  [LENGTH.body, 'j', 7],
+  [LENGTH.answer, 3, -1],
+  [
+    HISTORY.body,
+    history,
+    { ...history, limit: -1 },
+    { ...history, before: 1.5 },
+    { ...history, incarnation: null },
+  ],
+  [
+    HISTORY.answer,
+    [line, { ...line, kind: 'delta', caller: 'b', folded: [] }],
+    [null],
+    [{ ...line, kind: 'other' }],
+    [{ ...line, folded: [[1]] }],
+    [{ ...line, at: -1 }],
+  ],
+]
+
+test('requests and answers of this release are read, and others are refused', () => {
+  for (const [read, right, ...wrong] of readers) {
+    expect(read(right)).toEqual(right)
+    for (const value of wrong) expect(tryRead(read, value)).toBeUndefined()
+  }
+})

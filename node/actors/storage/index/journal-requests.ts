@@ -1,0 +1,128 @@
+// Requests about the journals in a peer's store, and their answers. A peer sends them when it restores an actor.
+
+import type { ActorEpoch } from '../../../../checkpoint/records/journal-index.ts'
+import { absence, type FoldedChange } from '../../../../checkpoint/records/records.ts'
+import {
+  anything,
+  bytes,
+  count,
+  flag,
+  list,
+  nullable,
+  object,
+  oneOf,
+  optional,
+  type Reader,
+  text,
+  tuple,
+} from '../../../../checkpoint/shapes.ts'
+import type { ActorKey, CallerId, LogKey } from '../../../../mesh/ids.ts'
+import { requestType } from '../../../driver/mesh-handle.ts'
+import type { Due, Extent, NameRange, NameRow, PlacedTrace, Summary } from './cold-segment-index.ts'
+import type { HistoryLine, HistoryRequest } from './history-scan.ts'
+
+/** Any record of the name; or with `upTo`, those that the state of an incarnation needs as of one record. */
+export interface Wanted {
+  readonly actor: ActorKey
+  readonly upTo?: Omit<ActorEpoch, 'actor'> & { readonly sequence: number }
+}
+
+/** The traces of some names in the journals with these opening orders. Traces in others do not count. */
+export interface Rows {
+  readonly orders: readonly number[]
+  readonly rows: readonly NameRow[]
+}
+
+/** The blocks with what one actor needs, ascending, or why they can't be told. */
+export type Found = readonly number[] | string
+
+const name = text()
+const journal = text<LogKey>()
+const identity = { actor: text<ActorKey>(), incarnation: count }
+const indexes = list(count)
+const { actor } = identity
+const extent = { journal, order: count, length: count }
+const wanted = object<Wanted>({
+  actor,
+  upTo: optional(object<NonNullable<Wanted['upTo']>>({ incarnation: count, epoch: count, sequence: count })),
+})
+const trace = object<PlacedTrace>({
+  order: count,
+  incarnation: count,
+  epoch: count,
+  sequence: count,
+  blocks: indexes,
+  wakeAt: optional(count),
+  hasWorkflows: optional(flag),
+  isHalted: optional(flag),
+  absence: optional(absence),
+  endedAt: optional(count),
+})
+const rows = object<Rows>({ orders: list(count), rows: list(tuple<NameRow>(actor, list(trace))) })
+const inRange = object<Extent & NameRange>({ ...extent, prefix: name, after: name, limit: count })
+const due = tuple<Due>(count, actor)
+const found: Reader<Found> = (value) => (typeof value === 'string' ? value : indexes(value))
+const caller = nullable(text<CallerId>())
+const change: Reader<FoldedChange> = (value) => {
+  const [sequence, method, by] = list(anything, 3)(value)
+  return [count(sequence), name(method), caller(by)]
+}
+const line = object<HistoryLine>({
+  sequence: count,
+  epoch: count,
+  kind: oneOf('snapshot', 'delta', 'release'),
+  at: count,
+  bytes: count,
+  method: name,
+  caller,
+  folded: list(change),
+})
+
+/** Which blocks below `length` have what each of these needs? Answered in the order of the request. */
+export const FIND = requestType(
+  'find',
+  object<Extent & { wanted: readonly Wanted[] }>({ ...extent, wanted: list(wanted) }),
+  list(found),
+)
+
+// The requests to a peer's indexes, which storage/index/indexes.ts explains. Callers may know which actors exist.
+export const TRACES = requestType(
+  'traces',
+  object<Extent & { actors: readonly ActorKey[] }>({ ...extent, actors: list(actor) }),
+  rows,
+  'call',
+)
+/** With the length 0, an open journal is read as far as the peer has it. */
+export const RANGE = requestType('range', inRange, rows, 'call')
+export const NAMES = requestType('names', inRange, list(actor))
+export const SUMMARY = requestType(
+  'summary',
+  object<Extent>(extent),
+  list(tuple<Summary[number]>(actor, list(tuple(count, count, count)))),
+)
+export const DUE = requestType(
+  'due',
+  object<Extent & { after: Due; limit: number }>({ ...extent, after: due, limit: count }),
+  list(due),
+)
+
+/** Proofs of these blocks, in their order: as many as fit, but at least one. */
+export const BLOCKS = requestType(
+  'blocks',
+  object<{ journal: LogKey; indexes: readonly number[] }>({ journal, indexes }),
+  list(bytes),
+)
+
+/** To the writer of an open journal: how much of it is acknowledged? */
+export const LENGTH = requestType('length', journal, count)
+
+export const HISTORY = requestType(
+  'history',
+  object<HistoryRequest & Extent>({
+    ...identity,
+    ...extent,
+    before: count,
+    limit: count,
+  }),
+  list(line),
+)

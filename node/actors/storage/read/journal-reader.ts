@@ -1,0 +1,409 @@
+// Reads a journal's records of one actor: from this peer's replica if that is complete, otherwise block by block from
+// another replica. Each block is verified against the journal's key. Many actors of a lost host are read at the same
+// time: their requests go together, and each block comes once.
+//
+// - [read-only-committed] Only blocks below the length in the registry are read, wherever they come from.
+
+import { isError } from '../../../../checkpoint/realms.ts'
+import { type ActorEpoch, headerOf } from '../../../../checkpoint/records/journal-index.ts'
+import type { BlockEntry } from '../../../../checkpoint/records/records.ts'
+import { DamagedCopyError } from '../../../../checkpoint/store/errors.ts'
+import type { LogStore } from '../../../../checkpoint/store/port.ts'
+import { type ActorKey, type LogKey, type PeerId, peerOfBoot } from '../../../../mesh/ids.ts'
+import { Reach } from '../../../../mesh/membership/reach.ts'
+import { knownNames } from '../../../../mesh/peer-names.ts'
+import type { Segment } from '../../../../mesh/registry/types.ts'
+import { MeshUnavailableError } from '../../../api/errors.ts'
+import { type MeshHandle, type RequestType, SilentPeer } from '../../../driver/mesh-handle.ts'
+import type { Clock } from '../../../ports/ports.ts'
+import { Pace, sleep } from '../../../ports/timing.ts'
+import type { Due, Extent, NameRange, PlacedTrace, Summary } from '../index/cold-segment-index.ts'
+import type { HistoryLine, HistoryRequest } from '../index/history-scan.ts'
+import { type Indexes, IndexFailed } from '../index/indexes.ts'
+import {
+  BLOCKS,
+  DUE,
+  FIND,
+  type Found,
+  HISTORY,
+  NAMES,
+  RANGE,
+  type Rows,
+  SUMMARY,
+  TRACES,
+  type Wanted,
+} from '../index/journal-requests.ts'
+import type { BlockCache } from './block-cache.ts'
+import { CombinedFetch, type Fetches, fetchOf } from './combined-fetch.ts'
+import { MOST_DENSE, MOST_SCATTERED, nextBlocks, runsOf } from './runs.ts'
+
+/** The timeout for one request to a replica. */
+const ANSWER_TIMEOUT_MS = 3000
+/** After this long, the request is hedged to another replica, because a link may be dead without notice. */
+const SILENT_MS = 1000
+/** Actors per request. The answer has up to a few thousand block numbers for each. */
+const ASK_ACTORS = 500
+/** Actors that get their blocks in one turn of the event loop. Each then takes some tenths of a millisecond to start. */
+const READS_PER_TURN = 100
+const READS_PAUSE_MS = 10
+/** Decoding the headers in this many bytes or blocks takes a few milliseconds. */
+const SCAN_BYTES = 256 * 1024
+const SCAN_BLOCKS = 128
+
+/** No reachable peer could read the journal. `message` names the peers that were asked, with their answers. */
+export class SegmentUnreachable extends MeshUnavailableError {}
+
+const isBeginning = (entry: BlockEntry, { incarnation, epoch }: ActorEpoch): boolean =>
+  entry.incarnation === incarnation && entry.epoch === epoch && entry.kind !== 'delta' && entry.part === 0
+
+const atOnce = async (): Promise<void> => {}
+
+/** The traces of one name in the journals with these opening orders. */
+export interface Traced {
+  readonly orders: ReadonlySet<number>
+  readonly traces: readonly PlacedTrace[]
+}
+
+/** Without the other fields of a segment, which would travel with each request. */
+const extentOf = ({ journal, order, length }: Extent): Extent => ({ journal, order, length })
+
+export class JournalReader {
+  readonly #mesh: MeshHandle
+  readonly #store: LogStore
+  readonly #clock: Clock
+  readonly #indexes: Indexes
+  readonly #cache: BlockCache
+  /** Running fetches of blocks, by peer, which can be this one, and journal. */
+  readonly #fetches: Fetches<number, Uint8Array> = new Map()
+  /** Running requests for the places of actors' records, by peer, journal, length and kind. */
+  readonly #finds: Fetches<Wanted, Found> = new Map()
+  /** The same for their traces. Undefined: this peer's own store cannot say. */
+  readonly #traces: Fetches<ActorKey, Traced | undefined> = new Map()
+  /** When each replica last answered anything. */
+  readonly #heardAt = new Map<PeerId, number>()
+  readonly #moment = (): Promise<void> => sleep(this.#clock, 0)
+  readonly #pace: Pace
+
+  constructor(parts: {
+    mesh: MeshHandle
+    store: LogStore
+    clock: Clock
+    indexes: Indexes
+    cache: BlockCache
+  }) {
+    this.#mesh = parts.mesh
+    this.#store = parts.store
+    this.#clock = parts.clock
+    this.#indexes = parts.indexes
+    this.#cache = parts.cache
+    this.#pace = new Pace(parts.clock, READS_PER_TURN, READS_PAUSE_MS)
+  }
+
+  /** Resolves with the blocks of a trace. */
+  async read(journal: LogKey, indexes: readonly number[]): Promise<readonly Uint8Array[]> {
+    const blocks = await this.blocksAt(journal, indexes)
+    await this.#pace.wait()
+    return blocks
+  }
+
+  /** The bytes of the local replica, which under load may lag by some blocks. 0 if it has only half of them, or fewer. */
+  async sizeHere({ journal, length }: Extent): Promise<number> {
+    return length === 0 || (await this.#store.length(journal)) <= length / 2 ? 0 : this.#store.size(journal)
+  }
+
+  // indexes.ts explains the next six. They throw SegmentUnreachable.
+
+  traces(extent: Extent, actor: ActorKey): Promise<Traced> {
+    return this.fromCopy(
+      extent.journal,
+      () => this.#tracesAt(this.#mesh.self, extent, actor),
+      async (peer) => (await this.#tracesAt(peer, extent, actor))!,
+    )
+  }
+
+  range(extent: Extent, range: NameRange): Promise<Rows> {
+    const isKept = this.#mesh.registry?.journals
+      .get(extent.journal)
+      ?.replicas.some(({ peer }) => peer === this.#mesh.self)
+    const own = async () => (extent.length > 0 || isKept ? this.#indexes.range(extent, range) : undefined)
+    return this.#fromIndex(RANGE, { ...extentOf(extent), ...range }, own)
+  }
+
+  names(extent: Extent, range: NameRange): Promise<readonly ActorKey[]> {
+    return this.#fromIndex(NAMES, { ...extentOf(extent), ...range }, () => this.#indexes.names(extent, range))
+  }
+
+  summary(extent: Extent): Promise<Summary> {
+    return this.#fromIndex(SUMMARY, extentOf(extent), () => this.#indexes.summary(extent))
+  }
+
+  due(extent: Extent, after: Due, limit: number): Promise<readonly Due[]> {
+    return this.#fromIndex(DUE, { ...extentOf(extent), after, limit }, () =>
+      this.#indexes.due(extent, after, limit),
+    )
+  }
+
+  history(request: Extent & HistoryRequest): Promise<readonly HistoryLine[]> {
+    return this.#fromIndex(HISTORY, request, () => this.#indexes.history(request))
+  }
+
+  #fromIndex<Body extends Extent, Answer>(
+    request: RequestType<Body, Answer>,
+    body: Body,
+    own: () => Promise<Answer | undefined>,
+  ): Promise<Answer> {
+    return this.fromCopy(body.journal, own, (peer) => this.ask(peer, request, body))
+  }
+
+  async #tracesAt(peer: PeerId, extent: Extent, actor: ActorKey): Promise<Traced | undefined> {
+    const isOwn = peer === this.#mesh.self
+    const ask = async (actors: readonly ActorKey[]): Promise<ReadonlyMap<ActorKey, Traced | undefined>> => {
+      const found = await (isOwn
+        ? this.#indexes.find(extent, actors)
+        : this.ask(peer, TRACES, { ...extentOf(extent), actors }))
+      if (found === undefined) return new Map(actors.map((each) => [each, undefined]))
+      const orders = new Set(found.orders)
+      return new Map(found.rows.map(([name, traces]) => [name, { orders, traces }]))
+    }
+    // In memory, a name near the end of the journal need not wait for one that is not in it.
+    if (isOwn && !this.#indexes.isOnDisk(extent.journal)) return (await ask([actor])).get(actor)
+    const make = () => new CombinedFetch(ask, ASK_ACTORS, isOwn ? atOnce : this.#moment)
+    return (await fetchOf(this.#traces, `${peer} ${extent.journal} ${extent.length}`, make).get([actor]))[0]
+  }
+
+  /** The first few of the blocks from `from` up to `to`, in order. They bypass the cache, which a scan would only flush. */
+  async scan(journal: LogKey, from: number, to: number): Promise<readonly Uint8Array[]> {
+    const own = async (): Promise<readonly Uint8Array[] | undefined> => {
+      const blocks = await this.#store.read(journal, from, Math.min(to, from + SCAN_BLOCKS), SCAN_BYTES)
+      return blocks.length > 0 ? blocks : undefined
+    }
+    const indexes = Array.from({ length: Math.min(to - from, MOST_SCATTERED) }, (_, n) => from + n)
+    return this.fromCopy(journal, own, async (peer) => {
+      const found = await this.#store.verify(journal, await this.ask(peer, BLOCKS, { journal, indexes }))
+      if (found.some(({ index }, n) => index !== indexes[n])) throw new Error('sent other blocks')
+      return found.map(({ block }) => block)
+    })
+  }
+
+  /**
+   * Reads from the local replica. If that lacks something (undefined) or is damaged, asks the replicas. Throws
+   * SegmentUnreachable.
+   */
+  async fromCopy<T>(
+    journal: LogKey,
+    own: () => Promise<T | undefined>,
+    ask: (peer: PeerId) => Promise<T>,
+  ): Promise<T> {
+    const refusals: string[] = []
+    const found = await own().catch((error: unknown) => {
+      if (
+        !(
+          error instanceof DamagedCopyError ||
+          error instanceof SegmentUnreachable ||
+          error instanceof IndexFailed
+        )
+      )
+        throw error
+      refusals.push(`this peer: ${error.message}`)
+    })
+    return found ?? this.#fromHolder(journal, ask, refusals)
+  }
+
+  /**
+   * Asks the replicas of a journal one after the other, and resolves with the first answer. If one is silent for long, the
+   * next one is asked as well. Throws SegmentUnreachable.
+   */
+  #fromHolder<T>(journal: LogKey, ask: (peer: PeerId) => Promise<T>, refusals: string[]): Promise<T> {
+    const holders = this.#holders(journal).values()
+    let asked = refusals.length
+    let timer = { cancel: () => {} }
+    return new Promise<T>((resolve, reject) => {
+      const askNext = (): void => {
+        timer.cancel()
+        const { value: peer } = holders.next()
+        if (peer === undefined) {
+          const said = asked === 0 ? 'none of its replicas is connected' : refusals.join('; ')
+          if (refusals.length === asked)
+            reject(new SegmentUnreachable(`reading journal ${journal.slice(0, 8)} failed: ${said}`))
+          return
+        }
+        asked++
+        timer = this.#clock.setTimer(SILENT_MS, () => unlessBusy(peer))
+        ask(peer).then(resolve, (error: unknown) => {
+          refusals.push(`${knownNames(this.#mesh)(peer)}: ${isError(error) ? error.message : String(error)}`)
+          askNext()
+        })
+      }
+      // Do not hedge while the replica answers other requests: a second one would only send the same blocks again.
+      const unlessBusy = (peer: PeerId): void => {
+        const silentMs = this.#clock.now() - (this.#heardAt.get(peer) ?? Number.NEGATIVE_INFINITY)
+        if (silentMs < ANSWER_TIMEOUT_MS) timer = this.#clock.setTimer(SILENT_MS, () => unlessBusy(peer))
+        else askNext()
+      }
+      askNext()
+    }).finally(() => timer.cancel())
+  }
+
+  /** Resolves with the blocks for the state as of one record, in order; none if the segment does not have all of them. */
+  async readUpTo(
+    segment: Segment,
+    { actor, ...life }: ActorEpoch,
+    sequence: number,
+  ): Promise<readonly Uint8Array[]> {
+    return this.blocksAt(
+      segment.journal,
+      await this.placesOf(segment, { actor, upTo: { ...life, sequence } }),
+    )
+  }
+
+  /** Resolves with the indexes of the blocks that have the wanted records, ascending. */
+  placesOf(segment: Extent, wanted: Wanted): Promise<readonly number[]> {
+    return this.fromCopy(
+      segment.journal,
+      () => this.#indexes.blocks(segment, wanted),
+      (peer) => this.#find(peer, segment, wanted),
+    )
+  }
+
+  /** Some blocks of a journal, in the order asked. */
+  async blocksAt(journal: LogKey, indexes: readonly number[]): Promise<readonly Uint8Array[]> {
+    if (indexes.every((index) => this.#cache.has(journal, index)))
+      return indexes.map((index) => this.#cache.get(journal, index)!)
+    const length = indexes.reduce((most, index) => Math.max(most, index + 1), 0)
+    return this.fromCopy(
+      journal,
+      async () =>
+        this.#ownBlocks(journal, (await this.#store.length(journal)) >= length ? indexes : undefined),
+      (peer) => this.#fetch(peer, journal, indexes),
+    )
+  }
+
+  /** Reads a snapshot from a journal that this boot has written. Its last part is in block `index`. */
+  async readSnapshot(journal: LogKey, index: number, life: ActorEpoch): Promise<readonly Uint8Array[]> {
+    const blocks: Uint8Array[] = []
+    for (let at = index; at >= 0; at--) {
+      const [block] = await this.blocksAt(journal, [at])
+      blocks.unshift(block!)
+      if (
+        headerOf(block!)
+          .get(life.actor)
+          ?.some((entry) => isBeginning(entry, life))
+      )
+        break
+    }
+    return blocks
+  }
+
+  /**
+   * The replicas in the registry. Live ones come first, and among them those with a working link; others answer through
+   * a third peer. One of the replicas is usually the writer that was lost. If it is frozen or cut off, its connection
+   * may be open, and a request to it would wait.
+   */
+  #holders(journal: LogKey): readonly PeerId[] {
+    const { self, registry } = this.#mesh
+    const { replicas = [], boot } = registry?.journals.get(journal) ?? {}
+    const lostWriter = boot && registry?.boots.get(boot)?.status !== 'live' ? peerOfBoot(boot) : undefined
+    const peers = [...new Set(replicas.map(({ peer }) => peer))].filter((peer) => peer !== self)
+    const live = this.#mesh.members().filter(({ liveness }) => liveness === 'alive')
+    const reach = new Reach(live)
+    const connected = new Set(live.flatMap((member) => (member.connected ? member.peer : [])))
+    const distance = (peer: PeerId): number => {
+      if (connected.has(peer) && !reach.areApart(self, peer)) return peer === lostWriter ? 1 : 0
+      return live.some((member) => member.peer === peer) ? 2 : 3
+    }
+    return peers.sort((a, b) => distance(a) - distance(b))
+  }
+
+  #ownBlocks(
+    journal: LogKey,
+    indexes: readonly number[] | undefined,
+  ): Promise<readonly Uint8Array[]> | undefined {
+    return indexes && this.#fetch(this.#mesh.self, journal, indexes)
+  }
+
+  async #find(peer: PeerId, { journal, order, length }: Extent, wanted: Wanted): Promise<readonly number[]> {
+    const finds = fetchOf(
+      this.#finds,
+      `${peer} ${journal} ${length} ${wanted.upTo?.sequence}`,
+      () =>
+        new CombinedFetch(
+          (asked) => this.#askPlaces(peer, { journal, order, length }, asked),
+          ASK_ACTORS,
+          this.#moment,
+        ),
+    )
+    const [found] = await finds.get([wanted])
+    if (typeof found === 'string') throw new Error(found)
+    if (found!.some((index) => index >= length)) throw new Error(`named a block beyond ${length}`) // [read-only-committed]
+    return found!
+  }
+
+  async #askPlaces(
+    peer: PeerId,
+    journal: Extent,
+    wanted: readonly Wanted[],
+  ): Promise<ReadonlyMap<Wanted, Found>> {
+    const answer = await this.ask(peer, FIND, { ...journal, wanted })
+    return new Map(answer.slice(0, wanted.length).map((found, n) => [wanted[n]!, found]))
+  }
+
+  /** A long chain comes bit by bit, so that no step takes long, and other actors get their blocks in between. */
+  async #fetch(peer: PeerId, journal: LogKey, wanted: readonly number[]): Promise<readonly Uint8Array[]> {
+    const blocks: Uint8Array[] = []
+    while (blocks.length < wanted.length)
+      blocks.push(
+        ...(await this.#fetchSome(peer, journal, wanted.slice(blocks.length, blocks.length + MOST_DENSE))),
+      )
+    return blocks
+  }
+
+  async #fetchSome(peer: PeerId, journal: LogKey, wanted: readonly number[]): Promise<readonly Uint8Array[]> {
+    const cached = wanted.map((index) => this.#cache.get(journal, index))
+    const missing = wanted.filter((_, n) => cached[n] === undefined)
+    const fetched = missing.length === 0 ? [] : await this.#blocksOf(peer, journal).get(missing)
+    let next = 0
+    return cached.map((block) => block ?? fetched[next++]!)
+  }
+
+  #blocksOf(peer: PeerId, journal: LogKey): CombinedFetch<number, Uint8Array> {
+    const isOwn = peer === this.#mesh.self
+    const ask = (indexes: readonly number[]): Promise<ReadonlyMap<number, Uint8Array>> =>
+      isOwn ? this.#readBlocks(journal, indexes) : this.#askBlocks(peer, journal, indexes)
+    const make = () => new CombinedFetch(ask, MOST_DENSE, isOwn ? atOnce : this.#moment)
+    return fetchOf(this.#fetches, `${peer} ${journal}`, make)
+  }
+
+  /** From this peer's own store. */
+  async #readBlocks(journal: LogKey, indexes: readonly number[]): Promise<ReadonlyMap<number, Uint8Array>> {
+    const brought = new Map<number, Uint8Array>()
+    for (const [from, to] of runsOf(indexes))
+      for (const [n, block] of (await this.#store.read(journal, from, to)).entries())
+        brought.set(from + n, this.#cache.offer(journal, from + n, block))
+    if (brought.size > 0) return brought
+    throw new SegmentUnreachable(`block ${indexes[0]} of ${journal} is gone from this store`)
+  }
+
+  async #askBlocks(
+    peer: PeerId,
+    journal: LogKey,
+    indexes: readonly number[],
+  ): Promise<ReadonlyMap<number, Uint8Array>> {
+    const lacks = (index: number): boolean => !this.#cache.has(journal, index)
+    const proofs = await this.ask(peer, BLOCKS, { journal, indexes: nextBlocks(indexes, lacks) })
+    const brought = new Map<number, Uint8Array>()
+    for (const { index, block } of await this.#store.verify(journal, proofs))
+      brought.set(index, this.#cache.set(journal, index, block))
+    return brought
+  }
+
+  /** Asks one peer about a journal. Rejects with the reason why there is no answer. */
+  async ask<Body, Answer>(peer: PeerId, request: RequestType<Body, Answer>, body: Body): Promise<Answer> {
+    const answer = this.#mesh.ask(peer, request, body, ANSWER_TIMEOUT_MS)
+    const isHeard = await answer.then(
+      () => true,
+      (error) => !(error instanceof SilentPeer),
+    )
+    if (isHeard) this.#heardAt.set(peer, this.#clock.now())
+    return answer
+  }
+}

@@ -1,0 +1,78 @@
+// Answers other peers' requests about the journals in this store.
+
+import type { LogStore } from '../../../../checkpoint/store/port.ts'
+import type { LogKey } from '../../../../mesh/ids.ts'
+import type { MeshHandle } from '../../../driver/mesh-handle.ts'
+import type { Extent } from '../index/cold-segment-index.ts'
+import type { Indexes } from '../index/indexes.ts'
+import {
+  BLOCKS,
+  DUE,
+  FIND,
+  type Found,
+  HISTORY,
+  LENGTH,
+  NAMES,
+  RANGE,
+  SUMMARY,
+  TRACES,
+} from '../index/journal-requests.ts'
+import { runsOf } from './runs.ts'
+
+/** Size of the proofs in one answer. A large restore needs many answers, and other frames can pass between them. */
+const ANSWER_BYTES = 4 * 1024 * 1024
+
+/** Records on one page of a history, or names on one of an index. */
+const MAX_LINES = 2000
+
+export interface RestoreSide {
+  readonly store: LogStore
+  readonly indexes: Indexes
+  /** The acknowledged length of a journal that this boot writes; undefined for any other journal. */
+  readonly acknowledged: (journal: LogKey) => number | undefined
+}
+
+export function serveRestores(
+  mesh: Pick<MeshHandle, 'answer'>,
+  { store, indexes, acknowledged }: RestoreSide,
+): void {
+  const held = async <Answer>(
+    { journal, length }: Extent,
+    answer: Promise<Answer | undefined>,
+  ): Promise<Answer> =>
+    (await answer) ?? refuse(`holds ${await store.length(journal)} of its ${length} blocks`)
+  const limited = <Asked extends { readonly limit: number }>(asked: Asked): Asked =>
+    asked.limit <= MAX_LINES ? asked : refuse(`answers with ${MAX_LINES} lines at most`)
+
+  mesh.answer(FIND, async (asked) => {
+    const found: Found[] = []
+    // An unreadable block fails only the actors that need it.
+    for (const wanted of asked.wanted)
+      found.push(await held(asked, indexes.blocks(asked, wanted).catch(String)))
+    return found
+  })
+  mesh.answer(TRACES, (asked) => held(asked, indexes.find(asked, asked.actors)))
+  mesh.answer(RANGE, (asked) => held(asked, indexes.range(asked, limited(asked))))
+  mesh.answer(NAMES, (asked) => held(asked, indexes.names(asked, limited(asked))))
+  mesh.answer(SUMMARY, (asked) => held(asked, indexes.summary(asked, true)))
+  mesh.answer(DUE, (asked) => held(asked, indexes.due(asked, asked.after, limited(asked).limit)))
+  mesh.answer(HISTORY, (asked) => held(asked, indexes.history(limited(asked))))
+  mesh.answer(LENGTH, (journal) => acknowledged(journal) ?? refuse('does not write it'))
+  mesh.answer(BLOCKS, async ({ journal, indexes: wanted }) => {
+    const proofs: Uint8Array[] = []
+    let bytes = 0
+    for (const [from, to] of runsOf(wanted)) {
+      const run = await store.prove(journal, from, to, ANSWER_BYTES - bytes)
+      for (const proof of run) {
+        proofs.push(proof)
+        bytes += proof.length
+      }
+      if (run.length < to - from || bytes >= ANSWER_BYTES) break
+    }
+    return proofs.length > 0 ? proofs : refuse('does not hold these blocks')
+  })
+}
+
+function refuse(why: string): never {
+  throw new Error(why)
+}

@@ -1,0 +1,46 @@
+// A passivated actor, or a tombstone. Only a few numbers stay in memory: the place of its snapshot and deltas, which this
+// boot has written. Once that journal is in the index on disk, these numbers go too.
+//
+// - [sleeper-keeps-answers] Those records also have the table of calls, and the answers that no other record has, until their
+//   callers have received them [cache-unwritten-answers].
+
+import type { ActorLog, WrittenSnapshot } from '../../../../checkpoint/records/actor-log.ts'
+import type { Tags } from '../../../../checkpoint/records/records.ts'
+
+export interface Passive
+  extends WrittenSnapshot,
+    Pick<Tags, 'absence' | 'endedAt' | 'isHalted' | 'hasWorkflows'> {
+  readonly incarnation: number
+  readonly epoch: number
+  /** Sequence of its record. */
+  readonly sequence: number
+}
+
+/** With few fields, because a host may have very many of these. */
+export function passiveOf(
+  { incarnation, sequence, absence, endedAt, isHalted, written, taskQueue }: ActorLog,
+  epoch: number,
+): Passive {
+  const { journal, index, bytes, deltas } = written!
+  return {
+    incarnation,
+    epoch,
+    sequence,
+    journal,
+    index,
+    bytes,
+    deltas,
+    ...(absence && { absence, endedAt }),
+    ...(isHalted && { isHalted }),
+    ...(taskQueue.workflows.heads.length > 0 && { hasWorkflows: true }),
+  }
+}
+
+/** A tombstone answers repeats for as long as an idempotency key lasts, with a margin for clocks. */
+const TOMBSTONE_MS = 25 * 3600_000
+/** How often to check for expired tombstones. */
+export const EXPIRY_LOOK_MS = 60_000
+
+/** Whether it is a tombstone that needs its answers no more. `wall`: milliseconds. */
+export const isExpired = ({ endedAt }: Pick<Tags, 'endedAt'>, wall: number): boolean =>
+  endedAt !== undefined && wall - endedAt >= TOMBSTONE_MS

@@ -1,0 +1,298 @@
+// Writes the journals of this boot, with one batcher per journal class, and confirms for reads that they are not sealed.
+
+import { Batcher, type BlockLog, type RecordSource } from '../../../../checkpoint/records/batcher.ts'
+import type { EncodedRecord, RecordPart } from '../../../../checkpoint/records/records.ts'
+import { type LogKey, typeOfActor } from '../../../../mesh/ids.ts'
+import type { JournalClass } from '../../../../mesh/log-types.ts'
+import { classKey, sameClass } from '../../../../mesh/registry/class.ts'
+import { blockAppended } from '../../../api/channels.ts'
+import { Fenced, type MeshHandle, type OpenJournal } from '../../../driver/mesh-handle.ts'
+import type { Clock } from '../../../ports/ports.ts'
+import { Backoff, Signal, sleep } from '../../../ports/timing.ts'
+import type { Tail } from '../../messages/query-requests.ts'
+import { Pause } from './pause.ts'
+
+/** If more bytes of one class are on their way to the replicas, actors stop executing calls. */
+const MAX_BACKLOG_BYTES = 64 * 1024 * 1024
+
+/** An append takes a few milliseconds. */
+const HOLD_LOOK_MS = 2
+
+export interface JournalWriterInit {
+  readonly mesh: MeshHandle
+  readonly clock: Clock
+  /** An append failed, so this boot's actors cannot continue. */
+  readonly failed: (cause: unknown) => void
+}
+
+/** The journal functions that the actors of one class share. */
+export interface JournalSide {
+  /** Too many bytes wait for the replicas. */
+  readonly congested: () => boolean
+  /** Resolves when a quorum has confirmed, after this call, that this boot's journal is not sealed. */
+  readonly confirm: () => Promise<void>
+  /** The source has something to write. */
+  readonly mark: (source: RecordSource) => void
+  /**
+   * Writes records that come from no actor's log. Resolves with the last block, or undefined if `journal` is not the
+   * current one. `room`: as in {@link RecordSource}.
+   */
+  readonly carry: (
+    journal: LogKey,
+    records: readonly EncodedRecord[],
+    room?: number,
+  ) => Promise<number | undefined>
+}
+
+/** An open journal, as its batcher appends to it. */
+interface Written extends BlockLog {
+  acknowledged: number
+  /** Appended blocks that are not acknowledged yet. */
+  underWay: number
+  /** By type: the acknowledged length up to its last record. */
+  readonly ofType: Map<string, number>
+}
+
+export class JournalWriter {
+  readonly #init: JournalWriterInit
+  readonly #batchers: Batcher[] = []
+  readonly #sides = new Map<string, JournalSide>()
+  readonly #confirming = new Map<string, Promise<void>>()
+  readonly #rolled = new Set<() => void>()
+  readonly #written = new Map<LogKey, Written>()
+  /** By type, for the readers of its changes. */
+  readonly #recorded = new Map<string, Signal>()
+  readonly #pause = new Pause()
+  #stopped = false
+
+  constructor(init: JournalWriterInit) {
+    this.#init = init
+  }
+
+  /**
+   * Appends nothing more until {@link goOn}. Resolves with the length of each open journal once all of it is
+   * acknowledged [no-append-during-cut], or once appending continues anyway.
+   */
+  async hold(): Promise<ReadonlyMap<LogKey, number>> {
+    this.#pause.begin()
+    const isOpen = (key: LogKey): boolean =>
+      this.#init.mesh.registry?.journals.get(key)?.status.kind === 'open'
+    // Blocks that a closed journal left out are never acknowledged there, because they are written again into the next one.
+    const isUnderWay = (): boolean =>
+      [...this.#written.values()].some(({ key, underWay }) => underWay > 0 && isOpen(key))
+    while (this.#pause.isOn && isUnderWay()) await sleep(this.#init.clock, HOLD_LOOK_MS)
+    return new Map([...this.#written.values()].map(({ key, acknowledged }) => [key, acknowledged]))
+  }
+
+  goOn(): void {
+    this.#pause.end()
+  }
+
+  /** Begins to open the first journal of a class, which takes a round trip, before there is a record for it. */
+  prepare(wanted: JournalClass): void {
+    if (this.#sides.has(classKey(wanted))) return
+    this.side(wanted)
+    this.current(wanted).catch(() => {}) // this boot is over
+  }
+
+  side(wanted: JournalClass): JournalSide {
+    const key = classKey(wanted)
+    let side = this.#sides.get(key)
+    if (side === undefined) {
+      const batcher = new Batcher({
+        journal: async () => this.#writtenOf(await this.current(wanted)),
+        failed: this.#init.failed,
+        clock: this.#init.clock,
+      })
+      this.#batchers.push(batcher)
+      side = {
+        congested: () => batcher.backlogBytes > MAX_BACKLOG_BYTES,
+        confirm: () => this.confirm(wanted),
+        mark: (source) => batcher.mark(source),
+        carry: (journal, records, room = 0) => this.#carry(wanted, batcher, journal, records, room),
+      }
+      this.#sides.set(key, side)
+    }
+    return side
+  }
+
+  /** The acknowledged length of a journal that this boot has open; undefined for any other journal. */
+  acknowledged(journal: LogKey): number | undefined {
+    if (this.#stopped) return undefined
+    const { boot, registry } = this.#init.mesh
+    const entry = registry?.journals.get(journal)
+    const isOwn = entry?.boot === boot && entry.status.kind === 'open'
+    return this.#written.get(journal)?.acknowledged ?? (isOwn ? 0 : undefined)
+  }
+
+  /** Like {@link acknowledged}, and how much of that has records of the type. */
+  tail(journal: LogKey, type: string): Tail | undefined {
+    const length = this.acknowledged(journal)
+    return length === undefined
+      ? undefined
+      : { length, ofType: this.#written.get(journal)?.ofType.get(type) ?? 0 }
+  }
+
+  /** Resolves when the next record of the type is acknowledged, or after `ms`. */
+  nextRecord(type: string, ms: number): Promise<void> {
+    const recorded = this.#recorded.get(type) ?? new Signal(this.#init.clock)
+    this.#recorded.set(type, recorded)
+    return recorded.wait(ms)
+  }
+
+  isRolled(journal: LogKey): boolean {
+    return this.#written.get(journal)?.rolled === true
+  }
+
+  /** Undefined if the journal is retired. */
+  readonly orderOf = (journal: LogKey): number | undefined =>
+    this.#init.mesh.registry?.journals.get(journal)?.order
+
+  /** Whether all earlier journals of its class have their final length. Then they are segments of the shards here. */
+  olderAreClosed(present: LogKey): boolean {
+    const { journals } = this.#init.mesh.registry!
+    const own = journals.get(present)
+    return [...journals.values()].every(
+      ({ boot, status, order, class: of }) =>
+        boot !== own?.boot || status.kind !== 'open' || order >= own.order || !sameClass(of, own.class),
+    )
+  }
+
+  /** Always returns the same object for a journal, because the batcher compares them. */
+  #writtenOf(journal: OpenJournal): Written {
+    const known = this.#written.get(journal.key)
+    if (known !== undefined) return known
+    const { journals } = this.#init.mesh.registry ?? {}
+    for (const key of this.#written.keys())
+      if (journals?.get(key)?.status.kind !== 'open') this.#written.delete(key)
+    const written: Written = {
+      key: journal.key,
+      get rolled() {
+        return journal.rolled
+      },
+      append: (...block) => this.#append(journal, written, ...block),
+      acknowledged: 0,
+      underWay: 0,
+      ofType: new Map(),
+    }
+    this.#written.set(journal.key, written)
+    return written
+  }
+
+  async #append(
+    journal: OpenJournal,
+    written: Written,
+    block: Uint8Array,
+    recordBytes: number,
+    parts: readonly RecordPart[],
+  ): Promise<number> {
+    const { clock, mesh } = this.#init
+    if (this.#pause.isOn) await this.#pause.over()
+    written.underWay++
+    const bytes = block.length
+    const since = blockAppended.hasSubscribers ? clock.now() : undefined
+    const index = await journal.append(block, recordBytes)
+    if (since !== undefined)
+      blockAppended.publish({ peer: mesh.self, bytes, durationMs: clock.now() - since })
+    written.underWay--
+    written.acknowledged = Math.max(written.acknowledged, index + 1)
+    for (const type of new Set(parts.map(({ actor }) => typeOfActor(actor)))) {
+      written.ofType.set(type, written.acknowledged)
+      this.#recorded.get(type)?.raise()
+    }
+    return index
+  }
+
+  /** Resolves with the current journal. Retries, and rejects only if this boot may not write any more. */
+  async current(wanted: JournalClass): Promise<OpenJournal> {
+    const backoff = new Backoff(20, 1000)
+    for (;;) {
+      if (this.#stopped) throw new Fenced(this.#init.mesh.boot)
+      try {
+        const journal = await this.#init.mesh.journal(wanted)
+        if (!journal.rolled) return journal
+      } catch (error) {
+        if (error instanceof Fenced) throw error
+      }
+      await sleep(this.#init.clock, backoff.next())
+    }
+  }
+
+  /**
+   * Resolves when a majority of the replicas has said, in a round that started after this call, that this boot's journal
+   * is not sealed. Simultaneous calls share a round.
+   */
+  confirm(wanted: JournalClass): Promise<void> {
+    const key = classKey(wanted)
+    let round = this.#confirming.get(key)
+    if (round === undefined) {
+      round = Promise.resolve().then(() => {
+        this.#confirming.delete(key)
+        return this.#confirmNow(wanted)
+      })
+      this.#confirming.set(key, round)
+    }
+    return round
+  }
+
+  /** A journal was rolled. A round with it would prove nothing, because a recovery does not seal closed journals. */
+  rolled(): void {
+    for (const batcher of this.#batchers) batcher.rolled()
+    for (const wake of [...this.#rolled]) wake()
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#pause.end()
+    for (const batcher of this.#batchers) batcher.stop()
+    for (const recorded of this.#recorded.values()) recorded.raise()
+    for (const wake of [...this.#rolled]) wake()
+  }
+
+  async #confirmNow(wanted: JournalClass): Promise<void> {
+    for (;;) {
+      const journal = await this.current(wanted)
+      if (await this.#unlessRolled(journal, journal.confirm())) return
+    }
+  }
+
+  async #carry(
+    wanted: JournalClass,
+    batcher: Batcher,
+    key: LogKey,
+    records: readonly EncodedRecord[],
+    room: number,
+  ): Promise<number | undefined> {
+    const journal = await this.current(wanted)
+    if (journal.key !== key) return undefined
+    let last = -1
+    const written = new Promise<void>((resolve) =>
+      batcher.mark({
+        room,
+        take: (present) => (present === key ? records : []),
+        acknowledged: (_sequence, _journal, index) => {
+          last = index
+          resolve()
+        },
+        cutOff: () => {}, // `#unlessRolled` notices it
+      }),
+    )
+    return (await this.#unlessRolled(journal, written)) ? last : undefined
+  }
+
+  /** Resolves with false if the journal was rolled: then its answer proves nothing, or never comes. */
+  async #unlessRolled(journal: OpenJournal, said: Promise<void>): Promise<boolean> {
+    let wake: () => void = () => {}
+    const rolled = new Promise<void>((resolve) => {
+      wake = resolve
+      this.#rolled.add(resolve)
+    })
+    try {
+      await Promise.race([said, rolled])
+    } finally {
+      this.#rolled.delete(wake)
+    }
+    if (this.#stopped) throw new Fenced(this.#init.mesh.boot)
+    return !journal.rolled
+  }
+}

@@ -1,0 +1,27 @@
+// The notice in the registry. testnet/in-process/dead-letters.test.ts has what an app sees.
+
+import { expect, test } from 'vitest'
+import { runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { Actor } from '../../api/actor.ts'
+import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
+
+class Mailer extends Actor {
+  static readonly options = { retry: { attempts: 1 } }
+  mail(): void {
+    throw new Error('503')
+  }
+}
+
+test('of the objects that were passivated before they published, the last one has the last word', async () => {
+  const mesh = runtimeMesh()
+  const { runtime, peer } = await mesh.add('a', [Mailer], { limits: { idleMs: 8 } })
+  for (let n = 0; n < 5; n++) {
+    await mesh.await(runtime.ref(Mailer, 'main').send.mail())
+    await mesh.clock.run(70)
+  }
+  await mesh.clock.run(1000)
+  for (let n = 0; n < 50; n++) {
+    await mesh.clock.run(10)
+    expect(peer.registry?.shards.get(DEAD_LETTERS)?.notices?.[0]?.text).toMatch(/^5 dead letters/)
+  }
+})

@@ -1,0 +1,459 @@
+// Dead letters: sends, alarms and workflows that have failed for good. One ordinary actor, whose class every peer has, keeps them for
+// the whole mesh. So they are as durable as any state, encrypted and in backups like it, and they outlive the actors that
+// they are from. A retry is a send of that actor, which becomes a dead letter again if it fails.
+//
+// The actor puts a sentence about its letters into the registry. So every peer can warn of them without waking it.
+
+import { createHash } from 'node:crypto'
+import { decodeArguments, encode } from '../../../checkpoint/records/codec.ts'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import { hasMethod } from '../../../mesh/capabilities.ts'
+import { type ActorKey, type BootId, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
+import { Actor, type ActorClass } from '../../api/actor.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
+import type {
+  DeadLetter,
+  DeadLetterGroup,
+  DeadLetterQuery,
+  DeadLetterRetryOptions,
+} from '../../api/dead-letters.ts'
+import {
+  ActorError,
+  BadInputError,
+  CallCancelledError,
+  MeshError,
+  TaskQueueFullError,
+} from '../../api/errors.ts'
+import { checkNames } from '../../api/option-names.ts'
+import { outside } from '../../api/running-call.ts'
+import { snapshot } from '../../api/snapshot.ts'
+import type { ActorName } from '../../api/status.ts'
+import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import { checkHost, isHost } from '../../driver/rights.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { reportSend } from '../../ports/runtime-events.ts'
+import { Debounce, NO_LIMIT_MS, within } from '../../ports/timing.ts'
+import { DEFAULT_TIMEOUT_MS } from '../call/client.ts'
+import { currentScope } from '../call/scope.ts'
+import { makeTarget, type Target } from '../call/target.ts'
+import type { RuntimeParts } from '../host/runtime-parts.ts'
+import {
+  causeOf,
+  DEAD_LETTERS,
+  type FailedWork,
+  isForDeleted,
+  NOT_KEPT,
+  retryInMs,
+} from '../task-queue/failed-work.ts'
+import { MAX_SEND_BYTES, MAX_SENDS } from '../task-queue/limits.ts'
+import type { TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
+import {
+  BUILT_IN,
+  type BuiltInActor,
+  CHANGED,
+  DEAD_LETTERS_TYPE,
+  RESOLVE_WORKFLOW,
+} from '../type/reserved.ts'
+import { DEFAULT_RETRY } from '../type/retry-policy.ts'
+import { groupLetters } from './letter-groups.ts'
+
+/** Changes within this time share one command to the registry. */
+const NOTICE_MS = 100
+/** A deletion waits this long for the removal of its letters: longer than a failover of their actor takes. */
+const ERASE_MS = 5000
+
+interface Letter extends FailedWork {
+  readonly id: number
+  readonly runs: number
+  readonly at: number
+}
+
+interface State {
+  lastId: number
+  /** Size of all arguments. */
+  bytes: number
+  /** By ID, the oldest first. */
+  letters: Map<number, Letter>
+  /** The IDs of the letters of alarms, by {@link alarmOf}. */
+  alarms: Map<string, number>
+}
+
+interface Surroundings {
+  readonly mesh: MeshHandle
+  readonly clock: Clock
+  /** The latest instance on this peer. A passivated one still publishes its notice, until the next one starts. */
+  newest?: DeadLetterStore
+}
+
+const sizeOf = ({ args, init }: FailedWork): number => args.length + init.length
+
+class DeadLetterStore extends Actor<State> implements BuiltInActor {
+  static readonly actorName = DEAD_LETTERS_TYPE
+  static readonly [BUILT_IN] = true
+  static readonly options: ActorOptions = {
+    readOnly: ['list', 'groups'],
+    retry: { maxDelayMs: 60_000 },
+  }
+  override state: State = { lastId: 0, bytes: 0, letters: new Map(), alarms: new Map() }
+  readonly #around: Surroundings
+  readonly #publishing: Debounce
+  #notice = ''
+  #isEnding = false
+
+  constructor(around: Surroundings) {
+    super()
+    this.#around = around
+    this.#publishing = new Debounce(around.clock, NOTICE_MS, () => void this.#publish())
+  }
+
+  /** Publishes the notice again, because the last host may have been lost before it did. */
+  protected override onActivate(): void {
+    this.#around.newest = this
+    this.#note()
+    outside(() => this.#publishing.ask())
+  }
+
+  /**
+   * Stores a letter. Throws if there are more than could be retried at once: the letter then stays in its sender's outbox.
+   */
+  keep(work: FailedWork): void {
+    if (work.method === RESOLVE_WORKFLOW) return // The workflow has ended with its actor.
+    const { state } = this
+    const alarm = alarmOf(work)
+    const before = alarm === undefined ? undefined : state.letters.get(state.alarms.get(alarm) ?? 0)
+    if (before !== undefined) this.#remove(before)
+    if (state.letters.size >= MAX_SENDS || state.bytes + sizeOf(work) > MAX_SEND_BYTES)
+      throw new TaskQueueFullError(
+        `the mesh keeps at most ${MAX_SENDS} dead letters with ${MAX_SEND_BYTES} bytes of arguments. Retry or drop some: see "mesh dead-letters"`,
+      )
+    const id = before?.id ?? ++state.lastId
+    state.letters.set(id, { ...work, id, runs: (before?.runs ?? 0) + 1, at: this.#around.clock.wall() })
+    if (alarm !== undefined) state.alarms.set(alarm, id)
+    state.bytes += sizeOf(work)
+    this.#note(id)
+  }
+
+  /** Makes the further attempts of a send of the app, which has no task queue of its own. */
+  adopt(work: FailedWork, pauseMs: number): void {
+    if (!this.#trySend(work, { failures: work.attempts, retryAt: this.#around.clock.wall() + pauseMs }))
+      this.keep(work)
+  }
+
+  list({ actor, ids, limit = MAX_SENDS }: DeadLetterQuery): readonly Letter[] {
+    const isAbout = ({ target, origin }: Letter): boolean => target === actor || origin.from === actor
+    const wanted = ids && new Set(ids)
+    const letters = wanted ? this.#all().filter(({ id }) => wanted.has(id)) : this.#all()
+    return (actor === undefined ? letters : letters.filter(isAbout)).slice(-limit)
+  }
+
+  /** Made here, so that the arguments of thousands of letters need not travel. */
+  groups(query: DeadLetterQuery): readonly DeadLetterGroup[] {
+    return groupLetters(this.list(query))
+  }
+
+  retry(ids: readonly number[], force: boolean): void {
+    for (const letter of toRetry(this.#take(ids), force)) this.#send(letter)
+    this.#note()
+  }
+
+  drop(ids: readonly number[]): void {
+    for (const letter of this.#take(ids)) if (letter.origin.workflow) this.#send(letter, {}, 'drop')
+    this.#note()
+  }
+
+  /** The actor has replaced or removed the failed workflow with that key, or a repeat has taken over that call. */
+  withdraw(key: string): void {
+    for (const letter of this.#all())
+      if ((letter.origin.workflow?.[1] ?? letter.origin.call) === key) this.#remove(letter)
+    this.#note()
+  }
+
+  /** Removes the letters for a deleted actor or type. Those from after `until` may be for the next incarnation. */
+  async erase(deleted: string, until: number): Promise<void> {
+    const own = this.#all().filter(
+      ({ target, at }) => (target === deleted || typeOfActor(target) === deleted) && at <= until,
+    )
+    if (own.length === 0) return
+    for (const letter of own) this.#remove(letter)
+    this.#note()
+    // The notice quotes a letter, and a backup may follow at once.
+    await outside(() => within(this.#around.clock, this.#publish(), ERASE_MS, undefined))
+  }
+
+  /** Retries the letters whose method was missing, if that boot has it: for example after a rollback. */
+  retryWith(boot: BootId): void {
+    const peer =
+      [...(this.#around.mesh.registry?.peers.values() ?? [])].find((each) => each.boot === boot) ?? {}
+    // The caller of an unfinished call may be about to repeat it.
+    const isBack = ({ origin, code, target, method }: Letter): boolean =>
+      origin.call === undefined && code === 'UNKNOWN_METHOD' && hasMethod(peer, typeOfActor(target), method)
+    const sent = toRetry(this.#all().filter(isBack), false).filter((letter) => this.#trySend(letter))
+    for (const letter of sent) this.#remove(letter)
+    this.#note()
+  }
+
+  /** Called outside of calls, after each record, and when this object ends. */
+  [CHANGED](isEnding: boolean): void {
+    this.#isEnding ||= isEnding
+    this.#publishing.ask()
+  }
+
+  #all(): readonly Letter[] {
+    return [...this.state.letters.values()]
+  }
+
+  /** Removes the letters, and returns them in the order in which they failed. */
+  #take(ids: readonly number[]): readonly Letter[] {
+    const { letters } = this.state
+    const unknown = ids.find((id) => !letters.has(id))
+    if (unknown !== undefined)
+      throw new BadInputError(
+        `there is no dead letter ${JSON.stringify(unknown)}, so nothing was done. It may have been retried or dropped: "mesh dead-letters" lists the current ones`,
+      )
+    const wanted = new Set(ids)
+    const taken = this.#all().filter(({ id }) => wanted.has(id))
+    for (const letter of taken) this.#remove(letter)
+    return taken
+  }
+
+  #remove(letter: Letter): void {
+    this.state.letters.delete(letter.id)
+    this.state.bytes -= sizeOf(letter)
+    const alarm = alarmOf(letter)
+    if (alarm !== undefined) this.state.alarms.delete(alarm)
+  }
+
+  #send({ origin, target, incarnation, method, args, init }: FailedWork, later = {}, how = 'retry'): void {
+    // This class never runs in a worker, so it has the draft itself.
+    const taskQueue = currentScope()!.changing('send') as TaskQueueDraft
+    const call = origin.workflow
+      ? { method: RESOLVE_WORKFLOW, args: encode([how, ...origin.workflow]) }
+      : { method, args }
+    taskQueue.add({
+      origin: snapshot(origin),
+      target,
+      incarnation: incarnation ?? 0,
+      ...call,
+      init,
+      ...later,
+    })
+  }
+
+  /** False if the task queue is full. */
+  #trySend(work: FailedWork, later = {}): boolean {
+    try {
+      this.#send(work, later)
+      return true
+    } catch (error) {
+      if (error instanceof TaskQueueFullError) return false
+      throw error
+    }
+  }
+
+  /** The last step of each change, when nothing can throw any more. `id`: of the newest letter. */
+  #note(id = [...this.state.letters.keys()].at(-1)): void {
+    const { letters } = this.state
+    // The registry is on every disk, and a cause can contain parts of an encrypted state.
+    const isSecret = this.#around.mesh.registry?.keyId !== undefined
+    this.#notice = id === undefined ? '' : noticeOf(letters.size, letters.get(id)!, isSecret)
+  }
+
+  async #publish(): Promise<void> {
+    const { mesh, newest = this } = this.#around
+    if (newest !== this) return newest.#publishing.ask() // The last command from here may have replaced its notice.
+    const { epoch } = this.context
+    const entry = mesh.registry?.shards.get(DEAD_LETTERS)
+    const text = this.#notice
+    if (this.#isEnding || entry?.epoch !== epoch || (entry.notices?.[0]?.text ?? '') === text) return
+    await mesh
+      .command({
+        kind: 'notice',
+        boot: mesh.boot,
+        notices: [{ actor: DEAD_LETTERS, epoch, status: 'running', text }],
+      })
+      .catch(() => {}) // no head at present
+    this.#publishing.ask()
+  }
+}
+
+/** A letter that has failed again has a new ID. So those from one sender to one target are put back into their order. */
+function toRetry(letters: readonly Letter[], force: boolean): readonly Letter[] {
+  const lineOf = ({ id, origin: { send }, target }: Letter) => (send ? `${send.caller} ${target}` : id)
+  const lines = Map.groupBy(letters, lineOf)
+  for (const line of lines.values()) line.sort((a, b) => b.origin.send!.n - a.origin.send!.n)
+  return letters.map((place) => {
+    const letter = lines.get(lineOf(place))!.pop()!
+    const { origin } = letter
+    return origin.send ? { ...letter, origin: { ...origin, send: { ...origin.send, force } } } : letter
+  })
+}
+
+/** The same for all runs of an alarm. So an interval that fails each time has one letter, not thousands. */
+function alarmOf({ origin: { alarm }, target, incarnation, method, args }: FailedWork): string | undefined {
+  if (alarm === undefined) return undefined
+  const digest = createHash('sha256').update(JSON.stringify([alarm, target, incarnation, method]))
+  return digest.update(args).digest('base64').slice(0, 22)
+}
+
+const kindOf = ({ alarm, workflow, call }: FailedWork['origin']): DeadLetter['kind'] =>
+  workflow ? 'workflow' : call ? 'call' : alarm === undefined ? 'send' : 'alarm'
+
+function noticeOf(count: number, { origin, target, method, cause }: Letter, isSecret: boolean): string {
+  const what = `${{ call: 'an interrupted call to', send: 'a send to', alarm: 'an alarm of', workflow: 'a workflow of' }[kindOf(origin)]} ${target}`
+  const which = count === 1 ? '1 dead letter:' : `${count} dead letters. The newest:`
+  const why = isSecret ? '' : ` (${cause})`
+  return `${which} ${what} failed for good in ${method.slice(0, 200)}${why}. "mesh dead-letters" lists, retries and drops them`.toWellFormed()
+}
+
+/** From the notice, which begins with their number. */
+export const countLetters = ({ registry }: Pick<MeshHandle, 'registry'>): number =>
+  Number.parseInt(registry?.shards.get(DEAD_LETTERS)?.notices?.[0]?.text ?? '', 10) || 0
+
+/** The class, for one runtime. */
+export const deadLetterStoreOn = (around: Surroundings): ActorClass =>
+  class extends DeadLetterStore {
+    constructor() {
+      super(around)
+    }
+  }
+
+/** The dead letters of the mesh, from one peer. */
+export class DeadLetters {
+  readonly #init: RuntimeParts
+  /** The last boot that has called `retryWith`. */
+  #offered: BootId | undefined
+
+  constructor(init: RuntimeParts) {
+    this.#init = init
+  }
+
+  async list(query: DeadLetterQuery = {}, timeoutMs?: number): Promise<readonly DeadLetter[]> {
+    const { makeRef } = this.#init
+    const letters = await this.#read<Letter>('list', query, timeoutMs)
+    return letters.map(({ id, origin, target, method, args, cause, code, attempts, runs, at }) => ({
+      id,
+      kind: kindOf(origin),
+      ...nameOf(target),
+      method,
+      args: argumentsIn(args, makeRef),
+      from: origin.from && nameOf(origin.from),
+      ...(origin.alarm !== undefined && { alarm: origin.alarm }),
+      ...(origin.workflow && { workflow: origin.workflow[0] }),
+      cause,
+      code,
+      attempts,
+      runs,
+      at,
+    }))
+  }
+
+  groups(query: DeadLetterQuery = {}): Promise<readonly DeadLetterGroup[]> {
+    return this.#read('groups', query)
+  }
+
+  async #read<Item>(method: string, query: DeadLetterQuery, timeoutMs?: number): Promise<readonly Item[]> {
+    const { mesh } = this.#init
+    checkHost(mesh, 'reading dead letters')
+    checkNames(query, { actor: true, ids: true, limit: true }, 'query')
+    if (query.limit !== undefined && !(query.limit >= 1))
+      throw new BadInputError(`limit is ${query.limit}: give a number of at least 1`)
+    if (query.ids !== undefined && !Array.isArray(query.ids))
+      throw new BadInputError('ids must be a list of the IDs of dead letters, such as group.ids')
+    // Listing must not create the actor.
+    if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) await mesh.catchUp(timeoutMs)
+    if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) return []
+    return (await this.#call(method, [query], timeoutMs)) as readonly Item[]
+  }
+
+  async end(
+    how: 'retry' | 'drop',
+    ids: readonly number[],
+    options: DeadLetterRetryOptions = {},
+  ): Promise<void> {
+    checkNames(options, { force: true }, 'options')
+    if (!Array.isArray(ids))
+      throw new BadInputError('give a list of the IDs of dead letters, such as [letter.id]')
+    if (ids.length > 0) await this.#call(how, [ids, options.force === true])
+  }
+
+  /** Removes the letters for an actor or a type that is being deleted. If that takes long, it goes on in the background. */
+  async erase(deleted: string): Promise<void> {
+    const { mesh, clock, logger } = this.#init
+    if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) return
+    const erased = this.#call('erase', [deleted, clock.wall() + ERASE_MS], NO_LIMIT_MS).catch(
+      (err: unknown) =>
+        logger.warn({ deleted, err }, 'a deleted actor may still have dead letters: see "mesh dead-letters"'),
+    )
+    await within(clock, erased, ERASE_MS, undefined)
+  }
+
+  /** A send of the app has failed. The mesh keeps it, or the log says that it is lost. */
+  keepSend(
+    { key, type, name, info, init }: Target,
+    method: string,
+    args: Uint8Array,
+    error: unknown,
+    first?: string,
+  ): void {
+    const { logger, events, closed } = this.#init
+    const hadNoEffect = error instanceof ActorError || (error instanceof MeshError && error.executed === 'no')
+    const pauseMs = hadNoEffect ? retryInMs(info?.retry ?? DEFAULT_RETRY, 1, error) : undefined
+    const event = { from: undefined, type, name, method, attempt: 1, willRetry: false, error }
+    if (error instanceof CallCancelledError)
+      return reportSend(logger, events, event, 'is not kept, because the app has cancelled it')
+    if (isForDeleted(key, error)) return reportSend(logger, events, event, NOT_KEPT)
+    const lost = 'is lost unless its method has run'
+    if (closed()) return reportSend(logger, events, event, `${lost}, because this node was closed first`)
+    const work: FailedWork = {
+      origin: { first },
+      target: key,
+      method,
+      args,
+      init,
+      attempts: 1,
+      ...causeOf(error),
+    }
+    const kept =
+      pauseMs === undefined
+        ? this.#call('keep', [work], NO_LIMIT_MS)
+        : this.#call('adopt', [work, pauseMs], NO_LIMIT_MS)
+    kept.catch((why: unknown) =>
+      reportSend(
+        logger,
+        events,
+        event,
+        `${lost}, because the mesh could not keep it (${causeOf(why).cause})`,
+      ),
+    )
+    reportSend(logger, events, { ...event, willRetry: pauseMs !== undefined })
+  }
+
+  #call(method: string, args: readonly unknown[], timeoutMs = DEFAULT_TIMEOUT_MS): Promise<unknown> {
+    const { client, types } = this.#init
+    const store = makeTarget(DEAD_LETTERS_TYPE, nameOfActor(DEAD_LETTERS), types.find(DEAD_LETTERS_TYPE), [])
+    return client.call(store, method, args, { timeoutMs })
+  }
+
+  /** Once per boot, retries the letters that failed for lack of a method that this peer has. */
+  registryChanged(): void {
+    const { mesh } = this.#init
+    if (this.#offered === mesh.boot || !mesh.admitted || !isHost(mesh)) return
+    if (mesh.registry?.shards.get(DEAD_LETTERS)?.notices === undefined) return
+    this.#offered = mesh.boot
+    outside(() => this.#call('retryWith', [mesh.boot])).catch(() => {
+      this.#offered = undefined
+    })
+  }
+}
+
+/** Any member can leave a letter. If its arguments are unreadable, it shows their bytes, and hides no other letter. */
+function argumentsIn(bytes: Uint8Array, makeRef: MakeRef): readonly unknown[] {
+  try {
+    const args = decodeArguments(bytes, makeRef)
+    return Array.isArray(args) ? args : [bytes]
+  } catch {
+    return [bytes]
+  }
+}
+
+const nameOf = (actor: ActorKey): ActorName => ({ type: typeOfActor(actor), name: nameOfActor(actor) })

@@ -1,0 +1,73 @@
+// Sorts dead letters by their cause. An outage leaves hundreds of letters, and a person decides once for each cause.
+
+import { nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
+import type { DeadLetterGroup } from '../../api/dead-letters.ts'
+import type { FailedWork } from '../task-queue/failed-work.ts'
+
+type Letter = Pick<FailedWork, 'target' | 'method' | 'cause' | 'code'> & {
+  readonly id: number
+  readonly at: number
+}
+
+/** A word, which may be a UUID, an address or a host name. Splitting by it leaves the words at the odd places. */
+const WORD = /([\p{L}\p{N}_-]+(?:[.@:+][\p{L}\p{N}_-]+)*)/u
+/** Sixty words tell causes apart, and bound the work for a long message. */
+const MOST_PARTS = 120
+const ID = /[\d@]|^[a-f-]{8,}$|^[\w-]{20,}$/
+const GAP = '…'
+/** With more causes than this, a method's messages contain something that is not recognized as an ID, such as a user's name. */
+const FEW_CAUSES = 5
+/** Then the causes with a smaller share of its letters are one group. */
+const RARE = 0.05
+
+/** The largest group first. `letters`: the oldest first. */
+export function groupLetters(letters: readonly Letter[]): readonly DeadLetterGroup[] {
+  const byMethod = Map.groupBy(
+    letters,
+    ({ target, method, code }) => `${typeOfActor(target)} ${method} ${code}`,
+  )
+  return [...byMethod.values()]
+    .flatMap(byCause)
+    .map(groupOf)
+    .sort((a, b) => b.ids.length - a.ids.length)
+}
+
+function byCause(letters: readonly Letter[]): readonly (readonly Letter[])[] {
+  const causes = [...Map.groupBy(letters, patternOf).values()]
+  if (causes.length <= FEW_CAUSES) return causes
+  const isRare = ({ length }: readonly Letter[]): boolean => length === 1 || length < RARE * letters.length
+  const rest = Map.groupBy(causes.filter(isRare).flat(), ({ cause }) => cause.split(':', 1)[0])
+  return [...causes.filter((each) => !isRare(each)), ...rest.values()]
+}
+
+/** The first word is the class of the error. */
+function patternOf({ cause, target }: Letter): string {
+  const name = nameOfActor(target)
+  return cause
+    .split(WORD, MOST_PARTS)
+    .map((part, n) => (n > 1 && (part === name || ID.test(part)) ? GAP : part))
+    .join('')
+}
+
+function groupOf(letters: readonly Letter[]): DeadLetterGroup {
+  const { target, method, code } = letters[0]!
+  const times = letters.map(({ at }) => at)
+  return {
+    type: typeOfActor(target),
+    method,
+    cause: commonText([...new Set(letters.map(({ cause }) => cause))]),
+    code,
+    ids: letters.toSorted((a, b) => a.at - b.at).map(({ id }) => id),
+    firstAt: Math.min(...times),
+    lastAt: Math.max(...times),
+  }
+}
+
+/** The texts with gaps where they differ. If their lengths differ too, only their common beginning. */
+function commonText(texts: readonly string[]): string {
+  if (texts.length === 1) return texts[0]!
+  const all = texts.map((text) => text.split(WORD, MOST_PARTS))
+  const parts = all[0]!.map((part, n) => (all.every((other) => other[n] === part) ? part : GAP))
+  if (all.every(({ length }) => length === parts.length && length < MOST_PARTS)) return parts.join('')
+  return parts.join('').split(GAP, 1)[0] + GAP
+}

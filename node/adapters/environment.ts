@@ -1,0 +1,76 @@
+// The settings of a deployment, from environment variables. They are named after the flags of `mesh node`.
+
+import { BadInputError } from '../api/errors.ts'
+import type { NodeOptions } from '../api/node.ts'
+import { MIN_MEMORY_BYTES } from '../limits/memory-budget.ts'
+import { defaultLog } from '../peer/default-log.ts'
+import { readKeys, readSecret } from './secret-files.ts'
+
+type Environment = Readonly<Record<string, string | undefined>>
+
+/** Process managers kill a process after 10 s to 90 s, and a node takes up to 4 s more to close. */
+export const LEAVE_TIMEOUT_MS = 5000
+
+export const dataDirIn = (env: Environment): string => env['MESH_DATA_DIR'] || './mesh-data'
+
+/**
+ * Frameworks run the app's modules while they build it. Most do that in the process of their command, such as
+ * `astro build`. Next.js and SvelteKit use workers, which have these variables.
+ */
+export function isBuild({ env, argv }: Pick<NodeJS.Process, 'env' | 'argv'>): boolean {
+  const [, program = '', command] = argv
+  const isInstalledTool = program.split(/[\\/]/).includes('node_modules')
+  if (isInstalledTool && (command === 'build' || command === 'generate')) return true
+  return env['NEXT_PHASE'] === 'phase-production-build' || env['SVELTEKIT_FORK'] !== undefined
+}
+
+/** An empty invite is refused, because the peer would found a mesh of its own. */
+export function inviteIn(env: Environment): string | undefined {
+  if (env['MESH_INVITE'] !== '') return env['MESH_INVITE']
+  throw new BadInputError(
+    'MESH_INVITE is empty. Set it to an invite, or unset it to found a mesh or return to one',
+  )
+}
+
+const listOf = (text: string): readonly string[] => text.split(/[\s,]+/).filter(Boolean)
+
+const VARIABLES: Readonly<Record<string, (text: string, name: string) => Partial<NodeOptions>>> = {
+  MESH_NAME: (name) => ({ name }),
+  MESH_LISTEN: (text) => ({ listen: listOf(text) }),
+  MESH_ANNOUNCE: (text) => ({ announce: listOf(text) }),
+  MESH_JOIN: (text) => ({ join: listOf(text) }),
+  MESH_EXPECT(text) {
+    if (/^[1-9]\d*$/.test(text)) return { expect: Number(text) }
+    throw new BadInputError(`MESH_EXPECT: "${text}" is not a number of peers; write for example 3`)
+  },
+  MESH_SECRET: (secret) => ({ secret }),
+  MESH_SECRET_FILE: (file, name) => ({ secret: readSecret(name, file, defaultLog) }),
+  MESH_ENCRYPTION_KEY_FILE: (file, name) => ({ encryption: readKeys(name, file) }),
+  MESH_MEMORY: (text, name) => ({ memoryBytes: parseBytes(text, name, MIN_MEMORY_BYTES) }),
+  MESH_METRICS: (metrics) => ({ metrics }),
+}
+
+/** Throws BadInputError. */
+export function optionsIn(env: Environment): NodeOptions {
+  if (env['MESH_SECRET'] && env['MESH_SECRET_FILE'])
+    throw new BadInputError('MESH_SECRET and MESH_SECRET_FILE are both set: unset one')
+  if (env['MESH_JOIN'] !== undefined && listOf(env['MESH_JOIN']).length === 0)
+    throw new BadInputError(
+      'MESH_JOIN is empty. Set it to addresses of peers, or unset it to found a mesh or return to one',
+    )
+  const invite = inviteIn(env)
+  const given = Object.entries(VARIABLES).map(([name, read]) => (env[name] ? read(env[name], name) : {}))
+  return Object.assign({ dataDir: dataDirIn(env), ...(invite !== undefined && { invite }) }, ...given)
+}
+
+/** `512MiB`, `2Gi`, `1.5GB`, or a number of bytes as Kubernetes passes it → bytes. */
+export function parseBytes(text: string, flag: string, min: number): number {
+  const [, amount, prefix = ' ', binary] =
+    /^(\d+(?:\.\d+)?)(?:([KMGT])(I)?B?)?$/.exec(text.toUpperCase()) ?? []
+  const bytes = Math.floor(Number(amount) * (binary ? 1024 : 1000) ** ' KMGT'.indexOf(prefix))
+  if (!(bytes >= min))
+    throw new BadInputError(
+      `${flag}: "${text}" is not a size of at least ${min / 2 ** 20}MiB; write for example 512MiB or 2GiB`,
+    )
+  return bytes
+}

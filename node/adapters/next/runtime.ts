@@ -1,0 +1,119 @@
+// The peer in a running server of Next.js.
+
+import { subscribe } from 'node:diagnostics_channel'
+import { Server } from 'node:http'
+import { createRequire } from 'node:module'
+import { connect, type Socket } from 'node:net'
+import { isAbsolute, resolve, sep } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
+import { whyNotImported } from '../../actors/type/actors-module.ts'
+import type { MeshDefinition } from '../../api/definition.ts'
+import { BadInputError, MeshError, MeshUnavailableError } from '../../api/errors.ts'
+import { exitNow } from '../../peer/platform/exit.ts'
+import { dataDirIn, isBuild } from '../environment.ts'
+import { type Mesh, runningMesh, type StartOptions, startFrom } from '../process-peer.ts'
+import { closeServer } from '../requests.ts'
+import { isInside } from './standalone.ts'
+
+/**
+ * Starts the peer: export it from the file `instrumentation`, or call it in your own `register`. Requests wait until it has
+ * joined. If it fails, the process ends with code 1, because Next.js would answer 500 for ever.
+ */
+export async function register(options: StartOptions = {}): Promise<void> {
+  if (isBuild(process)) return
+  const { ACTOR_MESH_MODULE, NODE_ENV, __NEXT_PRIVATE_STANDALONE_CONFIG } = process.env
+  const isDev = NODE_ENV === 'development'
+  try {
+    if (!ACTOR_MESH_MODULE)
+      throw new BadInputError('next.config lacks the adapter: write export default withMesh({ … })')
+    checkDataDir(options.dataDir ?? dataDirIn(process.env), !!__NEXT_PRIVATE_STANDALONE_CONFIG)
+    // `next dev` kills its server a moment after a signal. A lone peer loses nothing by that.
+    const exits = options.exits ?? !isDev
+    const drain = exits ? takeOverShutdown() : undefined
+    await startFrom(resolve(ACTOR_MESH_MODULE), { ...options, exits }, { isDev, ...(drain && { drain }) })
+  } catch (error) {
+    const why = error instanceof MeshError ? error.message : whyNotImported(error)
+    console.error(`actor-mesh: the peer does not start: ${why}`)
+    exitNow(1)
+  }
+}
+
+/** Refuses a place that the next build deletes. A standalone server runs in its own folder, so even `../data` is one. */
+function checkDataDir(dataDir: string, isStandalone: boolean): void {
+  const path = resolve(dataDir)
+  if (isStandalone && (!isAbsolute(dataDir) || isInside(resolve(), path)))
+    throw new BadInputError(
+      `set MESH_DATA_DIR to the absolute path of a lasting directory outside of ${resolve()}, which the next build replaces`,
+    )
+  if (path.split(sep).includes('.next'))
+    throw new BadInputError(
+      `the next build would delete ${path}: set MESH_DATA_DIR to a place outside of .next`,
+    )
+}
+
+/**
+ * The peer, for route handlers, server actions and server components. Call it for each request. It makes a page dynamic,
+ * because there is no peer in a build. Rejects with MESH_UNAVAILABLE if `register` has not run.
+ */
+export async function getMesh<Definition extends MeshDefinition>(app: Definition): Promise<Mesh<Definition>> {
+  if (isBuild(process)) await createRequire(resolve('package.json'))('next/server').connection()
+  return needed(await runningMesh(app))
+}
+
+function needed<T>(mesh: T | undefined): T {
+  if (mesh !== undefined) return mesh
+  throw new MeshUnavailableError(
+    isBuild(process)
+      ? 'no peer runs during "next build": use the mesh only in what is rendered for a request'
+      : "no peer runs in this process. Add to instrumentation.ts: export { register } from 'actor-mesh/next'",
+  )
+}
+
+/** The gateway, for `app/mesh/[[...path]]/route.ts`. */
+export const GET = async (request: Request): Promise<Response> =>
+  needed(await runningMesh()).gateway.fetch(request)
+/** The same as {@link GET}. */
+export const POST: typeof GET = GET
+/** The same as {@link GET}. */
+export const OPTIONS: typeof GET = GET
+
+/**
+ * At a signal, Next.js closes its server, waits for the tasks of `after`, and exits. Nothing can be added before that exit.
+ * So its listener is removed, and the returned function does the first two steps.
+ */
+function takeOverShutdown(): () => Promise<void> {
+  // Its name, `cleanup`, may be that of a listener of the app, too.
+  for (const signal of ['SIGTERM', 'SIGINT'] as const)
+    for (const listener of process.listeners(signal))
+      if (String(listener).includes('cleanupStarted')) process.off(signal, listener)
+
+  // The way that Next.js documents for platforms.
+  const tasks = new Set<Promise<unknown>>()
+  const waitUntil = (task: Promise<unknown>): void => {
+    const ended: Promise<unknown> = task.catch(console.error).then(() => tasks.delete(ended))
+    tasks.add(ended)
+  }
+  const key = Symbol.for('@next/request-context')
+  if (!(key in globalThis)) Reflect.set(globalThis, key, { get: () => ({ waitUntil }) })
+
+  // Next.js does not give its server to the app, but a new connection knows it. Others may be from before this moment.
+  let server: Server | undefined
+  const origin = URL.parse(process.env['__NEXT_PRIVATE_ORIGIN'] ?? '')
+  if (origin !== null) {
+    const port = Number(origin.port || 80)
+    subscribe('net.server.socket', (message) => {
+      const { socket } = message as { socket: Socket & { server?: unknown } }
+      if (socket.server instanceof Server && socket.localPort === port) server ??= socket.server
+    })
+    connect(port, origin.hostname.replace(/[[\]]/g, ''))
+      .on('error', () => {})
+      .end()
+  }
+
+  return async () => {
+    if (server !== undefined) await closeServer(server)
+    // A task of `after` is announced when its response has closed.
+    do await Promise.all([...tasks, setImmediate()])
+    while (tasks.size > 0)
+  }
+}

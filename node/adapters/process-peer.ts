@@ -1,0 +1,205 @@
+// The one peer of a server's process: how it starts, and in which order all ends (ADR 0064).
+
+import type { Server } from 'node:http'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { App } from '../actors/type/actors-module.ts'
+import { rememberNames } from '../actors/type/modules.ts'
+import { definitionOf, type MeshDefinition } from '../api/definition.ts'
+import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
+import type { MeshNode, NodeOptions } from '../api/node.ts'
+import { handOver } from '../ops/control/hand-over.ts'
+import { exitNow } from '../peer/platform/exit.ts'
+import type { ExposedActors, ExposedLists } from '../web/http/expose.ts'
+import type { Gateway } from '../web/http/gateway.ts'
+import { AppPeer } from './app-peer.ts'
+import { AppSource, notLoaded, type Reporter } from './app-source.ts'
+import { isBuild, LEAVE_TIMEOUT_MS, optionsIn } from './environment.ts'
+import { AppRequests, closeServer } from './requests.ts'
+
+/** Options of `startMesh`. Those of the node override the environment. */
+export interface StartOptions extends Partial<Omit<NodeOptions, 'actors' | 'gateway' | 'jobs'>> {
+  /**
+   * Run `stop` and end the process at SIGTERM and SIGINT, and when the node closes without `stop`: with code 1 if it has
+   * failed, else with 0. All HTTP servers of the app are then closed like attached ones. Default true.
+   */
+  readonly exits?: boolean
+}
+
+type GatewayOf<Definition> = Definition extends {
+  readonly gateway: {
+    readonly actors: (expose: never) => infer Actors extends ExposedActors
+    readonly lists?: (exposeIndex: never) => infer Lists extends ExposedLists
+  }
+}
+  ? Gateway<Actors, Lists>
+  : Gateway
+
+/** The peer of this process. */
+export interface Mesh<Definition = unknown> {
+  /** It stays valid when an edit is loaded. References to actors do not, so make them for each request. */
+  readonly node: MeshNode
+  readonly gateway: GatewayOf<Definition>
+  /** Serves the gateway on this server, with WebSockets, and lets `stop` close the server. */
+  attach(server: Server): void
+  /**
+   * Closes the gateway and the attached servers, lets their requests finish, and leaves the mesh. Requests and leaving each
+   * get `settings.leaveTimeoutMs`, which is 5,000 here. Never rejects.
+   */
+  stop(): Promise<void>
+}
+
+/** What a framework adds to the start. */
+export interface Host {
+  /** Whether saved files are loaded. */
+  readonly isDev: boolean
+  /** Ends the framework's own requests, as a part of `stop`. */
+  readonly drain?: () => Promise<unknown>
+}
+
+interface Started {
+  readonly mesh: Mesh
+  /** Tells the peer about a definition that server code has evaluated. */
+  readonly meet: (app: App) => Promise<void>
+}
+
+const SIGNALS = ['SIGTERM', 'SIGINT'] as const
+
+const terminal: Reporter = {
+  info: (text) => process.stdout.write(`actor-mesh: ${text}\n`),
+  error: (text) => console.error(`actor-mesh: ${text}`),
+}
+
+/** The package stays outside of bundles, so this outlasts the modules that a framework evaluates again. */
+let started: Promise<Started> | undefined
+
+/**
+ * Starts the peer of this process, with the settings of the environment (docs/guide/frameworks.md). It waits for the other
+ * peers as long as it takes. Rejects like `createNode`; it can be called again then. In a framework's build,
+ * it rejects with MESH_UNAVAILABLE.
+ *
+ * Later calls give the same peer, and their options do not count. With a new definition, as after a dev server has
+ * evaluated an edit, the peer loads that one.
+ */
+export async function startMesh<Definition extends MeshDefinition>(
+  app: Definition,
+  options: StartOptions = {},
+): Promise<Mesh<Definition>> {
+  const definition = checked(app)
+  if (isBuild(process))
+    throw new MeshUnavailableError(
+      'no peer runs during a build: call startMesh neither at the top of a module nor for a prerendered page. ' +
+        'In the hook init of SvelteKit, write: if (!building) await startMesh(app)',
+    )
+  started ??= start(options, async (nodeOptions) => {
+    const peer = await AppPeer.start(definition, nodeOptions)
+    const seen = new WeakSet([definitionOf(app)!])
+    let loaded = Promise.resolve()
+    const meet = (next: App): Promise<void> => {
+      if (!seen.has(definitionOf(next)!))
+        loaded = peer.replace(next).catch((error) => terminal.error(notLoaded(error)))
+      seen.add(definitionOf(next)!)
+      return loaded
+    }
+    return { peer, meet }
+  })
+  return (await runningMesh(app))!
+}
+
+/** The same for the adapters. Node.js loads the app from its file, whatever copies of it the framework makes. */
+export async function startFrom(file: string, options: StartOptions, host: Host): Promise<Mesh> {
+  const open: Open = async (nodeOptions) => {
+    const source = new AppSource(file)
+    const peer = await AppPeer.start(await source.load(), nodeOptions)
+    return { peer, meet: host.isDev ? source.follow(peer, terminal) : async () => {} }
+  }
+  started ??= start(options, open, host.drain)
+  return (await started).mesh
+}
+
+/** Waits for a start that has begun, and for an edit that is being loaded. */
+export async function runningMesh<Definition extends MeshDefinition>(
+  app?: Definition,
+): Promise<Mesh<Definition> | undefined> {
+  if (started === undefined) return undefined
+  const { mesh, meet } = await started
+  if (app !== undefined) {
+    rememberNames(checked(app).actors)
+    await meet(checked(app))
+  }
+  return mesh as Mesh<Definition>
+}
+
+function checked(app: MeshDefinition): App {
+  if (definitionOf(app) !== undefined) return app as App
+  throw new BadInputError('this is no app: give the result of defineMesh({ actors: { Counter } })')
+}
+
+type Open = (options: NodeOptions) => Promise<Pick<Started, 'meet'> & { readonly peer: AppPeer }>
+
+function start(
+  { exits = true, ...given }: StartOptions,
+  open: Open,
+  drain?: Host['drain'],
+): Promise<Started> {
+  // Joining can take long, and the first process of a container ignores signals for which it has no listener.
+  let exit = (): void => exitNow(130)
+  const onSignal = (): void => exit()
+  if (exits) for (const signal of SIGNALS) process.on(signal, onSignal)
+  const appRequests = exits ? new AppRequests() : undefined
+  const forget = (): void => {
+    started = undefined
+    appRequests?.forget()
+    for (const signal of SIGNALS) process.off(signal, onSignal)
+  }
+  const starting = (async () => {
+    const leaveTimeoutMs = given.settings?.leaveTimeoutMs ?? LEAVE_TIMEOUT_MS
+    const { peer, meet } = await open({
+      control: true,
+      joinTimeoutMs: Number.POSITIVE_INFINITY,
+      ...optionsIn(process.env),
+      ...given,
+      settings: { ...given.settings, leaveTimeoutMs },
+    })
+    // Programs that the server starts must not inherit them.
+    for (const name of ['MESH_SECRET', 'MESH_INVITE']) delete process.env[name]
+    const { node, gateway } = peer
+    const servers = new Set<Server>()
+    let stopping: Promise<void> | undefined
+    const stop = async (others?: Promise<void>): Promise<void> => {
+      const requests = Promise.allSettled([
+        gateway.close(),
+        drain?.(),
+        others,
+        ...[...servers].map(closeServer),
+      ])
+      await Promise.race([requests, sleep(leaveTimeoutMs, undefined, { ref: false })])
+      await handOver(node, (why) => terminal.error(`handing over failed: ${why}`))
+      forget()
+    }
+    const mesh: Mesh = {
+      node,
+      gateway,
+      attach(server) {
+        if (!servers.has(server)) gateway.attach(server)
+        servers.add(server)
+      },
+      stop: () => (stopping ??= stop()),
+    }
+    let code = 0
+    node.on('warning', (warning) => {
+      if (warning.code === 'STOPPED') code = 1
+      // With a listener, the node does not log them.
+      if (given.logger) given.logger.warn({ code: warning.code }, warning.text)
+      else terminal.error(warning.text)
+    })
+    exit = () => {
+      stopping ??= stop(appRequests?.drain())
+      void stopping.then(() => exitNow(code))
+    }
+    // A server without its peer would answer 500 for ever.
+    void node.closed.then(() => stopping ?? (exits ? exit() : mesh.stop()))
+    return { mesh, meet }
+  })()
+  starting.catch(forget)
+  return starting
+}

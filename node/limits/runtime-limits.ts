@@ -1,0 +1,50 @@
+// The limits of an actor runtime, each with its unit and its reason.
+
+import { PIECE_BYTES } from '../../checkpoint/records/pieces.ts'
+
+export interface RuntimeLimits {
+  /** Waiting and running calls per actor. More are refused, because the actor would never catch up with such a long queue. */
+  readonly mailboxLimit: number
+  /** The weight of the app's unanswered calls. More are refused, because they would fill the memory. See {@link weightOfCall}. */
+  readonly pendingBytes: number
+  /** Different watches per actor. Each of them runs after every change. */
+  readonly watchLimit: number
+  /** Encoded size of a call's arguments, of its result and of its change, which must fit into one frame. */
+  readonly maxBytes: number
+  /** An actor is passivated after this time without a call, unless its type says otherwise. 0: never. */
+  readonly idleMs: number
+  /** If the awake actors weigh more, the least recently used are passivated. */
+  readonly actorBytes: number
+  /** While more actors are awake, small ones without an `idleMs` of their own are passivated after seconds. */
+  readonly crowd: number
+  /** For the blocks from which actors are restored. */
+  readonly cacheBytes: number
+  /** States of about this size and more are written in slices, so that the event loop can continue… */
+  readonly largeBytes: number
+  /** …of about this size each. */
+  readonly sliceBytes: number
+}
+
+export const defaultLimits: RuntimeLimits = {
+  mailboxLimit: 10_000,
+  // More than 100,000 small calls, which a mesh answers within seconds.
+  pendingBytes: 256 * 1024 * 1024,
+  watchLimit: 10_000,
+  maxBytes: 64 * 1024 * 1024,
+  // A thousand times the cost of loading the actor again, and short enough that memory follows the actors in use.
+  idleMs: 10 * 60_000,
+  // A real peer gets these from memory-budget.ts. A simulated one must not depend on its machine.
+  actorBytes: 1024 * 1024 * 1024,
+  crowd: Number.POSITIVE_INFINITY,
+  // About one journal.
+  cacheBytes: 16 * 1024 * 1024,
+  // Encoding this much takes some milliseconds, as a slice does.
+  largeBytes: 256 * 1024,
+  sliceBytes: PIECE_BYTES,
+}
+
+/** About the memory that an unanswered call takes, in bytes. */
+export const weightOfCall = (args: Uint8Array): number => 2048 + args.length
+
+/** About the memory that an awake actor takes without its state (bench/actor-memory.ts). */
+export const ACTOR_BYTES = 6000

@@ -1,0 +1,43 @@
+// Binds an HTTP server to a configured address, with errors that say what to do.
+
+import type { AddressInfo, Server } from 'node:net'
+import { BadInputError, PortInUseError } from '../../api/errors.ts'
+
+interface Place {
+  /** What is served there. */
+  readonly what: string
+  readonly host: string
+  readonly port: number
+}
+
+/** `listen`: `host:port`, or only a port of the loopback address. Throws BadInputError. */
+export function placeOf(what: string, listen: string): Place {
+  const match = /^(?:(?:\[([0-9a-f:.]+)\]|([^\s:/[\]]+)):)?(\d{1,5})$/i.exec(listen.trim())
+  const port = Number(match?.[3])
+  if (match === null || port > 65_535)
+    throw new BadInputError(
+      `cannot serve ${what} on "${listen}": write host:port, such as 127.0.0.1:9464, or only a port`,
+    )
+  return { what, host: match[1] ?? match[2] ?? '127.0.0.1', port }
+}
+
+/** Resolves with the URL. Rejects with PORT_IN_USE or BAD_INPUT. */
+export function listenAt(server: Server, { what, host, port }: Place): Promise<string> {
+  return new Promise((resolve, reject) => {
+    server.on('error', (cause: NodeJS.ErrnoException) => {
+      const where = `cannot serve ${what} on ${host}:${port}`
+      reject(
+        cause.code === 'EADDRINUSE'
+          ? new PortInUseError(
+              `${where}: the port is in use; stop the other process or choose another port`,
+              { cause },
+            )
+          : new BadInputError(`${where}: ${cause.message}`, { cause }),
+      )
+    })
+    server.listen(port, host, () => {
+      const { port: actual } = server.address() as AddressInfo
+      resolve(`http://${host.includes(':') ? `[${host}]` : host}:${actual}`)
+    })
+  })
+}

@@ -1,0 +1,36 @@
+// The exports that need libp2p or hypercore. They load them at their first call, so that a module which only defines
+// actors is imported at once.
+
+import type { ActorClasses } from '../api/actor.ts'
+import type { WithCheckedClasses } from '../api/class-checks.ts'
+import type { MeshNode, NodeOptions, RestoreOutcome } from '../api/node.ts'
+import { importNative } from './platform/native.ts'
+
+/**
+ * Starts a peer. Resolves when the peer takes part in the mesh: a founder when its mesh exists, a joiner when it is
+ * admitted, and a returning peer at once (its mesh may still be starting). A joiner also waits up to two seconds for the
+ * replicas that let the mesh survive a lost peer. A returning peer with classes that need dedicated shards waits up to five
+ * seconds for the head to accept them; a later refusal closes the node. Rejects with DATA_DIR_IN_USE,
+ * DATA_DIR_COPIED, DATA_DIR_UNREADABLE, DATA_DIR_OTHER_MESH, DATA_DIR_TOO_NEW, WRONG_SECRET, WRONG_KEY, PORT_IN_USE,
+ * JOIN_FAILED, UNSUPPORTED_PLATFORM or BAD_INPUT.
+ */
+export async function createNode<Actors extends ActorClasses>(
+  options: WithCheckedClasses<NodeOptions, Actors>,
+): Promise<MeshNode> {
+  return (await importNative(() => import('./create-node.ts'))).createNode(options as NodeOptions)
+}
+
+/**
+ * Makes the data directory `dataDir`, which must be empty or new, from a backup. Then start a node with it. From a
+ * backup of a mesh (`node.backup`), the node is the first peer of a new mesh with a new secret, to which you can invite
+ * others. From a backup of a peer (`node.backupPeer`), it is that peer, and returns to its mesh. Rejects with BAD_INPUT
+ * if the backup is damaged or incomplete, and with DATA_DIR_IN_USE if the directory is not empty. Nothing is changed
+ * then. The backup of an encrypted mesh needs `encryption`, and with that, only a backup made with such a key is taken.
+ */
+export async function restoreBackup(
+  backup: string,
+  dataDir: string,
+  options?: Pick<NodeOptions, 'encryption'>,
+): Promise<RestoreOutcome> {
+  return (await importNative(() => import('./restoring.ts'))).restoreBackup(backup, dataDir, options)
+}

@@ -1,0 +1,65 @@
+// The only real clock and the only real source of randomness.
+
+import { randomBytes } from 'node:crypto'
+import { totalmem } from 'node:os'
+import { performance } from 'node:perf_hooks'
+import { getHeapStatistics, setFlagsFromString } from 'node:v8'
+import type { Random } from '../../mesh/env.ts'
+import type { MemoryLimits } from '../limits/memory-budget.ts'
+import type { Clock } from './ports.ts'
+
+export const realClock: Clock = {
+  now: () => performance.now(),
+  wall: () => Date.now(),
+  setTimer: (delayMs, callback) => {
+    const timer = setTimeout(callback, delayMs)
+    return { cancel: () => clearTimeout(timer) }
+  },
+}
+
+/** Lets other work run, and no more. A timer would give up the processor, which can take long on a busy machine. */
+export const realPause = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+
+/** Of the heap's limit, this much is for young objects only. */
+const YOUNG_BYTES = 192 * 1024 * 1024
+
+const oldLimitOf = (limit: number): number => Math.max(limit - YOUNG_BYTES, limit / 3)
+
+/** The share of the heap that is in use. */
+export function realHeapUsed(): number {
+  const { used_heap_size: used, heap_size_limit: limit } = getHeapStatistics()
+  return used / oldLimitOf(limit)
+}
+
+export const realMemoryLimits = (): MemoryLimits => ({
+  container: process.constrainedMemory(),
+  machine: totalmem(),
+  heap: oldLimitOf(getHeapStatistics().heap_size_limit),
+})
+
+export const realRandom: Random = {
+  id: () => randomBytes(16).toString('hex'),
+  number: () => Math.random(),
+}
+
+/** Resolves with whether the condition became true in time. */
+export async function until(done: () => boolean, timeoutMs: number): Promise<boolean> {
+  const deadline = performance.now() + timeoutMs
+  while (!done()) {
+    if (performance.now() > deadline) return false
+    await new Promise((resolve) => setTimeout(resolve, 10))
+  }
+  return true
+}
+
+/** About what V8 chooses by itself in a small container. On a large machine it takes 300. */
+const HEAP_GROWTH_PERCENT = 70
+
+/**
+ * Makes V8 collect garbage early enough for a budget that it cannot know of (ADR 0057). This affects the whole process,
+ * so it is only for a budget that the app has asked for. A heap limit within the budget has the same effect already.
+ */
+export function collectWithin(budgetBytes: number): void {
+  if (realMemoryLimits().heap > budgetBytes)
+    setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`)
+}
