@@ -29,8 +29,10 @@ export type Binary = NodeJS.TypedArray
 
 /** An object without a class of its own. */
 export function isPlain(value: object): boolean {
-  const prototype: unknown = Object.getPrototypeOf(value)
-  return prototype === Object.prototype || prototype === null
+  const prototype: object | null = Object.getPrototypeOf(value)
+  if (prototype === Object.prototype || prototype === null) return true
+  // While a call runs, the new objects of its state inherit through a proxy.
+  return Object.hasOwn(prototype, 'constructor') && prototype.constructor === Object
 }
 
 const isBinary = (value: unknown): value is Binary => ArrayBuffer.isView(value) && 'length' in value

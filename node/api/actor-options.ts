@@ -106,6 +106,12 @@ export interface ActorOptions {
    */
   readonly readOnly?: readonly string[]
   /**
+   * The methods in `readOnly` whose results depend on more than the state, the presences and their arguments: on a field
+   * of the object, say. Their watches run after each write. Other watches run only when something that they have read
+   * changes. Default: none.
+   */
+  readonly volatile?: readonly string[]
+  /**
    * The methods that create the actor. Until one of them has returned, and after a deletion, all other calls, sends and
    * watches fail with `NOT_FOUND`. With `[]`, only `createActor` does. Default: all methods that are not in `readOnly`.
    */

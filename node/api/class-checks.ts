@@ -41,6 +41,7 @@ type Mistakes<Class> =
 type OptionMistakes<A, Options> =
   | `options.${UnknownKeys<Options, ActorOptions> | UnknownInnerKeys<Options>} does not exist`
   | `options.readOnly names ${NotCallable<A, Listed<Options, 'readOnly'>>}, which is not a public method`
+  | `options.volatile names ${Exclude<Listed<Options, 'volatile'>, Listed<Options, 'readOnly'>>}, which is not in readOnly`
   | `options.creates names ${NotCallable<A, Listed<Options, 'creates'>>}, which is not a public method`
   | `options.creates names ${Listed<Options, 'creates'> & Listed<Options, 'readOnly'>}, which is in readOnly`
   | `options.checkpointPerMethod names ${Missing<A, KeysIn<Options, 'checkpointPerMethod'>>}, which is not a method`

@@ -5,8 +5,6 @@ import { Actor } from '../../node/index.ts'
 import { createTestMesh } from './index.ts'
 
 let ran: string[] = []
-let outside = 0
-const hidden = new WeakMap<object, number>()
 const now = (): number => Date.now()
 
 class Board extends Actor<{ items: { owner: number; text: string }[]; clicks: number; zero: number }> {
@@ -67,93 +65,61 @@ test('[unread-change-runs-nothing]: only the watches run that have read what has
   expect(await runsAfter(() => board.rewind({ record }))).toBe('0,1,2,3,people')
 })
 
-class Base extends Board {
+class Mixed extends Board {
+  static override readonly options = {
+    ...Board.options,
+    readOnly: ['declared', 'undeclared', 'alarms', 'passedOn'],
+    volatile: ['declared'],
+  }
   #count = 0
-  override click() {
-    super.click()
+  bump() {
     this.#count++
   }
-  ofPrivate() {
-    return this.state.zero + this.#count
+  arm() {
+    this.schedule.after(10_000, this.bump)
+  }
+  declared() {
+    return this.#count
+  }
+  undeclared() {
+    return this.#count
+  }
+  alarms() {
+    return this.schedule.list().length
+  }
+  passedOn() {
+    ran.push('passedOn')
+    return (({ state, context }) => new Date(state.zero + context.present.size))(this)
   }
 }
 
-const DOUBTS = [
-  'ofPrivate',
-  'ofSuper',
-  'ofField',
-  'ofLater',
-  'ofGetter',
-  'ofHelper',
-  'ofWeakMap',
-  'ofModule',
-  'ofClock',
-  'ofAlarms',
-] as const
-
-class Doubtful extends Base {
-  static override readonly options = { ...Board.options, readOnly: [...DOUBTS, 'ofHiddenClock'] }
-  field = 0
-  declare later: number | undefined
-  bump() {
-    this.click()
-    this.later = ++this.field
-    hidden.set(this, ++outside)
-    this.schedule.after(10_000, this.ring)
-  }
-  ring() {}
-  ofSuper() {
-    return super.ofPrivate()
-  }
-  ofField() {
-    const { state, field } = this
-    return state.zero + field
-  }
-  ofLater() {
-    return this.state.zero + (this.later ?? 0)
-  }
-  get _field() {
-    return this.field
-  }
-  ofGetter() {
-    return this.state.zero + this._field
-  }
-  #helper() {
-    return this.field
-  }
-  ofHelper() {
-    return this.state.zero + this.#helper()
-  }
-  ofWeakMap() {
-    return this.state.zero + (hidden.get(this) ?? 0)
-  }
-  ofModule() {
-    return outside
-  }
-  ofClock() {
-    return this.state.zero + Date.now()
-  }
-  ofAlarms() {
-    return this.state.zero + this.schedule.list().length
-  }
-  ofHiddenClock() {
-    return this.state.zero + now()
-  }
-}
-
-test('[doubt-runs-watch]: what reads more than the state runs after each change, and all run after an alarm', async () => {
-  const mesh = await createTestMesh({ peers: 1, actors: { Doubtful } })
+test('[watch-contract]: a volatile method runs after each write, and others by what they read, however they are written', async () => {
+  const mesh = await createTestMesh({ peers: 1, actors: { Mixed } })
   onTestFinished(() => mesh.close())
-  const actor = mesh.actor(Doubtful, 'a')
+  const actor = mesh.actor(Mixed, 'a')
   await actor.click()
   const changed = new Set<string>()
-  for (const name of [...DOUBTS, 'ofHiddenClock'] as const)
+  for (const name of ['declared', 'undeclared', 'alarms', 'passedOn'] as const)
     actor.watch[name]().subscribe(() => changed.add(name))
   await mesh.advance(1000)
-  changed.clear()
-  await actor.bump()
-  await mesh.advance(1000)
-  expect(changed).toEqual(new Set(DOUBTS))
-  await mesh.advance(10_000)
-  expect(changed).toContain('ofHiddenClock')
+  const changedBy = async (change: () => unknown): Promise<string> => {
+    changed.clear()
+    await change()
+    await mesh.advance(1000)
+    return [...changed].sort().join()
+  }
+  ran = []
+  expect(await changedBy(() => actor.bump())).toBe('declared')
+  expect(await changedBy(() => actor.click())).toBe('')
+  expect(ran).toEqual([])
+  expect(await changedBy(() => actor.presence('Ada').seen())).toBe('passedOn')
+  expect(await changedBy(() => actor.arm())).toBe('alarms')
+  expect(await changedBy(() => mesh.advance(10_000))).toBe('alarms,declared,undeclared')
+})
+
+test('only a read can be volatile', async () => {
+  class Wrong extends Board {
+    static override readonly options = { ...Board.options, volatile: ['click'] }
+  }
+  await expect(createTestMesh({ peers: 1, actors: { Wrong } })).rejects.toThrow('not in readOnly')
 })

@@ -482,6 +482,9 @@ export class Execution {
     job?.endPoisonCheck?.()
     this.#running--
     if (writes) this.#writing--
+    // It may have changed a field of the object, which makes no record.
+    if (writes && this.#init.info.volatile.size > 0)
+      this.#init.services.watches.of(this.#init.entry.key)?.recorded()
     this.#init.returned()
   }
 

@@ -44,6 +44,8 @@ export const besideCalls = <T>(
 
 /** A call's view of its actor's state. */
 export interface CallState {
+  /** The read set of a watched method. */
+  readonly reads?: { addPresence(): void; addEverything(): void } | undefined
   /** Encodes the method's result. Call it before {@link finish}. */
   encodeResult(result: unknown): Uint8Array
   /** Returns the change as encoded patches, or undefined if there is none. Throws for values that cannot be stored. */
@@ -190,6 +192,7 @@ export class CallScope implements RunningCall {
   }
 
   #listing(what: keyof TaskQueueLists): TaskQueueLists {
+    this.draft?.reads?.addEverything() // A read set has no places for these lists.
     if (this.#lists !== undefined) return this.#lists
     if (this.flow !== undefined) throw this.outsideTurn(`list ${what}`)
     throw new StateError(

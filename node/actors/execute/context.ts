@@ -111,6 +111,7 @@ export class Context implements ActorContext, ContextData {
   }
 
   get present(): ActorContext['present'] {
+    namedCall(this)?.draft?.reads?.addPresence()
     return this.#reachable.present(this.key)
   }
 

@@ -6,7 +6,8 @@ import { UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { MAX_HOLES } from '../../../checkpoint/records/exact.ts'
 import { canSpread, type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
 import { difference, isObject, listPatch } from './diff.ts'
-import { NO_LIST, PART, Part, partOf, patchOf, plain, REFUSING, setOn, type ToPlain } from './draft-part.ts'
+import { NO_LIST, PART, Part, partOf, patchOf, plain, REFUSING, type ToPlain } from './draft-part.ts'
+import { inherited, readOnly, setOn } from './inherited.ts'
 
 type Key = string | symbol
 
@@ -70,12 +71,15 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
     if (!this.#reaches(index)) return undefined
     if (this.#pieces === undefined) return this.#atStored(index, makesView)
     const [piece, at] = this.#find(index)
-    return Array.isArray(piece) ? piece[at] : this.#atStored(piece.from + at, makesView)
+    return Array.isArray(piece)
+      ? this.whole.shield.cover(piece[at])
+      : this.#atStored(piece.from + at, makesView)
   }
 
   #atStored(index: number, makesView: boolean): unknown {
     const known = this.#items[index]
-    if (known !== undefined || this.touched?.has(index)) return known
+    if (this.touched?.has(index)) return this.whole.shield.cover(known)
+    if (known !== undefined) return known
     const stored = this.stored[index]
     if (!isObject(stored) || !makesView) return stored
     const seen = this.whole.see(stored, this, index)
@@ -84,6 +88,7 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
   }
 
   #write(index: number, value: unknown): void {
+    this.whole.shield.coverEmpty(value)
     if (index >= this.length) {
       this.#resize(index)
       return this.replace(index, 0, [value])
@@ -176,7 +181,7 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
     if (key === PART) return receiver === this.view ? this : undefined
     if (key === 'length') return this.length
     if (typeof key === 'string' && isIndex(key)) return this.read(Number(key))
-    return key === '__proto__' ? undefined : (METHODS.get(key) ?? Reflect.get(Array.prototype, key))
+    return METHODS.get(key) ?? inherited(Array.prototype, key)
   }
 
   set(_: object, key: Key, value: unknown, receiver: unknown): boolean {
@@ -206,6 +211,8 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
   getOwnPropertyDescriptor(_: object, key: Key): PropertyDescriptor | undefined {
     if (key === 'length')
       return { value: this.length, writable: true, enumerable: false, configurable: false }
+    // It is a wrapper. Node.js compares the prototypes of two values instead, if the first has its own `constructor`.
+    if (key === 'constructor') return { value: readOnly(Array), configurable: true }
     if (typeof key !== 'string' || !isIndex(key) || !this.holds(Number(key))) return undefined
     return { value: this.read(Number(key)), writable: true, enumerable: true, configurable: true }
   }
@@ -351,14 +358,11 @@ const OWN: Readonly<Record<Key, (list: ListPart, args: unknown[]) => unknown>> =
 const METHODS = new Map<Key, unknown>(
   Reflect.ownKeys(OWN).map((key) => [
     key,
-    function (this: unknown, ...args: unknown[]): unknown {
+    readOnly(function (this: unknown, ...args: unknown[]): unknown {
       const list = partOf(this)
       if (!(list instanceof ListPart)) return Reflect.apply(Reflect.get(Array.prototype, key), this, args)
       list.checkOpen()
       return OWN[key]!(list, args)
-    },
+    }),
   ]),
 )
-// All actors share them, and a key such as `push` leads to them.
-for (const method of METHODS.values())
-  Object.freeze(Object.assign(method as object, { prototype: undefined }))

@@ -7,9 +7,9 @@ import { inspect, types } from 'node:util'
 import { isOrdinary, isTooDeep } from '../../../checkpoint/records/checked.ts'
 import { isPlain, type Patch, shallowCopy } from '../../../checkpoint/records/patches.ts'
 import { StateError } from '../../api/errors.ts'
-import type { BuiltInGuard } from './built-ins.ts'
 import { difference, isObject, pathTo } from './diff.ts'
 import type { Footprint, Place } from './footprint.ts'
+import type { Shield } from './inherited.ts'
 
 /** The property through which a view returns its part. */
 export const PART = Symbol('part')
@@ -22,8 +22,7 @@ export interface Whole {
   readonly isOver: boolean
   /** Only in the run of a watch. */
   readonly reads: Footprint | undefined
-  /** Set while the method goes on after an `await`. Only the use of a view shows when it runs. */
-  readonly guard: BuiltInGuard | undefined
+  readonly shield: Shield
   /** What the method gets in place of a stored object. */
   see(stored: object, parent: Part, key: unknown): unknown
   /** For changes that no view is told of: `look` is called before the changes are read. */
@@ -90,7 +89,6 @@ export abstract class Part<Stored extends object = object> {
 
   /** Call it for every use: after its call, the stored container changes without notice. */
   checkOpen(): void {
-    this.whole.guard?.restoreSoon()
     if (!this.whole.isOver) return
     throw new StateError(
       `${this.path} was used after its call had ended. Await the work inside the method, or keep a copy: snapshot(value) from actor-mesh`,
@@ -218,10 +216,6 @@ export const NO_LIST: object = Object.assign([], NO_RECORD)
 
 /** A part whose view is a proxy, with the part as its handler. */
 export type Trapping = Part & Required<Pick<ProxyHandler<object>, 'set' | 'getOwnPropertyDescriptor'>>
-
-/** An assignment to an object that inherits from a view, or is a proxy for one, is that object's business. */
-export const setOn = (receiver: unknown, key: string | symbol, value: unknown): boolean =>
-  Reflect.set(Object.create(null), key, value, receiver)
 
 /** Proxy traps that refuse what cannot be stored: freezing, prototypes and accessors. */
 export const REFUSING = {

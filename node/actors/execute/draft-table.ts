@@ -7,17 +7,8 @@ import { UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { type Collection, KEYS, type Patch, shallowCopy, VALUE } from '../../../checkpoint/records/patches.ts'
 import { StateError } from '../../api/errors.ts'
 import { crowded, difference, isObject, memberOf, pathTo } from './diff.ts'
-import {
-  NO_RECORD,
-  PART,
-  Part,
-  patchOf,
-  plain,
-  printed,
-  REFUSING,
-  setOn,
-  type ToPlain,
-} from './draft-part.ts'
+import { NO_RECORD, PART, Part, patchOf, plain, printed, REFUSING, type ToPlain } from './draft-part.ts'
+import { inherited, readOnly, setOn, USE_A_MAP } from './inherited.ts'
 
 type Key = string | symbol
 type Members = Record<Key, unknown>
@@ -40,7 +31,9 @@ abstract class TablePart<Stored extends object> extends Part<Stored> {
 
   /** For a key that it holds. */
   read(key: unknown): unknown {
-    if (this.added?.has(key)) return this.added.get(key)
+    if (this.added?.has(key)) return this.whole.shield.cover(this.added.get(key))
+    if (this.touched?.has(key) && this.#members?.has(key))
+      return this.whole.shield.cover(this.#members.get(key))
     if (this.#members?.has(key)) return this.#members.get(key)
     this.noteMember(key)
     const stored = memberOf(this.stored, key)
@@ -53,6 +46,7 @@ abstract class TablePart<Stored extends object> extends Part<Stored> {
   write(key: unknown, value: unknown): void {
     const isKept = this.holds(key) && !this.added?.has(key)
     const touched = this.touch()
+    this.whole.shield.coverEmpty(value)
     if (isKept) {
       touched.add(key)
       this.#keep(key, value)
@@ -124,11 +118,9 @@ export class RecordPart extends TablePart<Members> implements ProxyHandler<objec
     if (this.touched === undefined && typeof stored !== 'object' && typeof stored !== 'function')
       return stored
     if (this.holds(key)) return this.read(key)
-    // Users often choose keys. A value below `__proto__` would be in every object of the process.
-    if (key === '__proto__' || Object.getPrototypeOf(this.stored) === null || !(key in Object.prototype))
-      return undefined
-    this.#inherited = key
-    return Reflect.get(Object.prototype, key)
+    const member = inherited(this.getPrototypeOf(), key)
+    if (member !== undefined) this.#inherited = key
+    return member
   }
 
   set(_: object, key: Key, value: unknown, receiver: unknown): boolean {
@@ -138,14 +130,14 @@ export class RecordPart extends TablePart<Members> implements ProxyHandler<objec
     // `counts[word] = (counts[word] ?? 0) + 1` would store nonsense for ever.
     if (key === this.#inherited && !this.holds(key))
       throw new StateError(
-        `${pathTo(this.path, this.stored, key)} was read before it was set, and gave what every object inherits. If users choose the keys, use a Map, or an object from Object.create(null)`,
+        `${pathTo(this.path, this.stored, key)} was read before it was set, and gave what every object inherits. ${USE_A_MAP}`,
       )
     this.write(key, value)
     return true
   }
 
   has(_: object, key: Key): boolean {
-    return this.holds(key) || (key in Object.prototype && Object.getPrototypeOf(this.stored) !== null)
+    return this.holds(key) || inherited(this.getPrototypeOf(), key) !== undefined
   }
 
   deleteProperty(_: object, key: Key): boolean {
@@ -225,7 +217,7 @@ export class CollectionPart extends TablePart<Collection> {
   }
 
   #outer(key: unknown): unknown {
-    if (!isObject(key) || !this.isStored(key)) return key
+    if (!isObject(key) || !this.isStored(key)) return this.whole.shield.cover(key)
     this.#keys ??= { seen: new Map(), stored: new Map() }
     const seen = this.#keys.seen.get(key) ?? this.whole.see(key, this, key)
     this.#keys.seen.set(key, seen)
@@ -349,17 +341,18 @@ const SET_MEMBERS = membersFor(Set.prototype, {
   },
 })
 
-/** Hidden properties in place of all that this engine's class has. Other methods, such as `union`, read a copy. */
+/** Hidden properties in place of all that this engine's class has or inherits. Other methods, such as `union`, read a copy. */
 function membersFor(prototype: object, methods: Members): ReadonlyMap<Key, PropertyDescriptor> {
   const members = new Map<Key, PropertyDescriptor>()
+  for (const key of Reflect.ownKeys(Object.prototype)) members.set(key, { value: inherited(prototype, key) })
   for (const key of [...Reflect.ownKeys(prototype), inspect.custom]) {
     const native: unknown = Object.getOwnPropertyDescriptor(prototype, key)?.value
     function onCopy(this: View, ...args: unknown[]): unknown {
       return Reflect.apply(native as () => unknown, shallowCopy(this), args)
     }
-    if (Object.hasOwn(methods, key)) members.set(key, { value: Object.freeze(methods[key]) })
+    if (Object.hasOwn(methods, key)) members.set(key, { value: readOnly(methods[key] as object) })
     else if (typeof native === 'function' && key !== 'constructor')
-      members.set(key, { value: Object.freeze(onCopy) })
+      members.set(key, { value: readOnly(onCopy) })
   }
   return members.set('size', {
     get(this: View): number {

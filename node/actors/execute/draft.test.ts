@@ -190,10 +190,10 @@ describe('libraries', () => {
       ({ pairs, carts }) => [_.uniqWith(pairs, _.isEqual), _.pull(pairs, pairs[0]!), _.toPairs(carts)],
     ],
     [
-      'ajv',
+      'the comparisons of ajv, on a snapshot',
       ({ pairs }) =>
         [{ uniqueItems: true }, { const: shop().pairs }].map((rule) =>
-          ajv.validate({ type: 'array', ...rule }, pairs),
+          ajv.validate({ type: 'array', ...rule }, snapshot(pairs)),
         ),
     ],
     [
@@ -210,7 +210,10 @@ describe('libraries', () => {
         }),
     ],
     ['a table without a prototype', ({ byKind }) => ['constructor' in byKind, count(byKind, 'constructor')]],
-    ['isDeepStrictEqual', (state) => [isDeepStrictEqual(state, shop()), isDeepStrictEqual(shop(), state)]],
+    [
+      'isDeepStrictEqual',
+      (state) => [isDeepStrictEqual(state, shop()), isDeepStrictEqual(shop(), snapshot(state))],
+    ],
     [
       'JSON, inspect and texts',
       (state) => [
@@ -248,6 +251,14 @@ describe('libraries', () => {
       ],
     ],
     ['a new value by defineProperty', ({ pairs }) => Object.defineProperty(pairs[0], 'n', { value: 2 })],
+    [
+      'what the call has put in',
+      (state) => {
+        const { more } = Object.assign(state, { more: shop() })
+        const answers = [_.isEqual(more, shop()), _.isPlainObject(more), JSON.stringify(more)]
+        return [answers, _.cloneDeep(more), schema.parse(more), structuredClone(more.carts)]
+      },
+    ],
     ['snapshot', (state) => structuredClone(snapshot(state.carts))],
   ])('get from a state what they get from plain data: %s', (_, use) => {
     const plain = shop()
@@ -284,7 +295,7 @@ test.each<[string, (shop: Shop) => unknown]>([
     'state.items is an object with the symbol key',
     (shop) => (shop.items = { ...shop.items, [Symbol('a')]: shop.rows }),
   ],
-  ['state.items.constructor was read before it was set', ({ items }) => count(items, 'constructor')],
+  ['state.items.toString was read before it was set', ({ items }) => count(items, 'toString')],
   ['state.items cannot be frozen', ({ items }) => Object.freeze(items)],
   ['state.rows cannot get another prototype', ({ rows }) => Object.setPrototypeOf(rows, null)],
   ['state.items cannot get a getter', ({ items }) => Object.defineProperty(items, 'a', { get: () => 1 })],

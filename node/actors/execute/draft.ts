@@ -10,28 +10,40 @@ import { Reference } from '../../../checkpoint/records/reference.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import { StateError } from '../../api/errors.ts'
 import type { CallState } from '../call/scope.ts'
-import type { BuiltInGuard } from './built-ins.ts'
 import { difference, encodePatch, isObject } from './diff.ts'
 import { ListPart } from './draft-list.ts'
-import { leafCopy, type Part, patchOf, plain, type Whole } from './draft-part.ts'
+import { leafCopy, type Part, partOf, patchOf, plain, type Whole } from './draft-part.ts'
 import { CollectionPart, RecordPart } from './draft-table.ts'
 import type { Footprint } from './footprint.ts'
+import { Shield } from './inherited.ts'
+
+const isView = (value: object): boolean => partOf(value) !== undefined
 
 export class Draft implements CallState, Whole {
   readonly #base: StateCopy
   /** Made on demand. */
   #looks: (() => void)[] | undefined
-  /** `this.state` of the method, which may also assign it. */
-  state: unknown
+  readonly #view: unknown
+  #state: unknown
   isOver = false
   readonly reads: Footprint | undefined
-  guard: BuiltInGuard | undefined
+  readonly shield = new Shield(isView)
 
   /** Holds `base` until it ends. */
   constructor(base: StateCopy, reads?: Footprint) {
     this.reads = reads
     this.#base = base.hold()
-    this.state = this.see(base.state, undefined, undefined)
+    this.#view = this.see(base.state, undefined, undefined)
+    this.#state = this.#view
+  }
+
+  /** `this.state` of the method, which may also assign it. */
+  get state(): unknown {
+    return this.#state === this.#view ? this.#view : this.shield.cover(this.#state)
+  }
+
+  set state(value: unknown) {
+    this.#state = value
   }
 
   see(stored: object, parent: Part | undefined, key: unknown): unknown {
@@ -67,11 +79,13 @@ export class Draft implements CallState, Whole {
   }
 
   encodeResult(result: unknown): Uint8Array {
+    this.shield.lift()
     if (isObject(result)) for (const look of this.#looks ?? []) look()
     return encodeResult(result)
   }
 
   finish(): Uint8Array | undefined {
+    this.shield.lift()
     if (!isObject(this.state))
       throw new StateError(`state was set to ${String(this.state)}: it must stay an object`)
     const patch = this.#patch()
@@ -82,6 +96,7 @@ export class Draft implements CallState, Whole {
 
   /** Later uses of any of its views throw. */
   discard(): void {
+    this.shield.lift()
     if (!this.isOver) this.#base.release()
     this.isOver = true
   }

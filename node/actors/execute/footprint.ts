@@ -1,6 +1,9 @@
 // The places of an actor that a watched method has read, or that records have changed: a read set or a write set. It is
 // a tree that follows the state, as a patch does.
 //
+// - [watch-contract] A watched method is a function of the state, the presences and its arguments, so the places that it
+//   has read say when its result can change. Nothing can observe a field of the object or the clock. A method that
+//   uses those is listed in `volatile`, gets no read set, and runs after each change.
 // - [footprint-only-widens] A footprint may cover more than was used, but never less. To stay small, it puts many keys
 //   together, as in `items[*].owner`, and in the end takes containers as a whole.
 
@@ -36,10 +39,8 @@ export class Footprint {
     return this.at(this.root, 'state')
   }
 
-  /** Whether it has nothing but the top of the state, which every draft reaches. */
-  get isEmpty(): boolean {
-    const { isWhole, hasKeys } = this.state
-    return this.#places === 1 && !isWhole && !hasKeys
+  addEverything(): void {
+    this.root.isWhole = true
   }
 
   addPresence(): void {

@@ -9,7 +9,6 @@ import type { Attribution } from '../../api/running-call.ts'
 import { nameOfCall } from '../call/keys.ts'
 import { besideCalls, type CallScope } from '../call/scope.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import { guarded } from './built-ins.ts'
 import { Draft } from './draft.ts'
 import { callOf } from './open-calls.ts'
 import { ownInitial } from './own-state.ts'
@@ -27,7 +26,7 @@ export function makeInstance(
   make: () => AnyActor,
   attribution: Attribution,
 ): Instance {
-  const actor: AnyActor = besideCalls(() => construct(context, () => guarded(make)), attribution)
+  const actor: AnyActor = besideCalls(() => construct(context, make), attribution)
   if (info.ownState) return { actor, initial: () => ownInitial(info.name, actor) }
   const initial: unknown = Object.hasOwn(actor, 'state') && actor.state !== undefined ? actor.state : {}
   if (typeof initial !== 'object' || initial === null) {

@@ -12,8 +12,7 @@ import { unlessAborted } from '../call/cancellation.ts'
 import { besideCalls, CallScope, type CallState, currentScope } from '../call/scope.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { type BuiltInActor, CHANGED } from '../type/reserved.ts'
-import { isAsynchronous, notSynchronous, type TypeInfo } from '../type/type-info.ts'
-import { BuiltInGuard } from './built-ins.ts'
+import { notSynchronous, type TypeInfo } from '../type/type-info.ts'
 import { Context } from './context.ts'
 import { Draft, encodeResult } from './draft.ts'
 import { lasting } from './draft-part.ts'
@@ -27,11 +26,11 @@ import {
   type Version,
 } from './executor.ts'
 import { Flows } from './flow.ts'
+import { Footprint } from './footprint.ts'
 import { type Instance, makeInstance } from './instance.ts'
 import { explain, refuseChange, tooLarge } from './method-errors.ts'
 import { closeCall, openCall } from './open-calls.ts'
 import { loadOwn, OwnCallState } from './own-state.ts'
-import { readSetFor } from './read-set.ts'
 import { Updates } from './updates.ts'
 
 /** Limits that all executors of a peer share. */
@@ -87,30 +86,13 @@ export class LocalExecutor implements Executor {
     const scope = this.#scope(work, draft)
     try {
       const values = decodeArguments(work.args, this.#limits.makeRef) as unknown[]
-      const guard = new BuiltInGuard()
-      const returned = scope.run(() => this.#guarded(work, values, guard))
+      const returned = scope.run(() => this.#call(work, values))
       if (!isPromise(returned)) return this.#returned(work, scope, draft, returned)
-      if (work.kind !== 'watch') return this.#returnedLater(work, scope, draft, returned, guard)
+      if (work.kind !== 'watch') return this.#returnedLater(work, scope, draft, returned)
       returned.then(undefined, () => {}) // nobody waits for it
       throw notSynchronous(this.#info, work.method)
     } catch (error) {
       return this.#threw(work, scope, draft, error)
-    }
-  }
-
-  /** [built-ins-are-restored]. A method that goes on fails only when it ends, so that no other write runs beside it. */
-  #guarded(work: Invocation, values: unknown[], guard: BuiltInGuard): unknown {
-    let returned: unknown
-    const { kind, method } = work
-    const waitsUnseen = this.#info.ownState && kind !== 'workflow' && isAsynchronous(this.#info, method)
-    const unfollow = waitsUnseen ? guard.follow() : undefined
-    try {
-      returned = this.#call(work, values)
-      return returned
-    } finally {
-      if (unfollow) void Promise.resolve(returned).then(unfollow, unfollow)
-      if (isPromise(returned)) guard.restore()
-      else guard.end()
     }
   }
 
@@ -119,18 +101,9 @@ export class LocalExecutor implements Executor {
     scope: CallScope,
     draft: CallState,
     returned: PromiseLike<unknown>,
-    guard: BuiltInGuard,
   ): Promise<Outcome> {
-    if (draft instanceof Draft) draft.guard = guard
     try {
-      let value: unknown
-      try {
-        value = await returned
-      } finally {
-        if (draft instanceof Draft) draft.guard = undefined
-        guard.end()
-      }
-      return this.#returned(work, scope, draft, value)
+      return this.#returned(work, scope, draft, await returned)
     } catch (error) {
       return this.#threw(work, scope, draft, error)
     }
@@ -149,9 +122,7 @@ export class LocalExecutor implements Executor {
       throw tooLarge('change of state', patches.length, maxBytes)
     const { left } = scope
     if (!isValue) return { result, patches, left }
-    // A result that comes from nothing in the actor comes from somewhere else [doubt-runs-watch].
-    const reads = draft.reads?.isEmpty ? undefined : draft.reads?.root
-    return { result, value, reads, patches, left }
+    return { result, value, reads: draft.reads?.root, patches, left }
   }
 
   #threw({ method }: Invocation, scope: CallScope, draft: CallState, error: unknown): Outcome {
@@ -210,7 +181,7 @@ export class LocalExecutor implements Executor {
   #draft({ base: { copy }, kind, method }: Invocation): CallState {
     return this.#info.ownState
       ? new OwnCallState(this.#info.name, this.#instance, copy, kind === 'read' || kind === 'watch')
-      : new Draft(copy, kind === 'watch' ? readSetFor(this.#instance, method) : undefined)
+      : new Draft(copy, kind === 'watch' && !this.#info.volatile.has(method) ? new Footprint() : undefined)
   }
 
   /** Turns an error that is thrown synchronously into a rejection. */

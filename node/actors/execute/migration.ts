@@ -9,7 +9,7 @@ import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StoredState } from '../../../checkpoint/records/replay.ts'
 import { textOf } from '../messages/remote-error.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import { guarded } from './built-ins.ts'
+import { Shield } from './inherited.ts'
 import { fieldsAfter } from './new-fields.ts'
 
 /**
@@ -56,7 +56,13 @@ export function downgradeState({ type }: TypeInfo, log: ActorLog, to: number, ma
 
 /** Works on a copy, so a conversion that throws half-way has changed nothing. */
 function converted(state: object, makeRef: MakeRef, convert: (state: unknown) => unknown): object {
-  const next = guarded(() => convert(decodeUser(encode(state), makeRef)))
+  const shield = new Shield() // Users have chosen the stored keys, too.
+  let next: unknown
+  try {
+    next = convert(shield.cover(decodeUser(encode(state), makeRef)))
+  } finally {
+    shield.lift()
+  }
   if (typeof next === 'object' && next !== null && !types.isPromise(next))
     return decodeUser(encodeUser(next, 'state'), makeRef) as object
   throw new TypeError(

@@ -18,7 +18,6 @@ import type { AnyActor, OwnState } from '../../api/actor.ts'
 import { StateError } from '../../api/errors.ts'
 import { besideCalls, type CallState } from '../call/scope.ts'
 import { textOf } from '../messages/remote-error.ts'
-import { guarded } from './built-ins.ts'
 import { difference, encodePatch } from './diff.ts'
 import { type ForeignFields, foreignFields, withForeign } from './foreign-fields.ts'
 import { UnfitState } from './migration.ts'
@@ -87,7 +86,7 @@ export function loadOwn(
 }
 
 function loadAtOnce(actor: OwnStateActor, state: unknown): void {
-  const loaded: unknown = besideCalls(() => guarded(() => actor.loadState(state)))
+  const loaded: unknown = besideCalls(() => actor.loadState(state))
   if (!types.isPromise(loaded)) return
   loaded.catch(() => {})
   throw new TypeError('it returned a promise. Load the state at once, and do asynchronous work in onActivate')
@@ -95,7 +94,7 @@ function loadAtOnce(actor: OwnStateActor, state: unknown): void {
 
 /** Checks that the state is an object. */
 function stateOf(type: string, actor: OwnStateActor): object {
-  const value: unknown = besideCalls(() => guarded(() => actor.getState()))
+  const value: unknown = besideCalls(() => actor.getState())
   if (typeof value !== 'object' || value === null || types.isPromise(value)) {
     if (types.isPromise(value)) value.catch(() => {})
     const what = types.isPromise(value) ? 'a promise' : String(value)

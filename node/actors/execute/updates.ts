@@ -16,7 +16,6 @@ import { StateError } from '../../api/errors.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import { CallScope } from '../call/scope.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
-import { guarded } from './built-ins.ts'
 import { difference, memberOf } from './diff.ts'
 import { Draft } from './draft.ts'
 import { plain } from './draft-part.ts'
@@ -190,7 +189,7 @@ function fieldsIn(draft: Draft, work: () => unknown): Effect {
     ownKeys: () => Reflect.ownKeys(using(WHOLE)),
   })
   if (isPlain(view)) draft.state = noting
-  guarded(work)
+  work()
   if (draft.state === noting) draft.state = view
   else using(WHOLE)
   return { used, read }

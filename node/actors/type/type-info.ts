@@ -33,6 +33,8 @@ export interface TypeInfo extends TypeEntry {
   /** The {@link HOOKS} that the class has. */
   readonly hooks: ReadonlySet<string>
   readonly readOnly: ReadonlySet<string>
+  /** The reads that depend on more than the state, the presences and their arguments. */
+  readonly volatile: ReadonlySet<string>
   /** The methods that create an actor. */
   readonly creates: ReadonlySet<string>
   /** Reads of an actor that does not exist see its first state. Otherwise they fail. */
@@ -92,6 +94,12 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     if (!methods.has(method))
       throw new BadInputError(`${name}.options.readOnly names ${method}, which is not a method of ${name}`)
   }
+  const volatile = new Set(input.volatile ?? [])
+  for (const method of volatile)
+    if (!readOnly.has(method))
+      throw new BadInputError(
+        `${name}.options.volatile names ${method}, which is not in readOnly. List it there, too`,
+      )
   const options = registryOptions(name, input)
   const layout = input.daemon === true ? 'daemon' : layoutOf(name, options)
   return {
@@ -109,6 +117,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     allMethods,
     hooks: new Set(all.filter((method) => HOOKS.has(method))),
     readOnly,
+    volatile,
     ownState: hasOwnState(name, methods, input),
     localReads: input.reads === 'local',
     indexes: indexesOf(name, type),
@@ -230,6 +239,7 @@ const OPTIONS: Readonly<Record<keyof ActorOptions, true>> = {
   daemon: true,
   idleMs: true,
   readOnly: true,
+  volatile: true,
   creates: true,
   isolation: true,
   reads: true,

@@ -191,7 +191,7 @@ export class WatchedActor {
 
   /** Any watched method may give another result now. */
   changed(): void {
-    this.#changing().root.isWhole = true
+    this.#changing().addEverything()
   }
 
   /** Call it before the encoded patch is applied to the state. */
@@ -200,7 +200,7 @@ export class WatchedActor {
     if (patch !== undefined) this.#changing().addPatch(state, patch)
   }
 
-  /** The state, the alarms or the workflows have changed, which concerns all methods without a read set. */
+  /** The state, the alarms, the workflows or a field have changed, which concerns all methods without a read set. */
   recorded(): void {
     this.#changing()
   }

@@ -32,8 +32,14 @@ test.each([
   ['one such object, many times', encodeBody(Array(2000).fill(sparse[0]))],
   ['a RegExp', encodeBody(/(a+)+$/)],
   ['__proto__', '[{"__proto__":1},{}]'],
+  ['__proto__ in an object without a prototype', '[["null","__proto__",1],{}]'],
+  ['__proto__ in a Map', encodeBody([new Map([['__proto__', {}]])])],
 ])('%s is refused', (_, text) => {
   expect(() => decode(text)).toThrow(RequestRefused)
+})
+
+test('JSON with the key __proto__ is refused, however that is spelled', () => {
+  expect(() => decodeValue('[{"a":{"\\u005f_proto__":{}}}]', 'json', 1000)).toThrow('No key may be __proto__')
 })
 
 test('rich values survive devalue, and have a form in JSON', () => {

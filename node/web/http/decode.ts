@@ -29,6 +29,9 @@ const MAX_GAP = 1040
 
 const bad = (detail: string): RequestRefused => new RequestRefused('BAD_REQUEST', detail)
 
+/** Code that copies such a key into an object would write to a prototype. */
+const protoKey = (): RequestRefused => bad('No key may be __proto__.')
+
 export const tooLarge = (maxBytes: number): RequestRefused =>
   new RequestRefused('TOO_LARGE', `Send at most ${maxBytes} bytes.`)
 
@@ -67,6 +70,7 @@ export function decodeValue(
 
 function fill(collection: object, items: readonly unknown[]): void {
   const keys = collection instanceof Map ? items.filter((_, at) => at % 2 === 0) : items
+  if (collection instanceof Map && keys.includes('__proto__')) throw protoKey()
   if (collide(keys)) throw bad(`A Map or Set has ${COLLIDING}.`)
   for (const [at, key] of keys.entries())
     if (collection instanceof Map) collection.set(key, items[2 * at + 1])
@@ -120,7 +124,7 @@ function checkPlain(
     if (++values > maxValues) throw new RequestRefused('TOO_LARGE', 'A value repeats its parts too often.')
     if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return
     if (value instanceof ArrayBuffer) throw bad('Send a Uint8Array in place of an ArrayBuffer.')
-    if (Object.hasOwn(value, '__proto__')) throw bad('No key may be __proto__.')
+    if (Object.hasOwn(value, '__proto__')) throw protoKey()
     if (Array.isArray(value)) {
       for (let at = 0; at < value.length; at++) {
         if (!(at in value)) throw bad('A list has holes.')

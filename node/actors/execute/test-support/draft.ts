@@ -2,6 +2,7 @@
 
 import { inspect, types } from 'node:util'
 import fc from 'fast-check'
+import { typeOf } from '../../../../checkpoint/realms.ts'
 import { decodeUser, encodeUser } from '../../../../checkpoint/records/codec.ts'
 import { StateCopies } from '../../../../checkpoint/records/state-copies.ts'
 import { Draft } from '../draft.ts'
@@ -81,7 +82,7 @@ const remade = (old: unknown, { i, n, made }: Given): unknown => {
     return [[...old.slice(n), made], old.filter(mostly(n)), [made, ...old], old.toReversed()][n]
   if (old instanceof Map) return new Map([...old].slice(n % 2)).set(i, made)
   if (old instanceof Set) return new Set([made, ...old].slice(n))
-  return typeof old === 'object' && old?.constructor === Object ? { ...old, [n]: made } : old
+  return typeof old === 'object' && old !== null && typeOf(old) === Object ? { ...old, [n]: made } : old
 }
 
 const ON_RECORDS: readonly Action<Box>[] = [
