@@ -46,7 +46,7 @@ export function timeline(
   return `\n${wrap(title, '  ', '')}${lines.join('')}`
 }
 
-const DUE = { step: 'next attempt', until: 'times out', sleep: 'ends', turn: 'runs' }
+const DUE = { step: 'next attempt', until: 'times out', sleep: 'ends', turn: 'runs', race: 'ends' }
 
 function progress({ kind, status, attempts, startedAt, endedAt, dueAt }: StepStatus, now: number): string {
   const took = duration(Math.max(0, (endedAt ?? now) - startedAt))

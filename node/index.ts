@@ -193,6 +193,8 @@ export { type Waited, type WaitOptions, wait } from './api/wait.ts'
 export type { Presence, Watch, WatchState } from './api/watch.ts'
 export type {
   OpenWorkflow,
+  RaceOptions,
+  RaceResult,
   Step,
   StepLimit,
   StepOptions,

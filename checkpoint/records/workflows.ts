@@ -27,13 +27,15 @@ export interface WorkflowHead extends WorkflowStart {
   readonly failure?: Setback | undefined
   /** The workflow failed because its code does not match its recorded steps. A retry leaves them as they are. */
   readonly isUnfit?: boolean | undefined
+  /** A retry has left errors, and a dry run has to find out whether the code has reacted to them. */
+  readonly needsDryRun?: boolean | undefined
 }
 
-export type StepKind = 'step' | 'turn' | 'until' | 'sleep'
+export type StepKind = 'step' | 'turn' | 'until' | 'sleep' | 'race'
 
 export interface StepEnd {
   readonly how: 'done' | 'failed' | 'cancelled'
-  /** The encoded result, or the encoded frame of the error. */
+  /** The encoded result, or the encoded frame of the error. For a race, always the encoded key of its winner. */
   readonly value: Uint8Array
   readonly at: number
   readonly tick: number
@@ -83,10 +85,11 @@ export const workflowHead = object<WorkflowHead>({
   next: optional(object<WorkflowStart>(start)),
   failure: optional(setback),
   isUnfit: optional(flag),
+  needsDryRun: optional(flag),
 })
 export const stepEntry = object<StepEntry>({
   name,
-  kind: oneOf('step', 'turn', 'until', 'sleep'),
+  kind: oneOf('step', 'turn', 'until', 'sleep', 'race'),
   at: number,
   tick: count,
   attempts: count,

@@ -130,7 +130,7 @@ export class TaskQueueFullError extends MeshError {
   }
 }
 
-/** Thrown in a workflow after `workflows.cancel`. If nothing catches it, the workflow ends without a failure. */
+/** Thrown in a workflow after `workflows.cancel`, and in the losers of a `flow.race`. If nothing catches it, they just end. */
 export class WorkflowCancelledError extends MeshError {
   override name = 'WorkflowCancelledError'
   constructor(message: string) {

@@ -40,7 +40,8 @@ export interface WorkflowStatus {
 /**
  * The first argument of a workflow's method. That method runs again from its top whenever its actor starts, and finished
  * operations then give their stored results and errors. So everything that cannot be repeated belongs inside these
- * functions. Each name is used once. Results are plain data, and errors arrive as they do from a call to an actor.
+ * functions. Each name is used once. Results are frozen plain data, and errors arrive as they do from a call to an actor.
+ * A method that awaits anything else, such as a timer or `fetch`, fails with BAD_INPUT.
  */
 export interface Workflow {
   /** The ID with which it was started. */
@@ -52,6 +53,7 @@ export interface Workflow {
   /**
    * A turn that waits. While `look` gives `undefined`, `null` or `false`, its change is dropped, and it runs again after
    * the state has changed. Resolves with undefined after `timeoutMs`.
+   * If it takes something out of the state while other operations are open, give it a branch of `race` or `all`.
    */
   until<Result>(
     name: string,
@@ -65,7 +67,35 @@ export interface Workflow {
   ): Promise<Exclude<Result, null | false> | undefined>
   /** Waits for that many milliseconds from the first time that it was reached, ten years at most. */
   sleep(name: string, ms: number, options?: TurnOptions): Promise<void>
+  /**
+   * Runs the functions side by side. The first that returns or throws wins, and the others are cancelled: their steps get
+   * their signal, and their operations throw WORKFLOW_CANCELLED. When they have ended, it resolves with the key and the
+   * result of the winner, which stays the same in later runs. It rejects with the first other error of any branch.
+   */
+  race<Branches extends Readonly<Record<string, () => unknown>>>(
+    name: string,
+    branches: Branches,
+    options?: RaceOptions,
+  ): Promise<RaceResult<Branches>>
+  /** `Promise.all` for functions whose waits take something out of the state, such as workers that share a queue. */
+  all<const Branches extends readonly (() => unknown)[]>(
+    branches: Branches,
+  ): Promise<{ -readonly [At in keyof Branches]: Awaited<ReturnType<Branches[At]>> }>
 }
+
+/** Options of a race. */
+export interface RaceOptions {
+  /** False: no cancellation from outside reaches its branches. It still cancels its losers. */
+  readonly cancellable?: boolean
+}
+
+/** The key of the branch that has won a race, and its result. A test of `winner` narrows the type of `value`. */
+export type RaceResult<Branches extends Readonly<Record<string, () => unknown>>> = {
+  [Key in keyof Branches]: {
+    readonly winner: `${Exclude<Key, symbol>}`
+    readonly value: Awaited<ReturnType<Branches[Key]>>
+  }
+}[keyof Branches]
 
 /** Options of a turn. Steps, waits and sleeps have them, too. */
 export interface TurnOptions {
@@ -130,7 +160,7 @@ export interface WorkflowTimeline extends WorkflowStatus {
 /** One named operation of a workflow. Times are milliseconds since 1970, by the clocks of its hosts. */
 export interface StepStatus {
   readonly name: string
-  readonly kind: 'step' | 'turn' | 'until' | 'sleep'
+  readonly kind: 'step' | 'turn' | 'until' | 'sleep' | 'race'
   readonly status: 'running' | 'waiting' | 'done' | 'failed' | 'cancelled'
   /** Of a step; otherwise 0. */
   readonly attempts: number

@@ -6,12 +6,15 @@ import { PublicError } from '../../node/api/errors.ts'
 import type { Step, Workflow } from '../../node/api/workflow-types.ts'
 import { sleep } from '../../node/ports/timing.ts'
 import type { SimPeer } from '../../testnet/in-process/mesh.ts'
-import type { Payment, Program } from './program.ts'
+import { isWithin, type Payment, type Program } from './program.ts'
 
 const LIMIT = { name: 'bank', concurrency: 2 }
 
 /** A change of a balance, with the name that has caused it. */
 export type Booking = readonly [name: string, cents: number]
+
+/** What can cancel a name. */
+type Reach = 'anything' | 'races' | 'nothing'
 
 export interface Witness {
   readonly wrong: string[]
@@ -19,6 +22,8 @@ export interface Witness {
   readonly cancelled: Set<string>
   /** By workflow, from its last step: the names that have succeeded. */
   readonly ended: Map<string, readonly string[]>
+  /** The parts that have lost a race, from the step after it. */
+  readonly losers: string[]
   /** By name: how often it may move its cent. A call without a key is a new one after each throw. */
   readonly allowed: Map<string, number>
   /** The attempts that have a slot under the concurrency limit. */
@@ -30,7 +35,7 @@ export interface Witness {
 
 /** The classes for one process. */
 export function actorsOf(peer: SimPeer, witness: Witness) {
-  const { wrong, cancelled, ended, allowed, limited } = witness
+  const { wrong, cancelled, ended, losers, allowed, limited } = witness
 
   class Account extends Actor<{ bookings: Booking[] }> {
     static readonly options: ActorOptions = { readOnly: ['bookings'] }
@@ -78,43 +83,60 @@ export function actorsOf(peer: SimPeer, witness: Witness) {
     async _run(flow: Workflow, whole: Program): Promise<void> {
       const done: string[] = []
       const branches: Promise<unknown>[] = []
-      const run = async (program: Program, cancellable: boolean): Promise<unknown> => {
+      const run = async (program: Program, reach: Reach): Promise<unknown> => {
+        if (program.kind === 'race') return this.#race(flow, program, reach, run)
         if ('name' in program) {
-          await this.#name(flow, program, cancellable)
+          await this.#name(flow, program, reach)
           return done.push(program.name)
         }
         if (program.kind === 'try')
-          return run(program.body, cancellable).catch(async (error: unknown) => {
-            await run(program.undo, false)
+          return run(program.body, reach).catch(async (error: unknown) => {
+            await run(program.undo, 'nothing')
             if (program.rethrows) throw error
           })
         if (program.kind === 'sequence') {
-          for (const part of program.parts) await run(part, cancellable)
+          for (const part of program.parts) await run(part, reach)
           return undefined
         }
-        const parts = program.parts.map((part) => run(part, cancellable))
+        const parts = program.parts.map((part) => run(part, reach))
         branches.push(...parts)
         return program.kind === 'all' ? Promise.all(parts) : Promise.allSettled(parts)
       }
       try {
-        await run(whole, true)
+        await run(whole, 'anything')
       } finally {
         for (const branch of branches) await branch.catch(() => {}) // `all` leaves some behind when one throws
         await flow.step('end', () => void ended.set(flow.id, done), { cancellable: false })
       }
     }
 
-    #name(
+    /** Only the winner's error counts, because the model does not know how far a loser gets. */
+    async #race(
       flow: Workflow,
-      program: Extract<Program, { name: string }>,
-      cancellable: boolean,
-    ): Promise<unknown> {
+      { name, parts }: Extract<Program, { kind: 'race' }>,
+      reach: Reach,
+      run: (program: Program, reach: Reach) => Promise<unknown>,
+    ): Promise<void> {
+      const branch = (part: Program) => () =>
+        Promise.allSettled([run(part, reach === 'nothing' ? 'races' : reach)])
+      const branches = Object.fromEntries(parts.map((part, n) => [`${name}.${n}`, branch(part)]))
+      const { winner, value } = await flow.race(name, branches, { cancellable: reach !== 'nothing' })
+      if (losers.includes(winner))
+        wrong.push(`[race-ends-losers]: ${winner} has lost, and wins in a later run`)
+      const others = Object.keys(branches).filter((key) => key !== winner)
+      await flow.step(`after ${name}`, () => losers.push(...others), { cancellable: false })
+      if (value[0].status === 'rejected') throw value[0].reason
+    }
+
+    #name(flow: Workflow, program: Extract<Program, { ms: number }>, reach: Reach): Promise<unknown> {
       const { name, ms } = program
+      const cancellable = reach !== 'nothing'
       const noting =
         <Args extends unknown[], Result>(work: (...args: Args) => Result) =>
         (...args: Args): Result => {
           witness.saw(peer, `${name} begins`)
-          if (cancellable && cancelled.has(flow.id))
+          if (isWithin(name, losers)) wrong.push(`[race-ends-losers]: ${name} began after its race`)
+          if (reach === 'anything' && cancelled.has(flow.id))
             wrong.push(`[cancellation-keeps-results]: ${name} began after its cancellation`)
           if (ended.has(flow.id)) wrong.push(`[outcome-is-final]: ${name} began after the last step`)
           if (!allowed.has(name)) allowed.set(name, 1)

@@ -24,6 +24,8 @@ export type Program =
   /** `send`: a turn that sends a cent. `refuse`: a step that fails for good. */
   | { readonly kind: 'send' | 'refuse' | 'sleep' | 'until'; readonly name: string; readonly ms: number }
   | { readonly kind: 'sequence' | 'all' | 'allSettled'; readonly parts: readonly Program[] }
+  /** The names in its part `n` begin with `${name}.${n}`. */
+  | { readonly kind: 'race'; readonly name: string; readonly parts: readonly Program[] }
   /** `undo` cannot be cancelled. */
   | { readonly kind: 'try'; readonly body: Program; readonly undo: Program; readonly rethrows: boolean }
 
@@ -32,9 +34,10 @@ export function generate(random: () => number, name: string, depth: number): Pro
   const oneOf = <const Item>(...items: Item[]): Item => pick(random, items)
   const part = (n: number): Program => generate(random, `${name}.${n}`, depth - oneOf(1, 1, 2))
   if (depth > 0) {
-    const kind = oneOf('sequence', 'sequence', 'all', 'allSettled', 'try')
+    const kind = oneOf('sequence', 'sequence', 'all', 'allSettled', 'try', 'race')
     if (kind === 'try') return { kind, body: part(0), undo: part(1), rethrows: oneOf(true, false) }
-    return { kind, parts: Array.from({ length: oneOf(2, 3) }, (_, n) => part(n)) }
+    const parts = Array.from({ length: oneOf(2, 3) }, (_, n) => part(n))
+    return kind === 'race' ? { kind, name, parts } : { kind, parts }
   }
   const kind = oneOf('pay', 'pay', 'pay', 'pay', 'send', 'refuse', 'sleep', 'until')
   const ms = oneOf(0, 20, 200, 900)
@@ -52,16 +55,25 @@ export function generate(random: () => number, name: string, depth: number): Pro
   }
 }
 
-/** Adds the names that succeed to `done`. False if the program throws. */
-export function model(program: Program, done: string[]): boolean {
+export const isWithin = (name: string, parts: readonly string[]): boolean =>
+  parts.some((part) => `${name}.`.startsWith(`${part}.`))
+
+/** Adds the names that succeed to `done`, except in `losers`, which depend on timing. False if the program throws. */
+export function model(program: Program, losers: readonly string[], done: string[]): boolean {
   switch (program.kind) {
     case 'sequence':
-      return program.parts.every((part) => model(part, done))
+      return program.parts.every((part) => model(part, losers, done))
     case 'all':
     case 'allSettled':
-      return program.parts.map((part) => model(part, done)).every(Boolean) || program.kind === 'allSettled'
+      return (
+        program.parts.map((part) => model(part, losers, done)).every(Boolean) || program.kind === 'allSettled'
+      )
+    case 'race':
+      return program.parts.every(
+        (part, n) => losers.includes(`${program.name}.${n}`) || model(part, losers, done),
+      )
     case 'try':
-      return model(program.body, done) || (model(program.undo, done) && !program.rethrows)
+      return model(program.body, losers, done) || (model(program.undo, losers, done) && !program.rethrows)
     case 'refuse':
       return false
     default:

@@ -9,7 +9,7 @@ import { seededRandom } from '../../testnet/random.ts'
 import { AppRun, pick, STOPS } from '../app-run.ts'
 import { judge, type SeedResult, type Shown } from '../swarm/judge.ts'
 import { actorsOf, type Booking, type Witness } from './actors.ts'
-import { ACCOUNTS, generate, model, type Program } from './program.ts'
+import { ACCOUNTS, generate, isWithin, model, type Program } from './program.ts'
 
 const PEERS = [0, 1, 2].map(nameOf)
 /** The actor of each workflow. Two of them share one. */
@@ -37,6 +37,7 @@ class WorkflowsRun extends AppRun {
     wrong: [],
     cancelled: new Set(),
     ended: new Map(),
+    losers: [],
     allowed: new Map(),
     limited: new Map(),
     isAlive: (peer) => this.mesh.peers.get(peer.id) === peer,
@@ -156,11 +157,12 @@ class WorkflowsRun extends AppRun {
         return [`${id} has failed, and has not one dead letter`]
     }
     if (isCancelled) return []
+    const { losers } = this.#witness
     const names: string[] = []
     const story = (ends: boolean, done: readonly string[]) =>
-      `${ends ? 'ended' : 'failed'} after [${done.toSorted()}]`
+      `${ends ? 'ended' : 'failed'} after [${done.filter((name) => !isWithin(name, losers)).sort()}]`
     const [wanted, real] = [
-      story(model(program, names), names),
+      story(model(program, losers, names), names),
       story(left === undefined, this.#witness.ended.get(id)!),
     ]
     return real === wanted ? [] : [`${id} has ${real}, and should have ${wanted}`]

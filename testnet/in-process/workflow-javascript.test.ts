@@ -1,4 +1,4 @@
-// Ordinary JavaScript in workflows: variables that change around updates, and programs that no check may refuse.
+// Ordinary JavaScript in workflows: variables that change around updates, frozen copies, and programs that must work.
 
 import { expect, onTestFinished, test } from 'vitest'
 import { Actor, type Step, snapshot, type Workflow } from '../../node/index.ts'
@@ -12,7 +12,7 @@ const initial = () => ({
   byId: new Map<number, string>(),
 })
 type State = ReturnType<typeof initial>
-type Code = (flow: Workflow, page: Page) => Promise<unknown>
+type Code = (flow: Workflow, page: Page, given: State) => Promise<unknown>
 let code: Code
 let method: (state: State) => unknown
 
@@ -20,7 +20,7 @@ class Page extends Actor<State> {
   static readonly options = { readOnly: ['look'] }
   override state = initial()
   start(): void {
-    this.workflows.start('w', this._work)
+    this.workflows.start('w', this._work, this.state)
   }
   async call(): Promise<void> {
     await method(this.state)
@@ -28,8 +28,8 @@ class Page extends Actor<State> {
   look() {
     return { ...this.state, open: this.workflows.list().map(({ status, error }) => error ?? status) }
   }
-  _work(flow: Workflow): Promise<unknown> {
-    return code(flow, this)
+  _work(flow: Workflow, given: State): Promise<unknown> {
+    return code(flow, this, given)
   }
 }
 
@@ -69,7 +69,7 @@ async function streaming() {
   return { update, call, end }
 }
 
-test('[update-runs-at-once]: parallel steps use buffers, counters and one object again and again', async () => {
+test('[update-runs-at-once]: parallel steps use buffers and counters again and again', async () => {
   let runs = 0
   const { page } = await begin((flow, page) => {
     const stream = async (id: number, tokens: number, { update }: Step): Promise<void> => {
@@ -77,7 +77,7 @@ test('[update-runs-at-once]: parallel steps use buffers, counters and one object
       for (; row.n < tokens; row.n++) {
         let buffer = 'x'
         update(() => page.state.byId.set(id, (page.state.byId.get(id) ?? '') + buffer))
-        update(() => id === 0 && page.state.rows.push(row))
+        update(() => id === 0 && page.state.rows.push({ ...row }))
         update(() => update(() => (page.state = { ...snapshot(page.state), count: ++runs })))
         buffer = ''
         await undefined
@@ -144,7 +144,7 @@ test.each<[string, Code]>([
       Promise.all([
         flow.until('both', () => page.state.rows.every(({ n }) => n > 10)),
         ...[0, 1].map(async (at) => {
-          const row = await flow.turn(`read ${at}`, () => page.state.rows[at]!)
+          const row = snapshot(await flow.turn(`read ${at}`, () => page.state.rows[at]!))
           row.n += 10
           await flow.turn(`write ${at}`, () => void page.state.rows.splice(at, 1, row))
           await flow.step(`tell ${at}`, () => {})
@@ -152,9 +152,9 @@ test.each<[string, Code]>([
       ]),
   ],
   [
-    'a change of what was taken out of the state',
+    'a clone of a result, and a race inside a step',
     async (flow, page) => {
-      const row = await flow.turn('take', () => page.state.rows.shift()!)
+      const row = structuredClone(await flow.turn('take', () => page.state.rows.shift()!))
       row.n++
       await flow.step('use', () => Promise.race([row.n]))
     },
@@ -182,13 +182,61 @@ test.each<[string, Code]>([
   })
 })
 
-test('what a turn has moved within the state is still a copy', async () => {
-  const { page } = await begin(async (flow, page) => {
-    const row = await flow.turn(
-      'take',
-      () => Object.assign(page.state, { row: page.state.rows.shift()! }).row,
-    )
-    row.n++
+const mixed = () => ({
+  rows: Array.from({ length: 5000 }, (_, n) => ({ n })),
+  byId: new Map([[1, { n: 1 }]]),
+  tags: new Set(['a']),
+  day: new Date(0),
+  bytes: new Uint8Array(100_000),
+})
+type Mixed = ReturnType<typeof mixed>
+const CHANGES = Object.entries<(value: Mixed) => unknown>({
+  'a field': ({ rows }) => rows[4999]!.n++,
+  'a new field': ({ rows }) => Object.assign(rows[0]!, { done: true }),
+  'a list': ({ rows }) => rows.pop(),
+  'a Map': ({ byId }) => byId.set(2, { n: 2 }),
+  'a value in a Map': ({ byId }) => byId.get(1)!.n++,
+  'a Set': ({ tags }) => tags.clear(),
+  'a Date': ({ day }) => day.setFullYear(2000),
+  bytes: ({ bytes }) => bytes[99_999]!++,
+})
+const REFUSED = [expect.stringContaining('frozen copies')]
+
+test.each(CHANGES)('[copies-are-frozen]: a change of %s fails the workflow at once', async (_, change) => {
+  const { mesh } = await begin(async () => {})
+  for (const place of ['method', 'step', 'turn'] as const) {
+    let runs = 0
+    const { page } = await begin(async (flow) => {
+      const result = await flow.step('get', mixed)
+      const work = () => void (++runs && change(result))
+      await (place === 'method' ? work() : flow[place]('change', work))
+    }, mesh)
+    await mesh.advance('1m')
+    expect([place, runs, (await page.look()).open]).toEqual([place, 1, REFUSED])
+  }
+})
+
+test('[copies-are-frozen]: so does a change of an argument', async () => {
+  const { page } = await begin((flow, _, given) => flow.turn('count', () => given.count++))
+  expect((await page.look()).open).toEqual(REFUSED)
+})
+
+test('a frozen value can be passed on, and changed through the state once it is there', async () => {
+  const { page } = await begin(async (flow, page, given) => {
+    const first = await flow.step('get', mixed)
+    const result = await flow.step('pass on', () => first)
+    await flow.turn('keep', () => {
+      page.state = given
+      page.state.count++
+    })
+    await flow.turn('change', () => {
+      const { kept } = Object.assign(page.state, { kept: { ...result } })
+      for (const [, change] of CHANGES) change(kept)
+      page.state.rows.push(result.rows[7]!)
+      page.state.rows.at(-1)!.n++
+    })
   })
-  expect((await page.look()).open).toEqual([expect.stringContaining('it is a copy')])
+  const kept = mixed()
+  for (const [, change] of CHANGES) change(kept)
+  expect(await page.look()).toMatchObject({ kept, count: 1, rows: [{ n: 1 }, { n: 2 }, { n: 8 }], open: [] })
 })

@@ -504,31 +504,9 @@ test.each<[string, Code]>([
         () => job.note('x') && void job.context.actor(Job, 'b').send.note(new Uint8Array(17 << 20)),
       ),
   ],
-  [
-    'Promise.race would',
-    (flow, job) => Promise.race([flow.until('u', () => job.note('x')), flow.sleep('s', 1)]),
-  ],
-  [
-    'losers of a Promise.race',
-    (flow) => Promise.race([(async () => flow.step('s', does('x')))(), flow.sleep('z', 1).then(() => 0)]),
-  ],
-  [
-    'For a time limit',
-    (flow, job) => {
-      const approval = async () => await flow.until('u', () => job.state.inbox.shift())
-      const timeout = async () => await flow.sleep('s', 1)
-      return Promise.race([approval(), timeout()])
-    },
-  ],
-  [
-    'For one of several states',
-    async (flow) => {
-      const waits = ['a', 'b'].map(async (name) => await flow.sleep(name, DAY))
-      await flow.step('s', () => {})
-      for (let n = 0; n < 20; n++) await undefined
-      await Promise.any(waits)
-    },
-  ],
+  ['needs a function for each branch', (flow) => flow.race('r', {})],
+  ['needs a list of functions', (flow) => flow.all([Promise.resolve()] as never)],
+  ['Give that option to flow.race', (flow) => flow.race('r', { z: () => flow.sleep('z', 1, ALWAYS) })],
   [
     '() => …) before or after the step',
     (flow, job) => flow.step('s', ({ update }) => update(() => job.start('child'))),
@@ -537,18 +515,13 @@ test.each<[string, Code]>([
     'keep plain data there',
     (flow, job) => flow.step('s', ({ update }) => update(() => job.post(new URL('a:b') as never))),
   ],
-  ['Promise.any would', (flow) => Promise.any([flow.step('s', does('x'))])],
   ['returned while "s" was waiting', async (flow) => void flow.sleep('s', 1)],
   [
-    'the result of "t" was changed',
-    async (flow, job) => (await flow.turn('t', () => job.state)).notes.push('x'),
-  ],
-  [
-    'the result of "s" was changed',
+    'results are frozen copies',
     (flow) => flow.step('s', () => [1]).then((list) => flow.turn('t', () => list.pop())),
   ],
   [
-    'an object that "t" has put into the state',
+    'an object that it has put into the state',
     async (flow, job) => {
       const inbox: string[] = []
       await flow.turn('t', () => void Object.assign(job.state, { inbox }))
@@ -601,17 +574,6 @@ test('new code that has lost the method, or changed the kind of a name, loses no
   await retryAll(mesh)
   await mesh.advance('25h')
   expect([await job.open(), world]).toEqual([[], ['first']])
-})
-
-test('a workflow may change its own values, and copies that it stores again', async () => {
-  const { job } = await begin(async (flow, job) => {
-    const found = (await flow.step('find', () => ['b', 'a'])).sort()
-    const notes = await flow.turn('read', () => job.state.notes)
-    notes.push(...found)
-    await flow.turn('write', () => void Object.assign(job.state, { notes }))
-    await flow.turn('again', () => notes.push('c') && void Object.assign(job.state, { notes }))
-  })
-  expect(await job.view()).toBe('a,b,c ')
 })
 
 test.each<[string, Code, string[]]>([

@@ -56,7 +56,8 @@ function ofRows<Row extends string | Binary>(before: Row, after: Row): Patch | u
 const cut = (row: string | Binary, from: number, to: number): string | Binary =>
   typeof row === 'string' ? row.slice(from, to) : row.subarray(from, to)
 
-const bytesOf = ({ buffer, byteOffset, byteLength }: Binary) => new Uint8Array(buffer, byteOffset, byteLength)
+export const bytesOf = ({ buffer, byteOffset, byteLength }: ArrayBufferView): Uint8Array =>
+  new Uint8Array(buffer, byteOffset, byteLength)
 
 const areEqual = (one: string | Binary, other: string | Binary): boolean =>
   typeof one === 'string' ? one === other : Buffer.compare(bytesOf(one), bytesOf(other as Binary)) === 0

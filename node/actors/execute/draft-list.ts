@@ -87,12 +87,13 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
     return seen
   }
 
-  #write(index: number, value: unknown): void {
-    this.whole.shield.coverEmpty(value)
+  #write(index: number, given: unknown): void {
+    this.whole.shield.coverEmpty(given)
     if (index >= this.length) {
       this.#resize(index)
-      return this.replace(index, 0, [value])
+      return this.replace(index, 0, [given])
     }
+    const value = this.whole.adopt?.(given) ?? given
     const touched = this.touch()
     const [piece, at] = this.#find(index)
     if (Array.isArray(piece)) piece[at] = value
@@ -117,8 +118,9 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
     return items
   }
 
-  /** Takes over `items`, which may have holes. */
-  replace(start: number, count: number, items: unknown[]): void {
+  /** Takes over `given`, which may have holes. */
+  replace(start: number, count: number, given: unknown[]): void {
+    const items = this.whole.adopt ? given.map(this.whole.adopt) : given
     if (count === 0 && items.length === 0) return
     this.touch()
     const [piece, at] = this.#find(count > 0 || start === 0 ? start : start - 1)

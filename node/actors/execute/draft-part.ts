@@ -25,6 +25,8 @@ export interface Whole {
   readonly shield: Shield
   /** What the method gets in place of a stored object. */
   see(stored: object, parent: Part, key: unknown): unknown
+  /** Only in a workflow: gets each value that is put into the state, and returns what to put there (frozen-copies.ts). */
+  readonly adopt: ((value: unknown) => unknown) | undefined
   /** For changes that no view is told of: `look` is called before the changes are read. */
   atEnd(look: () => void): void
 }
@@ -116,19 +118,6 @@ export const plain: ToPlain = (value) => (isObject(value) ? new Unviewing(false)
 /** Like {@link plain}, but copies all that is not a part of the state. So it is stable while that state is held. */
 export const lasting: ToPlain = (value) => new Unviewing(true).value(value)
 
-let gathered: Set<object> | undefined
-
-/** What the method has put into the state or moved in it, as `look` finds it while it reads the changes of a draft. */
-export function putByMethodIn(look: () => unknown): ReadonlySet<object> {
-  gathered = new Set()
-  try {
-    look()
-    return gathered
-  } finally {
-    gathered = undefined
-  }
-}
-
 /** Visiting a container again costs less than remembering it, unless a few of them are used again and again. */
 const MOST_FORGOTTEN = 1_000_000
 
@@ -147,7 +136,6 @@ class Unviewing {
 
   readonly value: ToPlain = (value) => {
     if (!isObject(value)) return value
-    gathered?.add(value)
     const part = partOf(value)
     part?.checkOpen()
     part?.noteWhole()

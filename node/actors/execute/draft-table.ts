@@ -43,7 +43,9 @@ abstract class TablePart<Stored extends object> extends Part<Stored> {
     return seen
   }
 
-  write(key: unknown, value: unknown): void {
+  write(key: unknown, given: unknown): void {
+    this.whole.adopt?.(key) // A key is found by its identity, so it cannot be replaced.
+    const value = this.whole.adopt?.(given) ?? given
     const isKept = this.holds(key) && !this.added?.has(key)
     const touched = this.touch()
     this.whole.shield.coverEmpty(value)

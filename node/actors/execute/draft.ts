@@ -25,6 +25,7 @@ export class Draft implements CallState, Whole {
   #looks: (() => void)[] | undefined
   readonly #view: unknown
   #state: unknown
+  adopt: Whole['adopt']
   isOver = false
   readonly reads: Footprint | undefined
   readonly shield = new Shield(isView)

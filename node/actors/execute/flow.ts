@@ -1,20 +1,35 @@
 // The `flow` that a workflow's method gets. It decides nothing: it checks what the code asks for, keeps its functions, and
 // tells the host (../workflow/run.ts), which runs them by their numbers.
 
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { inspect, types } from 'node:util'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { BadInputError, StateError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { outside } from '../../api/running-call.ts'
-import type { Step, StepOptions, TurnOptions, UntilOptions, Workflow } from '../../api/workflow-types.ts'
+import type {
+  RaceOptions,
+  Step,
+  StepOptions,
+  TurnOptions,
+  UntilOptions,
+  Workflow,
+} from '../../api/workflow-types.ts'
 import { MAX_AHEAD_MS, MAX_TIMEOUT_MS } from '../../ports/timing.ts'
 import { type CallScope, currentScope } from '../call/scope.ts'
-import { type NameMarks, type NameOptions, STORE_UPDATES } from '../messages/flow-requests.ts'
+import {
+  type BranchId,
+  type FlowRequest,
+  type NameMarks,
+  type NameOptions,
+  type Site,
+  STORE_UPDATES,
+} from '../messages/flow-requests.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { type RetryPolicy, retryPolicyOf } from '../type/retry-policy.ts'
 import type { Draft } from './draft.ts'
-import { Copies, refuseRaces } from './flow-checks.ts'
+import { FrozenCopies, storing } from './frozen-copies.ts'
 import { limitOf } from './step-limit.ts'
 import type { Updates } from './updates.ts'
 
@@ -25,128 +40,213 @@ const MAX_NAME_LENGTH = 256
 type Closure = (...args: never[]) => unknown
 /** Throws if the arguments of a name are wrong. */
 type Check = () => readonly [Closure, NameOptions]
+type Branches = Readonly<Record<string, () => unknown>>
+
+/** The branch whose code is running, also after an `await` and in the functions that it calls. */
+const runningBranch = new AsyncLocalStorage<{ readonly of: Flow; readonly id: BranchId }>()
 
 /** The flows of one object. */
 export class Flows {
   readonly updates: Updates
-  readonly #retry: RetryPolicy
-  readonly #makeRef: MakeRef
-  readonly #closures = new Map<number, Closure>()
+  readonly retry: RetryPolicy
+  readonly makeRef: MakeRef
+  readonly closures = new Map<number, Closure>()
   #numbers = 0
 
   constructor(retry: RetryPolicy, makeRef: MakeRef, updates: Updates) {
-    this.#retry = retry
-    this.#makeRef = makeRef
+    this.retry = retry
+    this.makeRef = makeRef
     this.updates = updates
-    this.#closures.set(STORE_UPDATES, (wanted: ReadonlySet<string>) =>
+    this.closures.set(STORE_UPDATES, (wanted: ReadonlySet<string>) =>
       this.updates.store(currentScope()!.draft as Draft, wanted),
     )
   }
 
+  nextNumber(): number {
+    return ++this.#numbers
+  }
+
   run(closure: number, args: readonly unknown[]): unknown {
-    return this.#closures.get(closure)?.(...(args as never[]))
+    return this.closures.get(closure)?.(...(args as never[]))
+  }
+}
+
+/** One run of a workflow's method. */
+export class Flow {
+  readonly #flows: Flows
+  readonly #scope: CallScope
+  readonly #copies = new FrozenCopies()
+  /** The numbers of the names so far. */
+  readonly #names = new Map<string, number>()
+  #batch: number | undefined
+
+  constructor(flows: Flows, scope: CallScope) {
+    this.#flows = flows
+    this.#scope = scope
+    scope.signal.addEventListener('abort', () => {
+      for (const closure of this.#names.values()) flows.closures.delete(closure)
+    })
   }
 
   /**
    * Runs the method in its scope. That stays open for its other branches, and keeps their functions, until its signal is
    * aborted. So this settles only if the method fails.
    */
-  async start(id: string, scope: CallScope, method: (flow: Workflow) => unknown): Promise<never> {
-    const copies = new Copies()
+  async run(id: string, args: Uint8Array, method: (...args: unknown[]) => unknown): Promise<never> {
     let error: ErrorFrame | undefined
     try {
-      refuseRaces()
-      await method(this.#make(id, scope, copies))
+      await method(this.#api(id), ...this.#decode<unknown[]>(args))
     } catch (thrown) {
       error = toFrame(thrown)
       if (error.code !== 'WORKFLOW_CANCELLED') throw thrown
     }
-    copies.check()
-    void scope.flow!.ask({ kind: 'end', error })
+    this.#copies.checkBinaries()
+    void this.#tell({ kind: 'end', error })
     return never()
   }
 
-  #make(id: string, scope: CallScope, copies: Copies): Workflow {
-    const closures = new Map<string, number>()
-    scope.signal.addEventListener('abort', () => {
-      for (const closure of closures.values()) this.#closures.delete(closure)
-    })
-    const askFrom = async (inside: CallScope, name: string, check: Check): Promise<never> => {
-      const closure = ++this.#numbers
-      let checked: ReturnType<typeof check>
-      try {
-        checkName(name, closures, inside)
-        checked = check()
-        if (checked[1].kind === 'turn') copies.openTurns.add(name)
-        copies.check()
-      } catch (error) {
-        ;(inside.flow ? inside : scope).mistake(error)
-        return never()
-      }
-      if (!scope.open || scope.signal.aborted) return never()
-      refuseRaces()
-      closures.set(name, closure)
-      this.#closures.set(closure, checked[0])
-      try {
-        const outcome = scope.flow!.ask({ name, closure, ...checked[1] })
-        const result = decodeUser(await outcome, this.#makeRef)
-        copies.gets(name, result)
-        return result as never
-      } finally {
-        refuseRaces()
-        copies.openTurns.delete(name)
-        this.#closures.delete(closure)
-      }
-    }
-    const ask = (name: string, check: Check): Promise<never> => {
-      const inside = currentScope()?.owner === scope.owner ? currentScope()! : scope
-      // In the workflow's scope, each promise costs a look at the stack (refuseRaces).
-      return outside(() => askFrom(inside, name, check))
-    }
-    const inTurn = (name: string, kind: 'turn' | 'until', work: () => unknown): (() => unknown) => {
-      const checked = atOnce(name, work)
-      return () => copies.during(name, kind, checked)
-    }
+  #api(id: string): Workflow {
+    const { updates, retry } = this.#flows
     return {
       id,
       step: (name, work, options = {}) =>
-        ask(name, () => [
-          attemptsOf(name, functionOf(name, work), copies, this.updates),
-          stepOptions(name, options, this.#retry),
+        this.#name(name, () => [
+          attemptsOf(name, functionOf(name, work), updates),
+          stepOptions(name, options, retry),
         ]),
       turn: (name, work, options = {}) =>
-        ask(name, () => {
+        this.#name(name, () => {
           checkNames(options, MARKS, 'options')
-          return [inTurn(name, 'turn', work), { kind: 'turn', ms: undefined, ...marksOf(options) }]
+          return [this.#inTurn(name, work, () => true), { kind: 'turn', ms: undefined, ...marksOf(options) }]
         }),
       until: (name: string, look: () => unknown, options: UntilOptions = {}) =>
-        ask(name, () => {
+        this.#name(name, () => {
           checkNames(options, { ...MARKS, timeoutMs: true }, 'options')
           const ms = options.timeoutMs === undefined ? undefined : durationOf(name, options.timeoutMs)
-          const looking = inTurn(name, 'until', look)
-          return [() => unlessMissing(looking()), { kind: 'until', ms, ...marksOf(options) }]
+          return [this.#inTurn(name, look, isFound), { kind: 'until', ms, ...marksOf(options) }]
         }),
       sleep: (name, ms, options = {}) =>
-        ask(name, () => {
+        this.#name(name, () => {
           checkNames(options, MARKS, 'options')
           return [() => {}, { kind: 'sleep', ms: durationOf(name, ms), ...marksOf(options) }]
         }),
+      race: (name, branches, options = {}) => this.#race(name, branches, options) as Promise<never>,
+      all: (branches) => this.#all(branches) as Promise<never>,
     }
+  }
+
+  async #name(name: string, check: Check): Promise<never> {
+    const asked = this.#ask(name, check)
+    return asked === undefined ? never() : this.#decode<never>(await asked.outcome)
+  }
+
+  async #race(name: string, branches: Branches, options: RaceOptions): Promise<unknown> {
+    const asked = this.#ask(name, () => {
+      checkNames(options, { cancellable: true }, 'options')
+      return [() => {}, { kind: 'race', ms: undefined, keys: keysOf(name, branches), ...marksOf(options) }]
+    })
+    if (asked === undefined) return never()
+    const results = new Map(
+      Object.entries(branches).map(([key, work]) => [key, this.#branch({ fork: asked.closure, key }, work)]),
+    )
+    const errors: unknown[] = []
+    for (const result of results.values()) result.catch((error: unknown) => errors.push(error))
+    const winner = this.#decode<string>(await asked.outcome)
+    // A loser that could not undo its work must not go unnoticed.
+    for (const error of errors) if (toFrame(error).code !== 'WORKFLOW_CANCELLED') throw error
+    return { winner, value: await results.get(winner) }
+  }
+
+  async #all(branches: readonly (() => unknown)[]): Promise<unknown> {
+    const keys = this.#checked('flow.all', () => {
+      if (Array.isArray(branches) && branches.every(isFunction)) return Object.keys(branches)
+      throw new BadInputError('flow.all needs a list of functions: flow.all([() => flow.until(…), () => …])')
+    })
+    if (keys === undefined) return never()
+    const fork = this.#flows.nextNumber()
+    if (keys.length > 0) void this.#tell({ kind: 'all', fork, keys, site: this.#site() })
+    return Promise.all(branches.map((work, at) => this.#branch({ fork, key: `${at}` }, work)))
+  }
+
+  #branch(id: BranchId, work: () => unknown): Promise<unknown> {
+    const result = runningBranch.run({ of: this, id }, async () => work())
+    result.then(
+      () => void this.#tell({ kind: 'settled', branch: id, error: undefined }),
+      (error: unknown) => void this.#tell({ kind: 'settled', branch: id, error: toFrame(error) }),
+    )
+    return result
+  }
+
+  /** Undefined if the code gets no further. */
+  #ask(name: string, check: Check): { closure: number; outcome: Promise<Uint8Array> } | undefined {
+    const checked = this.#checked(name, () => {
+      checkName(name, this.#names)
+      this.#copies.checkBinaries()
+      return check()
+    })
+    if (checked === undefined) return undefined
+    const [work, options] = checked
+    const closure = this.#flows.nextNumber()
+    this.#names.set(name, closure)
+    this.#flows.closures.set(closure, work)
+    const outcome = this.#tell({ name, closure, site: this.#site(), ...options })
+    // The host may still ask what a wait has looked at [only-awaited-waits-take].
+    if (options.kind === 'until') return { closure, outcome }
+    return { closure, outcome: outcome.finally(() => this.#flows.closures.delete(closure)) }
+  }
+
+  /** Undefined if the run is over, or the check throws, which fails the workflow [bug-is-no-outcome]. */
+  #checked<Result>(name: string, check: () => Result): Result | undefined {
+    const [scope, current] = [this.#scope, currentScope()]
+    const inside = current?.owner === scope.owner ? current : scope
+    try {
+      checkPlace(name, inside)
+      return scope.open && !scope.signal.aborted ? check() : undefined
+    } catch (error) {
+      return void (inside.flow ? inside : scope).mistake(error)
+    }
+  }
+
+  #site(): Site {
+    // This microtask comes before any code that awaits the name, or a race with it.
+    if (this.#batch === undefined) void Promise.resolve().then(() => (this.#batch = undefined))
+    this.#batch ??= this.#flows.nextNumber()
+    const running = runningBranch.getStore()
+    return { branch: running?.of === this ? running.id : undefined, batch: this.#batch }
+  }
+
+  #inTurn(name: string, work: () => unknown, isKept: (result: unknown) => boolean): Closure {
+    const checked = atOnce(name, work)
+    return () => {
+      const result = storing(currentScope()!.draft as Draft, checked, isKept)
+      if (!isKept(result)) return undefined
+      this.#copies.checkBinaries()
+      return result
+    }
+  }
+
+  #decode<Value>(bytes: Uint8Array): Value {
+    return this.#copies.add(decodeUser(bytes, this.#flows.makeRef) as Value)
+  }
+
+  #tell(request: FlowRequest): Promise<Uint8Array> {
+    return outside(() => this.#scope.flow!.ask(request))
   }
 }
 
 /** A new promise each time, so that its waiters can be garbage-collected. */
 const never = (): Promise<never> => new Promise(() => {})
 
-const unlessMissing = (found: unknown): unknown => (found === false || found === null ? undefined : found)
+const isFound = (found: unknown): boolean => found !== undefined && found !== null && found !== false
+const isFunction = (work: unknown): boolean => typeof work === 'function'
 
 const MARKS = { cancellable: true, added: true } as const
 const marksOf = ({ cancellable, added }: TurnOptions): NameMarks => ({ cancellable, isAdded: added === true })
 
-function attemptsOf(name: string, work: (step: Step) => unknown, copies: Copies, updates: Updates): Closure {
+function attemptsOf(name: string, work: (step: Step) => unknown, updates: Updates): Closure {
   return (key: string, attempt: number, id: string) => {
     const scope = currentScope()!
-    const updater = { id, name, scope, copies, isOver: false }
+    const updater = { id, name, scope, isOver: false }
     const update: Step['update'] = (change) => {
       const checked = atOnce('update', change)
       const inside = currentScope()
@@ -174,18 +274,29 @@ function atOnce(name: string, work: () => unknown): () => unknown {
 }
 
 function functionOf<Work>(name: string, work: Work): Work {
-  if (typeof work === 'function') return work
+  if (isFunction(work)) return work
   throw new BadInputError(`"${name}" got no function. Put () => in front of its work`)
 }
 
-function checkName(name: string, used: ReadonlyMap<string, unknown>, { flow }: CallScope): void {
-  if (typeof name !== 'string' || name === '' || name.length > MAX_NAME_LENGTH || !name.isWellFormed())
-    throw new BadInputError(
-      `${inspect(name, { maxStringLength: 40 })} can't be a name in a workflow. Begin with a text of 1 to ${MAX_NAME_LENGTH} characters: flow.step('pay', () => …)`,
-    )
+function keysOf(name: string, branches: Branches): readonly string[] {
+  const works = Object.values(branches ?? {})
+  if (works.length > 0 && works.every(isFunction)) return Object.keys(branches)
+  throw new BadInputError(
+    `the race "${name}" needs a function for each branch: flow.race('${name}', { reply: () => flow.until(…), timeout: () => flow.sleep(…) })`,
+  )
+}
+
+function checkPlace(name: string, { flow }: CallScope): void {
   if (flow?.place !== 'workflow')
     throw new BadInputError(
       `"${name}" is inside a ${flow?.place === 'update' ? 'step' : (flow?.place ?? 'call')}. Use flow only in the workflow's method itself, and update(() => …) to change the state from a step`,
+    )
+}
+
+function checkName(name: string, used: ReadonlyMap<string, unknown>): void {
+  if (typeof name !== 'string' || name === '' || name.length > MAX_NAME_LENGTH || !name.isWellFormed())
+    throw new BadInputError(
+      `${inspect(name, { maxStringLength: 40 })} can't be a name in a workflow. Begin with a text of 1 to ${MAX_NAME_LENGTH} characters: flow.step('pay', () => …)`,
     )
   if (used.has(name))
     throw new BadInputError(

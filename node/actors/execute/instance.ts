@@ -44,7 +44,8 @@ const STATE = {
     return draftOf(this).state
   },
   set(this: AnyActor, value: unknown): void {
-    draftOf(this).state = value
+    const draft = draftOf(this)
+    draft.state = draft.adopt?.(value) ?? value
   },
 }
 

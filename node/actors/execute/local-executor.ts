@@ -1,6 +1,6 @@
 // The executor in this thread. It has an object of the class, and runs each method on a draft of the state.
 
-import { decodeArguments, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
+import { decodeArguments, encode } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
@@ -25,8 +25,9 @@ import {
   type Outcome,
   type Version,
 } from './executor.ts'
-import { Flows } from './flow.ts'
+import { Flow, Flows } from './flow.ts'
 import { Footprint } from './footprint.ts'
+import { explainFrozen } from './frozen-copies.ts'
 import { type Instance, makeInstance } from './instance.ts'
 import { explain, refuseChange, tooLarge } from './method-errors.ts'
 import { closeCall, openCall } from './open-calls.ts'
@@ -126,7 +127,7 @@ export class LocalExecutor implements Executor {
   }
 
   #threw({ method }: Invocation, scope: CallScope, draft: CallState, error: unknown): Outcome {
-    const frame = this.#thrown(method, error)
+    const frame = this.#thrown(method, scope.flow ? explainFrozen(error) : error)
     draft.discard() // comes last, because the error may contain a part of the state
     closeCall(scope)
     return { error: frame }
@@ -206,10 +207,8 @@ export class LocalExecutor implements Executor {
       makeRef,
       new Updates(base.copy, makeRef, (error) => this.#thrown('update', error)),
     )
-    const given = decodeUser(own, makeRef) as unknown[]
-    const ending = this.#flows.start(id, scope, (flow) => call.call(this.#instance, flow, ...given))
-    // `unlessAborted` uses Promise.race, which the scope of a workflow refuses.
-    return besideCalls(() => unlessAborted(scope.signal, ending, () => scope.signal.reason))
+    const ending = new Flow(this.#flows, scope).run(id, own, call.bind(this.#instance))
+    return unlessAborted(scope.signal, ending, () => scope.signal.reason)
   }
 
   #thrown(method: string, error: unknown): ErrorFrame {

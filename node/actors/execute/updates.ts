@@ -19,14 +19,13 @@ import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { difference, memberOf } from './diff.ts'
 import { Draft } from './draft.ts'
 import { plain } from './draft-part.ts'
-import type { Copies } from './flow-checks.ts'
+import { explainFrozen, storing } from './frozen-copies.ts'
 
 /** An attempt of a step. */
 export interface Updater {
   readonly id: string
   readonly name: string
   readonly scope: CallScope
-  readonly copies: Copies
   /** Its further updates are dropped. */
   isOver: boolean
 }
@@ -117,7 +116,7 @@ export class Updates {
     return errors
   }
 
-  #effectOf({ scope: step, name, copies }: Updater, change: () => unknown, state: StateCopies): Effect {
+  #effectOf({ scope: step }: Updater, change: () => unknown, state: StateCopies): Effect {
     const draft = new Draft(state.newest)
     const { lowWaterMarks, chain, deadline, owner, strayed } = step
     const flow = { place: 'update', ask: step.flow!.ask } as const
@@ -129,10 +128,10 @@ export class Updates {
     }
     const scope = new CallScope({ ...unused, lowWaterMarks, chain, deadline, flow }, owner, draft, strayed)
     try {
-      const fields = scope.run(() => copies.during(name, 'update', () => fieldsIn(draft, change)))
+      const fields = scope.run(() => storing(draft, () => fieldsIn(draft, change)))
       return { ...fields, patch: draft.finish() }
     } catch (error) {
-      return { ...DROPPED, error: this.#frameOf(error) }
+      return { ...DROPPED, error: this.#frameOf(explainFrozen(error)) }
     } finally {
       scope.open = false
       draft.discard()

@@ -63,7 +63,7 @@ export interface HostedWorkflows {
 const name = text()
 const wait = object<WorkflowWait>({
   name,
-  kind: oneOf('step', 'turn', 'until', 'sleep'),
+  kind: oneOf('step', 'turn', 'until', 'sleep', 'race'),
   status: oneOf('running', 'waiting'),
   since: number,
   dueAt: optional(number),

@@ -9,6 +9,7 @@ import { traceForLater } from '../../ports/tracing.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { checkId, MAX_WORKFLOWS, storedArguments } from './limits.ts'
 import type { TaskQueueServices } from './services.ts'
+import { begunAmong, failedAfter, reopened } from './workflow-retry.ts'
 
 export interface WorkflowsDraftInit extends Pick<TaskQueueServices, 'withdrawLetter'> {
   readonly taskQueue: TaskQueue
@@ -113,19 +114,14 @@ export class WorkflowsDraft implements WorkflowsView {
     const workflow = this.#init.taskQueue.workflows.get(id)
     if (workflow?.head.key !== key || workflow.head.failure === undefined) return
     if (how === 'drop') return void this.#changes.push(...endOf(workflow.head))
-    this.#set({ ...workflow.head, failure: undefined, isUnfit: undefined })
-    if (workflow.head.isUnfit) return
+    const head = { ...workflow.head, failure: undefined, isUnfit: undefined }
+    if (workflow.head.isUnfit) return this.#set(head)
     const steps = [...workflow.steps.values()]
-    const lastBegun = Math.max(...steps.filter((step) => !isSkipped(step)).map(({ tick }) => tick))
-    for (const { interruptedN: n = 0, ...step } of steps) {
-      // If a name has begun after an error, the code has reacted to it, perhaps by undoing the steps before.
-      const isStuck = step.end ? step.end.how === 'failed' && step.end.tick > lastBegun : step.kind === 'step'
-      if (isStuck || isSkipped(step))
-        this.#changes.push([
-          'step',
-          id,
-          { ...step, n, attempts: 0, isRunning: false, dueAt: undefined, end: undefined },
-        ])
+    const failed = failedAfter(steps, begunAmong(steps).at(-1)?.tick ?? 0) // [retry-keeps-handled-errors]
+    this.#set({ ...head, needsDryRun: failedAfter(steps, 0).length > failed.length })
+    for (const step of steps) {
+      const isStuck = step.end ? failed.includes(step) : step.kind === 'step'
+      if (isStuck || (head.isCancelled && isSkipped(step))) this.#changes.push(['step', id, reopened(step)])
     }
   }
 

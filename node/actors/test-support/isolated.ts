@@ -275,8 +275,9 @@ export class Streaming extends Actor<{ texts: string[]; most: number }> {
       running--
     }
     const limit = { name: 'streams', concurrency: 2 }
-    const all = [0, 1, 2].map(async (n) => await flow.step(`${n}`, (step) => stream(n, step), { limit }))
-    await (races ? Promise.race(all) : Promise.all(all))
+    const all = () =>
+      flow.all([0, 1, 2].map((n) => () => flow.step(`${n}`, (step) => stream(n, step), { limit })))
+    await (races ? flow.race('race', { all, never: () => flow.until('never', () => false) }) : all())
   }
 }
 

@@ -315,13 +315,13 @@ test('a workflow in a worker is cancelled in all its branches, and survives a st
 })
 
 test.each([
-  ['stream under a limit', false, { texts: Array(3).fill('x'.repeat(200)), most: 2, open: [] }],
-  ['cannot race', true, { open: [expect.stringContaining('Promise.race')] }],
-])('the steps of a workflow in a worker %s', async (name, races, seen) => {
+  ['stream under a limit', false],
+  ['win a race', true],
+])('the steps of a workflow in a worker %s', async (name, races) => {
   const actor = node.actor(Streaming, name)
   await actor.begin(races)
   for await (const { open } of actor.watch.look()) if (!open.includes(undefined)) break
-  expect(await actor.look()).toMatchObject(seen)
+  expect(await actor.look()).toEqual({ texts: Array(3).fill('x'.repeat(200)), most: 2, open: [] })
 })
 
 test('a class that its module does not have, and one without a module', async () => {

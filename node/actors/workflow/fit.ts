@@ -10,7 +10,7 @@ import type { NameRequest } from '../messages/flow-requests.ts'
 export const UNDEFINED = encodeUser(undefined, 'result').slice()
 
 export class Fit {
-  /** The stored names that the code has not asked for. */
+  /** The stored names that the code has not asked for. A race has no effect of its own, so only the names in it count. */
   readonly #missed: Map<string, StepEntry>
   /** The highest start tick among the stored names that the code has asked for. */
   #reached = 0
@@ -20,12 +20,12 @@ export class Fit {
   #isAmongStored = false
 
   constructor(steps: ReadonlyMap<string, StepEntry>) {
-    this.#missed = new Map([...steps].filter(([, step]) => !isReset(step)))
+    this.#missed = new Map([...steps].filter(([, step]) => step.kind !== 'race' && !isReset(step)))
   }
 
-  asked({ name, isAdded }: NameRequest, stored: StepEntry | undefined): void {
+  asked({ name, kind, isAdded }: NameRequest, stored: StepEntry | undefined): void {
     this.#missed.delete(name)
-    if (isAdded) return
+    if (isAdded || kind === 'race') return
     if (stored === undefined) this.#unknown ??= name
     else {
       this.#reached = Math.max(this.#reached, stored.tick)

@@ -1,5 +1,5 @@
-// One run of a workflow's method, on one object of its actor (ADR 0041). A "name" is a named step, turn, `until` or sleep
-// that the code awaits. Each turn of the run settles one, lets the code reach its next ones, and writes one record.
+// One run of a workflow's method, on one object of its actor (ADR 0041). A "name" is a named step, turn, `until`, sleep
+// or race that the code awaits. Each turn of the run settles one, lets the code reach its next ones, and writes one record.
 //
 // - [outcome-is-final] A name that has an outcome never runs again. Later runs get the outcomes in the order in which
 //   they came about.
@@ -13,8 +13,12 @@
 // - [bug-is-no-outcome] A mistake in the program is no outcome. The workflow fails, and its code gets no further.
 // - [compensation-waits] A name that follows an error may compensate concurrent steps, so it waits for them.
 // - [changed-code-must-fit] Code that does not fit the stored names begins no new one (fit.ts).
+// - [race-ends-losers] The first branch of a race that ends is stored as its winner, which cancels the others. The code
+//   gets the winner when they have no open names left.
+// - [only-names-are-awaited] No later run could repeat what a timer or a socket has done. So code that waits without an
+//   open name, or goes on without having got an outcome, is a mistake.
 
-import { decode, encode } from '../../../checkpoint/records/codec.ts'
+import { decode, decodePatch, encode } from '../../../checkpoint/records/codec.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type {
   Setback,
@@ -23,27 +27,36 @@ import type {
   WorkflowEntry,
   WorkflowHead,
 } from '../../../checkpoint/records/workflows.ts'
-import {
-  BadInputError,
-  PublicError,
-  StepInterruptedError,
-  TaskQueueFullError,
-  TooLargeError,
-  WorkflowCancelledError,
-} from '../../api/errors.ts'
+import { PublicError, WorkflowCancelledError } from '../../api/errors.ts'
 import { sleep } from '../../ports/timing.ts'
 import { Cancellation } from '../call/cancellation.ts'
-import type { FlowRequest, NameRequest } from '../messages/flow-requests.ts'
+import { versionOf } from '../execute/executor.ts'
+import { Footprint, overlap } from '../execute/footprint.ts'
+import type { BranchId, FlowRequest, NameRequest } from '../messages/flow-requests.ts'
 import { errorFrame } from '../messages/frames.ts'
 import { type ErrorFrame, fromFrame, toFrame } from '../messages/remote-error.ts'
 import { causeOf } from '../task-queue/failed-work.ts'
 import { MAX_NAMES, MAX_RESULT_BYTES, MOVE_PAUSE_MS } from '../task-queue/limits.ts'
 import type { Place } from '../task-queue/places.ts'
+import { begunAmong, failedAfter, reopened } from '../task-queue/workflow-retry.ts'
 import { checkRunnable, endOf } from '../task-queue/workflows-draft.ts'
 import { pauseAfter } from '../type/retry-policy.ts'
 import { Attempt, type Ending } from './attempt.ts'
+import { type Branch, Branches, type Fork } from './branches.ts'
 import { Fit, UNDEFINED } from './fit.ts'
 import { type Change, checked, invoke, NOTED, type WorkflowParts } from './parts.ts'
+import {
+  cannotLose,
+  foreignPromise,
+  interrupted,
+  mayHaveLost,
+  notAwaited,
+  otherKind,
+  skipped,
+  tooLarge,
+  tooManyNames,
+  winnerIsGone,
+} from './run-errors.ts'
 
 const KEPT_ERRORS = 5
 const NO_ARGUMENTS = encode([])
@@ -60,6 +73,11 @@ const MISTAKES: ReadonlySet<string | undefined> = new Set([
 /** A name for which the code waits. */
 interface Open extends PromiseWithResolvers<Uint8Array> {
   readonly request: NameRequest
+  readonly branch: Branch
+  /** Only a race has one. */
+  fork?: Fork
+  /** The last `until` on the code's way here, if other names have been open beside that way ever since. */
+  wait: NameRequest | undefined
   /** If the code has asked for it in answer to an error: the steps that were open then [compensation-waits]. */
   readonly after: readonly Open[] | undefined
   /** The code has asked for it although it had got the cancellation. */
@@ -86,15 +104,20 @@ export class WorkflowRun {
   /** While the code handles an error: the open steps. */
   #besideError: readonly Open[] | undefined
   #hasThrown = false
-  #hasThrownCancellation = false
-  /** Late steps and turns that were cancelled, and do not say whether they should be. */
-  readonly #skipped: string[] = []
+  readonly #branches = new Branches()
+  /** The name whose outcome the code has got last. */
+  #last: Open | undefined
+  /** From the start, and from each outcome, until the code waits again [only-names-are-awaited]. */
+  #mayCodeRun = true
+  /** Late steps and turns that were cancelled, and do not say whether they should be, by the messages of their errors. */
+  readonly #skipped = new Map<string, Open>()
   /** Cancelled when this run is over. */
   readonly #life = new Cancellation()
   #head: WorkflowHead
   #ticks: number
   /** The number of stored and requested names. */
   #names: number
+  readonly #asked = new Set<string>()
   /** How its method has ended, or the mistake that has stopped it. */
   #ending: Ending | undefined
   #phase: 'starting' | 'waiting' | 'queued' | 'in turn' = 'starting'
@@ -131,7 +154,7 @@ export class WorkflowRun {
 
   /** Abandoned attempts that a compensation waits for. The next host would not know of them [compensation-waits]. */
   get awaited(): readonly Attempt[] {
-    const undoes = this.#open.values().some(({ after, request }) => after && request.cancellable === false)
+    const undoes = this.#open.values().some((open) => open.after && isShielded(open))
     return undoes ? this.#overdue.filter(({ isAtWork }) => isAtWork) : []
   }
 
@@ -165,6 +188,7 @@ export class WorkflowRun {
     } catch (error) {
       return this.#unfit(error)
     }
+    this.wake() // also if the code asks for nothing
     const outcome = await invoke(
       this.#parts,
       { kind: 'workflow', method, workflow: id, args: encode([id, args]) },
@@ -175,8 +199,8 @@ export class WorkflowRun {
   }
 
   /** Compares by identity, because a restore brings a workflow back with the same key but other steps. */
-  isOf({ steps }: WorkflowEntry): boolean {
-    return steps === this.#steps
+  isOf({ head, steps }: WorkflowEntry): boolean {
+    return steps === this.#steps && head.needsDryRun === this.#head.needsDryRun
   }
 
   /** Its entry in the task queue may have changed. */
@@ -240,25 +264,97 @@ export class WorkflowRun {
   }
 
   #hear(request: FlowRequest): Promise<Uint8Array> {
+    this.wake()
     if (request.kind === 'mistake') this.#mistake(request.error)
-    if (request.kind === 'end') {
-      this.#ending ??= request.error ? { error: request.error } : { result: UNDEFINED }
-      this.wake()
+    if (!this.#mayCodeRun) this.#awaitsForeign()
+    if ('name' in request) return this.#hearName(request)
+    if (request.kind === 'all') {
+      const parent = this.#branches.at(request.site.branch)
+      parent.enter(request.fork, request.site)
+      this.#branches.fork(request.keys, {
+        number: request.fork,
+        parent,
+        isShielded: false,
+        winner: () => undefined,
+      })
     }
-    if (!('name' in request)) return NOTED
+    if (request.kind === 'settled') this.#branchEnded(request.branch, request.error)
+    if (request.kind === 'end') {
+      this.#branches.method.isOver = true
+      this.#ending ??= request.error ? { error: request.error } : { result: UNDEFINED }
+    }
+    return NOTED
+  }
+
+  #hearName(request: NameRequest): Promise<Uint8Array> {
+    const branch = this.#branches.at(request.site.branch)
     const open: Open = {
       request,
+      branch,
+      wait: this.#last?.wait,
       after: this.#besideError,
-      isLate: this.#hasThrownCancellation,
+      isLate: this.#cancelledWith(branch)?.hasGotCancellation === true,
       ...Promise.withResolvers(),
     }
+    branch.enter(request.closure, request.site)
+    this.#asked.add(request.name)
     this.#fit.asked(request, this.#stored(open))
     const kind = this.#stored(open)?.kind
-    if (kind === undefined && ++this.#names > MAX_NAMES) this.#mistake(toFrame(tooManyNames(open)))
+    if (kind === undefined && ++this.#names > MAX_NAMES) this.#mistake(toFrame(tooManyNames(open.isLate)))
     else if (kind !== undefined && kind !== request.kind) this.#unfit(otherKind(request, kind))
+    else if (this.#cannotLose(open)) this.#mistake(toFrame(cannotLose(request.name)))
     else if (!this.#isOver) this.#open.add(open)
-    this.wake()
+    if (request.kind === 'race') this.#beginRace(open, request.keys)
     return open.promise
+  }
+
+  /** A wait with which a branch of a race begins undoes nothing. Without a cancellation, the race would wait for it. */
+  #cannotLose({ request: { kind, cancellable, site }, branch }: Open): boolean {
+    if (cancellable !== false || (kind !== 'until' && kind !== 'sleep')) return false
+    return this.#raceOf(branch)?.request.site.batch === site.batch
+  }
+
+  #beginRace(race: Open, keys: readonly string[]): void {
+    const { name, closure, cancellable } = race.request
+    const winner = (): string | undefined => {
+      const stored = this.#stored(race)
+      return stored?.kind === 'race' && stored.end ? String(decode(stored.end.value)) : undefined
+    }
+    race.fork = this.#branches.fork(keys, {
+      number: closure,
+      parent: race.branch,
+      isShielded: cancellable === false,
+      winner,
+    })
+    const key = winner()
+    if (key !== undefined && !keys.includes(key)) this.#unfit(winnerIsGone(name, key))
+    if (this.#stored(race) === undefined) this.#put(race, {})
+  }
+
+  #raceOf({ fork }: Branch): Open | undefined {
+    return fork && this.#open.values().find((open) => open.fork === fork)
+  }
+
+  #branchEnded(id: BranchId, error: ErrorFrame | undefined): void {
+    const branch = this.#branches.at(id)
+    const race = this.#raceOf(branch)
+    branch.isOver = true
+    if (this.#hasFailed) return
+    if (race === undefined) return branch.join(error !== undefined)
+    if (this.#stored(race)?.end === undefined) {
+      const how = error === undefined ? 'done' : error.code === 'WORKFLOW_CANCELLED' ? 'cancelled' : 'failed'
+      this.#end(race, how, encode(id.key)) // [race-ends-losers]
+    }
+    if (!branch.hasLost) race.wait = this.#last?.wait
+    const undoing = branch.hasLost && error && this.#skipped.get(error.message)
+    if (!undoing) return
+    this.#put(undoing, { end: undefined }) // Corrected code may declare that it has to run.
+    this.#mistake(toFrame(skipped(undoing.request.name)))
+  }
+
+  /** [only-names-are-awaited] */
+  #awaitsForeign(): void {
+    this.#mistake(toFrame(foreignPromise(this.#last?.request.name)))
   }
 
   /** [bug-is-no-outcome] */
@@ -278,11 +374,11 @@ export class WorkflowRun {
    * has not failed: it may have forgotten an `await`, or they undo their work. Only ordinary waits do not keep it open.
    */
   #wanted(): readonly Open[] {
-    const all = [...this.#open]
+    const all = [...this.#open].filter(({ fork }) => fork === undefined) // A race ends through its branches.
     if (this.#hasFailed) return all.filter(({ attempt }) => attempt !== undefined)
     if (this.#ending === undefined || this.#head.isCancelled) return all
     return all.filter(
-      ({ request: { kind, cancellable } }) => kind === 'step' || kind === 'turn' || cancellable === false,
+      (open) => open.request.kind === 'step' || open.request.kind === 'turn' || isShielded(open),
     )
   }
 
@@ -292,19 +388,21 @@ export class WorkflowRun {
     return this.#wanted().filter((open) => {
       if (!isReaction(open)) return true
       // This may be one of many workers that goes on to its next job, so it does not wait for the later jobs of the others.
-      if (open.request.cancellable !== false) return !open.after!.some((step) => this.#open.has(step))
-      return !this.#hasOverdue && this.#openSteps().every(isReaction)
+      if (!isShielded(open)) return !open.after!.some((step) => this.#open.has(step))
+      return !this.#hasOverdue && this.#stepsBeside(open).every(isReaction)
     })
   }
 
-  #openSteps(): readonly Open[] {
-    return [...this.#open].filter(({ request }) => request.kind === 'step')
+  /** The open steps that a name may undo. The loser of a race undoes only its own. */
+  #stepsBeside({ branch }: Open): readonly Open[] {
+    const around = (!this.#head.isCancelled && this.#cancelledWith(branch)) || this.#branches.method
+    return [...this.#open].filter((open) => open.request.kind === 'step' && open.branch.isWithin(around))
   }
 
   async #turn(): Promise<void> {
-    // The first name has triggered this turn. Let concurrent branches reach theirs, too [outcome-is-final],
-    // [cancellation-keeps-results].
+    // Let all branches reach their first names [outcome-is-final], [cancellation-keeps-results].
     if (this.#turns++ === 0) await this.#letCodeRun()
+    if (this.#head.needsDryRun) return this.#dryRun()
     await this.#replay()
     await this.#endNames()
     if (this.#isOver) return
@@ -314,6 +412,7 @@ export class WorkflowRun {
       return this.#commit([])
     await this.#replay()
     if (this.#isOver) return
+    if (this.#ending === undefined && this.#wanted().length === 0) this.#awaitsForeign()
     if (this.#ending !== undefined && this.#wanted().length === 0) return this.#finish(this.#ending) // [turn-is-atomic]
     const begun = this.#ready().filter((open) => this.#begin(open))
     this.#commit([])
@@ -321,43 +420,89 @@ export class WorkflowRun {
     this.#freeUnusedPlaces()
   }
 
-  /** Gives the code all outcomes that it waits for, until it waits for something else [outcome-is-final]. */
-  async #replay(): Promise<void> {
-    const tickOf = (open: Open): number => this.#stored(open)?.end?.tick ?? Infinity
-    while (this.#open.size > 0) {
-      const first = [...this.#open].reduce((a, b) => (tickOf(b) < tickOf(a) ? b : a))
-      const end = this.#stored(first)?.end
-      if (end === undefined) break
-      this.#open.delete(first)
-      first.place?.free()
-      if (this.#hasFailed) continue // [bug-is-no-outcome]
-      if (end.how === 'done') first.resolve(end.value)
-      else this.#throw(first, end)
-      await this.#letCodeRun()
-      this.#besideError = undefined
+  /**
+   * Finds the errors that a retry may forget [retry-keeps-handled-errors]. If the code does not reach a stored name
+   * without the errors before it, they stay. No function of a name runs. The record ends this run, and begins a real one.
+   */
+  async #dryRun(): Promise<void> {
+    const steps = [...this.#steps.values()]
+    let withheld = failedAfter(steps, 0)
+    for (const { name, tick } of begunAmong(steps)) {
+      await this.#giveOutcomes(new Set(withheld))
+      if (!this.#asked.has(name)) withheld = failedAfter(steps, tick)
     }
+    if (this.#isOver) return
+    this.#changedSteps.clear()
+    for (const step of withheld) this.#changedSteps.set(step.name, reopened(step))
+    this.#commit([['workflow', { ...this.#head, needsDryRun: undefined }]])
+  }
+
+  async #replay(): Promise<void> {
+    await this.#giveOutcomes()
     const ending = this.#wanted().length === 0 ? this.#ending : undefined
     const problem = this.#fit.problem(ending && ('result' in ending ? 'returned' : 'cancelled'))
     if (problem !== undefined && !this.#hasFailed) this.#unfit(problem)
   }
 
-  #throw({ request: { name, kind, cancellable }, isLate, reject }: Open, { how, value }: StepEnd): void {
-    this.#besideError = this.#openSteps()
-    this.#hasThrown = true
-    reject(this.#errorOf(errorFrame(decode(value))))
-    if (how !== 'cancelled') return
-    this.#hasThrownCancellation = true
-    if (isLate && cancellable === undefined && (kind === 'step' || kind === 'turn')) this.#skipped.push(name)
+  /** Gives the code all outcomes that it waits for, until it waits for something else [outcome-is-final]. */
+  async #giveOutcomes(withheld?: ReadonlySet<StepEntry>): Promise<void> {
+    const outcomeOf = (open: Open): StepEnd | undefined => {
+      const stored = this.#stored(open)
+      return stored?.end && !withheld?.has(stored) && !this.#waitsForBranches(open) ? stored.end : undefined
+    }
+    const tickOf = (open: Open): number => outcomeOf(open)?.tick ?? Infinity
+    while (this.#open.size > 0) {
+      const first = [...this.#open].reduce((a, b) => (tickOf(b) < tickOf(a) ? b : a))
+      const end = outcomeOf(first)
+      if (end === undefined) break
+      this.#open.delete(first)
+      first.place?.free()
+      if (this.#hasFailed) continue // [bug-is-no-outcome]
+      this.#give(first, end)
+      await this.#letCodeRun()
+      this.#besideError = undefined
+    }
+  }
+
+  /** [race-ends-losers]. The winner is over, unless new code has added a name to it. */
+  #waitsForBranches({ fork }: Open): boolean {
+    if (fork === undefined) return false
+    if (this.#open.values().some(({ branch }) => branch.hasLostIn(fork))) return true
+    return fork.branches.values().some((branch) => !branch.hasLost && !branch.isOver)
+  }
+
+  #give(open: Open, { how, value }: StepEnd): void {
+    const { request, branch } = open
+    if (request.kind === 'until') open.wait = request
+    if (branch.isSequential) open.wait = undefined
+    branch.leave(request.closure)
+    this.#last = open
+    if (how !== 'done') this.#besideError = this.#stepsBeside(open)
+    this.#hasThrown ||= how === 'failed'
+    if (how === 'done' || request.kind === 'race') return open.resolve(value)
+    const error = errorFrame(decode(value))
+    open.reject(this.#errorOf(error))
+    const cancelled = how === 'cancelled' && this.#cancelledWith(branch)
+    if (!cancelled) return
+    cancelled.hasGotCancellation = true
+    const isWork = request.kind === 'step' || request.kind === 'turn'
+    if (open.isLate && isWork && request.cancellable === undefined) this.#skipped.set(error.message, open)
   }
 
   /** Resolves when all that the code asks for next is here. A worker answers in order, so an empty run shows that. */
   async #letCodeRun(): Promise<void> {
+    this.#mayCodeRun = true
     await this.#parts.pause()
-    if (this.#parts.info.isolation === undefined || this.#isOver) return
-    await invoke(this.#parts, { kind: 'read', method: this.#head.method, closure: 0, args: NO_ARGUMENTS }, {})
+    if (this.#parts.info.isolation !== undefined && !this.#isOver)
+      await invoke(
+        this.#parts,
+        { kind: 'read', method: this.#head.method, closure: 0, args: NO_ARGUMENTS },
+        {},
+      )
+    this.#mayCodeRun = false
   }
 
-  /** Ends the first name that can end now, or all that are cancelled. */
+  /** Ends the first name that can end now, or all those of a cancelled branch. */
   async #endNames(): Promise<void> {
     const cancelled = this.#wanted().filter(
       (open) => this.#isCancelled(open) && this.#stored(open)?.end === undefined,
@@ -366,9 +511,9 @@ export class WorkflowRun {
     const ended = [...this.#open].find(({ attempt }) => attempt?.ending !== undefined)
     if (ended?.attempt?.hasUpdates) return this.wake() // Its updates must be stored before its outcome.
     if (ended !== undefined) return this.#attempted(ended, ended.attempt!.ending!) // [cancellation-keeps-results]
-    if (cancelled.length > 0 && cancelled.every(({ attempt }) => attempt === undefined)) {
-      for (const open of cancelled)
-        this.#end(open, 'cancelled', encode(this.#cancellationAt(open.request.name)))
+    for (const names of Map.groupBy(cancelled, ({ branch }) => this.#cancelledWith(branch)).values()) {
+      if (names.some(({ attempt }) => attempt !== undefined)) continue
+      for (const open of names) this.#end(open, 'cancelled', encode(this.#cancellationAt(open.request.name)))
       return
     }
     const others = this.#ready().filter(
@@ -378,12 +523,17 @@ export class WorkflowRun {
   }
 
   /** [cancellation-keeps-results] */
-  #isCancelled({ request }: Open): boolean {
-    return this.#head.isCancelled === true && request.cancellable !== false
+  #isCancelled({ request, branch }: Open): boolean {
+    return request.cancellable !== false && this.#cancelledWith(branch) !== undefined
+  }
+
+  #cancelledWith(branch: Branch): Branch | undefined {
+    return branch.cancelledWith(this.#head.isCancelled === true)
   }
 
   #cancellationAt(name: string): ErrorFrame {
-    return toFrame(new WorkflowCancelledError(`the workflow "${this.#head.id}" was cancelled at "${name}"`))
+    const who = this.#head.isCancelled ? `the workflow "${this.#head.id}"` : 'the loser of a race'
+    return toFrame(new WorkflowCancelledError(`${who} was cancelled at "${name}"`))
   }
 
   /** False if the name goes on waiting. */
@@ -411,7 +561,8 @@ export class WorkflowRun {
   }
 
   /** Runs the function of a name like a method. Its change belongs to the current record. Undefined if an `until` finds nothing. */
-  async #runInTurn({ request: { closure, kind } }: Open): Promise<Ending | undefined> {
+  async #runInTurn(open: Open): Promise<Ending | undefined> {
+    const { name, closure, kind } = open.request
     const taskQueue = this.#parts.taskQueue.draft(undefined)
     taskQueue.workflows.own = this.#head.key
     let mistake: Ending | undefined
@@ -424,6 +575,8 @@ export class WorkflowRun {
     const ran = await invoke(this.#parts, work, { taskQueue, flow: { place: 'turn', ask } })
     if (mistake !== undefined) return mistake
     if (kind !== 'turn' && 'result' in ran && Buffer.compare(ran.result, UNDEFINED) === 0) return undefined
+    if ('result' in ran && ran.patches && !open.branch.isAwaited && (await this.#takes(open, ran.patches)))
+      return { error: toFrame(mayHaveLost(name)), isMistake: true } // [only-awaited-waits-take]
     const [outcome, endClaim] = await checked(
       this.#parts,
       { method, args: encode(id) },
@@ -434,6 +587,21 @@ export class WorkflowRun {
     this.#endClaim = endClaim
     if ('result' in outcome) this.#change = { patches: outcome.patches, taskQueue: taskQueue.changes }
     return outcome
+  }
+
+  /** A wait takes something if it changes the state, or leads to a turn that changes what it has looked at. */
+  async #takes({ request, wait }: Open, patches: Uint8Array): Promise<boolean> {
+    if (request.kind === 'until') return true
+    if (wait === undefined) return false
+    const { log, taskQueue, services } = this.#parts
+    const look = await invoke(
+      this.#parts,
+      { kind: 'watch', method: this.#head.method, closure: wait.closure, args: NO_ARGUMENTS },
+      { taskQueue: taskQueue.draft(undefined), flow: { place: 'turn', ask: () => NOTED } },
+    )
+    const changed = new Footprint()
+    changed.addPatch(versionOf(log).copy.state, decodePatch(patches, services.makeRef)!)
+    return 'result' in look && overlap(look.reads, changed.root)
   }
 
   /** An attempt is over: the step has its outcome, or a time for the next one. */
@@ -471,7 +639,7 @@ export class WorkflowRun {
 
   #end(open: Open, how: StepEnd['how'], value: Uint8Array): void {
     const n = this.#stored(open)?.n
-    if (how === 'failed' && n) this.#put(open, { interruptedN: n })
+    if (how !== 'done' && n) this.#put(open, { interruptedN: n })
     this.#put(open, { n: 0, isRunning: false, dueAt: undefined })
     this.#put(open, { end: { how, value, at: Math.floor(this.#now), tick: ++this.#ticks } })
     this.wake()
@@ -531,13 +699,13 @@ export class WorkflowRun {
       const { error } = ending
       if (this.#hasFailed) return this.#fail(error)
       // The skipped step may be a compensation in a `catch`, which must not be dropped silently.
-      const name = this.#skipped.find((name) => this.#cancellationAt(name).message === error.message)
+      const name = this.#skipped.get(error.message)?.request.name
       if (name !== undefined) return this.#fail(toFrame(skipped(name)))
     }
     // After an error, `Promise.all` legitimately leaves waits behind.
     const [left] = this.#hasThrown ? [] : this.#open
     if (left !== undefined) return this.#fail(toFrame(notAwaited(left.request.name)))
-    const last = this.#skipped.at(-1)
+    const last = [...this.#skipped.values()].at(-1)?.request.name
     if (last !== undefined) this.#parts.warn(`the workflow "${id}" has ended`, skipped(last))
     this.#changedSteps.clear()
     this.#commit(endOf(this.#head))
@@ -618,37 +786,7 @@ export class WorkflowRun {
   }
 }
 
+const isShielded = ({ request, branch }: Open): boolean => request.cancellable === false || branch.isShielded
+
 const isMistake = ({ error, isMistake }: Extract<Ending, { readonly error: ErrorFrame }>): boolean =>
   isMistake === true || (error.kind === 'mesh' && MISTAKES.has(error.code))
-
-const interrupted = (name: string, isLast: boolean): Error =>
-  new StepInterruptedError(
-    `the actor lost or left its host during the step "${name}", which may have had its effect${isLast ? ". Ask the service, or allow more attempts and give it the step's key" : ''}`,
-  )
-
-const tooManyNames = ({ isLate }: Open): Error =>
-  new TaskQueueFullError(
-    isLate
-      ? `a cancelled workflow has gone on for ${MAX_NAMES} names. Leave its loop when an error has the code WORKFLOW_CANCELLED`
-      : `a workflow has ${MAX_NAMES} names, which is its limit. End a long loop with a turn that starts its successor: await flow.turn('next', () => this.workflows.start(flow.id, this._method, …))`,
-  )
-
-const skipped = (name: string): Error =>
-  new BadInputError(
-    `"${name}" did not run, because a cancellation stays in force after it was caught. Give it { cancellable: false } if it undoes or saves something, or { cancellable: true } if it should be left out`,
-  )
-
-const notAwaited = (name: string): Error =>
-  new BadInputError(
-    `the workflow has returned while "${name}" was waiting. Await every name and branch, with Promise.all and not with forEach or Promise.race`,
-  )
-
-const otherKind = ({ name, kind }: NameRequest, before: string): Error =>
-  new BadInputError(
-    `"${name}" is a flow.${kind} now, but this workflow has it as a flow.${before}. Give it a new name`,
-  )
-
-const tooLarge = (name: string): Error =>
-  new TooLargeError(
-    `with "${name}", the results of an actor's workflows take over ${MAX_RESULT_BYTES} bytes. Return less: put large things into the state with update(() => …), or store them outside`,
-  )
