@@ -190,7 +190,7 @@ export type { Services, ServicesOption } from './api/services.ts'
 export { snapshot } from './api/snapshot.ts'
 export type { ActorName, ActorStatus, GroupStatus, PeerRef, Risk } from './api/status.ts'
 export { type Waited, type WaitOptions, wait } from './api/wait.ts'
-export type { Presence, Watch, WatchState } from './api/watch.ts'
+export type { Presence, PresenceIdentity, Watch, WatchState } from './api/watch.ts'
 export type {
   OpenWorkflow,
   RaceOptions,

@@ -71,7 +71,7 @@ import { RecheckLog } from './system/recheck-log.ts'
 import type { HoldAlarm } from './task-queue/services.ts'
 import { ActorTypes } from './type/known-types.ts'
 import { CREATE, DELETE, LIMITS_TYPE, RESTART, RESTORE, refuseReserved, TERMINATE } from './type/reserved.ts'
-import { beginPresence } from './watch/presence.ts'
+import { beginPresence, checkedIdentity } from './watch/presence.ts'
 import { Reader } from './watch/reader.ts'
 import { Subscriptions } from './watch/subscriptions.ts'
 import type { PeerCalls } from './worker/requests.ts'
@@ -481,9 +481,13 @@ export class Runtime {
         await this.#client.send(target, method, args, options)
       },
       watch: (method, args, options) => this.#watch(target, method, args, options),
-      presence: (value, options) => {
+      presence: (value, options, identity) => {
         this.#checkOpen()
-        const follow = this.#subscriptions.announce.bind(this.#subscriptions, target)
+        const follow = this.#subscriptions.announce.bind(
+          this.#subscriptions,
+          target,
+          checkedIdentity(identity),
+        )
         return beginPresence(value, { target, options, clock: this.#clock, follow })
       },
       status: () => this.#statusOf(target.key),

@@ -15,7 +15,7 @@ import { scheduleOf, workflowsOf } from './schedule.ts'
 import type { Schedule } from './schedule-types.ts'
 import type { Services } from './services.ts'
 import type { ActorStatus } from './status.ts'
-import type { Presence, Watch } from './watch.ts'
+import type { Presence, PresenceIdentity, Watch } from './watch.ts'
 import type { Watcher } from './watcher.ts'
 import type { Workflows } from './workflow-types.ts'
 
@@ -324,7 +324,7 @@ export interface RefMembers<Ref, Present = unknown> {
    * Puts a value into the actor's `this.context.present`, until it is ended or this peer is gone. It does not create the
    * actor. Throws BAD_INPUT unless the value is plain data of at most 1 KiB, and inside a method.
    */
-  presence(value: Present): Presence<Present>
+  presence(value: Present, identity?: PresenceIdentity): Presence<Present>
   /**
    * Where the actor lives or would live, at once from this peer's copy of the registry; undefined if its name has no
    * place yet. `hasActor` says whether it exists.

@@ -68,5 +68,13 @@ export interface Presence<Value = unknown> extends Disposable {
   readonly ended: Promise<Error | undefined>
 }
 
+/** For a server that is present on behalf of a client, which may come back through another connection or peer. */
+export interface PresenceIdentity {
+  /** Presences with the same key are one entry of `this.context.present`. Its ID is a hash of the key. */
+  readonly key: string
+  /** A whole number from 0. A presence replaces those with its key and a lower attempt, even if they have not ended. */
+  readonly attempt: number
+}
+
 /** Can be watched on every actor, and gives the number of its newest record. It reveals no state, so every role may. */
 export const RECORD = '#record'

@@ -147,3 +147,31 @@ test('a watch creates no actor with a dedicated shard either', async () => {
   await expect(mesh.actor(Hall, 'x').watch.view().fresh()).rejects.toMatchObject({ code: 'NOT_FOUND' })
   expect((await mesh.node.actors()).actors).toEqual([])
 })
+
+test('[presence-belongs-to-page]: a later attempt replaces the earlier ones for good', async () => {
+  class Hall extends Actor {
+    static readonly options = { readOnly: ['here'] }
+    here() {
+      return [...this.context.present.values()]
+    }
+  }
+  const mesh = await createTestMesh({ actors: { Hall } })
+  onTestFinished(() => mesh.close())
+  const hall = mesh.actor(Hall, 'a')
+  const enter = async (attempt: number) => {
+    const presence = hall.presence(attempt, { key: 'page', attempt })
+    await presence.seen()
+    return presence
+  }
+  const [old, newest, late] = [await enter(1), await enter(3), await enter(2)]
+  expect(await hall.here()).toEqual([3])
+  late.end()
+  await mesh.advance(100)
+  expect(await hall.here()).toEqual([3])
+  newest.end()
+  await mesh.advance(100)
+  old.set('a ghost')
+  await old.seen()
+  expect(await hall.here()).toEqual([])
+  await expect(enter(-1)).rejects.toThrow('the identity of a presence')
+})

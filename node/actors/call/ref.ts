@@ -9,14 +9,14 @@ import { BadInputError } from '../../api/errors.ts'
 import type { ActorHistory, HistoryOptions, RewindOptions } from '../../api/history.ts'
 import { checkNames } from '../../api/option-names.ts'
 import type { ActorStatus } from '../../api/status.ts'
-import type { Presence, Watch } from '../../api/watch.ts'
+import type { Presence, PresenceIdentity, Watch } from '../../api/watch.ts'
 
 /** The operations behind a reference. */
 export interface Invoke {
   call(method: string, args: readonly unknown[], options: CallOptions): Promise<unknown>
   send(method: string, args: readonly unknown[], options: CallOptions): Promise<void>
   watch(method: string, args: readonly unknown[], options: CallOptions): Watch<unknown>
-  presence(value: unknown, options: CallOptions): Presence
+  presence(value: unknown, options: CallOptions, identity?: PresenceIdentity): Presence
   status(): ActorStatus | undefined
   history(options?: HistoryOptions): Promise<ActorHistory>
   rewind(from: RewindOptions, options: CallOptions): Promise<number>
@@ -52,7 +52,7 @@ export function makeRef(referent: Referent, invoke: Invoke, options: CallOptions
   const key = actorKey(referent.type, referent.name)
   const methods = new Map<string, unknown>([
     ['with', (more?: CallOptions) => makeRef(referent, invoke, { ...options, ...checkedOptions(more) })],
-    ['presence', (value: unknown) => invoke.presence(value, options)],
+    ['presence', (value: unknown, identity?: PresenceIdentity) => invoke.presence(value, options, identity)],
     ['status', () => invoke.status()],
     ['history', (more?: HistoryOptions) => invoke.history(more ?? {})],
     ['rewind', (from: RewindOptions) => invoke.rewind({ ...from }, options)],

@@ -32,6 +32,8 @@ export const isPresence = ({ method }: Query): boolean => method === PRESENCE.me
 /** A presence with its encoded value. */
 export interface Announcement {
   readonly id: string
+  /** The highest one with this ID counts. */
+  readonly attempt: number
   readonly value: Uint8Array
 }
 
@@ -122,7 +124,7 @@ const asking = {
   ask: count,
   run: yes,
   again: yes,
-  present: optional(object<Announcement>({ id: text(), value: bytes })),
+  present: optional(object<Announcement>({ id: text(), attempt: count, value: bytes })),
 }
 
 const frame = variants<ToHost | ToWatcher, 'kind'>('kind', {

@@ -1,12 +1,15 @@
 // A presence tells an actor that a client is there. It is a watch without a method, whose requests carry a value to the
 // host. So it needs no rules of its own for moves, lost frames, flow control and lost peers.
+//
+// - [presence-belongs-to-page] A page that connects again is the same presence in a later attempt. That replaces the earlier
+//   one, whose gateway may take long to notice the loss. So nobody is there twice, or comes back after leaving.
 
 import { decodeArguments, encodeUser } from '../../../checkpoint/records/codec.ts'
 import { frozen } from '../../../checkpoint/records/frozen.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { BadInputError } from '../../api/errors.ts'
-import type { Presence } from '../../api/watch.ts'
+import type { Presence, PresenceIdentity } from '../../api/watch.ts'
 import { currentScope } from '../call/scope.ts'
 import type { Announcement } from '../messages/watch-frames.ts'
 import { type Following, Reader, type ReaderInit } from './reader.ts'
@@ -52,6 +55,13 @@ export function beginPresence(first: unknown, init: PresenceInit): Presence {
   }
 }
 
+export function checkedIdentity(identity: PresenceIdentity | undefined): PresenceIdentity | undefined {
+  if (identity === undefined) return undefined
+  const { key, attempt } = { ...identity }
+  if (typeof key === 'string' && Number.isSafeInteger(attempt) && attempt >= 0) return { key, attempt }
+  throw new BadInputError("the identity of a presence must be like { key: 'a text', attempt: 0 }")
+}
+
 function encodePresent(value: unknown): Uint8Array {
   let bytes: Uint8Array
   try {
@@ -65,11 +75,21 @@ function encodePresent(value: unknown): Uint8Array {
   )
 }
 
+/** The latest attempt of a presence. */
+interface Attendee {
+  readonly attempt: number
+  /** It has two for a while, if the end of the first one got lost. */
+  readonly streams: Set<object>
+  ask: number
+  value: unknown
+}
+
 /** The host's side, for one actor. */
 export class Attendance {
   readonly #makeRef: MakeRef
-  /** By their streams. A presence has two of them for a while, if the end of the first one got lost. */
-  readonly #all = new Map<object, { readonly id: string; readonly ask: number; readonly value: unknown }>()
+  /** By their streams, including those of replaced attempts. */
+  readonly #ids = new Map<object, string>()
+  readonly #attendees = new Map<string, Attendee>()
   /** Never changed, because a result that a watch holds may be this very object. */
   #present: ReadonlyMap<string, unknown> | undefined
 
@@ -78,28 +98,41 @@ export class Attendance {
   }
 
   get size(): number {
-    return this.#all.size
+    return this.#ids.size
   }
 
   /** In the order of the IDs, which is the same at every host. */
   get present(): ReadonlyMap<string, unknown> {
     this.#present ??= new Map(
-      [...this.#all.values()]
-        .sort((a, b) => (a.id === b.id ? a.ask - b.ask : a.id < b.id ? -1 : 1))
-        .map(({ id, value }) => [id, value]),
+      [...this.#attendees].sort(([a], [b]) => (a < b ? -1 : 1)).map(([id, { value }]) => [id, value]),
     )
     return this.#present
   }
 
   /** Throws if the value cannot be read. */
-  set(stream: object, ask: number, { id, value }: Announcement): void {
-    this.#all.set(stream, { id, ask, value: frozen(decodeArguments(kept(value), this.#makeRef)) })
+  set(stream: object, ask: number, announced: Announcement): void {
+    const { attempt } = announced
+    const value = frozen(decodeArguments(kept(announced.value), this.#makeRef))
+    const id = this.#ids.get(stream) ?? announced.id
+    const known = this.#attendees.get(id)
+    const isReplaced = this.#ids.has(stream) ? !known?.streams.has(stream) : attempt < (known?.attempt ?? 0)
+    this.#ids.set(stream, id)
+    if (isReplaced) return // [presence-belongs-to-page]
+    const attendee = known?.attempt === attempt ? known : { attempt, streams: new Set<object>(), ask, value }
+    attendee.streams.add(stream)
+    if (ask > attendee.ask) Object.assign(attendee, { ask, value })
+    this.#attendees.set(id, attendee)
     this.#present = undefined
   }
 
-  /** False if the stream had no presence. */
+  /** Whether a presence has ended with that stream. */
   delete(stream: object): boolean {
-    if (!this.#all.delete(stream)) return false
+    const id = this.#ids.get(stream)
+    if (id === undefined) return false
+    this.#ids.delete(stream)
+    const streams = this.#attendees.get(id)?.streams
+    if (!streams?.delete(stream) || streams.size > 0) return false
+    this.#attendees.delete(id)
     this.#present = undefined
     return true
   }

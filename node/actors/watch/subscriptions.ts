@@ -4,6 +4,7 @@
 import { type BootId, type PeerId, typeOfActor } from '../../../mesh/ids.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
+import type { PresenceIdentity } from '../../api/watch.ts'
 import { isHost, tokenOf } from '../../driver/rights.ts'
 import { Debounce, Sweep } from '../../ports/timing.ts'
 import { tracing } from '../../ports/tracing.ts'
@@ -29,7 +30,7 @@ export class Subscriptions {
   readonly #services: CallServices
   /** Those of the current boot. */
   readonly #hosted: () => HostedWatches
-  readonly #all = new Map<string, Subscription>()
+  readonly #all = new Map<unknown, Subscription>()
   readonly #streams = new Map<string, Subscription>()
   readonly #ticks: Debounce
   readonly #sweep: Sweep
@@ -62,9 +63,15 @@ export class Subscriptions {
   }
 
   /** A subscription that nobody shares, because it tells the host a value. */
-  announce(target: Target, hear: Follower['hear'], value: () => Uint8Array): Following {
-    const id = hashOf(this.#services.exchange.token()) // Views may show it, so it names no peer.
-    return this.follow(target, PRESENCE, hear, undefined, () => ({ id, value: value() }))
+  announce(
+    target: Target,
+    identity: PresenceIdentity | undefined,
+    hear: Follower['hear'],
+    value: () => Uint8Array,
+  ): Following {
+    const { key, attempt } = identity ?? { key: this.#services.exchange.token(), attempt: 0 }
+    const id = hashOf(key) // Views may show it, so it names no peer and no session.
+    return this.follow(target, PRESENCE, hear, undefined, () => ({ id, attempt, value: value() }))
   }
 
   /** Calls `hear` with a value that is as fresh as a read, and with each state after that. Never at once. */
@@ -116,7 +123,7 @@ export class Subscriptions {
 
   #subscription(wanted: Pick<SubscriptionInit, 'target' | 'query' | 'present' | 'trace'>): Subscription {
     const { target, query, present } = wanted
-    const key = present?.().id ?? `${target.key.length}:${target.key}${keyOfQuery(query)}`
+    const key = present ?? `${target.key.length}:${target.key}${keyOfQuery(query)}`
     const known = this.#all.get(key)
     if (known !== undefined) return known
     const subscription = new Subscription({

@@ -132,6 +132,22 @@ describe.each(['websocket', 'http'] as const)('by %s', (transport) => {
     expect(onError).toHaveBeenCalledTimes(2)
   })
 
+  test('[presence-belongs-to-page]: others do not see that a page has connected again', async () => {
+    const [first, second, name] = [await serve(), await serve(), randomUUID()]
+    const me = clientOf({ url: [first.url, second.url], transport })
+      .actor('Room', name)
+      .presence('reads')
+    const room = clientOf({ url: second.url }).actor('Room', name)
+    const ids = await until(room.watch.ids(), ({ length }) => length === 1)
+    const seen = new Set<string>()
+    room.watch.ids().subscribe(({ value }) => value && seen.add(value.join()))
+    await expect.poll(() => seen.size, SOON).toBe(1)
+    first.kill()
+    me.set('types')
+    await until(room.watch.here(), (here) => here.join() === 'ada types')
+    expect([await room.ids(), [...seen]]).toEqual([ids, ids])
+  })
+
   test('a new watch of the time is as fresh as a read, although it is shared', async () => {
     const room = roomOf({ url: (await serve()).url, transport })
     await room.say('a')

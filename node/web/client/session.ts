@@ -83,6 +83,8 @@ export interface Lasting {
 interface Kept extends Retried {
   readonly lasting: Lasting
   attempt?: Attempt | undefined
+  /** The ID of its first attempt, by which gateways know a presence again [presence-belongs-to-page]. */
+  first?: number
 }
 
 interface Attempt {
@@ -201,8 +203,15 @@ export class ClientSession {
   /** Sends its request with the body that it has now. */
   #announce(lasting: Lasting): void {
     const kept = this.#kept.get(lasting)
-    const failure = kept?.attempt && this.#send({ ...lasting.request, id: kept.attempt.id }, lasting.body)
-    if (failure !== undefined) this.#retry(kept!, failure)
+    if (kept?.attempt === undefined) return
+    const { request, body } = lasting
+    const { id } = kept.attempt
+    kept.first ??= id
+    const failure = this.#send(
+      { ...request, id, ...(request.kind === 'present' && { first: kept.first }) },
+      body,
+    )
+    if (failure !== undefined) this.#retry(kept, failure)
   }
 
   end(lasting: Lasting): void {

@@ -60,7 +60,7 @@ describe('a WebSocket of a gateway', () => {
     }
   })
 
-  it('is present until it closes, and not after a refused value', async () => {
+  it('is present until shortly after it closes, and not after a refused value', async () => {
     const { signIn, lobby } = await served()
     await lobby.clear()
     const ada = await signIn()
@@ -76,7 +76,7 @@ describe('a WebSocket of a gateway', () => {
     expect(await ada.next()).toMatchObject(problem('ended', 'TOO_LARGE'))
     await expect.poll(() => lobby.who()).toEqual([{ user: ADA, value: 'typing' }])
     ada.socket.terminate()
-    await expect.poll(() => lobby.who()).toEqual([])
+    await expect.poll(() => lobby.who(), { timeout: 30_000 }).toEqual([])
   })
 
   it('gets one patch for all changes while its connection was full', async () => {

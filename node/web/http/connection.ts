@@ -6,7 +6,7 @@
 import { hash } from 'node:crypto'
 import type { Writable } from 'node:stream'
 import { BadInputError } from '../../api/errors.ts'
-import type { Presence, Watch, WatchState } from '../../api/watch.ts'
+import type { Presence, PresenceIdentity, Watch, WatchState } from '../../api/watch.ts'
 import { missingRegistryReplicas } from '../../driver/presence.ts'
 import type { Budget } from './budget.ts'
 import { decodeClientMessage } from './decode.ts'
@@ -49,6 +49,8 @@ const FRESH_MS = 1000
 /** Enough to keep a connection busy, and a small part of the default budget. */
 const MAX_CALLS = 64
 const KEPT_FAILURES = 512
+/** How long a presence outlasts its connection. A page tries four times to connect in that time. */
+const GRACE_MS = 2000
 
 export class ClientConnection {
   readonly #guard: Guard
@@ -132,13 +134,16 @@ export class ClientConnection {
   #close(error: unknown, visit = new Visit(this.#guard, this.#transport)): void {
     this.#socket.send({ kind: 'closing' }, visit.failed(error, encodeBody))
     this.#socket.close()
+    if (problemOf(error, 'no').status === 401) for (const id of this.#held.keys()) this.#end(id) // without grace
     this.#endAll()
   }
 
   #endAll(): void {
     clearTimeout(this.#timer)
     this.#dropLogin?.()
-    for (const id of this.#held.keys()) this.#end(id)
+    for (const { id, presence } of this.#held.values())
+      if (presence === undefined) this.#end(id)
+      else setTimeout(() => this.#end(id), GRACE_MS).unref() // [presence-belongs-to-page]
   }
 
   #expectHello(): void {
@@ -251,7 +256,7 @@ export class ClientConnection {
   }
 
   async #hold(
-    { login, budget }: Client,
+    { login, budget, session }: Client,
     message: Message<'watch' | 'present'>,
     body: string,
     visit: Visit,
@@ -276,24 +281,26 @@ export class ClientConnection {
       const leave = guard.keep(admitted, (error) => this.#lose(held, error))
       const held: Held = { id, visit, admitted, since: performance.now(), leave }
       this.#held.set(id, held)
-      if (kind === 'watch') visit.reach(() => this.#watch(held))
-      else this.#present(held, { user: login.user, value: admitted.args[0] })
+      if (kind === 'watch') return visit.reach(() => this.#watch(held))
+      // With the user in it, nobody can replace the presence of another.
+      const key = JSON.stringify([login.user.id, session, message.first ?? id])
+      this.#present(held, { user: login.user, value: admitted.args[0] }, { key, attempt: id })
     } catch (error) {
       this.#fail({ id, visit }, error)
     }
   }
 
-  #present(held: Held, shown: object): void {
+  #present(held: Held, shown: object, identity?: PresenceIdentity): void {
     try {
       if (held.presence !== undefined) return held.presence.set(shown)
       const { type, name } = held.admitted.wish
-      held.presence = this.#guard.node.actor(type, name).presence(shown)
+      held.presence = this.#guard.node.actor(type, name).presence(shown, identity)
     } catch (error) {
       if (!(error instanceof BadInputError)) throw error
       throw new RequestRefused('TOO_LARGE', 'A presence holds 1 KiB of plain data, with its user.')
     }
     held.visit.answered()
-    void held.presence.ended.then((error) => error && this.#fail(held, error))
+    void held.presence.ended.then((error) => error && this.#socket.isOpen && this.#fail(held, error))
   }
 
   #watch(held: Held): void {

@@ -114,8 +114,11 @@ export type ClientMessage =
     })
   /** Body: the arguments. */
   | (OfActor & { readonly kind: 'watch'; readonly id: number; readonly method: string })
-  /** Body: the value. The first one with its ID begins a presence, and later ones change it. */
-  | (OfActor & { readonly kind: 'present'; readonly id: number })
+  /**
+   * Body: the value. The first one with its ID begins a presence, and later ones change it. `first`: the ID that the presence
+   * had at first in this session, by default `id`. Of those with the same, the highest `id` counts, on whichever connection.
+   */
+  | (OfActor & { readonly kind: 'present'; readonly id: number; readonly first?: number | undefined })
   /** Asks for a `fresh`, one at a time for each watch or presence. */
   | { readonly kind: 'refresh'; readonly id: number }
   /** Ends a watch or a presence. It gets no answer. */

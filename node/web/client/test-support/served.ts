@@ -17,7 +17,7 @@ type User = { id: string }
 export const onSay = vi.fn((_text: string): unknown => undefined)
 
 class Room extends Actor<{ said: { from: string; text: string }[] }, { user: User; value: string }> {
-  static readonly options = { readOnly: ['last', 'here', 'echo', 'rich', 'now'] }
+  static readonly options = { readOnly: ['last', 'here', 'ids', 'echo', 'rich', 'now'] }
   override state = { said: [] as { from: string; text: string }[] }
   async say(user: User, text: string) {
     await onSay(text)
@@ -28,6 +28,9 @@ class Room extends Actor<{ said: { from: string; text: string }[] }, { user: Use
   }
   here() {
     return [...this.context.present.values()].map(({ user, value }) => `${user.id} ${value}`)
+  }
+  ids() {
+    return [...this.context.present.keys()]
   }
   echo(value: unknown) {
     return value
@@ -71,6 +74,7 @@ export async function serve(limits: Partial<GatewayLimits> = {}) {
           say: [USER, z.string()],
           last: [z.number()],
           here: [],
+          ids: [],
           echo: [z.unknown()],
           refuse: [],
           rich: [],
