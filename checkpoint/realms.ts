@@ -40,8 +40,9 @@ export function classHere(type: unknown): unknown {
   if (type === Object || type === Array || typeof type !== 'function' || USUAL.has(type)) return type
   const here: unknown = Reflect.get(globalThis, type.name)
   if (here === type || typeof here !== 'function') return type
-  const text = Function.prototype.toString.call(type)
-  return text === `function ${type.name}() { [native code] }` ? here : type
+  // A subclass may have the name of its base. Callers ask the engine whether a value really is a Map, a Date and so on.
+  const base: unknown = Object.getPrototypeOf(type)?.name
+  return base === '' || base === 'TypedArray' ? here : type
 }
 
 /** Copies a built-in object of another realm into one of this realm. Returns other values unchanged. */

@@ -98,7 +98,7 @@ async function through(
 }
 
 export async function main(): Promise<readonly number[]> {
-  const mesh = await startLocalMesh(8, [...WAYS.map(([, type]) => type as ActorClass), SavedSums])
+  const mesh = await startLocalMesh(8, { OnDisks, OnMoreDisks, InKv, OnTheHead, SavedSums })
   try {
     const down = new Set<MeshNode>()
     for (const node of mesh.nodes) {

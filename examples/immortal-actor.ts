@@ -32,7 +32,7 @@ export class ImmortalActor extends Actor<MyState> {
 }
 
 export async function main(): Promise<MyState> {
-  const mesh = await startLocalMesh(4, [ImmortalActor])
+  const mesh = await startLocalMesh(4, { ImmortalActor })
   try {
     const [caller] = mesh.nodes
     const immortal = caller!.actor(ImmortalActor, 'one')

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { type ActorClass, createNode, type GroupStatus, type MeshNode, type PeerRef } from 'actor-mesh'
+import { type ActorClasses, createNode, type GroupStatus, type MeshNode, type PeerRef } from 'actor-mesh'
 
 export interface LocalMesh {
   readonly nodes: readonly MeshNode[]
@@ -18,7 +18,7 @@ export interface LocalMesh {
 }
 
 /** The first node founds the mesh, and the others join with its invite. Resolves when all nodes see each other. */
-export async function startLocalMesh(size: number, actors: readonly ActorClass[]): Promise<LocalMesh> {
+export async function startLocalMesh(size: number, actors: ActorClasses): Promise<LocalMesh> {
   const dir = await mkdtemp(join(tmpdir(), 'mesh-example-'))
   const options = (i: number) => ({ dataDir: join(dir, `peer-${i}`), name: `peer-${i}`, actors })
   const founder = await createNode(options(0))

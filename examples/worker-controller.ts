@@ -117,7 +117,7 @@ export async function main(): Promise<{
   readonly origin: readonly number[]
   readonly here: readonly number[]
 }> {
-  const mesh = await startLocalMesh(5, [Worker, MortalWorker])
+  const mesh = await startLocalMesh(5, { Worker, MortalWorker })
   try {
     const node = mesh.nodes[0]!
     const controller = new Controller(node)

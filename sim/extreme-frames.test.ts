@@ -141,7 +141,7 @@ test('each field of a failed send that is handed in', async () => {
 test('each field of a watch, a presence, a cancellation and a request', async () => {
   const { at, a, attack, call, survive } = await stage()
   const { epoch } = at.entry('a')!
-  const asking = { ask: 1, again: true, present: { id: 'p', value: encode(1) } }
+  const asking = { ask: 1, again: true, present: { id: 'p', attempt: 0, value: encode(1) } }
   const watch = {
     kind: 'watch',
     actor: a,

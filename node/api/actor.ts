@@ -225,8 +225,8 @@ export interface ActorClass<A extends AnyActor = AnyActor> {
 
 /**
  * The classes that a peer can run, by the names of their types: `{ Counter, Cart }`. Actors are stored under these
- * names, so a renamed class keeps its actors as `{ Counter: Visits }`. A list uses the classes' own names. It is
- * refused if a bundler or minifier may have changed them, unless the classes have a `static actorName`.
+ * names, so a renamed class keeps its actors as `{ Counter: Visits }`. In a list, each class needs a
+ * `static actorName`, because bundlers and minifiers change its own name.
  */
 export type ActorClasses = Readonly<Record<string, ActorClass>> | readonly ActorClass[]
 

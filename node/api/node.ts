@@ -45,7 +45,7 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
   readonly name?: string
   /**
    * Names the release of the app, such as a version or a commit, in up to 128 characters. It is only shown. Default:
-   * `MESH_RELEASE` of the environment, or else `#` and a digest of the actor classes' own source texts.
+   * `MESH_RELEASE` of the environment.
    */
   readonly release?: string
   /** Multiaddresses or `host:port`. Default `/ip4/127.0.0.1/tcp/0`: this machine only, on the last port or any free one. */

@@ -40,7 +40,7 @@ function tempDir(): string {
 }
 
 async function start(options: Partial<NodeOptions> = {}): Promise<MeshNode> {
-  const node = await createNode({ dataDir: tempDir(), actors: [Counter], ...options })
+  const node = await createNode({ dataDir: tempDir(), actors: { Counter }, ...options })
   open.push(node)
   return node
 }
@@ -380,7 +380,7 @@ test('an idle actor is passivated on a real disk, with its events, and its refer
   class Napper extends Counter {
     static readonly options = { idleMs: 40 }
   }
-  const node = await start({ name: 'a', actors: [Napper] })
+  const node = await start({ name: 'a', actors: { Napper } })
   const told: string[] = []
   for (const event of ['actor:activated', 'actor:passivated', 'actor:left'] as const)
     node.on(event, ({ name, ...detail }) =>
@@ -410,7 +410,9 @@ test.each([
   [
     'two classes of one name',
     [
-      Counter,
+      class extends Counter {
+        static readonly actorName = 'Counter'
+      },
       class extends Actor {
         static readonly actorName = 'Counter'
       },
@@ -441,7 +443,7 @@ test('an actor that fits nowhere waits and says for what, and status shows offer
     static readonly actorName = 'Trainer'
     static readonly options = { resources: { gpu: 1 } }
   }
-  const node = await start({ name: 'atlas', actors: [Trainer], resources: { gpu: 1, slots: 10 } })
+  const node = await start({ name: 'atlas', actors: { Trainer }, resources: { gpu: 1, slots: 10 } })
   await node.actor(Trainer, 'a').increment()
   const why = 'needs gpu=1: atlas has 0 of 1 left'
   const error = await node.actor(Trainer, 'b').with({ timeoutMs: 1000 }).increment().catch(String)

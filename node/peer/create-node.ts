@@ -10,6 +10,7 @@ import { watchStrayErrors } from '../actors/execute/stray-errors.ts'
 import { Runtime } from '../actors/runtime.ts'
 import { fileOf } from '../actors/type/modules.ts'
 import { checkLabels, checkResources } from '../actors/type/placement.ts'
+import { checkLastingNames } from '../actors/type/type-names.ts'
 import { threadsEnded } from '../actors/worker/thread.ts'
 import type { Audit } from '../api/membership.ts'
 import type { MeshNode, NodeOptions } from '../api/node.ts'
@@ -71,7 +72,8 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
   const memory = memoryBudget(options.memoryBytes, realMemoryLimits())
   if (options.memoryBytes !== undefined) collectWithin(options.memoryBytes)
   const ciphers = ciphersOf(options.encryption)
-  const release = releaseOf(options.release ?? process.env['MESH_RELEASE'], options.actors ?? {})
+  checkLastingNames(options.actors ?? {})
+  const release = releaseOf(options.release ?? process.env['MESH_RELEASE'])
   const logger = options.logger ?? defaultLog
   const warnFile = (text: string) => logger.warn(text)
   const dataDir = resolve(options.dataDir)

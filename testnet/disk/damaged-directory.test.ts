@@ -47,7 +47,7 @@ function tempDir(): string {
 
 async function start(options: Partial<NodeOptions> = {}): Promise<MeshNode> {
   const logger = pino({ level: 'warn' }, { write: (line) => void log.push(JSON.parse(line).msg) })
-  const node = await createNode({ dataDir: tempDir(), actors: [Counter], logger, ...options })
+  const node = await createNode({ dataDir: tempDir(), actors: { Counter }, logger, ...options })
   open.push(node)
   return node
 }
@@ -176,7 +176,7 @@ describe('the index of sleeping actors', () => {
   class Sleeper extends Counter {
     static readonly options = { idleMs: 50 }
   }
-  const options = { actors: [Counter, Sleeper], settings: { shards: 4, journalMaxBytes: 8192 } }
+  const options = { actors: { Counter, Sleeper }, settings: { shards: 4, journalMaxBytes: 8192 } }
   const names = Array.from({ length: 400 }, (_, n) => `sleeper-${n}`)
 
   async function addToAll(node: MeshNode, expected: number): Promise<void> {

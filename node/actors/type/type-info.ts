@@ -18,7 +18,6 @@ import { type KeptHistory, keptHistoryOf } from './kept-history.ts'
 import { checkLabels, placementOf } from './placement.ts'
 import { BUILT_IN, isReserved, RESOLVE_WORKFLOW, SYSTEM_CALLS, TERMINATE } from './reserved.ts'
 import { type RetryPolicy, retryPolicyOf } from './retry-policy.ts'
-import { nameOf } from './type-names.ts'
 
 export interface TypeInfo extends TypeEntry {
   readonly name: string
@@ -71,7 +70,7 @@ const MAX_REPLICAS = 9
 /** `given`: the name for which the class was registered, if there is one. Throws BadInputError with the class and the cause. */
 export function describeType(type: ActorClass, given?: string): TypeInfo {
   checkIsActor(type, given)
-  const name = given ?? nameOf(type)
+  const name = given ?? type.actorName ?? type.name
   if (!/^[^/\s]+$/.test(name)) {
     throw new BadInputError(
       `an actor type can't be named ${JSON.stringify(name)}. Set static actorName to a name without slashes and spaces`,
@@ -288,23 +287,11 @@ function methodsOf(type: ActorClass): ReadonlySet<string> {
   return methods
 }
 
-/**
- * Compilers for older engines turn a generator into a plain method that calls a helper: of TypeScript and esbuild, SWC,
- * or Babel.
- */
-const COMPILED_GENERATOR =
-  /\breturn [\w$.,( ]*(__asyncGenerator|_wrap_async_generator|_wrapAsyncGenerator)\)?\(/
-
-function isGenerator(type: ActorClass, method: string): boolean {
-  const declared = (type.prototype as unknown as Record<string, object>)[method]
-  return (
-    types.isGeneratorFunction(declared) || COMPILED_GENERATOR.test(Function.prototype.toString.call(declared))
-  )
-}
-
 /** A generator can only be a helper of the class's own methods. Throws BadInputError for a public one. */
 function withoutGenerators(name: string, type: ActorClass, methods: readonly string[]): readonly string[] {
-  const generators = methods.filter((method) => isGenerator(type, method))
+  const generators = methods.filter((method) =>
+    types.isGeneratorFunction(Reflect.get(type.prototype, method)),
+  )
   const method = generators.find((each) => !each.startsWith('_'))
   if (method === undefined) return methods.filter((each) => !generators.includes(each))
   throw new BadInputError(

@@ -15,7 +15,7 @@ let node: MeshNode
 let dataDir: string
 beforeAll(async () => {
   dataDir = await mkdtemp(join(tmpdir(), 'hostile-'))
-  node = await createNode({ dataDir, actors: [Fragile, Hostile, HostileHere] })
+  node = await createNode({ dataDir, actors: { Fragile, Hostile, HostileHere } })
 })
 afterAll(async () => {
   await node.close()

@@ -46,7 +46,7 @@ beforeAll(async () => {
   dataDir = await mkdtemp(join(tmpdir(), 'isolation-'))
   node = await createNode({
     dataDir,
-    actors: [Isolated, Here, Plain, Doomed, Hollow, Fields, FieldsHere, Working, Streaming, Note],
+    actors: { Isolated, Here, Plain, Doomed, Hollow, Fields, FieldsHere, Working, Streaming, Note },
   })
 })
 afterAll(async () => {
@@ -223,13 +223,17 @@ test('a state in its own fields survives the thread', async () => {
 
 test('a migrated state, also with encryption, and the report of a crash', async () => {
   const encryption = { key: 'ab'.repeat(32) }
-  const before = await createNode({ dataDir: join(dataDir, 'shapes'), actors: [Shape], encryption })
+  const before = await createNode({ dataDir: join(dataDir, 'shapes'), actors: { Shape }, encryption })
   expect(await before.actor(Shape, 'x').grow(3)).toBe(3)
   await before.actor(Shape, 'x').crash('a secret')
   expect(await before.actor(Shape, 'x').grow(1)).toBe(4)
   expect(JSON.stringify([(await before.actors()).actors, before.reports()])).not.toContain('a secret')
   await before.close()
-  const after = await createNode({ dataDir: join(dataDir, 'shapes'), actors: [NewerShape], encryption })
+  const after = await createNode({
+    dataDir: join(dataDir, 'shapes'),
+    actors: { Shape: NewerShape },
+    encryption,
+  })
   expect(await after.actor(NewerShape, 'x').grow(1)).toEqual([4, 1])
   await after.close()
 })
@@ -332,13 +336,13 @@ test('a class that its module does not have, and one without a module', async ()
   class Homeless extends Actor {
     static readonly options = { isolation: 'worker' } as const
   }
-  await expect(createNode({ dataDir: join(dataDir, 'other'), actors: [Homeless] })).rejects.toThrow(
+  await expect(createNode({ dataDir: join(dataDir, 'other'), actors: { Homeless } })).rejects.toThrow(
     BadInputError,
   )
   class Odd extends Actor {
     static readonly options = { isolation: { worker: 'actors.js' } }
   }
-  await expect(createNode({ dataDir: join(dataDir, 'other'), actors: [Odd] })).rejects.toThrow(
+  await expect(createNode({ dataDir: join(dataDir, 'other'), actors: { Odd } })).rejects.toThrow(
     'import.meta.url',
   )
 })

@@ -24,14 +24,23 @@ test.each([
   expect([await server.ended, existsSync(join(folder, '.next/data'))]).toEqual([1, false])
 })
 
-test("the app's own listener for signals stays, whatever its name", async () => {
+const IN_NEXT = { ACTOR_MESH_MODULE: './mesh.ts', __NEXT_PRIVATE_ORIGIN: 'http://127.0.0.1:1' }
+
+test('a Next.js without the known listener for signals needs its own switch', async () => {
+  const { run } = project({ ...APP, 'server.js': `${IMPORT}; await register(); process.kill(process.pid)` })
+  await run(['server.js'], IN_NEXT).prints(/NEXT_MANUAL_SIG_HANDLE=true/)
+  expect(await run(['server.js'], { ...IN_NEXT, NEXT_MANUAL_SIG_HANDLE: 'true' }).ended).toBe(0)
+})
+
+test("the listener of Next.js for signals goes, and the app's own stays, whatever its name", async () => {
   const server = project({
     ...APP,
     'server.js': `${IMPORT}
-      process.on('SIGTERM', function cleanup() { console.log('heard') })
+      for (const each of [function cleanup() { process.exit(143) }, function cleanup() { console.log('heard') }])
+        process.on('SIGTERM', each).on('SIGINT', each)
       await register()
       process.kill(process.pid, 'SIGTERM')`,
-  }).run(['server.js'], { ACTOR_MESH_MODULE: './mesh.ts' })
+  }).run(['server.js'], IN_NEXT)
   await server.prints(/heard/)
   expect(await server.ended).toBe(0)
 })

@@ -82,10 +82,8 @@ export const OPTIONS: typeof GET = GET
  * So its listener is removed, and the returned function does the first two steps.
  */
 function takeOverShutdown(): () => Promise<void> {
-  // Its name, `cleanup`, may be that of a listener of the app, too.
-  for (const signal of ['SIGTERM', 'SIGINT'] as const)
-    for (const listener of process.listeners(signal))
-      if (String(listener).includes('cleanupStarted')) process.off(signal, listener)
+  const origin = URL.parse(process.env['__NEXT_PRIVATE_ORIGIN'] ?? '') // A custom server has none.
+  if (origin !== null && !process.env['NEXT_MANUAL_SIG_HANDLE']) removeSignalListener()
 
   // The way that Next.js documents for platforms.
   const tasks = new Set<Promise<unknown>>()
@@ -98,7 +96,6 @@ function takeOverShutdown(): () => Promise<void> {
 
   // Next.js does not give its server to the app, but a new connection knows it. Others may be from before this moment.
   let server: Server | undefined
-  const origin = URL.parse(process.env['__NEXT_PRIVATE_ORIGIN'] ?? '')
   if (origin !== null) {
     const port = Number(origin.port || 80)
     subscribe('net.server.socket', (message) => {
@@ -116,4 +113,16 @@ function takeOverShutdown(): () => Promise<void> {
     do await Promise.all([...tasks, setImmediate()])
     while (tasks.size > 0)
   }
+}
+
+/** Next.js adds its `cleanup` for both signals before it loads any file of the app. So one of the app's comes later. */
+function removeSignalListener(): void {
+  const listener = process
+    .listeners('SIGTERM')
+    .find((each) => each.name === 'cleanup' && process.listenerCount('SIGINT', each) > 0)
+  if (listener === undefined)
+    throw new BadInputError(
+      'this version of Next.js would exit at a signal before the peer has left. Start it with NEXT_MANUAL_SIG_HANDLE=true in its environment, not in a .env file',
+    )
+  process.off('SIGTERM', listener).off('SIGINT', listener)
 }

@@ -45,7 +45,7 @@ function tempDir(): string {
   return dir
 }
 async function start(options: Partial<NodeOptions> = {}): Promise<MeshNode> {
-  const node = await createNode({ dataDir: tempDir(), actors: [Vault], ...options })
+  const node = await createNode({ dataDir: tempDir(), actors: { Vault }, ...options })
   open.push(node)
   return node
 }
@@ -158,7 +158,7 @@ test('a wrong key does not open the disk either, because the stored ID is not th
   // If somebody edits the file, the peer starts, and the registry refuses it.
   rmSync(join(dataDir, 'key.id'))
   const told: string[] = []
-  const node = await createNode({ dataDir, actors: [Vault], encryption: { key: OTHER_KEY } }).catch(
+  const node = await createNode({ dataDir, actors: { Vault }, encryption: { key: OTHER_KEY } }).catch(
     (error: MeshError) => error,
   )
   if ('on' in node) {
