@@ -1,5 +1,6 @@
 // Assertions of our own rules. A peer that has broken one stops, as after a failed disk, and the others recover its
-// actors. Never assert what a peer's message or an app's code can make false: that would let them stop this peer.
+// actors. A rule about one actor halts only that actor.
+// Never assert what a peer's message or an app's code can make false: that would let them stop this peer.
 
 export class InvariantError extends Error {
   override readonly name = 'InvariantError'
@@ -12,17 +13,17 @@ export class InvariantError extends Error {
 }
 
 export interface Stoppable {
-  /** Stops this peer at once: nothing more is sent, stored or acknowledged. */
+  /** Stops this peer, or halts this actor, at once. */
   fail(error: Error): void
 }
 
 /**
  * Throws {@link InvariantError} unless the rule holds. In mesh/, that ends the step, and the driver stops the peer
- * without the step's effects. Elsewhere a `catch` could swallow the error, so pass `peer`, which is stopped first.
+ * without the step's effects. Elsewhere a `catch` could swallow the error, so pass `owner`, which is stopped first.
  */
-export function invariant(holds: boolean, rule: string, peer?: Stoppable): asserts holds {
+export function invariant(holds: boolean, rule: string, owner?: Stoppable): asserts holds {
   if (holds) return
   const error = new InvariantError(rule)
-  peer?.fail(error)
+  owner?.fail(error)
   throw error
 }

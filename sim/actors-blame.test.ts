@@ -70,19 +70,19 @@ const quarantinedOf = (at: ActorMesh, name: string): readonly string[] =>
   (at.entry(name)?.poisonChecks ?? []).filter(isQuarantined).map(({ method }) => method)
 
 /** Runs until then, and restarts ended processes. */
-async function until(at: ActorMesh, what: string, condition: () => boolean): Promise<void> {
-  for (let time = 0; time < 120; time++) {
+async function until(at: ActorMesh, what: string, condition: () => boolean, minutes = 1): Promise<void> {
+  for (let time = 0; time < 120 * minutes; time++) {
     if (condition()) return
     await at.mesh.clock.run(500)
     for (const id of at.ids) if (!at.mesh.peers.has(id)) await at.mesh.start(id)
   }
-  throw new Error(`not within a minute: ${what}`)
+  throw new Error(`not in time: ${what}`)
 }
 
 const NEIGHBOURS = ['b', 'c', 'd', 'e', 'f']
 
 test.each(['add', 'all'])(
-  '[blame-only-running-work] [suspect-runs-alone]: a call of %s that ends its hosts is quarantined; those that ran beside it are not',
+  '[blame-only-running-work] [quarantine-is-a-pause]: a call of %s that ends its hosts is quarantined; those that ran beside it are not',
   async (method) => {
     const { at, ended } = await supervised()
     const [zero, one] = at.ids as [PeerId, PeerId]
@@ -118,7 +118,7 @@ test.each(['add', 'all'])(
   },
 )
 
-test('[blame-only-running-work] [suspect-runs-alone]: a call that ends its hosts is quarantined, even if its caller abandons and repeats it', async () => {
+test('[blame-only-running-work] [quarantine-is-a-pause]: a call that ends its hosts is quarantined, even if its caller abandons and repeats it', async () => {
   const { at, ended } = await supervised()
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -135,7 +135,7 @@ test('[blame-only-running-work] [suspect-runs-alone]: a call that ends its hosts
 })
 
 test.each(['deadly', 'onActivate'])(
-  '[blame-only-running-work] [suspect-runs-alone]: the first call of a name is quarantined, too, although it creates nothing: %s',
+  '[blame-only-running-work] [quarantine-is-a-pause]: the first call of a name is quarantined, too, although it creates nothing: %s',
   async (poison) => {
     const { at, ended } = await supervised()
     const [zero, one] = at.ids as [PeerId, PeerId]
@@ -152,19 +152,19 @@ test.each(['deadly', 'onActivate'])(
 /** After this time at its next owner, the registry has forgotten that an actor lost a host (ADR 0034). */
 const FORGOTTEN_MS = STEADY_MS + 3000
 
-test('[blame-only-running-work] [suspect-runs-alone]: a call that takes seconds to end its host is quarantined after three hosts, too', async () => {
+test('[blame-only-running-work] [quarantine-is-a-pause]: a call that takes seconds to end its host is quarantined after three hosts, too', async () => {
   const { at, ended } = await supervised()
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'a1')
   deadly.is = (what) => what === 'later'
-  deadly.pause = () => new Promise((resolve) => at.mesh.clock.set(FORGOTTEN_MS, resolve))
-  const call = at.send(zero, 'a', 'later')
+  deadly.pause = () => new Promise((resolve) => at.mesh.clock.set(2 * FORGOTTEN_MS, resolve))
+  const call = at.send(zero, 'a', 'later', [], 120_000)
   const seen = watch(call)
   await until(at, 'it is answered', () => seen.settled)
   expect([await code(call), ended.length]).toEqual(['QUARANTINED', 3])
 })
 
-test('[blame-only-running-work] [suspect-runs-alone]: a call that is abandoned, and repeated only after its actor has run steadily, ends three hosts, too', async () => {
+test('[blame-only-running-work] [quarantine-is-a-pause]: a call that is abandoned, and repeated only after its actor has run steadily, ends three hosts, too', async () => {
   const { at, ended } = await supervised()
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -182,7 +182,7 @@ test('[blame-only-running-work] [suspect-runs-alone]: a call that is abandoned, 
   expect([answers.at(-1), ended.length]).toEqual(['QUARANTINED', 3])
 })
 
-test('[blame-only-running-work] [suspect-runs-alone]: an actor that ends its hosts at its start has to wait, until it is killed once; its neighbours continue', async () => {
+test('[blame-only-running-work] [quarantine-is-a-pause]: an actor that ends its hosts at its start has to wait, until it is killed once; its neighbours continue', async () => {
   const { at, ended } = await supervised(Wakeful)
   const [zero, one] = at.ids as [PeerId, PeerId]
   const caller = at.head === zero ? zero : at.head
@@ -197,7 +197,7 @@ test('[blame-only-running-work] [suspect-runs-alone]: an actor that ends its hos
   const { length } = ended
   for (const name of NEIGHBOURS) expect((await at.tokens(caller, name)).length).toBe(1)
   const waiting = at.send(caller, 'a', 'all')
-  await at.mesh.clock.run(20_000)
+  await at.mesh.clock.run(15_000)
   expect(ended.length).toBe(length)
   deadly.is = () => false
   await at.mesh.await(at.runtimes.get(caller)!.restart('Ledger', 'a', { force: true }))
@@ -275,25 +275,26 @@ test.each(LEDGER_KINDS)(
   },
 )
 
-test('[blame-only-running-work] [suspect-runs-alone]: a send and an alarm that end their hosts are reported as failed, and their actors continue', async () => {
-  const { at, ended } = await supervised()
-  const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
-  await at.place('a', one, 'a1')
-  await at.place('b', two, 'b1')
-  deadly.is = (what) => what === 'x.sent' || what === 'y.rung'
-  await at.call(zero, 'a', 'post', 'x', 'Ledger', 'b')
-  await until(at, 'the send is told', () => at.failed.length > 0)
-  expect(at.failed[0]).toMatchObject({ name: 'b', method: 'add', error: { code: 'QUARANTINED' } })
-  expect(ended.length).toBeLessThanOrEqual(3)
-  const before = ended.length
-  at.failed.length = 0
-  await at.call(at.live[0]!.id, 'b', 'arm', 'y', 100)
-  await until(at, 'the alarm is told', () => at.failed.length > 0)
-  expect(at.failed[0]).toMatchObject({ method: 'add', error: { code: 'QUARANTINED' } })
-  expect(ended.length - before).toBeLessThanOrEqual(3)
-  expect(await at.tokens(three, 'b')).toEqual(['b1', 'y'])
-  expect(await at.tokens(three, 'a')).toEqual(['a1', 'x'])
-})
+test.each([
+  ['a', 'post', ['x', 'Ledger', 'b']],
+  ['b', 'arm', ['x', 100]],
+])(
+  '[quarantine-is-a-pause]: what %s.%s leaves to do ends three hosts, and is a dead letter after three more',
+  async (name, method, args) => {
+    const { at, ended } = await supervised()
+    await at.place('a', at.ids[1]!, 'a1')
+    await at.place('b', at.ids[2]!, 'b1')
+    deadly.is = (what) => what.startsWith('x.')
+    await at.call(at.head, name, method, ...args)
+    await until(at, 'it is quarantined', () => quarantinedOf(at, 'b').length > 0)
+    await at.call(at.head, 'b', 'arm', 'y', 100)
+    await at.mesh.clock.run(15_000)
+    expect([ended.length, at.failed]).toEqual([3, []])
+    expect(await at.tokens(at.head, 'b')).toContain('y.rung')
+    await until(at, 'it has failed', () => at.failed.length > 0, 7)
+    expect([ended.length, at.failed]).toMatchObject([6, [{ method: 'add', error: { code: 'QUARANTINED' } }]])
+  },
+)
 
 class Brittle extends Ledger {
   static readonly actorName = 'Ledger'

@@ -3,6 +3,7 @@
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
+import { isQuarantined } from '../mesh/registry/poison-checks.ts'
 import type { CallFrame } from '../node/actors/messages/frames.ts'
 import { MAX_UNDER_WAY_BYTES } from '../node/actors/task-queue/limits.ts'
 import { seededRandom } from '../testnet/random.ts'
@@ -125,9 +126,10 @@ test.each([
 })
 
 test('a send that ends its hosts is quarantined alone, and ends no more of them because it had company', async () => {
+  let isRepaired = false
   let ended = 0
   const { at, post, arrived } = await stage((token, peer) => {
-    if (token !== 's20') return
+    if (token !== 's20' || isRepaired) return
     ended++
     at.mesh.kill(peer)
   })
@@ -141,9 +143,13 @@ test('a send that ends its hosts is quarantined alone, and ends no more of them 
     return false
   }
   await post(tokensUpTo(40))
-  expect(await arrived()).toEqual(tokensUpTo(40).filter((token) => token !== 's20'))
-  expect(at.failed.map(({ error }) => error)).toMatchObject([{ code: 'QUARANTINED' }])
-  expect(ended).toBe(3)
+  for (let seconds = 0; seconds < 15; seconds++) {
+    await at.mesh.clock.run(1000)
+    for (const id of at.ids) if (!at.mesh.peers.has(id)) await at.mesh.start(id)
+  }
+  expect(at.entry('b')!.poisonChecks!.filter(isQuarantined)).toHaveLength(1)
+  isRepaired = true
+  expect([await arrived(), at.failed, ended]).toEqual([tokensUpTo(40), [], 3])
 })
 
 test('when the target is deleted, each send runs once and in its order, in that actor or the next', async () => {

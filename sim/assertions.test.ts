@@ -1,4 +1,4 @@
-// A peer that breaks one of its own rules stops, and the others go on without a loss.
+// A peer that breaks one of its own rules stops, or halts the actor concerned, and the others go on without a loss.
 
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { ActorLog } from '../checkpoint/records/actor-log.ts'
@@ -26,15 +26,16 @@ test('a broken rule of the protocol stops the peer', async () => {
   await expectStop('a log has one writer')
 })
 
-test('a broken rule of the runtime stops the peer, even if the error is caught', async () => {
-  const { at, host, expectStop } = await stage()
+test('a broken rule of the runtime halts the actor, even if the error is caught', async () => {
+  const { at, host } = await stage()
   const commit = vi.spyOn(ActorLog.prototype, 'commit')
   onTestFinished(() => commit.mockRestore())
   await at.call(host.id, 'a', 'add', 'second')
   const log = commit.mock.contexts[0] as ActorLog
   log.release().catch(() => {})
   expect(() => log.commit(undefined, undefined)).toThrow()
-  await expectStop('no commit after a release')
+  expect(at.mesh.failures.splice(0)).toEqual([expect.stringContaining('no commit after a release')])
+  await expect(at.call(host.id, 'a', 'add', 'third')).rejects.toThrow('halted by a bug')
 })
 
 test('a simulated mesh validates its registry after a command', async () => {

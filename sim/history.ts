@@ -121,13 +121,10 @@ export class LedgerHistory {
       if (own.length > 1 || own.some(({ runs }) => runs > 1))
         this.wrong.push(`${owed.what} became a dead letter twice`)
       // Only these fail by themselves. A `relay` does if, in both attempts, the ledger that it calls is waiting for it.
-      // A deleted actor waits only a while for the targets of its last sends.
       const isKept = own.some(
         ({ method, code }) =>
           method === 'addIfLucky' ||
-          code === 'QUARANTINED' ||
           (code === 'BAD_INPUT' && this.#early.has(rootOf(owed.what))) ||
-          (code === 'ACTOR_DIED' && this.lives.mayHaveEnded(owed.by)) ||
           (method === 'relay' && code === 'REENTRANT_CALL'),
       )
       if (!isKept && !final.get(owed.to)?.tokens.includes(owed.what))

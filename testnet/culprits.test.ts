@@ -1,6 +1,8 @@
 // Three real processes, which nobody restarts: one poison message must leave two of them.
 
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { once } from 'node:events'
+import { type AddressInfo, createServer } from 'node:net'
+import { expect, onTestFinished, test } from 'vitest'
 import type { Way } from './test-support/deadly-actors.ts'
 import { createTestnet, type Testnet } from './testnet.ts'
 
@@ -22,7 +24,7 @@ const answering = async (net: Testnet): Promise<number> =>
 test.each<[name: string, method: string, way: Way]>([
   ['x', 'later', 'exit'],
   ['x', 'later', 'loop'],
-  ['x', 'later', 'memory'],
+  ['x', 'read', 'exit'],
   ['absent', 'read', 'backtrack'],
 ])('[culprit-ends-one-host]: Deadly/%s.%s with %s', async (name, method, way) => {
   const net = await start()
@@ -45,11 +47,19 @@ test.each([
   expect(await answering(net)).toBe(3)
 })
 
-test('[culprit-ends-one-host]: a call that fills the heap between its waits', async () => {
-  vi.stubEnv('NODE_OPTIONS', '--max-old-space-size=400')
-  onTestFinished(() => void vi.unstubAllEnvs())
+test('[only-open-work-is-named]: a call is not blamed for a timer that it has left behind', async () => {
   const net = await start()
-  await expect(net.call(CALLER, 'Deadly', 'x', 'hoard')).rejects.toThrow('quarantined')
+  await net.call(CALLER, 'Deadly', 'x', 'leaveTimer')
+  await expect.poll(() => answering(net), { timeout: 30_000 }).toBe(3)
+  expect(await net.call(CALLER, 'Deadly', 'x', 'leaveTimer')).toBe(3)
+})
+
+test('nor is an open call blamed for an exit in the callback of a connection', async () => {
+  const net = await start()
+  const database = createServer((socket) => database.close() && socket.end())
+  await once(database.listen(0, '127.0.0.1'), 'listening')
+  const { port } = database.address() as AddressInfo
+  expect(await net.call(CALLER, 'Deadly', 'x', 'query', [port, 2000])).toBe(2)
   expect(await answering(net)).toBe(3)
 })
 

@@ -10,7 +10,7 @@ import { createTestnet } from './testnet.ts'
 import { isWhole, type PeerView } from './view.ts'
 
 const module = (name: string): URL => new URL(`./test-support/${name}.ts`, import.meta.url)
-/** Each has a mesh of its own: a start that ends two hosts in a row is quarantined [suspect-runs-alone]. */
+/** Each has a mesh of its own: a start that ends two hosts in a row is quarantined [quarantine-is-a-pause]. */
 const PLACES = ['migrate', 'onActivate'] as const
 
 test.each(PLACES)(

@@ -127,8 +127,8 @@ interface Waiter {
 
 export interface ActorLogOptions extends Pick<Tags, 'absence' | 'endedAt' | 'changedAt'> {
   readonly life: ActorEpoch
-  /** The peer to stop if an invariant is broken. */
-  readonly peer?: Stoppable
+  /** What to halt if an invariant is broken, or a record cannot be made. */
+  readonly owner?: Stoppable
   readonly state: object
   /** Version of the class that the state belongs to. Default 0. */
   readonly version?: number
@@ -201,7 +201,7 @@ export class ActorLog implements RecordSource {
   readonly #options: Pick<
     ActorLogOptions,
     | 'life'
-    | 'peer'
+    | 'owner'
     | 'isGone'
     | 'makeRef'
     | 'cipher'
@@ -377,7 +377,7 @@ export class ActorLog implements RecordSource {
 
   /** A provisional actor exists from its next record on, which has to follow at once. */
   create(): void {
-    invariant(this.#absence === 'provisional', 'an incarnation is created once', this.#options.peer)
+    invariant(this.#absence === 'provisional', 'an incarnation is created once', this.#options.owner)
     this.#setAbsence(undefined)
   }
 
@@ -490,6 +490,22 @@ export class ActorLog implements RecordSource {
   }
 
   take(journal: LogKey): readonly EncodedRecord[] {
+    try {
+      return this.#take(journal)
+    } catch (error) {
+      this.#cannotEncode(error)
+      return []
+    }
+  }
+
+  /** Ends only this log. In the batcher, the error would end the journal, with all actors of the peer. */
+  #cannotEncode(cause: unknown): void {
+    const error = new Error(`a record of ${this.#options.life.actor} could not be made: ${cause}`, { cause })
+    this.#options.owner?.fail(error)
+    this.fail(error)
+  }
+
+  #take(journal: LogKey): readonly EncodedRecord[] {
     if (this.#failure !== undefined) return []
     if (this.#making !== undefined && this.#making.keyId !== this.#options.cipher?.keyId) this.cutOff() // [record-uses-current-key]
     const making = this.#making
@@ -578,7 +594,9 @@ export class ActorLog implements RecordSource {
     }
     if (slicing !== undefined && Math.max(this.#stateBytes, this.keys?.bytes ?? 0) >= slicing.largeBytes) {
       const copy = this.copy.hold() // [consistent-sliced-snapshot]
-      void this.#make(snapshot, { state: copy.state, ...tables }, slicing).finally(() => copy.release())
+      void this.#make(snapshot, { state: copy.state, ...tables }, slicing)
+        .catch((error: unknown) => this.#cannotEncode(error))
+        .finally(() => copy.release())
       return []
     }
     const body = this.#encrypted(head, encodeSnapshot({ state: encode(this.state), ...tables }))
@@ -658,7 +676,7 @@ export class ActorLog implements RecordSource {
 
   acknowledged(sequence: number, journal: LogKey, index: number, blockBytes = 0): void {
     if (this.#failure !== undefined || sequence <= this.#durable) return
-    invariant(sequence <= this.#sequence, 'only records that were made are acknowledged', this.#options.peer)
+    invariant(sequence <= this.#sequence, 'only records that were made are acknowledged', this.#options.owner)
     this.#chain.addBlock(blockBytes)
     this.#written = this.#writtenWith(sequence, journal, index)
     this.#durable = sequence
@@ -702,7 +720,7 @@ export class ActorLog implements RecordSource {
 
   #push(item: Pending, deferred = false): void {
     if (this.#failure !== undefined) throw this.#failure.error
-    invariant(!this.#released || item.kind === 'release', 'no commit after a release', this.#options.peer)
+    invariant(!this.#released || item.kind === 'release', 'no commit after a release', this.#options.owner)
     if (item.kind === 'release') this.#released = true
     this.#sequence = item.sequence
     if (item.sequence === 1 && item.change === undefined)

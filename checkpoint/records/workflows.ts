@@ -50,6 +50,8 @@ export interface StepEntry {
   readonly tick: number
   /** The number of attempts begun. */
   readonly attempts: number
+  /** Those of them that a crash, a move or an outage has ended. They do not count against the step's limit. */
+  readonly lostAttempts?: number | undefined
   /** The number for its calls to actors [task-numbers-increase]. 0 while it can make none. */
   readonly n: number
   /** The step's `n` when it was given up after an interruption. A retry of the workflow reuses it. */
@@ -93,6 +95,7 @@ export const stepEntry = object<StepEntry>({
   at: number,
   tick: count,
   attempts: count,
+  lostAttempts: optional(count),
   n: number,
   interruptedN: optional(number),
   isRunning: flag,

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { actorKey, bootId, logKey, peerId, storeId } from '../ids.ts'
 import { applyValidated } from '../test-support/apply-validated.ts'
 import { withClasses } from '../test-support/classes.ts'
-import { isQuarantined } from './poison-checks.ts'
+import { isProven, isQuarantined } from './poison-checks.ts'
 import { emptyRegistry } from './state.ts'
 import type { Command, ShardEntry, Work } from './types.ts'
 
@@ -79,7 +79,7 @@ test('[blame-only-running-work] a host that was cut off, and lives, is nobody’
   expect(Object.values(lost())).toEqual([0])
 })
 
-test('[suspect-runs-alone] what is blamed again is quarantined, until it ends well', () => {
+test('[quarantine-is-a-pause] what is blamed again is quarantined, until it ends well', () => {
   const { trying, tried, loseHost, lost, shard } = lostAgainAndAgain()
   for (let time = 0; time < 2; time++) {
     trying(KILLER)
@@ -115,4 +115,17 @@ test('what was quarantined outlives a crowd of other work on record', () => {
   for (let n = 0; n < 1500; n++) trying({ method: 'parse', args: `${n}` })
   expect(lost()['poison']).toBe(2)
   expect(Object.keys(lost()).length).toBeLessThan(1002)
+})
+
+test.each([
+  ['threads', 2],
+  ['hosts', 5],
+])('work is proven poison when its checks have lost so many %s: %i', (what, most) => {
+  const { trying, tried, loseHost, shard } = lostAgainAndAgain()
+  for (let lost = 1; lost <= most; lost++) {
+    trying(KILLER)
+    if (what === 'hosts') loseHost()
+    else tried(KILLER, true)
+    expect(shard().poisonChecks!.map(isProven)).toEqual([lost === most])
+  }
 })

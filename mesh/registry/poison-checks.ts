@@ -4,9 +4,8 @@
 //
 // - [blame-only-running-work] Only work that was registered at a lost host is blamed. Work that had ended there, or had
 //   not begun, is not.
-// - [suspect-runs-alone] Work that was blamed before runs alone on its host (node/actors/activation/poison-checks.ts).
-//   So if it is blamed again, it was the cause, or it was chance. Then it is quarantined: it is tried once more after a
-//   pause, and the pause grows each time.
+// - [quarantine-is-a-pause] Work that was there at three crashes is quarantined. That can be chance, or the fault of a
+//   neighbour. So it runs again after a pause, which grows with each further crash, and one good run clears it.
 // - [waiting-call-blamed-once] The exception to [blame-only-running-work]: a call is registered while it waits for its
 //   actor to start, but only if it was never blamed. So a call whose actor waits for its state can be blamed once, and is
 //   never quarantined.
@@ -20,8 +19,10 @@ import type { ActorWork, Command, CommandResult, PoisonCheck, ShardEntry, Work }
 
 /** Crashes during a poison check before the work is quarantined. With the crash that began the check, that makes three. */
 export const MOST_LOST = 2
-/** From this count on, the work is no mere suspect: its host has named it, or it has crashed another after its quarantine. */
-export const CULPRIT_LOST = MOST_LOST + 1
+/** The count of work that has met another crash after its quarantine. Work that its host has named begins here. */
+export const RELAPSED_LOST = MOST_LOST + 1
+/** Work that meets a crash after each of three quarantines, minutes apart, does not do so by chance. */
+const PROVEN_LOST = MOST_LOST + 3
 /**
  * The limit per shard, for quarantined and other work each. It is high, because finding an evicted entry again costs
  * crashes.
@@ -31,6 +32,9 @@ const MAX_POISON_CHECKS = 1000
 const done: CommandResult = { ok: true }
 
 export const isQuarantined = ({ lost }: Pick<PoisonCheck, 'lost'>): boolean => lost >= MOST_LOST
+/** Only such a send or alarm becomes a dead letter. Until then it waits. */
+export const isProven = ({ lost, isCulprit }: Pick<PoisonCheck, 'lost' | 'isCulprit'>): boolean =>
+  isCulprit === true || lost >= PROVEN_LOST
 export const isSame = (a: Work, b: Work): boolean => a.method === b.method && a.args === b.args
 
 const isOf = (poisonCheck: PoisonCheck, work: ActorWork): boolean =>
@@ -55,8 +59,9 @@ export function trying(table: RegistryTable, { boot, works }: Command & { kind: 
     const poisonCheck: PoisonCheck = {
       method,
       args,
-      lost: known?.lost ?? 0,
-      lostAt: known?.lostAt ?? 0,
+      lost: 0,
+      lostAt: 0,
+      ...known,
       epoch: shard.epoch,
       actor: key,
     }
@@ -83,22 +88,23 @@ export function tried(
     const { actor: key, epoch } = work
     const shard = table.shards.servedBy(boot, key, epoch)
     if (!shard?.poisonChecks) continue
-    const poisonChecks =
-      lostAt === undefined
-        ? shard.poisonChecks.filter((poisonCheck) => !isOf(poisonCheck, work))
-        : shard.poisonChecks.map((poisonCheck) =>
-            isOf(poisonCheck, work)
-              ? { ...blamedOnce(poisonCheck, lostAt, isCulprit), epoch: 0 }
-              : poisonCheck,
-          )
+    const poisonChecks = shard.poisonChecks.flatMap((poisonCheck): PoisonCheck | [] => {
+      if (!isOf(poisonCheck, work)) return poisonCheck
+      if (lostAt === undefined) return []
+      const next = { ...blamedOnce(poisonCheck, lostAt), epoch: 0 }
+      if (isCulprit) return { ...next, lost: Math.max(RELAPSED_LOST, poisonCheck.lost), isCulprit }
+      // A thread runs one actor, and its host has survived. So neither a neighbour nor the machine was the cause.
+      const wasAlone = works.every((other) => other === work || other.actor !== key)
+      return wasAlone && isQuarantined(next) ? { ...next, isCulprit: true } : next
+    })
     table.shards.set(shard.key, withPoisonChecks(shard, poisonChecks))
   }
   return done
 }
 
-const blamedOnce = (poisonCheck: PoisonCheck, lostAt: number, isCulprit = false): PoisonCheck => ({
+const blamedOnce = (poisonCheck: PoisonCheck, lostAt: number): PoisonCheck => ({
   ...poisonCheck,
-  lost: isCulprit ? Math.max(CULPRIT_LOST, poisonCheck.lost) : poisonCheck.lost + 1,
+  lost: poisonCheck.lost + 1,
   lostAt,
 })
 

@@ -175,6 +175,8 @@ export interface PoisonCheck extends Work {
   readonly lost: number
   /** Wall-clock milliseconds of the last such loss; 0 before the first one. */
   readonly lostAt: number
+  /** A host has named the work, or it has ended its thread again with nothing beside it. */
+  readonly isCulprit?: true
   /** The shard's epoch when the work last began. */
   readonly epoch: number
 }

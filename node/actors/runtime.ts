@@ -245,7 +245,7 @@ export class Runtime {
     this.backups = new Backups({ ...parts, directory, target: (...actor) => this.#appTarget(...actor) })
     this.queries = new Queries(parts, init.rows ?? new MemoryTable())
     this.eraser = new Eraser(parts, () => this.queries.replicas.purge())
-    this.culprits = new Culprits(mesh, clock, parts.closed)
+    this.culprits = new Culprits(mesh, clock)
     this.services = init.services
     this.jobs = new DeclaredJobs(parts, init.jobs ?? {}, init.harness?.holdAlarm)
     this.#daemons = new Daemons(parts, (type) =>
@@ -592,7 +592,7 @@ export class Runtime {
       ...this.#parts,
       isOnDisk: (journal) => this.#parts.indexes.isOnDisk(journal),
       target: (key, bytes) => ({ ...this.#target(typeOfActor(key), nameOfActor(key)), init: bytes }),
-      deliver: (call, over) => this.#client.deliver(call, over),
+      deliver: (call, over, waits) => this.#client.deliver(call, over, waits),
       eraseLetters: (actor) => this.deadLetters.erase(actor),
       reportUse: (...report) =>
         this.#client.call(

@@ -114,7 +114,7 @@ export class TooManyKeysError extends MeshError {
   }
 }
 
-/** Three hosts were lost while they ran this call. It is refused for half a minute, then longer each time; `restartActor` ends that. */
+/** This call has ended its host, or was running at three crashes. It is refused for 20 s or more, then longer each time; `restartActor` ends that. */
 export class QuarantinedError extends MeshError {
   override name = 'QuarantinedError'
   constructor(message: string) {
@@ -146,7 +146,7 @@ export class StepTimeoutError extends MeshError {
   }
 }
 
-/** The actor lost or left its host during the last attempt of a step. That may have had its effect. */
+/** The actor lost or left its host during a step with `attempts: 1`. That may have had its effect. */
 export class StepInterruptedError extends MeshError {
   override name = 'StepInterruptedError'
   constructor(message: string) {

@@ -618,7 +618,8 @@ export interface MeshNode {
   restartActor(type: ActorClass | string, name: string, options?: RestartOptions): Promise<void>
   /**
    * Deletes an actor with its state, once its running calls have ended. The next call makes a new actor. So does one that
-   * was waiting. Rejects like a call, and with NOT_FOUND if it does not exist.
+   * was waiting. Rejects like a call, and with NOT_FOUND if it does not exist. It waits for the actor's undelivered sends,
+   * and goes on after a time-out.
    */
   deleteActor(type: ActorClass | string, name: string, options?: DeleteOptions): Promise<void>
   /**

@@ -1,6 +1,6 @@
 // The parts of the runtime that the public class uses: the running call. The runtime's side is CallScope (actors/call/scope.ts).
 
-import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
+import { AsyncLocalStorage, AsyncResource, executionAsyncResource } from 'node:async_hooks'
 import type { ActorKey } from '../../mesh/ids.ts'
 import { StateError } from './errors.ts'
 import type { ScheduledCall } from './schedule-types.ts'
@@ -105,7 +105,11 @@ export function methodName(owner: Owner, method: Method, { info }: AlarmsView): 
 }
 
 const nobody = new AsyncResource('ActorMesh')
-const begin = (): AsyncResource => new AsyncResource('ActorCall')
+class Entry extends AsyncResource {}
+const begin = (): AsyncResource => new Entry('ActorCall')
+
+/** Whether {@link runAs} has called the running code itself. False in the callbacks and promises that inherit its context. */
+export const isCalledDirectly = (): boolean => executionAsyncResource() instanceof Entry
 
 /**
  * Runs `work` as part of `call`, in a fresh async context. Actors run amid the app's code and other calls, so

@@ -51,6 +51,8 @@ export interface DriverOptions
   readonly onEvent: (event: MeshEvent) => void
   /** The store failed or is a copy, or an invariant is broken. This peer must stop, and its messages do not count any more. */
   readonly onFatal: (error: Error) => void
+  /** A bug has halted one actor. A simulation fails for that, although the peer goes on. */
+  readonly onSurvived?: (error: unknown) => void
 }
 
 /** These may be issued again under a new boot, because a repetition changes nothing more. A second accepted loss could. */
@@ -589,6 +591,10 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#pending.rejectAll(error)
     this.#rescues.rejectAll(error)
     this.#left?.(false)
+  }
+
+  survived(error: unknown): void {
+    this.#options.onSurvived?.(error)
   }
 
   /** Stops this peer, which must not continue. */

@@ -141,6 +141,8 @@ export interface MeshHandle extends Stoppable {
   onRolled(listener: (from: LogKey, to: LogKey) => void): void
   /** This store has sealed a journal, because the head recovers its writer. It may be reported again. */
   onSealed(listener: (journal: LogKey) => void): void
+  /** Reports a bug that has halted one actor [bug-halts-one-actor]. */
+  survived(error: unknown): void
 }
 
 /** This boot may not write any more. Nobody knows whether appends that were on their way survive. */

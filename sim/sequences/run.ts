@@ -6,7 +6,6 @@
 
 import { actorKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import { defaultMembershipSettings } from '../../mesh/membership/settings.ts'
-import { isQuarantined } from '../../mesh/registry/poison-checks.ts'
 import { Runtime } from '../../node/actors/runtime.ts'
 import { MeshError } from '../../node/api/errors.ts'
 import { leave } from '../../node/peer/leave.ts'
@@ -33,11 +32,6 @@ const LONG_MS = 10_000
 const MINORITY_MS = 500
 /** The default time limit of a call. */
 const SERVED_MS = 30_000
-/**
- * Three hosts in a row may end just as they start the same actor. That looks like an actor that crashes its
- * hosts, so it is quarantined for this long [suspect-runs-alone].
- */
-const QUARANTINE_MS = 30_000
 
 export const SEQUENCES = sequences(4)
 
@@ -80,7 +74,6 @@ class SequenceRun {
   readonly #ledgers = new Set<string>()
   readonly #answered: string[] = []
   #tokens = 0
-  #wasQuarantined = false
 
   constructor(size: 3 | 5, seed: number, trace: Shown['trace']) {
     const KeptLedger = ledgerOf('Ledger', Ledger, { replicas: size }, this.history.lives)
@@ -95,11 +88,6 @@ class SequenceRun {
       onStart: (peer) => {
         const { driver: mesh, store, clock } = peer
         this.#invariants.watch(peer)
-        mesh.onRegistry(({ shards }) => {
-          this.#wasQuarantined ||= [...shards.values()].some(({ poisonChecks }) =>
-            poisonChecks?.some(isQuarantined),
-          )
-        })
         this.#runtimes.set(
           peer,
           new Runtime({
@@ -225,19 +213,13 @@ class SequenceRun {
   }
 
   async #served<Result>(calls: readonly Promise<Result>[]): Promise<Result[]> {
-    const { mesh } = this
-    const start = mesh.clock.now
-    const late = (why: string) =>
-      new NotInTime(`[serves-without-minority] without [${[...this.#away]}]: ${why}`, mesh.dump())
-    const results = await mesh
-      .await(Promise.all(calls), SERVED_MS + QUARANTINE_MS)
-      .catch((error: unknown) => {
-        if (!(error instanceof NotInTime)) unlessRefused(error)
-        throw late(error instanceof MeshError ? error.message : 'no answer')
-      })
-    const ms = mesh.clock.now - start
-    if (ms > SERVED_MS && !this.#wasQuarantined) throw late(`the answers took ${ms.toFixed(0)} ms`)
-    return results
+    try {
+      return await this.mesh.await(Promise.all(calls), SERVED_MS)
+    } catch (error) {
+      if (!(error instanceof NotInTime)) unlessRefused(error)
+      const why = error instanceof MeshError ? error.message : 'no answer'
+      throw new NotInTime(`[serves-without-minority] without [${[...this.#away]}]: ${why}`, this.mesh.dump())
+    }
   }
 
   #write(peer: SimPeer, name: string): Promise<void> {
@@ -271,7 +253,7 @@ class SequenceRun {
   #call<Result>(peer: SimPeer, name: string, method: string, ...args: string[]): Promise<Result> {
     return this.#runtimes
       .get(peer)!
-      .call('Ledger', name, method, args, { timeoutMs: SERVED_MS + QUARANTINE_MS }) as Promise<Result>
+      .call('Ledger', name, method, args, { timeoutMs: SERVED_MS }) as Promise<Result>
   }
 
   #say(text: string): void {

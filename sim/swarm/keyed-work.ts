@@ -132,7 +132,7 @@ export class KeyedWork {
       const hasThrown = error instanceof ActorError && error.message === 'boom'
       const isFault =
         error instanceof MeshError && !(error instanceof ActorError) && error.code !== 'KEY_REUSED'
-      // Three kills in a row can quarantine the second actor's work, so that the call to it fails [suspect-runs-alone].
+      // Three kills in a row can quarantine the second actor's work, so that the call to it fails [quarantine-is-a-pause].
       const isHeldUp = error instanceof ActorError && /its own call failed.* quarantined/.test(error.message)
       if (!hasThrown && !isFault && !isHeldUp && isAlive()) this.wrong.push(`keyed call ${token}: ${error}`)
       // A session keeps that error, and a key runs again [throw-frees-key], [interrupted-call-keeps-number].

@@ -132,16 +132,10 @@ class WorkflowsRun extends AppRun {
       ...ACCOUNTS.map((name) => this.call<Booking[]>('Account', name, 'bookings')),
       ...new Set(JOBS).values().map((name) => this.call<Booking[]>('Job', name, 'bookings')),
     ])
-    // A send that was running during three crashes is quarantined, and waits for an operator.
-    const letters = await this.ask(({ deadLetters }) => deadLetters.list())
-    const listed = letters.flatMap(({ kind, code, args }) =>
-      kind === 'send' && code === 'QUARANTINED' ? [args[0]] : [],
-    )
     const done = [...ended.values()].flat()
     return [...allowed].flatMap(([name, most]) => {
       const own = books.map((book) => book.flatMap(([by, cents]) => (by === name ? cents : [])))
       const times = Math.max(...own.map((cents) => cents.filter((each) => each > 0).length))
-      if (listed.includes(name) && times <= most) return []
       if (own.flat().reduce((sum, cents) => sum + cents, 0) !== 0)
         return `the money of ${name} does not add up: ${JSON.stringify(own)}`
       return times > most || (times === 0 && done.includes(name)) ? `${name} has paid ${times} times` : []

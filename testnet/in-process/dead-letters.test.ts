@@ -5,17 +5,18 @@ import type { MeshNode } from '../../node/api/node.ts'
 import { createTestMesh } from './index.ts'
 
 /** The world outside of the mesh. */
-const outside = { failures: 0, runs: 0, node: undefined as MeshNode | undefined }
+const outside = { failures: 0, runs: 0, isDown: true, node: undefined as MeshNode | undefined }
 beforeEach(() => {
   outside.failures = 0
   outside.runs = 0
+  outside.isDown = true
 })
 
 class Mailer extends Actor<{ sent: string[] }> {
   static readonly options: ActorOptions = {}
   override state = { sent: [] as string[] }
   protected override onActivate() {
-    if (this.context.name.startsWith('down')) throw new Error('its database is down')
+    if (outside.isDown && this.context.name.startsWith('down')) throw new Error('its database is down')
   }
   mail(to: string) {
     outside.runs++
@@ -305,26 +306,21 @@ test('work whose method a release has renamed is a dead letter, and runs when th
   expect([await sent(), await node.deadLetters()]).toEqual([['ada'], []])
 })
 
-test('the last sends of an actor that deletes itself are delivered, or dead letters', async () => {
-  const { mesh, node, order, sent } = await stage()
-  await order.finish('main', 'down')
-  await mesh.advance('1 minute')
-  expect((await node.actors({ type: 'Order' })).actors).toEqual([])
-  expect(await sent()).toEqual(['first', 'last'])
-  expect(await node.deadLetters()).toMatchObject([
-    { name: 'down', args: ['first'] },
-    { name: 'down', args: ['last'] },
-  ])
-})
-
-test('an actor whose host is lost while it is being deleted ends at another owner, after its last sends', async () => {
-  const { mesh, node, order } = await stage()
-  await order.finish('down')
-  await mesh.crash(mesh.hostOf(order))
-  await mesh.advance('1 minute')
-  expect((await node.actors({ type: 'Order' })).actors).toEqual([])
-  expect((await node.deadLetters()).map(({ args }) => args)).toEqual([['first'], ['last']])
-})
+test.each([false, true])(
+  '[last-sends-have-no-deadline]: the last sends of an actor that deletes itself wait for their target; crash: %s',
+  async (crashes) => {
+    const { mesh, node, order, sent } = await stage()
+    await order.finish('main', 'down')
+    if (crashes) await mesh.crash(mesh.hostOf(order))
+    await mesh.advance('3 minutes')
+    expect(await sent()).toEqual(['first', 'last'])
+    outside.isDown = false
+    outside.failures = 3
+    await mesh.advance('1 minute')
+    expect([await sent('down'), await node.deadLetters()]).toEqual([['first', 'last'], []])
+    expect((await node.actors({ type: 'Order' })).actors).toEqual([])
+  },
+)
 
 test('[sends-in-order]: unavailable targets hold up no other send', async () => {
   const { mesh, order, sent } = await stage()

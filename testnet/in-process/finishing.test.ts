@@ -88,7 +88,15 @@ async function hangingIn(account: string, times: number, hasKey = false, how = '
     await mesh.crash(host)
     await mesh.restart(host)
   }
-  return { mesh, crashIn, runs: () => runs }
+  /** Crashes the host in each run, also after each quarantine, until the work counts as poison. */
+  const convict = async (): Promise<void> => {
+    for (let run = 1; run <= times; run++) {
+      if (run > 3) await mesh.advance('5 minutes')
+      await crashIn(run)
+    }
+    await mesh.advance('10 minutes')
+  }
+  return { mesh, crashIn, convict, runs: () => runs }
 }
 
 test('a crash in the last attempt leaves no call half done, and the undoing comes after it', async () => {
@@ -174,8 +182,8 @@ test('the repeat of a call with a key withdraws its letter', async () => {
 test.each(['send', 'alarm'])(
   'the letter of work that was quarantined finds its calls again: %s',
   async (kind) => {
-    const { mesh, crashIn } = await hangingIn('ada', 3, false, kind)
-    for (const run of [1, 2, 3]) await crashIn(run)
+    const { mesh, convict } = await hangingIn('ada', 6, false, kind)
+    await convict()
     expect(await books(mesh)).toEqual(['', 'paid', 'paid'])
     await retryLetter(mesh, { kind, code: 'QUARANTINED' })
     expect(await books(mesh)).toEqual(['paid', 'paid', 'paid'])
@@ -183,8 +191,8 @@ test.each(['send', 'alarm'])(
 )
 
 test('if their results are gone, the letter comes back and says so', async () => {
-  const { mesh, crashIn } = await hangingIn('ada', 3, false, 'send')
-  for (const run of [1, 2, 3]) await crashIn(run)
+  const { mesh, convict } = await hangingIn('ada', 6, false, 'send')
+  await convict()
   await mesh.advance('2 minutes')
   await mesh.actor(Account, 'ada').later('send')
   const before = await books(mesh)

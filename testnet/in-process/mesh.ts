@@ -188,6 +188,7 @@ export class SimMesh {
         if (event.kind === 'fenced') this.network.reboot(id)
       },
       validatesRegistry: true,
+      onSurvived: (error) => this.failures.push(`${id} has halted an actor: ${error}`),
       onFatal: (error) => {
         // Unhandled, so that it also fails a test in which the other peers recover.
         if (error instanceof InvariantError) void Promise.reject(error)

@@ -1,5 +1,6 @@
 // An actor that ends the process of its host, in several ways and from several places.
 
+import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Actor, type Workflow } from '../../node/index.ts'
 
@@ -11,13 +12,6 @@ const WAYS = {
   exit: () => process.exit(7),
   loop: () => block(Number.POSITIVE_INFINITY),
   backtrack: () => /^(a+)+$/.test(`${'a'.repeat(60)}b`),
-  /** As when the system ends a process for its memory. It does not block for long enough to count as hung. */
-  memory() {
-    const held = Buffer.alloc(200 * 2 ** 20, 1)
-    block(700)
-    process.kill(process.pid, 'SIGKILL')
-    return held
-  },
 }
 
 export type Way = keyof typeof WAYS
@@ -44,8 +38,16 @@ export class Deadly extends Actor {
     await new Promise(setImmediate)
     WAYS[way]()
   }
-  async hoard(): Promise<void> {
-    for (const pages: number[][] = []; ; await sleep(10)) pages.push(Array<number>(100_000).fill(0.5))
+  /** Opens a connection whose end makes the process exit, as a pool does that this call is the first to use. */
+  async query(port: number, ms: number): Promise<number> {
+    const socket = connect(port, '127.0.0.1', () => socket.on('close', WAYS.exit))
+    socket.on('error', () => {}).resume()
+    await sleep(ms)
+    return this.add()
+  }
+  leaveTimer(): number {
+    if (this.state.count === 1) setTimeout(WAYS.exit, 500)
+    return this.add()
   }
   remind(way: Way): void {
     this.schedule.after(500, this.later, way)

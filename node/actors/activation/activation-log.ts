@@ -27,7 +27,7 @@ const RETRY_MOST_MS = 5000
 /** After this long, a forced deletion goes ahead without the log, so that an unreadable actor can be deleted. */
 const LAST_READ_MS = 10_000
 
-export interface ActivationLogInit extends Required<Pick<ActorLogOptions, 'staysAwake'>> {
+export interface ActivationLogInit extends Required<Pick<ActorLogOptions, 'staysAwake' | 'owner'>> {
   readonly services: HostServices
   /** Looks for the name's newest records. Rejects if a segment cannot be read. */
   readonly find: () => Promise<Passive | Newest | undefined>
@@ -163,9 +163,9 @@ export class ActivationLog {
   /** Writes the first record, unless the log has begun. */
   begin(log: ActorLog): ActorLog {
     if (log === this.#log) return log
-    const { mesh } = this.#init.services
-    invariant(this.isLoaded && this.living === undefined, '[no-segment-skipped]', mesh)
-    invariant(this.#log?.durable === this.#log?.sequence, '[tombstone-before-next-life]', mesh)
+    const { owner } = this.#init
+    invariant(this.isLoaded && this.living === undefined, '[no-segment-skipped]', owner)
+    invariant(this.#log?.durable === this.#log?.sequence, '[tombstone-before-next-life]', owner)
     this.#replace(log)
     log.writeSnapshot().catch(() => {})
     return log
@@ -221,7 +221,7 @@ export class ActivationLog {
     return new ActorLog({
       ...contents,
       life: { actor: entry.key, incarnation, epoch: entry.epoch },
-      peer: services.mesh,
+      owner: this.#init.owner,
       slicing: services.slicing,
       isGone,
       makeRef,

@@ -22,6 +22,7 @@ import { ActivationLog, type ActivationLogInit } from './activation-log.ts'
 import { Activator } from './activator.ts'
 import type { RunDetails } from './activity.ts'
 import { rememberedAnswer } from './answered-calls.ts'
+import { haltedByBug } from './health.ts'
 import { type Job, Jobs, MOVING, tell } from './jobs.ts'
 import { ASLEEP, type Effect, type LifeEvent, next, type Phase, type Situation } from './life.ts'
 import type { LiveActor } from './live-actor.ts'
@@ -91,7 +92,7 @@ export class Activation {
     this.jobs = jobs
     this.info = info
     this.#init = init
-    this.log = new ActivationLog(entry, { services, find, jobs, staysAwake: info.staysAwake })
+    this.log = new ActivationLog(entry, { services, find, jobs, owner: this, staysAwake: info.staysAwake })
     this.#activator = new Activator({ info, services, log: this.log, jobs, delegate: this })
   }
 
@@ -112,11 +113,12 @@ export class Activation {
     return this.#servedFrom !== undefined
   }
 
-  /** The running methods, or the lifecycle hook if that is waiting for other actors. */
+  /** The running methods, or the lifecycle hook or deletion if that is waiting for other actors. */
   runs(): readonly RunDetails[] {
     const waitsFor = this.jobs.hook?.actors ?? []
     if (this.#receiver !== undefined || waitsFor.length === 0) return this.jobs.runs()
-    const method = this.#life.phase === 'starting' ? 'onActivate' : 'onDeactivate'
+    const { phase } = this.#life
+    const method = phase === 'ending' ? 'its deletion' : phase === 'starting' ? 'onActivate' : 'onDeactivate'
     return [{ method, forMs: this.jobs.activity()?.waitingMs ?? 0, by: this.entry.key, waitsFor }]
   }
 
@@ -129,6 +131,7 @@ export class Activation {
     const live = this.#receiver
     if (isOrder(frame)) return this.#receiveOrder(frame, reply)
     if (live !== undefined) return live.receive(frame, reply)
+    if (this.#life.phase === 'broken') return reply({ kind: 'retry', why: jobs.problem, isHalted: true })
     const job = jobs.add(
       frame,
       jobs.queued === 0 ? expecting(this.entry, this.#init.services, frame, reply) : reply,
@@ -190,6 +193,7 @@ export class Activation {
   /** Starts the actor without a call. Resolves once it serves, or is known not to start. */
   async wake(): Promise<void> {
     if (this.#life.phase === 'serving') return this.#live!.taskQueue.ring()
+    if (this.#life.phase === 'broken') return
     this.#serving ??= Promise.withResolvers()
     const { promise } = this.#serving
     this.#send('due')
@@ -263,6 +267,19 @@ export class Activation {
     this.#send('failed')
   }
 
+  /** Halts this actor for an error of the runtime [bug-halts-one-actor]. */
+  fail(error: unknown): void {
+    const { phase } = this.#life
+    const { warn, mesh } = this.#init.services
+    warn(this.entry, 'an actor is halted by a bug in actor-mesh. Please report it', error)
+    mesh.survived(error)
+    if (phase === 'broken' || phase === 'released' || phase === 'asleep') return
+    // The next owner may not see records that are still under way, so their calls must get no result.
+    if (phase === 'releasing') return this.evict(MOVING, error)
+    this.#killed = { kind: 'lost', why: 'the actor was halted' }
+    this.#send('broke')
+  }
+
   // The state machine
 
   #send(event: LifeEvent): void {
@@ -270,17 +287,20 @@ export class Activation {
     if (events.push(event) > 1) return
     // The event may come from inside a method, whose scope the tasks must not inherit.
     outside(() => {
-      for (; events.length > 0; events.shift()) {
-        const { life, effects } = next(this.#life, events[0]!, this.#situation())
-        this.#life = life
-        for (const effect of effects) this.#perform(effect)
-      }
+      for (; events.length > 0; events.shift())
+        try {
+          const { life, effects } = next(this.#life, events[0]!, this.#situation(events[0]))
+          this.#life = life
+          for (const effect of effects) this.#perform(effect)
+        } catch (error) {
+          this.fail(error)
+        }
     })
   }
 
-  #situation(): Situation {
+  #situation(event?: LifeEvent): Situation {
     const { living, isSaved } = this.log
-    const first = this.#first
+    const first = event === 'broke' ? undefined : this.#first // Its answer may be what has thrown.
     let log: Situation['log'] = 'actor'
     if (living === undefined) log = 'absent'
     else if (isEnding(living)) log = 'deleted'
@@ -339,12 +359,7 @@ export class Activation {
     const running = this.#begin(this.#life.phase, task.signal)
     this.#task = running && task
     running?.then(ended, (error: unknown) => {
-      // Only a failed log ends a task early, and then the actor is evicted.
-      invariant(
-        task.signal.aborted,
-        `a task of an actor's life has failed: ${error}`,
-        this.#init.services.mesh,
-      )
+      if (!task.signal.aborted) this.fail(error)
     })
   }
 
@@ -358,7 +373,7 @@ export class Activation {
       case 'ordering':
         return carryOut(this.#first, { ...this.#init, log: this.log, jobs: this.jobs }, signal)
       case 'starting':
-        invariant(this.#live === undefined, '[one-object]', this.#init.services.mesh)
+        invariant(this.#live === undefined, '[one-object]')
         return this.#activator.start(signal)
       case 'pausing':
         return this.#activator.pause(signal)
@@ -374,12 +389,24 @@ export class Activation {
         return this.#release()
       case 'released':
         return void this.#departure?.resolve()
+      case 'broken':
+        return void this.#halt()
       case 'idle':
         return void this.#tellWakers()
       case 'asleep':
         this.#init.asleep(this)
         return void this.#tellWakers()
     }
+  }
+
+  #halt(): void {
+    const { jobs, entry } = this
+    const { mesh, reports } = this.#init.services
+    const why = haltedByBug(entry.key, mesh.self)
+    jobs.answerAll({ kind: 'retry', why })
+    jobs.report(why)
+    void reports.status(entry, this.log.now, '', why)
+    this.#tellWakers()
   }
 
   #tellWakers(): void {
@@ -483,7 +510,8 @@ export class Activation {
     const { entry, log } = this
     const { taskQueue, absence, endedAt } = log.now!
     this.#tellWakers()
-    await deliverLastSends(entry, log.now!, services.taskQueue, signal)
+    this.jobs.hook = services.waits(entry.key)
+    await deliverLastSends(entry, log.now!, services.taskQueue, this.jobs.hook, signal)
     // Keep the dead letters of sends that failed to create the actor: they were never its data.
     if (log.now!.absence !== 'discarding') await services.taskQueue.eraseLetters(entry.key)
     await log.writeTombstone(signal)

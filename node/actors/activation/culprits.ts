@@ -2,14 +2,16 @@
 // three lost hosts to find it (poison-checks.ts), which is more than a small mesh can spare.
 //
 // - [culprit-ends-one-host] Work that its host has named is quarantined at the next owner, before it has run there.
-// - [survivor-withdraws] A host that outlives that work takes it back.
+// - [only-open-work-is-named] A timer or a connection keeps the context of the work that made it for ever. What it does
+//   after the end of that work is not held against it.
+// - [survivor-withdraws] A host whose event loop turns again takes its report back.
 //
 // This is a hint: if it gets lost, the count of lost hosts still applies.
 
 import { flag, object, optional } from '../../../checkpoint/shapes.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { Work } from '../../../mesh/registry/types.ts'
-import { outside, running } from '../../api/running-call.ts'
+import { isCalledDirectly, outside, running } from '../../api/running-call.ts'
 import { type MeshHandle, requestType } from '../../driver/mesh-handle.ts'
 import { live } from '../../driver/presence.ts'
 import { name, singleActor } from '../../driver/registry-shapes.ts'
@@ -18,8 +20,6 @@ import { digestOf } from '../call/unanswered.ts'
 
 const MOST_CULPRITS = 1000
 const ASK_MS = 1000
-/** How often a host looks whether the call that it has named is over. */
-const WITHDRAW_MS = 100
 
 interface Report extends Work {
   readonly actor: ActorKey
@@ -36,12 +36,10 @@ export const CULPRIT = requestType(
 export class Culprits {
   readonly #mesh: MeshHandle
   readonly #clock: Clock
-  readonly #isClosed: () => boolean
   /** What other hosts have reported, and when, until the registry has it. */
   #reported: readonly (Report & { readonly at: number })[] = []
 
-  constructor(mesh: MeshHandle, clock: Clock, isClosed: () => boolean) {
-    this.#isClosed = isClosed
+  constructor(mesh: MeshHandle, clock: Clock) {
     this.#mesh = mesh
     this.#clock = clock
     mesh.answer(CULPRIT, (report) => {
@@ -55,20 +53,15 @@ export class Culprits {
   /** Names the work whose code is running. False if that is no code of this peer's actors. Needs no event loop. */
   readonly reportRunning = (): boolean => {
     const call = running.getStore()
-    const origin = call?.origin
+    const origin = call?.open || isCalledDirectly() ? call?.origin : undefined // [only-open-work-is-named]
     const shard = origin && this.#mesh.registry?.shards.of(origin.actor)
     if (origin === undefined || shard?.owner !== this.#mesh.boot) return false
     const { actor, method } = origin
     const args = origin.args === undefined || shard.options.keyId !== undefined ? '' : digestOf(origin.args)
-    const withdraw = (): void => {
-      if (call?.open && this.#mesh.boot === shard.owner && !this.#isClosed())
-        this.#clock.setTimer(WITHDRAW_MS, withdraw)
-      else this.#tell({ actor, method, args, isWithdrawn: true }) // [survivor-withdraws]
-    }
     outside(() => {
       this.#tell({ actor, method, args })
       this.#mesh.flush()
-      this.#clock.setTimer(0, withdraw)
+      this.#clock.setTimer(0, () => this.#tell({ actor, method, args, isWithdrawn: true })) // [survivor-withdraws]
     })
     return true
   }

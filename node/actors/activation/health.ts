@@ -26,3 +26,7 @@ export const adviceForHalted = (key: ActorKey): string =>
   `Its state is kept: "mesh restart ${key}" or node.restartActor starts it again, and "mesh delete ${key}" or node.deleteActor discards it`
 
 export const forgiven = (health: Health): Health => ({ ...health, failures: 0, haltedBy: '' })
+
+/** [bug-halts-one-actor]. It lacks the error, which can contain parts of an encrypted state. */
+export const haltedByBug = (key: ActorKey, peer: string): string =>
+  `it is halted by a bug in actor-mesh. Please report the error in the log of ${peer}. Its state is kept: "mesh restart ${key}" tries again, and so does a restart of that peer`

@@ -121,7 +121,7 @@ export class Jobs {
   #fullAnswer: Answer | undefined
   #usedAt = 0
   #problem = ''
-  /** The calls that the latest hook waits for, while the queued calls wait for the hook. */
+  /** The calls that the latest hook or the deletion waits for, while the queued calls wait for that. */
   hook: Waits | undefined
 
   constructor(services: Services, owner: JobsOwner) {

@@ -44,6 +44,7 @@ function endsOfTask({ life, log, order }: World): readonly Move[] {
     ending: [['done', { log: 'absent', isSaved: true }]],
     saving: [['done', log === 'provisional' ? written('deleted') : { isSaved: true }]],
     releasing: [['done']],
+    broken: [['order', { order: 'restart' }]],
   }
   return ends[life.phase] ?? []
 }
@@ -70,6 +71,7 @@ function movesOf(world: World): readonly Move[] {
     ['leave'],
     ['hurry'],
     ['evict'],
+    ['broke'],
   ]
 }
 
@@ -137,7 +139,7 @@ function explore(): readonly World[] {
 }
 
 test('no order of events breaks a rule of the life, and every phase is reached', () => {
-  expect(new Set(explore().map(({ life }) => life.phase)).size).toBe(13)
+  expect(new Set(explore().map(({ life }) => life.phase)).size).toBe(14)
 })
 
 test('after any order of events, the tasks come to rest with every call, order, alarm and copy served', () => {

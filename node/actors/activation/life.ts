@@ -23,6 +23,8 @@
 // - [sleep-only-saved] The actor leaves memory only with an empty mailbox, and when acknowledged records have everything.
 // - [tombstone-before-next-life] No tombstone is being written while the next incarnation begins. It could land
 //   behind that actor's first record, and delete it.
+// - [bug-halts-one-actor] An error that no task expects, in any phase, leads to `broken`. Its cause may be in the actor's
+//   records, so a peer that stopped for it would only pass it on to the next owner.
 
 export type Phase =
   /** The actor is not in memory. */
@@ -49,6 +51,8 @@ export type Phase =
   /** Its last records under this owner are acknowledged. */
   | 'releasing'
   | 'released'
+  /** It is halted by a bug of the runtime, until an order comes or its shard moves. No record says so. */
+  | 'broken'
 
 export interface Life {
   readonly phase: Phase
@@ -83,6 +87,8 @@ export type LifeEvent =
   /** The task of the current phase has ended. `failed`: a start has thrown, or the object is lost. */
   | 'done'
   | 'failed'
+  /** A task or an effect has thrown, or an invariant of this actor is broken. */
+  | 'broke'
 
 /** What the log and the mailbox have. It is read only once the log is loaded. */
 export interface Situation {
@@ -121,7 +127,10 @@ function react(life: Life, event: LifeEvent, situation: Situation): Step {
   const { phase } = life
   if (event === 'evict') return enter({ ...life, isLeaving: true }, 'released', 'kill', 'redirect')
   if (life.isLeaving) return whileLeaving(life, event)
+  if (phase === 'broken' && (event === 'order' || event === 'kill')) return enter(life, 'loading')
   switch (event) {
+    case 'broke':
+      return enter({ ...life, isDue: true }, 'broken', 'kill') // [bug-halts-one-actor]
     case 'call':
       return phase === 'ending' ? stay(life, 'callbacks') : wake(life, situation)
     case 'due':
@@ -165,6 +174,7 @@ function react(life: Life, event: LifeEvent, situation: Situation): Step {
 function whileLeaving(life: Life, event: LifeEvent): Step {
   const isStopping = life.phase === 'stopping'
   if (event === 'done') return enter(life, isStopping ? 'releasing' : 'released')
+  if (event === 'broke') return enter(life, isStopping ? 'releasing' : 'released', 'kill', 'redirect')
   if (isStopping && (event === 'kill' || event === 'failed'))
     return enter(life, 'releasing', 'kill', 'redirect')
   return stay(life, isStopping && event === 'hurry' ? 'interrupt' : 'redirect')

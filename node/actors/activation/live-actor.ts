@@ -520,14 +520,10 @@ export class LiveActor {
   }
 
   async #runSuspect(job: Job): Promise<void> {
-    const { entry, services } = this.#init
-    const quarantineReason = await registerSuspect(this.#init, job, this.#jobs.waiting, () => this.#isOver)
+    const refused = await registerSuspect(this.#init, job, this.#jobs.waiting, () => this.#isOver)
     if (this.#isOver) return
     if (!this.#mayBegin(job.frame, job.alarm)) this.#jobs.answer(job, MOVING)
-    else if (quarantineReason === undefined) await this.#execution.run(job)
-    else {
-      this.#jobs.answer(job, refusal(quarantineReason))
-      services.warn(entry, 'a call is quarantined', quarantineReason)
-    }
+    else if (refused === undefined) await this.#execution.run(job)
+    else this.#jobs.answer(job, refused)
   }
 }

@@ -60,7 +60,7 @@ function poisonChecksWith(blamed: readonly string[], lost = 1, lostAgoMs = 0) {
   return { clock, on, begin, begun, onRecord, made }
 }
 
-test('[suspect-runs-alone]: blamed work takes turns, and nothing else waits for it', async () => {
+test('[suspects-spread-out]: blamed work takes turns, and nothing else waits for it', async () => {
   const { clock, begin, begun, onRecord } = poisonChecksWith(['x', 'y'])
   const [first] = [begin('x'), begin('y'), begin('new')]
   await clock.run(100)
@@ -86,7 +86,7 @@ test('[blame-only-running-work]: blamed work begins only when it is on record, h
   expect(begun).toEqual(['new', 'x'])
 })
 
-test('equal work at the same time is one poison check, which ends after ten seconds even if the work continues', async () => {
+test('equal work at the same time is one poison check, which lasts as long as any of it runs', async () => {
   const { clock, on, begin, onRecord } = poisonChecksWith([])
   const ends = Array.from({ length: 100 }, () => begin('same'))
   await clock.run(100)
@@ -94,36 +94,42 @@ test('equal work at the same time is one poison check, which ends after ten seco
   for (const end of ends.slice(1)) (await end)!()
   await clock.run(1000)
   expect(onRecord()).toEqual(['same'])
-  await clock.run(10_000)
+  await clock.run(60_000)
+  expect(onRecord()).toEqual(['same'])
+  ;(await ends[0])!()
+  await clock.run(1000)
   expect(onRecord()).toEqual([])
 })
 
-test('work that was quarantined is refused for half a minute, then tried once more', async () => {
+test('work that was quarantined is refused for 20 s, then tried once more', async () => {
   const { clock, begin } = poisonChecksWith(['x'], 2)
   expect(await clock.await(begin('x'))).toBeUndefined()
-  await clock.run(29_000)
+  await clock.run(19_000)
   expect(await clock.await(begin('x'))).toBeUndefined()
   await clock.run(2000)
   expect(await clock.await(begin('x'))).toBeTypeOf('function')
 })
 
 test('the pause of work that was quarantined does not begin again at each owner, nor grow if clocks differ', async () => {
-  const moved = poisonChecksWith(['x'], 2, 25_000)
+  const moved = poisonChecksWith(['x'], 2, 15_000)
   expect(await moved.clock.await(moved.begin('x'))).toBeUndefined()
   await moved.clock.run(6000)
   expect(await moved.clock.await(moved.begin('x'))).toBeTypeOf('function')
   const { clock, begin } = poisonChecksWith(['x'], 2, -3_600_000)
   expect(await clock.await(begin('x'))).toBeUndefined()
-  await clock.run(31_000)
+  await clock.run(21_000)
   expect(await clock.await(begin('x'))).toBeTypeOf('function')
 })
 
-test('blamed work that runs for long gives up its turn', async () => {
-  const { clock, begin, begun } = poisonChecksWith(['x', 'y'])
-  void begin('x')
-  void begin('y')
-  await clock.run(11_000)
-  expect(begun).toEqual(['x', 'y'])
+test('[suspects-spread-out]: long work begins at different times, and all of it within seconds', async () => {
+  const all = Array.from({ length: 100 }, (_, n) => `${n}`)
+  const { clock, begin, begun } = poisonChecksWith(all)
+  for (const args of all) void begin(args)
+  await clock.run(2500)
+  expect(begun.length).toBeGreaterThan(30)
+  expect(begun.length).toBeLessThan(70)
+  await clock.run(1600)
+  expect(begun).toHaveLength(100)
 })
 
 test('[blame-only-running-work]: work that begins again just after its end stays on record until its next end', async () => {

@@ -1,11 +1,16 @@
 // Detects poison messages. Work that was running when its host was lost may have crashed it. So it is registered in the
-// registry before it runs again, and another crash is blamed on it [blame-only-running-work]. Work that was blamed before
-// also runs alone [suspect-runs-alone]. All other work begins at once.
+// registry before it runs again, and another crash is blamed on it [blame-only-running-work].
 //
+// Say that 100 calls have met two crashes. If they all began again at once and one is poison, all would meet a third, and be
+// quarantined. If they ran one by one, two unrelated crashes would hold them up for 100 times as long as a call takes.
+//
+// - [suspects-spread-out] Blamed work waits for the blamed work before it, but only for a short time, which differs from one
+//   to the next and grows with each crash. So short work runs alone, and long work side by side.
 // - [culprit-awaits-replicas] Work that is known to end hosts runs again only while the registry has all its replicas.
 
+import { hash } from 'node:crypto'
 import { type BootId, typeOfActor } from '../../../mesh/ids.ts'
-import { CULPRIT_LOST, isSame, MOST_LOST } from '../../../mesh/registry/poison-checks.ts'
+import { isProven, isSame, MOST_LOST, RELAPSED_LOST } from '../../../mesh/registry/poison-checks.ts'
 import type { ActorWork, PoisonCheck, Work } from '../../../mesh/registry/types.ts'
 import { QuarantinedError } from '../../api/errors.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
@@ -19,22 +24,21 @@ import type { ActorEntry } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
 import type { Culprits } from './culprits.ts'
 
-/** Poison usually crashes its host within this time. Longer work could see two crashes by chance. */
-const POISON_CHECK_MS = 10_000
+/** Work that was expected, and has not begun, is deregistered after this time. Running work stays, however long it takes. */
+const EXPECTED_MS = 10_000
+/** The longest wait of work that was blamed once. It grows fourfold with each further crash [suspects-spread-out]. */
+const SPREAD_FIRST_MS = 4000
 /** After a first loss, work does not wait longer than this for a registry without a head: usually it is innocent. */
 const PATIENCE_MS = 1000
 /** The batching delay for registrations. Short, because calls wait for it. */
 const GATHER_MS = 2
 /** Finished work stays registered for up to this long, so that deregistering does not delay pending registrations. */
 const LINGER_MS = 100
-/** Work that was quarantined may be innocent, or repaired by now. So it is tried again after this time… */
-const QUARANTINE_FIRST_MS = 30_000
-/** …and after twice as long for each further lost host, up to this. */
+/** Shorter than the default time limit of a call, which may wait for an innocent start [quarantine-is-a-pause]. */
+const QUARANTINE_FIRST_MS = 20_000
+/** The pause triples with each further lost host, up to this. */
 const QUARANTINE_MAX_MS = 24 * 3600_000
-/**
- * Limits the calls that are registered before their actors have started. If this host is lost, all of them are blamed, and
- * run one at a time at the next owner.
- */
+/** Limits the calls that are registered before their actors have started. If this host is lost, all of them are blamed. */
 const MOST_EXPECTED = 100
 const AGAIN_FIRST_MS = 50
 const AGAIN_MOST_MS = 1000
@@ -60,6 +64,10 @@ function itemOf(
   return { item: { actor, epoch, method, args }, name: `${epoch} ${args} ${method.length} ${method}${actor}` }
 }
 
+/** From 0.25 to 1. The name includes the epoch, so neighbours at one crash are no neighbours at the next. */
+const jitterOf = (name: string): number =>
+  0.25 + (0.75 * hash('sha256', name, 'buffer').readUInt16BE()) / 2 ** 16
+
 /** Reports that the work has ended without crashing its host. `isLost`: its thread has died. Idempotent. */
 export type EndPoisonCheck = (isLost?: boolean) => void
 
@@ -77,9 +85,9 @@ interface OpenPoisonCheck {
   readonly item: ActorWork
   /** Shared by all work of one command. */
   readonly recorded: Promise<void>
-  /** When the check expires. */
+  /** When the check expires, unless its work is running. */
   readonly until: number
-  /** Resolves when the work is deregistered. Set only for work that runs alone. */
+  /** Resolves when the work is deregistered. Set only for work that was blamed. */
   over?: PromiseWithResolvers<void>
   users: number
 }
@@ -99,8 +107,8 @@ export class PoisonChecks {
   readonly #ending = new Set<Promise<void>>()
   /** When this peer first saw each quarantine, on its own clock, because wall clocks differ. */
   readonly #quarantined = new Map<string, number>()
-  /** The queue of work that was blamed before: resolves when the last one has ended. */
-  #turn: Promise<void> = Promise.resolve()
+  /** The blamed work that waits or runs: when the first came, and when all have ended. */
+  #suspects: { readonly since: number; readonly ended: Promise<void> } | undefined
   /** A registration has timed out, so further unblamed work does not wait for its own. */
   #isHeadless = false
   #stopped = false
@@ -108,7 +116,7 @@ export class PoisonChecks {
   constructor(init: PoisonChecksInit) {
     this.#init = init
     this.#batches = new Batches(init.clock, (stage, works) => this.#report(stage, works), GATHER_MS)
-    this.#expiry = new Debounce(init.clock, POISON_CHECK_MS, () => this.#expire())
+    this.#expiry = new Debounce(init.clock, EXPECTED_MS, () => this.#expire())
     this.#linger = new Debounce(init.clock, LINGER_MS, () => this.#endLingering())
   }
 
@@ -117,14 +125,21 @@ export class PoisonChecks {
     return this.#blameOf(entry, work).lost
   }
 
-  #blameOf({ key }: ActorEntry, work: () => Work): Pick<PoisonCheck, 'lost' | 'lostAt'> {
+  /** Whether the work is poison beyond doubt. */
+  isProven(entry: ActorEntry, work: Work): boolean {
+    return isProven(this.#blameOf(entry, () => work))
+  }
+
+  #blameOf({ key }: ActorEntry, work: () => Work): Pick<PoisonCheck, 'lost' | 'lostAt' | 'isCulprit'> {
     const poisonChecks = this.#init.mesh.registry?.shards
       .of(key)
       ?.poisonChecks?.filter(({ actor }) => actor === key)
     const wanted = poisonChecks?.length ? work() : undefined
     const blame = (wanted && poisonChecks?.find((poisonCheck) => isSame(poisonCheck, wanted))) ?? BLAMELESS
     const lostAt = this.#init.culprits.reportedAt(key, work) // [culprit-ends-one-host]
-    return lostAt === undefined ? blame : { lost: Math.max(CULPRIT_LOST, blame.lost), lostAt }
+    return lostAt === undefined
+      ? blame
+      : { lost: Math.max(RELAPSED_LOST, blame.lost), lostAt, isCulprit: true }
   }
 
   /**
@@ -140,7 +155,7 @@ export class PoisonChecks {
 
   /**
    * Registers work while its actor loads, so that the two round trips overlap. The returned function ends the check if the
-   * work has not begun. So does the end of {@link POISON_CHECK_MS}.
+   * work has not begun. So does the end of {@link EXPECTED_MS}.
    */
   expect(entry: ActorEntry, work: () => Work): (() => void) | undefined {
     if (this.#open.size >= MOST_EXPECTED || isReserved(typeOfActor(entry.key))) return undefined
@@ -160,11 +175,14 @@ export class PoisonChecks {
   /** Resolves when the work may begin, or with undefined if it is quarantined. Rejects if this boot is over. */
   async begin(entry: ActorEntry, work: Work): Promise<EndPoisonCheck | undefined> {
     const lost = (): number => this.lostWith(entry, () => work)
-    const leave = lost() > 0 ? await this.#takeTurn() : undefined
     const { item, name } = itemOf(entry, work)
     const reportedAt = this.#init.culprits.reportedAt(entry.key, () => work)
     if (reportedAt !== undefined) await this.#recordCulprit(item, reportedAt)
-    if (this.#waits(entry, work, name)) {
+    if (this.#waits(entry, work, name)) return undefined
+    const before = lost()
+    const leave = before > 0 ? await this.#takeTurn(name, before) : undefined
+    // Equal work may have ended its thread meanwhile.
+    if (lost() > before && this.#waits(entry, work, name)) {
       leave?.()
       return undefined
     }
@@ -205,12 +223,12 @@ export class PoisonChecks {
   #waits(entry: ActorEntry, work: Work, name: string): boolean {
     const { lost, lostAt } = this.#blameOf(entry, () => work)
     if (lost < MOST_LOST) return false
-    if (lost >= CULPRIT_LOST && absentRegistryReplicas(this.#init.mesh).length > 0) return true // [culprit-awaits-replicas]
+    if (lost >= RELAPSED_LOST && absentRegistryReplicas(this.#init.mesh).length > 0) return true // [culprit-awaits-replicas]
     const now = this.#init.clock.now()
     const since = this.#quarantined.get(name) ?? now
     this.#quarantined.set(name, since)
     const passed = Math.max(now - since, this.#init.clock.wall() - lostAt)
-    const waits = passed < Math.min(QUARANTINE_MAX_MS, QUARANTINE_FIRST_MS * 2 ** (lost - MOST_LOST))
+    const waits = passed < Math.min(QUARANTINE_MAX_MS, QUARANTINE_FIRST_MS * 3 ** (lost - MOST_LOST))
     if (!waits) this.#quarantined.delete(name)
     return waits
   }
@@ -220,7 +238,7 @@ export class PoisonChecks {
     const open: OpenPoisonCheck = {
       item,
       recorded,
-      until: this.#init.clock.now() + POISON_CHECK_MS,
+      until: this.#init.clock.now() + EXPECTED_MS,
       users: 0,
     }
     void this.#isLate(recorded)
@@ -246,7 +264,7 @@ export class PoisonChecks {
     const now = this.#init.clock.now()
     for (const [name, open] of this.#open) {
       if (open.until > now) return this.#expiry.ask(open.until - now)
-      this.#end(name, open, false)
+      if (open.users === 0) this.#end(name, open, false)
     }
   }
 
@@ -272,11 +290,18 @@ export class PoisonChecks {
     void ended.catch(() => {}).then(() => this.#ending.delete(ended))
   }
 
-  async #takeTurn(): Promise<() => void> {
-    const before = this.#turn
+  /** [suspects-spread-out]. Resolves with the function that ends the turn. */
+  async #takeTurn(name: string, lost: number): Promise<() => void> {
+    const { clock } = this.#init
+    const { since, ended: before } = this.#suspects ?? { since: clock.now(), ended: Promise.resolve() }
     const { promise, resolve } = Promise.withResolvers<void>()
-    this.#turn = promise
-    await before
+    const ended = Promise.all([before, promise]).then(() => {
+      if (this.#suspects?.ended === ended) this.#suspects = undefined
+    })
+    this.#suspects = { since, ended }
+    const mostMs = Math.min(QUARANTINE_MAX_MS, SPREAD_FIRST_MS * 4 ** (lost - 1))
+    // Counted from the first, so that the waits of the calls in one mailbox do not add up.
+    await within(clock, before, Math.max(0, since + mostMs * jitterOf(name) - clock.now()), undefined)
     return resolve
   }
 
@@ -320,7 +345,7 @@ export class PoisonChecks {
 /** An explanation for people, with what to do. */
 export function quarantineReason({ key }: Pick<ActorEntry, 'key'>, { method }: Work): string {
   const what = method === '' ? `the start of ${key}` : `${key}.${method} with these arguments`
-  return `${what} is quarantined: it has ended its peer or its thread. Look for an endless loop, process.exit, a full heap or a crash of native code in it. It may run again after a pause, once the peer is back, or at once after \`mesh restart ${key}\`. Correct it first, or it ends another peer`
+  return `${what} is quarantined: it has ended its peer, or was running at crash after crash. Unless those had another cause, look for an endless loop, process.exit, a full heap or a crash of native code in it. It may run again after a pause, or at once after \`mesh restart ${key}\``
 }
 
 export const quarantinedError = (entry: ActorEntry, work: Work): QuarantinedError =>

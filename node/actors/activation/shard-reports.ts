@@ -121,9 +121,13 @@ export class ShardReports {
   }
 
   /** Lets every peer show whether the actor is halted or stopped, or why its start fails. */
-  status(actor: Place, log: ActorLog | undefined, failure = ''): Promise<void> | undefined {
+  status(
+    actor: Place,
+    log: ActorLog | undefined,
+    failure = '',
+    haltedBy = log?.taskQueue.health.haltedBy,
+  ): Promise<void> | undefined {
     const { key, epoch } = actor
-    const haltedBy = log?.taskQueue.health.haltedBy
     const status = haltedBy ? 'halted' : log?.absence === 'stopped' ? 'stopped' : 'failing'
     const text = haltedBy || (status === 'stopped' ? wasStopped(key).message : failure)
     const shown = this.#noticing.get(key) ?? this.#shardOf(actor)?.notices?.find((each) => each.actor === key)

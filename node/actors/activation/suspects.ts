@@ -3,9 +3,12 @@
 //
 // - [client-repeat-is-suspect] A gateway can end together with the host, and the next one knows nothing of that. So calls
 //   with a key, and up to 100 watches at a time, are suspects until a shard that has crashed runs steadily.
+// - [suspicion-only-delays] The refusal of quarantined work is final only if that work is proven poison. Otherwise a send
+//   or an alarm comes again, as the same call.
 
 import { sleep } from '../../ports/timing.ts'
-import type { CallFrame, Reply } from '../messages/frames.ts'
+import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
+import { toFrame } from '../messages/remote-error.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { isStandIn } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
@@ -55,13 +58,13 @@ export function expecting(
   }
 }
 
-/** Registers the call, in one batch with the suspects queued behind it. Resolves with an error if it is quarantined. */
+/** Registers the call, in one batch with the suspects queued behind it. Resolves with its refusal if it is quarantined. */
 export async function registerSuspect(
   actor: Actor,
   job: Job,
   waiting: Iterable<Job>,
   isOver: () => boolean,
-): Promise<Error | undefined> {
+): Promise<Answer | undefined> {
   const { entry, services } = actor
   const tryIt = async (each: Job): Promise<void> => {
     const end = await services.poisonChecks.begin(entry, workOf(entry, each.frame)).catch(() => undefined)
@@ -72,16 +75,24 @@ export async function registerSuspect(
   const together = others.filter((other) => isSuspect(actor, other) && !isBlamed(actor, other))
   if (together.length === 0 || isBlamed(actor, job)) await tryIt(job)
   else await Promise.all([job, ...together].map(tryIt))
-  return job.endPoisonCheck === undefined ? quarantinedError(entry, workOf(entry, job.frame)) : undefined
+  if (job.endPoisonCheck !== undefined || isOver()) return undefined
+  const work = workOf(entry, job.frame)
+  const error = quarantinedError(entry, work)
+  services.warn(entry, 'a call is quarantined', error)
+  const refused = { kind: 'error', error: toFrame(error), isRefusal: true } as const
+  return services.poisonChecks.isProven(entry, work) ? refused : { ...refused, isPostponed: true } // [suspicion-only-delays]
 }
 
-/** A workflow has no caller to count its lost hosts. So every workflow is a suspect after its shard has lost one. */
+/** A workflow has no caller to count its lost hosts. So it is a suspect after an interrupted step, or a crash of its shard. */
 export const workflowPoisonChecks =
   ({ entry, services: { poisonChecks, clock, warn } }: Actor): WorkflowParts['beginPoisonCheck'] =>
-  async (query, isWanted) => {
+  async (query, wasInterrupted, isWanted) => {
     const work = workOf(entry, query)
-    if (!poisonChecks.isSuspectStart(entry, false) && poisonChecks.lostWith(entry, () => work) === 0)
-      return undefined
+    const isSuspect =
+      wasInterrupted ||
+      poisonChecks.isSuspectStart(entry, false) ||
+      poisonChecks.lostWith(entry, () => work) > 0
+    if (!isSuspect) return undefined
     for (let looks = 0; isWanted(); looks++) {
       const end = await poisonChecks.begin(entry, work)
       if (end !== undefined) return end

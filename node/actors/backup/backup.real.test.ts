@@ -451,8 +451,7 @@ test('an actor that was being deleted at the consistent cut of a backup delivers
   const restored = await start({ dataDir, actors })
   await vi.waitFor(async () => {
     const { balance } = await restored.actor(Bank, 'main').look()
-    // On a slow machine, the send is a dead letter before the target has started.
-    expect(balance === OPENING + 5 || (await restored.deadLetters()).length === 1).toBe(true)
+    expect(balance).toBe(OPENING + 5)
     expect(await payers(restored)).toEqual([])
   }, 20_000)
 })

@@ -35,6 +35,7 @@ import { type CallScope, currentScope } from './scope.ts'
 import type { Target } from './target.ts'
 import { encodeArguments } from './target.ts'
 import { Unanswered } from './unanswered.ts'
+import type { Waits } from './waits.ts'
 import { CallWindow, type Leave } from './window.ts'
 
 export const DEFAULT_TIMEOUT_MS = 30_000
@@ -283,11 +284,13 @@ export class Client {
   }
 
   /** Makes one attempt to deliver an entry of a task queue. Rejects if nobody answers, or when `over` returns true. */
-  deliver(init: OutgoingCallInit, over: () => boolean): Promise<Delivered> {
+  deliver(init: OutgoingCallInit, over: () => boolean, waits?: Waits): Promise<Delivered> {
     const closed = (): boolean => over() || this.#services.closed()
     const call = new OutgoingCall({ ...this.#services, closed }, init)
+    const waited = waits?.add(call, false)
     return new Promise((resolve, reject) =>
       this.#send(call, this.#deliveries, false, (result, error) => {
+        waited?.()
         if (result !== undefined) resolve({ error: undefined })
         else if (call.isFinal || error instanceof BadInputError)
           resolve({ error: about(init.target.key, error) })

@@ -11,6 +11,9 @@ export const PAUSE_MOST_MS = 500
 /** A refusal for too much load takes this long. A loop that calls again at once would otherwise let nothing else run. */
 export const REFUSAL_PAUSE_MS = 10
 
+/** The pause before a postponed send or alarm comes again. It grows with the time that has passed since its first run. */
+export const postponedFor = (ageMs: number): number => Math.min(60_000, Math.max(1000, ageMs / 4))
+
 /** What the error of a time-out says about the call. */
 export interface Outgoing {
   readonly target: Target

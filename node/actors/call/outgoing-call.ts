@@ -53,7 +53,7 @@ import type { CallIdentity } from './call-numbers.ts'
 import type { CallServices } from './call-services.ts'
 import type { Listener } from './exchange.ts'
 import { locate, notConnected } from './locate.ts'
-import { Outage, type Outgoing, PAUSE_MOST_MS, REFUSAL_PAUSE_MS } from './outage.ts'
+import { Outage, type Outgoing, PAUSE_MOST_MS, postponedFor, REFUSAL_PAUSE_MS } from './outage.ts'
 import { initFor, noteExists } from './target.ts'
 import type { Waiting } from './waits.ts'
 
@@ -530,6 +530,8 @@ export class OutgoingCall implements Waiting, Listener {
       // The host aborts the method when the time is over, and what that throws can be faster than the timer here.
       if (this.#services.clock.now() >= this.#deadline)
         throw this.#outage.timedOut(this.#init, this.#executed)
+      if (answer.isPostponed && this.#init.timeoutMs >= NO_LIMIT_MS)
+        return this.#postpone(answer.error.message)
       this.#isFinal = true
       if (answer.isRefusal === true) return this.#refused(answer.error)
       this.#hasThrown = answer.isPostponed !== true
@@ -551,6 +553,13 @@ export class OutgoingCall implements Waiting, Listener {
     if (this.#sent !== undefined) this.#sent.at = Number.NEGATIVE_INFINITY
     if (answer.kind === 'retry' || answer.kind === 'lost') this.#outage.note(answer.why)
     await this.#wait(this.#outage.pause.next())
+  }
+
+  /** A call without a time limit, such as a send, comes again [suspicion-only-delays]. */
+  async #postpone(why: string): Promise<void> {
+    this.#stopListening()
+    this.#sent = undefined // A host answers all frames of a refused attempt alike, so it needs a new one.
+    await this.#unavailable(why, postponedFor(this.#ageMs))
   }
 
   /** [refusal-covers-one-frame] */

@@ -13,6 +13,7 @@ import { executionAsyncId, executionAsyncResource } from 'node:async_hooks'
 import { types } from 'node:util'
 import type { ActorContext, AnyActor } from '../../api/actor.ts'
 import { StateError } from '../../api/errors.ts'
+import { isCalledDirectly } from '../../api/running-call.ts'
 import { type CallScope, currentScope, currentStrayed } from '../call/scope.ts'
 import { Draft } from './draft.ts'
 
@@ -97,3 +98,6 @@ function isSharable(): boolean {
   const isTimer = ['Timeout', 'Immediate'].includes(resource.constructor?.name)
   return executionAsyncId() !== 0 && !isSingle && !isTimer
 }
+
+/** Whether the asynchronous context may only say who has opened a connection, and not whose code runs. */
+export const mayBeSharedCallback = (): boolean => !isCalledDirectly() && isSharable()

@@ -259,7 +259,6 @@ class StandIn {
       isGone,
       makeRef,
       mark: NO_JOURNAL.mark,
-      peer: services.mesh,
     })
     await executor.begin(versionOf(log), true)
     if (this.isOver) return executor.end()

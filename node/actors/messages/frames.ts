@@ -88,7 +88,7 @@ export type Answer =
   | { readonly kind: 'result'; readonly result: Uint8Array; readonly costMs?: number }
   /**
    * `isRefusal`: the call was not executed here, and no copy of this attempt will be. `isPostponed`: it was interrupted,
-   * and will run again [step-call-is-postponed].
+   * and will run again [step-call-is-postponed]. Or it may run later [suspicion-only-delays].
    */
   | {
       readonly kind: 'error'

@@ -20,6 +20,7 @@ import type { AlarmEntry, TaskQueue, TaskQueueChange } from '../../../checkpoint
 import { type ActorKey, actorCaller } from '../../../mesh/ids.ts'
 import { STEP_MS } from '../../../mesh/membership/clocks.ts'
 import { nameOfCall } from '../call/keys.ts'
+import { postponedFor } from '../call/outage.ts'
 import type { Answer } from '../messages/frames.ts'
 import { fromFrame } from '../messages/remote-error.ts'
 import { pauseAfter, type RetryPolicy } from '../type/retry-policy.ts'
@@ -50,6 +51,8 @@ export interface AlarmsInit {
 
 export class Alarms {
   readonly #init: AlarmsInit
+  /** Runs that come again later, by number, with times of the wall clock. Other alarms go on meanwhile. */
+  #postponed: Map<number, { readonly since: number; readonly until: number }> | undefined
   #ringing = false
   #stopped = false
 
@@ -60,6 +63,12 @@ export class Alarms {
   /** An alarm is running, or about to run. */
   get isRinging(): boolean {
     return this.#ringing
+  }
+
+  /** When {@link ring} has something to do. Undefined if never, or while it looks for the next alarm by itself. */
+  get dueAt(): number | undefined {
+    const first = this.#ringing ? undefined : this.#first()
+    return first && this.#timeOf(first)
   }
 
   /** Runs the alarms that are due, and asks to be woken for the next one. */
@@ -91,11 +100,21 @@ export class Alarms {
   #due(): AlarmEntry | undefined {
     const { log, services } = this.#init
     const wall = services.clock.wall()
-    const first = log.taskQueue.first()
-    if (first === undefined || first.at <= wall) return first
+    const first = this.#first()
+    if (first === undefined || this.#timeOf(first) <= wall) return first
     for (const alarm of log.taskQueue.alarms())
-      if (isBegun(alarm) || this.#isTooFar(alarm, wall)) return alarm // [alarms-follow-mesh-time]
+      if (!this.#postponed?.has(alarm.n) && (isBegun(alarm) || this.#isTooFar(alarm, wall))) return alarm // [alarms-follow-mesh-time]
     return undefined
+  }
+
+  #first(): AlarmEntry | undefined {
+    const { taskQueue } = this.#init.log
+    if (!this.#postponed?.size) return taskQueue.first()
+    return [...taskQueue.alarms()].sort((a, b) => this.#timeOf(a) - this.#timeOf(b))[0]
+  }
+
+  #timeOf({ n, at }: AlarmEntry): number {
+    return this.#postponed?.get(n)?.until ?? at
   }
 
   /** False if the actor runs nothing at present. */
@@ -109,11 +128,24 @@ export class Alarms {
     const alarm = due.n > 0 ? due : { ...due, n: open.take() }
     await (due.n > 0 ? confirm() : commit([['begun', alarm.id, alarm.n]])) // [alarm-start-is-recorded]
     const answer = await run(alarm, due.n > 0)
+    if (answer.kind === 'error' && answer.isPostponed) {
+      this.#postpone(alarm)
+      return true
+    }
+    this.#postponed?.delete(alarm.n)
     if (answer.kind === 'result') return true
     if (answer.kind !== 'error') return false
     if (isWanted(log.taskQueue, alarm))
       await this.#failed(alarm, fromFrame(answer.error, this.#init.services.makeRef))
     return true
+  }
+
+  /** The run keeps its number, and uses up no attempt [suspicion-only-delays]. */
+  #postpone({ n }: AlarmEntry): void {
+    const wall = this.#init.services.clock.wall()
+    this.#postponed ??= new Map()
+    const since = this.#postponed.get(n)?.since ?? wall
+    this.#postponed.set(n, { since, until: wall + postponedFor(wall - since) })
   }
 
   /** [alarm-retry-is-new-call] */

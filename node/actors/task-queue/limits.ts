@@ -37,8 +37,6 @@ export const DELIVERY_PAUSE_MOST_MS = 10_000
 
 /** An alarm that waits for its actor to move to a peer with its method looks again after this time. */
 export const MOVE_PAUSE_MS = 1000
-/** An actor that is being stopped delivers its sends until none has been answered for this long. */
-export const LAST_SENDS_MS = 5000
 
 /** Metrics count an alarm as late this long after its time. */
 export const ALARM_LATE_MS = 1000

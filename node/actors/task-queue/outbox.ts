@@ -24,8 +24,10 @@
 import type { CallLowWaterMarks } from '../../../checkpoint/records/call-table.ts'
 import type { SendEntry, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorCaller, type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
+import { ReentrantCallError } from '../../api/errors.ts'
 import { Backoff, Debounce, NO_LIMIT_MS, Signal } from '../../ports/timing.ts'
 import { nameOfCall } from '../call/keys.ts'
+import type { Waits } from '../call/waits.ts'
 import { attemptOf } from '../messages/frames.ts'
 import { DEFAULT_RETRY, pauseAfter } from '../type/retry-policy.ts'
 import {
@@ -49,6 +51,8 @@ export interface OutboxInit {
   readonly open: OpenNumbers
   /** A lost owner may have delivered entries up to this number, so each may have crashed its target's host. */
   readonly deliveredUpTo: number
+  /** Given for a deleted actor, whose mailbox waits for these sends. */
+  readonly waits?: Waits
   /** Resolves when the record is acknowledged. Throws or rejects if the actor has ended here. */
   readonly commit: (changes: readonly TaskQueueChange[]) => Promise<void>
 }
@@ -142,6 +146,9 @@ export class Outbox {
         target === DEAD_LETTERS ? pauseAfter(policy, failures) : retryInMs(policy, failures, error)
       // The target has called back its deleted sender, whose tombstone would wait for retries that cannot succeed.
       if (isForDeleted(actor, (error as Error).cause)) pauseMs = undefined
+      // A retry would close the same cycle again [last-sends-have-no-deadline].
+      if (this.#init.waits && error instanceof ReentrantCallError && error.actor === target)
+        pauseMs = undefined
       retryAt = pauseMs === undefined ? undefined : services.clock.wall() + pauseMs
       const isDropped = isForDeleted(target, error)
       let change: TaskQueueChange = ['answered', n]
@@ -196,7 +203,7 @@ export class Outbox {
       after, // [send-names-predecessor]
       ...((origin?.alarm ?? origin?.workflow) !== undefined && { alarm: true as const }),
     }
-    return services.deliver(call, () => this.#stopped || isAbandoned())
+    return services.deliver(call, () => this.#stopped || isAbandoned(), this.#init.waits)
   }
 
   #commitAnswered(): void {
@@ -210,8 +217,8 @@ export class Outbox {
 }
 
 /** The change that replaces the entry by its dead letter [failed-send-is-dead-letter]. */
-export function deadLetterOf(
-  { services, actor, caller }: Pick<OutboxInit, 'services' | 'actor' | 'caller'>,
+function deadLetterOf(
+  { services, actor, caller }: OutboxInit,
   { n, target, incarnation, method, args, init, origin = { from: actor, send: { caller, n } } }: SendEntry,
   attempts: number,
   error: unknown,

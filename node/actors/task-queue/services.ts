@@ -8,6 +8,7 @@ import type { AlarmFailed, SendFailed } from '../../ports/runtime-events.ts'
 import type { Delivered } from '../call/client.ts'
 import type { OutgoingCallInit } from '../call/outgoing-call.ts'
 import type { Target } from '../call/target.ts'
+import type { Waits } from '../call/waits.ts'
 import type { FailedWork } from './failed-work.ts'
 import type { StepPlaces } from './places.ts'
 
@@ -22,7 +23,7 @@ export interface TaskQueueServices {
   readonly generation: () => number
   readonly target: (key: ActorKey, init: Uint8Array) => Target
   /** Makes one attempt to get an answer to a call. Rejects if there was none. `over` ends it early. */
-  readonly deliver: (call: OutgoingCallInit, over: () => boolean) => Promise<Delivered>
+  readonly deliver: (call: OutgoingCallInit, over: () => boolean, waits?: Waits) => Promise<Delivered>
   /** Sets when the actor's next alarm is due, in wall-clock milliseconds; undefined: it has none. */
   readonly wakeAt: (actor: ActorKey, at: number | undefined) => void
   readonly holdAlarm?: HoldAlarm | undefined

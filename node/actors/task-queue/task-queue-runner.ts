@@ -219,8 +219,8 @@ export class TaskQueueRunner {
   }
 
   get #ringsAt(): number | undefined {
-    const alarm = this.#alarms?.isRinging ? undefined : this.#init.log.taskQueue.first()
-    const at = Math.min(alarm?.at ?? Infinity, this.#workflows?.dueAt ?? Infinity)
+    const alarmAt = this.#alarms ? this.#alarms.dueAt : this.#init.log.taskQueue.first()?.at
+    const at = Math.min(alarmAt ?? Infinity, this.#workflows?.dueAt ?? Infinity)
     return at === Infinity ? undefined : at
   }
 

@@ -26,6 +26,7 @@ export const reopened = ({ interruptedN: n = 0, ...step }: StepEntry): StepEntry
   ...step,
   n,
   attempts: 0,
+  lostAttempts: undefined,
   isRunning: false,
   dueAt: undefined,
   end: undefined,

@@ -49,6 +49,7 @@ export interface WorkflowParts {
    */
   readonly beginPoisonCheck: (
     work: Query,
+    wasInterrupted: boolean,
     isWanted: () => boolean,
   ) => Promise<((isLost: boolean) => void) | undefined>
 }

@@ -10,6 +10,8 @@
 //   deduplicated. After a throw the number is new, because the step may have undone its calls (ADR 0051).
 // - [cancellation-keeps-results] A cancellation is the outcome of all cancellable names, open or later, once their
 //   attempts have ended. It never replaces a result.
+// - [crash-uses-no-attempt] An attempt that was lost with its host or its thread does not count against the step's limit.
+//   A step that causes such losses is quarantined (../activation/suspects.ts).
 // - [bug-is-no-outcome] A mistake in the program is no outcome. The workflow fails, and its code gets no further.
 // - [compensation-waits] A name that follows an error may compensate concurrent steps, so it waits for them.
 // - [changed-code-must-fit] Code that does not fit the stored names begins no new one (fit.ts).
@@ -125,6 +127,8 @@ export class WorkflowRun {
   #isWoken = false
   #turns = 0
   #endPoisonCheck: ((isLost: boolean) => void) | undefined
+  /** The steps whose last attempt was lost with an earlier object. Each may be poison, until an attempt of it ends. */
+  readonly #suspects = new Set<string>()
   // The record that the current turn is making.
   readonly #changedSteps = new Map<string, StepEntry>()
   #change: Change | undefined
@@ -177,9 +181,10 @@ export class WorkflowRun {
     const { info, services, movesFor, beginPoisonCheck } = this.#parts
     const { id, method, args } = this.#head
     while (!this.#isOver && movesFor(method)) await sleep(services.clock, MOVE_PAUSE_MS)
+    for (const { name, isRunning } of this.#steps.values()) if (isRunning) this.#suspects.add(name)
     // Also waits if it is new, so that the record that has started it is complete.
     this.#endPoisonCheck = await (isResumed
-      ? beginPoisonCheck({ method, args: encode(id) }, () => !this.#isOver)
+      ? beginPoisonCheck({ method, args: encode(id) }, this.#suspects.size > 0, () => !this.#isOver)
       : undefined)
     if (this.#isOver) return this.#endPoisonCheck?.(false)
     this.#phase = 'waiting'
@@ -241,7 +246,7 @@ export class WorkflowRun {
       }
       this.#phase = 'waiting'
       if (this.#isWoken) return this.wake()
-      if (this.isQuiet) this.#endPoisonCheck?.(false)
+      if (this.isQuiet && this.#suspects.size === 0) this.#endPoisonCheck?.(false)
       this.#parts.taskQueue.arm()
     })
   }
@@ -543,9 +548,7 @@ export class WorkflowRun {
     const isDue = (stored?.dueAt ?? Infinity) <= this.#now
     if (open.request.kind === 'step') {
       if (open.attempt !== undefined || stored?.isRunning !== true) return false
-      this.#attempted(open, {
-        error: toFrame(interrupted(name, stored.attempts >= open.request.retry.attempts)),
-      })
+      this.#attempted(open, { error: toFrame(interrupted(name, open.request.retry.attempts === 1)) })
       return true
     }
     if (kind !== 'sleep' && open.hasLooked !== true) {
@@ -607,7 +610,8 @@ export class WorkflowRun {
   /** An attempt is over: the step has its outcome, or a time for the next one. */
   #attempted(open: Open, ending: Ending): void {
     const { request, attempt } = open
-    const { attempts } = this.#stored(open)!
+    const { attempts, lostAttempts = 0 } = this.#stored(open)!
+    if (attempt !== undefined) this.#suspects.delete(request.name)
     open.attempt = undefined
     if (attempt?.isAtWork) this.#overdue = [...this.#overdue.filter(({ isAtWork }) => isAtWork), attempt]
     if (attempt?.isInterrupted === false) this.#put(open, { n: 0 }) // [interrupted-step-keeps-number]
@@ -616,10 +620,13 @@ export class WorkflowRun {
     const error = this.#errorOf(ending.error)
     // The result of an earlier call is gone. Only an operator can decide to make that call again.
     const isExpired = (ending.error.cause ?? ending.error).code === 'CALL_EXPIRED'
-    if (attempts >= request.retry.attempts || error instanceof PublicError || isExpired)
+    // A lost attempt says nothing about the service. But with `attempts: 1`, the app asks for at most one run.
+    const isLost = attempt === undefined && request.retry.attempts > 1
+    if (isLost)
+      this.#put(open, { lostAttempts: lostAttempts + 1 }) // [crash-uses-no-attempt]
+    else if (attempts - lostAttempts >= request.retry.attempts || error instanceof PublicError || isExpired)
       return this.#settle(open, ending)
-    // An attempt that was lost with its host says nothing about the service.
-    const pauseMs = attempt === undefined ? 0 : pauseAfter(request.retry, attempts)
+    const pauseMs = attempt === undefined ? 0 : pauseAfter(request.retry, attempts - lostAttempts)
     this.#noteError(open, ending.error, this.#now + pauseMs)
     if (attempt !== undefined)
       this.#parts.warn(`the step "${request.name}" failed, and will be retried`, error)
@@ -638,6 +645,7 @@ export class WorkflowRun {
   }
 
   #end(open: Open, how: StepEnd['how'], value: Uint8Array): void {
+    this.#suspects.delete(open.request.name)
     const n = this.#stored(open)?.n
     if (how !== 'done' && n) this.#put(open, { interruptedN: n })
     this.#put(open, { n: 0, isRunning: false, dueAt: undefined })
@@ -769,12 +777,26 @@ export class WorkflowRun {
     const { patches, taskQueue = [] } = this.#change ?? {}
     const steps = [...this.#changedSteps.values()].map((step): TaskQueueChange => ['step', id, step])
     const changes = [...steps, ...taskQueue, ...more]
+    const hasAdvanced = this.#changedSteps.values().some(({ end }) => end !== undefined)
     this.#changedSteps.clear()
     this.#change = undefined
     this.attempts.clear()
     for (const { attempt } of this.#open) if (attempt !== undefined) this.attempts.add(attempt)
     if (patches !== undefined || changes.length > 0)
       this.#parts.commit(patches, changes, `#workflow ${method}`)
+    if (hasAdvanced && this.#suspects.size === 0) this.#clearOfSuspicion()
+  }
+
+  /** The workflow has got past the place of the last crash. Otherwise a long one would collect unrelated crashes. */
+  #clearOfSuspicion(): void {
+    const { log } = this.#parts
+    const end = this.#endPoisonCheck
+    if (end !== undefined)
+      log.onceDurable(
+        log.sequence,
+        () => end(false),
+        () => {},
+      )
   }
 
   #errorOf(frame: ErrorFrame): Error {

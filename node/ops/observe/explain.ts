@@ -268,7 +268,7 @@ function history({ entry, status }: SeenActor, { reports, nameOf, now }: Known):
   const blamed = entry.poisonChecks.filter(({ lost }) => lost === 1)
   const tried = blamed.map(
     ({ method }) =>
-      `Its host was lost while ${method || 'it started'}${method ? ' ran' : ''}, so this is tried alone next.`,
+      `Its host was lost while ${method || 'it started'}${method ? ' ran' : ''}, so that may wait for a few seconds before it runs again.`,
   )
   const lineIn = ({ shards }: Report) => shards.find(({ shard }) => shard === entry.shard)
   const last = reports.findLast(lineIn)
