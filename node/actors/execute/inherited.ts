@@ -46,9 +46,13 @@ function refuseWrite(): never {
   throw new StateError(`a key led out of the state, to an inherited function such as toString. ${USE_A_MAP}`)
 }
 
+const NOTHING: object = Object.create(null)
+
 /** An assignment that no prototype has a say in. */
 export const setOn = (receiver: unknown, key: Key, value: unknown): boolean =>
-  Reflect.set(Object.create(null), key, value, receiver)
+  Reflect.set(NOTHING, key, value, receiver)
+
+const PLAIN = new Set<object | null>([null, Object.prototype, Array.prototype, Map.prototype, Set.prototype])
 
 /**
  * Keeps [keys-stay-in-state] for the containers that a call has made itself, as in `votes[room] ??= {}`. They can't get
@@ -57,8 +61,10 @@ export const setOn = (receiver: unknown, key: Key, value: unknown): boolean =>
  */
 export class Shield {
   readonly #isView: (value: object) => boolean
-  /** All that `cover` has visited, with the prototypes to give back. */
-  #covered: Map<object, object> | undefined
+  /** By the prototypes for which they stand. All three are made on demand. */
+  #proxies: Map<object, { readonly proxy: object; readonly covered: object[] }> | undefined
+  /** Containers that can't be covered, so that their members are visited only once. */
+  #skipped: Set<object> | undefined
   #searched: Set<object> | undefined
   #isLifted = false
 
@@ -68,12 +74,16 @@ export class Shield {
 
   /** For a value that the method reads back from the state. Covers all containers in it, except frozen ones. */
   cover<Value>(value: Value): Value {
-    if (!isObject(value) || this.#covered?.has(value)) return value
+    if (!isObject(value)) return value
     this.#visit(value, (container, prototype) => {
-      this.#covered ??= new Map()
-      if (this.#covered.has(container)) return false
-      this.#covered.set(container, prototype)
-      if (Reflect.setPrototypeOf(container, PROXIES.get(prototype) ?? null)) shields.set(container, this)
+      if (prototype === null || !Object.isExtensible(container)) {
+        this.#skipped ??= new Set()
+        return isNewIn(this.#skipped, container)
+      }
+      this.#proxies ??= new Map()
+      const known = this.#proxies.get(prototype) ?? { proxy: this.#proxyFor(prototype), covered: [] }
+      this.#proxies.set(prototype, known)
+      known.covered.push(Object.setPrototypeOf(container, known.proxy))
       return true
     })
     return value
@@ -84,8 +94,7 @@ export class Shield {
     if (!isObject(value)) return
     this.#visit(value, (container, prototype) => {
       this.#searched ??= new Set()
-      if (this.#searched.has(container)) return false
-      this.#searched.add(container)
+      if (!isNewIn(this.#searched, container)) return false
       if (prototype === Object.prototype && Object.keys(container).length === 0) this.cover(container)
       return true
     })
@@ -93,21 +102,59 @@ export class Shield {
 
   lift(): void {
     this.#isLifted = true
-    if (this.#covered === undefined) return
-    for (const [container, prototype] of this.#covered)
-      if (shields.delete(container) && Object.getPrototypeOf(container) === PROXIES.get(prototype))
-        Reflect.setPrototypeOf(container, prototype)
-    this.#covered = undefined
+    if (this.#proxies === undefined) return
+    for (const [prototype, { proxy, covered }] of this.#proxies)
+      for (const container of covered)
+        if (Object.getPrototypeOf(container) === proxy) Reflect.setPrototypeOf(container, prototype)
+    this.#proxies = undefined
+  }
+
+  #proxyFor(prototype: object): object {
+    const shield = this
+    // No trap sees what a Map gains.
+    function set(this: Map<unknown, unknown>, key: unknown, value: unknown): unknown {
+      return Map.prototype.set.call(this, key, shield.cover(value))
+    }
+    const get = (key: Key, receiver: unknown): unknown => {
+      // A container that was frozen meanwhile keeps the proxy for good.
+      if (receiver === front || this.#isLifted) return Reflect.get(prototype, key, receiver)
+      return prototype === Map.prototype && key === 'set'
+        ? readOnly(set)
+        : inherited(prototype, key, receiver)
+    }
+    // With its own `constructor`, encoders and libraries still take the data for plain.
+    const target = Object.create(prototype, {
+      constructor: { value: prototype.constructor, configurable: true },
+    })
+    const proxy = new Proxy(target, {
+      get: (_, key, receiver) => get(key, receiver),
+      has: (_, key) =>
+        prototype === Object.prototype ? get(key, undefined) !== undefined : key in prototype,
+      set: (_, key, value, receiver) => setOn(receiver, key, this.cover(value)),
+    })
+    // V8 does not look behind a proxy for the tag by which libraries know a Map or Set.
+    const front: object =
+      Symbol.toStringTag in prototype
+        ? Object.create(proxy, {
+            [Symbol.toStringTag]: { value: prototype[Symbol.toStringTag] },
+            constructor: {
+              get() {
+                return get('constructor', this)
+              },
+            },
+          })
+        : proxy
+    return front
   }
 
   /** Visits plain containers, and their members if `enters` says so. It runs no getter of an object, and no trap. */
-  #visit(root: object, enters: (container: object, prototype: object) => boolean): void {
+  #visit(root: object, enters: (container: object, prototype: object | null) => boolean): void {
     if (this.#isLifted) return
     const found = [root]
     for (const value of found) {
-      if (types.isProxy(value) || this.#isView(value)) continue
+      if (types.isProxy(value)) continue
       const prototype = Object.getPrototypeOf(value)
-      if ((prototype !== null && !PROXIES.has(prototype)) || !enters(value, prototype)) continue
+      if (!PLAIN.has(prototype) || this.#isView(value) || !enters(value, prototype)) continue
       for (const member of membersOf(value)) if (isObject(member)) found.push(member)
     }
   }
@@ -119,42 +166,4 @@ function membersOf(container: object): Iterable<unknown> {
   return Object.keys(container).map((key) => Object.getOwnPropertyDescriptor(container, key)?.value)
 }
 
-/** By the containers that they cover. */
-const shields = new WeakMap<object, Shield>()
-
-/** No trap sees what a Map gains. */
-const setInMap = readOnly(function set(this: Map<unknown, unknown>, key: unknown, value: unknown) {
-  shields.get(this)?.cover(value)
-  return Map.prototype.set.call(this, key, value)
-})
-
-function proxyFor(type: { readonly prototype: object }): object {
-  const { prototype } = type
-  // With its own `constructor`, encoders and libraries still take the data for plain.
-  const proxy = new Proxy(Object.create(prototype, { constructor: { value: type, configurable: true } }), {
-    get(target, key, container) {
-      if (!shields.has(container)) return Reflect.get(target, key, container)
-      return type === Map && key === 'set' ? setInMap : inherited(prototype, key, container)
-    },
-    has: (_, key) => (type === Object ? inherited(prototype, key) !== undefined : key in prototype),
-    set(_, key, value, container) {
-      shields.get(container)?.cover(value)
-      return setOn(container, key, value)
-    },
-  })
-  if (!(Symbol.toStringTag in prototype)) return proxy
-  // V8 does not look behind a proxy for the tag by which libraries know a Map or Set.
-  return Object.create(proxy, {
-    [Symbol.toStringTag]: { value: prototype[Symbol.toStringTag] },
-    constructor: {
-      get() {
-        return Reflect.get(proxy, 'constructor', this)
-      },
-    },
-  })
-}
-
-/** By the prototypes for which they stand. */
-const PROXIES = new Map<object, object>(
-  [Object, Array, Map, Set].map((type) => [type.prototype, proxyFor(type)]),
-)
+const isNewIn = (seen: Set<object>, value: object): boolean => seen.size < seen.add(value).size
