@@ -253,6 +253,47 @@ export function checkOwnLocation(files: readonly SourceFile[]): Violation[] {
     }))
 }
 
+/** Ways to inspect the app's code (ADR 0017), each with what to do instead, and the files that may use it. */
+const INSPECTING: readonly (readonly [RegExp, string, readonly string[]])[] = [
+  [
+    // Without types, a function is known only by the usual names.
+    /\bFunction\.(prototype\.)?toString\b|\bString\((of|fn|listener|handler)\)|\b(of|fn|listener|handler|method|type|constructor)\.toString\(\)/,
+    'tools rewrite source text, so let the app declare it',
+    ['node/actors/type/indexes.ts'],
+  ],
+  [
+    /\.(stack|remoteStack)\b|\{ stack \}|\b(captureStackTrace|prepareStackTrace|getCallSites)\b/,
+    'a stack trace may only be passed on, or shown to people',
+    [
+      'bin/mesh.mjs',
+      'cli/helpers/errors.ts',
+      'cli/helpers/testnet-errors.ts',
+      'cli/main.ts',
+      'node/actors/call/client.ts',
+      'node/actors/type/actors-module.ts',
+      'node/api/errors.ts',
+      'node/ops/control/wire.ts',
+      'node/ops/observe/printable.ts',
+      'node/peer/default-log.ts',
+      'testnet/chaos/judge.ts',
+    ],
+  ],
+  [/\b(promiseHooks|createHook)\b/, 'a hook slows down every promise of the app', []],
+]
+
+export function checkInspection(files: readonly SourceFile[]): Violation[] {
+  return files
+    .filter(
+      ({ path }) => /^(bin|checkpoint|cli|mesh|node|testnet)\/.*\.[cm]?[jt]s$/.test(path) && !isTest(path),
+    )
+    .flatMap(({ path, text }) =>
+      INSPECTING.flatMap(([pattern, instead, allowed]) => {
+        const found = allowed.includes(path) ? null : pattern.exec(codeOf(text))
+        return found ? [{ rule: 'inspection', path, detail: `${found[0]}: ${instead}` }] : []
+      }),
+    )
+}
+
 export function checkDefaultExports(files: readonly SourceFile[]): Violation[] {
   return files
     .filter(({ path }) => isCode(path) && !path.endsWith('.config.ts') && !path.endsWith('.d.ts'))
@@ -292,6 +333,7 @@ export const checkAll = (files: readonly SourceFile[]): Violation[] => [
   ...checkPurity(files),
   ...checkConfinement(files),
   ...checkOwnLocation(files),
+  ...checkInspection(files),
   ...checkDefaultExports(files),
   ...checkLeftovers(files),
 ]
