@@ -65,6 +65,7 @@ export {
   ActorDiedError,
   ActorError,
   ActorUnavailableError,
+  AmbiguousRerunError,
   BadInputError,
   CallCancelledError,
   CallExpiredError,

@@ -1,10 +1,16 @@
 // A run of an app on a few simulated peers, each of which is host and caller, through crashes and deployments.
 
-import type { PeerId } from '../mesh/ids.ts'
+import { openMemoryStore } from '../checkpoint/store/memory-store.ts'
+import type { LogKey, PeerId } from '../mesh/ids.ts'
+import { neededJournals } from '../mesh/registry/apply.ts'
+import { cutRegistry } from '../mesh/registry/restored.ts'
+import { decodeRegistry, encodeRegistry } from '../mesh/registry/state.ts'
+import { foundRestoredMesh } from '../node/actors/backup/restored-store.ts'
 import { Runtime, type RuntimeInit } from '../node/actors/runtime.ts'
 import { ActorError, MeshError } from '../node/api/errors.ts'
 import { leave } from '../node/peer/leave.ts'
 import { rowsOf, SimMesh, type SimOptions, type SimPeer } from '../testnet/in-process/mesh.ts'
+import { randomHex } from '../testnet/random.ts'
 import type { Shown } from './swarm/judge.ts'
 
 export const pick = <Item>(random: () => number, items: readonly Item[]): Item =>
@@ -78,6 +84,38 @@ export abstract class AppRun {
       const { driver } = await mesh.begin(id)
       while (kind === 'deployment' && !driver.admitted) await this.pause(50)
       if (kind === 'deployment' && this.random() < 0.6) break // most are short, because starts are costly
+    }
+  }
+
+  /** Takes a backup. The function that it resolves with destroys all peers and disks, and founds a new mesh from that. */
+  protected async backUp(): Promise<() => Promise<void>> {
+    const { mesh, peers } = this
+    const { at, registry, lengths } = await this.ask(({ backups }) => backups.consistentCuts.take())
+    const table = decodeRegistry(structuredClone(registry))
+    const logs = [...lengths].filter(([log, length]) => length > 0 && neededJournals(table).has(log))
+    const journals = logs.map(([log, length]) => {
+      const copies = [...mesh.disks.values()].map((disk) => disk.writtenLogs.get(log) ?? [])
+      return [log, copies.find((copy) => copy.length >= length)!.slice(0, length)] as const
+    })
+    cutRegistry(table, new Map(logs))
+    return async () => {
+      this.count('restore')
+      for (const id of peers) this.#kill(id)
+      for (const id of peers) mesh.wipe(id)
+      const random = () => randomHex(this.random)
+      const store = await openMemoryStore({ disk: mesh.disks.get(peers[0]!)!, random })
+      const made = new Map<LogKey, LogKey>()
+      for (const [log, blocks] of journals) {
+        made.set(log, await store.createLog())
+        for (const { block } of blocks) await store.append(made.get(log)!, block)
+      }
+      await foundRestoredMesh(store, peers[0]!, { at, registry: encodeRegistry(table), logs }, made, random())
+      await store.close()
+      await this.pause(1000) // The messages of the old mesh die out.
+      for (const id of peers) {
+        const { driver } = await mesh.begin(id)
+        while (!driver.admitted) await this.pause(50)
+      }
     }
   }
 

@@ -75,6 +75,7 @@ async function stage() {
     method,
     args: encode(args),
     leftMs: 1000,
+    seed: { id: '', at: 1 },
   })
 
   /** Returns the tokens of the ledger, and the dead letters. */
@@ -117,7 +118,8 @@ test.each<[string, (n: number) => object]>([
 test('each field of a failed send that is handed in', async () => {
   const { a, attack, call, survive } = await stage()
   const work = {
-    origin: { first: 'f' },
+    origin: {},
+    seed: { id: 'a', at: 1, throws: 1 },
     target: a,
     method: 'addThenThrow',
     args: encode(['x']),

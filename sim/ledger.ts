@@ -80,7 +80,8 @@ export class Ledger extends Actor<LedgerState> {
   /** Writes here, then in another ledger, and here again. All of it happens once, whatever fails in between. */
   async relay(token: string, type: string, name: string): Promise<Relayed> {
     this.state.tokens.push(`${token}.a`)
-    const other = (await this.context.actor(type, name).add!(`${token}.other`)) as Seen
+    // The boot stands for a time or a random value: it differs in a rerun, and is the same in each run of a seed.
+    const other = (await this.context.actor(type, name).add!(`${token}.other`, this.context.boot)) as Seen
     this.state.tokens.push(`${token}.b`)
     return { ...this.#seen(), other }
   }

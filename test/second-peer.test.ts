@@ -55,6 +55,7 @@ test('a peer that was written from the documentation joins, reads the registry, 
     method: 'add',
     args: values.encode([37]),
     leftMs: 10_000,
+    seed: { id: '', at: 1 },
   }
   for (const token of ['first', 'again']) {
     const answer = await peer.call({ ...call, token })

@@ -17,6 +17,7 @@ import type { CallerId } from '../mesh-types.ts'
 import { bytes, count, flag, list, number, object, optional, text, tuple } from '../shapes.ts'
 import { erased } from './erased.ts'
 import { kept } from './kept.ts'
+import { type Match, NEW, readPath, SiblingCalls } from './sibling-calls.ts'
 
 export interface CallId {
   /** The boot that made the root call, or the actor whose task queue contained it; and the number of the call there. */
@@ -75,6 +76,8 @@ interface Caller {
   /** Only for an actor: the highest number among its sends that the state contains. */
   sent: number
   readonly entries: Map<number | string, Entry>
+  /** The nested calls among the entries, by number and route. Made on demand. */
+  siblings?: Map<number, Map<string, SiblingCalls>>
 }
 
 /** Callers with their low-water marks and entries, as a snapshot stores them. */
@@ -99,6 +102,15 @@ export const callTableData = list(
 /** Most calls have no path, and a number is found faster than a new string. */
 const entryKey = ({ n, path }: Omit<CallId, 'caller'>): number | string => (path === '' ? n : `${n} ${path}`)
 
+function addSibling(caller: Caller, n: number, path: string): void {
+  const [route = ''] = path.split('.', 1)
+  caller.siblings ??= new Map()
+  const routes = caller.siblings.get(n) ?? new Map<string, SiblingCalls>()
+  const siblings = routes.get(route) ?? new SiblingCalls()
+  caller.siblings.set(n, routes.set(route, siblings))
+  siblings.add(path)
+}
+
 export class CallTable {
   readonly #callers = new Map<CallerId, Caller>()
   #changes = 0
@@ -109,6 +121,7 @@ export class CallTable {
       const caller: Caller = { own, all, sent, entries: new Map() }
       for (const [n, path, result, sequence] of entries) {
         caller.entries.set(entryKey({ n, path }), { n, path, result, sequence })
+        if (path !== '') addSibling(caller, n, path)
       }
       table.#callers.set(boot, caller)
     }
@@ -162,13 +175,23 @@ export class CallTable {
     return { kind: id.n < (id.path === '' ? caller.own : caller.all) ? 'expired' : 'new' } // [expired-never-runs]
   }
 
+  /** Finds the call that a nested one repeats under another path. `begun`: calls that have no entry yet, and will get one. */
+  match(id: CallId, begun: readonly CallId[] = []): Match {
+    for (const { caller, n, path } of begun)
+      if (caller === id.caller && n === id.n) addSibling(this.#caller(caller), n, path)
+    const routes = this.#callers.get(id.caller)?.siblings?.get(id.n)
+    const call = routes && readPath(id.path)
+    return (call && routes.get(call.route)?.match(call)) ?? NEW
+  }
+
   settle(call: Omit<SettledCall, 'result'> & { readonly result: Result }, sequence: number): void {
     this.raise(call.caller, call.lowWaterMarks)
     const { n, path } = call
     const result = typeof call.result === 'function' ? call.result : kept(call.result)
     this.#caller(call.caller).entries.set(entryKey(call), { n, path, result, sequence })
     this.#changes++
-    if (path !== '' || isBoot(call.caller)) return
+    if (path !== '') return addSibling(this.#caller(call.caller), n, path)
+    if (isBoot(call.caller)) return
     const send = call.retryOf ?? call
     const sender = this.#caller(send.caller)
     sender.sent = Math.max(sender.sent, send.n)
@@ -190,6 +213,7 @@ export class CallTable {
     for (const [key, entry] of caller.entries) {
       if (entry.n < (entry.path === '' ? caller.own : caller.all)) caller.entries.delete(key)
     }
+    if (caller.siblings) for (const n of caller.siblings.keys()) if (n < caller.all) caller.siblings.delete(n)
   }
 
   /** The same for a table that is no part of a state, where low-water marks of unknown callers need not be kept. */

@@ -30,6 +30,7 @@ import {
 import { type CallId, callId, type FirstSend, firstSend } from './call-table.ts'
 import { kept } from './kept.ts'
 import { type CallKey, callKey } from './key-table.ts'
+import { afterThrow, type Seed, seed } from './seed.ts'
 import { type StepEntry, stepEntry, type WorkflowHead, WorkflowTable, workflowHead } from './workflows.ts'
 
 /** The caller's tracing context, as HTTP headers. */
@@ -43,8 +44,6 @@ export interface Origin {
   readonly alarm?: string | undefined
   /** The ID and the key of the workflow, if it was one. */
   readonly workflow?: readonly [id: string, key: string] | undefined
-  /** Names its first attempt, from which its idempotency key follows. */
-  readonly first?: string | undefined
   /** Its name, if it was a call that its actor could not finish. */
   readonly call?: string | undefined
   /** The key of that call. */
@@ -58,7 +57,9 @@ export interface Origin {
 /** Optional fields of a send. */
 interface SendExtras {
   readonly trace?: Trace | undefined
-  /** How often its method has thrown. */
+  /** Left out in the runtime's own sends. */
+  readonly seed?: Seed | undefined
+  /** How many attempts have failed. */
   readonly failures?: number | undefined
   /** The time of the next attempt, in wall-clock milliseconds. */
   readonly retryAt?: number | undefined
@@ -70,8 +71,12 @@ interface AlarmExtras {
   readonly trace?: Trace | undefined
   /** The scheduled time before any retry, from which an interval continues. */
   readonly plannedAt?: number | undefined
-  /** The number of its first attempt, once that has thrown. */
-  readonly firstN?: number | undefined
+  /** The ID of its seed. Left out if that follows from the alarm's ID and time, as for each run of an interval. */
+  readonly seedId?: string | undefined
+  /** How many of its failures were throws. */
+  readonly throws?: number | undefined
+  /** It waits for a retry with the same calls, and so keeps its number. */
+  readonly isPaused?: boolean | undefined
 }
 
 /** Milliseconds between two runs, or the times of a calendar. 0: it runs once. */
@@ -110,8 +115,10 @@ export interface CallEntry {
   readonly id: string
   readonly n: number
   readonly key: CallKey | undefined
-  /** Its own ID, if it stems from a step. */
+  /** Its own ID, if it is nested. */
   readonly by: CallId | undefined
+  readonly ofStep: true | undefined
+  readonly seed: Seed
   readonly method: string
   /** Encoded. */
   readonly args: Uint8Array
@@ -148,14 +155,14 @@ export type TaskQueueChange =
   /** Adds a send, and replaces any other with its number. */
   | readonly ['send', ...entry: SendLine]
   /** The send's method threw, and will be tried again at that time. */
-  | readonly ['threw', n: number, at: number]
+  | readonly ['threw', n: number, at: number, wasInterrupted?: boolean]
   /** The send was answered. */
   | readonly ['answered', n: number]
   /** Sets an alarm, and replaces any other with its ID. `drawn`: the number from which the ID was made, else 0. */
   | readonly ['set', ...entry: SetLine]
   | readonly ['begun', id: string, n: number]
   /** The alarm's method threw, and will be tried again at that time. */
-  | readonly ['failed', id: string, at: number]
+  | readonly ['failed', id: string, at: number, wasInterrupted?: boolean]
   /** The alarm has run, or was cancelled. */
   | readonly ['gone', id: string]
   /** Adds a call, and replaces any other with its ID. */
@@ -178,7 +185,9 @@ type CallLine = readonly [
   method: string,
   args: Uint8Array,
   until: number,
+  seed: Seed,
   by?: CallId | undefined,
+  ofStep?: true | undefined,
 ]
 type SendLine = readonly [
   n: number,
@@ -226,7 +235,6 @@ const trace = optional(record(name, name))
 const origin = object<Origin>({
   from: optional(text<ActorKey>()),
   alarm: optional(name),
-  first: optional(name),
   call: optional(name),
   key: optional(callKey),
   resumes: optional(callId),
@@ -234,16 +242,38 @@ const origin = object<Origin>({
   workflow: optional(tuple<readonly [string, string]>(name, name)),
 })
 const sendExtras = optional(
-  object<SendExtras>({ trace, failures: optional(count), retryAt: optional(time), origin: optional(origin) }),
+  object<SendExtras>({
+    trace,
+    seed: optional(seed),
+    failures: optional(count),
+    retryAt: optional(time),
+    origin: optional(origin),
+  }),
 )
 const alarmExtras = optional(
-  object<AlarmExtras>({ trace, plannedAt: optional(time), firstN: optional(number) }),
+  object<AlarmExtras>({
+    trace,
+    plannedAt: optional(time),
+    seedId: optional(name),
+    throws: optional(count),
+    isPaused: optional(flag),
+  }),
 )
 const calendar = tuple<[string, string]>(name, name)
 const rhythm: Reader<Rhythm> = (value) => (typeof value === 'number' ? value : calendar(value))
 const send = [number, name, number, name, bytes, bytes, sendExtras]
 const alarm = [name, time, rhythm, name, bytes, number]
-const call = [name, number, optional(callKey), name, bytes, time, optional(callId)]
+const call = [
+  name,
+  number,
+  optional(callKey),
+  name,
+  bytes,
+  time,
+  seed,
+  optional(callId),
+  optional(oneOf(true)),
+]
 export const taskQueueData = tuple<TaskQueueData>(
   number,
   list(tuple(...send)),
@@ -255,11 +285,11 @@ export const taskQueueData = tuple<TaskQueueData>(
 
 const CHANGES: { readonly [Kind in TaskQueueChange[0]]: Reader<TaskQueueChange> } = {
   send: tuple(name, ...send),
-  threw: tuple(name, number, time),
+  threw: tuple(name, number, time, optional(flag)),
   answered: tuple(name, number),
   set: tuple(name, ...alarm, alarmExtras),
   begun: tuple(name, name, number),
-  failed: tuple(name, name, time),
+  failed: tuple(name, name, time, optional(flag)),
   gone: tuple(name, name),
   entered: tuple(name, ...call),
   interrupted: tuple(name, name),
@@ -338,8 +368,8 @@ export class TaskQueue {
     const workflows = this.workflows.all().map(({ head, steps }) => [head, [...steps.values()]] as const)
     if (this.#last === 0 && this.alarmCount === 0 && workflows.length === 0 && !this.#health) return undefined
     const calls = [...this.calls()].map(
-      ({ isInterrupted, id, n, key, method, args, until, by }) =>
-        [isInterrupted, id, n, key, method, args, until, by] as const,
+      ({ isInterrupted, id, n, key, method, args, until, seed, by, ofStep }) =>
+        [isInterrupted, id, n, key, method, args, until, seed, by, ofStep] as const,
     )
     return [
       this.#last,
@@ -439,9 +469,10 @@ export class TaskQueue {
         break
       }
       case 'threw': {
-        const [, n, retryAt] = change
+        const [, n, retryAt, wasInterrupted] = change
         const entry = this.send(n)
-        if (entry) this.#sends?.set(n, { ...entry, retryAt, failures: (entry.failures ?? 0) + 1 })
+        const thrown = entry?.seed && !wasInterrupted && { seed: afterThrow(entry.seed) }
+        if (entry) this.#sends?.set(n, { ...entry, ...thrown, retryAt, failures: (entry.failures ?? 0) + 1 })
         break
       }
       case 'answered':
@@ -456,18 +487,17 @@ export class TaskQueue {
       }
       case 'begun': {
         const [, id, n] = change
-        this.#change(id, (alarm) => ({ ...alarm, n }))
+        this.#change(id, (alarm) => ({ ...alarm, n, ...(alarm.isPaused && { isPaused: false }) }))
         this.#raise(n)
         break
       }
       case 'failed': {
-        const [, id, at] = change
+        const [, id, at, wasInterrupted] = change
         this.#change(id, (alarm) => ({
           ...alarm,
           at,
           plannedAt: alarm.plannedAt ?? alarm.at,
-          firstN: alarm.firstN ?? alarm.n,
-          n: 0,
+          ...(wasInterrupted ? { isPaused: true } : { n: 0, throws: (alarm.throws ?? 0) + 1 }),
           failures: alarm.failures + 1,
         }))
         break
@@ -507,10 +537,10 @@ export class TaskQueue {
     }
   }
 
-  #call([id, n, key, method, args, until, by]: CallLine, isInterrupted: boolean): void {
+  #call([id, n, key, method, args, until, seed, by, ofStep]: CallLine, isInterrupted: boolean): void {
     this.#calls ??= new Map()
     this.#calls.delete(id) // the newest comes last
-    this.#calls.set(id, { id, n, key, method, args: kept(args), until, by, isInterrupted })
+    this.#calls.set(id, { id, n, key, method, args: kept(args), until, seed, by, ofStep, isInterrupted })
     this.#raise(n)
   }
 

@@ -52,6 +52,8 @@ export interface StepEntry {
   readonly attempts: number
   /** Those of them that a crash, a move or an outage has ended. They do not count against the step's limit. */
   readonly lostAttempts?: number | undefined
+  /** How many attempts have thrown, also before a retry of the workflow. */
+  readonly throws?: number | undefined
   /** The number for its calls to actors [task-numbers-increase]. 0 while it can make none. */
   readonly n: number
   /** The step's `n` when it was given up after an interruption. A retry of the workflow reuses it. */
@@ -96,6 +98,7 @@ export const stepEntry = object<StepEntry>({
   tick: count,
   attempts: count,
   lostAttempts: optional(count),
+  throws: optional(count),
   n: number,
   interruptedN: optional(number),
   isRunning: flag,

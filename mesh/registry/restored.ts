@@ -53,6 +53,7 @@ export function cutRegistry(table: RegistryTable, lengths: ReadonlyMap<LogKey, n
 
 /** Edits the table of a backup in place. */
 export function restoreRegistry(table: RegistryTable, { meshId, replica, logs }: Restoration): void {
+  table.restoredFrom ??= table.meshId
   table.meshId = meshId
   const journals = [...table.journals.values()]
   table.journals.clear()

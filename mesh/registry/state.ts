@@ -28,6 +28,7 @@ export interface RegistryTable extends RegistryState {
   meshId: LogKey
   keyId: string | undefined
   keyChange: KeyChange | undefined
+  restoredFrom?: LogKey
   erasure: Erasure
   usedFeatures: readonly string[]
   access: Access
@@ -81,6 +82,7 @@ export function emptyRegistry(meshId: LogKey, shards = defaultMeshSettings.shard
 export function encodeRegistry(table: RegistryTable): unknown {
   return {
     meshId: table.meshId,
+    ...(table.restoredFrom && { restoredFrom: table.restoredFrom }),
     ...(table.keyId === undefined ? {} : { keyId: table.keyId }),
     ...(table.keyChange && { keyChange: table.keyChange }),
     ...(table.usedFeatures.length === 0 ? {} : { usedFeatures: table.usedFeatures }),
@@ -111,6 +113,7 @@ export function encodeRegistry(table: RegistryTable): unknown {
 
 type Encoded = {
   meshId: LogKey
+  restoredFrom?: LogKey
   keyId?: string
   keyChange?: KeyChange
   erasure: Erasure
@@ -139,6 +142,7 @@ export function decodeRegistry(value: unknown): RegistryTable {
   const encoded = value as Encoded
   return {
     meshId: encoded.meshId,
+    ...(encoded.restoredFrom && { restoredFrom: encoded.restoredFrom }),
     keyId: encoded.keyId,
     keyChange: encoded.keyChange,
     erasure: encoded.erasure,

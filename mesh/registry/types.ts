@@ -306,6 +306,8 @@ export interface Access {
 
 export interface RegistryState {
   readonly meshId: LogKey
+  /** If the mesh comes from a backup: its ID before the first restore, from which idempotency keys still follow. */
+  readonly restoredFrom?: LogKey
   /** ID of the key that encrypts every actor's data; undefined if nothing is encrypted [one-mesh-key]. */
   readonly keyId: string | undefined
   readonly keyChange: KeyChange | undefined

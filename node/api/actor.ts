@@ -135,10 +135,20 @@ export interface ActorContext<Present = unknown> {
    */
   readonly callId: string
   /**
-   * The key for an outside service, 32 hex digits: the `callId` of the first attempt. It is the same in all attempts of a
-   * send or an alarm, also when its dead letter is retried. Throws where `callId` does.
+   * The key for an outside service, 32 hex digits. It is the same in all attempts of a send, an alarm or a job's run, also
+   * when its dead letter is retried, and after the restore of a backup. Throws where `callId` does.
    */
   readonly idempotencyKey: string
+  /**
+   * A time that stays the same in reruns and retries: when the call or send was made, the alarm or job was due, or the step
+   * began. A call inside a method has the time of that method. Throws StateError outside of methods, steps and turns.
+   */
+  readonly time: Date
+  /**
+   * A new UUID at each use. Reruns and retries get the same ones in the same order, so they can name new actors. They are
+   * no secrets: take tokens from `node:crypto`. Throws where `time` does.
+   */
+  randomUUID(): string
   /**
    * A reference to another actor. Calls through it belong to the running call, as do calls through a node's references.
    * They leave when the changes that the method has seen are durable. If the method is retried, they return their first

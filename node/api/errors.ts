@@ -98,6 +98,17 @@ export class OverloadedError extends MeshError {
   }
 }
 
+/**
+ * Work has run again, or would have to, and the mesh cannot tell which of its calls to other actors have taken effect. It may
+ * be half done, and is not retried. The method or step fails with this error even if it catches it.
+ */
+export class AmbiguousRerunError extends MeshError {
+  override name = 'AmbiguousRerunError'
+  constructor(message: string) {
+    super('AMBIGUOUS_RERUN', message, { executed: 'unknown' })
+  }
+}
+
 /** The actor knows this idempotency key, or this number of the session, from a call with another method or other arguments. */
 export class KeyReusedError extends MeshError {
   override name = 'KeyReusedError'

@@ -11,18 +11,12 @@ import {
   readBackup,
 } from '../../checkpoint/records/backup-file.ts'
 import type { Cipher } from '../../checkpoint/records/cipher.ts'
-import { decode, encode } from '../../checkpoint/records/codec.ts'
 import { openHypercoreStore } from '../../checkpoint/store/hypercore-store.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
-import { firstOf } from '../../mesh/generation.ts'
-import { bootId, type LogKey, type PeerId } from '../../mesh/ids.ts'
-import { NO_ANCESTORS } from '../../mesh/lineage.ts'
-import type { LogHardState, Pointer } from '../../mesh/log-types.ts'
-import { snapshotBlocks } from '../../mesh/registry/blocks.ts'
+import type { LogKey, PeerId } from '../../mesh/ids.ts'
 import { keysInUse } from '../../mesh/registry/keys.ts'
-import { restoreRegistry } from '../../mesh/registry/restored.ts'
-import { livingIn } from '../../mesh/registry/shard-table.ts'
 import { decodeRegistry } from '../../mesh/registry/state.ts'
+import { foundRestoredMesh, type NewLogs } from '../actors/backup/restored-store.ts'
 import { BadInputError, DataDirectoryError } from '../api/errors.ts'
 import type { NodeOptions, RestoreOutcome } from '../api/node.ts'
 import { writeCheckedFile } from '../net/transport/checked-file.ts'
@@ -52,9 +46,10 @@ export async function restoreBackup(
     if (peer) await writePrivateFile(identity, peer.identity)
     if (peer?.keyId !== undefined) await writeCheckedFile(keyId, { ids: [peer.keyId] })
     const self = peerIdOf(await loadIdentity(identity))
-    const restored = await (peer ? comeBack(store, self, peer) : found(store, self, head!, logs)).finally(
-      () => store.close(),
-    )
+    const restored = await (peer
+      ? comeBack(store, self, peer)
+      : foundRestoredMesh(store, self, head!, logs, realRandom.id())
+    ).finally(() => store.close())
     const own = peer ? peer.secret : createSecret()
     if (own) await writeSecretFile(secret, own)
     await rename(begun, storeIn(path)) // Before that there is nothing that a peer would start with.
@@ -75,9 +70,6 @@ async function checkEmpty(path: string): Promise<void> {
       `${path} is not empty (it has ${found}), and a backup needs a new directory. Choose one with --data-dir`,
     )
 }
-
-/** For each journal of a backup, the log with its blocks here. The old key has not signed the filtered blocks. */
-type NewLogs = ReadonlyMap<LogKey, LogKey>
 
 /** Reads the whole file, which must be complete, and puts the blocks into the store. */
 async function read(
@@ -123,43 +115,4 @@ async function comeBack(
 ): Promise<RestoreOutcome> {
   await store.persist({ pointer, peers })
   return { kind: 'peer', peerId: self, meshId: pointer.meshId, at, actors: 0 }
-}
-
-async function found(
-  store: LogStore,
-  self: PeerId,
-  head: BackupHead,
-  made: NewLogs,
-): Promise<RestoreOutcome> {
-  const ends = new Map<LogKey, { readonly key: LogKey; readonly length: number; readonly hash: string }>()
-  for (const [log, length] of head.logs) {
-    const key = made.get(log)!
-    ends.set(log, { key, length, hash: await store.hash(key, length) })
-  }
-  const table = decodeRegistry(head.registry)
-  const key = await store.createLog()
-  const replica = { peer: self, store: store.hardState.storeId }
-  restoreRegistry(table, { meshId: key, replica, logs: ends })
-  const term = firstOf(table.lostOrders.length)
-  const hardState = (log: LogKey, logClass: LogHardState['class'], order: number): LogHardState => ({
-    key: log,
-    class: logClass,
-    order,
-  })
-  const logs = [...table.journals.values()].map((each) => hardState(each.key, 'journal', each.order))
-  for (const block of snapshotBlocks(table, { encode, decode })) await store.append(key, block)
-  const pointer: Pointer = {
-    term,
-    writer: bootId(self, realRandom.id()),
-    key,
-    replicas: [replica],
-    parent: null,
-    lineage: NO_ANCESTORS,
-    meshId: key,
-    rescues: table.lostOrders.map(() => key),
-    addresses: {},
-  }
-  const all = [hardState(key, 'registry', term), ...logs]
-  await store.persist({ pointer, logs: Object.fromEntries(all.map((each) => [each.key, each])) })
-  return { kind: 'mesh', peerId: self, meshId: key, at: head.at, actors: livingIn(table.shards.values()) }
 }

@@ -28,6 +28,9 @@ export interface Witness {
   readonly allowed: Map<string, number>
   /** The attempts that have a slot under the concurrency limit. */
   readonly limited: Map<Step, SimPeer>
+  /** By name: the IDs that it has shown to the outside, which a restore does not take back. */
+  readonly shown: Map<string, string>
+  random(): number
   isAlive(peer: SimPeer): boolean
   /** Code of an actor runs on that peer, which is a good moment for a fault. */
   saw(peer: SimPeer, what: string): void
@@ -35,19 +38,34 @@ export interface Witness {
 
 /** The classes for one process. */
 export function actorsOf(peer: SimPeer, witness: Witness) {
-  const { wrong, cancelled, ended, losers, allowed, limited } = witness
+  const { wrong, cancelled, ended, losers, allowed, limited, shown } = witness
+  /** Differs in each run. */
+  const note = () => ({ at: new Date(peer.clock.wall()), id: witness.random() })
+  const show = (name: string, id: string): void => {
+    if ((shown.get(name) ?? id) !== id) wrong.push(`[seed-outlasts-restore]: ${name} has had two IDs`)
+    shown.set(name, id)
+  }
 
   class Account extends Actor<{ bookings: Booking[] }> {
     static readonly options: ActorOptions = { readOnly: ['bookings'] }
     override state = { bookings: [] as Booking[] }
 
     /** Takes `cents`, and passes one on if the route goes on. */
-    async pass(name: string, cents: number, [next, ...rest]: readonly string[]): Promise<void> {
+    async pass(
+      name: string,
+      cents: number,
+      [next, ...rest]: readonly string[],
+      _note: unknown,
+    ): Promise<void> {
       witness.saw(peer, `${this.context.name} books ${name} as ${this.context.callId}`)
       this.state.bookings.push([name, cents])
       if (next === undefined) return
       this.state.bookings.push([name, -1])
-      await this.context.actor(Account, next).pass(name, 1, rest)
+      await this.context.actor(Account, next).pass(name, 1, rest, note())
+    }
+    receive(name: string, sent: unknown): Promise<void> {
+      show(name, this.context.idempotencyKey)
+      return this.pass(name, 1, ['d'], sent)
     }
     bookings(): Booking[] {
       return this.state.bookings
@@ -173,7 +191,7 @@ export function actorsOf(peer: SimPeer, witness: Witness) {
 
     #send(name: string): void {
       this.state.bookings.push([name, -1])
-      void this.context.actor(Account, 'a').send.pass(name, 1, ['d'])
+      void this.context.actor(Account, 'a').send.receive(name, note())
     }
 
     async #pay(
@@ -188,7 +206,11 @@ export function actorsOf(peer: SimPeer, witness: Witness) {
       const fails = step.attempt <= failures
       if (fails && failsFirst) throw new Error('down')
       const first = this.context.actor(Account, route[0]!).with(hasKey ? { idempotencyKey: step.key } : {})
-      await first.pass(name, 0, route.slice(1))
+      const id = this.context.randomUUID()
+      show(name, id)
+      // After a throw, a key takes only the same arguments.
+      const isSteady = hasKey && failures > 0
+      await first.pass(name, 0, route.slice(1), isSteady ? { at: this.context.time, id } : note())
       await sleep(peer.clock, ms)
       witness.saw(peer, `${name} ${fails ? 'throws' : 'returns'}`)
       if (!fails) return

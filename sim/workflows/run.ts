@@ -1,4 +1,4 @@
-// Runs generated workflows on three peers, under crashes, deployments and passivation, and compares them with the model.
+// Runs generated workflows on three peers, under crashes, deployments, restores and passivation, and compares them with the model.
 // No actor is called to find out whether its workflows have ended, because that would wake it.
 
 import type { PeerId } from '../../mesh/ids.ts'
@@ -17,6 +17,8 @@ const JOBS = ['x', 'x', 'y']
 const MOST_FAULTS = 3
 /** The probability of a fault each time that an actor's code runs. */
 const FAULT_CHANCE = 0.12
+/** The share of restores among the faults. */
+const RESTORE_CHANCE = 0.25
 /** Enough for work that was quarantined because it ran on each host that crashed. */
 const END_MS = 180_000
 
@@ -40,6 +42,8 @@ class WorkflowsRun extends AppRun {
     losers: [],
     allowed: new Map(),
     limited: new Map(),
+    shown: new Map(),
+    random: () => this.random(),
     isAlive: (peer) => this.mesh.peers.get(peer.id) === peer,
     saw: (peer, what) => {
       this.say(`${peer.id}: ${what}`)
@@ -48,6 +52,9 @@ class WorkflowsRun extends AppRun {
     },
   }
   readonly #struck = Promise.withResolvers<void>()
+  /** The calls of the clients that were answered. They repeat them after a restore. */
+  readonly #answered: (() => Promise<void>)[] = []
+  #begun = 0
   #faultsLeft = MOST_FAULTS
   #fault: Promise<void> | undefined
 
@@ -78,7 +85,7 @@ class WorkflowsRun extends AppRun {
     await mesh.await(Promise.all(orders.map((order) => this.#place(order))), END_MS)
     await mesh.until(
       'each workflow has got to its last step',
-      () => this.#witness.ended.size === orders.length,
+      () => this.#witness.ended.size === orders.length && this.#fault === undefined,
       END_MS,
     )
     this.#faultsLeft = 0
@@ -93,27 +100,48 @@ class WorkflowsRun extends AppRun {
     const { id, job, program, isCancelled } = order
     this.say(JSON.stringify(order))
     await this.call('Job', job, 'begin', id, program)
+    this.#begun++
     // A cancellation during a fault meets attempts that were interrupted.
     await Promise.race([this.pause(this.random() ** 2 * 3000), this.#struck.promise])
     if (isCancelled) {
-      await this.call('Job', job, 'cancel', id)
-      this.#witness.cancelled.add(id)
+      await this.#insist(async () => {
+        await this.call('Job', job, 'cancel', id)
+        this.#witness.cancelled.add(id)
+      })
       this.count('cancellation')
     }
-    await this.call('Job', job, 'approve', id)
+    await this.#insist(() => this.call('Job', job, 'approve', id))
+  }
+
+  async #insist(call: () => Promise<void>): Promise<void> {
+    await call()
+    this.#answered.push(call)
+  }
+
+  /** The work goes on after the backup, so the restored mesh does some of it again. */
+  async #restore(): Promise<void> {
+    const { ended, cancelled, losers } = this.#witness
+    const restore = await this.backUp()
+    const [endedBefore, losersBefore] = [new Set(ended.keys()), losers.length]
+    await this.pause(this.random() * 1500)
+    for (const id of ended.keys()) if (!endedBefore.has(id)) ended.delete(id)
+    losers.length = losersBefore
+    cancelled.clear()
+    await restore()
+    for (const call of [...this.#answered]) await call()
   }
 
   async #strike(first: PeerId): Promise<void> {
     this.#faultsLeft--
     await this.pause(this.random() * 20) // about two records
     this.#struck.resolve()
-    await this.stop(pick(this.random, STOPS), first)
+    const restores = this.#begun === JOBS.length && this.random() < RESTORE_CHANCE
+    await (restores ? this.#restore() : this.stop(pick(this.random, STOPS), first))
     this.#fault = undefined
   }
 
   /** Sends, dead letters and calls that the mesh finishes may still be on their way, so only a lasting mismatch fails. */
   async #check(orders: readonly Order[]): Promise<void> {
-    await this.#fault
     let problems: readonly string[] = []
     for (let ms = 200; ms < END_MS / 2; ms *= 2) {
       await this.pause(ms)

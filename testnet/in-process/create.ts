@@ -318,6 +318,7 @@ class InProcessMesh implements TestMesh {
         end: (how) => outside(() => this.#endAndReturn(machine, how)),
         soon: (work) => void this.#time.clock.setTimer(0, work),
       }),
+      onRun: this.#saboteur?.onRun,
       wrap: id === OWN_ID ? this.#saboteur?.invoke : undefined,
       kill: () => {
         machine.node = undefined

@@ -13,6 +13,7 @@ import { BadInputError, MeshUnavailableError } from '../../node/api/errors.ts'
 import type { TestMesh, TestMeshOptions } from './api.ts'
 import { OWN_ID, startTestMesh } from './create.ts'
 import { shown } from './options.ts'
+import { Reruns } from './reruns.ts'
 import type { Saboteur, Victim } from './saboteur.ts'
 
 /**
@@ -46,6 +47,9 @@ export type Scenario = (mesh: TestMesh, crash: Crash | undefined) => unknown
  *
  * Rejects at the first run that throws. The error names the fault, and has that of the scenario as its `cause`. A scenario
  * may end with the error of a call whose caller has crashed, unless that call is left half done.
+ *
+ * It also rejects if a method or a step runs again, and leaves out a call with which it had changed another actor. If it
+ * only passes other arguments, the description of that fault says so.
  */
 export async function everyCrash(options: EveryCrashOptions, scenario: Scenario): Promise<readonly string[]> {
   if (typeof scenario !== 'function')
@@ -59,8 +63,8 @@ export async function everyCrash(options: EveryCrashOptions, scenario: Scenario)
   const crashes: string[] = []
   for (const crash of typeof only === 'function' ? all.filter(only) : all) {
     // Updates that follow real time can make fewer records than in the first run.
-    const { happened } = await new CrashRun(crash, crash.includes('together')).play(rest, scenario)
-    if (happened !== undefined) crashes.push(happened)
+    const { happened, reruns } = await new CrashRun(crash, crash.includes('together')).play(rest, scenario)
+    if (happened !== undefined) crashes.push([happened, ...reruns.changed].join('. '))
   }
   if (crashes.length > 0) return crashes
   throw new BadInputError(
@@ -98,6 +102,8 @@ class CrashRun implements Saboteur {
   /** Some actor has placement rules, so a single peer may be unable to host all actors. */
   hasPlacement = false
   happened: string | undefined
+  readonly reruns = new Reruns()
+  readonly onRun = this.reruns.onRun
   readonly #crash: Crash | undefined
   /** One for each open call of the scenario. */
   readonly #calls = new Set<AbortController>()
@@ -119,9 +125,14 @@ class CrashRun implements Saboteur {
     const mesh = await startTestMesh({ log: (line) => lines.push(line), ...options }, this)
     try {
       await scenario(mesh, this.#crash)
+      if (this.reruns.missed.length > 0) throw new Error('A rerun has made other calls')
     } catch (cause) {
       const why = cause === this.#lost ? this.#halfDone : textOf(cause)
-      if (why !== undefined) throw new Error([`${this.#failure}.`, why, ...lines].join('\n'), { cause })
+      if (why !== undefined)
+        throw new Error(
+          [`${this.#failure}.`, why, ...this.reruns.missed, ...this.reruns.changed, ...lines].join('\n'),
+          { cause },
+        )
     } finally {
       this.#isOver = true
       await mesh.close()
@@ -162,6 +173,7 @@ class CrashRun implements Saboteur {
 
   onChange(host: Victim): OnChange {
     return (actor, { method, call, key, patches, taskQueue }, onceDurable) => {
+      if (call !== undefined) this.reruns.recorded(call)
       if (this.#isOver || isReserved(typeOfActor(actor))) return
       const n = this.records.push(this.records.length + 1)
       const isOwn = call !== undefined && isBoot(call.caller) && peerOfBoot(call.caller) === OWN_ID

@@ -20,7 +20,7 @@ import { NodeEventSource } from '../../node/peer/node-events.ts'
 import { beginDates } from './actor-date.ts'
 import { driven, drivenPresence, drivenWatch, type Wait } from './driven.ts'
 import { rowsOf, type SimPeer } from './mesh.ts'
-import { executorFor } from './runs.ts'
+import { executorFor, type OnRun } from './runs.ts'
 import type { MeshTime } from './time.ts'
 
 export interface PeerNodeInit extends Pick<RuntimeInit, 'jobs' | 'services'> {
@@ -31,6 +31,7 @@ export interface PeerNodeInit extends Pick<RuntimeInit, 'jobs' | 'services'> {
   readonly nameOf: (type: ActorClass) => string | undefined
   readonly log: (line: LogLine) => void
   readonly onChange: OnChange | undefined
+  readonly onRun: OnRun | undefined
   readonly wrap: ((invoke: Invoke) => Invoke) | undefined
   /** Ends the simulated process. Called once. */
   readonly kill: () => void
@@ -65,6 +66,7 @@ export class PeerNode extends BaseNode implements MeshNode {
     log,
     kill,
     onChange,
+    onRun,
     wrap = (invoke) => invoke,
   }: PeerNodeInit) {
     const { driver, store, clock } = peer
@@ -88,7 +90,7 @@ export class PeerNode extends BaseNode implements MeshNode {
       events: events.ofActors,
       statusOf,
       harness: {
-        executor: (init) => executorFor(init, time),
+        executor: (init) => executorFor(init, time, onRun),
         invoke: (invoke) =>
           wrap({
             ...driven(wait, invoke),

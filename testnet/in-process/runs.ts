@@ -26,24 +26,31 @@ export function waitsOutside({ work }: Run): boolean {
   return waits === undefined || (waits.calls !== undefined && waits.actors.length === 0)
 }
 
+/** Hears of each run before it begins. Returns what to call if the run ends with a result, on a host that is alive. */
+export type OnRun = (work: Invocation) => (() => void) | undefined
+
 /** The mesh's own actors wait for nothing but its clock. */
-export const executorFor = (init: LocalExecutorInit, runs: Runs): LocalExecutor =>
-  isReserved(init.info.name) ? new LocalExecutor(init) : new ReportingExecutor(init, runs)
+export const executorFor = (init: LocalExecutorInit, runs: Runs, onRun: OnRun | undefined): LocalExecutor =>
+  isReserved(init.info.name) ? new LocalExecutor(init) : new ReportingExecutor(init, runs, onRun)
 
 class ReportingExecutor extends LocalExecutor {
   readonly #runs: Runs
+  #onRun: OnRun | undefined
   /** Each function reports the end of one run. */
   readonly #open = new Set<() => void>()
 
-  constructor(init: LocalExecutorInit, runs: Runs) {
+  constructor(init: LocalExecutorInit, runs: Runs, onRun: OnRun | undefined) {
     runs.stirred()
     super(init)
     this.#runs = runs
+    this.#onRun = onRun
   }
 
   override run(work: Invocation): Outcome | Promise<Outcome> {
     this.#runs.stirred()
+    const returned = this.#onRun?.(work)
     const outcome = super.run(work)
+    if (returned) void Promise.resolve(outcome).then((done) => 'result' in done && this.#onRun && returned())
     // The method of a workflow waits only for the mesh.
     return outcome instanceof Promise && work.kind !== 'workflow' ? this.#during(work, outcome) : outcome
   }
@@ -51,6 +58,7 @@ class ReportingExecutor extends LocalExecutor {
   /** The methods of a crashed peer continue in this process, but nobody waits for them. */
   override end(): void {
     super.end()
+    this.#onRun = undefined
     for (const takeBack of this.#open) takeBack()
   }
 

@@ -3,12 +3,14 @@
 import type { OnChange } from '../../checkpoint/records/actor-log.ts'
 import type { Invoke } from '../../node/actors/call/ref.ts'
 import type { PeerNode } from './peer-node.ts'
+import type { OnRun } from './runs.ts'
 
 export interface Saboteur {
   /** Until the first fault, only the last peer takes actors. */
   readonly isTogether: boolean
   /** Makes the listener for the changes at one peer. */
   readonly onChange: (victim: Victim) => OnChange
+  readonly onRun: OnRun
   /** Wraps the operations behind the test's own references. */
   readonly invoke: (invoke: Invoke) => Invoke
 }

@@ -13,8 +13,8 @@ import { calledBack, callerGone, notFound, recreated, wasStopped } from '../call
 import { type Answer, type CallFrame, errorAnswer, refusal } from '../messages/frames.ts'
 import { CREATE } from '../type/reserved.ts'
 import { checkMethod, type TypeInfo } from '../type/type-info.ts'
-import { answerIn, rememberedAnswer } from './answered-calls.ts'
-import { errorIdOf, isSend } from './callers.ts'
+import { ambiguous, asFirst, matchOf, rememberedAnswer, storedError } from './answered-calls.ts'
+import { isSend } from './callers.ts'
 import { type Job, TOO_LATE } from './jobs.ts'
 import { answerOfKey } from './keyed-calls.ts'
 import type { HostServices } from './services.ts'
@@ -41,11 +41,13 @@ export function answerWithoutObject(
   const haltedBy = log?.taskQueue.health.haltedBy ?? ''
   if (log !== undefined && !isTombstone(log) && !isEnding(log) && haltedBy === '') return undefined
   if (services.isGone(frame.id.caller)) return callerGone(frame, 'unknown')
-  const first =
-    rememberedAnswer(log, frame) ?? (key && answerOfKey(log?.keys, frame, key, services.clock.wall()))
-  if (first !== undefined) return first.answer // [repeat-outlives-actor]
-  const threw = log?.calls.lookup(errorIdOf(frame.id))
-  if (threw?.kind === 'settled') return answerIn(threw.result, frame)
+  const match = matchOf(log, frame)
+  if (match.kind === 'ambiguous') return errorAnswer(ambiguous(frame))
+  const repeated = asFirst(log, frame, match)
+  const known =
+    rememberedAnswer(log, repeated) ?? (key && answerOfKey(log?.keys, repeated, key, services.clock.wall()))
+  const first = known?.answer ?? storedError(log, repeated)
+  if (first !== undefined) return first // [repeat-outlives-actor]
   if (haltedBy !== '') return { kind: 'retry', why: haltedBy, isHalted: true }
   const takesName = system && method === CREATE && optionsOfOrder(frame).force
   if ((log?.absence === 'stopped' || log?.absence === 'stopping') && !takesName)

@@ -4,9 +4,12 @@
 //   among the ended senders. Both are committed and final, so the results that were kept for such a caller can go.
 
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
+import { errorPath } from '../../../checkpoint/records/sibling-calls.ts'
 import { type CallerId, isBoot } from '../../../mesh/ids.ts'
 import { digestOfSender } from '../../../mesh/registry/ended-senders.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
+import type { CallKind } from '../call/repeat-rules.ts'
+import type { CallFrame } from '../messages/frames.ts'
 import { FROM_TASK_QUEUE } from '../task-queue/finisher.ts'
 
 export type Standing = 'live' | 'over' | 'unknown'
@@ -27,8 +30,15 @@ export const isSend = ({ caller, path }: CallId): boolean => path === '' && !isB
 
 export const isFromTaskQueue = ({ path }: CallId): boolean => path === FROM_TASK_QUEUE
 
+/** The row of a call in call/repeat-rules.ts. A read stores nothing, whatever it carries. */
+export function kindOf({ id, key, ofStep }: CallFrame, isRead: boolean): CallKind {
+  if (ofStep && !isRead) return key ? 'keyed below step' : 'below step'
+  if (key && !isRead) return key.isSession ? 'session' : 'keyed'
+  return isSend(id) ? 'task' : id.path === '' ? 'plain' : 'nested'
+}
+
 /** The table of calls has the error of a call under this ID [step-calls-finish]. */
-export const errorIdOf = (id: CallId): CallId => ({ ...id, path: `${id.path}!` })
+export const errorIdOf = (id: CallId): CallId => ({ ...id, path: errorPath(id.path) })
 
 /**
  * Whether a caller in a call table is refused for ever. A host's registry is at least as new as the one that its

@@ -5,6 +5,7 @@
 //   provisional actor is deleted with all that `onActivate` did, and only the answer stays.
 
 import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
+import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { type MethodRan, methodRan } from '../../api/channels.ts'
@@ -12,6 +13,10 @@ import { BadInputError, CallTimeoutError } from '../../api/errors.ts'
 import { type RunSpan, tracing } from '../../ports/tracing.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
 import { dropped } from '../call/call-errors.ts'
+import { seedOf } from '../call/keys.ts'
+import { GRACE_MS, NestedCalls } from '../call/nested-calls.ts'
+import { type CallKind, isFinished, type RunOutcome, ruleFor } from '../call/repeat-rules.ts'
+import type { CallScopeInit } from '../call/scope.ts'
 import {
   type Done,
   ExecutorLost,
@@ -22,19 +27,19 @@ import {
 } from '../execute/executor.ts'
 import { explain } from '../execute/method-errors.ts'
 import { withNewFields } from '../execute/new-fields.ts'
-import { type Answer, attemptOf } from '../messages/frames.ts'
-import { type ErrorFrame, textOf, toFrame } from '../messages/remote-error.ts'
+import { type Answer, attemptOf, type CallFrame } from '../messages/frames.ts'
+import { type ErrorFrame, plainError, textOf, toFrame } from '../messages/remote-error.ts'
 import { isWanted } from '../task-queue/alarms.ts'
 import { checkOrder } from '../task-queue/failed-work.ts'
 import { listsOf, type TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
 import { changesAlarms, changesWorkflows } from '../task-queue/task-queue-runner.ts'
 import { CREATE, RESOLVE_WORKFLOW, TERMINATE } from '../type/reserved.ts'
 import type { AnsweredCalls } from './answered-calls.ts'
-import { isFromTaskQueue, isSend } from './callers.ts'
+import { isFromTaskQueue, isSend, kindOf } from './callers.ts'
+import type { Ending, EnteredCalls } from './entered-calls.ts'
 import { type Hook, type HookChange, type HookControl, type HookParts, runHook } from './hooks.ts'
 import { checkChange } from './index-checks.ts'
-import { GRACE_MS, type Job } from './jobs.ts'
-import type { Ending, KeyedCalls } from './keyed-calls.ts'
+import type { Job } from './jobs.ts'
 import { errorType, type Failure, publishRun } from './measured.ts'
 import { type Gate, once, type ReadState } from './output-gate.ts'
 import { encodeWithin, endOf, replacementIn, replacing, withAlarms } from './system-calls.ts'
@@ -55,13 +60,26 @@ function after<T>(value: T | Promise<T>, then: (value: T) => void): Later {
 /** False for a run from the task queue. */
 const hasCaller = ({ alarm, frame }: Job): boolean => alarm === undefined && !isFromTaskQueue(frame.id)
 
+/** For a run that does not enter the task queue. */
+function callsOf(frame: CallFrame, kind: CallKind): NestedCalls {
+  const { id, key, ofStep, resumes } = frame
+  let known: Seed | undefined
+  const seed = (): Seed => {
+    known ??= seedOf(frame)
+    return key && known.key ? { ...known, id: known.key } : known // The repeats of a read share nothing but its key.
+  }
+  const root = resumes ?? attemptOf({ id, failures: id.path === '' ? frame.seed.throws : 0 })
+  const isLast = (): boolean => key === undefined && ruleFor(kind, 'aborted').retry === 'none'
+  return new NestedCalls({ root, seed, ofStep, ofRead: key, isLast })
+}
+
 const failureOf = (outcome: Outcome): Failure | undefined => ('error' in outcome ? outcome.error : undefined)
 
 export interface ExecutionInit extends HookParts {
   /** True once this object is given up. Methods that still run have no effect. */
   readonly isOver: () => boolean
   readonly answeredCalls: AnsweredCalls
-  readonly keyed: () => KeyedCalls
+  readonly entered: () => EnteredCalls
   /** Called whenever a method has returned. */
   readonly returned: () => void
   readonly stateChanged: () => void
@@ -293,17 +311,15 @@ export class Execution {
     if (isOver()) return
     if ('error' in outcome)
       return this.#threw(job, outcome.error, base, once(gate.unchanged(job.frame, base)))
-    const { result, patches, left } = outcome
-    // A send always gets a record. If it is delivered again, the next owner must find that, too. So does a call with
-    // a key [keyed-write-once].
-    const { id, key } = job.frame
-    const isEntered = job.keyed !== undefined && this.#init.keyed().isEntered(job)
+    const { result, patches, left, hasUsedId } = outcome
+    const kind = this.#kindOf(job)
     if (
       patches !== undefined ||
       taskQueue.changes.length > 0 ||
-      isSend(id) ||
-      key ||
-      isEntered ||
+      ruleFor(kind, 'returned').record === 'result' ||
+      (isFinished(kind) && this.#init.entered().entryOf(job.frame) !== undefined) ||
+      // What it has done elsewhere goes by its position, so a rerun in another order has to find it [rerun-finds-first-call].
+      (kind !== 'plain' && hasUsedId) ||
       this.#init.log.absence === 'provisional'
     )
       return this.#commit(job, outcome, taskQueue.changes)
@@ -355,16 +371,18 @@ export class Execution {
   ): Outcome | Promise<Outcome> {
     const { isOver, services, executor, info, log } = this.#init
     const { deadline, cancellation } = job
-    const { lowWaterMarks, method, args, chain: callers, actor, key, ofStep, resumes } = job.frame
-    const id = resumes ?? attemptOf(job.frame)
+    const { lowWaterMarks, method, args, chain: callers, actor, resumes } = job.frame
+    const callKind = this.#kindOf(job)
+    const calls = isFinished(callKind) ? undefined : callsOf(job.frame, callKind)
     const chain = [...callers, actor]
     const goesOn = (): boolean => !isOver() && job.runsSince !== undefined
     const waits = services.waits(actor)
     job.waits = waits
     const span = tracing.tracer?.run({ type: typeOfActor(actor), method }, job.frame.trace)
     const lists = kind === 'read' && !info.localReads ? listsOf(log.taskQueue, services.makeRef) : undefined
-    const scope = {
-      id,
+    const scope: CallScopeInit = {
+      calls,
+      seed: calls?.init.seed,
       lowWaterMarks: resumes ? { own: 0, all: 0 } : lowWaterMarks, // the frame's marks belong to another caller
       chain,
       deadline,
@@ -377,12 +395,10 @@ export class Execution {
       waits,
       span,
       lists,
-      ofStep,
-      first: job.frame.first,
     }
-    if (kind === 'write' && (key || ofStep))
-      Object.assign(scope, this.#init.keyed().scopeOfWrite(job, goesOn, isOver))
-    else if (key) Object.assign(scope, this.#init.keyed().scopeOfRead(job, key))
+    if (calls === undefined) Object.assign(scope, this.#init.entered().scopeOf(job, goesOn, isOver))
+    job.calls = scope.calls
+    if (taskQueue !== undefined) taskQueue.seed = scope.seed
     const since = services.clock.now()
     job.runsSince = since
     const run = (): Outcome | Promise<Outcome> => {
@@ -407,6 +423,7 @@ export class Execution {
     const { jobs, entry, services } = this.#init
     const outcome = await jobs.whileWanted(job, returned)
     mark(entry.key, job.frame.method, true)
+    if (job.calls?.ambiguity !== undefined) return { error: job.calls.ambiguity }
     job.hasReturned = outcome !== undefined && 'result' in outcome
     if (outcome !== undefined) return outcome
     const error = dropped(entry.key, job.frame.method, GRACE_MS)
@@ -500,7 +517,7 @@ export class Execution {
     const call = hasCaller(job)
       ? { caller: id.caller, n: id.n, path: id.path, lowWaterMarks, result: kept, retryOf }
       : undefined
-    const ending = (key ?? job.keyed) && this.#init.keyed().returned(job, result)
+    const ending = isFinished(this.#kindOf(job)) ? this.#init.entered().returned(job, result) : undefined
     const changes = [...taskQueue.settled(), ...added]
     if (ending !== undefined) changes.push(...ending.changes)
     log.keys?.forget(this.#init.services.taskQueue.clock.wall())
@@ -536,33 +553,55 @@ export class Execution {
     this.#init.stateChanged()
   }
 
-  #threw(job: Job, error: ErrorFrame, base: number, gate: Gate): void {
+  #kindOf({ frame, alarm }: Job): CallKind {
+    return kindOf(
+      frame,
+      alarm === undefined && !isFromTaskQueue(frame.id) && this.#init.info.readOnly.has(frame.method),
+    )
+  }
+
+  /** The column of a run that has thrown in call/repeat-rules.ts, and the error for its callers. */
+  #outcomeOf(job: Job, thrown: ErrorFrame): readonly [RunOutcome, ErrorFrame] {
+    const { jobs, services } = this.#init
+    const { id, actor, method } = job.frame
+    const [outcome, error] = job.calls?.threw(thrown) ?? ['threw', thrown]
+    if (outcome === 'ambiguous') return [outcome, error]
+    if (services.clock.now() < job.deadline && !job.cancellation.isCancelled)
+      return [outcome === 'threw' && jobs.awaited(job) === undefined ? 'unheard' : outcome, error]
+    if (isFromTaskQueue(id)) return ['overran', error]
+    const message = `${actor}.${method} did not end in time. Give the call a larger timeoutMs`
+    return [
+      'aborted',
+      id.path === '' ? error : toFrame(new CallTimeoutError(message, { executed: 'unknown' })),
+    ]
+  }
+
+  #threw(job: Job, thrown: ErrorFrame, base: number, gate: Gate): void {
     this.spoil() // [failure-discards-object]: the method may have left its fields half changed
-    const answer = { kind: 'error', error } as const
-    const { key, id, actor, method } = job.frame
-    const { jobs, keyed, gate: output, services } = this.#init
-    const isLate = services.clock.now() >= job.deadline
-    const timeout = (): ErrorFrame => {
-      const message = `${actor}.${method} did not end in time. Give the call a larger timeoutMs`
-      return toFrame(new CallTimeoutError(message, { executed: 'unknown' }))
-    }
-    if (job.keyed && keyed().postpones(job, error, isLate)) {
-      const cause = isLate || job.cancellation.isCancelled ? timeout() : error
-      return this.#answer(
-        job,
-        { kind: 'error', error: { ...cause, executed: 'unknown' }, isPostponed: true },
-        gate,
-      )
-    }
-    const ending = job.keyed && keyed().threw(job, error, isLate)
+    const { id, method } = job.frame
+    const { jobs, entered, gate: output, services, entry } = this.#init
+    const [kind, [outcome, error]] = [this.#kindOf(job), this.#outcomeOf(job, thrown)]
+    const rule = ruleFor(kind, outcome)
+    const ending =
+      job.calls && isFinished(kind) ? entered().threw(job, rule, error, jobs.awaited(job)?.frame) : undefined
     const record = ending === undefined ? base : this.#recordError(job, ending)
-    // Running out of time is an interruption, so the error is not kept for the next run of its caller (ADR 0051).
-    if (key === undefined && id.path !== '' && isLate)
-      return this.#answer(job, { kind: 'error', error: timeout() }, gate)
-    // A repeat that came too late to prevent the cancellation runs by itself [repeats-share-answer].
-    const repeats = job.cancellation.isCancelled ? [] : jobs.takeRepeats(job)
-    for (const each of [job, ...repeats])
-      this.#answerUnrecorded(each, answer, record, ending === undefined ? gate : output.written(record))
+    const opening = (): Gate => (ending === undefined ? gate : output.written(record))
+    const answer = {
+      kind: 'error',
+      error,
+      ...(rule.answer === 'interrupted' && { isInterrupted: true as const }),
+    } as const
+    if (rule.retry === 'wait' && id.path === '')
+      services.warn(entry, `${method} waits for another actor, and will run again`, plainError(error))
+    // Such a call comes again under the same ID, and must not get this answer then.
+    if (answer.isInterrupted && (id.path !== '' || rule.retry === 'wait')) {
+      const waits = outcome === 'outage' && { isPostponed: true as const } // [outage-uses-no-attempt]
+      this.#answer(job, { ...answer, ...waits, error: { ...error, executed: 'unknown' } }, opening())
+    } else {
+      // A repeat that came too late to prevent the cancellation runs by itself [repeats-share-answer].
+      const repeats = job.cancellation.isCancelled ? [] : jobs.takeRepeats(job)
+      for (const each of [job, ...repeats]) this.#answerUnrecorded(each, answer, record, opening())
+    }
     const { log, info } = this.#init
     // [first-success-creates]. An interrupted call that has called others needs the same state for its repeat.
     if (log.absence === 'provisional' && !info.readOnly.has(method) && log.taskQueue.callCount === 0)

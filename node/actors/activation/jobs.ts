@@ -20,8 +20,8 @@ import { MAX_TIMEOUT_MS } from '../../ports/timing.ts'
 import { callerGone } from '../call/call-errors.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import type { Holder } from '../call/cycles.ts'
+import { GRACE_MS, type NestedCalls } from '../call/nested-calls.ts'
 import { Patience } from '../call/patience.ts'
-import type { KeyedScope } from '../call/scope.ts'
 import type { Waits } from '../call/waits.ts'
 import type { Answer, CallFrame, CancelFrame, Reply } from '../messages/frames.ts'
 import { refusal } from '../messages/frames.ts'
@@ -35,13 +35,11 @@ import type { EndClaim, HostServices } from './services.ts'
 export const MOVING: Answer = { kind: 'retry', why: 'the actor is moving' }
 export const TOO_LATE: Answer = { kind: 'retry', why: 'it waited too long' }
 
-/** A cancelled method has this long to clean up, or to finish with its effect. Then the actor goes on without it. */
-export const GRACE_MS = 5000
-
 export interface Job {
   /** Its call's ID as text. It is kept, because a new string would be hashed again for each lookup. */
   readonly name: string
-  readonly frame: CallFrame
+  /** A rerun's call goes on under the ID of the first call, once that is found [rerun-finds-first-call]. */
+  frame: CallFrame
   /** The callers' attempts that wait for its answer, by token. */
   readonly replies: Map<string, Reply>
   readonly cancellation: Cancellation
@@ -68,8 +66,8 @@ export interface Job {
   endClaim?: EndClaim
   /** The calls for which its run waits, once it has begun. */
   waits?: Waits
-  /** Set once the call runs as a write that has a key, or stems from a workflow step. */
-  keyed?: KeyedScope
+  /** Set once it has begun. */
+  calls?: NestedCalls | undefined
   /** It is in the task queue, so its callers cannot cancel it any more [enqueued-call-finishes]. */
   isEntered?: true
 }
@@ -230,6 +228,15 @@ export class Jobs {
   /** The queued calls with the same key, method and arguments. */
   repeatsOf(job: Job): readonly Job[] {
     return this.#twinsOf(job).filter(({ isQueued }) => isQueued)
+  }
+
+  /** The job, or else a repeat of it, if a caller still waits for that. */
+  awaited(job: Job): Job | undefined {
+    return [job, ...this.repeatsOf(job)].find(({ frame, replies, arrivedAt }) => {
+      if (isFromTaskQueue(frame.id) || replies.size === 0 || this.#services.isGone(frame.id.caller))
+        return false
+      return this.#clock.now() < arrivedAt + frame.leftMs
+    })
   }
 
   /** Dequeues the job's repeats, which share its answer. */

@@ -28,8 +28,10 @@
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { isEnding } from '../../../checkpoint/records/records.ts'
+import { matchPath } from '../../../checkpoint/records/sibling-calls.ts'
 import type { AlarmEntry } from '../../../checkpoint/records/task-queue.ts'
 import type { WorkflowHead } from '../../../checkpoint/records/workflows.ts'
+import { invariant } from '../../../mesh/invariant.ts'
 import { outside } from '../../api/running-call.ts'
 import { sleep, within } from '../../ports/timing.ts'
 import { notFound, recreated } from '../call/call-errors.ts'
@@ -45,14 +47,22 @@ import { checkMethod } from '../type/type-info.ts'
 import type { WatchWork } from '../watch/watched-actor.ts'
 import { WorkflowRuns } from '../workflow/runs.ts'
 import { mayCreate, ownSenderOf } from './absent.ts'
-import { AnsweredCalls } from './answered-calls.ts'
+import {
+  AnsweredCalls,
+  ambiguous,
+  asFirst,
+  matchOf,
+  rememberedAnswer,
+  storedError,
+} from './answered-calls.ts'
 import { isFromTaskQueue, isSend } from './callers.ts'
 import { type Drain, LAST_READS_MS, LONG_CALL_MS, tenureKey } from './drain.ts'
+import { EnteredCalls } from './entered-calls.ts'
 import { Execution, type Later } from './execution.ts'
 import type { Hook, HookControl } from './hooks.ts'
 import { checkChange } from './index-checks.ts'
 import { type Job, type Jobs, MOVING, TOO_LATE } from './jobs.ts'
-import { KeyedCalls } from './keyed-calls.ts'
+import { answerByKey, ifNoRoom } from './keyed-calls.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { OutputGate, once } from './output-gate.ts'
 import { isSuspect, registerSuspect, workflowPoisonChecks } from './suspects.ts'
@@ -61,6 +71,21 @@ import { runWatched, type WatchedParts } from './watched-run.ts'
 
 /** Sends and alarms have no time limit. A restore waits this long for a method, and then interrupts it. */
 const HANGING_MS = 10_000
+
+/** An object goes through these in order, and may skip some. */
+const STAGES = [
+  /** `onActivate` runs. */
+  'starting',
+  'serving',
+  /** Queued calls are left for the next object. Watches and workflows go on. */
+  'paused',
+  /** Only reads begin, until the last write returns [drain-before-leaving]. */
+  'draining',
+  'stopped',
+  /** What still runs has no effect [dropped-object-is-silent]. */
+  'discarded',
+] as const
+type Stage = (typeof STAGES)[number]
 
 export class LiveActor {
   readonly log: ActorLog
@@ -73,19 +98,15 @@ export class LiveActor {
   readonly #answeredCalls: AnsweredCalls
   readonly #execution: Execution
   /** Made on demand. */
-  #knownKeyed: KeyedCalls | undefined
-  #pumping = false
-  /** `nothing` before {@link serve}. A drain goes through `reads` back to `nothing` [drain-before-leaving]. */
-  #accepts: 'everything' | 'reads' | 'nothing' = 'nothing'
-  /** Queued calls are left for the next object. */
-  #isPaused = false
-  /** This object was discarded [dropped-object-is-silent]. */
-  #isOver = false
+  #knownEntered: EnteredCalls | undefined
+  #stage: Stage = 'starting'
+  /** `taken` while work runs in a turn, or waits for the event loop. */
+  #turn: 'taken' | 'free' = 'free'
   /** Called whenever a method has returned. */
   #returned: (() => void) | undefined
   /** Work of workflows and watches that needs a turn. It alternates with the calls. Made on demand. */
   #between: (() => Promise<void>)[] | undefined
-  #isCallNext = false
+  #lastTurn: 'call' | 'between' = 'call'
 
   constructor(init: LiveActorInit) {
     this.#init = init
@@ -104,7 +125,7 @@ export class LiveActor {
       ...init,
       taskQueue: this.taskQueue,
       answeredCalls: this.#answeredCalls,
-      keyed: () => this.#keyed,
+      entered: () => this.#entered,
       gate: this.#gate,
       isOver: () => this.#isOver,
       returned: () => this.#returned?.(),
@@ -112,13 +133,13 @@ export class LiveActor {
     })
   }
 
-  get #keyed(): KeyedCalls {
-    this.#knownKeyed ??= new KeyedCalls(this.#init, this.#gate, this.taskQueue, {
+  get #entered(): EnteredCalls {
+    this.#knownEntered ??= new EnteredCalls(this.#init, this.taskQueue, {
       receive: (frame, reply) => this.receive(frame, reply),
-      inTurn: (work) => this.#takeTurn(async () => (this.#accepts === 'everything' ? work() : undefined)),
+      inTurn: (work) => this.#takeTurn(async () => (this.#isActive ? work() : undefined)),
       commit: (changes) => this.#execution.recordOwn(undefined, changes, '#dead letter'),
     })
-    return this.#knownKeyed
+    return this.#knownEntered
   }
 
   #makeWorkflows(resumed: readonly WorkflowHead[]): WorkflowRuns {
@@ -149,7 +170,21 @@ export class LiveActor {
   }
 
   #workflowFailed(error: unknown): void {
-    if (this.#accepts === 'everything') this.#init.lost(`a workflow could not go on: ${textOf(error)}`)
+    if (this.#isActive) this.#init.lost(`a workflow could not go on: ${textOf(error)}`)
+  }
+
+  /** Never goes back: a drain may end after its object was discarded. */
+  #advance(stage: Stage): void {
+    if (STAGES.indexOf(stage) > STAGES.indexOf(this.#stage)) this.#stage = stage
+  }
+  get #isServing(): boolean {
+    return this.#stage === 'serving'
+  }
+  get #isActive(): boolean {
+    return this.#isServing || this.#stage === 'paused'
+  }
+  get #isOver(): boolean {
+    return this.#stage === 'discarded'
   }
 
   get restored(): boolean {
@@ -176,7 +211,7 @@ export class LiveActor {
 
   /** Whether watches can read its state. */
   get isReadable(): boolean {
-    return this.#accepts === 'everything' && !this.isSpoiled
+    return this.#isActive && !this.isSpoiled
   }
 
   /** A move now would interrupt a long call or a step. */
@@ -194,8 +229,8 @@ export class LiveActor {
 
   /** Whether the actor has been idle since `time`. Pending alarms do not count, because they wake it. */
   isIdleSince(time: number): boolean {
-    if (this.#knownKeyed?.finisher.isQuiet === false) return false
-    const isBusy = this.#jobs.size > 0 || this.#execution.running > 0 || this.#pumping
+    if (this.#knownEntered?.finisher.isQuiet === false) return false
+    const isBusy = this.#jobs.size > 0 || this.#execution.running > 0 || this.#turn === 'taken'
     return this.#jobs.usedAt <= time && !isBusy && this.taskQueue.isQuiet
   }
 
@@ -203,17 +238,18 @@ export class LiveActor {
   serve(): void {
     const jobs = this.#jobs
     this.#gate.begin()
-    this.#accepts = 'everything'
+    invariant(this.#stage === 'starting', '[one-object]: an object begins to serve only once')
+    this.#advance('serving')
     jobs.touch()
     const waiting = jobs.takeAll()
     if (this.log.taskQueue.callCount > 0)
       // Unfinished calls have called other actors, so they run first, on the same state [enqueued-call-finishes].
-      this.#keyed.finisher.resume()
+      this.#entered.finisher.resume()
     for (const job of waiting) {
       const reply: Reply = (answer) => jobs.answer(job, answer)
       // The call was queued before deduplication was possible [recheck-queued-calls]. An earlier call in this loop may have
       // ended this object.
-      if (this.#isPaused || isEnding(this.log)) jobs.queue(job)
+      if (!this.#isServing || isEnding(this.log)) jobs.queue(job)
       else if (jobs.mayRun(job) && !this.#answersAtOnce(job.frame, reply)) this.#accept(job)
     }
     this.taskQueue.start()
@@ -249,16 +285,16 @@ export class LiveActor {
 
   /** Stops taking calls. Queued runs of the task queue are dropped, because the next object schedules them again. */
   pause(): void {
-    this.#isPaused = true
+    this.#advance(this.#stage === 'starting' ? 'stopped' : 'paused')
     for (const job of [...this.#jobs.waiting])
       if (job.alarm !== undefined || isFromTaskQueue(job.frame.id)) this.#jobs.answer(job, MOVING)
   }
 
   /** For an object in which nothing runs any more. */
   end(): void {
-    this.#accepts = 'nothing'
+    this.#advance('stopped')
     this.taskQueue.stop()
-    this.#knownKeyed?.finisher.stop()
+    this.#knownEntered?.finisher.stop()
     this.executor.end()
   }
 
@@ -266,10 +302,10 @@ export class LiveActor {
   async drain(): Promise<void> {
     this.taskQueue.stop()
     if (this.#isOver) return
-    this.#accepts = 'reads'
+    this.#advance('draining')
     this.executor.notify(true)
     await this.#until(() => this.#execution.writing === 0)
-    this.#accepts = 'nothing'
+    this.#advance('stopped')
     const over = this.#until(() => this.#execution.running === 0)
     const leftMs = ({ runsSince }: Job): number => this.#shardDrain?.leftForRead(runsSince!) ?? LAST_READS_MS
     const graceMs = this.#jobs.running().reduce((most, job) => Math.max(most, leftMs(job)), 0)
@@ -298,12 +334,11 @@ export class LiveActor {
   /** Like {@link abandon}, but keeps the executor, so that onDeactivate can still run. */
   giveUp(answer: Answer, begun: Answer, isLost = false): void {
     if (this.#isOver) return
-    this.#isOver = true
+    this.#advance('discarded')
     if (this.#execution.running > 0) this.#execution.spoil()
-    this.#accepts = 'nothing'
     this.workflows?.stop(isLost)
     this.taskQueue.stop()
-    this.#knownKeyed?.finisher.stop()
+    this.#knownEntered?.finisher.stop()
     this.#gate.stop()
     this.#jobs.answerAll(answer, begun, isLost, ({ frame }) => isOrder(frame))
     this.executor.notify(true)
@@ -315,7 +350,9 @@ export class LiveActor {
   #answersAtOnce(frame: CallFrame, reply: Reply): boolean {
     this.#answeredCalls.raise(frame)
     if (this.#answeredCalls.answer(frame, reply)) return true
-    if (frame.key !== undefined && this.#keyed.answer(frame, frame.key, reply)) return true
+    // Only in its turn can a nested call be told from a misuse of its key [rerun-finds-first-call].
+    if (frame.key && frame.id.path === '' && answerByKey(this.#init, this.#gate, frame, frame.key, reply))
+      return true
     const refused = this.#refusalOf(frame)
     if (refused !== undefined) reply(refused)
     return refused !== undefined
@@ -337,8 +374,7 @@ export class LiveActor {
 
   /** [drain-before-leaving] */
   #mayBegin(frame: CallFrame, alarm?: AlarmEntry): boolean {
-    if (this.#accepts === 'everything') return !this.#isPaused
-    return this.#accepts === 'reads' && this.#runsBeside(frame, alarm)
+    return this.#stage === 'serving' || (this.#stage === 'draining' && this.#runsBeside(frame, alarm))
   }
 
   /** Such a call may run at the same time as others: it only reads, and no fields that a write may have half changed. */
@@ -392,31 +428,31 @@ export class LiveActor {
 
   /** Runs waiting calls, at once as long as no method returns a promise and the host has time. */
   pump(hasTurn = false): void {
-    if (this.#pumping) return
-    this.#pumping = true
+    if (this.#turn === 'taken') return
+    this.#turn = 'taken'
     const { turns } = this.#init.services
     let later: Later
     try {
       for (let may = hasTurn; later === undefined && this.#hasWork && (may || turns.isFree); may = false)
         later = turns.run(() => this.#execution.prepare()?.then(() => this.#next()) ?? this.#next())
     } finally {
-      this.#pumping = later !== undefined
+      this.#turn = later === undefined ? 'free' : 'taken'
     }
     if (later !== undefined)
       later.then(
         () => this.#goOn(false),
         () => {
-          this.#pumping = false // the actor ends here, or is being replaced
+          this.#turn = 'free' // the actor ends here, or is being replaced
         },
       )
     else if (this.#hasWork) {
-      this.#pumping = true
+      this.#turn = 'taken'
       turns.wait(() => this.#goOn(true))
     }
   }
 
   #goOn(hasTurn: boolean): void {
-    this.#pumping = false
+    this.#turn = 'free'
     this.pump(hasTurn)
   }
 
@@ -426,7 +462,7 @@ export class LiveActor {
   }
 
   get #hasCalls(): boolean {
-    const hasAny = this.#jobs.queued > 0 && !this.#isOver && !this.#isPaused && !isEnding(this.log)
+    const hasAny = this.#jobs.queued > 0 && this.#isServing && !isEnding(this.log)
     return hasAny && (this.#shardDrain === undefined || this.#unheld !== undefined)
   }
 
@@ -454,8 +490,8 @@ export class LiveActor {
   }
 
   #nextTurn(): Later {
-    const between = this.#isCallNext && this.#hasCalls ? undefined : this.#between?.shift()
-    this.#isCallNext = between !== undefined
+    const between = this.#lastTurn === 'between' && this.#hasCalls ? undefined : this.#between?.shift()
+    this.#lastTurn = between === undefined ? 'call' : 'between'
     if (between !== undefined) return between()
     if (this.#isMadeForAnother) this.#execution.recordOwn(undefined, endOf(this.log), `${DELETE} `)
     const job = this.#hasCalls ? this.#jobs.next(this.#unheld) : undefined
@@ -470,18 +506,59 @@ export class LiveActor {
     return this.#run(job) // [one-write-at-a-time], [own-state-is-exclusive]
   }
 
-  #run(job: Job): Later {
+  /** Gives a rerun's call the ID of the first call [rerun-finds-first-call]. False if that is ambiguous. */
+  #identify(job: Job): boolean {
     const { frame } = job
-    const reply: Reply = (answer) => this.#jobs.answer(job, answer)
-    if (frame.key && this.#keyed.answerInTurn(frame, frame.key, reply)) return undefined
-    const mayUndo = this.log.taskQueue.callCount > 0 && job.alarm === undefined && isSend(frame.id)
-    if (frame.ofStep || mayUndo || isFromTaskQueue(frame.id)) {
-      // A run from the task queue may have finished it while it waited [step-calls-finish].
-      if (this.#answeredCalls.answer(frame, reply) || this.#keyed.answerWithError(frame, reply))
-        return undefined
-      const why = this.#keyed.obstacleOf(frame)
-      if (why !== undefined) return void reply({ kind: 'retry', why })
+    const { entry, services, log } = this.#init
+    const { id, lowWaterMarks, method, chain } = frame
+    const match = matchOf(log, frame)
+    if (match.kind !== 'repeat' || match.first === id.path) return match.kind !== 'ambiguous'
+    // A later sibling may show that the match was wrong, also at the next owner [ambiguous-rerun-fails].
+    const call = { ...id, path: matchPath(id.path, match.first), lowWaterMarks, result: new Uint8Array() }
+    if (!this.#init.info.readOnly.has(method)) log.commit(undefined, call, [], false, `#repeat ${method}`)
+    job.frame = asFirst(log, frame, match)
+    if (match.isChanged) {
+      const message = `${chain.at(-1)} has run again, and calls ${method} with other arguments. Those of its first run count. For values that stay the same, use this.context.time and this.context.randomUUID()`
+      services.warn(entry, `a repeat of ${method} has other arguments`, new Error(message))
     }
+    return true
+  }
+
+  /** True if a call that has its turn must not run. Another run of the same work may have ended while it waited. */
+  #answersInTurn(job: Job, reply: Reply): boolean {
+    const { log, entry, services } = this.#init
+    const answerWith = (answer: Answer): true => {
+      this.#gate.answer(answer, once(this.#gate.confirmed(log.sequence)), reply)
+      return true
+    }
+    if (job.frame.id.path !== '') {
+      if (!this.#identify(job)) {
+        const error = ambiguous(job.frame)
+        services.warn(entry, `a repeat of ${job.frame.method} is ambiguous`, error)
+        return answerWith(errorAnswer(error))
+      }
+      const error = storedError(log, job.frame)
+      if (error !== undefined) this.#entered.withdrawLetter(job.frame)
+      const known = error ?? rememberedAnswer(log, job.frame)?.answer
+      if (known !== undefined) return answerWith(known)
+    }
+    const { frame } = job
+    if (frame.key !== undefined) {
+      if (answerByKey(this.#init, this.#gate, frame, frame.key, reply)) return true // [keyed-write-once]
+      const refused = this.#entered.entryOf(frame) ? undefined : ifNoRoom(this.#init, frame, frame.key)
+      if (refused !== undefined) return answerWith(refused)
+    }
+    const mayUndo =
+      log.taskQueue.callCount > 0 && job.alarm === undefined && (frame.ofStep || isSend(frame.id))
+    const why = mayUndo || isFromTaskQueue(frame.id) ? this.#entered.obstacleOf(frame) : undefined
+    if (why !== undefined) reply({ kind: 'retry', why })
+    return why !== undefined
+  }
+
+  #run(job: Job): Later {
+    const reply: Reply = (answer) => this.#jobs.answer(job, answer)
+    if (this.#answersInTurn(job, reply)) return undefined
+    const { frame } = job
     if (isOrder(frame) && frame.method !== RESTORE) return void this.#makeWayFor(job)
     if (this.log.absence === 'provisional' && !this.#mayRunUncreated(frame)) {
       const answer = refusal(notFound(frame.actor, this.#init.info.creates))

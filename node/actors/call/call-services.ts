@@ -1,6 +1,7 @@
 // Everything that outgoing calls need from their runtime.
 
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports/ports.ts'
 import type { CallNumbers } from './call-numbers.ts'
@@ -27,6 +28,7 @@ export interface CallServices {
     method: string,
     args: Uint8Array,
     error: unknown,
-    first?: string,
+    seed: Seed | undefined,
+    wasInterrupted: boolean,
   ) => void
 }

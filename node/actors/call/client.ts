@@ -4,7 +4,6 @@
 import { isBytes, isError } from '../../../checkpoint/realms.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
-import type { CallKey } from '../../../checkpoint/records/key-table.ts'
 import { hasMethod } from '../../../mesh/capabilities.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
 import type { CallOptions } from '../../api/call-options.ts'
@@ -28,7 +27,7 @@ import { checkMethod, type How } from '../type/type-info.ts'
 import { about, cancelled, tooDeep, tooManyCalls } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import { anySignal, unlessAborted } from './cancellation.ts'
-import { derivedKey, keyOf, nameOfCall, ownerOf, refuseKey } from './keys.ts'
+import { keyOf, ownerOf, refuseKey } from './keys.ts'
 import { REFUSAL_PAUSE_MS } from './outage.ts'
 import { type OnCallEnd, OutgoingCall, type OutgoingCallInit, type Result } from './outgoing-call.ts'
 import { type CallScope, currentScope } from './scope.ts'
@@ -210,7 +209,10 @@ export class Client {
     if (chain.length >= MOST_RETURNS && chain.filter((key) => key === target.key).length >= MOST_RETURNS)
       throw tooDeep(chain, target.key)
     checkDurability(options.durability, 'durability')
-    const bounds = target.isOfNode ? undefined : scope
+    const isAborted =
+      scope !== undefined && (scope.signal.aborted || this.#services.clock.now() >= scope.deadline)
+    const isCleanup = isAborted && scope.calls?.mayCleanUp(target, method) === true
+    const bounds = target.isOfNode || isCleanup ? undefined : scope
     const signal = anySignal(options.signal, bounds?.signal)
     if (signal?.aborted) throw cancelled(target, method, signal, executedBefore(scope))
     const encoded = this.#encode(target, method, args)
@@ -265,8 +267,15 @@ export class Client {
       })
     if (this.#isFull(prepared)) throw about(target.key, await this.#refuse())
     const call = { ...prepared, trace: tracing.tracer?.later() }
-    this.#start(undefined, call, nothing, (error, id) =>
-      this.#services.sendFailed(target, method, call.args, about(target.key, error), id && nameOfCall(id)),
+    this.#start(undefined, call, nothing, (error, sent) =>
+      this.#services.sendFailed(
+        target,
+        method,
+        call.args,
+        about(target.key, error),
+        sent?.seed,
+        sent?.failure?.isInterrupted === true,
+      ),
     )
   }
 
@@ -293,7 +302,10 @@ export class Client {
         waited?.()
         if (result !== undefined) resolve({ error: undefined })
         else if (call.isFinal || error instanceof BadInputError)
-          resolve({ error: about(init.target.key, error) })
+          resolve({
+            error: about(init.target.key, error),
+            isInterrupted: call.failure?.isInterrupted === true,
+          })
         else reject(error)
       }),
     )
@@ -322,17 +334,18 @@ export class Client {
 
   /** A call from inside an actor leaves once others may see the state that its method has seen [output-gate]. */
   async #startNested(scope: CallScope, init: OutgoingCallInit, done: Resolve, failed: Reject): Promise<void> {
-    const { target, method, args, signal } = init
-    // Hooks have no ID from which their calls could derive theirs.
-    const { keyed, ofStep, isOver: isOrphan } = scope
-    const id = scope.id && scope.nestedId(keyed?.root ?? scope.id, target.key, method, args, init.key)
+    const { target, method, signal } = init
+    const { calls, isOver: isOrphan } = scope
+    const ofStep = calls?.init.ofStep
+    // Hooks have no ID from which their calls could derive theirs, and an app has given up that of a call that it has aborted.
+    const named = calls?.hasCleanedUp && !ofStep ? undefined : calls?.begin(init)
     const lowWaterMarks = { own: 0, all: scope.lowWaterMarks.all }
-    const key = init.key ?? (id && !init.system ? keyOfNested(scope, id.path, init) : undefined)
-    if (keyed !== undefined) keyed.isInterrupted = false
     await unlessAborted(signal, scope.pass(), () => cancelled(target, method, signal, executedBefore(scope)))
+    if (named === undefined) return this.#start(scope, init, done, failed)
+    const { id, seed, key } = named
     this.#start(
       scope,
-      id ? { ...init, key, isOrphan, ofStep, identity: { id, lowWaterMarks: () => lowWaterMarks } } : init,
+      { ...init, key, seed, isOrphan, ofStep, identity: { id, lowWaterMarks: () => lowWaterMarks } },
       done,
       failed,
     )
@@ -349,11 +362,10 @@ export class Client {
         this.#pendingBytes -= weight
         waited()
         this.#unanswered.ended(init, call.givenUpAt)
-        if (scope?.keyed !== undefined && result === undefined && !call.hasThrown)
-          // Its repeat needs the same number, to find this call's result [interrupted-call-keeps-number].
-          scope.keyed.isInterrupted = true
-        if (result === undefined) failed(error, call.id)
-        else done(result)
+        if (result === undefined) {
+          scope?.calls?.failed(init, error, call.failure)
+          failed(error, call)
+        } else done(result)
         ended()
       })
     // Nested calls skip flow control, because their root call has passed it.
@@ -416,17 +428,10 @@ function throwHere(error: unknown): never {
 }
 
 type Resolve = (result: Result) => void
-type Reject = (error: unknown, id?: OutgoingCall['id']) => void
-
-/** A read leaves no record, so only keys can make its calls take effect once [keyed-read-stores-nothing]. */
-const keyOfNested = (
-  { id, keyed }: CallScope,
-  path: string,
-  { method, args }: OutgoingCallInit,
-): CallKey | undefined => id && keyed?.ofRead && derivedKey({ ...id, path }, keyed.ofRead, method, args)
+type Reject = (error: unknown, sent?: OutgoingCall) => void
 
 /** `executed` for an unsent call. If its method has a call ID, an earlier run may have sent it. */
-const executedBefore = (scope: CallScope | undefined): Executed => (scope?.id ? 'unknown' : 'no')
+const executedBefore = (scope: CallScope | undefined): Executed => (scope?.calls ? 'unknown' : 'no')
 
 /**
  * A chain of calls can return to an actor that does not have to wait. With this many returns, it is probably endless.
@@ -438,6 +443,8 @@ const nothing = (): void => {}
 /** The answer to a call of a task queue. An undefined error means a result. */
 export interface Delivered {
   readonly error: unknown
+  /** As in its answer. */
+  readonly isInterrupted?: boolean
 }
 
 function checkSendOptions(options: CallOptions, method: string): void {

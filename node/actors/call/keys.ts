@@ -5,9 +5,11 @@ import { createHash, hash } from 'node:crypto'
 import { inspect } from 'node:util'
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { type CallKey, ownerIn } from '../../../checkpoint/records/key-table.ts'
+import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { CallOptions, CallSession } from '../../api/call-options.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
+import type { CallFrame } from '../messages/frames.ts'
 
 /** Room for a user's ID and the key that the user has chosen. */
 const MAX_LENGTH = 2048
@@ -18,8 +20,20 @@ const SESSION: Readonly<Record<keyof CallSession, true>> = { id: true, n: true, 
 
 export const hashOf = (text: string): string => hash('sha256', text, 'base64url').slice(0, HASH_LENGTH)
 
-/** Stands for a call in later attempts of the same work, which have other IDs. */
 export const nameOfCall = ({ caller, n, path }: CallId): string => hashOf(`${n} ${path} ${caller}`)
+
+/** The whole seed of a call. The arguments of a nested one do not count, because a rerun may change them. */
+export function seedOf({
+  id,
+  seed,
+  key,
+  actor,
+  method,
+}: Pick<CallFrame, 'id' | 'seed' | 'key' | 'actor' | 'method'>): Seed {
+  const shared =
+    seed.key ?? (key && hashOf(`${key.name} ${key.n} ${id.path === '' ? key.digest : method} ${actor}`))
+  return { ...seed, id: seed.id || nameOfCall(id), ...(shared && { key: shared }) }
+}
 
 const digestOf = (method: string, args: Uint8Array): string =>
   createHash('sha256')
@@ -52,17 +66,14 @@ export function keyOf(options: CallOptions, method: string, args: Uint8Array): C
   }
 }
 
-/**
- * For a call that a keyed read makes [keyed-read-stores-nothing]. `read`: the ID of that read, with the path of the
- * call.
- */
+/** For a call with that seed which a keyed read makes [keyed-read-stores-nothing]. */
 export function derivedKey(
-  read: CallId,
+  seed: Seed,
   { name: its, isSession }: CallKey,
   method: string,
   args: Uint8Array,
 ): CallKey {
-  const name = ownerIn(its) + hashOf(`nested ${read.n} ${read.path} ${read.caller}`)
+  const name = ownerIn(its) + seed.id
   return { name, isSession, n: 0, floor: 0, digest: digestOf(method, args) }
 }
 

@@ -30,6 +30,7 @@
 //   gap sends them first, or it would overtake them.
 
 import type { CallKey } from '../../../checkpoint/records/key-table.ts'
+import type { Seed } from '../../../checkpoint/records/seed.ts'
 import {
   type ActorKey,
   type BootId,
@@ -46,12 +47,13 @@ import { NO_LIMIT_MS, Signal, sleep, within } from '../../ports/timing.ts'
 import type { TraceHeaders } from '../../ports/tracing.ts'
 import type { Awaited } from '../messages/cycle-frames.ts'
 import { typeOfError } from '../messages/error-type.ts'
-import type { Answer, CallFrame } from '../messages/frames.ts'
+import type { Answer, CallFrame, ErrorAnswer } from '../messages/frames.ts'
 import { type ErrorFrame, fromFrame } from '../messages/remote-error.ts'
 import { cancelled, halted, repeatedTooLate, retriesUsedUp } from './call-errors.ts'
 import type { CallIdentity } from './call-numbers.ts'
 import type { CallServices } from './call-services.ts'
 import type { Listener } from './exchange.ts'
+import { nameOfCall } from './keys.ts'
 import { locate, notConnected } from './locate.ts'
 import { Outage, type Outgoing, PAUSE_MOST_MS, postponedFor, REFUSAL_PAUSE_MS } from './outage.ts'
 import { initFor, noteExists } from './target.ts'
@@ -98,7 +100,8 @@ export interface OutgoingCallInit extends Outgoing {
   readonly ofStep?: true | undefined
   readonly resumes?: CallFrame['resumes']
   readonly retryOf?: CallFrame['retryOf']
-  readonly first?: string | undefined
+  /** Left out: it follows from the call's ID and the present time. */
+  readonly seed?: Seed | undefined
   /** As in {@link CallFrame}. If the host cannot take such a call, it ends: its outbox sends it again in its turn. */
   readonly after?: number | undefined
   readonly alarm?: true
@@ -178,13 +181,15 @@ export class OutgoingCall implements Waiting, Listener {
   #answer: Answer | undefined
   #isOver = false
   #isFinal = false
-  /** The method ran and threw. */
-  #hasThrown = false
+  /** The host's answer, if that was an error. */
+  failure: ErrorAnswer | undefined
+  readonly #seed: Seed
 
   constructor(services: CallServices, init: OutgoingCallInit) {
     this.#services = services
     this.#init = init
     this.#deadline = services.clock.now() + init.timeoutMs
+    this.#seed = init.seed ?? { id: '', at: Math.floor(services.clock.wall()) }
     this.#lost = init.lost ?? 0
     this.#order = services.repeats.number()
   }
@@ -194,18 +199,14 @@ export class OutgoingCall implements Waiting, Listener {
     return this.#isFinal
   }
 
-  get hasThrown(): boolean {
-    return this.#hasThrown
-  }
-
   /** The host that had the call when its caller abandoned it. Undefined if it was answered, or never sent. */
   get givenUpAt(): BootId | undefined {
     return this.#isFinal || this.#sent?.delivered !== true ? undefined : this.#sent.boot
   }
 
   /** Undefined until it is sent. */
-  get id(): CallIdentity['id'] | undefined {
-    return this.#identity?.id
+  get seed(): Seed | undefined {
+    return this.#identity && { ...this.#seed, id: this.#seed.id || nameOfCall(this.#identity.id) }
   }
   get to(): ActorKey {
     return this.#init.target.key
@@ -304,7 +305,7 @@ export class OutgoingCall implements Waiting, Listener {
       callEnded.publish({
         ...message,
         error: typeOfError(error),
-        ...(this.#hasThrown && { hasThrown: true }),
+        ...(this.failure && !this.failure.isRefusal && { hasThrown: true }),
       })
   }
 
@@ -457,6 +458,7 @@ export class OutgoingCall implements Waiting, Listener {
       epoch,
       method,
       args,
+      seed: this.#seed,
       leftMs: Math.max(0, this.#deadline - now),
       ...(incarnation ? { incarnation } : {}),
       ...(system && { system }),
@@ -471,7 +473,6 @@ export class OutgoingCall implements Waiting, Listener {
       ...(failures ? { failures } : {}),
       ...(after !== undefined && { after }),
       ...(alarm && { alarm }),
-      ...(this.#init.first !== undefined && { first: this.#init.first }),
       ...(target.init.length > 0 && { init: initFor(target) }),
       ...(!isBoot(this.#identity.id.caller) && { asOf: ended.dropped + ended.digests.size }),
       ...(this.#lost > 0 && { lost: this.#lost }),
@@ -533,8 +534,8 @@ export class OutgoingCall implements Waiting, Listener {
       if (answer.isPostponed && this.#init.timeoutMs >= NO_LIMIT_MS)
         return this.#postpone(answer.error.message)
       this.#isFinal = true
+      this.failure = answer
       if (answer.isRefusal === true) return this.#refused(answer.error)
-      this.#hasThrown = answer.isPostponed !== true
       throw fromFrame(answer.error, this.#services.makeRef)
     }
     if (answer.kind === 'expired') return this.#expire(answer.why, answer.executed)

@@ -7,6 +7,7 @@ import {
   amount,
   anything,
   bytes,
+  count,
   list,
   object,
   optional,
@@ -28,7 +29,7 @@ export const isCallOf = (peer: PeerId, { id: { caller } }: Pick<CallFrame, 'id'>
 export function isPlainCall(peer: PeerId, frame: CallFrame): boolean {
   const { system, alarm, resumes, chain, id, actor } = frame
   if (system || alarm || resumes || chain.length > 0 || id.path !== '' || !isCallOf(peer, frame)) return false
-  if (typeOfActor(actor) === LIMITS_TYPE) return false
+  if (typeOfActor(actor) === LIMITS_TYPE || frame.seed.id !== '' || frame.seed.key !== undefined) return false
   return typeOfActor(actor) !== DEAD_LETTERS_TYPE || isFailedSend(frame)
 }
 
@@ -45,9 +46,10 @@ const only = (fields: Readonly<Record<string, (value: unknown) => unknown>>): Re
   )
 }
 
-/** Its origin names only its first attempt. With more, it would be retried as an alarm. */
+/** Its origin is empty. With more, it would be retried as an alarm. */
 const failedSend = only({
-  origin: only({ first: optional(short) }),
+  origin: only({}),
+  seed: optional(only({ id: text(64), at: count, throws: where((value) => value === 1, '1') })),
   target: where(
     (value) => !isReserved(singleActor(value)) && (value as string).isWellFormed(),
     'an actor of an app',

@@ -2,9 +2,8 @@
 // the calls to other actors their IDs. Timers and promises that a method leaves behind still run in its scope, which is
 // then closed. So their errors can be attributed to the actor (stray-errors.ts).
 
-import { createHash } from 'node:crypto'
-import type { CallId, CallLowWaterMarks } from '../../../checkpoint/records/call-table.ts'
-import { type CallKey, placeOf } from '../../../checkpoint/records/key-table.ts'
+import type { CallLowWaterMarks } from '../../../checkpoint/records/call-table.ts'
+import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { MeshUnavailableError, StateError } from '../../api/errors.ts'
 import {
@@ -24,6 +23,7 @@ import type { FlowRequest } from '../messages/flow-requests.ts'
 import { toFrame } from '../messages/remote-error.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { Cancellation } from './cancellation.ts'
+import type { NestedCalls } from './nested-calls.ts'
 import type { Target } from './target.ts'
 import type { Waits } from './waits.ts'
 
@@ -63,16 +63,6 @@ export interface TaskQueueView extends AlarmsView {
 /** The workflows and alarms that belong to the state which a read sees. */
 export type TaskQueueLists = Pick<RunningCall, 'workflows' | 'alarms'>
 
-/** For the calls that a step, a write below it, or a call with a key makes (keyed-calls.ts). */
-export interface KeyedScope {
-  /** The IDs of nested calls are derived from this one. */
-  readonly root: CallId
-  /** For a keyed read: the key from which its nested calls derive theirs. */
-  readonly ofRead?: CallKey
-  /** The latest nested call failed in the mesh, not by a throw of its method. */
-  isInterrupted: boolean
-}
-
 /** For the code of a workflow: its method, or a function that it has given to a step or a turn. */
 export interface FlowScope {
   readonly place: 'workflow' | 'step' | 'turn' | 'update'
@@ -82,12 +72,9 @@ export interface FlowScope {
 
 export interface CallScopeInit {
   /** Undefined in hooks, which may run again: the calls that they make get independent IDs. */
-  readonly id: CallId | undefined
-  /** In a retry of a send or an alarm: names its first attempt. */
-  readonly first?: string | undefined
-  readonly keyed?: KeyedScope
-  /** It is a step, or a call that stems from one. */
-  readonly ofStep?: true | undefined
+  readonly calls?: NestedCalls | undefined
+  /** For a method, a step or a turn. A function, because most never need it. */
+  readonly seed?: (() => Seed) | undefined
   readonly flow?: FlowScope | undefined
   /** For a read. */
   readonly lists?: TaskQueueLists | undefined
@@ -112,7 +99,6 @@ export interface CallScopeInit {
 
 /** The defaults for code that runs without a caller. */
 export const ownScope = (actor: ActorKey): Omit<CallScopeInit, 'gate'> => ({
-  id: undefined,
   lowWaterMarks: { own: 0, all: 0 },
   chain: [actor],
   deadline: Number.POSITIVE_INFINITY,
@@ -124,10 +110,10 @@ export class CallScope implements RunningCall {
   readonly owner: object
   /** The state behind `this.state`. Undefined if the method runs in a worker, which has its own. */
   readonly draft: CallState | undefined
-  readonly id: CallId | undefined
-  readonly first: string | undefined
-  readonly keyed: KeyedScope | undefined
-  readonly ofStep: true | undefined
+  readonly calls: NestedCalls | undefined
+  readonly seed: (() => Seed) | undefined
+  /** How many random IDs the code has drawn. Undefined until it uses any ID of its context. */
+  drawn: number | undefined
   readonly flow: FlowScope | undefined
   readonly #lists: TaskQueueLists | undefined
   readonly lowWaterMarks: CallLowWaterMarks
@@ -144,15 +130,12 @@ export class CallScope implements RunningCall {
   readonly origin: Origin | undefined
   readonly #span: RunSpan | undefined
   #passed: Promise<void> | undefined
-  #made: Map<string, number> | undefined
 
   constructor(init: CallScopeInit, owner: object, draft?: CallState, strayed?: Strayed, origin?: Origin) {
     this.owner = owner
     this.draft = draft
-    this.id = init.id
-    this.first = init.first
-    this.keyed = init.keyed
-    this.ofStep = init.ofStep
+    this.calls = init.calls
+    this.seed = init.seed
     this.flow = init.flow
     this.#lists = init.lists
     this.lowWaterMarks = init.lowWaterMarks
@@ -252,21 +235,5 @@ export class CallScope implements RunningCall {
         `${this.chain.at(-1)} has left this peer, or the method or step that made this call has ended. Await the call, or use ref.send`,
         { executed: 'no' },
       )
-  }
-
-  /**
-   * The ID of a call that the running call makes. It depends on the target, the method, the arguments and the key,
-   * and on the number of equal calls before, but not on the order of different calls. So a repeated execution finds
-   * its first results.
-   */
-  nestedId(root: CallId, target: ActorKey, method: string, args: Uint8Array, key?: CallKey): CallId {
-    const hash = createHash('sha256')
-    for (const text of [root.path, target, method]) hash.update(`${text.length}:${text}`)
-    if (key !== undefined) hash.update(`${placeOf(key)} `)
-    const what = hash.update(args).digest('hex').slice(0, 32)
-    this.#made ??= new Map()
-    const times = this.#made.get(what) ?? 0
-    this.#made.set(what, times + 1)
-    return { caller: root.caller, n: root.n, path: `${what}.${times}` }
   }
 }

@@ -9,12 +9,12 @@ import { callFor, OWN_CALL } from '../../api/running-call.ts'
 import { needed, type Services } from '../../api/services.ts'
 import { madeThrough } from '../call/ref.ts'
 import { besideCalls, type CallScope } from '../call/scope.ts'
-import { idOf, signalOf } from './instance.ts'
+import { idOf, signalOf, timeOf } from './instance.ts'
 import { callOf, isWatched, namedCall, writingCall } from './open-calls.ts'
 
 /** The part of a context that is plain data, and can be sent to a worker. */
 export interface ContextData {
-  /** Not for the app: it makes call IDs unique among meshes that were restored from one backup. */
+  /** Not for the app: it keeps the IDs of unrelated meshes apart. A restore does not change it. */
   readonly meshId: string
   readonly key: ActorKey
   readonly peer: string
@@ -121,6 +121,15 @@ export class Context implements ActorContext, ContextData {
 
   get signal(): AbortSignal {
     return signalOf(this)
+  }
+
+  get time(): Date {
+    return timeOf(this)
+  }
+
+  get randomUUID(): () => string {
+    // With the digits for version 4 and its variant, which validators ask for.
+    return () => idOf(this, this.meshId, 'randomUUID').replace(/(.{8})(.{4}).(.{3}).(.{3})/, '$1-$2-4$3-8$4-')
   }
 
   get callId(): string {

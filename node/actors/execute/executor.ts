@@ -59,6 +59,8 @@ export interface Done {
   readonly reads?: Place | undefined
   readonly patches: Uint8Array | undefined
   readonly left: boolean
+  /** It has used an ID of its context, which an outside service may know now. */
+  readonly hasUsedId?: boolean
 }
 
 /** A method that threw has changed nothing. */

@@ -2,11 +2,11 @@
 
 import { createHash } from 'node:crypto'
 import { encodeUser } from '../../../checkpoint/records/codec.ts'
+import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { ActorContext, AnyActor } from '../../api/actor.ts'
 import { construct } from '../../api/actor.ts'
 import { StateError } from '../../api/errors.ts'
 import type { Attribution } from '../../api/running-call.ts'
-import { nameOfCall } from '../call/keys.ts'
 import { besideCalls, type CallScope } from '../call/scope.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { Draft } from './draft.ts'
@@ -54,23 +54,33 @@ export function signalOf(context: ActorContext): AbortSignal {
   return scopeOf(context, 'signal').signal
 }
 
-type IdName = 'callId' | 'idempotencyKey'
+type IdName = 'callId' | 'idempotencyKey' | 'randomUUID'
 
-/** For `this.context`: the same wherever the call runs. The key is the ID of the first attempt. */
+/** For `this.context`: 32 hex digits that are the same wherever the work runs [seed-outlasts-restore]. */
 export function idOf(context: ActorContext, meshId: string, wanted: IdName): string {
-  const { id, first, flow } = scopeOf(context, wanted)
-  if (flow !== undefined)
+  const scope = scopeOf(context, wanted)
+  if (scope.flow !== undefined && wanted !== 'randomUUID')
     throw new StateError(
       `a workflow has no ${wanted}. Use the key of a step: flow.step('a name', ({ key }) => …)`,
     )
-  if (id !== undefined) {
-    const name = (wanted === 'idempotencyKey' && first) || nameOfCall(id)
-    return createHash('sha256').update(`${name} ${meshId}`).digest('hex').slice(0, 32)
-  }
-  throw new StateError(`${context.key} used ${wanted} in a hook, which has none. Use it in a method`)
+  const { id, key, throws = 0 } = seedIn(scope, wanted)
+  scope.drawn ??= 0
+  const attempt = wanted === 'callId' ? throws : 0
+  const name = wanted === 'randomUUID' ? `random ${id} ${scope.drawn++}` : `${key ?? id} ${attempt}`
+  return createHash('sha256').update(`${name} ${meshId}`).digest('hex').slice(0, 32)
 }
 
-function scopeOf(context: ActorContext, wanted: 'signal' | IdName): CallScope {
+export const timeOf = (context: ActorContext): Date => new Date(seedIn(scopeOf(context, 'time'), 'time').at)
+
+function seedIn(scope: CallScope, wanted: 'time' | IdName): Seed {
+  if (scope.seed !== undefined) return scope.seed()
+  if (scope.flow !== undefined) throw scope.outsideTurn(`use this.context.${wanted}`)
+  throw new StateError(
+    `${scope.chain.at(-1)} used ${wanted} in a hook or a watch, which has none. Use it in a method that is called`,
+  )
+}
+
+function scopeOf(context: ActorContext, wanted: 'signal' | 'time' | IdName): CallScope {
   const scope = callOf(context)
   if (scope !== undefined) return scope
   throw new StateError(

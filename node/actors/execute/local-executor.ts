@@ -122,7 +122,7 @@ export class LocalExecutor implements Executor {
     if (patches !== undefined && patches.length > maxBytes)
       throw tooLarge('change of state', patches.length, maxBytes)
     const { left } = scope
-    if (!isValue) return { result, patches, left }
+    if (!isValue) return { result, patches, left, hasUsedId: scope.drawn !== undefined }
     return { result, value, reads: draft.reads?.root, patches, left }
   }
 

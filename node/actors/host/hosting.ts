@@ -98,7 +98,15 @@ export function makeHosting(init: HostingInit): Hosting {
     restored: boolean,
   ): Context =>
     new Context(
-      { meshId: mesh.registry?.meshId ?? '', key, peer: mesh.self, boot, restarts, restored, epoch },
+      {
+        meshId: mesh.registry?.restoredFrom ?? mesh.registry?.meshId ?? '',
+        key,
+        peer: mesh.self,
+        boot,
+        restarts,
+        restored,
+        epoch,
+      },
       reachable,
     )
   const wakeUps = new WakeUps(clock, (actor) => host.wake(actor))

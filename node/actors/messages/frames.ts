@@ -8,6 +8,7 @@ import {
   callId as id,
 } from '../../../checkpoint/records/call-table.ts'
 import { type CallKey, callKey } from '../../../checkpoint/records/key-table.ts'
+import { type Seed, seed } from '../../../checkpoint/records/seed.ts'
 import {
   amount,
   bytes,
@@ -58,10 +59,9 @@ export interface CallFrame {
   readonly ofStep?: true | undefined
   /** How many hosts or threads were lost with the call; missing if none. */
   readonly lost?: number | undefined
-  /** How many earlier attempts of this send have thrown; missing if none [send-retry-keeps-number]. */
+  /** How many earlier attempts of this send have failed; missing if none [send-retry-keeps-number]. */
   readonly failures?: number | undefined
-  /** In a retry of a send or an alarm: names its first attempt. */
-  readonly first?: string | undefined
+  readonly seed: Seed
   /** In the retry of a dead letter: the ID of the interrupted run, from which the IDs of its calls follow. */
   readonly resumes?: CallId | undefined
   /** In the retry of a dead letter: the send that it was [retry-keeps-order]. */
@@ -87,13 +87,15 @@ export type Answer =
   /** `costMs`: for the call option `onCost`. */
   | { readonly kind: 'result'; readonly result: Uint8Array; readonly costMs?: number }
   /**
-   * `isRefusal`: the call was not executed here, and no copy of this attempt will be. `isPostponed`: it was interrupted,
-   * and will run again [step-call-is-postponed]. Or it may run later [suspicion-only-delays].
+   * `isRefusal`: the call was not executed here, and no copy of this attempt will be. `isInterrupted`: it may be half
+   * done, so its retry has to make the same calls (call/repeat-rules.ts). `isPostponed`: a send or an alarm comes again
+   * later, and uses up no attempt [suspicion-only-delays], [outage-uses-no-attempt].
    */
   | {
       readonly kind: 'error'
       readonly error: ErrorFrame
       readonly isRefusal?: true
+      readonly isInterrupted?: true
       readonly isPostponed?: true
       readonly costMs?: number
     }
@@ -108,6 +110,8 @@ export type Answer =
   | { readonly kind: 'expired'; readonly why: string; readonly executed: Executed }
   /** The call is still waiting here, for the given reason. More answers follow. */
   | { readonly kind: 'waiting'; readonly why: string }
+
+export type ErrorAnswer = Extract<Answer, { readonly kind: 'error' }>
 
 export interface AnswerFrame {
   readonly kind: 'answer'
@@ -158,7 +162,7 @@ export const errorFrame = errorAt(0)
 
 const answer = variants<Answer, 'kind'>('kind', {
   result: { result: bytes, costMs: optional(count) },
-  error: { error: errorFrame, isRefusal: yes, isPostponed: yes, costMs: optional(count) },
+  error: { error: errorFrame, isRefusal: yes, isInterrupted: yes, isPostponed: yes, costMs: optional(count) },
   retry: { why: name, isHalted: yes, needsInit: yes },
   lost: { why: name },
   expired: { why: name, executed },
@@ -187,7 +191,7 @@ const frame = variants<Frame, 'kind'>('kind', {
     resumes: optional(id),
     retryOf: optional(firstSend),
     failures: optional(count),
-    first: optional(text()),
+    seed,
     after: optional(count),
     alarm: yes,
     init: optional(bytes),
@@ -215,7 +219,7 @@ export const refusal = (error: unknown): Answer => ({ ...errorAnswer(error), isR
 export type Reply = (answer: Answer) => void
 
 /**
- * The ID of one attempt of a call. Unrecorded answers, and the calls that its method makes, go by it
+ * The ID of one attempt of a call. Unrecorded answers go by it
  * [send-retry-keeps-number].
  */
 export const attemptOf = ({ id, failures = 0 }: Pick<CallFrame, 'id' | 'failures'>): CallId =>

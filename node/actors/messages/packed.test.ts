@@ -17,6 +17,7 @@ const call: fc.Arbitrary<CallFrame> = fc.record({
   epoch: count,
   method: text,
   args: bytes,
+  seed: fc.record({ id: fc.string(), at: fc.maxSafeNat() }),
   leftMs: count,
 })
 const again = fc.tuple(call, count).map(([frame, lost]): CallFrame => ({ ...frame, lost }))

@@ -23,16 +23,25 @@ export function pack(body: unknown): Uint8Array | undefined {
   const frame = body as Frame
   if (frame.kind === 'call') {
     if (!isUsual(frame) || (frame.lost !== undefined && frame.after !== undefined)) return undefined
-    const { token, id, lowWaterMarks, actor, epoch, method, args, leftMs, lost, after, key } = frame
-    const counts = [id.n, lowWaterMarks.own, lowWaterMarks.all, epoch, Math.ceil(leftMs), frame.asOf ?? 0]
+    const { token, id, lowWaterMarks, actor, epoch, method, args, leftMs, lost, after, key, seed } = frame
+    const texts = [token, id.caller, actor, method, seed.id]
+    const counts = [
+      id.n,
+      lowWaterMarks.own,
+      lowWaterMarks.all,
+      epoch,
+      Math.ceil(leftMs),
+      frame.asOf ?? 0,
+      seed.at,
+    ]
     if (key !== undefined) {
       if ((lost ?? after) !== undefined) return undefined
       counts.push(key.n, key.floor, Number(key.isSession))
-      return packFields(CALL_KEYED, [token, id.caller, actor, method, key.name, key.digest], counts, args)
+      return packFields(CALL_KEYED, [...texts, key.name, key.digest], counts, args)
     }
     const kind = lost !== undefined ? CALL_AGAIN : after !== undefined ? CALL_AFTER : CALL
     if (kind !== CALL) counts.push(lost ?? after!)
-    return packFields(kind, [token, id.caller, actor, method], counts, args)
+    return packFields(kind, texts, counts, args)
   }
   if (frame.kind !== 'answer' || frame.answer.kind !== 'result' || frame.answer.costMs) return undefined
   return packFields(RESULT, [frame.token], [], frame.answer.result)
@@ -45,7 +54,7 @@ const isUsual = ({
   durability,
   trace,
   failures,
-  first,
+  seed,
   alarm,
   init,
   incarnation,
@@ -59,8 +68,16 @@ const isUsual = ({
   !mustExist &&
   !owner &&
   !retryOf &&
-  (system ?? durability ?? trace ?? failures ?? first ?? alarm ?? init ?? incarnation ?? resumes) ===
-    undefined
+  (system ??
+    durability ??
+    trace ??
+    failures ??
+    seed.throws ??
+    seed.key ??
+    alarm ??
+    init ??
+    incarnation ??
+    resumes) === undefined
 
 function unpack(bytes: Uint8Array): Frame | undefined {
   const reader = new FieldReader(bytes)
@@ -72,12 +89,14 @@ function unpack(bytes: Uint8Array): Frame | undefined {
   const caller = reader.text() as CallerId
   const actor = reader.text() as ActorKey
   const method = reader.text()
+  const seedId = reader.text()
   const hashes = bytes[0] === CALL_KEYED ? { name: reader.text(), digest: reader.text() } : undefined
   const id = { caller, n: reader.count(), path: '' }
   const lowWaterMarks = { own: reader.count(), all: reader.count() }
   const epoch = reader.count()
   const leftMs = reader.count()
   const asOf = reader.count()
+  const seed = { id: seedId, at: reader.count() }
   const lost = bytes[0] === CALL_AGAIN ? reader.count() : undefined
   const after = bytes[0] === CALL_AFTER ? reader.count() : undefined
   const key = hashes && {
@@ -100,6 +119,7 @@ function unpack(bytes: Uint8Array): Frame | undefined {
     method,
     args,
     leftMs,
+    seed,
     ...(asOf > 0 && { asOf }),
   }
   if (key !== undefined) return { ...call, key }

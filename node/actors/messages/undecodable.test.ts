@@ -93,6 +93,7 @@ test('a host answers its callers, whatever other frames arrive', async () => {
         args: bytes,
         init: bytes,
         leftMs: fc.constantFrom(0, 50),
+        seed: fc.constant({ id: '', at: 1 }),
       },
     }),
     fc.record({ kind: fc.constant('cancel'), token: text, id, actor: text }),

@@ -7,6 +7,7 @@
 import { createHash } from 'node:crypto'
 import { decodeArguments, encode } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import { afterThrow, type Seed } from '../../../checkpoint/records/seed.ts'
 import { hasMethod } from '../../../mesh/capabilities.ts'
 import { type ActorKey, type BootId, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { Actor, type ActorClass } from '../../api/actor.ts'
@@ -223,7 +224,11 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     if (alarm !== undefined) this.state.alarms.delete(alarm)
   }
 
-  #send({ origin, target, incarnation, method, args, init }: FailedWork, later = {}, how = 'retry'): void {
+  #send(
+    { origin, seed, target, incarnation, method, args, init }: FailedWork,
+    later = {},
+    how = 'retry',
+  ): void {
     // This class never runs in a worker, so it has the draft itself.
     const taskQueue = currentScope()!.changing('send') as TaskQueueDraft
     const call = origin.workflow
@@ -231,6 +236,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
       : { method, args }
     taskQueue.add({
       origin: snapshot(origin),
+      seed: seed && { ...seed },
       target,
       incarnation: incarnation ?? 0,
       ...call,
@@ -393,11 +399,14 @@ export class DeadLetters {
     method: string,
     args: Uint8Array,
     error: unknown,
-    first?: string,
+    seed: Seed | undefined,
+    wasInterrupted: boolean,
   ): void {
     const { logger, events, closed } = this.#init
     const hadNoEffect = error instanceof ActorError || (error instanceof MeshError && error.executed === 'no')
-    const pauseMs = hadNoEffect ? retryInMs(info?.retry ?? DEFAULT_RETRY, 1, error) : undefined
+    // Its ID has ended with it, so a retry could not make the same calls [new-calls-only-after-throw].
+    const pauseMs =
+      hadNoEffect && !wasInterrupted ? retryInMs(info?.retry ?? DEFAULT_RETRY, 1, error) : undefined
     const event = { from: undefined, type, name, method, attempt: 1, willRetry: false, error }
     if (error instanceof CallCancelledError)
       return reportSend(logger, events, event, 'is not kept, because the app has cancelled it')
@@ -405,7 +414,8 @@ export class DeadLetters {
     const lost = 'is lost unless its method has run'
     if (closed()) return reportSend(logger, events, event, `${lost}, because this node was closed first`)
     const work: FailedWork = {
-      origin: { first },
+      origin: {},
+      seed: seed && afterThrow(seed),
       target: key,
       method,
       args,

@@ -5,16 +5,21 @@
 // - [job-runs-once] Each time of a job makes at most one send, however many hosts ask.
 // - [missed-job-runs-late] If no host was there at its time, a job runs when the first one returns, once for all missed times.
 
+import { encode } from '../../../checkpoint/records/codec.ts'
 import { Actor, type ActorClass } from '../../api/actor.ts'
 import type { Job } from '../../api/definition.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import type { Clock } from '../../ports/ports.ts'
+import { traceForLater } from '../../ports/tracing.ts'
+import { hashOf } from '../call/keys.ts'
+import { currentScope } from '../call/scope.ts'
 import { makeTarget } from '../call/target.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import { WakeUps } from '../task-queue/alarm-clock.ts'
 import { nextTime } from '../task-queue/rhythm.ts'
 import type { HoldAlarm } from '../task-queue/services.ts'
+import type { TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
 import type { ActorTypes } from '../type/known-types.ts'
 import { BUILT_IN, JOBS_TYPE } from '../type/reserved.ts'
 
@@ -47,19 +52,36 @@ export const jobLogOn = (clock: Clock): ActorClass =>
     override state = { jobs: new Map<string, JobState>() }
 
     /** `waitedFor` is the last answer to that host. During a roll-out, hosts can have different calendars. Returns the next time. */
-    async tick(id: string, job: Job, waitedFor: number | undefined): Promise<number | undefined> {
+    tick(id: string, job: Job, waitedFor: number | undefined): number | undefined {
       const [known, now] = [this.state.jobs.get(id), clock.wall()]
       const calendar = `${job.cron} ${job.timeZone}`
       const lastAt = known !== undefined && known.lastAt < now + SET_BACK_MS ? known.lastAt : 0
       const stored = known?.calendar === calendar ? known.nextAt : undefined // [missed-job-runs-late]
       const dueAt = Math.max(...[waitedFor, stored].map((at = 0) => (at <= now ? at : 0)))
       const isDue = dueAt > lastAt // [job-runs-once]
-      if (isDue) await this.context.actor(job.actor, job.name ?? id).send[job.method]!(new Date(dueAt))
+      if (isDue) sendRun(id, job, dueAt)
       const nextAt = nextTime([job.cron, job.timeZone], 0, now)
       this.state.jobs.set(id, { calendar, nextAt, lastAt: isDue ? dueAt : lastAt })
       return nextAt
     }
   }
+
+/** The seed of a run follows from its job and its time, and not from the host that has asked [seed-outlasts-restore]. */
+function sendRun(id: string, { actor, name = id, method }: Job, at: number): void {
+  const { key: target, init } = makeTarget(actor, name, undefined, [])
+  const seed = { id: hashOf(`job ${at} ${id}`), at: Math.floor(at) }
+  // The built-in actor never runs in a worker, so it has the draft itself.
+  const taskQueue = currentScope()!.changing('send') as TaskQueueDraft
+  taskQueue.add({
+    target,
+    incarnation: 0,
+    method,
+    args: encode([new Date(at)]),
+    init,
+    seed,
+    ...traceForLater(),
+  })
+}
 
 /** Throws BadInputError. */
 export function checkJobs(jobs: Readonly<Record<string, Job>>, types: ActorTypes): void {

@@ -16,12 +16,18 @@
 //   run and makes its dead letter.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import type { AlarmEntry, TaskQueue, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import { afterThrow, type Seed } from '../../../checkpoint/records/seed.ts'
+import {
+  type AlarmEntry,
+  ending,
+  type TaskQueue,
+  type TaskQueueChange,
+} from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, actorCaller } from '../../../mesh/ids.ts'
 import { STEP_MS } from '../../../mesh/membership/clocks.ts'
-import { nameOfCall } from '../call/keys.ts'
+import { hashOf } from '../call/keys.ts'
 import { postponedFor } from '../call/outage.ts'
-import type { Answer } from '../messages/frames.ts'
+import { type Answer, attemptOf } from '../messages/frames.ts'
 import { fromFrame } from '../messages/remote-error.ts'
 import { pauseAfter, type RetryPolicy } from '../type/retry-policy.ts'
 import { causeOf, isQuarantined, retryInMs } from './failed-work.ts'
@@ -126,8 +132,8 @@ export class Alarms {
       return true
     }
     const alarm = due.n > 0 ? due : { ...due, n: open.take() }
-    await (due.n > 0 ? confirm() : commit([['begun', alarm.id, alarm.n]])) // [alarm-start-is-recorded]
-    const answer = await run(alarm, due.n > 0)
+    await (isBegun(due) ? confirm() : commit([['begun', alarm.id, alarm.n]])) // [alarm-start-is-recorded]
+    const answer = await run(alarm, isBegun(due))
     if (answer.kind === 'error' && answer.isPostponed) {
       this.#postpone(alarm)
       return true
@@ -136,7 +142,11 @@ export class Alarms {
     if (answer.kind === 'result') return true
     if (answer.kind !== 'error') return false
     if (isWanted(log.taskQueue, alarm))
-      await this.#failed(alarm, fromFrame(answer.error, this.#init.services.makeRef))
+      await this.#failed(
+        alarm,
+        fromFrame(answer.error, this.#init.services.makeRef),
+        answer.isInterrupted === true,
+      )
     return true
   }
 
@@ -149,7 +159,7 @@ export class Alarms {
   }
 
   /** [alarm-retry-is-new-call] */
-  async #failed(alarm: AlarmEntry, error: unknown): Promise<void> {
+  async #failed(alarm: AlarmEntry, error: unknown, isInterrupted: boolean): Promise<void> {
     const { services, actor, retry, commit } = this.#init
     const { id, method, every, at, plannedAt = at } = alarm
     const attempt = alarm.failures + 1
@@ -157,24 +167,28 @@ export class Alarms {
     const again = wall + (retryInMs(retry, attempt, error) ?? Number.POSITIVE_INFINITY)
     const willRetry = again < (nextTime(every, plannedAt, wall) ?? Number.POSITIVE_INFINITY)
     await commit(
-      willRetry ? [['failed', id, again]] : [afterRun(alarm, wall), ...this.#deadLetter(alarm, error)],
+      willRetry
+        ? [['failed', id, again, isInterrupted]]
+        : [afterRun(alarm, wall), ...this.#deadLetter(alarm, error, isInterrupted || isQuarantined(error))],
     )
     const event = { actor, id, method, attempt, willRetry, error }
     void Promise.resolve(event).then(services.alarmFailed) // an error of a listener must not end the task queue
   }
 
   /** A repeating alarm adds no dead letter to a full outbox, which would otherwise grow without bound. */
-  #deadLetter(
-    { id, n, firstN = n, every, method, args, failures }: AlarmEntry,
-    error: unknown,
-  ): readonly TaskQueueChange[] {
+  #deadLetter(alarm: AlarmEntry, error: unknown, isInterrupted: boolean): readonly TaskQueueChange[] {
+    const { id, n, every, method, args, failures } = alarm
     const { services, actor, incarnation, log } = this.#init
     if (every !== 0 && log.taskQueue.sendCount >= MAX_SENDS) return []
     const call = { target: actor, incarnation, method, args, init: new Uint8Array() }
-    const run = { caller: actorCaller(actor, incarnation), n, path: '' }
-    const first = nameOfCall({ ...run, n: firstN })
-    const origin = { from: actor, alarm: id, first, ...(isQuarantined(error) && { resumes: run }) }
-    return [services.deadLetter(n, { origin, ...call, attempts: failures + 1, ...causeOf(error) })]
+    const own = seedOfAlarm(actor, alarm)
+    const resumes = attemptOf({
+      id: { caller: actorCaller(actor, incarnation), n, path: '' },
+      failures: own.throws,
+    })
+    const origin = { from: actor, alarm: id, ...(isInterrupted && { resumes }) }
+    const seed = isInterrupted ? own : afterThrow(own)
+    return [services.deadLetter(n, { origin, seed, ...call, attempts: failures + 1, ...causeOf(error) })]
   }
 
   /** Whether the alarm was set by a clock that was ahead of the current one. */
@@ -185,7 +199,16 @@ export class Alarms {
 }
 
 /** Its method is running, or was running when its owner was lost. */
-export const isBegun = ({ n }: AlarmEntry): boolean => n > 0
+export const isBegun = ({ n, isPaused }: AlarmEntry): boolean => n > 0 && !isPaused
+
+/** [seed-outlasts-restore] */
+export function seedOfAlarm(actor: ActorKey, { id, at, plannedAt = at, seedId, throws }: AlarmEntry): Seed {
+  return {
+    id: seedId ?? hashOf(JSON.stringify([actor, id, plannedAt])),
+    at: Math.max(0, Math.floor(plannedAt)),
+    throws,
+  }
+}
 
 /** Whether the entry is still the one that began: neither cancelled nor replaced [cancelled-alarm-never-runs]. */
 export const isWanted = (taskQueue: TaskQueue, { id, n }: AlarmEntry): boolean => taskQueue.alarm(id)?.n === n
@@ -197,7 +220,7 @@ export function afterRun(alarm: AlarmEntry, wall: number): TaskQueueChange {
   return next === undefined ? ['gone', id] : setTo(alarm, next)
 }
 
-export const setTo = ({ id, every, method, args }: AlarmEntry, at: number): TaskQueueChange => [
+export const setTo = ({ id, every, method, args, seedId }: AlarmEntry, at: number): TaskQueueChange => [
   'set',
   id,
   at,
@@ -205,4 +228,5 @@ export const setTo = ({ id, every, method, args }: AlarmEntry, at: number): Task
   method,
   args,
   0,
+  ...ending({ seedId }),
 ]

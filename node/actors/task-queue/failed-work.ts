@@ -5,6 +5,7 @@
 //   same target. The target decides that in the retry's turn, so no send can come in between.
 
 import type { CallTable, FirstSend } from '../../../checkpoint/records/call-table.ts'
+import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { Origin } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
 import { actorKey } from '../../../mesh/ids.ts'
@@ -21,6 +22,7 @@ const CAUSE_LENGTH = 1000
 /** A call that did not succeed, with all that another attempt needs. */
 export interface FailedWork {
   readonly origin: Origin
+  readonly seed?: Seed | undefined
   readonly target: ActorKey
   /** Of an alarm: only the actor that set it may run it. */
   readonly incarnation?: number | undefined
@@ -64,6 +66,7 @@ const FOR_GOOD: ReadonlySet<string | undefined> = new Set([
   'ACTOR_DIED',
   'NOT_FOUND',
   'CALL_EXPIRED',
+  'AMBIGUOUS_RERUN',
   'QUARANTINED',
   OVERTAKEN,
 ])

@@ -80,8 +80,8 @@ export class Finisher {
     if (chain.length > 1 && chain.includes(actor)) return false
     if (id.caller === this.#self && this.#pending.has(id.n)) return false
     return this.#pending.keys().some((n) => {
-      const by = this.entryOf(n)?.by
-      return by?.caller === id.caller && by.n <= id.n
+      const { by, ofStep } = this.entryOf(n) ?? {}
+      return ofStep && by?.caller === id.caller && by.n <= id.n
     })
   }
 
@@ -115,14 +115,15 @@ export class Finisher {
     services.warn(actor, `an interrupted call of ${method} failed, and ${next}`, plainError(answer.error))
   }
 
-  #frameOf({ n, key, method, args, by }: CallEntry): CallFrame {
+  #frameOf({ n, key, method, args, seed, ofStep }: CallEntry): CallFrame {
     return {
       ...ownCall(this.#init.entry, n, FROM_TASK_QUEUE),
       lowWaterMarks: { own: 0, all: 0 },
       method,
       args,
       key,
-      ofStep: by && true,
+      seed,
+      ofStep,
       lost: 1, // it may have crashed its last host
       leftMs: FINISH_MS,
     }
@@ -136,5 +137,5 @@ export class Finisher {
 
 const isTemporary = (answer: Answer): boolean =>
   answer.kind === 'error'
-    ? answer.isPostponed === true || answer.error.code === 'QUARANTINED'
+    ? answer.isInterrupted === true || answer.error.code === 'QUARANTINED'
     : answer.kind !== 'result'

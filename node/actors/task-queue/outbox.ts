@@ -15,18 +15,19 @@
 //   low-water mark is the lowest of all.
 //   Only an entry for a deleted actor leaves no letter.
 // - [send-retry-keeps-number] A retry is another attempt under the same number: the target's state changes once,
-//   whichever attempt succeeds. But it gets no remembered error, neither of the target nor of the actors that the
-//   target calls.
+//   whichever attempt succeeds. But it gets no remembered error of the target. After a throw, the target's calls are
+//   new ones, too.
 // - [send-names-predecessor] An entry that leaves before the one in front of it is answered names that one. The target
 //   begins it only if that one is in its call table, or below the low-water mark. So [sends-in-order] holds whatever is
 //   lost, refused or overtaken (send-queue.ts).
 
 import type { CallLowWaterMarks } from '../../../checkpoint/records/call-table.ts'
+import { afterThrow } from '../../../checkpoint/records/seed.ts'
 import type { SendEntry, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorCaller, type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { ReentrantCallError } from '../../api/errors.ts'
 import { Backoff, Debounce, NO_LIMIT_MS, Signal } from '../../ports/timing.ts'
-import { nameOfCall } from '../call/keys.ts'
+import type { Delivered } from '../call/client.ts'
 import type { Waits } from '../call/waits.ts'
 import { attemptOf } from '../messages/frames.ts'
 import { DEFAULT_RETRY, pauseAfter } from '../type/retry-policy.ts'
@@ -133,15 +134,17 @@ export class Outbox {
     const ofClass = services.target(target, init).info?.retry ?? DEFAULT_RETRY
     // The first results of a resumed run may be gone. Only an operator can decide to make its calls again then.
     const policy = origin.resumes ? { ...ofClass, attempts: 1 } : ofClass
-    let { failures = 0, retryAt } = entry
+    let { failures = 0, retryAt, seed } = entry
     for (;;) {
       // Capped, because another owner's clock may have set `retryAt`.
       if (retryAt !== undefined)
         await this.#stopping.wait(Math.min(retryAt - services.clock.wall(), pauseAfter(policy, failures)))
-      const error = await this.#deliver(queue, failures)
+      const { error, isInterrupted } = await this.#deliver(queue, { ...entry, failures, seed })
       if (this.#stopped) return
       if (error === undefined) break
       failures++
+      const keepsCalls = isInterrupted === true || isQuarantined(error) // [interrupted-call-keeps-number]
+      if (seed && !keepsCalls) seed = afterThrow(seed)
       let pauseMs =
         target === DEAD_LETTERS ? pauseAfter(policy, failures) : retryInMs(policy, failures, error)
       // The target has called back its deleted sender, whose tombstone would wait for retries that cannot succeed.
@@ -152,8 +155,8 @@ export class Outbox {
       retryAt = pauseMs === undefined ? undefined : services.clock.wall() + pauseMs
       const isDropped = isForDeleted(target, error)
       let change: TaskQueueChange = ['answered', n]
-      if (retryAt !== undefined) change = ['threw', n, retryAt]
-      else if (!isDropped) change = deadLetterOf(this.#init, entry, failures, error) // [failed-send-is-dead-letter]
+      if (retryAt !== undefined) change = ['threw', n, retryAt, keepsCalls]
+      else if (!isDropped) change = deadLetterOf(this.#init, { ...entry, seed }, failures, error, keepsCalls) // [failed-send-is-dead-letter]
       await this.#commit(change) // [sends-in-order]
       const about = { from: origin.from, type: typeOfActor(target), name: nameOfActor(target), method }
       const event = { ...about, attempt: failures, willRetry: retryAt !== undefined, error }
@@ -166,20 +169,20 @@ export class Outbox {
     else this.#settle.ask()
   }
 
-  /** Resolves with the error of the first entry, or with undefined for a result. Rejects if the actor has ended here. */
-  async #deliver(queue: SendQueue, failures: number): Promise<unknown> {
+  /** Resolves with the answer for the first entry. Rejects if the actor has ended here. */
+  async #deliver(queue: SendQueue, first: SendEntry): Promise<Delivered> {
     const pause = new Backoff(DELIVERY_PAUSE_FIRST_MS, DELIVERY_PAUSE_MOST_MS)
     for (;;) {
       if (this.#stopped) throw new Error(`${this.#init.actor} has left this peer`)
-      const answer = await queue.answer(failures)
-      if (answer !== undefined) return answer.error
+      const answer = await queue.answer(first)
+      if (answer !== undefined) return answer
       if (!this.#stopped) await this.#stopping.wait(pause.next()) // there was no answer, so the same number is sent again
     }
   }
 
   readonly #attempt: Deliver = (entry, { after, isSuspect, onLost, isAbandoned }) => {
     const { services, caller, open, deliveredUpTo } = this.#init
-    const { n, target, incarnation, method, args, init, trace, failures, origin } = entry
+    const { n, target, incarnation, method, args, init, trace, failures, origin, seed } = entry
     const own = (): number => (target === DEAD_LETTERS ? open.lowest() : open.lowestTo(target)) // [failed-send-is-dead-letter]
     const lowWaterMarks = (): CallLowWaterMarks => ({ own: own(), all: open.lowest() }) // [send-open-until-removed]
     const call = {
@@ -196,7 +199,7 @@ export class Outbox {
       onLost,
       trace,
       failures, // [send-retry-keeps-number]
-      first: origin?.first ?? (failures ? nameOfCall({ caller, n, path: '' }) : undefined),
+      seed,
       resumes: origin?.resumes,
       key: origin?.key,
       retryOf: origin?.send,
@@ -219,20 +222,28 @@ export class Outbox {
 /** The change that replaces the entry by its dead letter [failed-send-is-dead-letter]. */
 function deadLetterOf(
   { services, actor, caller }: OutboxInit,
-  { n, target, incarnation, method, args, init, origin = { from: actor, send: { caller, n } } }: SendEntry,
+  {
+    n,
+    target,
+    incarnation,
+    method,
+    args,
+    init,
+    seed,
+    origin = { from: actor, send: { caller, n } },
+  }: SendEntry,
   attempts: number,
   error: unknown,
+  keepsCalls: boolean,
 ): TaskQueueChange {
   const life = (origin.alarm ?? origin.workflow ?? origin.call) === undefined ? {} : { incarnation }
   const id = { caller, n, path: '' }
-  const first = origin.first ?? nameOfCall(id)
   const { cause, code } = causeOf(error)
   const ifNotRun = code === OVERTAKEN ? origin.resumes : undefined
-  const resumes = isQuarantined(error)
-    ? (origin.resumes ?? attemptOf({ id, failures: attempts - 1 }))
-    : ifNotRun
+  const resumes = keepsCalls ? (origin.resumes ?? attemptOf({ id, failures: seed?.throws })) : ifNotRun
   return services.deadLetter(n, {
-    origin: { ...origin, first, resumes },
+    origin: { ...origin, resumes },
+    seed,
     target,
     ...life,
     method,

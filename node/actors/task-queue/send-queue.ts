@@ -62,9 +62,9 @@ export class SendQueue {
     this.#bytes -= this.#underWay.shift()?.entry.args.length ?? 0
   }
 
-  /** The answer for the first entry, whose method has thrown so often before. Undefined if there was none. */
-  async answer(failures: number): Promise<Delivered | undefined> {
-    if (this.#underWay.length === 0) this.#send({ ...this.first!, failures }, undefined)
+  /** The answer for the first entry, which is given as its failures have left it. Undefined if there was none. */
+  async answer(first: SendEntry): Promise<Delivered | undefined> {
+    if (this.#underWay.length === 0) this.#send(first, undefined)
     this.#follow()
     const { outcome, since, isFollower } = this.#underWay[0]!
     const answer = await outcome
@@ -76,7 +76,7 @@ export class SendQueue {
     this.#underWay = []
     this.#bytes = 0
     this.#window = 1
-    return isFollower ? this.answer(failures) : answer
+    return isFollower ? this.answer(first) : answer
   }
 
   #follow(): void {

@@ -12,6 +12,7 @@
 
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { Seed } from '../../../checkpoint/records/seed.ts'
 import {
   type AlarmEntry,
   ending,
@@ -20,15 +21,18 @@ import {
   type TaskQueue,
   type TaskQueueChange,
 } from '../../../checkpoint/records/task-queue.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
 import { BadInputError, TaskQueueFullError } from '../../api/errors.ts'
 import type { AlarmTime } from '../../api/running-call.ts'
 import type { ScheduledCall } from '../../api/schedule-types.ts'
 import { MAX_AHEAD_MS } from '../../ports/timing.ts'
 import { traceForLater } from '../../ports/tracing.ts'
+import { hashOf } from '../call/keys.ts'
+import { Occurrences } from '../call/nested-calls.ts'
 import type { TaskQueueLists } from '../call/scope.ts'
 import type { Target } from '../call/target.ts'
 import { checkMethod, type TypeInfo } from '../type/type-info.ts'
-import { isBegun } from './alarms.ts'
+import { isBegun, seedOfAlarm } from './alarms.ts'
 import { checkId, MAX_ALARMS, MAX_SEND_BYTES, MAX_SENDS, MIN_INTERVAL_MS, storedArguments } from './limits.ts'
 import { isSameRhythm, nextTime } from './rhythm.ts'
 import { WorkflowsDraft, type WorkflowsDraftInit, withQueued } from './workflows-draft.ts'
@@ -40,7 +44,10 @@ type Call = Pick<AlarmEntry, 'at' | 'every' | 'method' | 'args'>
 /** `isDelay`: its time counts from now. */
 type Wanted = Call & { readonly isDelay: boolean }
 
-export interface TaskQueueDraftInit extends WorkflowsDraftInit {
+export interface TaskQueueDraftInit extends Omit<WorkflowsDraftInit, 'seedFor'> {
+  readonly actor: ActorKey
+  /** A globally unique name for a task number. */
+  readonly nameOf: (n: number) => string
   /** Makes references in arguments usable. */
   readonly makeRef: MakeRef
 }
@@ -48,6 +55,9 @@ export interface TaskQueueDraftInit extends WorkflowsDraftInit {
 export class TaskQueueDraft {
   readonly changes: TaskQueueChange[] = []
   readonly info: TypeInfo
+  /** That of the running work. A hook has none. */
+  seed: (() => Seed) | undefined
+  #caused: Occurrences | undefined
   readonly #init: TaskQueueDraftInit
   /** The alarms that were changed, in their new form. Made on demand, because few calls change any. */
   #changed: Map<string, AlarmEntry | undefined> | undefined
@@ -71,14 +81,26 @@ export class TaskQueueDraft {
   }
 
   get workflows(): WorkflowsDraft {
-    this.#workflows ??= new WorkflowsDraft(this.#init, this.changes, this.#setAtStart !== undefined)
+    this.#workflows ??= new WorkflowsDraft(
+      { ...this.#init, seedFor: (what, n) => this.#seedFor(what) ?? this.#init.nameOf(n) },
+      this.changes,
+      this.#setAtStart !== undefined,
+    )
     return this.#workflows
+  }
+
+  /** The ID for the seed of work that the running work causes [seed-outlasts-restore]. */
+  #seedFor(what: string): string | undefined {
+    this.#caused ??= new Occurrences()
+    return this.seed && hashOf(`${this.seed().id} ${this.#caused.next(what)} ${what}`)
   }
 
   /** Throws TaskQueueFullError. */
   send(target: Target, method: string, args: Uint8Array): void {
     const { key, init } = target
-    this.add({ target: key, incarnation: 0, method, args, init, ...traceForLater() })
+    const { nameOf, take, wall } = this.#init
+    const seed = { id: this.#seedFor(`send ${method} ${key}`) ?? nameOf(take()), at: Math.floor(wall()) }
+    this.add({ target: key, incarnation: 0, method, args, init, seed, ...traceForLater() })
   }
 
   /** Adds a send in any form that a task queue can hold. Throws TaskQueueFullError. */
@@ -119,12 +141,24 @@ export class TaskQueueDraft {
     const givesWay = kept !== undefined && id !== undefined && every === 0 && at > now && isReady(kept, now)
     if (givesWay) {
       const n = take()
-      this.#change(['set', `#${n}`, kept.at, 0, kept.method, kept.args, n])
+      this.#change([
+        'set',
+        `#${n}`,
+        kept.at,
+        0,
+        kept.method,
+        kept.args,
+        n,
+        { seedId: seedOfAlarm(this.#init.actor, kept).id },
+      ])
     }
     // An alarm that stays as it is also keeps its number and its failures.
     else if (kept !== undefined && !isNew && isSame(kept, wanted)) return own
     const time = kept === undefined || givesWay ? at : (kept.plannedAt ?? kept.at)
-    this.#change(['set', own, time, every, method, args, drawn, ...ending(traceForLater())])
+    const seedId =
+      every === 0 && (kept && !givesWay ? kept.seedId : this.#seedFor(`alarm ${method} ${id ?? ''}`))
+    const extras = { ...traceForLater(), ...(seedId && { seedId }) }
+    this.#change(['set', own, time, every, method, args, drawn, ...ending(extras)])
     return own
   }
 

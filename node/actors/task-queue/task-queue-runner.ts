@@ -6,12 +6,12 @@ import { type AlarmEntry, sendLine, type TaskQueueChange } from '../../../checkp
 import { numbersIn } from '../../../checkpoint/records/workflows.ts'
 import { actorCaller } from '../../../mesh/ids.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
-import { hashOf, nameOfCall } from '../call/keys.ts'
+import { hashOf } from '../call/keys.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
 import type { JournalSide } from '../storage/write/journal-writer.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import { Alarms, afterRun } from './alarms.ts'
+import { Alarms, afterRun, seedOfAlarm } from './alarms.ts'
 import { OpenNumbers } from './open-numbers.ts'
 import { Outbox } from './outbox.ts'
 import type { TaskQueueServices } from './services.ts'
@@ -149,7 +149,8 @@ export class TaskQueueRunner {
       take: () => this.#neededNumbers.take(),
       wall: () => clock.wall(),
       withdrawLetter,
-      keyOf: (n) => hashOf(`${meshId()} ${incarnation} ${n} ${key}`),
+      actor: key,
+      nameOf: (n) => hashOf(`${meshId()} ${incarnation} ${n} ${key}`),
     }
   }
 
@@ -162,9 +163,9 @@ export class TaskQueueRunner {
   /** Ends interrupted calls whose keys have expired without a repeat. They would hold down the low-water marks. */
   *#expiredCalls(): Iterable<TaskQueueChange> {
     const wall = this.#services.clock.wall()
-    for (const { id, until, by, isInterrupted } of this.#init.log.taskQueue.calls()) {
+    for (const { id, until, ofStep, isInterrupted } of this.#init.log.taskQueue.calls()) {
       if (until > wall) return
-      if (isInterrupted || by === undefined) yield ['ended', id] // a step's call outlasts any outage
+      if (isInterrupted || !ofStep) yield ['ended', id] // a step's call outlasts any outage
     }
   }
 
@@ -259,6 +260,7 @@ export class TaskQueueRunner {
         const before = taskQueue.workflows.get(change[1])?.steps.get(change[2].name)?.n
         return before && before !== change[2].n ? before : []
       }
+      if (change[0] === 'failed' && change[3]) return [] // [interrupted-call-keeps-number]
       if (change[0] !== 'gone' && change[0] !== 'set' && change[0] !== 'failed') return []
       const n = taskQueue.alarm(change[1])?.n ?? 0
       // A dead letter keeps the number of its alarm [failed-send-is-dead-letter].
@@ -316,7 +318,8 @@ export class TaskQueueRunner {
   }
 
   /** The alarm's run as a call of the actor to itself. */
-  #frameOf({ n, firstN, method, args, trace }: AlarmEntry): CallFrame {
+  #frameOf(alarm: AlarmEntry): CallFrame {
+    const { n, method, args, trace } = alarm
     const call = ownCall(this.#init.entry, n, '')
     const open = this.#neededNumbers
     // Evaluated when the method has its turn: until then, an earlier call may have taken numbers that are not recorded
@@ -329,7 +332,7 @@ export class TaskQueueRunner {
     }
     return {
       ...call,
-      ...(firstN !== undefined && { first: nameOfCall({ ...call.id, n: firstN }) }),
+      seed: seedOfAlarm(call.actor, alarm),
       lowWaterMarks,
       method,
       args,

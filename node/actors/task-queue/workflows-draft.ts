@@ -16,8 +16,8 @@ export interface WorkflowsDraftInit extends Pick<TaskQueueServices, 'withdrawLet
   readonly info: TypeInfo
   /** The next number [task-numbers-increase]. */
   readonly take: () => number
-  /** The key for the workflow that has taken a number. */
-  readonly keyOf: (n: number) => string
+  /** The ID for the seed of new work, which `what` describes and which has taken that number. */
+  readonly seedFor: (what: string, n: number) => string
   /** Wall-clock milliseconds. */
   readonly wall: () => number
 }
@@ -67,7 +67,7 @@ export class WorkflowsDraft implements WorkflowsView {
   }
 
   start(id: string, method: string, values: readonly unknown[]): boolean {
-    const { info, take, keyOf, wall } = this.#init
+    const { info, take, seedFor, wall } = this.#init
     checkId('a workflow', id)
     checkRunnable(info, method)
     const args = storedArguments('a workflow', info.name, method, values)
@@ -83,7 +83,14 @@ export class WorkflowsDraft implements WorkflowsView {
       )
     if (before !== undefined && !open?.isCancelled) this.#remove(before)
     const n = take()
-    const head = { id, key: keyOf(n), method, args, startedAt: Math.floor(wall()), ...traceForLater() }
+    const head = {
+      id,
+      key: seedFor(`workflow ${id}`, n),
+      method,
+      args,
+      startedAt: Math.floor(wall()),
+      ...traceForLater(),
+    }
     this.#set(open?.isCancelled ? { ...open, next: head } : head, n)
     return true
   }

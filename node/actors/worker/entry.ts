@@ -10,6 +10,7 @@ export {
   ActorDiedError,
   ActorError,
   ActorUnavailableError,
+  AmbiguousRerunError,
   BadInputError,
   CallCancelledError,
   CallExpiredError,

@@ -2,8 +2,8 @@
 // data, which structured cloning preserves. Messages of one side arrive in the order in which they were sent.
 
 import type { MessagePort } from 'node:worker_threads'
-import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import type { Referent } from '../../../checkpoint/records/reference.ts'
+import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import type { ChangesOptions } from '../../api/indexes.ts'
@@ -52,8 +52,7 @@ export type ToWorker =
   | ({
       readonly t: 'run'
       readonly run: number
-      readonly id: CallId | undefined
-      readonly first: string | undefined
+      readonly seed: Seed | undefined
       readonly chain: readonly ActorKey[]
       /** Sequence of the state on which it works. */
       readonly sequence: number

@@ -152,14 +152,13 @@ class WorkerExecutor implements Executor {
   #begin(run: number, { kind, method, args: values, base, scope, closure }: Invocation): void {
     const args = own(values)
     const { sequence, durable } = base
-    const { id, chain, taskQueue, cancellation } = scope
+    const { chain, taskQueue, cancellation } = scope
     const hasTaskQueue = taskQueue !== undefined
     this.#post(
       {
         t: 'run',
         run,
-        id,
-        first: scope.first,
+        seed: scope.seed?.(),
         chain,
         sequence,
         durable,

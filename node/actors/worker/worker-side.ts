@@ -147,8 +147,7 @@ export class WorkerSide {
     hasTaskQueue,
     closure,
     place,
-    id,
-    first,
+    seed,
     chain,
   }: ToWorker & { readonly t: 'run' }): void {
     const cancellation = new Cancellation()
@@ -165,8 +164,7 @@ export class WorkerSide {
       base: this.#version(sequence, durable),
       // The peer's thread makes the calls of this run, and knows their low-water marks and time limits.
       scope: {
-        id,
-        first,
+        seed: seed && (() => seed),
         lowWaterMarks: { own: 0, all: 0 },
         chain: ofThisRun,
         deadline: NO_TIME_LIMIT,

@@ -3,11 +3,15 @@
 
 import { hash } from 'node:crypto'
 import { encode } from '../../../checkpoint/records/codec.ts'
+import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { StepEntry, WorkflowHead } from '../../../checkpoint/records/workflows.ts'
 import { actorCaller } from '../../../mesh/ids.ts'
 import { StepTimeoutError } from '../../api/errors.ts'
 import { type RunSpan, tracing } from '../../ports/tracing.ts'
 import { Cancellation } from '../call/cancellation.ts'
+import { hashOf } from '../call/keys.ts'
+import { GRACE_MS, NestedCalls } from '../call/nested-calls.ts'
+import { type Rule, type RunOutcome, ruleFor } from '../call/repeat-rules.ts'
 import { typeOfFrame } from '../messages/error-type.ts'
 import type { FlowRequest } from '../messages/flow-requests.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
@@ -34,11 +38,11 @@ export class Attempt {
   ending: Ending | undefined
   /** Its function has begun and not returned, and is still worth waiting for. */
   isAtWork = false
-  /**
-   * False once its function has ended in time, unless the mesh has failed its last call
-   * [interrupted-step-keeps-number].
-   */
-  isInterrupted = true
+  #outcome: RunOutcome = 'aborted'
+  /** When its function was asked to stop, on the monotonic clock. */
+  #stoppedAt = Number.POSITIVE_INFINITY
+  /** It was not allowed to clean up, so the step may hold a lock until its next attempt. */
+  isUnclean = false
   /** Unique among the attempts of this object. */
   id = ''
   /** The step has made updates that are not stored yet. */
@@ -52,12 +56,17 @@ export class Attempt {
     this.#updated = updated
   }
 
-  /** Call it in the turn that has recorded `step`. Rejects if the actor ends here. */
+  get retry(): Rule['retry'] {
+    return ruleFor('step', this.#outcome).retry
+  }
+
+  /** Call it in the turn that has recorded `step`. `isLast`: no attempt would follow. Rejects if the actor ends here. */
   async run(
     { id: workflow, key, method, trace }: WorkflowHead,
     step: StepEntry,
     closure: number,
     limitMs: number,
+    isLast: () => boolean,
   ): Promise<void> {
     const { entry, info, log, taskQueue, services, waits } = this.#parts
     const { name, attempts: attempt } = step
@@ -66,21 +75,29 @@ export class Attempt {
     await log.whenDurable(log.sequence) // [attempt-after-commit]: the next host has to know of this attempt
     if (this.#isOver) return
     this.#span = tracing.tracer?.run({ type: info.name, method, step: name }, trace)
-    this.#timer = services.clock.setTimer(limitMs, () =>
-      this.fail({ error: toFrame(tooLong(name, limitMs)) }),
-    )
     const args = encode([hash('sha256', `${key} ${name}`).slice(0, 32), attempt, this.id])
     const id = { caller: actorCaller(entry.key, entry.incarnation), n, path: '' }
-    const keyed = { root: id, isInterrupted: false }
+    const seed = (): Seed => seedOfName(key, step)
+    const calls = new NestedCalls({ root: id, seed, ofStep: true, isLast: () => this.#mayCleanUp(isLast()) })
+    let isLate = false
+    const timeOut = (): void => {
+      if (calls.hasCleanedUp) this.#outcome = 'ambiguous'
+      this.fail({ error: toFrame(tooLong(name, limitMs, calls.hasCleanedUp)) })
+    }
+    this.#timer = services.clock.setTimer(limitMs, () => {
+      isLate = true
+      if (!isLast() || !calls.hasCalled) return timeOut()
+      this.#timer = services.clock.setTimer(GRACE_MS, timeOut) // [last-run-cleans-up]
+      this.#askToStop()
+    })
     this.isAtWork = true
     this.#place?.begun()
     const outcome = await invoke(
       this.#parts,
       { kind: 'step', method, workflow, closure, args },
       {
-        id,
-        keyed,
-        ofStep: true,
+        calls,
+        seed,
         lowWaterMarks: { own: 0, all: lowWaterMark },
         cancellation: this.#cancellation,
         goesOn: () => !this.#isOver,
@@ -92,8 +109,24 @@ export class Attempt {
     ).finally(this.#place?.free)
     this.#stopWaiting()
     if (this.#isOver) return
-    this.isInterrupted = keyed.isInterrupted
-    this.#end(outcome)
+    if (isLate) return timeOut()
+    const thrown = calls.ambiguity ?? ('error' in outcome ? outcome.error : undefined)
+    const [how, error] = thrown ? calls.threw(thrown) : (['returned'] as const)
+    this.#outcome = how
+    this.#end(error ? { error } : outcome)
+  }
+
+  /** [last-run-cleans-up] */
+  #mayCleanUp(isLast: boolean): boolean {
+    if (isLast) return !this.#isOver && this.#parts.services.clock.now() < this.#stoppedAt + GRACE_MS
+    this.isUnclean = true
+    this.#wake()
+    return false
+  }
+
+  #askToStop(): void {
+    this.#stoppedAt = Math.min(this.#stoppedAt, this.#parts.services.clock.now())
+    this.#cancellation.cancel()
   }
 
   /** Ends it with an error, whatever its function does or has returned. */
@@ -106,7 +139,7 @@ export class Attempt {
 
   /** Asks its function to stop. One that has not begun never does, and `error` is its outcome. */
   cancel(error: ErrorFrame): void {
-    if (this.isAtWork) this.#cancellation.cancel()
+    if (this.isAtWork) this.#askToStop()
     else if (!this.#isOver) this.fail({ error })
   }
 
@@ -148,7 +181,13 @@ export class Attempt {
   }
 }
 
-const tooLong = (name: string, limitMs: number): Error =>
+/** For a step or a turn of the workflow with that key [seed-outlasts-restore]. */
+export const seedOfName = (
+  key: string,
+  { name, at, throws }: Pick<StepEntry, 'name' | 'at' | 'throws'>,
+): Seed => ({ id: hashOf(`name ${key} ${name}`), at: Math.floor(at), throws })
+
+const tooLong = (name: string, limitMs: number, hasCleanedUp: boolean): Error =>
   new StepTimeoutError(
-    `the step "${name}" did not end within ${limitMs} ms. If it needs more time, give it a larger timeoutMs`,
+    `the step "${name}" did not end within ${limitMs} ms. If it needs more time, give it a larger timeoutMs${hasCleanedUp ? '. It has called actors to clean up, so a retry repeats all its calls without an idempotencyKey' : ''}`,
   )

@@ -32,6 +32,7 @@ import type {
 import { PublicError, WorkflowCancelledError } from '../../api/errors.ts'
 import { sleep } from '../../ports/timing.ts'
 import { Cancellation } from '../call/cancellation.ts'
+import { postponedFor } from '../call/outage.ts'
 import { versionOf } from '../execute/executor.ts'
 import { Footprint, overlap } from '../execute/footprint.ts'
 import type { BranchId, FlowRequest, NameRequest } from '../messages/flow-requests.ts'
@@ -43,7 +44,7 @@ import type { Place } from '../task-queue/places.ts'
 import { begunAmong, failedAfter, reopened } from '../task-queue/workflow-retry.ts'
 import { checkRunnable, endOf } from '../task-queue/workflows-draft.ts'
 import { pauseAfter } from '../type/retry-policy.ts'
-import { Attempt, type Ending } from './attempt.ts'
+import { Attempt, type Ending, seedOfName } from './attempt.ts'
 import { type Branch, Branches, type Fork } from './branches.ts'
 import { Fit, UNDEFINED } from './fit.ts'
 import { type Change, checked, invoke, NOTED, type WorkflowParts } from './parts.ts'
@@ -85,6 +86,7 @@ interface Open extends PromiseWithResolvers<Uint8Array> {
   /** The code has asked for it although it had got the cancellation. */
   readonly isLate: boolean
   attempt?: Attempt | undefined
+  lastAttempt?: Attempt | undefined
   /** Its claim under a limit, until an attempt takes that over. */
   place?: Place | undefined
   /** An `until` has found nothing in the current state. */
@@ -568,6 +570,8 @@ export class WorkflowRun {
     const { name, closure, kind } = open.request
     const taskQueue = this.#parts.taskQueue.draft(undefined)
     taskQueue.workflows.own = this.#head.key
+    const at = this.#now
+    taskQueue.seed = () => seedOfName(this.#head.key, { name, at })
     let mistake: Ending | undefined
     const ask = (request: FlowRequest): Promise<Uint8Array> => {
       if (request.kind === 'mistake') mistake ??= { error: request.error, isMistake: true }
@@ -575,7 +579,11 @@ export class WorkflowRun {
     }
     const { id, method } = this.#head
     const work = { kind: 'write', method, workflow: id, closure, args: NO_ARGUMENTS } as const
-    const ran = await invoke(this.#parts, work, { taskQueue, flow: { place: 'turn', ask } })
+    const ran = await invoke(this.#parts, work, {
+      taskQueue,
+      seed: taskQueue.seed,
+      flow: { place: 'turn', ask },
+    })
     if (mistake !== undefined) return mistake
     if (kind !== 'turn' && 'result' in ran && Buffer.compare(ran.result, UNDEFINED) === 0) return undefined
     if ('result' in ran && ran.patches && !open.branch.isAwaited && (await this.#takes(open, ran.patches)))
@@ -610,26 +618,39 @@ export class WorkflowRun {
   /** An attempt is over: the step has its outcome, or a time for the next one. */
   #attempted(open: Open, ending: Ending): void {
     const { request, attempt } = open
-    const { attempts, lostAttempts = 0 } = this.#stored(open)!
+    const { attempts, lostAttempts = 0, throws = 0, at } = this.#stored(open)!
+    const retry = attempt?.retry ?? 'wait'
+    open.lastAttempt = attempt
     if (attempt !== undefined) this.#suspects.delete(request.name)
     open.attempt = undefined
     if (attempt?.isAtWork) this.#overdue = [...this.#overdue.filter(({ isAtWork }) => isAtWork), attempt]
-    if (attempt?.isInterrupted === false) this.#put(open, { n: 0 }) // [interrupted-step-keeps-number]
+    if ((retry === 'new calls' || retry === 'none') && 'error' in ending)
+      this.#put(open, { n: 0, throws: throws + 1 }) // [interrupted-step-keeps-number]
     if (request.kind !== 'step' || 'result' in ending || isMistake(ending)) return this.#settle(open, ending)
     if (this.#isCancelled(open)) return this.#noteError(open, ending.error, undefined)
     const error = this.#errorOf(ending.error)
     // The result of an earlier call is gone. Only an operator can decide to make that call again.
     const isExpired = (ending.error.cause ?? ending.error).code === 'CALL_EXPIRED'
     // A lost attempt says nothing about the service. But with `attempts: 1`, the app asks for at most one run.
-    const isLost = attempt === undefined && request.retry.attempts > 1
+    const isLost = retry === 'wait' && request.retry.attempts > 1
     if (isLost)
       this.#put(open, { lostAttempts: lostAttempts + 1 }) // [crash-uses-no-attempt]
-    else if (attempts - lostAttempts >= request.retry.attempts || error instanceof PublicError || isExpired)
+    else if (!this.#hasAttemptsLeft(open) || error instanceof PublicError || isExpired || retry === 'none')
       return this.#settle(open, ending)
-    const pauseMs = attempt === undefined ? 0 : pauseAfter(request.retry, attempts - lostAttempts)
+    const pauseMs =
+      attempt === undefined
+        ? 0
+        : isLost
+          ? postponedFor(this.#now - at)
+          : pauseAfter(request.retry, attempts - lostAttempts)
     this.#noteError(open, ending.error, this.#now + pauseMs)
     if (attempt !== undefined)
       this.#parts.warn(`the step "${request.name}" failed, and will be retried`, error)
+  }
+
+  #hasAttemptsLeft(open: Open): boolean {
+    const { attempts = 0, lostAttempts = 0 } = this.#stored(open) ?? {}
+    return open.request.kind === 'step' && attempts - lostAttempts < open.request.retry.attempts
   }
 
   #settle(open: Open, ending: Ending): void {
@@ -669,7 +690,9 @@ export class WorkflowRun {
       else if (stored === undefined) this.#put(open, {})
       return false
     }
-    if (stored?.isRunning || (stored?.dueAt ?? 0) > this.#now || !this.#mayBeginSteps()) return false
+    // Others should not wait through the pause for a lock that only the next attempt can free.
+    const isDue = (stored?.dueAt ?? 0) <= this.#now || open.lastAttempt?.isUnclean
+    if (stored?.isRunning || !isDue || !this.#mayBeginSteps()) return false
     if (!this.#hasPlace(open)) return false
     const { n } = this.#parts.taskQueue.numberOf(stored) // [interrupted-step-keeps-number]
     this.#put(open, { n, attempts: (stored?.attempts ?? 0) + 1, isRunning: true, dueAt: undefined })
@@ -698,7 +721,8 @@ export class WorkflowRun {
     open.attempt = new Attempt(this.#parts, () => this.wake(), this.#updated, open.place)
     open.place = undefined
     this.attempts.add(open.attempt)
-    open.attempt.run(this.#head, this.#stored(open)!, closure, ms).catch(() => {}) // The next object repeats it.
+    const isLast = (): boolean => this.#isCancelled(open) || this.#hasFailed || !this.#hasAttemptsLeft(open)
+    open.attempt.run(this.#head, this.#stored(open)!, closure, ms, isLast).catch(() => {}) // The next object repeats it.
   }
 
   #finish(ending: Ending): void {

@@ -181,6 +181,7 @@ const call = {
   method: 'm',
   args,
   leftMs: 9,
+  seed: { id: '', at: 1 },
 }
 const edge = { actor, at: boot, id, token, from: actor, by: 'm' }
 /** Without stacks, which have the paths of this machine. */

@@ -106,7 +106,7 @@ const taskQueue: TaskQueueData = [
   2,
   [[1, life.actor, 0, 'm', none, none]],
   [['a', 9, 0, 'm', none, 0, 0, { trace: { a: 'b' }, plannedAt: 8 }]],
-  [[false, 'k', 2, callKey, 'm', none, 9]],
+  [[false, 'k', 2, callKey, 'm', none, 9, { id: 's', at: 1 }]],
 ]
 const changes: readonly TaskQueueChange[] = [
   ['send', 3, life.actor, 0, 'm', none, none],
@@ -117,7 +117,7 @@ const changes: readonly TaskQueueChange[] = [
   ['begun', 'a', 4],
   ['failed', 'a', 10],
   ['gone', 'b'],
-  ['entered', 'l', 5, callKey, 'm', none, 9],
+  ['entered', 'l', 5, callKey, 'm', none, 9, { id: 's', at: 1, throws: 1, key: 'k' }],
   ['interrupted', 'l'],
   ['ended', 'k'],
   ['health', { failures: 1, haltedBy: 'why', kills: 1, countedCrashes: 1 }],

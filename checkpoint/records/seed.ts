@@ -1,0 +1,30 @@
+// The identity of a piece of work, from which its idempotency key, its time and its random IDs follow.
+//
+// A backup has an alarm that renews a subscription by a send to the bank. The alarm rings, the disks are lost, and after
+// the restore it rings again. Its task number is another one then, but the bank has to see the same key. So the alarm
+// stores a seed, and the seed of its send follows from that.
+//
+// - [seed-outlasts-restore] A seed is stored with its work, or follows from the seed of the work that has caused it. It
+//   never depends on the owner that runs the work.
+
+import { count, object, optional, text } from '../shapes.ts'
+
+export interface Seed {
+  /** A hash. Empty in a call of an app, whose call ID stands for it: most never need one. */
+  readonly id: string
+  /** When the work was asked for or due, in wall-clock milliseconds. */
+  readonly at: number
+  /** How many earlier attempts have thrown. After each, the calls of the work are new ones. */
+  readonly throws?: number | undefined
+  /** For a call with an idempotency key: a hash that all its repeats share. */
+  readonly key?: string | undefined
+}
+
+export const seed = object<Seed>({
+  id: text(64),
+  at: count,
+  throws: optional(count),
+  key: optional(text(64)),
+})
+
+export const afterThrow = (before: Seed): Seed => ({ ...before, throws: (before.throws ?? 0) + 1 })

@@ -1,0 +1,209 @@
+// The calls that an actor finishes by itself: writes with a key, and writes below a step.
+//
+// `transfer` has credited the shop when its host crashes, and its caller may never ask again. So before its first call to
+// another actor it "enters" the task queue, and the next host runs it from there. call/repeat-rules.ts says what each
+// ending means for that entry. If such a run fails, the same record makes a dead letter, which a repeat withdraws.
+//
+// - [enqueue-before-calling-out] The entry has a number, from which the IDs of the outgoing calls follow in every rerun.
+//   Their targets keep the results until the record that ends the entry is acknowledged [send-open-until-removed].
+// - [enqueued-call-finishes] An entered call runs to its end, even if no caller waits. A new object runs it first, so it
+//   sees the same state.
+// - [step-calls-finish] The table of calls gets the answer of a nested call that has entered, also after a run from the
+//   task queue. Later sends and calls from steps of the same caller wait for it, because they may be meant to undo it.
+
+import type { SettledCall } from '../../../checkpoint/records/call-table.ts'
+import { encode } from '../../../checkpoint/records/codec.ts'
+import { type CallKey, placeOf, type SettledKey } from '../../../checkpoint/records/key-table.ts'
+import { afterThrow, type Seed } from '../../../checkpoint/records/seed.ts'
+import type { CallEntry, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import { actorCaller, actorOfCaller, type CallerId } from '../../../mesh/ids.ts'
+import { hashOf, nameOfCall, seedOf } from '../call/keys.ts'
+import { NestedCalls } from '../call/nested-calls.ts'
+import type { Rule } from '../call/repeat-rules.ts'
+import type { CallScopeInit } from '../call/scope.ts'
+import type { CallFrame } from '../messages/frames.ts'
+import { type ErrorFrame, fromFrame } from '../messages/remote-error.ts'
+import { causeOf } from '../task-queue/failed-work.ts'
+import { FINISH_MS, Finisher, type Receive } from '../task-queue/finisher.ts'
+import type { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
+import { errorIdOf, isFromTaskQueue } from './callers.ts'
+import type { Job } from './jobs.ts'
+import { errorKeyOf, expiryOf } from './keyed-calls.ts'
+import type { LiveActorInit } from './live-actor-init.ts'
+
+/** What the end of such a write adds to the log. */
+export interface Ending {
+  readonly line?: SettledKey | undefined
+  readonly call?: SettledCall | undefined
+  readonly changes: readonly TaskQueueChange[]
+}
+
+/** What entered calls ask of their live actor. */
+interface Delegate {
+  readonly receive: Receive
+  /** Drops the work if the actor leaves first. */
+  inTurn(work: () => void): void
+  /** Only in a turn, because sends must be recorded in the order of their numbers. */
+  commit(changes: readonly TaskQueueChange[]): void
+}
+
+const entryIdOf = ({ id, key }: CallFrame): string => (key ? `${placeOf(key)} ${key.digest}` : nameOfCall(id))
+
+export class EnteredCalls {
+  readonly finisher: Finisher
+  readonly #init: LiveActorInit
+  readonly #taskQueue: TaskQueueRunner
+  readonly #delegate: Delegate
+
+  constructor(init: LiveActorInit, taskQueue: TaskQueueRunner, delegate: Delegate) {
+    this.finisher = new Finisher(init, delegate.receive, (entry, error) => this.#giveUp(entry, error))
+    this.#delegate = delegate
+    this.#init = init
+    this.#taskQueue = taskQueue
+  }
+
+  entryOf(frame: CallFrame): CallEntry | undefined {
+    const { taskQueue } = this.#init.log
+    if (taskQueue.callCount === 0) return undefined
+    return isFromTaskQueue(frame.id) ? this.finisher.entryOf(frame.id.n) : taskQueue.call(entryIdOf(frame))
+  }
+
+  /** Why a call that has its turn must not run now. Undefined if it may. */
+  obstacleOf(frame: CallFrame): string | undefined {
+    if (this.entryOf(frame) !== undefined) return undefined
+    if (isFromTaskQueue(frame.id)) return 'a repeat has finished it'
+    return this.finisher.holdsBack(frame)
+      ? 'an earlier call of its caller has to be finished first'
+      : undefined
+  }
+
+  /** Its caller gets the error of a run from the task queue, so that needs no dead letter. */
+  withdrawLetter({ id }: CallFrame): void {
+    this.#delegate.commit([this.#withdrawal(nameOfCall(id))])
+  }
+
+  /** Call this before the method can take task numbers, which must not be below the low-water mark of its calls. */
+  scopeOf(job: Job, goesOn: () => boolean, isGivenUp: () => boolean): Partial<CallScopeInit> {
+    const { log, services } = this.#init
+    const { frame } = job
+    const { method, args, key } = frame
+    const entry = this.entryOf(frame)
+    const by = frame.id.path === '' || isFromTaskQueue(frame.id) ? entry?.by : frame.id
+    const ofStep = entry?.ofStep ?? frame.ofStep
+    const { n, lowWaterMark } = this.#taskQueue.numberOf(entry) // [enqueue-before-calling-out]
+    const deadline = key ? Math.max(job.deadline, services.clock.now() + FINISH_MS) : job.deadline
+    const seed = (): Seed => entry?.seed ?? seedOf(frame)
+    const takeover = this.#takeover(entry)
+    const gate = async (): Promise<void> => {
+      if (!goesOn()) return
+      job.isEntered = true // [enqueued-call-finishes]
+      job.deadline = Math.max(job.deadline, deadline)
+      const id = entry?.id ?? entryIdOf(frame)
+      const until = this.#until(key)
+      const changes = [['entered', id, n, key, method, args, until, seed(), by, ofStep] as const, ...takeover]
+      await this.#taskQueue.record(changes, () => log.commitTaskQueue(changes)) // the commit also proves ownership
+    }
+    return {
+      seed,
+      calls: new NestedCalls({ root: { caller: this.#self, n, path: '' }, seed, ofStep }),
+      lowWaterMarks: { own: 0, all: lowWaterMark },
+      deadline,
+      gate,
+      // A run that ends without a record may be repeated by this very object [interrupted-call-keeps-number].
+      isOver: () => !goesOn() && (!job.isRecorded || isGivenUp()),
+    }
+  }
+
+  /** [keyed-write-once], [step-calls-finish] */
+  returned({ frame }: Job, result: Uint8Array): Ending {
+    const { key, lowWaterMarks } = frame
+    const entry = this.entryOf(frame)
+    return {
+      line: key && { ...key, until: this.#until(key), result, isError: false },
+      call: isFromTaskQueue(frame.id) && entry?.by ? { ...entry.by, lowWaterMarks, result } : undefined,
+      changes: this.#end(entry),
+    }
+  }
+
+  /** Carries out the rule for a run that has not returned. `hearer` waits for its error. Undefined if it needs no record. */
+  threw({ frame }: Job, { record, retry }: Rule, error: ErrorFrame, hearer = frame): Ending | undefined {
+    const { key, lowWaterMarks } = frame
+    const entry = this.entryOf(frame)
+    const lineFor = (its: CallKey): Ending => ({
+      line: { ...its, until: this.#until(its), result: encode(error), isError: true },
+      changes: this.#end(entry),
+    })
+    if (entry === undefined) return key && record === 'error' ? lineFor(key) : undefined // It has called nobody.
+    if (retry === 'finish') this.finisher.postpone(entry)
+    if (record === 'nothing') return undefined
+    if (key && record === 'error for ID') return lineFor(errorKeyOf(hearer, key))
+    if (key?.isSession && record === 'error') return lineFor(key) // Its client will ask for it.
+    const letter = isFromTaskQueue(frame.id) ? [this.#letter(entry, error, record === 'paused')] : []
+    if (record === 'paused') return { changes: [['interrupted', entry.id], ...letter] }
+    const result = encode({ kind: 'error', error })
+    const ending = key
+      ? lineFor(key)
+      : { call: { ...errorIdOf(entry.by ?? frame.id), lowWaterMarks, result }, changes: this.#end(entry) }
+    return { ...ending, changes: [...ending.changes, ...letter] }
+  }
+
+  #giveUp(entry: CallEntry, error: ErrorFrame): void {
+    this.#delegate.inTurn(() => {
+      if (this.#init.log.taskQueue.call(entry.id) !== entry) return
+      this.#delegate.commit([['interrupted', entry.id], this.#letter(entry, error, true)])
+    })
+  }
+
+  /** The retry of a paused call resumes it, by its key or its number. That of any other is a new call. */
+  #letter(
+    { id, n, key, by, seed, method, args }: CallEntry,
+    error: ErrorFrame,
+    isPaused: boolean,
+  ): TaskQueueChange {
+    const { entry, services } = this.#init
+    const resuming = key ? { key } : { resumes: { caller: this.#self, n, path: '' } }
+    return services.taskQueue.deadLetter(this.#taskQueue.numberOf(undefined).n, {
+      origin: {
+        from: by && actorOfCaller(by.caller)?.actor,
+        call: this.#letterName(id),
+        ...(isPaused && resuming),
+      },
+      seed: isPaused ? seed : afterThrow(seed),
+      target: entry.key,
+      incarnation: entry.incarnation,
+      method,
+      args,
+      init: new Uint8Array(),
+      attempts: 1,
+      ...causeOf(fromFrame(error, services.makeRef)),
+    })
+  }
+
+  #end(entry: CallEntry | undefined): readonly TaskQueueChange[] {
+    return entry === undefined ? [] : [['ended', entry.id], ...this.#takeover(entry)]
+  }
+
+  /** A repeat that resumes a paused call withdraws that call's dead letter. */
+  #takeover(entry: CallEntry | undefined): readonly TaskQueueChange[] {
+    return entry?.isInterrupted ? [this.#withdrawal(entry.id)] : []
+  }
+
+  /** Has no effect if the call has no dead letter. */
+  #withdrawal(entryId: string): TaskQueueChange {
+    const { n } = this.#taskQueue.numberOf(undefined)
+    return this.#init.services.taskQueue.withdrawLetter(n, this.#letterName(entryId))
+  }
+
+  #letterName(entryId: string): string {
+    return hashOf(`${entryId} ${this.#self}`)
+  }
+
+  #until(key: CallKey | undefined): number {
+    return expiryOf(key, this.#init.services.taskQueue.clock.wall())
+  }
+
+  get #self(): CallerId {
+    const { key, incarnation } = this.#init.entry
+    return actorCaller(key, incarnation)
+  }
+}

@@ -1,0 +1,178 @@
+// The calls that one run of a method or a step makes: their IDs, by which a rerun finds the first results
+// (checkpoint/records/sibling-calls.ts), and how they have ended, which decides about a retry (repeat-rules.ts).
+//
+// - [last-run-cleans-up] After an abort, a run may make calls only if no rerun follows, which would rely on their first
+//   results. It may then call further methods of the actors that it has called. So `finally` frees a lock, while a loop
+//   stops, and no work begins at other actors.
+
+import { hash } from 'node:crypto'
+import type { CallId } from '../../../checkpoint/records/call-table.ts'
+import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
+import { type CallKey, placeOf } from '../../../checkpoint/records/key-table.ts'
+import { isPlain } from '../../../checkpoint/records/patches.ts'
+import type { Seed } from '../../../checkpoint/records/seed.ts'
+import { contentOf, readPath, writePath } from '../../../checkpoint/records/sibling-calls.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import { hash53 } from '../../../mesh/placement/hash.ts'
+import { AmbiguousRerunError, MeshError } from '../../api/errors.ts'
+import type { ErrorAnswer } from '../messages/frames.ts'
+import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
+import { derivedKey, hashOf } from './keys.ts'
+import type { RunOutcome } from './repeat-rules.ts'
+import type { Target } from './target.ts'
+
+/** An aborted run has this long to clean up. Then its actor goes on without it. */
+export const GRACE_MS = 5000
+/** These bound the cost of a path. Values beyond them tell no calls apart, which can only make a rerun ambiguous. */
+const MOST_VALUES = 16
+const MOST_BYTES = 16 * 1024
+/** 72 bits, in base64: paths have to differ only within one root call. */
+const PART_LENGTH = 12
+/** The codes of calls that have got no answer from their method. A later run may get one. */
+const TRANSIENT: ReadonlyMap<string | undefined, 'outage' | 'unanswered'> = new Map([
+  ['ACTOR_UNAVAILABLE', 'outage'],
+  ['MESH_UNAVAILABLE', 'outage'],
+  ['CALL_TIMEOUT', 'unanswered'],
+  ['MAILBOX_FULL', 'unanswered'],
+  ['OVERLOADED', 'unanswered'],
+  ['QUARANTINED', 'unanswered'],
+])
+
+export interface NestedCallsInit {
+  /** The IDs of the calls follow from this one. */
+  readonly root: CallId
+  readonly seed: () => Seed
+  /** It is a step, or stems from one. */
+  readonly ofStep?: true | undefined
+  /** For a keyed read: the key from which its calls derive theirs [keyed-read-stores-nothing]. */
+  readonly ofRead?: CallKey | undefined
+  /** Asked when an aborted run wants to clean up. True if no rerun follows. */
+  readonly isLast?: (() => boolean) | undefined
+}
+
+export interface NestedCall {
+  readonly target: Target
+  readonly method: string
+  readonly args: Uint8Array
+  readonly key?: CallKey | undefined
+  readonly system?: true | undefined
+}
+
+export class NestedCalls {
+  readonly init: NestedCallsInit
+  /** For a test mesh. */
+  onCall: ((id: CallId, call: NestedCall) => void) | undefined
+  /** The run ends with this error, even if its code catches it: it may have got the result of another call before. */
+  ambiguity: ErrorFrame | undefined
+  hasCleanedUp = false
+  /** Made on demand, because most runs call nobody. */
+  #made: { readonly counts: Occurrences; readonly methods: Map<ActorKey, Set<string>> } | undefined
+  /** Defined if the mesh has failed a call, and none has begun since. */
+  #last: 'refused' | 'unanswered' | 'outage' | undefined
+  /** A write that may or may not have taken effect. */
+  #unknown: string | undefined
+
+  constructor(init: NestedCallsInit) {
+    this.init = init
+  }
+
+  get hasCalled(): boolean {
+    return this.#made !== undefined
+  }
+
+  /** [last-run-cleans-up] */
+  mayCleanUp({ key }: Target, method: string): boolean {
+    const may = this.#made?.methods.get(key)?.has(method) === false && this.init.isLast?.() === true
+    this.hasCleanedUp ||= may
+    return may
+  }
+
+  /** Names the next call. */
+  begin(call: NestedCall): { readonly id: CallId; readonly seed: Seed; readonly key: CallKey | undefined } {
+    const { target, method, key } = call
+    const { root, ofRead } = this.init
+    this.#last = undefined
+    this.#made ??= { counts: new Occurrences(), methods: new Map() }
+    const { counts, methods } = this.#made
+    if (!this.hasCleanedUp) methods.set(target.key, (methods.get(target.key) ?? new Set()).add(method))
+    const to = JSON.stringify([target.key, method, key && placeOf(key)])
+    const [above, before, args] = [readPath(root.path), counts.next(to), partOf(call.args)]
+    const path = writePath({
+      route: partOf(`${above?.route ?? root.path} ${to}`),
+      position: above ? `${above.position}-${before}` : `${before}`,
+      parent: above ? partOf(contentOf(above)) : '',
+      args,
+      times: `${counts.next(args + to)}`,
+      values: valuesIn(call.args),
+    })
+    const id = { caller: root.caller, n: root.n, path }
+    const own = this.init.seed()
+    const seed = { id: hashOf(`${own.id} ${own.throws ?? 0} ${before} ${to}`), at: own.at }
+    this.onCall?.(id, call)
+    return {
+      id,
+      seed,
+      key: key ?? (ofRead && !call.system ? derivedKey(seed, ofRead, method, call.args) : undefined),
+    }
+  }
+
+  failed({ target, method, key }: NestedCall, error: unknown, answer: ErrorAnswer | undefined): void {
+    if (error instanceof AmbiguousRerunError) this.ambiguity ??= toFrame(error)
+    if (answer !== undefined && !answer.isRefusal && !answer.isInterrupted) return // Its method has thrown.
+    const ofMesh = error instanceof MeshError ? error : undefined
+    const how = answer?.isPostponed
+      ? 'outage'
+      : answer?.isInterrupted
+        ? 'unanswered'
+        : TRANSIENT.get(ofMesh?.code)
+    this.#last = how ?? this.#last ?? 'refused'
+    const isHarmless = key !== undefined || target.info?.readOnly.has(method) === true
+    if (
+      how !== undefined &&
+      !isHarmless &&
+      (answer?.isInterrupted || answer?.isPostponed || ofMesh?.executed !== 'no')
+    )
+      this.#unknown = `${target.key}.${method}`
+  }
+
+  /** How the run has ended, if it has thrown that in time, and the error to report. */
+  threw(error: ErrorFrame): readonly [RunOutcome, ErrorFrame] {
+    if (this.ambiguity !== undefined) return ['ambiguous', this.ambiguity]
+    const last = this.#last ?? 'threw'
+    if (last === 'outage' || last === 'unanswered' || this.#unknown === undefined || !isTransient(error))
+      return [last, error]
+    const doubt = new AmbiguousRerunError(
+      `${this.#unknown} has not answered, and may have taken effect. Its caller has made further calls and then failed, so a retry could repeat it. Check its effect before you retry. To have such work retried, give that call an idempotencyKey`,
+    )
+    return ['ambiguous', toFrame(doubt)]
+  }
+}
+
+/** Numbers the occurrences of each text, from 0. */
+export class Occurrences {
+  readonly #counts = new Map<string, number>()
+
+  next(text: string): number {
+    const before = this.#counts.get(text) ?? 0
+    this.#counts.set(text, before + 1)
+    return before
+  }
+}
+
+const partOf = (data: string | Uint8Array): string => hash('sha256', data, 'base64url').slice(0, PART_LENGTH)
+
+const isTransient = ({ code, cause }: ErrorFrame): boolean =>
+  TRANSIENT.has(code) || (cause !== undefined && isTransient(cause))
+
+/** Short hashes of the first values in the arguments, the outer ones first. */
+function valuesIn(args: Uint8Array): readonly string[] {
+  const hashes: string[] = []
+  const open = args.length > MOST_BYTES ? [] : [decodeUser(args, ({ type, name }) => `${type}/${name}`)]
+  for (const value of open) {
+    if (hashes.length === MOST_VALUES) break
+    const isObject = typeof value === 'object' && value !== null
+    if (isObject && (Array.isArray(value) || isPlain(value))) open.push(...Object.values(value))
+    else hashes.push((hash53(isObject ? partOf(encode(value)) : String(value)) % 36 ** 5).toString(36))
+  }
+  return hashes
+}

@@ -1,0 +1,50 @@
+import { expect, test } from 'vitest'
+import { InvariantError } from '../../../mesh/invariant.ts'
+import { type CallKind, isFinished, OUTCOMES, RULES, ruleFor } from './repeat-rules.ts'
+
+const cells = (Object.keys(RULES) as CallKind[]).flatMap((kind) =>
+  RULES[kind].flatMap((rule, column) => (rule ? { kind, outcome: OUTCOMES[column]!, ...rule } : [])),
+)
+type Cell = (typeof cells)[number]
+
+test.each<[string, (cell: Cell) => boolean, (cell: Cell) => boolean]>([
+  [
+    '[new-calls-only-after-throw]',
+    ({ retry }) => retry === 'new calls',
+    ({ outcome }) => ['threw', 'unheard', 'refused'].includes(outcome),
+  ],
+  [
+    'a throw may have undone its calls',
+    ({ outcome }) => outcome === 'threw',
+    ({ retry }) => retry === 'new calls' || retry === 'none',
+  ],
+  ['nothing ambiguous is retried', ({ outcome }) => outcome === 'ambiguous', ({ retry }) => retry === 'none'],
+  [
+    '[interrupted-call-keeps-number]',
+    ({ retry }) => ['same calls', 'wait', 'finish'].includes(retry),
+    ({ record }) => record === 'nothing' || record === 'paused',
+  ],
+  [
+    'only an entry can be paused or finished',
+    ({ record, retry }) => record === 'paused' || retry === 'finish',
+    ({ kind }) => isFinished(kind),
+  ],
+  [
+    'no entry is left behind',
+    ({ kind, record }) => isFinished(kind) && record === 'nothing',
+    ({ retry }) => retry === 'finish',
+  ],
+  [
+    'a call that hangs does not block its actor again and again',
+    ({ outcome }) => outcome === 'overran',
+    ({ retry }) => retry !== 'finish',
+  ],
+])('%s', (_, applies, holds) => {
+  expect(cells.some(applies)).toBe(true)
+  expect(cells.filter((cell) => applies(cell) && !holds(cell))).toEqual([])
+})
+
+test('every row is whole, and an empty cell is asserted', () => {
+  for (const row of Object.values(RULES)) expect(row).toHaveLength(OUTCOMES.length)
+  expect(() => ruleFor('plain', 'overran')).toThrow(InvariantError)
+})

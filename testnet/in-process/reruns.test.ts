@@ -1,0 +1,275 @@
+// Work runs again, and passes other times and random values [rerun-finds-first-call]. Or its time ends while it holds a lock.
+
+import { randomUUID } from 'node:crypto'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { Actor, type ActorContext } from '../../node/api/actor.ts'
+import type { StepOptions, Workflow } from '../../node/api/workflow-types.ts'
+import { createTestMesh, everyCrash } from './index.ts'
+
+let work: (context: ActorContext, run: number) => Promise<unknown>
+let runs = 0
+let afterAdd: (() => unknown) | undefined
+const keys: string[] = []
+
+class Book extends Actor {
+  static readonly options = { readOnly: ['lines'] }
+  override state = { lines: [] as string[] }
+  lines(): string[] {
+    return this.state.lines
+  }
+  add(line: string, _note?: unknown): number {
+    return this.state.lines.push(line)
+  }
+  free(): void {
+    this.add('freed')
+  }
+  end(_note: unknown): void {
+    keys.push('ended')
+    this.context.deleteSelf()
+  }
+  /** Changes nothing itself. */
+  async forward(to: string, line: string, note?: unknown): Promise<void> {
+    await this.context.actor(Book, to).add(line, note)
+    const once = afterAdd
+    afterAdd = undefined
+    await once?.()
+  }
+  charge(_note: unknown): void {
+    keys.push(this.context.idempotencyKey)
+  }
+}
+
+let isBroken = false
+class Fragile extends Book {
+  protected override onActivate(): void {
+    if (isBroken) throw new Error('no start')
+  }
+}
+
+class Clerk extends Actor {
+  override state = { done: 0 }
+  async begin(by: string, options: StepOptions): Promise<void> {
+    if (by === 'step') this.workflows.start('work', this._run, options)
+    else if (by === 'alarm') this.schedule.after(0, this.work)
+    else await this.context.actor(Clerk, 'one').send.work()
+  }
+  cancel(): void {
+    this.workflows.cancel('work')
+  }
+  async work(): Promise<void> {
+    await work(this.context, ++runs)
+    this.state.done++
+  }
+  async _run(flow: Workflow, options: StepOptions): Promise<void> {
+    await flow.step('work', () => work(this.context, ++runs), options)
+  }
+}
+
+const options = { actors: { Book, Clerk, Fragile }, log() {} }
+const TASKS = ['send', 'alarm', 'step']
+const KINDS = ['call', 'keyed call', ...TASKS]
+const never = () => new Promise(() => {})
+const aborted = ({ signal }: ActorContext) =>
+  new Promise((_, reject) => signal.addEventListener('abort', reject))
+
+async function start(by: string, code: typeof work, limits: StepOptions = {}) {
+  const mesh = await createTestMesh(options)
+  onTestFinished(() => mesh.close())
+  work = code
+  runs = 0
+  keys.length = 0
+  const clerk = mesh.actor(Clerk, 'one')
+  const called = TASKS.includes(by)
+    ? clerk.begin(by, limits)
+    : clerk
+        .with({ timeoutMs: limits.timeoutMs ?? 30_000, ...(by === 'keyed call' && { idempotencyKey: 'k' }) })
+        .work()
+  const failure = called.then(
+    () => [],
+    ({ code }) => [code],
+  )
+  const until = async (holds: () => boolean): Promise<void> => {
+    while (!holds()) await mesh.actor(Book, 'clock').add('')
+  }
+  const end = async (wait: '2 minutes' | '10s' = '2 minutes') => {
+    await mesh.advance(wait)
+    const errors = [...(await failure), ...(await mesh.node.deadLetters()).map(({ code }) => code)]
+    const [shop, lock] = await Promise.all(['shop', 'lock'].map((name) => mesh.actor(Book, name).lines()))
+    return { shop: shop!.join(), lock: lock!.join(), errors }
+  }
+  return { mesh, clerk, until, end }
+}
+
+/** Its host crashes at the end of the first run. */
+async function crashing(by: string, code: typeof work) {
+  let hangs = false
+  const { mesh, clerk, until, end } = await start(by, async (context, run) => {
+    await code(context, run)
+    hangs = true
+    if (run === 1) await never()
+  })
+  await until(() => hangs)
+  await mesh.crash(mesh.hostOf(clerk))
+  return end()
+}
+
+describe.each(KINDS)('the rerun of a %s', (by) => {
+  test('gets the first results, although it passes other times and IDs', async () => {
+    const results: number[] = []
+    const ended = await crashing(by, async ({ actor }) => {
+      for (const item of ['a', 'b']) results.push(await actor(Book, 'shop').add(item, { at: new Date() }))
+      await actor(Book, 'between').forward('shop', 'c', randomUUID())
+      await actor(Book, 'between').with({ idempotencyKey: 'd' }).forward('shop', 'd', Date.now())
+      await actor(Book, 'bank').charge(Math.random())
+      await actor(Book, 'cart').end(Math.random())
+    })
+    expect(ended).toMatchObject({ shop: 'a,b,c,d', errors: [] })
+    expect(results).toEqual([1, 2, 1, 2])
+    expect(keys).toEqual([expect.any(String), 'ended'])
+  })
+
+  test('has the same time and random IDs', async () => {
+    const seen: unknown[][] = []
+    await crashing(by, async (context) =>
+      seen.push([context.time, context.randomUUID(), context.randomUUID()]),
+    )
+    expect(seen).toEqual([seen[0], seen[0]])
+    expect(seen[0]![1]).toMatch(/^[\da-f]{8}-[\da-f]{4}-4[\da-f]{3}-8[\da-f]{3}-[\da-f]{12}$/)
+    expect(seen[0]![1]).not.toBe(seen[0]![2])
+  })
+
+  test('[ambiguous-rerun-fails]: fails for good if it goes on with other items, even if it catches that', async () => {
+    const ended = await crashing(by, async ({ actor }, run) => {
+      for (const item of run === 1 ? 'ab' : 'c')
+        await actor(Book, 'shop')
+          .add(item)
+          .catch(() => {})
+    })
+    expect([ended.shop, ...new Set(ended.errors), runs]).toEqual(['a,b', 'AMBIGUOUS_RERUN', 2])
+  })
+})
+
+test('a later call shows that a match was wrong', async () => {
+  const ended = await crashing('send', async ({ actor }, run) => {
+    for (const item of run === 1 ? 'a' : 'ba') await actor(Book, 'shop').add(item, new Date())
+  })
+  expect(ended).toMatchObject({ shop: 'a', errors: ['AMBIGUOUS_RERUN'] })
+})
+
+test('with a key for each item, a rerun may change the items and their order', async () => {
+  const ended = await crashing('step', async ({ actor }, run) => {
+    for (const item of run === 1 ? 'ab' : 'cb')
+      await actor(Book, 'shop').with({ idempotencyKey: item }).add(item, new Date())
+  })
+  expect(ended).toMatchObject({ shop: 'a,b,c', errors: [] })
+})
+
+test('equal arguments are found in any order, at every depth', async () => {
+  const ended = await crashing('call', async ({ actor }, run) => {
+    for (const to of run === 1 ? ['shop', 'lock'] : ['lock', 'shop'])
+      await actor(Book, 'between').forward(to, 'a')
+  })
+  expect(ended).toEqual({ shop: 'a', lock: 'a', errors: [] })
+})
+
+test.each(TASKS)('[outage-uses-no-attempt]: a %s waits for an actor that is away', async (by) => {
+  let isReady = false
+  const { mesh, end } = await start(by, async ({ actor }) => {
+    if (!isReady) throw new Error('not yet')
+    await actor(Book, 'shop').add('paid')
+    await actor(Fragile, 'one').with({ timeoutMs: 1000 }).add('a')
+  })
+  await mesh.actor(Fragile, 'one').add('first')
+  isBroken = true
+  await mesh.node.restartActor(Fragile, 'one')
+  isReady = true
+  await mesh.advance('1 minute')
+  expect(runs).toBeGreaterThan(6)
+  isBroken = false
+  expect(await end()).toMatchObject({ shop: 'paid', errors: [] })
+  expect(await mesh.actor(Fragile, 'one').lines()).toEqual(['first', 'a'])
+})
+
+describe('everyCrash', () => {
+  const tryAll = () =>
+    everyCrash({ ...options, only: (crash) => /^before \d+$/.test(crash) }, (mesh) =>
+      mesh.actor(Clerk, 'one').work(),
+    )
+
+  test('rejects a rerun that calls another actor', async () => {
+    work = ({ actor }) => actor(Book, randomUUID()).add('a')
+    await expect(tryAll()).rejects.toThrow(
+      /The rerun of Clerk\/one.work does not repeat its call of Book\/.*randomUUID/,
+    )
+  })
+
+  test('accepts names from the context, and mentions other arguments', async () => {
+    work = (context) => context.actor(Book, context.randomUUID()).add('a', Math.random())
+    expect(await tryAll()).toContainEqual(expect.stringContaining('passed other arguments'))
+  })
+})
+
+describe('a time limit', () => {
+  const locked =
+    (inside: typeof work): typeof work =>
+    async (context, run) => {
+      const lock = context.actor(Book, 'lock')
+      await lock.add('taken')
+      try {
+        await inside(context, run)
+      } finally {
+        await lock.free()
+      }
+    }
+  const slowAtFirst = locked(async (context, run) => {
+    await context.actor(Book, 'shop').add('paid')
+    if (run === 1) await aborted(context)
+  })
+  const payLate: typeof work = ({ actor }) =>
+    actor(Book, 'between').with({ timeoutMs: 1000 }).forward('shop', 'paid')
+  const ONCE = { shop: 'paid', lock: 'taken,freed' }
+
+  test('hands the lock of a step to its next attempt, without a pause', async () => {
+    const { end } = await start('step', slowAtFirst, { timeoutMs: 2000, delayMs: 60_000 })
+    expect(await end('10s')).toEqual({ ...ONCE, errors: [] })
+  })
+
+  test.each([
+    ['step', 'STEP_TIMEOUT'],
+    ['call', 'CALL_TIMEOUT'],
+  ])('[last-run-cleans-up]: lets the last run of a %s free its lock', async (by, code) => {
+    const { end } = await start(by, slowAtFirst, { timeoutMs: 2000, attempts: 1 })
+    expect(await end()).toEqual({ ...ONCE, errors: [code] })
+  })
+
+  test('so does a cancellation, which stops a loop at once', async () => {
+    let [calls, late] = [0, 0]
+    const { clerk, until, end } = await start(
+      'step',
+      locked(async ({ actor, signal }) => {
+        for (; ; calls++) {
+          const isLate = signal.aborted
+          await actor(Book, 'shop').add('paid')
+          if (isLate) late++
+        }
+      }),
+    )
+    await until(() => calls > 0)
+    await clerk.cancel()
+    expect(await end()).toMatchObject({ lock: 'taken,freed', errors: [] })
+    expect(late).toBe(0)
+  })
+
+  test.each(TASKS)('[new-calls-only-after-throw]: of a call in a %s doubles nothing', async (by) => {
+    afterAdd = never
+    const { end } = await start(by, payLate)
+    expect(await end()).toMatchObject({ shop: 'paid', errors: [] })
+    expect(runs).toBeGreaterThan(1)
+  })
+
+  test.each(TASKS)('nor if that %s then frees a lock', async (by) => {
+    afterAdd = never
+    const { end } = await start(by, locked(payLate))
+    expect(await end()).toEqual({ ...ONCE, errors: ['AMBIGUOUS_RERUN'] })
+  })
+})

@@ -1,0 +1,83 @@
+// Compares the runs of each method and step, for `everyCrash`. A method that makes an actor with a random name makes a
+// second one in its rerun. No peer can see that: the host that knew the first name is gone. A test mesh has seen both runs.
+
+import type { CallId } from '../../checkpoint/records/call-table.ts'
+import { readPath } from '../../checkpoint/records/sibling-calls.ts'
+import { nameOfCall } from '../../node/actors/call/keys.ts'
+import type { OnRun } from './runs.ts'
+
+interface Call {
+  readonly id: string
+  /** Its actor and method. */
+  readonly to: string
+  /** The same for a call and its repeat. */
+  readonly place: string
+  readonly args: string
+}
+
+interface Work {
+  readonly name: string
+  /** Those of all its runs. */
+  readonly calls: Call[]
+  /** Those of the last run that has returned. */
+  final?: readonly Call[]
+}
+
+const ADVICE = 'Take times and IDs from this.context.time and this.context.randomUUID()'
+
+export class Reruns {
+  readonly #works = new Map<string, Work>()
+  readonly #recorded = new Set<string>()
+
+  readonly onRun: OnRun = ({ method, kind, scope: { calls, chain } }) => {
+    if (calls === undefined) return undefined
+    const { id, throws = 0 } = calls.init.seed()
+    const name = `${kind === 'step' ? 'a step of ' : ''}${chain.at(-1)}.${method}`
+    const work = this.#works.get(`${id} ${throws}`) ?? { name, calls: [] }
+    this.#works.set(`${id} ${throws}`, work)
+    const own: Call[] = []
+    calls.onCall = (callId, call) => {
+      const { route, position, args } = readPath(callId.path)!
+      const made = {
+        id: nameOfCall(callId),
+        to: `${call.target.key}.${call.method}`,
+        place: `${route} ${position}`,
+        args,
+      }
+      own.push(made)
+      work.calls.push(made)
+    }
+    return () => {
+      work.final = own
+    }
+  }
+
+  recorded(call: CallId): void {
+    this.#recorded.add(nameOfCall(call))
+  }
+
+  /** A sentence for each call that has taken effect, and that the last run has not made. */
+  get missed(): readonly string[] {
+    return this.#effects().flatMap(({ name, final, call }) =>
+      final.some(({ place }) => place === call.place)
+        ? []
+        : `The rerun of ${name} does not repeat its call of ${call.to}, whose effect stays. It calls ${[...new Set(final.map(({ to }) => to))].join(', ') || 'nothing'}. ${ADVICE}, or use a send`,
+    )
+  }
+
+  /** The same for calls that it has made with other arguments. */
+  get changed(): readonly string[] {
+    return this.#effects().flatMap(({ name, final, call }) =>
+      final.some(({ place }) => place === call.place) &&
+      !final.some(({ to, args }) => to === call.to && args === call.args)
+        ? `The rerun of ${name} passed other arguments to ${call.to}, and those of its first run count`
+        : [],
+    )
+  }
+
+  #effects() {
+    return [...this.#works.values()].flatMap(({ name, calls, final }) =>
+      calls.flatMap((call) => (final && this.#recorded.has(call.id) ? { name, final, call } : [])),
+    )
+  }
+}
