@@ -10,6 +10,7 @@ import { indexes } from './cases/indexes.ts'
 import { largeCalls } from './cases/large-calls.ts'
 import { reads } from './cases/reads.ts'
 import { recovery, restore } from './cases/recovery.ts'
+import { registry } from './cases/registry.ts'
 import { shapes } from './cases/shapes.ts'
 import { activation, spawn } from './cases/spawn.ts'
 import { start } from './cases/start.ts'
@@ -35,6 +36,7 @@ export const allCases = (dayOptions: DayOptions): readonly Case[] => [
   activation,
   recovery,
   restore,
+  registry,
   strangers,
   start,
   idle,

@@ -18,11 +18,12 @@ import type { Env } from './env.ts'
 import type { LogKey, PeerId } from './ids.ts'
 import { invariant } from './invariant.ts'
 import type { JournalClass, LogCopy } from './log-types.ts'
-import { added, isMostlyHistory, NOTHING, type Size } from './logs/journal-size.ts'
+import { added, isMostlyHistory, journalBytesFor, NOTHING, type Size } from './logs/journal-size.ts'
 import { LogWriter } from './logs/writer.ts'
 import type { LogMessage } from './messages.ts'
 import type { Parts } from './parts.ts'
 import { classKey } from './registry/class.ts'
+import type { MeshSettings } from './settings.ts'
 
 interface Written {
   readonly writer: LogWriter
@@ -30,6 +31,8 @@ interface Written {
   /** Append tokens by block index, answered in order. */
   readonly waiting: { index: number; token: number }[]
   readonly lost: Set<string>
+  /** The settings, with the size that fits the mesh's data when it was opened. */
+  readonly limits: MeshSettings
   /** An upper bound on the size of the live records. `known`: measured, not just the sum of earlier journals. */
   alive: { readonly size: Size; readonly known: boolean }
   state: 'current' | 'draining' | 'closing'
@@ -90,7 +93,7 @@ export class Journals {
     // Count a large record as live. Otherwise a large snapshot would roll the journal half-way, and start over.
     const { size, known } = journal.alive
     if (recordBytes > size.bytes) journal.alive = { size: { ...size, bytes: recordBytes }, known }
-    const mostlyHistory = isMostlyHistory(sizeOf(journal), journal.alive.size, this.#env.settings)
+    const mostlyHistory = isMostlyHistory(sizeOf(journal), journal.alive.size, journal.limits)
     if (mostlyHistory && journal.state === 'current') this.roll(key)
   }
 
@@ -220,6 +223,10 @@ export class Journals {
       class: entry.class,
       waiting: [],
       lost,
+      limits: {
+        ...env.settings,
+        journalMaxBytes: journalBytesFor(this.#parts.follower.state!.journals.coldBytes, env.settings),
+      },
       alive: old ? { size: heldBefore(old), known: false } : { size: NOTHING, known: true },
       state: 'current',
       drainingSince: 0,
@@ -238,8 +245,8 @@ export class Journals {
     const own = state?.journals.get(key)
     if (!state || !own) return
     const name = classKey(own.class)
-    for (const { boot, order, class: of, coldSegment } of state.journals.values())
-      if (boot === own.boot && order < own.order && coldSegment === undefined && classKey(of) === name) return
+    for (const { boot, order, class: of } of state.journals.recent())
+      if (boot === own.boot && order < own.order && classKey(of) === name) return
     journal.alive = { size: sizeOf(journal), known: true }
   }
 

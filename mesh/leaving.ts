@@ -193,7 +193,7 @@ export class Leaving {
   }
 
   #writes(state: RegistryState, of = this.#parts.env.boot): boolean {
-    for (const { boot, status } of state.journals.values())
+    for (const { boot, status } of state.journals.recent())
       if (boot === of && status.kind === 'open') return true
     return false
   }

@@ -153,7 +153,7 @@ function isOfAnother(
   const owners = [
     ...(pointers.current?.replicas ?? []),
     ...(state?.peers.values() ?? []),
-    ...[...(state?.journals.values() ?? [])].flatMap(({ replicas }) => replicas),
+    ...(state?.journals.representatives() ?? []).flatMap(({ replicas }) => replicas),
   ]
   const owner = owners.find((each) => each.store === store)
   return owner ? owner.peer !== from : membership.get(from)?.description.store !== store

@@ -2,7 +2,6 @@
 
 import { openMemoryStore } from '../checkpoint/store/memory-store.ts'
 import type { LogKey, PeerId } from '../mesh/ids.ts'
-import { neededJournals } from '../mesh/registry/apply.ts'
 import { cutRegistry } from '../mesh/registry/restored.ts'
 import { decodeRegistry, encodeRegistry } from '../mesh/registry/state.ts'
 import { foundRestoredMesh } from '../node/actors/backup/restored-store.ts'
@@ -92,7 +91,7 @@ export abstract class AppRun {
     const { mesh, peers } = this
     const { at, registry, lengths } = await this.ask(({ backups }) => backups.consistentCuts.take())
     const table = decodeRegistry(structuredClone(registry))
-    const logs = [...lengths].filter(([log, length]) => length > 0 && neededJournals(table).has(log))
+    const logs = [...lengths].filter(([log, length]) => length > 0 && table.shards.isListed(log))
     const journals = logs.map(([log, length]) => {
       const copies = [...mesh.disks.values()].map((disk) => disk.writtenLogs.get(log) ?? [])
       return [log, copies.find((copy) => copy.length >= length)!.slice(0, length)] as const

@@ -1,13 +1,14 @@
 // Directed scenarios of shards and cold segments (ADR 0042). All ledgers share one shard, fall asleep soon, and fill
 // small journals.
 
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { Cipher } from '../checkpoint/records/cipher.ts'
 import type { PeerId } from '../mesh/ids.ts'
 import type { RegistryTable } from '../mesh/registry/state.ts'
 import type { JournalEntry } from '../mesh/registry/types.ts'
 import type { Runtime } from '../node/actors/runtime.ts'
 import { BLOCKS } from '../node/actors/storage/index/journal-requests.ts'
+import { JournalReader } from '../node/actors/storage/read/journal-reader.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
 import type { Workflow } from '../node/api/workflow-types.ts'
 import { encryptionStatus } from '../node/net/trust/encryption-key.ts'
@@ -522,6 +523,24 @@ test('cold segments of which a third is needed are compacted', async () => {
   await expectFilled(at, kept)
 })
 
+test('[wake-progress-is-durable], [count-before-drop]: a new owner reads no cold segment, and alarms in them still ring', async () => {
+  const { at, zero } = await stage({}, 3)
+  await at.call(zero, 'early', 'arm', 'rung', 40_000)
+  const names = await fill(at, 's', 300)
+  await at.mesh.clock.run(3000)
+  const cold = coldSegments(at).map(({ key }) => key)
+  const spies = [vi.spyOn(JournalReader.prototype, 'due'), vi.spyOn(JournalReader.prototype, 'summary')]
+  onTestFinished(() => void vi.restoreAllMocks())
+  await loseOwner(at)
+  await at.mesh.clock.run(3000)
+  const read = spies.flatMap(({ mock }) => mock.calls.map(([{ journal }]) => journal))
+  expect(cold.length).toBeGreaterThan(5)
+  expect(read.filter((journal) => cold.includes(journal))).toEqual([])
+  expect(at.entry('a')!.census?.count).toBe(names.length + 2)
+  started.length = 0
+  await at.mesh.until('the alarm rings', () => started.includes('early'), 40_000)
+})
+
 test('deletions that go on do not have the cold segments read each time', async () => {
   const { at, one } = await stage({}, 3)
   await fill(at, 's', 300)
@@ -568,7 +587,8 @@ test.each(['throws', 'ends its host'])(
       }
       throw new Error('poison')
     }
-    for (let time = 0; time < 60; time++) {
+    // Until shortly before the first quarantine can end, 20 s after the alarm.
+    for (let time = 0; time < 50; time++) {
       await at.mesh.clock.run(500)
       for (const id of at.ids) if (!at.mesh.peers.has(id)) await at.mesh.start(id)
     }

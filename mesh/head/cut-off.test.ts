@@ -15,7 +15,7 @@ function isRecovered(unreached: string[], verdicts: Record<string, Partial<Verdi
   }
   const plan = { owners: () => ({ betterFor: () => 'a' }) }
   const state = {
-    journals: new Map([['journal', { boot, replicas, status: { kind: 'open' } }]]),
+    journals: { recent: () => [{ boot, replicas, status: { kind: 'open' } }] },
     shards: new Map([['Counter/x', { owner: boot }]]),
   }
   const hosts = new CutOffHosts({ env, membership, plan } as never)

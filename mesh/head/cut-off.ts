@@ -4,7 +4,7 @@
 import { type BootId, type PeerId, peerOfBoot } from '../ids.ts'
 import type { Parts } from '../parts.ts'
 import { majority } from '../quorum.ts'
-import { journalsOf } from '../registry/recover.ts'
+import { openJournalsOf } from '../registry/recover.ts'
 import type { JournalEntry, RegistryState } from '../registry/types.ts'
 
 /** When a partition heals, links return one by one. Without this delay, a host would be fenced just after its first. */
@@ -25,7 +25,7 @@ export class CutOffHosts {
   /** The host has lacked a quorum for {@link PATIENCE_MS}, and another peer could run at least one of its shards. */
   has(state: RegistryState, boot: BootId): boolean {
     const { env, plan } = this.#parts
-    if (!journalsOf(state, boot).some((journal) => this.#lacksQuorum(peerOfBoot(boot), journal))) {
+    if (!openJournalsOf(state, boot).some((journal) => this.#lacksQuorum(peerOfBoot(boot), journal))) {
       this.#since.delete(boot)
       return false
     }
@@ -39,10 +39,10 @@ export class CutOffHosts {
   }
 
   /** The host cannot write this journal, and the head could seal it. */
-  #lacksQuorum(host: PeerId, { replicas, status }: JournalEntry): boolean {
+  #lacksQuorum(host: PeerId, { replicas }: JournalEntry): boolean {
     const { membership } = this.#parts
     const reach = membership.reach()
-    if (status.kind !== 'open' || !reach.isAnybodyApart) return false
+    if (!reach.isAnybodyApart) return false
     const needed = majority(replicas.length)
     const verdicts = replicas.map(({ peer: id }) => ({ id, ...membership.verdict(id) }))
     // A partitioned host suspects its replicas, so those that answer the head count although they are not stable.

@@ -27,6 +27,7 @@ import { sameClass } from '../registry/class.ts'
 import { isBeforeErasure } from '../registry/erasure.ts'
 import type { Follower } from '../registry/follower.ts'
 import { journalsOf } from '../registry/recover.ts'
+import { addCount } from '../registry/segment-lists.ts'
 import type { JournalEntry, PeerEntry, RegistryState, ShardEntry } from '../registry/types.ts'
 import { hostedShardOf, OwnerPlan } from './owner-plan.ts'
 
@@ -59,8 +60,10 @@ export class Plan {
   /** A peer that has been away for less than `patienceMs` still counts as present, because it may be restarting. */
   #replicaCandidates(state: RegistryState, patienceMs: number): ReplicaCandidate[] {
     const kept = new Map<string, number>()
-    for (const { replicas } of state.journals.values())
-      for (const { store } of replicas) kept.set(store, (kept.get(store) ?? 0) + 1)
+    for (const { replicas } of state.journals.recent())
+      for (const { store } of replicas) addCount(kept, store, 1)
+    for (const { first, all } of state.journals.coldGroups())
+      for (const { store } of first.replicas) addCount(kept, store, all.size)
     return [...state.peers.values()].map((entry) => ({
       peer: entry.peer,
       store: entry.store,
@@ -173,12 +176,18 @@ export class Plan {
     ofRegistry: readonly Replica[],
     restarting: readonly PeerId[],
   ): Iterable<readonly [LogKey, readonly Replica[]]> {
-    let candidates: ReplicaCandidate[] | undefined
-    for (const { key, class: spec, replicas, coldSegment } of state.journals.values()) {
-      if (coldSegment === undefined) continue
-      candidates ??= this.#replicaCandidates(state, this.#env.settings.replicaLostAfterMs)
+    const groups = state.journals.coldGroups()
+    if (groups.length === 0) return
+    const candidates = this.#replicaCandidates(state, this.#env.settings.replicaLostAfterMs)
+    const nextOf = ({
+      key,
+      class: spec,
+      replicas,
+      coldSegment,
+    }: JournalEntry): readonly Replica[] | undefined => {
+      if (coldSegment === undefined) return undefined
       const isSettled = areSameReplicas(replicas, coldSegment.wanted)
-      if (isSettled && canAwaitRestart(replicas, candidates, restarting)) continue
+      if (isSettled && canAwaitRestart(replicas, candidates, restarting)) return undefined
       // A second replica that has not caught up stays in the set only while it is live.
       const alone = goesOnAlone(coldSegment.wanted, ofRegistry)
       const isOnlyCopy =
@@ -190,8 +199,14 @@ export class Plan {
       const prompt = chosen.filter((each) => isAmong(each, able))
       const isEnough = prompt.length >= majority(Math.min(spec.replicas, state.copies))
       const next = isAwaited && isEnough ? prompt : chosen
-      if (!areSameReplicas(next, coldSegment.wanted)) yield [key, next]
+      return areSameReplicas(next, coldSegment.wanted) ? undefined : next
     }
+    for (const { all } of groups)
+      for (const journal of all.values()) {
+        const next = nextOf(journal)
+        if (next === undefined) break // Its key decides which spare a journal gets, but not whether it needs one.
+        yield [journal.key, next]
+      }
   }
 
   /**
@@ -202,12 +217,15 @@ export class Plan {
     const unassigned = state.shards.unusual().filter(({ owner }) => owner === null)
     if (unassigned.length === 0) return []
     const candidates = this.#replicaCandidates(state, this.#env.settings.replicaLostAfterMs)
-    const segments = new Set(unassigned.flatMap((group) => group.segments.map(({ journal }) => journal)))
-    return [...segments].filter((key) => {
-      const { status, coldSegment, replicas, class: spec } = state.journals.get(key)!
-      if (status.kind === 'open' || coldSegment) return false
-      return !areSameReplicas(coldSegmentReplicas(candidates, spec, replicas, key), replicas)
-    })
+    return state.journals
+      .recent()
+      .flatMap(({ key, status, replicas, class: spec }) =>
+        status.kind !== 'open' &&
+        !areSameReplicas(coldSegmentReplicas(candidates, spec, replicas, key), replicas) &&
+        unassigned.some(({ segments }) => segments.some(({ journal }) => journal === key))
+          ? key
+          : [],
+      )
   }
 
   /** Whether this stopping peer must wait until another peer has replaced it as a replica. */
@@ -215,7 +233,7 @@ export class Plan {
     const all = this.#replicaCandidates(state, 0)
     const own = all.find(({ peer }) => peer === this.#env.self)!
     const staying = all.filter(canKeepNow)
-    return [{ replicas: state.replicas, class: {} }, ...state.journals.values()].some((log) => {
+    return [{ replicas: state.replicas, class: {} }, ...state.journals.representatives()].some((log) => {
       if (!isAmong(own, log.replicas)) return false
       const able = staying.filter((each) => mayKeep(each, log.class))
       if (own.leaving) return able.length > 0

@@ -7,7 +7,7 @@ import { type ActorKey, type BootId, compareIds, type LogKey, type PeerId, peerO
 import type { Force, LogMessage } from '../messages.ts'
 import type { Parts } from '../parts.ts'
 import { isExpelled } from '../registry/access.ts'
-import { neededJournals } from '../registry/apply.ts'
+import { isNeeded } from '../registry/apply.ts'
 import { isCompacted } from '../registry/erasure.ts'
 import { isRewritten, nextKey } from '../registry/keys.ts'
 import { isMisplaced, needsOwner } from '../registry/owners.ts'
@@ -64,6 +64,8 @@ export class Reconciler {
   readonly #readers = new Map<string, number>()
   /** Since when this peer has worked as head without a break. A compaction begins a new term, but is no break. */
   #workingSince = 0
+  /** The last registry that had no journal to retire. */
+  #allNeededIn: RegistryState | undefined
   #dirty = true
   #checkedAt = Number.NEGATIVE_INFINITY
 
@@ -421,7 +423,7 @@ export class Reconciler {
   #rollJournals(state: RegistryState): void {
     const { env, plan, head } = this.#parts
     const needsRoll = plan.rolling(state, head.replicas)
-    for (const journal of state.journals.values()) {
+    for (const journal of state.journals.recent()) {
       const asked = this.#askedToRoll.get(journal.key) ?? Number.NEGATIVE_INFINITY
       if (journal.status.kind !== 'open' || state.boots.get(journal.boot)?.status !== 'live') continue
       const isSpoilt = this.#sealed.has(journal.key) && !this.#recoveries.has(journal.boot)
@@ -436,9 +438,12 @@ export class Reconciler {
   #retireJournals(state: RegistryState): void {
     for (const [by, until] of this.#readers) if (until <= this.#parts.env.now) this.#readers.delete(by)
     if (this.#readers.size > 0) return
-    const needed = neededJournals(state)
-    const journals = [...state.journals.values()].filter(({ key }) => !needed.has(key)).map(({ key }) => key)
+    if (state === this.#allNeededIn) return
+    const journals = [...state.journals.values()]
+      .filter((each) => !isNeeded(state, each))
+      .map(({ key }) => key)
     if (journals.length > 0) this.#issue('retire', { kind: 'retire', journals })
+    else this.#allNeededIn = state
   }
 
   /** A new head first waits to hear from the replicas. */

@@ -28,3 +28,15 @@ export function isMostlyHistory(
     size.bytes >= Math.max(journalMaxBytes, journalGrowth * alive.bytes)
   )
 }
+
+/** Journals grow once the cold segments have as many bytes as this many full ones: 8 GiB by default. */
+const SEGMENTS_BEFORE_GROWTH = 512
+/** 256 MiB by default. A recent journal has its index in memory, and compacting a segment needs room for a copy of it. */
+const MOST_GROWTH = 16
+
+/** The size of a full journal in a mesh with so much data. A terabyte has 5,000 segments, where it would have 60,000. */
+export const journalBytesFor = (
+  coldBytes: number,
+  { journalMaxBytes }: Pick<MeshSettings, 'journalMaxBytes'>,
+): number =>
+  Math.min(MOST_GROWTH * journalMaxBytes, Math.max(journalMaxBytes, coldBytes / SEGMENTS_BEFORE_GROWTH))

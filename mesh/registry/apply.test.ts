@@ -5,7 +5,7 @@ import type { Placement } from '../placement/occupancy.ts'
 import type { Resources } from '../resources.ts'
 import { applyValidated } from '../test-support/apply-validated.ts'
 import { PLAIN, withClasses } from '../test-support/classes.ts'
-import { neededJournals } from './apply.ts'
+import { isNeeded } from './apply.ts'
 import { decodeRegistry, emptyRegistry, encodeRegistry, type RegistryTable } from './state.ts'
 import type { Command, CommandResult } from './types.ts'
 
@@ -205,7 +205,9 @@ describe('journals are retired only when nothing may be read from them [retire-o
     expect(table.segments()).toEqual(['J<5@1'])
     table.trim('c', 'J', 2)
     expect(table.segments()).toEqual([])
-    expect([...neededJournals(table.table)]).toEqual(['K'])
+    expect([...table.table.journals.values()].filter((each) => isNeeded(table.table, each))).toMatchObject([
+      { key: 'K' },
+    ])
     expect(table.apply('a', { kind: 'retire', journals: [logKey('J')] }).ok).toBe(true)
   })
 

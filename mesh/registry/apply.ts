@@ -21,10 +21,10 @@
 //   admitted. So all peers compute the same table.
 
 import { whoLacks, whyTooOld } from '../features.ts'
-import { type ActorKey, type BootId, peerOfBoot, type StoreId } from '../ids.ts'
+import { type BootId, peerOfBoot, type StoreId } from '../ids.ts'
 import { arrive, expel, invite, nominate, redeem, roleIn, rotate, setRole, withdraw } from './access.ts'
 import { sameClass } from './class.ts'
-import { markCold, rekeep, stored, woken } from './cold-segments.ts'
+import { markCold, rekeep, stored, surveyed } from './cold-segments.ts'
 import { raiseCopies } from './copies.ts'
 import { leaving, left, remove, stopping } from './departures.ts'
 import { ended } from './ended-senders.ts'
@@ -35,6 +35,7 @@ import { refusalOf } from './permissions.ts'
 import { tried, trying } from './poison-checks.ts'
 import { giveUp, settleRecovery } from './recover.ts'
 import { withinRole } from './roles.ts'
+import { sharing } from './segment-lists.ts'
 import {
   counted,
   disowned,
@@ -52,6 +53,7 @@ import type {
   IssuedCommand,
   JournalEntry,
   PeerEntry,
+  RegistryState,
   RejectReason,
   Segment,
   ShardEntry,
@@ -138,8 +140,8 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
       return rekeep(table, command)
     case 'stored':
       return stored(table, command)
-    case 'woken':
-      return woken(table, command)
+    case 'surveyed':
+      return surveyed(table, command)
     case 'counted':
       return counted(table, command)
     case 'shard':
@@ -229,7 +231,7 @@ function admit(
 
 /** Another peer has exactly this store, or had it when it became a replica. */
 const isElsewhere = (table: RegistryTable, { peer, store }: Pick<PeerEntry, 'peer' | 'store'>): boolean =>
-  [...table.peers.values(), ...[...table.journals.values()].flatMap(({ replicas }) => replicas)].some(
+  [...table.peers.values(), ...table.journals.representatives().flatMap(({ replicas }) => replicas)].some(
     (other) => other.store === store && other.peer !== peer,
   )
 
@@ -279,11 +281,12 @@ function close(
   if (journal.boot !== issuer) return reject('not-owner', 'only its writer closes a journal')
   if (journal.status.kind !== 'open') return done
   table.journals.set(key, { ...journal, status: { kind: 'closed', length } })
+  const shared = sharing()
   for (const shard of table.shards.values())
     if (shard.owner === journal.boot && length > 0 && sameClass(shard.options.class, journal.class))
       table.shards.set(shard.key, {
         ...shard,
-        segments: [segmentIn(journal, length, shard.epoch), ...shard.segments],
+        segments: [shared(segmentIn(journal, length, shard.epoch)), ...shard.segments],
       })
   return done
 }
@@ -293,28 +296,18 @@ function segmentIn(journal: JournalEntry, length: number, epoch: number): Segmen
 }
 
 function retire(table: RegistryTable, { journals }: Command & { kind: 'retire' }): CommandResult {
-  const needed = neededJournals(table)
   for (const key of journals) {
     const journal = table.journals.get(key)
-    if (journal && needed.has(key)) return reject('journal-in-use', `journal ${key} may still hold state`)
+    if (journal && isNeeded(table, journal))
+      return reject('journal-in-use', `journal ${key} may still hold state`)
   }
   for (const key of journals) table.journals.delete(key)
   return done
 }
 
-/** Journals that a recovery may read: open ones, and those that a shard names as a segment [retire-only-unneeded]. */
-export function neededJournals(table: {
-  journals: ReadonlyMap<string, JournalEntry>
-  shards: ReadonlyMap<ActorKey, ShardEntry>
-}): Set<string> {
-  const needed = new Set<string>()
-  for (const journal of table.journals.values()) if (journal.status.kind === 'open') needed.add(journal.key)
-  for (const shard of table.shards.values()) {
-    if (needed.size === table.journals.size) break // usually at once
-    for (const { journal } of shard.segments) if (table.journals.has(journal)) needed.add(journal)
-  }
-  return needed
-}
+/** Whether a recovery may read the journal: it is open, or a shard names it as a segment [retire-only-unneeded]. */
+export const isNeeded = ({ shards }: RegistryState, { key, status }: JournalEntry): boolean =>
+  status.kind === 'open' || shards.isListed(key)
 
 function trim(
   table: RegistryTable,
@@ -367,14 +360,15 @@ function released(table: RegistryTable, command: Command & { kind: 'released' })
   const journal = table.journals.get(command.journal)
   if (!journal || journal.boot !== command.boot)
     return reject('unknown-journal', 'the release is in no journal of this boot')
+  const shared = sharing()
   for (const { shard: key, epoch, owner, version } of command.shards) {
     const shard = table.shards.get(key)
     if (shard?.owner !== command.boot || shard.epoch !== epoch || shard.status.kind !== 'moving') continue
     const older = shard.segments.filter(
-      (segment) => segment.journal !== journal.key || segment.epoch !== epoch,
+      (segment) => segment.order !== journal.order || segment.epoch !== epoch,
     )
     const next: ShardEntry = {
-      ...disowned(table, shard, [segmentIn(journal, command.length, epoch), ...older]),
+      ...disowned(table, shard, [shared(segmentIn(journal, command.length, epoch)), ...older]),
       ...(version !== undefined && { version }),
     }
     table.shards.set(key, next) // Its resources are free first, because it may stay on this boot.

@@ -7,6 +7,7 @@
 
 import type { Replica } from '../log-types.ts'
 import { majority } from '../quorum.ts'
+import { sharing } from './segment-lists.ts'
 import type { RegistryTable } from './state.ts'
 import type { ColdSegment, Command, CommandResult, JournalEntry } from './types.ts'
 
@@ -66,12 +67,19 @@ function settle(table: RegistryTable, journal: JournalEntry, next: ColdSegment):
   table.journals.set(journal.key, { ...journal, ...changes })
 }
 
-export function woken(table: RegistryTable, { journal, dueFrom, shards }: Of<'woken'>): CommandResult {
-  for (const { shard: key, epoch } of shards) {
+export function surveyed(
+  table: RegistryTable,
+  { journal, dueFrom, survey, shards }: Of<'surveyed'>,
+): CommandResult {
+  const order = table.journals.get(journal)?.order
+  const shared = sharing()
+  for (const { shard: key, epoch, losses } of shards) {
     const shard = table.shards.get(key)
-    if (shard?.epoch !== epoch) continue
+    if (shard?.epoch !== epoch || (shard.losses ?? 0) !== losses) continue
     const segments = shard.segments.map((segment) =>
-      segment.journal === journal ? { ...segment, dueFrom } : segment,
+      segment.order === order
+        ? shared({ ...segment, dueFrom: Math.max(dueFrom, segment.dueFrom ?? 0), ...(survey && { survey }) })
+        : segment,
     )
     table.shards.set(key, { ...shard, segments })
   }

@@ -38,6 +38,6 @@ export function resetCopies(table: RegistryTable, replicas: readonly Replica[] =
 
 /** Whether the store is a replica of the registry, or of any journal. */
 export const keepsAnything = (state: RegistryState, store: StoreId): boolean =>
-  [state, ...state.journals.values()].some(({ replicas }) =>
+  [state, ...state.journals.representatives()].some(({ replicas }) =>
     replicas.some((replica) => replica.store === store),
   )

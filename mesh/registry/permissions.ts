@@ -37,7 +37,7 @@ export const COMMAND_ROLES: Readonly<Record<Command['kind'], Role | 'head' | 'pr
   close: 'host',
   trim: 'host',
   markCold: 'host',
-  woken: 'host',
+  surveyed: 'host',
   occupy: 'host',
   audit: 'host',
   ended: 'host',

@@ -13,6 +13,7 @@ import { sameClass } from './class.ts'
 import { movedIn } from './owners.ts'
 import { blamed } from './poison-checks.ts'
 import { addReport, type Outcome } from './reports.ts'
+import { sharing } from './segment-lists.ts'
 import { sizeOf } from './shard-table.ts'
 import { disowned, followClasses } from './shards.ts'
 import type { RegistryTable } from './state.ts'
@@ -53,6 +54,7 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
   const { lossAccepted, planned, ...ended } = boot
   table.boots.set(command.boot, { ...ended, status: 'dead' })
   const reports: Outcome[] = []
+  const shared = sharing()
   const journals = journalsOf(table, command.boot)
     .filter(({ key }) => wereOpen.has(key))
     .reverse()
@@ -65,7 +67,7 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
     const isLost = shard.owner === command.boot
     if (!isLost && !cut.has(shard.key)) continue
     const loss = lossOf(shard, mayLose, cut.get(shard.key) ?? []) || doubt
-    const marked = loss === '' ? shard : withLoss(shard)
+    const marked = loss === '' ? shard : withLoss(shard, shared)
     if (loss !== '') table.shards.reset(shard.key)
     if (!isLost) table.shards.set(shard.key, marked)
     const next = isLost ? withoutOwner(table, counted(marked), journals, command.owners[shard.key]) : marked
@@ -97,9 +99,12 @@ export const needsRecovery = (boot: BootEntry): boolean =>
  * [truncation-is-reported].
  */
 export function journalsToEnd(state: RegistryState, boot: BootEntry): readonly JournalEntry[] {
-  const journals = journalsOf(state, boot.boot)
-  return boot.lossAccepted ? journals : journals.filter(({ status }) => status.kind === 'open')
+  return boot.lossAccepted ? journalsOf(state, boot.boot) : openJournalsOf(state, boot.boot)
 }
+
+/** Oldest first. */
+export const openJournalsOf = ({ journals }: RegistryState, boot: BootId | null): readonly JournalEntry[] =>
+  journals.recent().filter((journal) => journal.boot === boot && journal.status.kind === 'open')
 
 /** All unretired journals of a boot, oldest first. */
 export function journalsOf(
@@ -144,11 +149,13 @@ function cutSegments(table: RegistryTable): ReadonlyMap<ActorKey, readonly Journ
   return cut
 }
 
-/** After a loss, older records may be the newest again, so their timers are due again. */
-const withLoss = (shard: ShardEntry): ShardEntry => ({
+/** After a loss, older records may be the newest again, so their timers are due again, and their workflows wait. */
+const withLoss = (shard: ShardEntry, shared: (segment: Segment) => Segment): ShardEntry => ({
   ...shard,
   losses: (shard.losses ?? 0) + 1,
-  segments: shard.segments.map(({ dueFrom: _, ...segment }) => segment),
+  segments: shard.segments.map(({ dueFrom: _, ...segment }) =>
+    shared({ ...segment, ...(segment.survey && { survey: 'workflows' }) }),
+  ),
 })
 
 /** `lostAt`: when its host was lost, together with the work that was running there. */
@@ -209,8 +216,7 @@ function outcomeOf(shard: ShardEntry, loss: string, mayHaveMore: boolean): Shard
 
 /** Whether the owner has an open journal, which may hold records but is no segment yet. */
 const mayHaveWritten = (state: RegistryState, shard: ShardEntry): boolean =>
-  shard.owner !== null &&
-  journalsOf(state, shard.owner).some((journal) => journal.status.kind === 'open' && mayHold(journal, shard))
+  openJournalsOf(state, shard.owner).some((journal) => mayHold(journal, shard))
 
 function describe(shard: ShardEntry, loss: string): string {
   const { segments, owner, options } = shard

@@ -10,7 +10,8 @@ import type { LogKey } from '../ids.ts'
 import type { Replica } from '../log-types.ts'
 import { resetCopies } from './copies.ts'
 import { erase } from './erasure.ts'
-import { journalsOf, leftBehind } from './recover.ts'
+import { leftBehind } from './recover.ts'
+import { sharing } from './segment-lists.ts'
 import { NO_ACCESS, noErasure, type RegistryTable } from './state.ts'
 
 export interface Restoration {
@@ -23,20 +24,22 @@ export interface Restoration {
 
 /** Makes the registry for a backup, in place. `lengths`: those of its journals at the cut. */
 export function cutRegistry(table: RegistryTable, lengths: ReadonlyMap<LogKey, number>): void {
-  const wereOpen = new Set(
-    [...table.journals.values()].flatMap(({ key, status }) => (status.kind === 'open' ? key : [])),
-  )
+  const wereOpen = table.journals
+    .recent()
+    .filter(({ status }) => status.kind === 'open')
+    .reverse()
   for (const journal of [...table.journals.values()]) {
     const length = lengths.get(journal.key)
     if (length) table.journals.set(journal.key, { ...journal, status: { kind: 'sealed', length, hash: '' } })
     else table.journals.delete(journal.key)
   }
   for (const shard of [...table.shards.values()]) {
-    if (shard.owner === null) continue
-    const journals = journalsOf(table, shard.owner)
-      .filter(({ key }) => wereOpen.has(key))
-      .reverse()
-    table.shards.set(shard.key, leftBehind(table, shard, journals)) // [restore-from-cut]
+    const journals = wereOpen.flatMap(
+      ({ key, boot }) => (boot === shard.owner && table.journals.get(key)) || [],
+    )
+    const next = shard.owner === null ? shard : leftBehind(table, shard, journals) // [restore-from-cut]
+    // A backup has no empty journals.
+    table.shards.set(shard.key, { ...next, segments: next.segments.filter(({ length }) => length > 0) })
   }
   const writers = new Set([...table.journals.values()].map(({ boot }) => boot))
   for (const { boot } of [...table.boots.values()]) {
@@ -56,6 +59,7 @@ export function restoreRegistry(table: RegistryTable, { meshId, replica, logs }:
   table.restoredFrom ??= table.meshId
   table.meshId = meshId
   const journals = [...table.journals.values()]
+  const shared = sharing()
   table.journals.clear()
   for (const journal of journals) {
     const { key, ...end } = logs.get(journal.key)!
@@ -68,10 +72,7 @@ export function restoreRegistry(table: RegistryTable, { meshId, replica, logs }:
     })
   }
   for (const shard of [...table.shards.values()]) {
-    // A backup has no empty journals.
-    const segments = shard.segments
-      .filter(({ length }) => length > 0)
-      .map((each) => ({ ...each, journal: logs.get(each.journal)!.key }))
+    const segments = shard.segments.map((each) => shared({ ...each, journal: logs.get(each.journal)!.key }))
     table.shards.set(shard.key, { ...shard, segments })
   }
   resetCopies(table, [replica])

@@ -3,10 +3,11 @@
 // shards that regular checks have to look at.
 
 import type { KnownType } from '../capabilities.ts'
-import { type ActorKey, type BootId, isHashed, shardKey, typeOfActor } from '../ids.ts'
+import { type ActorKey, type BootId, isHashed, type LogKey, shardKey, typeOfActor } from '../ids.ts'
 import { hash53 } from '../placement/hash.ts'
 import { Occupancy, type Occupant } from '../placement/occupancy.ts'
-import type { AlikeActors, ShardEntry, Shards } from './types.ts'
+import { addCount, difference } from './segment-lists.ts'
+import type { AlikeActors, Segment, ShardEntry, Shards } from './types.ts'
 
 export function occupantOf({ key, options: { placement }, vacancy }: ShardEntry): Occupant {
   const type = typeOfActor(key)
@@ -41,6 +42,8 @@ export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
   readonly #unusual = new Map<ActorKey, ShardEntry>()
   /** The keys of each type's hashed shards. Each call looks one up, and a new string would have to be hashed. */
   readonly #keys = new Map<string, ActorKey[]>()
+  /** By type, the number of segments in each journal. Made on first use, which a candidate's copy may never see. */
+  #listed: Map<string, Map<LogKey, number>> | undefined
   readonly perType: number
   readonly types: Map<string, KnownType>
 
@@ -71,6 +74,16 @@ export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
   servedBy(boot: BootId, actor: ActorKey, epoch: number): ShardEntry | undefined {
     const shard = this.of(actor)
     return shard?.owner === boot && shard.epoch === epoch ? shard : undefined
+  }
+
+  isListed(journal: LogKey, type?: string): boolean {
+    if (type !== undefined) return this.#listings().get(type)?.has(journal) === true
+    for (const counts of this.#listings().values()) if (counts.has(journal)) return true
+    return false
+  }
+
+  typesIn(journals: readonly LogKey[]): readonly string[] {
+    return [...this.types.keys()].filter((type) => journals.some((journal) => this.isListed(journal, type)))
   }
 
   at(boot: BootId): Occupancy {
@@ -111,6 +124,7 @@ export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
       if (before) this.#count(before, -1)
       this.#count(entry, 1)
     }
+    this.#list(key, before?.segments ?? [], entry.segments)
     if (isUnusual(entry)) this.#unusual.set(key, entry)
     else this.#unusual.delete(key)
     return super.set(key, entry)
@@ -119,6 +133,7 @@ export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
   override delete(key: ActorKey): boolean {
     const before = this.get(key)
     if (before) this.#count(before, -1)
+    this.#list(key, before?.segments ?? [], [])
     this.#unusual.delete(key)
     return super.delete(key)
   }
@@ -127,7 +142,24 @@ export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
     this.#boots.clear()
     this.#alike.clear()
     this.#unusual.clear()
+    this.#listed = undefined
     super.clear()
+  }
+
+  #listings(): ReadonlyMap<string, ReadonlyMap<LogKey, number>> {
+    if (this.#listed !== undefined) return this.#listed
+    this.#listed = new Map()
+    for (const { key, segments } of this.values()) this.#list(key, [], segments)
+    return this.#listed
+  }
+
+  #list(shard: ActorKey, before: readonly Segment[], after: readonly Segment[]): void {
+    if (this.#listed === undefined || before === after) return
+    const type = typeOfActor(shard)
+    const counts = this.#listed.get(type) ?? this.#listed.set(type, new Map()).get(type)!
+    const { added, removed } = difference(before, after)
+    for (const { journal } of added) addCount(counts, journal, 1)
+    for (const { journal } of removed) addCount(counts, journal, -1)
   }
 
   #count(entry: ShardEntry, by: 1 | -1): void {

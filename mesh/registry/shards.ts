@@ -183,11 +183,16 @@ export function occupy(
   return done
 }
 
-/** Tallies are running totals, so this is idempotent, and the next owner can complete a count. */
+/**
+ * Tallies are running totals, so this is idempotent, and the next owner can complete a count. That of an earlier epoch is
+ * complete once its segments are dropped or surveyed [count-before-drop].
+ */
 export function counted(table: RegistryTable, { shards }: Of<'counted'>): CommandResult {
   for (const { shard: key, tally } of shards) {
     const shard = table.shards.get(key)
-    const epochs = new Set(shard && [shard, ...shard.segments].map((each) => each.epoch))
+    const epochs = new Set(
+      shard && [shard, ...shard.segments.filter(({ survey }) => !survey)].map((each) => each.epoch),
+    )
     const [epoch] = tally
     if (shard === undefined || !epochs.has(epoch)) continue
     const { count = 0, tallies = [] } = shard.census ?? {}

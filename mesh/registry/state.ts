@@ -5,13 +5,14 @@ import type { KnownType } from '../capabilities.ts'
 import type { BootId, LogKey, PeerId } from '../ids.ts'
 import type { Replica } from '../log-types.ts'
 import { defaultMeshSettings } from '../settings.ts'
+import { JournalTable, type PackedJournals, packJournals, unpackJournals } from './journal-table.ts'
+import { type PackedLists, packLists, unpackLists } from './segment-lists.ts'
 import { ShardTable } from './shard-table.ts'
 import type {
   Access,
   BootEntry,
   CommandResult,
   Erasure,
-  JournalEntry,
   KeyChange,
   PeerEntry,
   RegistryState,
@@ -36,7 +37,7 @@ export interface RegistryTable extends RegistryState {
   replicas: readonly Replica[]
   peers: Map<PeerId, PeerEntry>
   boots: Map<BootId, BootEntry>
-  journals: Map<LogKey, JournalEntry>
+  journals: JournalTable
   shards: ShardTable
   droppedEpoch: number
   endedSenders: { digests: Set<string>; dropped: number }
@@ -65,7 +66,7 @@ export function emptyRegistry(meshId: LogKey, shards = defaultMeshSettings.shard
     replicas: [],
     peers: new Map(),
     boots: new Map(),
-    journals: new Map(),
+    journals: new JournalTable(),
     shards: new ShardTable(shards),
     droppedEpoch: 0,
     endedSenders: { digests: new Set(), dropped: 0 },
@@ -80,6 +81,7 @@ export function emptyRegistry(meshId: LogKey, shards = defaultMeshSettings.shard
 
 /** A plain value that any codec can encode; the same table always gives the same value. */
 export function encodeRegistry(table: RegistryTable): unknown {
+  const [journals, shards] = [[...table.journals.values()], [...table.shards.values()]]
   return {
     meshId: table.meshId,
     ...(table.restoredFrom && { restoredFrom: table.restoredFrom }),
@@ -92,9 +94,13 @@ export function encodeRegistry(table: RegistryTable): unknown {
     replicas: table.replicas,
     peers: [...table.peers.values()],
     boots: [...table.boots.values()],
-    journals: [...table.journals.values()],
+    journals: packJournals(journals),
     types: [...table.shards.types],
-    shards: [...table.shards.values()],
+    shards: shards.map(({ segments: _, ...shard }) => shard),
+    segments: packLists(
+      shards.map(({ segments }) => segments),
+      journals,
+    ),
     shardsPerType: table.shards.perType,
     droppedEpoch: table.droppedEpoch,
     endedSenders: { ...table.endedSenders, digests: [...table.endedSenders.digests] },
@@ -123,9 +129,10 @@ type Encoded = {
   replicas: Replica[]
   peers: PeerEntry[]
   boots: BootEntry[]
-  journals: JournalEntry[]
+  journals: PackedJournals
   types: [string, KnownType][]
-  shards: ShardEntry[]
+  shards: Omit<ShardEntry, 'segments'>[]
+  segments: PackedLists
   shardsPerType: number
   droppedEpoch: number
   endedSenders: { digests: string[]; dropped: number }
@@ -140,6 +147,11 @@ type Encoded = {
 /** The inverse of {@link encodeRegistry}. The value comes from a log that this mesh wrote, not from another peer's message. */
 export function decodeRegistry(value: unknown): RegistryTable {
   const encoded = value as Encoded
+  const journals = unpackJournals(encoded.journals)
+  const shards = unpackLists(encoded.segments, journals).map((segments, n) => ({
+    ...encoded.shards[n]!,
+    segments,
+  }))
   return {
     meshId: encoded.meshId,
     ...(encoded.restoredFrom && { restoredFrom: encoded.restoredFrom }),
@@ -152,8 +164,8 @@ export function decodeRegistry(value: unknown): RegistryTable {
     replicas: encoded.replicas,
     peers: new Map(encoded.peers.map((entry) => [entry.peer, entry])),
     boots: new Map(encoded.boots.map((entry) => [entry.boot, entry])),
-    journals: new Map(encoded.journals.map((entry) => [entry.key, entry])),
-    shards: new ShardTable(encoded.shardsPerType, encoded.shards, encoded.types),
+    journals: new JournalTable(journals),
+    shards: new ShardTable(encoded.shardsPerType, shards, encoded.types),
     droppedEpoch: encoded.droppedEpoch,
     endedSenders: { ...encoded.endedSenders, digests: new Set(encoded.endedSenders.digests) },
     reports: [...encoded.reports],

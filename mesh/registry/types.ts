@@ -71,6 +71,20 @@ export interface JournalEntry {
   readonly coldSegment?: ColdSegment
 }
 
+/** All journals that are not retired. */
+export interface JournalsByKey extends ReadonlyMap<LogKey, JournalEntry> {
+  /** The size of all cold segments. */
+  readonly coldBytes: number
+  /** Another object after each change. */
+  readonly revision: object
+  /** Those that are no cold segments. */
+  recent(): readonly JournalEntry[]
+  /** The cold segments, grouped by class, replicas, `wanted` and `whole`. The order can differ between peers. */
+  coldGroups(): readonly { readonly first: JournalEntry; readonly all: ReadonlyMap<LogKey, JournalEntry> }[]
+  /** The recent ones, and one of each group: enough for any question about replica sets. */
+  representatives(): readonly JournalEntry[]
+}
+
 export interface ColdSegment {
   /** The size of its blocks. */
   readonly bytes: number
@@ -96,6 +110,8 @@ export interface Segment {
   readonly order: number
   /** Cold segments only: all its actors that were due before this time have newer records elsewhere. */
   readonly dueFrom?: number | undefined
+  /** Set once an owner has counted a cold segment's actors. `workflows`: some of them may have workflows that wait. */
+  readonly survey?: 'plain' | 'workflows'
 }
 
 export interface ShardOptions extends ClassOptions {
@@ -133,7 +149,7 @@ export interface ShardEntry {
 
 export interface Census {
   readonly count: number
-  /** The newest tally of each epoch that still has segments. */
+  /** The newest tally of this epoch, and of each with a segment that is not surveyed. */
   readonly tallies: readonly Tally[]
 }
 
@@ -231,6 +247,10 @@ export interface Shards extends ReadonlyMap<ActorKey, ShardEntry> {
   of(actor: ActorKey): ShardEntry | undefined
   /** The same, if that boot owns it in that epoch. */
   servedBy(boot: BootId, actor: ActorKey, epoch: number): ShardEntry | undefined
+  /** Whether a shard of that type, or else of any, has the journal as a segment. */
+  isListed(journal: LogKey, type?: string): boolean
+  /** The types with a segment in any of these journals. */
+  typesIn(journals: readonly LogKey[]): readonly string[]
   at(boot: BootId): Occupancy
   /** The actors of that boot, in a few groups. */
   alikeAt(boot: BootId): readonly AlikeActors[]
@@ -321,7 +341,7 @@ export interface RegistryState {
   readonly replicas: readonly Replica[]
   readonly peers: ReadonlyMap<PeerId, PeerEntry>
   readonly boots: ReadonlyMap<BootId, BootEntry>
-  readonly journals: ReadonlyMap<LogKey, JournalEntry>
+  readonly journals: JournalsByKey
   readonly shards: Shards
   /** The highest epoch of all shards that were dropped. */
   readonly droppedEpoch: number
@@ -416,12 +436,13 @@ export type Command =
   /** The head has chosen these replicas for a cold segment. `stored`: one of them has all of it on its disk. */
   | { readonly kind: 'rekeep'; readonly journal: LogKey; readonly replicas: readonly Replica[] }
   | { readonly kind: 'stored'; readonly journal: LogKey; readonly store: StoreId }
-  /** Raises {@link Segment.dueFrom}. */
+  /** What an owner has found out about a cold segment: raises {@link Segment.dueFrom}, and sets {@link Segment.survey}. */
   | {
-      readonly kind: 'woken'
+      readonly kind: 'surveyed'
       readonly journal: LogKey
       readonly dueFrom: number
-      readonly shards: readonly ShardEpoch[]
+      readonly survey?: NonNullable<Segment['survey']>
+      readonly shards: readonly (ShardEpoch & { readonly losses: number })[]
     }
   /** The shard of that name is needed for the first time. The head chooses its owner. */
   | { readonly kind: 'shard'; readonly actor: ActorKey; readonly owner: BootId | null }

@@ -42,6 +42,7 @@ function validateShard({ boots, journals, shards }: RegistryState, shard: ShardE
   for (const segment of segments) {
     const journal = journals.get(segment.journal)
     invariant(journal !== undefined, 'no segment is retired')
+    invariant(shards.isListed(journal.key), '[retire-only-unneeded]')
     invariant(segment.order === journal.order, "a segment has its journal's order")
     invariant(segment.epoch <= epoch, 'no segment is from a later epoch')
     invariant(

@@ -1,6 +1,7 @@
 // Describes a committed change of the registry in words, as the difference between two states.
 
 import { type ActorKey, nameOfActor, peerOfBoot } from '../../mesh/ids.ts'
+import { JournalTable } from '../../mesh/registry/journal-table.ts'
 import type { RegistryState, ShardEntry } from '../../mesh/registry/types.ts'
 import type { Names } from './names.ts'
 import { peersOf } from './wording.ts'
@@ -11,7 +12,7 @@ export interface Remembered extends Pick<RegistryState, 'boots' | 'journals'> {
 }
 export const remember = ({ boots, journals, shards }: RegistryState): Remembered => ({
   boots: new Map(boots),
-  journals: new Map(journals),
+  journals: new JournalTable(journals.values()),
   shards: new Map(shards),
 })
 

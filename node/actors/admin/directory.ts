@@ -11,12 +11,13 @@ import {
   peerOfBoot,
   typeOfActor,
 } from '../../../mesh/ids.ts'
-import type { JournalEntry, RegistryState, Segment, ShardEntry } from '../../../mesh/registry/types.ts'
+import type { JournalEntry, ShardEntry } from '../../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { Backoff, sleep } from '../../ports/timing.ts'
 import { noSuchActor } from '../call/call-errors.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import { MEMBER, type Member } from '../messages/member-requests.ts'
+import { segmentsIn } from '../storage/compaction/uses.ts'
 import type { Extent, NameRange, PlacedTrace } from '../storage/index/cold-segment-index.ts'
 import { RANGE, type Rows } from '../storage/index/journal-requests.ts'
 import { newestFirst, newestOf, openSegments, traceIn } from '../storage/read/restore.ts'
@@ -131,22 +132,23 @@ export class Directory {
     const all = new Map(registry.shards)
     const type = range.prefix.split('/')[0]
     const shards = [...all.values()].filter(({ key }) => !type || typeOfActor(key) === type)
-    const segments = new Map(
-      shards.map((shard) => [shard.key, newestFirst([...openSegments(registry, shard), ...shard.segments])]),
+    const open = new Map(shards.map((shard) => [shard.key, openSegments(registry, shard)]))
+    const written = new Set([...open.values()].flat().map(({ journal }) => journal))
+    const journals = [...registry.journals.values()].filter(
+      ({ key }) => written.has(key) || registry.shards.isListed(key, type || undefined),
     )
-    const { traces, unreadable, last } = await this.#read(registry, [...segments.values()].flat(), range)
+    const { traces, unreadable, last } = await this.#read(journals, range)
 
     const found: FoundActor[] = []
     for (const [actor, own] of traces) {
       const shard = all.get(registry.shards.keyOf(actor))
-      const newest =
-        shard &&
-        segments
-          .get(shard.key)
-          ?.values()
-          .map((segment) => traceIn(own, segment))
-          .find(Boolean)
-      const entry = shard && foundIn(shard, actor, newest)
+      if (shard === undefined || !open.has(shard.key)) continue
+      const listed = own.flatMap((trace) => segmentsIn(shard, trace))
+      const newest = newestFirst([...open.get(shard.key)!, ...listed])
+        .values()
+        .map((segment) => traceIn(own, segment))
+        .find(Boolean)
+      const entry = foundIn(shard, actor, newest)
       if (entry) found.push(entry)
     }
     const actors = found.filter(
@@ -159,7 +161,7 @@ export class Directory {
     }
   }
 
-  async #read(registry: RegistryState, segments: readonly Segment[], range: NameRange) {
+  async #read(journals: readonly JournalEntry[], range: NameRange) {
     const traces = new Map<ActorKey, PlacedTrace[]>()
     const unreadable = new Map<LogKey, string>()
     const read = new Set<number>()
@@ -181,7 +183,6 @@ export class Directory {
         unreadable.set(journal, reasonOf(error))
       }
     }
-    const journals = [...new Set(segments.map(({ journal }) => registry.journals.get(journal)!))]
     const recent = Promise.all(journals.filter(({ coldSegment }) => !coldSegment).map(add))
     // One after the other, because a replica answers for all its cold segments at once.
     for (const journal of journals) if (journal.coldSegment) await add(journal)

@@ -10,7 +10,6 @@ import { inSlices } from '../../../checkpoint/records/slices.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import type { VerifiedBlock } from '../../../checkpoint/store/port.ts'
 import type { ActorKey, LogKey } from '../../../mesh/ids.ts'
-import { neededJournals } from '../../../mesh/registry/apply.ts'
 import { keysInUse } from '../../../mesh/registry/keys.ts'
 import { cutRegistry } from '../../../mesh/registry/restored.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
@@ -69,8 +68,7 @@ export class Backups {
       throw new BadInputError(
         'this mesh is encrypted, and its key protects a backup from changes. Make the backup on a peer that has the key',
       )
-    const needed = neededJournals(table)
-    const logs = [...lengths].filter(([log, length]) => length > 0 && needed.has(log))
+    const logs = [...lengths].filter(([log, length]) => length > 0 && table.shards.isListed(log))
     const names = new Map([...table.peers.values()].map(({ peer, name }) => [peer, name]))
     const bytes = await this.#copy(file, table, { at, logs }).catch((cause: unknown) => {
       const failed = `writing the backup to ${file} failed: ${reasonOf(cause)}`

@@ -35,7 +35,8 @@ import { errorAnswer, MOVED, refusal } from '../messages/frames.ts'
 import type { Member, Name } from '../messages/member-requests.ts'
 import { isPresence, type WatchFrame } from '../messages/watch-frames.ts'
 import { CompactionWriter } from '../storage/compaction/compaction-writer.ts'
-import { Compactor, usesOf } from '../storage/compaction/compactor.ts'
+import { Compactor } from '../storage/compaction/compactor.ts'
+import { Uses } from '../storage/compaction/uses.ts'
 import { ALARM_LATE_MS } from '../task-queue/limits.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { entryIn, isStandIn, NO_INCARNATION } from '../type/actor-entry.ts'
@@ -104,8 +105,9 @@ export class Host {
     this.#activations = residents.awake
     this.#standIns = new StandIns(init)
     this.#early = new EarlyCalls(init.clock)
-    this.#compactor = new Compactor(init, compactionWriter)
-    this.#waker = new Waker(init, revisits)
+    const uses = new Uses(init.mesh, () => residents.running())
+    this.#compactor = new Compactor(init, compactionWriter, uses)
+    this.#waker = new Waker(init, revisits, uses)
     this.#passivator = new Passivator(init)
     this.#releaser = new Releaser(init)
     this.#checks = new ShardChecks(init)
@@ -520,9 +522,8 @@ export class Host {
     this.#init.watches.check()
     this.#residents.follow()
     for (const shard of registry.shards.values()) if (shard.owner === this.#init.boot) this.#serve(shard)
-    const uses = usesOf(this.#init)
-    this.#waker.look(uses)
-    this.#compactor.look(uses)
+    this.#waker.look()
+    this.#compactor.look()
     this.#checks.look()
     markOwn('hand-over')
   }

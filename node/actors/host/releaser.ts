@@ -121,9 +121,11 @@ export class Releaser {
   /** A replica has to read all headers of a journal for its due times. Nothing depends on the answers. */
   #prepareReplicas({ options }: ShardEntry): Promise<unknown> | undefined {
     const { mesh, boot, journals } = this.#init
-    const open = [...mesh.registry!.journals.values()].findLast(
-      (each) => each.boot === boot && each.status.kind === 'open' && sameClass(each.class, options.class),
-    )
+    const open = mesh
+      .registry!.journals.recent()
+      .findLast(
+        (each) => each.boot === boot && each.status.kind === 'open' && sameClass(each.class, options.class),
+      )
     const length = (open && journals.acknowledged(open.key)) ?? 0
     const timeoutMs = Math.min(INDEXING_MS, this.#leftMs / 2)
     if (open === undefined || length < FEW_BLOCKS || timeoutMs <= 0) return undefined

@@ -110,8 +110,14 @@ export class Residents {
 
   /** [memory-has-own-records] */
   isInMemory({ journal, epoch }: Segment, shard: ShardEntry): boolean {
-    const writer = this.#init.mesh.registry?.journals.get(journal)?.boot
-    return writer === this.#init.boot && epoch === shard.epoch && this.#journals.get(journal) !== false
+    return epoch === shard.epoch && this.hasNamesOf(journal)
+  }
+
+  /** The same for all segments in that journal that are from their shard's current epoch. */
+  hasNamesOf(journal: LogKey): boolean {
+    return (
+      this.#journals.get(journal) ?? this.#init.mesh.registry?.journals.get(journal)?.boot === this.#init.boot
+    )
   }
 
   /** Undefined if only a lookup can tell. */

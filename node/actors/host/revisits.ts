@@ -4,7 +4,6 @@
 
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, parseActorKey } from '../../../mesh/ids.ts'
-import type { Segment, ShardEntry } from '../../../mesh/registry/types.ts'
 import { sleep, within } from '../../ports/timing.ts'
 import type { Due } from '../storage/index/cold-segment-index.ts'
 import type { HostParts, Resident } from './residents.ts'
@@ -19,10 +18,8 @@ const PAGE = 64
 /** A piece of the work. If it rejects, it is tried again after the others. */
 type Visit = () => Promise<void>
 
-export const isOfFormerOwner = ({ epoch }: Segment, shard: ShardEntry): boolean => epoch < shard.epoch
-
 const needsRevisit = ({ newest, shard }: Pick<Resident, 'newest' | 'shard'>): boolean =>
-  newest?.hasWorkflows === true && isOfFormerOwner(newest.segment, shard)
+  newest?.hasWorkflows === true && newest.segment.epoch < shard.epoch
 
 export class Revisits {
   readonly #init: HostParts

@@ -4,16 +4,17 @@
 // - [newest-record-sets-due] An entry counts only if that segment has the actor's newest record. Otherwise the newer one
 //   says when it is due.
 // - [wake-progress-is-durable] The registry stores up to where a list's entries are all obsolete, so that the next owner
-//   begins there. Only an acknowledged record makes an entry obsolete. An accepted data loss resets that mark.
+//   begins there, and reads nothing before that time. Only an acknowledged record makes an entry obsolete. An accepted data
+//   loss resets that mark.
 
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, type LogKey, parseActorKey } from '../../../mesh/ids.ts'
 import { Backoff, sleep, within } from '../../ports/timing.ts'
-import { segmentsIn, type Use } from '../storage/compaction/compactor.ts'
-import { type Due, dueOf } from '../storage/index/cold-segment-index.ts'
+import type { Listing, Uses } from '../storage/compaction/uses.ts'
+import { type Due, dueOf, type Extent } from '../storage/index/cold-segment-index.ts'
 import { WakeUps } from '../task-queue/alarm-clock.ts'
 import type { HostParts, Resident } from './residents.ts'
-import { isOfFormerOwner, type Revisits } from './revisits.ts'
+import type { Revisits } from './revisits.ts'
 
 /** Actors that are started at a time: enough to overlap their round trips, few enough to leave room for calls. */
 const AT_A_TIME = 64
@@ -24,7 +25,9 @@ const RETRY_MOST_MS = 5000
 
 /** One pass through the list of a segment, for the shards that were here when it began. */
 interface Cursor {
-  readonly use: Use
+  readonly extent: Extent
+  /** {@link Listing.arrivals} at that time. */
+  readonly arrivals: number
   /** The last entry that was processed. */
   after: Due
   /** All entries up to this one are obsolete [wake-progress-is-durable]. */
@@ -35,6 +38,7 @@ interface Cursor {
 export class Waker {
   readonly #init: HostParts
   readonly #revisits: Revisits
+  readonly #uses: Uses
   readonly #cursors = new Map<LogKey, Cursor>()
   readonly #times: WakeUps<LogKey>
   /** Segments take turns, page by page. */
@@ -42,7 +46,8 @@ export class Waker {
   #isSettling = false
   #stopped = false
 
-  constructor(init: HostParts, revisits: Revisits) {
+  constructor(init: HostParts, revisits: Revisits, uses: Uses) {
+    this.#uses = uses
     this.#revisits = revisits
     this.#init = init
     this.#times = new WakeUps(
@@ -59,28 +64,29 @@ export class Waker {
   }
 
   /** The registry has changed. */
-  look(uses: ReadonlyMap<LogKey, Use>): void {
+  look(): void {
+    if (this.#stopped) return
+    const listings = this.#uses.listings()
     for (const journal of this.#cursors.keys())
-      if (!uses.has(journal) && this.#cursors.delete(journal)) this.#times.set(journal, undefined)
-    for (const [journal, use] of uses) {
-      if (this.#stopped || this.#covers(this.#cursors.get(journal), use) || this.#isInMemory(use)) continue
-      const segments = [...use.shards.values()].flatMap((shard) => segmentsIn(shard, journal))
-      const first: Due = [
-        segments.reduce((least, { dueFrom = 0 }) => Math.min(least, dueFrom), NEVER),
-        parseActorKey(''),
-      ]
-      const cursor = { use, after: first, settled: first, isWaking: false }
-      this.#cursors.set(journal, cursor)
-      void this.#wake(cursor, false)
-      if (
-        use.shards
-          .values()
-          .some((shard) => segmentsIn(shard, journal).some((each) => isOfFormerOwner(each, shard)))
+      if (!listings.has(journal) && this.#cursors.delete(journal)) this.#times.set(journal, undefined)
+    for (const [journal, listing] of listings)
+      if (this.#cursors.get(journal)?.arrivals !== listing.arrivals && !this.#isInMemory(journal, listing))
+        this.#begin(journal, listing)
+  }
+
+  #begin(journal: LogKey, listing: Listing): void {
+    const segments = [...listing.segments.keys()]
+    const extent = segments.reduce((longest, each) => (each.length > longest.length ? each : longest))
+    const at = segments.reduce((least, { dueFrom = 0 }) => Math.min(least, dueFrom), NEVER)
+    const first: Due = [at, parseActorKey('')]
+    const cursor = { extent, arrivals: listing.arrivals, after: first, settled: first, isWaking: false }
+    this.#cursors.set(journal, cursor)
+    if (at <= this.#init.clock.wall()) void this.#wake(cursor, false)
+    else this.#times.set(journal, at === NEVER ? undefined : at)
+    if (listing.inherited > 0 && segments.some(({ survey }) => survey !== 'plain'))
+      this.#revisits.addSegment(async (...page) =>
+        this.#isCurrent(cursor) ? this.#init.reader.due(extent, ...page) : [],
       )
-        this.#revisits.addSegment(async (...page) =>
-          this.#isCurrent(cursor) ? this.#init.reader.due(use.extent, ...page) : [],
-        )
-    }
   }
 
   /** [wake-progress-is-durable]. Worth calling when another journal has become a cold segment or was retired. */
@@ -99,27 +105,15 @@ export class Waker {
   }
 
   /** Then its alarms are among the host's own. */
-  #isInMemory({ journal, shards }: Use): boolean {
-    const { residents } = this.#init
-    return shards
-      .values()
-      .every((shard) =>
-        segmentsIn(shard, journal.key).every(
-          (each) => each.length === 0 || residents.isInMemory(each, shard),
-        ),
-      )
-  }
-
-  #covers(cursor: Cursor | undefined, { shards, extent }: Use): boolean {
-    if (cursor === undefined || cursor.use.extent.length < extent.length) return false
-    return shards.values().every(({ key, epoch, losses }) => {
-      const before = cursor.use.shards.get(key)
-      return before?.epoch === epoch && before.losses === losses
-    })
+  #isInMemory(journal: LogKey, { segments, inherited }: Listing): boolean {
+    return (
+      (inherited === 0 && this.#init.residents.hasNamesOf(journal)) ||
+      segments.keys().every(({ length }) => length === 0)
+    )
   }
 
   #isCurrent(cursor: Cursor): boolean {
-    return this.#cursors.get(cursor.use.journal.key) === cursor
+    return this.#cursors.get(cursor.extent.journal) === cursor
   }
 
   /** `isSetBack`: all are woken, because the clock was set back [alarms-follow-mesh-time]. */
@@ -136,7 +130,7 @@ export class Waker {
   /** False if a name could not be looked up. The cursor stays before it, but those of other shards do not wait for it. */
   async #pass(cursor: Cursor, wakesAll: boolean): Promise<boolean> {
     const { clock, residents } = this.#init
-    const { extent } = cursor.use
+    const { extent } = cursor
     const failed = new Set<ActorKey | undefined>()
     const wake = (line: Due): unknown => {
       const shard = residents.shardOf(line[1])?.key
@@ -157,8 +151,8 @@ export class Waker {
   }
 
   /** Omits entries that are never due, which are listed only for revisits.ts. */
-  async #linesAfter({ use }: Cursor, after: Due): Promise<readonly Due[]> {
-    return (await this.#init.reader.due(use.extent, after, AT_A_TIME)).filter(([at]) => at !== NEVER)
+  async #linesAfter({ extent }: Cursor, after: Due): Promise<readonly Due[]> {
+    return (await this.#init.reader.due(extent, after, AT_A_TIME)).filter(([at]) => at !== NEVER)
   }
 
   #inTurn(work: () => Promise<unknown>): Promise<unknown> {
@@ -181,22 +175,29 @@ export class Waker {
 
   async #settle(cursor: Cursor): Promise<void> {
     const { mesh, residents } = this.#init
-    const { extent, shards } = cursor.use
+    const { extent } = cursor
     if (mesh.registry?.journals.get(extent.journal)?.coldSegment === undefined) return
+    if (cursor.after[1] === '') return // Nothing was due yet.
     const before = cursor.settled[0]
     const isOutdated = (key: ActorKey): boolean | Promise<boolean> =>
       residents.shardOf(key) === undefined ||
       residents.with(key, (resident) => hasLeft(resident, extent.journal))
-    while (cursor.settled[0] < cursor.after[0] && this.#isCurrent(cursor)) {
+    while (cursor.settled[0] <= cursor.after[0] && this.#isCurrent(cursor)) {
       const lines = await this.#linesAfter(cursor, cursor.settled)
       await mesh.background.spend('compaction', lines.length)
       const stop = (await Promise.all(lines.map(([, key]) => isOutdated(key)))).indexOf(false)
-      cursor.settled = lines.slice(0, stop < 0 ? undefined : stop).at(-1) ?? cursor.settled
-      if (stop >= 0 || lines.length === 0) break
+      const isDone = stop >= 0 || lines.length === 0
+      cursor.settled = isDone ? [lines[stop]?.[0] ?? NEVER, parseActorKey('')] : lines.at(-1)!
+      if (isDone) break
     }
     if (cursor.settled[0] === before || !this.#isCurrent(cursor)) return
-    const epochs = [...shards.values()].map(({ key: shard, epoch }) => ({ shard, epoch }))
-    await mesh.command({ kind: 'woken', journal: extent.journal, dueFrom: cursor.settled[0], shards: epochs })
+    // The entries of a shard that has arrived meanwhile were passed over.
+    if (this.#uses.listings().get(extent.journal)?.arrivals !== cursor.arrivals) return
+    const shards = Array.from(
+      this.#uses.of(extent.journal)!.shards.values(),
+      ({ key: shard, epoch, losses = 0 }) => ({ shard, epoch, losses }),
+    )
+    await mesh.command({ kind: 'surveyed', journal: extent.journal, dueFrom: cursor.settled[0], shards })
   }
 }
 

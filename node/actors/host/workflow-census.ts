@@ -7,7 +7,7 @@ import type { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import type { StepEntry } from '../../../checkpoint/records/workflows.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
-import type { ShardEntry } from '../../../mesh/registry/types.ts'
+import type { Segment, ShardEntry } from '../../../mesh/registry/types.ts'
 import type { OpenWorkflow, WorkflowCount, WorkflowWait } from '../../api/workflow-types.ts'
 import { within } from '../../ports/timing.ts'
 import { cipherFor } from '../messages/encryption.ts'
@@ -20,7 +20,7 @@ import {
   placeInList,
   type WorkflowsWanted,
 } from '../messages/open-workflow-requests.ts'
-import { usesOf } from '../storage/compaction/compactor.ts'
+import { useOf } from '../storage/compaction/uses.ts'
 import { type Due, FIRST_DUE } from '../storage/index/cold-segment-index.ts'
 import type { Passive } from '../storage/read/passive.ts'
 import { readBack, restore } from '../storage/read/restore.ts'
@@ -126,9 +126,11 @@ export class WorkflowCensus {
     const own = [...(mesh.registry?.shards.values() ?? [])].filter(({ owner }) => owner === boot)
     const unread = own.map((shard) => ({
       ...shard,
-      segments: shard.segments.filter((each) => each.length > 0 && !residents.isInMemory(each, shard)),
+      segments: shard.segments.filter((each) => mayHaveWorkflows(each) && !residents.isInMemory(each, shard)),
     }))
-    for (const { extent, shards } of usesOf(this.#init, unread).values()) {
+    const journals = new Set(unread.flatMap(({ segments }) => segments.map(({ journal }) => journal)))
+    for (const journal of Array.from(journals, (key) => mesh.registry!.journals.get(key)!)) {
+      const { extent, shards } = useOf(journal, unread)!
       const add = async (from: Due, until: number): Promise<void> => {
         for (let after: Due | undefined = from; after && after[0] <= until && names.size <= MOST_ACTORS; ) {
           const lines = await reader.due(extent, after, NAMES_PER_PAGE)
@@ -197,3 +199,7 @@ const waitOf = ({ name, kind, isRunning, at, dueAt, errors }: StepEntry): Workfl
   ...(Number.isFinite(dueAt) && { dueAt: dueAt! }),
   ...(errors.length > 0 && { error: errors.at(-1)!.text.slice(0, ERROR_LENGTH).toWellFormed() }),
 })
+
+/** An actor that was active is due at the index of its block. */
+const mayHaveWorkflows = ({ length, survey, dueFrom = 0 }: Segment): boolean =>
+  length > 0 && (survey !== 'plain' || dueFrom <= length)

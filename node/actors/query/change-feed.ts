@@ -203,10 +203,12 @@ export class ChangeFeed {
   #sourcesNow() {
     const registry = this.#parts.mesh.registry!
     if (this.#sources?.of === registry) return this.#sources
-    const needed = new Set<LogKey>()
+    const needed = new Set(
+      registry.journals.keys().filter((key) => registry.shards.isListed(key, this.#type)),
+    )
     for (const shard of registry.shards.values())
       if (typeOfActor(shard.key) === this.#type)
-        for (const { journal } of [...shard.segments, ...openSegments(registry, shard)]) needed.add(journal)
+        for (const { journal } of openSegments(registry, shard)) needed.add(journal)
     const journals = Array.from(needed, (key) => registry.journals.get(key)!).sort(
       (a, b) => a.order - b.order,
     )
@@ -229,7 +231,7 @@ export class ChangeFeed {
     const era = eraOf(registry, this.#type)
     // After a clock was wrong, a new cursor would otherwise be expired from the start.
     const at = Math.max(0, wall, earliestTime(registry, this.#type))
-    const open = [...registry.journals.values()].filter(({ status }) => status.kind === 'open')
+    const open = registry.journals.recent().filter(({ status }) => status.kind === 'open')
     const tails = await (id === guess?.id ? guessed : this.#tails(journals, flush))
     const read = this.cursor?.read ?? NOTHING
     const reach = ({ key, order }: JournalEntry): number => {

@@ -208,7 +208,12 @@ export const commands: Variants<Command, 'kind'> = {
   markCold: { journal: log, bytes: count },
   rekeep: { journal: log, replicas },
   stored: { journal: log, store },
-  woken: { journal: log, dueFrom: count, shards },
+  surveyed: {
+    journal: log,
+    dueFrom: count,
+    survey: optional(oneOf('plain', 'workflows')),
+    shards: list(object<Item<'surveyed'>>({ ...shardEpoch, losses: count }), MANY),
+  },
   shard: { actor: singleActor, owner: nullable(boot) },
   occupy: { ...shardEpoch, by: oneOf('actor', 'tombstone', 'nothing'), endedAt: optional(count) },
   counted: {

@@ -125,7 +125,7 @@ function callsByType(runtime: Pick<Runtime, 'activity'>): ReadonlyMap<string, Ty
 function replicasMissing({ registry, boot }: PeerStateParts['driver'], living: readonly Member[]): number {
   const stores = new Set(living.map(({ description }) => description.store))
   let missing = 0
-  for (const journal of registry?.journals.values() ?? []) {
+  for (const journal of registry?.journals.recent() ?? []) {
     if (journal.boot !== boot || journal.status.kind !== 'open') continue
     missing += Math.max(
       0,

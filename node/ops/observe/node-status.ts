@@ -19,7 +19,7 @@ import { sameClass } from '../../../mesh/registry/class.ts'
 import { wholeReplicas } from '../../../mesh/registry/cold-segments.ts'
 import { isQuarantined } from '../../../mesh/registry/poison-checks.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
-import type { PeerEntry, Segment } from '../../../mesh/registry/types.ts'
+import type { PeerEntry } from '../../../mesh/registry/types.ts'
 import { amountOf, type Resources } from '../../../mesh/resources.ts'
 import { quarantineReason } from '../../actors/activation/poison-checks.ts'
 import type { Runtime } from '../../actors/runtime.ts'
@@ -97,16 +97,14 @@ export function nodeStatus(parts: StatusParts): NodeStatus {
 /** The last creations at a lost host are counted when the next owner reads its journal. */
 function areCountsComplete({ admitted, hearsHead, registry }: MeshDriver): boolean {
   if (!admitted || !hearsHead || registry === undefined) return false
-  const isUnread = ({ journal }: Segment): boolean => {
-    const { status, coldSegment } = registry.journals.get(journal)!
-    return status.kind === 'sealed' && coldSegment === undefined
-  }
+  const sealed = registry.journals.recent().filter(({ status }) => status.kind === 'sealed')
+  const unread = new Set(registry.shards.typesIn(sealed.map(({ key }) => key)))
   return registry.shards
     .values()
     .every(
-      ({ key, owner, segments }) =>
+      ({ key, owner }) =>
         !isHashed(key) ||
-        ((owner === null || registry.boots.get(owner)?.status === 'live') && !segments.some(isUnread)),
+        ((owner === null || registry.boots.get(owner)?.status === 'live') && !unread.has(typeOfActor(key))),
     )
 }
 
@@ -287,10 +285,12 @@ function causeOfLost(owner: BootId, driver: MeshDriver): string {
 function replicasOf(driver: MeshDriver, actor: PlacedActor): readonly Replica[] {
   const { registry } = driver
   if (registry === undefined) return []
-  const own = [...registry.journals.values()].filter(
-    ({ boot, class: of, status }) =>
-      boot === actor.owner && status.kind === 'open' && sameClass(of, actor.options.class),
-  )
+  const own = registry.journals
+    .recent()
+    .filter(
+      ({ boot, class: of, status }) =>
+        boot === actor.owner && status.kind === 'open' && sameClass(of, actor.options.class),
+    )
   const segments = actor.segments.flatMap(({ journal }) => registry.journals.get(journal) ?? [])
   const lasting = segments.filter(({ coldSegment, status }) => coldSegment || status.kind === 'open')
   const passing = segments.filter(({ coldSegment, status }) => !coldSegment && status.kind !== 'open')

@@ -69,6 +69,8 @@ interface Finding {
 
 interface Log {
   readonly key: LogKey
+  /** The logs that it stands for, with itself. */
+  readonly all: readonly LogKey[]
   readonly what: readonly string[]
   /** The mesh replaces its lost replicas: it is open, or a cold segment. */
   readonly isRenewed: boolean
@@ -81,6 +83,21 @@ interface Log {
   readonly class: JournalClass
 }
 
+/** One of the cold segments whose copies are in the same places stands for them all. */
+function distinctJournals({
+  journals,
+}: RegistryState): readonly (readonly [JournalEntry, readonly LogKey[]])[] {
+  const alone = (journal: JournalEntry) => [journal, [journal.key]] as const
+  return [
+    ...journals.recent().map(alone),
+    ...journals
+      .coldGroups()
+      .flatMap(({ first, all }) =>
+        isOnDisks(first) ? [[first, [...all.keys()]] as const] : Array.from(all.values(), alone),
+      ),
+  ]
+}
+
 /** Undefined while this peer has not seen the registry. */
 function look(mesh: MeshHandle): { readonly seen: Seen; readonly logs: readonly Log[] } | undefined {
   const { registry, pointer } = mesh
@@ -88,19 +105,20 @@ function look(mesh: MeshHandle): { readonly seen: Seen; readonly logs: readonly 
   const members = live(mesh)
   const here = new Map(members.map((member) => [member.peer, member]))
   const seen: Seen = { registry, here, reach: new Reach(members), nameOf: knownNames(mesh) }
-  const coldContent = contentOfColdSegments(registry)
   const logs: readonly Log[] = [
     {
       key: pointer.key,
+      all: [pointer.key],
       what: [REGISTRY],
       isRenewed: true,
       writer: peerOfBoot(pointer.writer),
       replicas: pointer.replicas,
       class: { replicas: Math.max(SAFE_REPLICAS, registry.copies) },
     },
-    ...[...registry.journals.values()].map((journal) => ({
+    ...distinctJournals(registry).map(([journal, all]) => ({
       ...journal,
-      what: journal.coldSegment ? [...coldContent.get(journal.key)!] : contentOf(journal, registry),
+      all,
+      what: journal.coldSegment ? registry.shards.typesIn(all).map(titleOf) : contentOf(journal, registry),
       isRenewed: journal.status.kind === 'open' || journal.coldSegment !== undefined,
       // The replicas of a new cold segment need a moment to report their copies, and that is no risk.
       ...(isOnDisks(journal) && { whole: wholeReplicas(journal) }),
@@ -170,6 +188,11 @@ export function obstaclesOf(mesh: MeshHandle, lacks: Lacks): readonly Obstacle[]
 export function outageOf(mesh: MeshHandle): string | undefined {
   const { seen, logs } = look(mesh)!
   const { registry, here } = seen
+  // A writer has a copy, and replaces lost replicas.
+  const hasWriter = (key: LogKey): boolean => {
+    const { boot } = registry.journals.get(key)!
+    return here.get(peerOfBoot(boot))?.boot === boot
+  }
   const unreadable = new Set<LogKey>()
   const unrecoverable = new Set<BootId>()
   for (const log of logs) {
@@ -177,8 +200,8 @@ export function outageOf(mesh: MeshHandle): string | undefined {
     if (journal === undefined) continue
     const flaws = (log.whole ?? log.replicas).map((replica) => flawOf(replica, log, seen))
     const present = flaws.filter((flaw) => flaw !== 'lost' && flaw !== 'new disk')
-    if (here.get(log.writer)?.boot === journal.boot) continue // It has a copy, and replaces lost replicas.
-    if (present.length === 0) unreadable.add(log.key)
+    if (present.length === 0) for (const key of log.all) if (!hasWriter(key)) unreadable.add(key)
+    if (hasWriter(log.key)) continue
     const witnesses = present.filter((flaw) => flaw !== 'damaged').length
     if (
       journal.status.kind === 'open'
@@ -191,7 +214,7 @@ export function outageOf(mesh: MeshHandle): string | undefined {
   const waits = ({ owner, segments }: ShardEntry): boolean =>
     !hasHost ||
     (owner !== null && unrecoverable.has(owner)) ||
-    segments.some(({ journal }) => unreadable.has(journal))
+    (unreadable.size > 0 && segments.some(({ journal }) => unreadable.has(journal)))
   const groups = [...registry.shards.values()]
   const [waiting, all] = [livingIn(groups.filter(waits)), livingIn(groups)]
   if (waiting === 0 || 2 * waiting < all) return undefined
@@ -229,21 +252,6 @@ function contentOf(journal: JournalEntry, { shards }: RegistryState): readonly s
       ({ owner, segments }) => owner === null && segments.some((segment) => segment.journal === journal.key),
     )
   return waiting.length > 0 ? waiting.map(({ key }) => titleOf(typeOfActor(key))) : [BEING_COPIED]
-}
-
-/** The same for all cold segments, in one pass over the shards. */
-function contentOfColdSegments({
-  shards,
-  journals,
-}: RegistryState): ReadonlyMap<LogKey, ReadonlySet<string>> {
-  const titles = new Map<LogKey, Set<string>>()
-  for (const { key, coldSegment } of journals.values()) if (coldSegment) titles.set(key, new Set())
-  if (titles.size === 0) return titles
-  for (const { key, segments } of shards.values()) {
-    const title = titleOf(typeOfActor(key))
-    for (const { journal } of segments) titles.get(journal)?.add(title)
-  }
-  return titles
 }
 
 function titleOf(type: string): string {

@@ -5,21 +5,26 @@
 //
 // - [copy-before-drop] A shard drops a segment only after each of its names there was copied. A name that fails keeps
 //   only its own shard from that.
-// - [count-before-drop] The creations and deletions in a segment are counted before it is dropped.
+// - [count-before-drop] The creations and deletions in a segment are counted before it is dropped, or marked as
+//   surveyed. So no later owner has to read it.
 // - [move-rewrites-nothing] A shard that has moved leaves its records in the open journal of its former owner, unless that is
 //   tiny, or the shard keeps returning to it. When the journal has ended, it is judged like any other.
 
+import { NEVER } from '../../../../checkpoint/records/records.ts'
 import { type ActorKey, isHashed, type LogKey, peerOfBoot } from '../../../../mesh/ids.ts'
-import { classKey, sameClass } from '../../../../mesh/registry/class.ts'
+import { journalBytesFor } from '../../../../mesh/logs/journal-size.ts'
+import { hash53 } from '../../../../mesh/placement/hash.ts'
+import { classKey } from '../../../../mesh/registry/class.ts'
 import { isBeforeErasure } from '../../../../mesh/registry/erasure.ts'
-import type { JournalEntry, Segment, ShardEntry, Tally } from '../../../../mesh/registry/types.ts'
+import type { JournalEntry, ShardEntry, Tally } from '../../../../mesh/registry/types.ts'
 import { Backoff, Debounce, sleep } from '../../../ports/timing.ts'
-import type { Extent } from '../index/cold-segment-index.ts'
+import { type Extent, FIRST_DUE } from '../index/cold-segment-index.ts'
 import type { JournalReader } from '../read/journal-reader.ts'
 import { EXPIRY_LOOK_MS } from '../read/passive.ts'
 import type { CompactionWriter } from './compaction-writer.ts'
 import type { CompactionParts } from './parts.ts'
 import { sleepingBytes } from './sleeping-bytes.ts'
+import { type Listing, segmentsIn, type Use, type Uses } from './uses.ts'
 
 /** Names that are copied at a time: enough to fill a block and share a sync, few enough to leave room for calls. */
 const NAMES_AT_A_TIME = 128
@@ -36,10 +41,17 @@ const FEW = 1 / 64
 const SPARSE = 1 / 2
 /** A cold segment with less live data than this share of a full journal is sparse, too, so that small ones are merged. */
 const SMALL = 1 / 5
+/** The same share of a journal that has grown with the mesh. Lower, so that early segments are merged only once. */
+const SMALL_OF_GROWN = 1 / 12
 /** Of one shard in one open journal. Each move adds one, and during an upgrade a shard may move every second. */
 const MOST_SEGMENTS = 4
 /** The least time between two estimates of live data ("weighings") in cold segments. */
 const WEIGH_MS = 1000
+/**
+ * A roll makes at most about a journal of garbage, and pays for this many weighings that find none. So the search costs the
+ * same for any amount of data, and unnoticed garbage stays below a quarter of it. Unpaid ones run once a minute.
+ */
+const WEIGHINGS_PER_ROLL = 4
 /** For each cold segment. A weighing costs as much as hundreds of calls, and in an app the deletions never end. */
 const REST_AFTER_DELETIONS_MS = 20_000
 /** Tombstones expire without an event, so all cold segments are weighed again in each such period of the wall clock. */
@@ -47,40 +59,15 @@ const PERIOD_MS = 6 * 3600_000
 const RETRY_FIRST_MS = 100
 const RETRY_MOST_MS = 5000
 
-/** A journal, and the shards here that have it as a segment. */
-export interface Use {
+/** A journal that shards here have as a segment. */
+interface Listed {
   readonly journal: JournalEntry
-  readonly extent: Extent
-  readonly shards: ReadonlyMap<ActorKey, ShardEntry>
+  readonly listing: Listing
 }
-
-export function usesOf(
-  { mesh, residents }: CompactionParts,
-  shards = residents.running(),
-): ReadonlyMap<LogKey, Use> {
-  const uses = new Map<LogKey, Use & { extent: Segment; shards: Map<ActorKey, ShardEntry> }>()
-  for (const shard of shards)
-    for (const segment of shard.segments) {
-      const use = uses.get(segment.journal) ?? {
-        journal: mesh.registry!.journals.get(segment.journal)!,
-        extent: segment,
-        shards: new Map(),
-      }
-      if (segment.length > use.extent.length) use.extent = segment
-      uses.set(segment.journal, use)
-      use.shards.set(shard.key, shard)
-    }
-  return uses
-}
-
-export const segmentsIn = ({ segments }: ShardEntry, journal: LogKey): readonly Segment[] =>
-  segments.filter((segment) => segment.journal === journal)
 
 interface KnownColdSegment {
-  /** The shards that it was checked for, with their epochs. */
-  readonly surveyed: Map<ActorKey, number>
   verdict: Verdict | undefined
-  /** {@link Compactor.#changes} when it was weighed. */
+  /** {@link Compactor.#changes} when it was weighed. Before that, negative and arbitrary, so that each boot begins elsewhere. */
   weighedAt: number
 }
 
@@ -89,10 +76,11 @@ type Verdict = 'compact' | 'sparse' | 'keep'
 export class Compactor {
   readonly #init: CompactionParts
   readonly #compactionWriter: CompactionWriter
+  readonly #uses: Uses
   /** Journals that are being worked on, or wait for a retry. */
   readonly #busy = new Set<LogKey>()
-  /** By open journal: the shards that leave their records in it [move-rewrites-nothing]. */
-  readonly #staying = new Map<LogKey, ReadonlyMap<ActorKey, ShardEntry>>()
+  /** By open journal: the {@link Listing.arrivals} up to which shards leave their records in it [move-rewrites-nothing]. */
+  readonly #staying = new Map<LogKey, number>()
   /** The bytes of recent journals. */
   readonly #sizes = new Map<LogKey, number>()
   readonly #pauses = new Map<LogKey, Backoff>()
@@ -101,7 +89,8 @@ export class Compactor {
   #isOnColdSegment = false
   /** Counts the events after which less of a cold segment may be needed. */
   #changes = 0
-  #mayWeighAt = Number.NEGATIVE_INFINITY
+  #lastWeighedAt = Number.NEGATIVE_INFINITY
+  #paidWeighings = 0
   #mayHeedDeletionsAt = Number.NEGATIVE_INFINITY
   #period = 0
   readonly #later: Debounce
@@ -109,21 +98,27 @@ export class Compactor {
   readonly #deletions: Debounce
   #stopped = false
 
-  constructor(init: CompactionParts, compactionWriter: CompactionWriter) {
+  constructor(init: CompactionParts, compactionWriter: CompactionWriter, uses: Uses) {
+    this.#uses = uses
     this.#init = init
     this.#compactionWriter = compactionWriter
     this.#later = new Debounce(init.clock, WEIGH_MS, () => this.look())
     this.#expiry = new Debounce(init.clock, EXPIRY_LOOK_MS, () => this.look())
     this.#deletions = new Debounce(init.clock, WEIGH_MS, () => {
       this.#mayHeedDeletionsAt = init.clock.now() + REST_AFTER_DELETIONS_MS * this.#coldSegments.size
-      this.#changes++
+      this.#mayHaveGarbage(this.#coldSegments.size)
       this.look()
     })
   }
 
   /** A journal was rolled. Its records have made garbage of older ones. */
   rolled(): void {
+    this.#mayHaveGarbage(WEIGHINGS_PER_ROLL)
+  }
+
+  #mayHaveGarbage(weighings: number): void {
     this.#changes++
+    this.#paidWeighings = Math.min(this.#paidWeighings, this.#coldSegments.size) + weighings
   }
 
   /** An actor was deleted. A short record can make much garbage, so this does not wait for a roll. */
@@ -133,26 +128,31 @@ export class Compactor {
   }
 
   /** The registry has changed. */
-  look(uses = usesOf(this.#init)): void {
+  look(): void {
     if (this.#stopped) return
+    const listings = this.#uses.listings()
     for (const known of [this.#coldSegments, this.#pauses, this.#staying, this.#sizes])
-      for (const key of known.keys()) if (!uses.has(key)) known.delete(key)
-    const free = [...uses.values()].filter(({ journal }) => !this.#busy.has(journal.key))
+      for (const key of known.keys()) if (!listings.has(key)) known.delete(key)
+    const all = Array.from(listings, ([key, listing]) => ({
+      journal: this.#init.mesh.registry!.journals.get(key)!,
+      listing,
+    }))
+    const free = all.filter(({ journal }) => !this.#busy.has(journal.key))
     // At once: a recent journal has its index in memory, and nobody replaces its lost replicas.
-    for (const use of free)
-      if (use.journal.coldSegment === undefined && this.#unsettled(use).length > 0)
-        void this.#work(use, this.#settle(use))
+    for (const each of free)
+      if (each.journal.coldSegment === undefined && this.#isUnsettled(each))
+        void this.#work(each, (use) => this.#settle(use, each))
     if (!this.#isOnColdSegment) this.#tend(free.filter(({ journal }) => journal.coldSegment !== undefined))
-    this.#noteBacklog(uses)
+    this.#noteBacklog(all)
   }
 
-  /** An erasure does not count. It rewrites everything, and calls do not add to it [background-keeps-up]. */
-  #noteBacklog(uses: ReadonlyMap<LogKey, Use>): void {
+  /** An erasure does not count, because calls do not add to it [background-keeps-up]. */
+  #noteBacklog(all: readonly Listed[]): void {
     let bytes = 0
-    for (const [key, { journal }] of uses)
-      if (this.#coldSegments.get(key)?.verdict === 'compact') bytes += journal.coldSegment!.bytes
+    for (const { journal } of all)
+      if (this.#coldSegments.get(journal.key)?.verdict === 'compact') bytes += journal.coldSegment!.bytes
       else if (journal.coldSegment === undefined && journal.status.kind !== 'open')
-        bytes += this.#sizes.get(key) ?? 0
+        bytes += this.#sizes.get(journal.key) ?? 0
     this.#init.mesh.background.backlog.compaction = bytes
   }
 
@@ -163,11 +163,11 @@ export class Compactor {
     this.#deletions.stop()
   }
 
-  async #work({ journal: { key, coldSegment } }: Use, work: Promise<void>): Promise<void> {
+  async #work({ journal: { key, coldSegment } }: Listed, work: (use: Use) => Promise<void>): Promise<void> {
     this.#busy.add(key)
     if (coldSegment) this.#isOnColdSegment = true
     // A segment could not be read, an actor has left, or there was no head. The registry still says what has to be done.
-    const hasFailed = await work.then(
+    const hasFailed = await work(this.#uses.of(key)!).then(
       () => false,
       () => true,
     )
@@ -182,43 +182,41 @@ export class Compactor {
     this.look()
   }
 
-  async #settle(use: Use): Promise<void> {
+  async #settle(use: Use, listed: Listed): Promise<void> {
+    const { arrivals } = listed.listing
     const { mesh, reader } = this.#init
     const { key: journal, status } = use.journal
     // Without a local replica, the size is unknown. An unreadable journal is compacted: its actors may all be in memory.
-    const bytes = this.#hasToGo(use) ? 0 : await reader.sizeHere(use.extent)
+    const bytes = this.#hasToGo(listed) ? 0 : await reader.sizeHere(use.extent)
     this.#sizes.set(journal, bytes)
     if (status.kind === 'open') {
       const isTiny = bytes < FEW * mesh.settings.journalMaxBytes
-      const pilesUp = use.shards.values().some((shard) => segmentsIn(shard, journal).length > MOST_SEGMENTS)
-      return isTiny || pilesUp ? this.#compact(use) : this.#surveyOpen(use)
+      const pilesUp = use.shards
+        .values()
+        .some((shard) => segmentsIn(shard, use.journal).length > MOST_SEGMENTS)
+      return isTiny || pilesUp ? this.#compact(use) : this.#surveyOpen(use, arrivals)
     }
     const verdict = await this.#weigh(use, bytes).catch(() => 'compact')
     if (verdict === 'compact') await this.#compact(use)
     else await mesh.command({ kind: 'markCold', journal, bytes })
   }
 
-  #unsettled(use: Use): readonly ShardEntry[] {
-    const { key, status, boot } = use.journal
+  #isUnsettled(listed: Listed): boolean {
+    const { key, status, boot } = listed.journal
+    if (status.kind !== 'open' || this.#hasToGo(listed)) return true
     // The journal of a peer that is handing over ends in a moment, and is judged then.
-    if (
-      status.kind === 'open' &&
-      this.#init.mesh.registry!.peers.get(peerOfBoot(boot))?.leaving &&
-      !this.#hasToGo(use)
-    )
-      return []
-    const staying = status.kind === 'open' && !this.#hasToGo(use) ? this.#staying.get(key) : undefined
-    return [...use.shards.values()].filter((shard) => staying?.get(shard.key)?.epoch !== shard.epoch)
+    if (this.#init.mesh.registry!.peers.get(peerOfBoot(boot))?.leaving) return false
+    return this.#staying.get(key) !== listed.listing.arrivals
   }
 
-  async #surveyOpen(use: Use): Promise<void> {
-    await this.#countAndTrim(use, this.#unsettled(use))
-    this.#staying.set(use.journal.key, use.shards)
+  async #surveyOpen(use: Use, arrivals: number): Promise<void> {
+    await this.#countAndTrim(use, [...use.shards.values()])
+    this.#staying.set(use.journal.key, arrivals)
   }
 
-  #tend(coldSegments: readonly Use[]): void {
+  #tend(coldSegments: readonly Listed[]): void {
     const period = Math.floor(this.#init.clock.wall() / PERIOD_MS)
-    if (period !== this.#period) this.#changes++
+    if (period !== this.#period) this.#mayHaveGarbage(WEIGHINGS_PER_ROLL)
     this.#period = period
     if (coldSegments.length > 0) this.#expiry.ask()
 
@@ -227,53 +225,59 @@ export class Compactor {
     for (const alike of Map.groupBy(sparse, ({ journal }) => classKey(journal.class)).values())
       if (alike.length > 1) for (const use of alike) this.#known(use).verdict = 'compact'
 
-    const fresh = coldSegments.find((use) => this.#unsurveyed(use).length > 0)
-    if (fresh) return void this.#work(fresh, this.#survey(fresh))
+    const fresh = coldSegments.find(({ listing }) => listing.unsurveyed > 0)
+    if (fresh) return void this.#work(fresh, (use) => this.#survey(use))
     // The oldest first, because that makes tombstones in the others unnecessary.
     const [due] = coldSegments
       .filter((use) => this.#known(use).verdict === 'compact' || this.#hasToGo(use))
       .sort((a, b) => a.journal.order - b.journal.order)
-    if (due) return void this.#work(due, this.#compact(due))
-    const [oldest] = coldSegments.toSorted((a, b) => this.#known(a).weighedAt - this.#known(b).weighedAt)
-    if (oldest === undefined || this.#known(oldest).weighedAt === this.#changes) return
-    if (this.#init.clock.now() < this.#mayWeighAt) this.#later.ask()
-    else void this.#work(oldest, this.#weighAgain(oldest))
+    if (due) return void this.#work(due, (use) => this.#compact(use))
+    const stale = coldSegments.filter((each) => this.#known(each).weighedAt < this.#changes)
+    if (stale.length === 0) return
+    const restMs = this.#init.clock.now() - this.#lastWeighedAt
+    if (this.#paidWeighings === 0 && restMs < EXPIRY_LOOK_MS) return
+    if (restMs < WEIGH_MS) return this.#later.ask()
+    const oldest = stale.reduce((a, b) => (this.#known(b).weighedAt < this.#known(a).weighedAt ? b : a))
+    void this.#work(oldest, (use) => this.#weighAgain(use))
   }
 
-  #known({ journal: { key } }: Use): KnownColdSegment {
-    const known = this.#coldSegments.get(key) ?? { surveyed: new Map(), verdict: undefined, weighedAt: -1 }
-    this.#coldSegments.set(key, known)
-    return known
-  }
-
-  #unsurveyed(use: Use): readonly ShardEntry[] {
-    const { surveyed } = this.#known(use)
-    return [...use.shards.values()].filter(({ key, epoch }) => surveyed.get(key) !== epoch)
+  #known({ journal: { key } }: Listed | Use): KnownColdSegment {
+    const known = this.#coldSegments
+    return (
+      known.get(key) ??
+      known.set(key, { verdict: undefined, weighedAt: -1 - hash53(this.#init.boot + key) }).get(key)!
+    )
   }
 
   /** Whether the journal must be compacted: for an erasure, or because a shard's journal class has changed. */
-  #hasToGo({ journal, shards }: Use): boolean {
+  #hasToGo({ journal, listing: { classes } }: Listed): boolean {
     return (
       isBeforeErasure(this.#init.mesh.registry!, journal) ||
-      shards.values().some(({ options }) => !sameClass(options.class, journal.class))
+      classes.size > 1 ||
+      !classes.has(classKey(journal.class))
     )
   }
 
   async #weighAgain(use: Use): Promise<void> {
     const weighedAt = this.#changes
-    this.#mayWeighAt = this.#init.clock.now() + WEIGH_MS
+    this.#lastWeighedAt = this.#init.clock.now()
     const verdict = await this.#weigh(use, use.journal.coldSegment!.bytes)
     Object.assign(this.#known(use), { verdict, weighedAt })
+    if (verdict === 'keep') this.#paidWeighings = Math.max(0, this.#paidWeighings - 1)
+    else this.#paidWeighings++ // garbage rarely comes alone
     if (verdict === 'compact') this.#changes++ // tombstones in other segments may become droppable
   }
 
   async #weigh({ extent }: Use, bytes: number): Promise<Verdict> {
     if (bytes === 0) return 'compact'
-    const { journalMaxBytes, journalMaxBlocks } = this.#init.mesh.settings
-    const full = Math.max(bytes, Math.min(journalMaxBytes, (bytes * journalMaxBlocks) / extent.length))
+    const { settings, registry } = this.#init.mesh
+    const fullAt = (limit: number): number =>
+      Math.max(bytes, Math.min(limit, (bytes * settings.journalMaxBlocks) / extent.length))
+    const full = fullAt(settings.journalMaxBytes)
+    const grown = fullAt(journalBytesFor(registry!.journals.coldBytes, settings))
     const needed = bytes < FEW * full ? 0 : await sleepingBytes(this.#init, this.#compactionWriter, extent)
     if (needed < FEW * full) return 'compact'
-    return needed < Math.max(SPARSE * bytes, SMALL * full) ? 'sparse' : 'keep'
+    return needed < Math.max(SPARSE * bytes, SMALL * full, SMALL_OF_GROWN * grown) ? 'sparse' : 'keep'
   }
 
   /** Every shard of a host gets each of its journals as a segment. Those that have nothing in one that stays drop it. */
@@ -285,11 +289,26 @@ export class Compactor {
     )
   }
 
+  /** Stores in the registry what each later owner would have to read otherwise. */
   async #survey(use: Use): Promise<void> {
-    await this.#countAndTrim(use, this.#unsurveyed(use))
-    const { surveyed } = this.#known(use)
-    surveyed.clear()
-    for (const { key, epoch } of use.shards.values()) surveyed.set(key, epoch)
+    const { mesh, reader } = this.#init
+    const { journal, extent } = use
+    const shards = [...use.shards.values()].filter((shard) =>
+      segmentsIn(shard, journal).some(({ survey }) => !survey),
+    )
+    await this.#countAndTrim(use, shards) // [count-before-drop]
+    const [first] = await reader.due(extent, FIRST_DUE, 1)
+    const waiting = await reader.due(extent, [NEVER, FIRST_DUE[1]], 1)
+    for (let from = 0; from < shards.length && !this.#stopped; from += SHARDS_PER_COMMAND)
+      await mesh.command({
+        kind: 'surveyed',
+        journal: journal.key,
+        dueFrom: first?.[0] ?? NEVER,
+        survey: waiting.length > 0 ? 'workflows' : 'plain',
+        shards: shards
+          .slice(from, from + SHARDS_PER_COMMAND)
+          .map(({ key: shard, epoch, losses = 0 }) => ({ shard, epoch, losses })),
+      })
   }
 
   /** [count-before-drop]. Resolves with the shards that have records in the journal. */
@@ -297,7 +316,7 @@ export class Compactor {
     const { mesh, reader } = this.#init
     const summary = new Map(shards.length === 0 ? [] : await reader.summary(extent))
     const untold = shards.flatMap((shard) => {
-      const epochs = segmentsIn(shard, extent.journal).map(({ epoch }) => epoch)
+      const epochs = segmentsIn(shard, extent).flatMap(({ epoch, survey }) => (survey ? [] : epoch))
       const isTold = ([epoch, created, deleted]: Tally): boolean =>
         shard.census?.tallies.some(
           (told) => told[0] === epoch && told[1] >= created && told[2] >= deleted,
@@ -317,7 +336,7 @@ export class Compactor {
     const unread = [...left.values()].filter(
       (shard) =>
         isHashed(shard.key) &&
-        segmentsIn(shard, journal).some(
+        segmentsIn(shard, use.journal).some(
           (segment) => segment.length > 0 && !residents.isInMemory(segment, shard),
         ),
     )
@@ -364,13 +383,13 @@ export class Compactor {
     }
   }
 
-  async #trim({ journal: { key: journal } }: Use, shards: readonly ShardEntry[]): Promise<void> {
+  async #trim({ journal: { key: journal }, extent }: Use, shards: readonly ShardEntry[]): Promise<void> {
     const { mesh, boot } = this.#init
     for (let from = 0; from < shards.length && !this.#stopped; from += SHARDS_PER_COMMAND) {
       const some = shards.slice(from, from + SHARDS_PER_COMMAND).map((shard) => ({
         shard: shard.key,
         epoch: shard.epoch,
-        upTo: Math.max(...segmentsIn(shard, journal).map(({ epoch }) => epoch)),
+        upTo: Math.max(...segmentsIn(shard, extent).map(({ epoch }) => epoch)),
       }))
       const forgotten = [...this.#compactionWriter.forgottenAt]
       await mesh.command({

@@ -56,7 +56,9 @@ export async function sleepingBytes(
     })
     await Promise.all(looks)
   }
-  return bytes.here === 0 ? 0 : (bytes.needed / bytes.here) * bytes.named
+  if (bytes.here > 0) return (bytes.needed / bytes.here) * bytes.named
+  // Otherwise the first few shards of a hand-over would be copied out of every cold segment.
+  return mesh.registry?.journals.get(journal)?.coldSegment ? bytes.named : 0
 }
 
 /** Records at equal distances in bytes, so a large one can be there several times. */

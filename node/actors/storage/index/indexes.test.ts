@@ -6,8 +6,10 @@ import { MemoryDisk } from '../../../../checkpoint/store/memory-disk.ts'
 import { openMemoryStore } from '../../../../checkpoint/store/memory-store.ts'
 import { MemoryTable } from '../../../../checkpoint/store/sorted-table.ts'
 import { actorKey, type LogKey } from '../../../../mesh/ids.ts'
+import { JournalTable } from '../../../../mesh/registry/journal-table.ts'
 import { ShardTable } from '../../../../mesh/registry/shard-table.ts'
 import type { ShardEntry } from '../../../../mesh/registry/types.ts'
+import { defaultMeshSettings } from '../../../../mesh/settings.ts'
 import { TestClock } from '../../../../testnet/in-process/test-support/clocks.ts'
 import type { MeshHandle } from '../../../driver/mesh-handle.ts'
 import type { Background } from '../../../scheduling/background.ts'
@@ -32,7 +34,7 @@ async function stage() {
   let n = 0
   const store = await openMemoryStore({ disk: new MemoryDisk(), random: () => `${++n}`.padStart(32, '0') })
   const [table, clock, failed] = [new MemoryTable(), new TestClock(), vi.fn()]
-  const journals = new Map<LogKey, object>()
+  const journals: Map<LogKey, object> = new JournalTable()
   const shards = new ShardTable(
     1,
     [],
@@ -45,6 +47,7 @@ async function stage() {
     self: 'a',
     boot: 'a/1',
     admitted: true,
+    settings: defaultMeshSettings,
     background,
   } as unknown as MeshHandle
   const coldSegment = (extent: Extent): Extent => {
@@ -53,7 +56,8 @@ async function stage() {
       key: journal,
       order,
       status: { kind: 'closed', length },
-      coldSegment: { whole: ['s'] },
+      replicas: [],
+      coldSegment: { wanted: [], whole: ['s'] },
     })
     return extent
   }

@@ -4,7 +4,8 @@
 // Each answer is undefined if this store lacks blocks that it would depend on.
 //
 // - [replicas-index-ahead] A replica indexes the open journals of hosts with many actors while they grow. So it can take
-//   over their shards at once. Such journals become cold segments, and would be indexed then anyway.
+//   over their shards at once. Such journals become cold segments, and would be indexed then anyway. So it does
+//   in a mesh with so much data that its journals have grown.
 // - [awaited-index-does-not-rest] Indexing is background work, except while a call or an alarm may be waiting for it.
 //   Memory waits for it, too, if a cold segment has very many names: they leave memory only when they are on disk.
 
@@ -14,6 +15,7 @@ import type { Throttle } from '../../../../checkpoint/records/slices.ts'
 import type { LogStore } from '../../../../checkpoint/store/port.ts'
 import { placeOf, type SortedTable } from '../../../../checkpoint/store/sorted-table.ts'
 import { type ActorKey, type BootId, compareIds, type LogKey } from '../../../../mesh/ids.ts'
+import { journalBytesFor } from '../../../../mesh/logs/journal-size.ts'
 import { sizeOf } from '../../../../mesh/registry/shard-table.ts'
 import type { JournalEntry, Tally } from '../../../../mesh/registry/types.ts'
 import type { MeshHandle } from '../../../driver/mesh-handle.ts'
@@ -62,7 +64,10 @@ export class Indexes {
   readonly #recent = new Map<LogKey, JournalIndex>()
   /** The cold segments that are complete on disk. A new object after each change, so that a reader can tell. */
   #onDisk: ReadonlyMap<LogKey, Extent> = new Map()
+  #orders: { readonly of: object; readonly all: readonly number[] } | undefined
   #isLoaded = false
+  /** The last revision of the journals with which the index on disk agreed. */
+  #followed: object | undefined
   readonly #adding = new Map<LogKey, Promise<boolean>>()
   /** Serialises changes of the index on disk. */
   #turn: Promise<unknown> = Promise.resolve()
@@ -84,7 +89,10 @@ export class Indexes {
     this.#disk = new ColdSegmentIndex(init.table, this.#throttle)
     this.#hurry = new Signal(init.clock)
     this.#ahead = new Debounce(init.clock, AHEAD_EVERY_MS, () => void this.#readAhead())
-    this.#again = new Debounce(init.clock, AGAIN_MS, () => this.registryChanged())
+    this.#again = new Debounce(init.clock, AGAIN_MS, () => {
+      this.#followed = undefined
+      this.registryChanged()
+    })
   }
 
   isOnDisk(journal: LogKey): boolean {
@@ -96,15 +104,19 @@ export class Indexes {
     if (registry === undefined || !admitted) return // until then, the registry may be an old one
     for (const journal of this.#recent.keys())
       if (!registry.journals.has(journal)) this.#recent.delete(journal)
+    if (!this.#isReadingAhead && !this.#stopped) this.#ahead.ask()
+    if (registry.journals.revision === this.#followed) return
+    this.#followed = registry.journals.revision
     for (const extent of this.#onDisk.values()) if (!this.#isWanted(extent)) this.#remove(extent)
     const store = registry.peers.get(self)!.store
     for (const { key, coldSegment, boot } of registry.journals.values()) {
       const isHeld =
         coldSegment?.whole.includes(store) ||
         (coldSegment && (boot === this.#init.mesh.boot || this.#recent.has(key)))
-      if (isHeld && !this.#onDisk.has(key)) this.#add(key).catch(() => this.#stopped || this.#again.ask())
+      if (!isHeld || this.#onDisk.has(key)) continue
+      this.#followed = undefined
+      this.#add(key).catch(() => this.#stopped || this.#again.ask())
     }
-    if (!this.#isReadingAhead && !this.#stopped) this.#ahead.ask()
   }
 
   /** [replicas-index-ahead] */
@@ -113,12 +125,14 @@ export class Indexes {
     const actors = new Map<BootId | null, number>()
     for (const shard of mesh.registry?.shards.values() ?? [])
       actors.set(shard.owner, (actors.get(shard.owner) ?? 0) + sizeOf(shard))
+    const haveGrown =
+      journalBytesFor(mesh.registry?.journals.coldBytes ?? 0, mesh.settings) > mesh.settings.journalMaxBytes
     const isWanted = ({ boot, status, replicas }: JournalEntry): boolean =>
       status.kind === 'open' &&
       boot !== mesh.boot &&
-      (actors.get(boot) ?? 0) >= MANY_ACTORS &&
+      (haveGrown || (actors.get(boot) ?? 0) >= MANY_ACTORS) &&
       replicas.some(({ peer }) => peer === mesh.self)
-    const wanted = [...(mesh.registry?.journals.values() ?? [])].filter(isWanted)
+    const wanted = (mesh.registry?.journals.recent() ?? []).filter(isWanted)
     this.#isReadingAhead = true
     // A request that depends on an unreadable block reports it.
     await Promise.allSettled(wanted.map(async ({ key }) => this.#recentOf(key).read(await store.length(key))))
@@ -309,8 +323,9 @@ export class Indexes {
     read: (disk: ColdSegmentIndex, orders: readonly number[]) => Promise<Answer>,
   ): Promise<Answer | undefined> {
     for (let before = this.#onDisk; before.has(journal); before = this.#onDisk) {
-      const orders = [...before.values()].map(({ order }) => order)
-      const answer = read(this.#disk, orders)
+      if (this.#orders?.of !== before)
+        this.#orders = { of: before, all: Array.from(before.values(), ({ order }) => order) }
+      const answer = read(this.#disk, this.#orders.all)
       await answer.catch(() => {}) // it may fail only because its rows were removed meanwhile
       if (before === this.#onDisk) return this.#guarded(answer)
     }
@@ -327,9 +342,10 @@ export class Indexes {
 
   async #addIfHeld(journal: LogKey): Promise<boolean> {
     const extent = this.#coldExtent(journal)
-    if (extent === undefined || (await this.#init.store.length(journal)) < extent.length) return false
+    if (extent === undefined) return false
     if (!this.#isLoaded) await this.#inTurn(() => this.#load())
-    if (this.#onDisk.has(journal)) return true
+    if (this.#onDisk.has(journal)) return true // So a start opens no log that is indexed.
+    if ((await this.#init.store.length(journal)) < extent.length) return false
     const { registry, background } = this.#init.mesh
     const bytes = registry?.journals.get(journal)?.coldSegment?.bytes ?? 0
     background.backlog.indexing += bytes

@@ -64,6 +64,11 @@ export interface Traced {
   readonly traces: readonly PlacedTrace[]
 }
 
+const sets = new WeakMap<readonly number[], ReadonlySet<number>>()
+/** The index on disk answers with the same list until its cold segments change. */
+const setOf = (orders: readonly number[]): ReadonlySet<number> =>
+  sets.get(orders) ?? sets.set(orders, new Set(orders)).get(orders)!
+
 /** Without the other fields of a segment, which would travel with each request. */
 const extentOf = ({ journal, order, length }: Extent): Extent => ({ journal, order, length })
 
@@ -162,7 +167,7 @@ export class JournalReader {
         ? this.#indexes.find(extent, actors)
         : this.ask(peer, TRACES, { ...extentOf(extent), actors }))
       if (found === undefined) return new Map(actors.map((each) => [each, undefined]))
-      const orders = new Set(found.orders)
+      const orders = setOf(found.orders)
       return new Map(found.rows.map(([name, traces]) => [name, { orders, traces }]))
     }
     // In memory, a name near the end of the journal need not wait for one that is not in it.

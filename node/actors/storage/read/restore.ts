@@ -37,7 +37,8 @@ export const openSegments = (
   { journals }: RegistryState,
   { owner, epoch, options }: ShardEntry,
 ): readonly Segment[] =>
-  [...journals.values()]
+  journals
+    .recent()
     .filter(
       (journal) =>
         journal.boot === owner && journal.status.kind === 'open' && sameClass(journal.class, options.class),

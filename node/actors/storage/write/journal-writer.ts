@@ -152,10 +152,12 @@ export class JournalWriter {
   olderAreClosed(present: LogKey): boolean {
     const { journals } = this.#init.mesh.registry!
     const own = journals.get(present)
-    return [...journals.values()].every(
-      ({ boot, status, order, class: of }) =>
-        boot !== own?.boot || status.kind !== 'open' || order >= own.order || !sameClass(of, own.class),
-    )
+    return journals
+      .recent()
+      .every(
+        ({ boot, status, order, class: of }) =>
+          boot !== own?.boot || status.kind !== 'open' || order >= own.order || !sameClass(of, own.class),
+      )
   }
 
   /** Always returns the same object for a journal, because the batcher compares them. */

@@ -93,7 +93,7 @@ export const commands = [
   { kind: 'counted', shards: [{ shard, tally: [1, 2, 1] }] },
   { kind: 'occupy', shard: 'A/b', epoch: 1, by: 'tombstone' },
   { kind: 'ended', senders: ['digest'] },
-  { kind: 'woken', journal: log, dueFrom: 5, shards: [{ shard, epoch: 1 }] },
+  { kind: 'surveyed', journal: log, dueFrom: 5, survey: 'plain', shards: [{ shard, epoch: 1, losses: 0 }] },
   {
     kind: 'released',
     boot,

@@ -1,0 +1,105 @@
+// The journals that the shards of one host have as segments. There can be thousands, each listed by hundreds of shards, so
+// this follows the changes of the lists, and looks for a journal's shards only when there is work on it.
+
+import type { ActorKey, LogKey } from '../../../../mesh/ids.ts'
+import { classKey } from '../../../../mesh/registry/class.ts'
+import { addCount, difference } from '../../../../mesh/registry/segment-lists.ts'
+import type { JournalEntry, RegistryState, Segment, ShardEntry } from '../../../../mesh/registry/types.ts'
+import type { Extent } from '../index/cold-segment-index.ts'
+
+export const segmentsIn = (
+  { segments }: ShardEntry,
+  { order }: { readonly order: number },
+): readonly Segment[] => segments.filter((segment) => segment.order === order)
+
+/** How the shards list one journal now. */
+export interface Listing {
+  /** Their segments in it, with reference counts. */
+  readonly segments: Map<Segment, number>
+  /** The keys of the journal classes that they ask for, likewise. */
+  readonly classes: Map<string, number>
+  /** How many of the segments have no survey. */
+  unsurveyed: number
+  /** How many have records of a former owner. */
+  inherited: number
+  /** Rises when a shard gets a segment in it, comes here with one, or has lost records. */
+  arrivals: number
+}
+
+/** A journal, and the shards that had it as a segment at one moment. */
+export interface Use {
+  readonly journal: JournalEntry
+  readonly extent: Extent
+  readonly shards: ReadonlyMap<ActorKey, ShardEntry>
+}
+
+export function useOf(journal: JournalEntry, among: readonly ShardEntry[]): Use | undefined {
+  const shards = new Map<ActorKey, ShardEntry>()
+  let extent: Extent | undefined
+  for (const shard of among)
+    for (const segment of segmentsIn(shard, journal)) {
+      shards.set(shard.key, shard)
+      if (segment.length > (extent?.length ?? -1)) extent = segment
+    }
+  return extent && { journal, extent, shards }
+}
+
+export class Uses {
+  readonly #mesh: { readonly registry: RegistryState | undefined }
+  readonly #shardsNow: () => readonly ShardEntry[]
+  readonly #listings = new Map<LogKey, Listing>()
+  #shards: ReadonlyMap<ActorKey, ShardEntry> = new Map()
+  #updates = 0
+
+  constructor(mesh: { readonly registry: RegistryState | undefined }, shards: () => readonly ShardEntry[]) {
+    this.#mesh = mesh
+    this.#shardsNow = shards
+  }
+
+  /** Valid until the next `await`. */
+  listings(): ReadonlyMap<LogKey, Listing> {
+    const before = this.#shards
+    this.#shards = new Map(this.#shardsNow().map((shard) => [shard.key, shard]))
+    this.#updates++
+    for (const [key, shard] of this.#shards) this.#follow(before.get(key), shard)
+    for (const [key, shard] of before) if (!this.#shards.has(key)) this.#count(shard, shard.segments, -1)
+    return this.#listings
+  }
+
+  /** Undefined if no shard lists it. */
+  of(key: LogKey): Use | undefined {
+    const journal = this.#mesh.registry?.journals.get(key)
+    return journal && useOf(journal, this.#shardsNow())
+  }
+
+  #follow(before: ShardEntry | undefined, shard: ShardEntry): void {
+    if (before === shard) return
+    const hasStayed = before?.epoch === shard.epoch && before.losses === shard.losses
+    const { added, removed } = hasStayed
+      ? difference(before.segments, shard.segments)
+      : { added: shard.segments, removed: before?.segments ?? [] }
+    this.#count(shard, added, 1)
+    if (before) this.#count(before, removed, -1)
+    const known = new Set(hasStayed ? removed.map(({ order, epoch }) => `${order} ${epoch}`) : [])
+    for (const { journal, order, epoch } of added)
+      if (!hasStayed || !known.has(`${order} ${epoch}`)) this.#listings.get(journal)!.arrivals = this.#updates
+  }
+
+  #count({ options, epoch }: ShardEntry, segments: readonly Segment[], by: 1 | -1): void {
+    const wanted = classKey(options.class)
+    for (const segment of segments) {
+      const listing = this.#listings.get(segment.journal) ?? this.#add(segment.journal)
+      addCount(listing.segments, segment, by)
+      if (!segment.survey) listing.unsurveyed += by
+      if (segment.epoch < epoch && segment.length > 0) listing.inherited += by
+      addCount(listing.classes, wanted, by)
+      if (listing.segments.size === 0) this.#listings.delete(segment.journal)
+    }
+  }
+
+  #add(journal: LogKey): Listing {
+    return this.#listings
+      .set(journal, { segments: new Map(), classes: new Map(), unsurveyed: 0, inherited: 0, arrivals: 0 })
+      .get(journal)!
+  }
+}
