@@ -130,7 +130,7 @@ describe('actor log', () => {
       for (const { sequence } of parts) log.acknowledged(sequence, J, index)
       return encodeBlock(parts)
     })
-    const read = [log.written!.index, ...log.written!.deltas].map((index) => blocks[index]!)
+    const read = log.written!.blocks.map((index) => blocks[index]!)
     expect(replay(life, read)?.state).toEqual(log.state)
   })
 
@@ -401,7 +401,7 @@ describe('actor log', () => {
     expect(await neededIn(index, 3)).toBe(undefined)
   })
 
-  test('[snapshot-first]: the first record in another journal is a snapshot of everything; chains end before they get long', () => {
+  test('[snapshot-or-base-first]: a small state is written whole into another journal; chains end before they get long', () => {
     const log = makeLog(initial())
     void log.writeSnapshot()
     expect(log.take(J).map((record) => record.head.kind)).toEqual(['snapshot'])

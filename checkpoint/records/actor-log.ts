@@ -4,8 +4,9 @@
 //   So a snapshot always has the state after exactly the calls in its table.
 // - [memory-equals-replay] The state in memory equals the result of a replay: patches are applied as decoded from their
 //   own bytes. Otherwise the next host has another state.
-// - [snapshot-first] The first record in a journal is a snapshot of everything. Otherwise a change refers to a journal
-//   that is gone.
+// - [snapshot-or-base-first] The first record in a journal or an epoch is a snapshot, or a delta that names its base
+//   (links.ts). Otherwise nobody finds what a change refers to. A small state is always written whole: that costs little,
+//   and leaves the older journal without a use.
 // - [record-says-when-due] A record says when its actor has to wake, if only alarms are pending. So the actor can leave
 //   memory, or change its owner, without another record. After any other record, the next owner starts it at once.
 // - [deferred-gets-written] A change can be deferred: it is written with the next one that is not, or when `whenDurable`
@@ -18,12 +19,12 @@
 // - [record-uses-current-key] A record has the key that is in use when it goes into a journal. A snapshot that was
 //   begun in slices under another key is made again.
 // - [rewrite-after-roll] No caller waits for a rolled journal, whose replicas may be gone. If records there are not
-//   acknowledged yet, everything is written into the next one at once. The first acknowledgement counts.
+//   acknowledged yet, they are written into the next one at once. The first acknowledgement counts.
 
 import { invariant, type Stoppable } from '../../mesh/invariant.ts'
 import type { CallerId, LogKey, Tally } from '../mesh-types.ts'
 import type { RecordSource } from './batcher.ts'
-import type { CallTable, SettledCall } from './call-table.ts'
+import type { CallTable, CallTableData, SettledCall } from './call-table.ts'
 import { Chain } from './chain.ts'
 import { CIPHER_OVERHEAD_BYTES } from './cipher.ts'
 import { encode, NO_PATCH } from './codec.ts'
@@ -31,8 +32,10 @@ import type { ActorEpoch } from './journal-index.ts'
 import { KeyTable, type SettledKey } from './key-table.ts'
 import type { Keys } from './keyring.ts'
 import { encodeLarge, type LargeSnapshot } from './large-snapshot.ts'
+import { ChainEnd, type Link, linksOf } from './links.ts'
 import {
   type Absence,
+  type Base,
   type EncodedRecord,
   encodeDelta,
   encodeSnapshot,
@@ -41,8 +44,10 @@ import {
   type Place,
   type RecordHead,
   type RecordKind,
+  type Restated,
   type SnapshotBody,
   type Tags,
+  upkeepNote,
   wakeTimeOf,
 } from './records.ts'
 import type { MakeRef } from './reference.ts'
@@ -56,20 +61,13 @@ const MAX_FOLDED = 100
 /** A few states of this size fill a block. */
 const LARGE_COPY_BYTES = 16 * 1024
 
-/** Waking an actor reads at most this many blocks of deltas. With more, it writes a snapshot before it sleeps. */
-const MOST_DELTA_BLOCKS = 8
+/** Waking a small actor reads at most this many blocks. With more, it writes a snapshot before it sleeps. */
+const MOST_BLOCKS = 9
 
 /** The place of an acknowledged record. */
 export interface Position {
   readonly journal: LogKey
   readonly index: number
-}
-
-/** An acknowledged snapshot: the block in which its batch ends, and its size. */
-export interface WrittenSnapshot extends Position {
-  /** The later blocks with its deltas. */
-  readonly deltas: readonly number[]
-  readonly bytes: number
 }
 
 interface Pending {
@@ -78,6 +76,8 @@ interface Pending {
   readonly change?: Change
   readonly tags?: Tags | undefined
   readonly kind: RecordKind
+  /** Set if a delta without a change will do instead of the snapshot or release. */
+  readonly asDelta?: { readonly unrecorded: CallTableData | undefined }
 }
 
 interface Change {
@@ -146,8 +146,13 @@ export interface ActorLogOptions extends Pick<Tags, 'absence' | 'endedAt' | 'cha
   readonly taskQueue?: TaskQueue
   /** Sequence of the record from which the state was restored; 0 for a new actor, whose state is not written yet. */
   readonly sequence: number
-  /** The snapshot that was restored, if it has this incarnation and epoch. Then the next record may be a delta. */
-  readonly snapshot?: WrittenSnapshot
+  /** The records that were restored, and their weight. With them, the next record may be a delta. */
+  readonly written?: Link
+  readonly chain?: Chain
+  /** A snapshot up to this size is small [snapshot-or-base-first]. Default: all are. */
+  readonly smallBytes?: number | undefined
+  /** How a delta names the end of that chain. Undefined if nothing may build on it. */
+  readonly baseOf?: (last: Link) => Base | undefined
   /** About the size of the encoded state, if it is known. */
   readonly bytes?: number
   /** Default: every snapshot is made at once. */
@@ -176,7 +181,7 @@ export type OnChange = (
   onceDurable: (then: () => void) => void,
 ) => void
 
-const NO_BLOCKS: readonly number[] = []
+const NO_CHANGE: Change = { patches: NO_PATCH, call: undefined, taskQueue: [], method: '', key: undefined }
 const NOTHING = new Uint8Array()
 
 export class ActorLog implements RecordSource {
@@ -211,6 +216,8 @@ export class ActorLog implements RecordSource {
     | 'count'
     | 'staysAwake'
     | 'orderOf'
+    | 'smallBytes'
+    | 'baseOf'
   >
   readonly #copies: StateCopies
   #version: number
@@ -229,14 +236,13 @@ export class ActorLog implements RecordSource {
   #unacknowledged: { readonly sequence: number; readonly copy: StateCopy | undefined }[] = []
   #waiters: Waiter[] = []
   #failure: { readonly error: unknown } | undefined
-  /** The journal with the current chain of records. */
+  /** The journal in which the next delta needs no base. */
   #journal: LogKey | undefined
-  #chain = new Chain(0)
+  #chain: Chain
+  #end: ChainEnd
   #position: Position | undefined
   #released = false
-  #snapshotSequence = 0
-  #written: WrittenSnapshot | undefined
-  /** The number of changes of {@link unrecorded} that are written. Only the snapshot of a passivated actor has them. */
+  /** The number of changes of {@link unrecorded} that are written. Only the last record of a passivated actor has them. */
   #unrecordedWritten = 0
   /** About the size of the state. Grows with each change, until a snapshot measures it. */
   #stateBytes: number
@@ -254,7 +260,8 @@ export class ActorLog implements RecordSource {
       sequence,
       unrecorded,
       keys,
-      snapshot,
+      written,
+      chain = new Chain(0),
       init,
       wakeAt,
       absence,
@@ -283,11 +290,9 @@ export class ActorLog implements RecordSource {
     this.#asked = sequence
     this.#stateBytes = bytes
     this.#unrecordedWritten = this.unrecorded?.changes ?? 0
-    if (snapshot === undefined) return
-    this.#journal = snapshot.journal
-    this.#chain = new Chain(snapshot.bytes)
-    this.#position = { journal: snapshot.journal, index: snapshot.index }
-    this.#written = snapshot
+    this.#chain = chain
+    this.#end = new ChainEnd(written)
+    if (written?.epoch === rest.life.epoch && rest.baseOf?.(written)) this.#journal = written.journal
   }
 
   /** The next change alters it in place. To read it for longer, hold {@link copy}. */
@@ -333,7 +338,10 @@ export class ActorLog implements RecordSource {
     return this.#stateBytes
   }
   get isLargeCopy(): boolean {
-    return this.#stateBytes >= LARGE_COPY_BYTES && this.#pending.every(({ change }) => change === undefined)
+    return (
+      this.#stateBytes >= LARGE_COPY_BYTES &&
+      this.#pending.every(({ change, asDelta }) => !change && !asDelta)
+    )
   }
 
   /** The last acknowledged sequence. */
@@ -344,14 +352,26 @@ export class ActorLog implements RecordSource {
   get durableCopy(): StateCopy | undefined {
     return this.#durableCopy
   }
-  /** Undefined until a record of this incarnation and epoch was acknowledged. */
+  /** Undefined until a record was acknowledged since the log was loaded. */
   get position(): Position | undefined {
     return this.#position
   }
 
-  /** The acknowledged records that rebuild this log. Undefined if they are many, or from another epoch. */
-  get written(): WrittenSnapshot | undefined {
-    return this.#written
+  /** The acknowledged records on which this log builds. Once all are acknowledged, they rebuild it. */
+  get written(): Link | undefined {
+    return this.#end.last
+  }
+  /** See {@link ChainEnd.isSettled}. */
+  get isSettled(): boolean {
+    return this.#end.isSettled
+  }
+  /** [snapshot-or-base-first] */
+  get isSmall(): boolean {
+    return this.#chain.snapshotBytes <= (this.#options.smallBytes ?? Number.POSITIVE_INFINITY)
+  }
+  /** A snapshot would cost less than it saves the next load. */
+  get isScattered(): boolean {
+    return this.isSmall && (this.written?.blocks.length ?? 0) > MOST_BLOCKS
   }
 
   /** Whether the newest record is acknowledged, and says when the actor has to wake [record-says-when-due]. */
@@ -443,22 +463,71 @@ export class ActorLog implements RecordSource {
     return this.whenDurable(this.#sequence)
   }
 
+  /** Writes what a sleeping actor needs: {@link wakeAt} and {@link unrecorded}. Resolves like {@link whenDurable}. */
+  save(): Promise<void> {
+    if (!this.#released) this.#pushUpkeep('snapshot')
+    return this.whenDurable(this.#sequence)
+  }
+
+  /**
+   * Resolves when no recovery needs the links that have to go [copy-before-drop]. One at a time. `read` gets the deltas
+   * between two links; if it fails, the state is written instead. `check` throws if nothing may be written any more.
+   */
+  async vacate(
+    goes: (link: Link) => boolean,
+    read: (last: Link, kept: Link) => Promise<readonly Restated[]>,
+    check: () => void,
+  ): Promise<void> {
+    await this.whenDurable(this.#sequence) // Later records begin links only in the current journal.
+    check()
+    const end = this.#end
+    const oldest = linksOf(end.last).find(goes)
+    if (oldest === undefined && this.#sequence > 0) return this.whenDurable(this.#sequence)
+    const kept = oldest?.before
+    if (kept === undefined || this.isSmall || this.#options.baseOf?.(end.last!) === undefined)
+      return this.writeSnapshot()
+    const restate = (): void => {
+      check()
+      if (end !== this.#end) return // A snapshot has come first.
+      this.#pushUpkeep('snapshot')
+      this.#journal = undefined
+    }
+    await end
+      .cutBack(kept, (last) => read(last, kept), restate)
+      .catch(() => {
+        check()
+        return this.writeSnapshot()
+      })
+    await this.whenDurable(this.#sequence)
+  }
+
+  /** Adds a record without a change. */
+  #pushUpkeep(kind: 'snapshot' | 'release'): void {
+    const sequence = this.#sequence + 1
+    if (this.isSmall) return this.#push({ sequence, kind })
+    const answers = this.wakeAt === undefined ? undefined : this.unrecorded
+    answers?.forget(this.#options.isGone)
+    const unrecorded = answers?.changes === this.#unrecordedWritten ? undefined : answers?.toData()
+    this.#push({ sequence, kind, tags: this.#tags(), asDelta: { unrecorded } })
+    this.#unrecordedWritten = answers?.changes ?? this.#unrecordedWritten
+  }
+
   /** Writes the last record of this epoch. Resolves with its position once no rewrite is in flight [release-is-last]. */
   async release(): Promise<Position> {
-    this.#push({ sequence: this.#sequence + 1, kind: 'release' })
+    this.#pushUpkeep('release')
     while (this.#durable < this.#sequence) await this.whenDurable(this.#sequence)
     return this.#position!
   }
 
   /**
    * [rewrite-after-roll]. Pending changes and an unfinished snapshot do that anyway, because they go into the next
-   * journal [snapshot-first].
+   * journal [snapshot-or-base-first].
    */
   rolled(journal: LogKey): void {
     if (this.#journal !== journal || this.#unacknowledged.length === 0) return
     if (this.#failure !== undefined || this.#making !== undefined) return
     if (this.#pending.length > 0) this.#ask()
-    else this.#push({ sequence: this.#sequence + 1, kind: this.#released ? 'release' : 'snapshot' })
+    else this.#pushUpkeep(this.#released ? 'release' : 'snapshot')
   }
 
   /**
@@ -517,13 +586,29 @@ export class ActorLog implements RecordSource {
     this.#taken(last.sequence)
     const first = this.#first
     this.#first = undefined
-    const deltas = this.#journal === journal ? this.#deltas(pending) : undefined // [snapshot-first]
+    const deltas = this.#journal === journal ? this.#deltas(pending) : this.#newLink(pending, journal) // [snapshot-or-base-first]
     const records = deltas ?? (first && this.#fromFirst(first, pending, journal))
     first?.copy.release()
     this.#copies.prune()
     if (records !== undefined) return records
     const kind = pending.some((item) => item.kind === 'release') ? 'release' : 'snapshot'
     return this.#takeSnapshot({ ...this.#options.life, sequence: last.sequence, kind }, pending, journal)
+  }
+
+  /** The changes as deltas that build on another journal or epoch. Undefined if it has to be a snapshot. */
+  #newLink(pending: readonly Pending[], journal: LogKey): readonly EncodedRecord[] | undefined {
+    const { last } = this.#end
+    if (last === undefined || this.isSmall || this.#chain.isTooScatteredWith(linksOf(last).length + 1))
+      return undefined
+    const base = this.#options.baseOf?.(last)
+    if (base === undefined) return undefined
+    const { life, owner } = this.#options
+    invariant(last.journal !== journal || last.epoch !== life.epoch, '[base-is-in-last-link]', owner)
+    const records = this.#deltas(pending, base)
+    if (records === undefined) return undefined
+    this.#journal = journal
+    this.#end.begin(pending[0]!.sequence)
+    return records
   }
 
   /**
@@ -668,17 +753,18 @@ export class ActorLog implements RecordSource {
   #wrote({ head, unrecorded, tags }: Snapshot, bytes: number, journal: LogKey): void {
     this.#wakeAtWritten = tags?.wakeAt
     this.#journal = journal
-    this.#snapshotSequence = head.sequence
+    this.#end = new ChainEnd()
+    this.#end.begin(head.sequence)
     this.#unrecordedWritten = unrecorded
     this.#stateBytes = bytes
     this.#chain = new Chain(bytes)
   }
 
-  acknowledged(sequence: number, journal: LogKey, index: number, blockBytes = 0): void {
+  acknowledged(sequence: number, journal: LogKey, index: number, blockBytes = 0, blocks = 1): void {
     if (this.#failure !== undefined || sequence <= this.#durable) return
     invariant(sequence <= this.#sequence, 'only records that were made are acknowledged', this.#options.owner)
     this.#chain.addBlock(blockBytes)
-    this.#written = this.#writtenWith(sequence, journal, index)
+    this.#end.acknowledged(journal, this.#options.life.epoch, sequence, index + 1 - blocks, index)
     this.#durable = sequence
     this.#position = { journal, index }
     if (typeof this.#changedAt === 'number' && this.#changedAt <= sequence) {
@@ -697,24 +783,17 @@ export class ActorLog implements RecordSource {
     for (const waiter of waiters) if (waiter.sequence <= sequence) waiter.resolve()
   }
 
-  #writtenWith(sequence: number, journal: LogKey, index: number): WrittenSnapshot | undefined {
-    const before = this.#written
-    if (this.#durable < this.#snapshotSequence)
-      return sequence < this.#snapshotSequence
-        ? undefined
-        : { journal, index, bytes: this.#chain.snapshotBytes, deltas: NO_BLOCKS }
-    if (index === (before?.deltas.at(-1) ?? before?.index)) return before // A block must be replayed only once.
-    // Several records, or the parts of a large one, may be spread over more blocks than the last.
-    const isInOneBlock = sequence === this.#durable + 1 && this.#chain.bytes <= PART_BYTES
-    if (before === undefined || !isInOneBlock || before.deltas.length >= MOST_DELTA_BLOCKS) return undefined
-    return { journal, index: before.index, bytes: before.bytes, deltas: before.deltas.concat(index) }
-  }
-
   cutOff(): void {
-    this.#journal = undefined
-    this.#making = undefined
+    if (this.#failure !== undefined) return
     // If a release was cut off, its replacement is a release, too.
-    this.#pending = [{ sequence: this.#sequence, kind: this.#released ? 'release' : 'snapshot' }]
+    const kind = this.#released ? 'release' : 'snapshot'
+    this.#journal = undefined
+    if (!this.isSmall && this.#making === undefined && this.written !== undefined) {
+      if (this.#pending.length === 0) this.#pushUpkeep(kind)
+      return
+    }
+    this.#making = undefined
+    this.#pending = [{ sequence: this.#sequence, kind }]
     this.#pendingBytes = 0
   }
 
@@ -752,22 +831,36 @@ export class ActorLog implements RecordSource {
   }
 
   /** The changes as deltas; undefined if a snapshot was requested, or is cheaper by now. */
-  #deltas(pending: readonly Pending[]): readonly EncodedRecord[] | undefined {
+  #deltas(pending: readonly Pending[], base?: Base): readonly EncodedRecord[] | undefined {
     const records: EncodedRecord[] = []
+    const texts: Restated[] = []
     const { actor, incarnation, epoch } = this.#options.life
     let bytes = 0
-    for (const { change, sequence, kind, tags } of pending) {
-      if (change === undefined) return undefined
-      const { patches, call, taskQueue, method, key } = change
-      const head: RecordHead = { actor, incarnation, epoch, sequence, kind }
-      const text = encodeDelta({ patches, calls: call === undefined ? [] : [call], taskQueue, key })
-      const body = this.#encrypted(head, text)
+    for (const { change, sequence, kind, tags, asDelta } of pending) {
+      if (change === undefined && asDelta === undefined) return undefined
+      const { patches, call, taskQueue, method, key } = change ?? NO_CHANGE
+      const head: RecordHead = { actor, incarnation, epoch, sequence, kind: 'delta' }
+      const calls = call === undefined ? [] : [call]
+      const delta = {
+        patches,
+        calls,
+        taskQueue,
+        key,
+        unrecorded: asDelta?.unrecorded,
+        isRelease: kind === 'release',
+      }
+      const text = encodeDelta(delta)
+      const isFirst = base !== undefined && records.length === 0
+      const body = this.#encrypted(head, isFirst ? encodeDelta({ ...delta, restated: this.#end.tail }) : text)
       const isNoted = method !== '' && this.#options.cipher === undefined
-      records.push({ head, body, note: isNoted ? method : undefined, tags })
-      bytes += body.length
+      const note = asDelta ? upkeepNote(kind) : isNoted ? method : undefined
+      records.push({ head, body, note, tags: isFirst ? { ...tags, base } : tags })
+      if (!this.isSmall) texts.push([sequence, text])
+      bytes += isFirst ? text.length : body.length
     }
     if (this.#chain.isTooLongWith(records.length, bytes)) return undefined
     this.#chain.add(records.length, bytes)
+    for (const each of texts) this.#end.add(each)
     this.#wakeAtWritten = pending.at(-1)!.tags?.wakeAt
     return records
   }
@@ -779,7 +872,7 @@ function foldedOf(pending: readonly Pending[]): readonly FoldedChange[] {
   for (const item of pending.slice(-MAX_FOLDED)) {
     const { sequence, change } = item
     if (change !== undefined) folded.push([sequence, change.method, change.call?.caller ?? null])
-    else if (item !== pending.at(-1)) folded.push([sequence, '#snapshot ', null])
+    else if (item !== pending.at(-1)) folded.push([sequence, upkeepNote('snapshot'), null])
   }
   return folded
 }

@@ -3,7 +3,7 @@
 // trip but make both smaller, and most of a block's cost does not depend on its size.
 //
 // - [take-records-late] Records are taken from an actor only when their block is formed, for the journal of that block.
-//   An actor's first record in a journal must be a snapshot, and the journal may have rolled since the change was made.
+//   An actor's first record in a journal is unlike the others, and the journal may have rolled since the change was made.
 // - [records-in-sequence] The records of one actor are in one journal in the order of their sequence, and the parts of
 //   a record are next to each other. Otherwise a large state is put together wrongly.
 // - [stop-after-failed-append] After a failed append nothing more is written: the outcome of the blocks in flight is
@@ -34,9 +34,9 @@ export interface RecordSource {
    * formed.
    */
   take(journal: LogKey): readonly EncodedRecord[]
-  /** All records up to this sequence are acknowledged. The last one is in block `index`, which has that size. */
-  acknowledged(sequence: number, journal: LogKey, index: number, blockBytes: number): void
-  /** The journal has rolled before all taken records were in it, so `take` must begin again with a snapshot. */
+  /** The records of one `take`, up to this sequence, are acknowledged. They span `blocks` up to `index`, which has that size. */
+  acknowledged(sequence: number, journal: LogKey, index: number, blockBytes: number, blocks: number): void
+  /** The journal has rolled before all taken records were in it, so `take` must make up for them. */
   cutOff(journal: LogKey): void
 }
 
@@ -67,6 +67,8 @@ const MOST_DELAY_MS = 10
 interface Flushed {
   readonly source: RecordSource
   readonly sequence: number
+  /** The number of consecutive blocks with its records. */
+  blocks: number
 }
 
 interface Piece {
@@ -163,7 +165,7 @@ export class Batcher {
   }
 
   /**
-   * The journal rolled in the middle of a record, which therefore does not count. Its actor writes a snapshot into the
+   * The journal rolled in the middle of a record, which therefore does not count. Its actor writes it again into the
    * next journal [records-in-sequence].
    */
   #cutOff(): void {
@@ -208,7 +210,8 @@ export class Batcher {
         if (this.#dead) return
         // Lingering gains little for a large block, whose cost is mostly its bytes.
         if (bytes < blockBytes / 2) this.#awaitCallers(changes, clock.now() - since)
-        for (const { done } of pieces) done?.source.acknowledged(done.sequence, journal.key, index, bytes)
+        for (const { done } of pieces)
+          done?.source.acknowledged(done.sequence, journal.key, index, bytes, done.blocks)
         this.#schedule()
       },
       (error: unknown) => this.#fail(error),
@@ -235,6 +238,7 @@ export class Batcher {
         else this.#rest.push(piece)
       }
     }
+    if (this.#rest.length > 0 && pieces.at(-1)!.done === undefined) this.#rest.at(-1)!.done!.blocks++
     this.#restJournal = this.#rest.length > 0 ? journal : undefined
     return pieces
   }
@@ -261,6 +265,6 @@ function piecesOf(source: RecordSource, journal: LogKey): readonly Piece[] {
   const pieces: Piece[] = []
   for (const record of source.take(journal)) for (const part of cut(record, PART_BYTES)) pieces.push({ part })
   const last = pieces.pop()?.part
-  if (last !== undefined) pieces.push({ part: last, done: { source, sequence: last.sequence } })
+  if (last !== undefined) pieces.push({ part: last, done: { source, sequence: last.sequence, blocks: 1 } })
   return pieces
 }

@@ -17,6 +17,9 @@ const BYTES_PER_BLOCK = 1024
 const FREE_BLOCK_BYTES = 4 * 1024 * 1024
 /** Skipping this many bytes of other actors costs about as much as encoding one byte, and storing it at three replicas. */
 const SKIPPED_PER_BYTE = 32
+/** An index writes its list of an actor's links again with each one, so n of them cost about n² times this much. */
+const LINK_BYTES = 16
+const FREE_LINKS = 16
 
 export class Chain {
   readonly snapshotBytes: number
@@ -29,11 +32,6 @@ export class Chain {
     this.snapshotBytes = snapshotBytes
   }
 
-  /** The size of all deltas. */
-  get bytes(): number {
-    return this.#bytes
-  }
-
   /** More deltas, whose bodies have that many bytes together. */
   add(records: number, bytes: number): void {
     this.#records += records
@@ -44,6 +42,11 @@ export class Chain {
   addBlock(bytes: number): void {
     this.#blocks++
     this.#blockBytes += bytes
+  }
+
+  /** A snapshot is better than so many links (links.ts). */
+  isTooScatteredWith(links: number): boolean {
+    return links > FREE_LINKS + Math.sqrt(this.snapshotBytes / LINK_BYTES)
   }
 
   /** A snapshot is better than these further deltas. */

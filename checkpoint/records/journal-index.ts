@@ -44,7 +44,7 @@ export interface Trace extends Omit<Tags, 'tally' | 'changedAt'> {
   readonly epoch: number
   /** The sequence of the last record. */
   readonly sequence: number
-  /** The blocks from its last complete snapshot on, ascending. */
+  /** The blocks of its last link, ascending: from a snapshot on, or from the delta that names `base`. */
   readonly blocks: readonly number[]
 }
 
@@ -63,7 +63,7 @@ export function headerOf(block: Uint8Array): Header {
   return header
 }
 
-/** The distinct actors and epochs with a snapshot or a tally in these blocks. */
+/** The distinct actors and epochs with a snapshot, a base or a tally in these blocks. */
 export function livesIn(blocks: readonly Uint8Array[]): readonly RecordedLife[] {
   const lives = new Map<string, RecordedLife>()
   for (const block of blocks)
@@ -71,7 +71,8 @@ export function livesIn(blocks: readonly Uint8Array[]): readonly RecordedLife[] 
       for (const { actor, epoch, kind, tags } of readEntries(block)) {
         const name = `${epoch} ${actor}`
         const isHashed = tags?.tally !== undefined || lives.get(name)?.isHashed === true
-        if (isHashed || (kind !== 'delta' && kind !== 'carried')) lives.set(name, { actor, epoch, isHashed })
+        if (isHashed || tags?.base || (kind !== 'delta' && kind !== 'carried'))
+          lives.set(name, { actor, epoch, isHashed })
       }
     } catch (error) {
       // The actors that may depend on such a block fail when they are read back. The others need not.
@@ -123,7 +124,9 @@ export class JournalIndex {
     if (this.#to < length) return false
     if (this.#from === 0 && this.#unreadable === undefined) return true
     const [newest] = actor === undefined ? [] : this.traces(actor, length)
-    if (newest === undefined && this.#from > 0) return false
+    // A shard can return to a journal, so a chain from an earlier epoch may have another link here.
+    const mayHaveMore = newest === undefined || (newest.base !== undefined && newest.base[1] < newest.epoch)
+    if (mayHaveMore && this.#from > 0) return false
     const { block, error } = this.#unreadable ?? { block: -1 }
     if (block >= (newest?.blocks[0] ?? 0)) throw error
     return true
@@ -143,7 +146,7 @@ export class JournalIndex {
       }
       if (blocks === undefined) continue
       if (blocks.at(-1) !== mark.block) blocks.push(mark.block)
-      if (!mark.beginsSnapshot) continue
+      if (!mark.beginsLink) continue
       const { incarnation, epoch, sequence, wakeAt, hasWorkflows, isHalted, absence, endedAt } = last
       traces.push({
         incarnation,
@@ -151,6 +154,7 @@ export class JournalIndex {
         sequence,
         blocks: blocks.reverse(),
         wakeAt,
+        ...(mark.base && { base: mark.base }),
         ...(hasWorkflows && { hasWorkflows }),
         ...(isHalted && { isHalted }),
         ...(absence && { absence, endedAt }),
@@ -255,4 +259,4 @@ const isContinued = ({ actor }: AnyEntry, next: AnyEntry | undefined): boolean =
 
 /** The index needs only the last of consecutive deltas in a block. */
 const isSuperseded = (entry: AnyEntry, next: AnyEntry | undefined): boolean =>
-  entry.kind === 'delta' && !entry.tags?.tally && isContinued(entry, next)
+  entry.kind === 'delta' && !entry.tags?.tally && !entry.tags?.base && isContinued(entry, next)

@@ -2,23 +2,23 @@
 // open. As objects they would prolong every garbage collection, so they are rows of numbers outside the heap.
 
 import type { ActorKey } from '../mesh-types.ts'
-import { ABSENCES, type AnyEntry, type Tags } from './records.ts'
+import { ABSENCES, type AnyEntry, beginsLink, type Tags } from './records.ts'
 
 /** A record in a block, or a part of one. */
 export interface Mark extends Pick<AnyEntry, 'incarnation' | 'epoch' | 'sequence'>, Tags {
   readonly block: number
   readonly isCarried: boolean
-  readonly beginsSnapshot: boolean
+  readonly beginsLink: boolean
   readonly endsRecord: boolean
 }
 
-const COLUMNS = 11
+const COLUMNS = 14
 const ROWS_PER_CHUNK = 256
 const NONE = -1
 
 // The bits of one column. The absence is above them.
 const CARRIED = 1
-const BEGINS_SNAPSHOT = 2
+const BEGINS_LINK = 2
 const ENDS_RECORD = 4
 const WORKFLOWS = 8
 const HALTED = 16
@@ -59,6 +59,7 @@ export class Marks {
       at,
     )
     chunk.set(tags?.tally ?? [NONE], at + 8)
+    chunk.set(tags?.base ?? [NONE], at + 11)
     this.#chunkOf(oldest)[offsetOf(oldest)] = row
     if (oldest === row || end === 'oldest') this.#oldest.set(actor, row)
   }
@@ -86,7 +87,7 @@ export class Marks {
 
 const flagsOf = ({ kind, part, parts, tags }: AnyEntry): number =>
   (kind === 'carried' ? CARRIED : 0) |
-  (kind !== 'delta' && part === 0 ? BEGINS_SNAPSHOT : 0) |
+  (beginsLink({ kind, part, tags }) ? BEGINS_LINK : 0) |
   (part >= parts - 1 ? ENDS_RECORD : 0) |
   (tags?.hasWorkflows ? WORKFLOWS : 0) |
   (tags?.isHalted ? HALTED : 0) |
@@ -101,7 +102,7 @@ function markAt(chunk: Float64Array, at: number): Mark {
     epoch: chunk[at + 3]!,
     sequence: chunk[at + 4]!,
     isCarried: (flags & CARRIED) > 0,
-    beginsSnapshot: (flags & BEGINS_SNAPSHOT) > 0,
+    beginsLink: (flags & BEGINS_LINK) > 0,
     endsRecord: (flags & ENDS_RECORD) > 0,
     hasWorkflows: (flags & WORKFLOWS) > 0,
     isHalted: (flags & HALTED) > 0,
@@ -109,5 +110,6 @@ function markAt(chunk: Float64Array, at: number): Mark {
     wakeAt: given(chunk[at + 6]!),
     endedAt: given(chunk[at + 7]!),
     tally: chunk[at + 8] === NONE ? undefined : [chunk[at + 8]!, chunk[at + 9]!, chunk[at + 10]!],
+    base: chunk[at + 11] === NONE ? undefined : [chunk[at + 11]!, chunk[at + 12]!, chunk[at + 13]!],
   }
 }

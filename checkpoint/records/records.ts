@@ -83,6 +83,14 @@ export type Place = readonly [order: number, block: number]
 /** Before all records. */
 export const BEGINNING: Place = [0, 0]
 
+/** A record in the journal with that opening order. Unlike a journal's key, the order outlasts the restore of a backup. */
+export type Base = readonly [order: number, epoch: number, sequence: number]
+export const base = tuple<Base>(count, count, count)
+
+/** Whether a link of a chain begins here (links.ts). */
+export const beginsLink = ({ kind, part, tags }: Pick<AnyEntry, 'kind' | 'part' | 'tags'>): boolean =>
+  part === 0 && (kind !== 'delta' || tags?.base !== undefined)
+
 /** What an index needs to know of a record. It is in the header, because replicas need not have the key. */
 export interface Tags {
   /** The actor has nothing to do before this time of the wall clock, unless it is called. */
@@ -98,6 +106,8 @@ export interface Tags {
   readonly isHalted?: boolean | undefined
   /** The actor's state, or that it has none, is the same as there [copies-are-no-changes]. */
   readonly changedAt?: Place | undefined
+  /** Of a delta that does not follow the record before it in its journal: the record on which it builds. */
+  readonly base?: Base | undefined
 }
 
 export interface RecordHead {
@@ -137,7 +147,19 @@ export interface DeltaBody {
   readonly taskQueue: readonly TaskQueueChange[]
   /** If the call has a key or a session. */
   readonly key?: SettledKey | undefined
+  /** The deltas between its base and itself, oldest first. None of them restates others. */
+  readonly restated?: readonly Restated[] | undefined
+  /** Replaces {@link SnapshotBody.unrecorded}. */
+  readonly unrecorded?: CallTableData | undefined
+  /** It stands for a record of the kind `release`. */
+  readonly isRelease?: boolean | undefined
 }
+
+/** An earlier delta: its number, and its body before encryption. */
+export type Restated = readonly [sequence: number, text: Uint8Array]
+
+/** The note of a record that was written for the log or for the next owner, and is not of that kind itself. */
+export const upkeepNote = (kind: RecordKind): string => `#${kind} `
 
 /** A change that has no record of its own, because a snapshot contains it. The caller is null if there was no call. */
 export type FoldedChange = readonly [sequence: number, method: string, caller: CallerId | null]
@@ -186,6 +208,7 @@ type HeaderLine = [
   (number | null)?,
   (boolean | null)?,
   (Place | null)?,
+  (Base | null)?,
 ]
 const KINDS: readonly EncodedRecord['head']['kind'][] = ['snapshot', 'delta', 'release', 'carried']
 
@@ -256,40 +279,53 @@ export function snapshotOf<State>(
   }
 }
 
-export function encodeDelta({ patches, calls, taskQueue, key }: DeltaBody): Uint8Array {
+export function encodeDelta(delta: DeltaBody): Uint8Array {
+  const { patches, calls, taskQueue, key, restated, unrecorded, isRelease } = delta
   const lines = calls.map(
     ({ caller, n, path, lowWaterMarks: { own, all }, result, retryOf }): CallLine =>
       retryOf ? [caller, n, path, own, all, result, retryOf] : [caller, n, path, own, all, result],
   )
-  if (key !== undefined) {
-    const { name, n, floor, digest, until, result, isError } = key
-    const line: KeyLine = [
-      name,
-      n,
-      floor,
-      digest,
-      until,
-      result === calls[0]?.result ? null : result,
-      isError,
-    ]
-    return encode([patches, lines, taskQueue, line], patches.length)
+  const keyLine = key && keyLineOf(key, calls[0])
+  if (restated?.length || unrecorded || isRelease) {
+    const rest = [keyLine ?? null, restated ?? [], unrecorded ?? null, isRelease === true]
+    return encode([patches, lines, taskQueue, ...rest], patches.length)
   }
+  if (keyLine !== undefined) return encode([patches, lines, taskQueue, keyLine], patches.length)
   return encode(taskQueue.length === 0 ? [patches, lines] : [patches, lines, taskQueue], patches.length)
 }
 
 type CallLine = [SettledCall['caller'], number, string, number, number, Uint8Array, FirstSend?]
 /** A null result stands for the result of the delta's call. */
 type KeyLine = [string, number, number, string, number, Uint8Array | null, boolean]
-const deltaFields = tuple<[Uint8Array, CallLine[], (readonly TaskQueueChange[])?, KeyLine?]>(
+
+function keyLineOf(key: SettledKey, call: SettledCall | undefined): KeyLine {
+  const { name, n, floor, digest, until, result, isError } = key
+  return [name, n, floor, digest, until, result === call?.result ? null : result, isError]
+}
+
+const deltaFields = tuple<
+  [
+    Uint8Array,
+    CallLine[],
+    (readonly TaskQueueChange[])?,
+    (KeyLine | null)?,
+    (readonly Restated[])?,
+    (CallTableData | null)?,
+    boolean?,
+  ]
+>(
   bytes,
   list(tuple(text(), number, text(), number, number, bytes, optional(firstSend))),
   optional(list(taskQueueChange)),
-  optional(tuple(text(), number, number, text(), number, nullable(bytes), flag)),
+  optional(nullable(tuple(text(), number, number, text(), number, nullable(bytes), flag))),
+  optional(list(tuple(count, bytes))),
+  optional(nullable(callTableData)),
+  optional(flag),
 )
 
 /** Throws on other bytes. */
 export function decodeDelta(body: Uint8Array): DeltaBody {
-  const [patches, lines, taskQueue = [], keyLine] = deltaFields(decode(body))
+  const [patches, lines, taskQueue = [], keyLine, restated, unrecorded, isRelease] = deltaFields(decode(body))
   const calls = lines.map(([caller, n, path, own, all, result, retryOf]) => ({
     caller,
     n,
@@ -298,10 +334,11 @@ export function decodeDelta(body: Uint8Array): DeltaBody {
     result,
     ...(retryOf && { retryOf }),
   }))
-  if (keyLine === undefined) return { patches, calls, taskQueue }
+  const rest = restated && { restated, unrecorded: unrecorded ?? undefined, isRelease }
+  if (!keyLine) return { patches, calls, taskQueue, ...rest }
   const [name, n, floor, digest, until, own, isError] = keyLine
   const key = { name, n, floor, digest, until, result: bytes(own ?? calls[0]?.result), isError }
-  return { patches, calls, taskQueue, key }
+  return { patches, calls, taskQueue, key, ...rest }
 }
 
 /** One part of a record, as a block contains it. */
@@ -364,6 +401,7 @@ function lineOf(record: RecordPart): HeaderLine {
       endedAt,
       tags.isHalted ?? null,
       tags.changedAt ?? null,
+      tags.base ?? null,
     )
     while (line.at(-1) === null) line.pop()
   } else if (note !== undefined) line.push(note)
@@ -478,7 +516,8 @@ const headerLines = list(
     optional(nullable(absence)),
     optional(nullable(count)),
     optional(nullable(flag)),
-    optional(tuple(count, count)),
+    optional(nullable(tuple(count, count))),
+    optional(base),
   ),
 )
 const timed = tuple<[number, ...unknown[]]>(number)
@@ -522,6 +561,7 @@ export function readEntries(block: Uint8Array): readonly AnyEntry[] {
       endedAt,
       isHalted,
       changedAt,
+      base,
     ] = line
     const entry = {
       actor,
@@ -545,6 +585,7 @@ export function readEntries(block: Uint8Array): readonly AnyEntry[] {
               endedAt: endedAt ?? undefined,
               ...(isHalted && { isHalted }),
               ...(changedAt && { changedAt }),
+              ...(base && { base }),
             },
       at,
     }

@@ -2,8 +2,9 @@
 // state after the last of these records, value for value, because a live actor applies its own decoded patches too.
 
 import { CallTable } from './call-table.ts'
+import { Chain } from './chain.ts'
 import { isEncryptedPart } from './cipher.ts'
-import { decodePatch, decodeUser } from './codec.ts'
+import { decodePatch, decodeUser, NO_PATCH } from './codec.ts'
 import { type ActorEpoch, headerOf } from './journal-index.ts'
 import { kept } from './kept.ts'
 import { KeyTable, slicesOf } from './key-table.ts'
@@ -11,7 +12,16 @@ import type { Keys } from './keyring.ts'
 import { decodeLarge, isLarge, type LargeSnapshot } from './large-snapshot.ts'
 import { patched } from './patches.ts'
 import { PIECE_BYTES } from './pieces.ts'
-import { type BlockEntry, decodeDelta, decodeSnapshot, type RecordKind, type Tags } from './records.ts'
+import {
+  type BlockEntry,
+  type DeltaBody,
+  decodeDelta,
+  decodeSnapshot,
+  encodeDelta,
+  type RecordKind,
+  type Restated,
+  type Tags,
+} from './records.ts'
 import type { MakeRef } from './reference.ts'
 import { atOnce, type Sliced } from './slices.ts'
 import { TaskQueue } from './task-queue.ts'
@@ -43,6 +53,8 @@ export interface Replayed extends StoredState, Pick<Tags, 'absence' | 'endedAt' 
   readonly endsWithCall: boolean
   /** Approximate size of the encoded state. */
   readonly bytes: number
+  /** The weight of the records that were read. */
+  readonly chain: Chain
 }
 
 /** The work of a small delta, expressed in bytes of a large one. */
@@ -54,9 +66,9 @@ interface Whole {
 }
 
 /**
- * Undefined if the blocks have no complete snapshot of that incarnation and epoch. Takes the blocks in the order of the
- * journal, and ignores records after `upTo`. With `cipher`, every record must be encrypted. Throws if one is not, or was
- * changed.
+ * The state as of the last record of that epoch, or the last up to `upTo`. Undefined if the blocks have none, or lack its
+ * snapshot or a base. Takes the links oldest first, and the blocks of each in order. With `cipher`, every record must be
+ * encrypted. Throws if one is not, or was changed.
  */
 export const replay = (
   life: ActorEpoch,
@@ -74,15 +86,15 @@ export function* replaying(
   cipher?: Keys,
   upTo = Number.POSITIVE_INFINITY,
 ): Sliced<Replayed | undefined> {
-  const records = (yield* wholeRecords(life, blocks)).filter(({ entry }) => entry.sequence <= upTo)
-  const start = records.findLastIndex((record) => record.entry.kind !== 'delta')
-  if (start < 0) return undefined
-  const first = records[start]!
+  const [first, ...records] = chainIn(yield* wholeRecords(life, blocks), life.epoch, upTo)
+  if (first === undefined || first.entry.kind === 'delta') return undefined
   const parts = yield* textOf(first, cipher)
   const snapshot = isLarge(parts) ? yield* decodeLarge(parts, makeRef) : decodeSmall(joined(parts), makeRef)
-  let { state } = snapshot
+  let { state, unrecorded } = snapshot
   let bytes = parts.reduce((sum, { length }) => sum + length, 0)
   let work = 0
+  const chain = new Chain(bytes)
+  for (const { length } of blocks) chain.addBlock(length)
   const calls = CallTable.from(snapshot.calls)
   const taskQueue = TaskQueue.from(snapshot.taskQueue)
   let keys: KeyTable | undefined
@@ -91,45 +103,40 @@ export function* replaying(
     keys ??= new KeyTable()
     keys.load(lines)
   }
-  let last = first.entry
-  let endsWithCall = isWrittenForCall(last)
-  for (const record of records.slice(start + 1)) {
-    const { entry } = record
-    if (entry.sequence !== last.sequence + 1) {
-      throw new Error(
-        `records of ${life.actor} jump from ${last.sequence} to ${entry.sequence}: a block is missing`,
-      )
+  const { entry: last } = records.at(-1) ?? first
+  let { kind } = last
+  let endsWithCall = isWrittenForCall(first.entry)
+  for (const record of records)
+    for (const [sequence, delta, size] of unfolded(record.entry, joined(yield* textOf(record, cipher)))) {
+      chain.add(1, size)
+      bytes += delta.patches.length
+      work += delta.patches.length + DELTA_WORK
+      if (work > PIECE_BYTES) {
+        yield undefined
+        work = 0
+      }
+      const patch = decodePatch(delta.patches, makeRef)
+      if (patch !== undefined) state = patched(state, patch) as object
+      for (const call of delta.calls) calls.settle(call, sequence)
+      if (delta.key !== undefined) {
+        keys ??= new KeyTable()
+        keys.settle(delta.key, sequence)
+      }
+      for (const change of delta.taskQueue) taskQueue.apply(change) // [task-queue-replays]: the live actor has made the same steps
+      unrecorded = delta.unrecorded ?? unrecorded
+      kind = delta.isRelease ? 'release' : 'delta'
+      endsWithCall = delta.calls.length > 0
     }
-    const delta = decodeDelta(joined(yield* textOf(record, cipher)))
-    bytes += delta.patches.length
-    work += delta.patches.length + DELTA_WORK
-    if (work > PIECE_BYTES) {
-      yield undefined
-      work = 0
-    }
-    const patch = decodePatch(delta.patches, makeRef)
-    if (patch !== undefined) state = patched(state, patch) as object
-    for (const call of delta.calls) calls.settle(call, entry.sequence)
-    if (delta.key !== undefined) {
-      keys ??= new KeyTable()
-      keys.settle(delta.key, entry.sequence)
-    }
-    for (const change of delta.taskQueue) taskQueue.apply(change) // [task-queue-replays]: the live actor has made the same steps
-    last = entry
-    endsWithCall = delta.calls.length > 0
-  }
-  const unrecorded =
-    snapshot.unrecorded === undefined ? {} : { unrecorded: CallTable.from(snapshot.unrecorded) }
   return {
     state,
     calls,
     taskQueue,
     keys,
-    ...unrecorded,
+    ...(unrecorded && { unrecorded: CallTable.from(unrecorded) }),
     version: snapshot.version,
     fields: snapshot.fields ?? [],
     sequence: last.sequence,
-    kind: last.kind,
+    kind,
     init: snapshot.init && kept(snapshot.init),
     wakeAt: last.tags?.wakeAt,
     absence: last.tags?.absence,
@@ -137,7 +144,69 @@ export function* replaying(
     changedAt: last.tags?.changedAt,
     endsWithCall,
     bytes,
+    chain,
   }
+}
+
+/**
+ * The deltas after record `after` up to `upTo`, to be restated, and the tags of the last one. Takes the blocks of their links
+ * like {@link replay}. Throws if one is missing.
+ */
+export function* restating(
+  life: ActorEpoch,
+  blocks: readonly Uint8Array[],
+  cipher: Keys | undefined,
+  { after, upTo }: { readonly after: number; readonly upTo: number },
+): Sliced<{ readonly deltas: readonly Restated[]; readonly tags: Tags | undefined }> {
+  const records = chainIn(yield* wholeRecords(life, blocks), life.epoch, upTo).filter(
+    ({ entry }) => entry.sequence > after,
+  )
+  if (records[0]?.entry.tags?.base?.[2] !== after || records.at(-1)!.entry.sequence !== upTo)
+    throw new Error(`the records of ${life.actor} from ${after} to ${upTo} are not where they were written`)
+  const deltas: Restated[] = []
+  for (const [n, record] of records.entries()) {
+    if ((n + 1) % HEADERS_PER_SLICE === 0) yield undefined
+    const text = joined(yield* textOf(record, cipher))
+    const { restated, ...own } = decodeDelta(text)
+    for (const each of restated ?? []) deltas.push(each)
+    // Otherwise each compaction would leave one more empty delta.
+    if (!isEmpty(own)) deltas.push([record.entry.sequence, restated ? encodeDelta(own) : text])
+  }
+  return { deltas, tags: records.at(-1)!.entry.tags }
+}
+
+const isEmpty = ({ patches, calls, taskQueue, key, unrecorded }: DeltaBody): boolean =>
+  calls.length + taskQueue.length === 0 && !key && !unrecorded && Buffer.compare(patches, NO_PATCH) === 0
+
+/** The deltas that a record restates, and then its own. */
+function* unfolded(
+  { sequence }: BlockEntry,
+  text: Uint8Array,
+): Iterable<readonly [sequence: number, delta: DeltaBody, bytes: number]> {
+  const own = decodeDelta(text)
+  let bytes = text.length
+  for (const [earlier, its] of own.restated ?? []) {
+    bytes -= its.length
+    yield [earlier, decodeDelta(its), its.length]
+  }
+  yield [sequence, own, bytes]
+}
+
+/** Goes back from the last wanted record to its snapshot, or as far as the records reach. Returns them oldest first. */
+function chainIn(records: readonly Whole[], lastEpoch: number, upTo: number): readonly Whole[] {
+  const chain: Whole[] = []
+  for (const record of records.toReversed()) {
+    const { actor, epoch, sequence, kind } = record.entry
+    const next = chain.at(-1)?.entry
+    const base = next?.tags?.base
+    if (epoch !== (base?.[1] ?? next?.epoch ?? lastEpoch)) continue
+    if (base ? sequence !== base[2] : sequence > upTo) continue
+    if (next && !base && sequence !== next.sequence - 1)
+      throw new Error(`records of ${actor} jump from ${sequence} to ${next.sequence}: a block is missing`)
+    chain.push(record)
+    if (kind !== 'delta') break
+  }
+  return chain.reverse()
 }
 
 /** The snapshot stands for the delta of a call. */
@@ -172,12 +241,14 @@ const HEADERS_PER_SLICE = 256
 function* wholeRecords(life: ActorEpoch, blocks: readonly Uint8Array[]): Sliced<readonly Whole[]> {
   const whole: Whole[] = []
   let parts: Uint8Array[] = []
+  let previous: BlockEntry | undefined
   for (const [n, block] of blocks.entries()) {
     if ((n + 1) % HEADERS_PER_SLICE === 0) yield undefined
     for (const entry of headerOf(block).get(life.actor) ?? []) {
-      const { incarnation, epoch } = entry
-      if (incarnation !== life.incarnation || epoch !== life.epoch) continue
-      if (entry.part === 0) parts = []
+      if (entry.incarnation !== life.incarnation) continue
+      if (entry.part === 0 || entry.sequence !== previous?.sequence || entry.epoch !== previous.epoch)
+        parts = []
+      previous = entry
       parts.push(block.subarray(entry.offset, entry.offset + entry.length))
       // The blocks may begin in the middle of a record that is older than the snapshot, and stays incomplete.
       if (entry.part === entry.parts - 1 && parts.length === entry.parts) {

@@ -10,6 +10,7 @@ import { nameOf, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import { seededRandom } from '../../testnet/random.ts'
 import { AppRun, pick, STOPS } from '../app-run.ts'
 import { judge, type SeedResult, type Shown } from '../swarm/judge.ts'
+import { isChained } from '../swarm/profile.ts'
 
 /** Each client changes its own actors, one at a time. */
 const NAMES = [
@@ -82,7 +83,7 @@ class IndexesRun extends AppRun {
       random,
       trace,
       peers: Array.from({ length: random() < 0.1 ? 4 : 3 }, (_, n) => nameOf(n)),
-      limits: { idleMs: pick(random, [0, 40, 300]) },
+      limits: { idleMs: pick(random, [0, 40, 300]), ...(isChained(seed) && { smallBytes: 0 }) },
       settings: {
         tickMs: 100,
         leaveTimeoutMs: 3000,

@@ -124,6 +124,8 @@ export interface Profile {
   readonly limits?: Partial<RuntimeLimits>
   /** Snapshots are made in slices, like those of large states. */
   readonly isSliced: boolean
+  /** Deltas build on older journals, like those of large states. */
+  readonly isChained: boolean
   /** Ledgers run in their own threads, which can be lost. */
   readonly isolated: boolean
   /** Clients read histories. */
@@ -140,6 +142,9 @@ export interface Profile {
 }
 
 const WIRE_EVERY = 16
+
+/** Whether no state of that seed counts as small [snapshot-or-base-first]. */
+export const isChained = (seed: number): boolean => seed % 3 > 0
 
 /** The driver's tick intervals. Longer ones cost less. They delay time-outs, which must be harmless anyway. */
 const TICKS = [100, 100, 50, defaultMeshSettings.tickMs]
@@ -225,6 +230,7 @@ function ordinary(seed: number, { random, pick, chance }: Dice): Profile {
     isPair: !needsAllPeers && chance(0.2),
     votes: !encrypted && chance(0.15),
     forgets: faults.has('absence') || chance(0.1),
+    isChained: isChained(seed),
   }
 }
 

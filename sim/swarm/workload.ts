@@ -87,7 +87,12 @@ export class Workload {
             this.history.wrong.push(`[vacant-shard-holds-nothing] ${event.actor} runs in a vacant shard`)
         },
       },
-      limits: { idleMs, ...this.#profile.limits, ...(isSliced && { largeBytes: 0, sliceBytes: 24 }) },
+      limits: {
+        idleMs,
+        ...this.#profile.limits,
+        ...(this.#profile.isChained && { smallBytes: 0 }),
+        ...(isSliced && { largeBytes: 0, sliceBytes: 24 }),
+      },
       ...(cipher && { ciphers: [cipher] }),
     })
     this.runtimes.set(peer.id, runtime)

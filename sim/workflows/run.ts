@@ -8,6 +8,7 @@ import { nameOf, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import { seededRandom } from '../../testnet/random.ts'
 import { AppRun, pick, STOPS } from '../app-run.ts'
 import { judge, type SeedResult, type Shown } from '../swarm/judge.ts'
+import { isChained } from '../swarm/profile.ts'
 import { actorsOf, type Booking, type Witness } from './actors.ts'
 import { ACCOUNTS, generate, isWithin, model, type Program } from './program.ts'
 
@@ -60,7 +61,7 @@ class WorkflowsRun extends AppRun {
 
   constructor(seed: number, trace: Shown['trace']) {
     const random = seededRandom(~seed)
-    const limits = { idleMs: pick(random, [0, 40, 300]) }
+    const limits = { idleMs: pick(random, [0, 40, 300]), ...(isChained(seed) && { smallBytes: 0 }) }
     // The shorter time cuts slow steps off.
     const settings = { tickMs: 100, leaveTimeoutMs: pick(random, [600, 3000]) }
     super({ seed, random, trace, peers: PEERS, limits, settings, wire: false })

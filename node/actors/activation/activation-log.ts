@@ -6,6 +6,7 @@
 import { isError } from '../../../checkpoint/realms.ts'
 import { ActorLog, type ActorLogOptions } from '../../../checkpoint/records/actor-log.ts'
 import { CallTable } from '../../../checkpoint/records/call-table.ts'
+import type { Link } from '../../../checkpoint/records/links.ts'
 import { BEGINNING, isTombstone, NEVER, type Place } from '../../../checkpoint/records/records.ts'
 import type { Replayed, StoredState } from '../../../checkpoint/records/replay.ts'
 import { invariant } from '../../../mesh/invariant.ts'
@@ -13,8 +14,9 @@ import { Backoff, sleep, within } from '../../ports/timing.ts'
 import { cipherFor } from '../messages/encryption.ts'
 import { SegmentUnreachable } from '../storage/read/journal-reader.ts'
 import { isExpired, type Passive } from '../storage/read/passive.ts'
-import { type Newest, type RestoredFrom, readBack, restore } from '../storage/read/restore.ts'
+import { deltasAfter, type Newest, type RestoredFrom, restore } from '../storage/read/restore.ts'
 import type { JournalSide } from '../storage/write/journal-writer.ts'
+import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { DELETE } from '../type/reserved.ts'
 import type { Jobs } from './jobs.ts'
@@ -86,10 +88,10 @@ export class ActivationLog {
   get hasWritten(): boolean {
     return this.#log?.sequence !== this.#loadedAt
   }
-  /** Its records have everything, say when it has to wake, and can be found again. */
+  /** Its records have everything, say when it has to wake, and are worth reading again. */
   get isSaved(): boolean {
     const log = this.#log
-    return log === undefined || (log.isSaved && (!this.hasWritten || log.written !== undefined))
+    return log === undefined || (log.isSaved && !(this.hasWritten && log.isScattered))
   }
   /** The last record at the former owner was a call. False once the actor has served here. */
   get endedWithCall(): boolean {
@@ -196,6 +198,24 @@ export class ActivationLog {
     await this.written()
   }
 
+  /** See {@link ActorLog.vacate}. */
+  async vacate(goes: (link: Link) => boolean, check: () => void): Promise<void> {
+    const { services } = this.#init
+    const { key: actor, incarnation } = this.entry
+    const read = async (last: Link, kept: Link) => {
+      const found = await deltasAfter(
+        services,
+        { actor, incarnation },
+        last,
+        kept,
+        cipherFor(this.entry, services.cipher),
+      )
+      if (found === undefined) throw new Error('the deltas are too large to restate')
+      return found.deltas
+    }
+    await this.#log?.vacate(goes, read, check)
+  }
+
   /** Where the state was restored from. Returned once; undefined if it was here all the time. */
   takeRecovered(): Pick<RestoredFrom, 'sequence' | 'segment'> | undefined {
     const recovered = this.#recovered
@@ -218,6 +238,8 @@ export class ActivationLog {
     const { isGone, makeRef } = services
     contents.calls.forget(isGone)
     contents.unrecorded?.forget(isGone)
+    // A backup leaves out all that came before their last snapshot [backup-omits-deleted].
+    const isAlwaysWhole = isTombstone(contents) || entry.key === DEAD_LETTERS
     return new ActorLog({
       ...contents,
       life: { actor: entry.key, incarnation, epoch: entry.epoch },
@@ -227,6 +249,8 @@ export class ActivationLog {
       makeRef,
       cipher: cipherFor(entry, services.cipher),
       mark: this.side.mark,
+      smallBytes: isAlwaysWhole ? undefined : services.limits.smallBytes,
+      baseOf: this.side.baseOf,
       orderOf: services.journals.orderOf,
       count: (change, log) => services.reports.count(entry, change, log),
       staysAwake: this.#init.staysAwake,
@@ -262,15 +286,12 @@ export class ActivationLog {
     const { key } = this.entry
     const cipher = cipherFor(this.entry, services.cipher)
     const found = await find()
-    const read: (Replayed & Partial<RestoredFrom>) | undefined =
-      found &&
-      (await ('segment' in found
-        ? restore(services, key, found, cipher)
-        : readBack(services, key, found, cipher)))
+    const read = found && (await restore(services, key, found, cipher))
     if (this.#failure !== undefined) throw this.#failure.error
     this.isLoaded = true
     if (found === undefined || read === undefined) return
-    const { segment, endsWithCall, kind, ...contents } = read
+    const segment = 'segment' in found ? found.segment : undefined
+    const { endsWithCall, kind, ...contents } = read
     const { sequence, wakeAt } = read
     const forgotten = isExpired(read, services.clock.wall()) && {
       calls: new CallTable(),
@@ -282,7 +303,7 @@ export class ActivationLog {
         ...contents,
         ...forgotten,
         changedAt: read.changedAt ?? this.#placeOf(found),
-        ...('journal' in found && { snapshot: found }),
+        written: found,
       }),
     )
     this.#loadedAt = sequence
@@ -293,10 +314,9 @@ export class ActivationLog {
   }
 
   /** That of the last record. */
-  #placeOf(found: Passive | Newest): Place | undefined {
-    if ('segment' in found) return [found.segment.order, found.blocks.at(-1)!]
+  #placeOf(found: Link): Place | undefined {
     const order = this.#init.services.journals.orderOf(found.journal)
-    return order === undefined ? undefined : [order, found.deltas.at(-1) ?? found.index]
+    return order === undefined ? undefined : [order, found.blocks.at(-1)!]
   }
 
   get #isAbandoned(): boolean {

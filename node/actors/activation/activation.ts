@@ -2,6 +2,7 @@
 // requests into events, and runs each phase's task. A task writes nothing once its signal is aborted.
 
 import { eraseAnswers } from '../../../checkpoint/records/erased.ts'
+import type { Link } from '../../../checkpoint/records/links.ts'
 import { isEnding, isTombstone, NEVER, wakeTimeOf } from '../../../checkpoint/records/records.ts'
 import { actorCaller } from '../../../mesh/ids.ts'
 import { invariant } from '../../../mesh/invariant.ts'
@@ -84,7 +85,7 @@ export class Activation {
   #killed: Answer = MOVING
   #departure: (Departure & PromiseWithResolvers<void>) | undefined
   #serving: PromiseWithResolvers<void> | undefined
-  #copying: (PromiseWithResolvers<void> & { journal: string }) | undefined
+  #copying: (PromiseWithResolvers<void> & { tests: ((link: Link) => boolean)[] }) | undefined
 
   constructor(entry: ActorEntry, init: ActivationInit) {
     const { info, services, find } = init
@@ -207,9 +208,10 @@ export class Activation {
     await this.#live.forWatches(work)
   }
 
-  /** Resolves when that journal, or a later one, has the whole state or the tombstone. Rejects if the actor leaves. */
-  copyTo(journal: string): Promise<void> {
-    this.#copying = { ...(this.#copying ?? Promise.withResolvers()), journal }
+  /** Resolves when the state or the tombstone needs none of the links that go. Rejects if the actor leaves. */
+  vacate(goes: (link: Link) => boolean): Promise<void> {
+    this.#copying ??= { ...Promise.withResolvers(), tests: [] }
+    this.#copying.tests.push(goes)
     const { promise } = this.#copying
     this.#send('copy')
     return promise
@@ -533,19 +535,20 @@ export class Activation {
     const wakeAt = wakeTimeOf(dueAt)
     const isUnderWay = log.wakeAt === wakeAt && log.durable < log.sequence
     log.wakeAt = wakeAt
-    if (!this.log.isSaved) await (isUnderWay ? log.whenDurable(log.sequence) : log.writeSnapshot())
+    if (!this.log.isSaved) await (isUnderWay ? log.whenDurable(log.sequence) : log.save())
   }
 
   async #copy(): Promise<void> {
-    const { journal, resolve, reject } = this.#copying!
+    const { tests, resolve, reject } = this.#copying!
     const log = this.log.now
     this.#copying = undefined
-    try {
-      await log?.whenDurable(log.sequence)
+    const beforeWriting = (): void => {
       if (this.isLeaving) throw new MeshUnavailableError(`${this.entry.key} is moving`) // [nothing-after-release]
       if (log !== undefined && this.#init.services.mesh.registry!.erasure.answers)
         eraseAnswers(log, isTombstone(log) ? log.sequence : 0)
-      if (log?.position?.journal !== journal) await log?.writeSnapshot()
+    }
+    try {
+      await this.log.vacate((link) => tests.some((goes) => goes(link)), beforeWriting)
       resolve()
     } catch (error) {
       reject(error)

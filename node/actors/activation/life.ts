@@ -46,7 +46,7 @@ export type Phase =
   | 'stopping'
   /** It is deleted. Its last sends are delivered, and its tombstone is written. */
   | 'ending'
-  /** It writes a snapshot, unless it can wake from the records that it has. */
+  /** It writes a record, unless it can wake from the records that it has. */
   | 'saving'
   /** Its last records under this owner are acknowledged. */
   | 'releasing'
@@ -180,7 +180,7 @@ function whileLeaving(life: Life, event: LifeEvent): Step {
   return stay(life, isStopping && event === 'hurry' ? 'interrupt' : 'redirect')
 }
 
-/** New work has arrived. It waits for the current phase's task, except for the snapshot of `saving`. */
+/** New work has arrived. It waits for the current phase's task, except for the record of `saving`. */
 function wake(life: Life, situation: Situation): Step {
   if (life.phase === 'asleep') return enter(life, 'loading')
   return life.phase === 'idle' || life.phase === 'saving' ? decide(life, situation) : stay(life)

@@ -17,7 +17,7 @@ export interface LiveActorInit {
   readonly executor: Executor
   readonly restored: boolean
   readonly log: ActorLog
-  readonly journal: JournalSide
+  readonly journal: Pick<JournalSide, 'congested' | 'confirm'>
   /** The activation's calls, which outlive this object. */
   readonly jobs: Jobs
   readonly delegate: {

@@ -118,7 +118,8 @@ export class Directory {
     if (!mesh.registry?.shards.of(actor)?.owner) await mesh.catchUp(timeoutMs)
     const shard = mesh.registry?.shards.of(actor)
     if (shard === undefined) return undefined
-    if (shard.owner === null) return foundIn(shard, actor, await newestOf(reader, actor, shard.segments))
+    if (shard.owner === null)
+      return foundIn(shard, actor, await newestOf(reader, actor, shard.segments, shard))
     const member = await mesh
       .ask(peerOfBoot(shard.owner), MEMBER, { actor, epoch: shard.epoch }, timeoutMs)
       .catch((error: unknown) => Promise.reject(new Error(`its host ${reasonOf(error)}`)))

@@ -545,3 +545,25 @@ test.each([false, true])(
     expect(await restored.deadLetters()).toMatchObject([{ args: ['stays'] }])
   },
 )
+
+test('a state whose records span several journals is restored, alone and with its mesh', async () => {
+  const options = { settings: { journalMaxBytes: 32 * 1024 } }
+  const node = await start(options)
+  const moves = ['.'.repeat(20_000), ...NAMES]
+  for (const [n, id] of moves.entries()) {
+    await node.actor(Account, 'large').pay(id, 'bank', 1)
+    await node.actor(Account, `filler-${n}`).pay('.'.repeat(30_000), 'bank', 1)
+  }
+  const { records } = await node.actor(Account, 'large').history()
+  expect(records.filter(({ bytes }) => bytes > 20_000)).toHaveLength(1)
+  const file = join(tempDir(), 'backup')
+  await node.backup(file)
+  await node.deleteActor(Account, 'large')
+  await node.restoreActor(file, Account, 'large')
+  expect((await node.actor(Account, 'large').look()).moves).toEqual(moves)
+
+  const dataDir = tempDir()
+  await restoreBackup(file, dataDir)
+  const restored = await start({ ...options, dataDir })
+  expect((await restored.actor(Account, 'large').look()).moves).toEqual(moves)
+})

@@ -24,7 +24,7 @@ import type { Target } from '../call/target.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import { cipherFor } from '../messages/encryption.ts'
 import { textOf } from '../messages/remote-error.ts'
-import { newestFirst } from '../storage/read/restore.ts'
+import { brokenChain, newestFirst } from '../storage/read/restore.ts'
 import { setTo } from '../task-queue/alarms.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { entryIn } from '../type/actor-entry.ts'
@@ -162,8 +162,11 @@ export class Backups {
         `${file} is encrypted with a key that this peer lacks (id ${missing}). Start the peer with that key as a previous one`,
       )
     try {
-      for (const { journal, epoch, length } of newestFirst(shard.segments)) {
-        const own = blocks.get(journal)!.flatMap(({ index, block }) => (index < length ? [block] : []))
+      const segments = newestFirst(shard.segments).map(({ journal, epoch, length }) => ({
+        epoch,
+        own: blocks.get(journal)!.flatMap(({ index, block }) => (index < length ? [block] : [])),
+      }))
+      for (const [n, { epoch, own }] of segments.entries()) {
         const last = own
           .flatMap(readEntries)
           .findLast(
@@ -176,9 +179,14 @@ export class Backups {
         if (last === undefined) continue
         if (last.tags?.absence !== undefined) break
         const entry = entryIn(shard, actor, last.incarnation)
-        const work = replaying(last, own, makeRef, cipherFor(entry, cipher))
+        const oldestFirst = segments
+          .slice(n)
+          .reverse()
+          .flatMap((each) => each.own)
+        const work = replaying(last, oldestFirst, makeRef, cipherFor(entry, cipher))
         const restored = await inSlices(work, this.#init.pause)
         if (restored !== undefined) return { ...restored, entry }
+        if (!shard.losses) throw brokenChain(actor, last.sequence) // [broken-chain-needs-loss]
       }
     } catch (cause) {
       throw new BadInputError(`the state of ${actor} in ${file} cannot be read: ${reasonOf(cause)}`, {

@@ -165,6 +165,7 @@ export class Releaser {
     await within(clock, left, LAST_CALLS_MS, undefined)
     for (const each of awake) each.hurry()
     await left
+    await residents.unlocked(shard) // [nothing-after-release]
     await this.#handOver(shard, await this.#convert(shard, departure))
   }
 

@@ -1,18 +1,22 @@
 // What an owner has in memory of its shards: an activation for each name that is in use, and a position for each that fell
 // asleep in a recent journal. Any other name is looked up in the segments of its shard.
 //
-// - [one-activation] A name has at most one activation, and only that writes its records.
+// - [one-activation] A name has at most one activation, and only that writes its records. While it has none,
+//   compaction can lock it to write one. Lookups and the shard's release wait for that.
 // - [memory-has-own-records] Memory has every name that has written into a journal of this boot during its shard's current
 //   epoch, until that journal is retired or in the index on disk. Such a segment is not read to find a name.
+//   A name stays as long as any link of its chain is in such a journal, because compaction takes the names from here.
 
+import { linksOf } from '../../../checkpoint/records/links.ts'
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, type BootId, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
+import { invariant } from '../../../mesh/invariant.ts'
 import type { Segment, ShardEntry } from '../../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { Activation, type ActivationInit } from '../activation/activation.ts'
 import type { HostServices } from '../activation/services.ts'
 import { type Answer, MOVED } from '../messages/frames.ts'
-import type { StoredName } from '../storage/compaction/parts.ts'
+import type { Rewritten, StoredName } from '../storage/compaction/parts.ts'
 import { type Passive, passiveOf } from '../storage/read/passive.ts'
 import { type Newest, newestOf } from '../storage/read/restore.ts'
 import type { WakeUps } from '../task-queue/alarm-clock.ts'
@@ -45,6 +49,10 @@ interface Tenure {
   readonly epoch: number
   readonly awake: Map<ActorKey, Activation>
   readonly passive: Map<ActorKey, Passive>
+  /** Each promise resolves when its name is free again [one-activation]. */
+  readonly locked: Map<ActorKey, Promise<void>>
+  /** The shard's accepted losses that memory has followed. */
+  losses: number | undefined
   /** Its release has begun, so no name comes into memory any more. */
   isShut: boolean
 }
@@ -104,6 +112,32 @@ export class Residents {
     this.#tenureOf(shard).isShut = true
   }
 
+  /** Resolves when the names of the shard that are locked now are free. */
+  async unlocked(shard: ShardEntry): Promise<void> {
+    await Promise.all(this.#known(shard)?.locked.values() ?? [])
+  }
+
+  /** Locks a name without an activation while `write` gives it a new last record. Resolves with whether it has. */
+  async rewrite(
+    { key, shard }: Pick<Resident, 'key' | 'shard'>,
+    write: () => Promise<Rewritten | undefined>,
+  ): Promise<boolean> {
+    const tenure = this.#tenureOf(shard)
+    invariant(!tenure.awake.has(key) && !tenure.locked.has(key) && !tenure.isShut, '[one-activation]')
+    const { promise, resolve } = Promise.withResolvers<void>()
+    tenure.locked.set(key, promise)
+    try {
+      const record = await write()
+      if (record === undefined || this.#tenures.get(shard.key) !== tenure) return false
+      this.#remember(tenure, key, record)
+      this.#init.wakeUps.set(key, record.wakeAt === NEVER ? undefined : record.wakeAt)
+      return true
+    } finally {
+      tenure.locked.delete(key)
+      resolve()
+    }
+  }
+
   isOpen(shard: ShardEntry): boolean {
     return shard.status.kind === 'running' || this.#known(shard)?.isShut !== true
   }
@@ -129,7 +163,7 @@ export class Residents {
       return passive && { key, shard, activation, last: passive, journal: passive.journal, written: passive }
     const { now: last, found } = activation.log
     const newest = last?.position === undefined ? found : undefined
-    const journal = last?.position?.journal ?? newest?.segment.journal
+    const journal = last?.position?.journal ?? (newest ?? last?.written)?.journal
     return { key, shard, activation, last, journal, newest, written: last?.written }
   }
 
@@ -139,17 +173,30 @@ export class Residents {
     for (;;) {
       const shard = this.shardOf(key)
       if (shard === undefined) throw new MeshUnavailableError(`${key} is not hosted here`)
+      const locked = this.#known(shard)?.locked.get(key)
+      if (locked !== undefined) {
+        await locked
+        continue
+      }
       const resident = this.inMemory(key, shard)
       if (resident !== undefined) return work(resident)
       // A record that was written during the lookup is in memory, or its journal has become a segment.
       if (found?.shard.segments === shard.segments) {
         const { newest } = found
         const activation = this.#known(shard)?.awake.get(key)
-        return work({ key, shard, activation, last: newest, journal: newest?.segment.journal, newest })
+        return work({
+          key,
+          shard,
+          activation,
+          last: newest,
+          journal: newest?.journal,
+          newest,
+          written: newest,
+        })
       }
       try {
         const unread = shard.segments.filter((segment) => !this.isInMemory(segment, shard))
-        found = { shard, newest: await newestOf(this.#init.reader, key, unread) }
+        found = { shard, newest: await newestOf(this.#init.reader, key, unread, shard) }
       } catch (error) {
         // A segment that was dropped meanwhile may be gone, and is not needed.
         if (this.shardOf(key)?.segments === shard.segments) throw error
@@ -187,6 +234,7 @@ export class Residents {
     const { journals } = mesh.registry!
     for (const [key, tenure] of this.#tenures)
       if (this.shardOf(key)?.epoch !== tenure.epoch) this.#drop(key, tenure)
+      else this.#followLosses(tenure, this.shardOf(key)!)
 
     for (const { key, boot: writer } of journals.values())
       if (writer === boot && !this.#journals.has(key)) this.#journals.set(key, true)
@@ -196,9 +244,36 @@ export class Residents {
       else continue
       for (const { passive, awake } of this.#tenures.values())
         for (const [key, record] of passive)
-          if (record.journal === journal && passive.delete(key) && !awake.has(key))
+          if (
+            (record.journal === journal || record.before) &&
+            !this.#isNeeded(record) &&
+            passive.delete(key) &&
+            !awake.has(key)
+          )
             wakeUps.set(key, undefined) // the waker takes over
     }
+  }
+
+  /** An accepted loss may have taken the base of records here. A state that is in memory is written again. */
+  #followLosses(tenure: Tenure, { losses }: ShardEntry): void {
+    if (tenure.losses === losses) return
+    tenure.losses = losses
+    for (const [key, record] of tenure.passive) this.#remember(tenure, key, record)
+    for (const each of tenure.awake.values()) each.vacate(this.#init.journals.isLost).catch(() => {}) // It has left.
+  }
+
+  /** [memory-has-own-records]. Of a broken chain, a lookup finds what is left [broken-chain-needs-loss]. */
+  #isNeeded(record: Passive): boolean {
+    const links = linksOf(record)
+    return (
+      links.some(({ journal, epoch }) => epoch === record.epoch && this.#journals.get(journal) !== false) &&
+      !links.some(this.#init.journals.isLost)
+    )
+  }
+
+  #remember({ passive }: Tenure, key: ActorKey, record: Passive): void {
+    if (this.#isNeeded(record)) passive.set(key, record)
+    else passive.delete(key)
   }
 
   stop(answer: Answer, error: unknown): void {
@@ -214,11 +289,18 @@ export class Residents {
   }
 
   /** For the shard as the registry has it now. */
-  #tenureOf({ key, epoch }: ShardEntry): Tenure {
+  #tenureOf({ key, epoch, losses }: ShardEntry): Tenure {
     const before = this.#tenures.get(key)
     if (before?.epoch === epoch) return before
     if (before !== undefined) this.#drop(key, before)
-    const tenure: Tenure = { epoch, awake: new Map(), passive: new Map(), isShut: false }
+    const tenure: Tenure = {
+      epoch,
+      awake: new Map(),
+      passive: new Map(),
+      locked: new Map(),
+      losses,
+      isShut: false,
+    }
     this.#tenures.set(key, tenure)
     return tenure
   }
@@ -238,18 +320,14 @@ export class Residents {
     }
   }
 
-  #fallenAsleep({ awake, passive, epoch }: Tenure, { entry, log, hasServed }: Activation): void {
+  #fallenAsleep(tenure: Tenure, { entry, log, hasServed }: Activation): void {
+    const { awake, epoch } = tenure
     const { wakeUps, watches, events, reports } = this.#init
     const { key } = entry
     const wakeAt = log.now?.wakeAt
     awake.delete(key)
     this.#awake.delete(key)
-    if (log.hasWritten) {
-      const record = passiveOf(log.now!, epoch)
-      // The index on disk may have its journal already.
-      if (this.#journals.get(record.journal) === false) passive.delete(key)
-      else passive.set(key, record)
-    }
+    if (log.hasWritten) this.#remember(tenure, key, passiveOf(log.now!))
     wakeUps.set(key, wakeAt === NEVER ? undefined : wakeAt)
     if (Number.isFinite(log.endedAt)) this.#delegate.deleted()
     if (log.living === undefined) return void reports.status(entry, log.now) // A first start may have failed.

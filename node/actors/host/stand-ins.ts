@@ -43,10 +43,9 @@ const MOST_LOST = 2
 const CREATED = 'it was created while a stand-in answered for it'
 
 /** There is never a record [stand-in-only-reads]. */
-const NO_JOURNAL: Omit<JournalSide, 'confirm'> = {
+const NO_JOURNAL: Pick<JournalSide, 'congested' | 'mark'> = {
   congested: () => false,
   mark: () => {},
-  carry: async () => undefined,
 }
 
 type Wanted = Pick<WatchFrame, 'actor' | 'init'>

@@ -22,8 +22,7 @@ import {
 } from '../messages/open-workflow-requests.ts'
 import { useOf } from '../storage/compaction/uses.ts'
 import { type Due, FIRST_DUE } from '../storage/index/cold-segment-index.ts'
-import type { Passive } from '../storage/read/passive.ts'
-import { readBack, restore } from '../storage/read/restore.ts'
+import { restore } from '../storage/read/restore.ts'
 import type { HostParts, Resident } from './residents.ts'
 
 /** Each takes some hundred bytes while somebody looks. */
@@ -148,7 +147,7 @@ export class WorkflowCensus {
   }
 
   async #read(
-    { key, shard, last, newest, activation }: Resident,
+    { key, shard, last, newest, written, activation }: Resident,
     before: Counted | undefined,
   ): Promise<Counted> {
     const log = activation?.log.now
@@ -164,9 +163,12 @@ export class WorkflowCensus {
     if (last.absence || (newest?.wakeAt !== undefined && !newest.hasWorkflows))
       return { ...found, workflows: [] }
     const cipher = cipherFor(shard, this.#init.cipher)
-    const { taskQueue, bytes } = await (newest
-      ? restore(this.#init, key, newest, cipher)
-      : readBack(this.#init, key, last as Passive, cipher))
+    const { taskQueue, bytes } = await restore(
+      this.#init,
+      key,
+      { ...written!, incarnation: last.incarnation },
+      cipher,
+    )
     await this.#init.mesh.background.spend('backfill', 0, bytes)
     return { ...found, workflows: openIn(key, taskQueue) }
   }

@@ -30,8 +30,7 @@ import {
   type Tail,
   type TailRequest,
 } from '../messages/query-requests.ts'
-import type { Passive } from '../storage/read/passive.ts'
-import { newestOf, readBack, restore } from '../storage/read/restore.ts'
+import { newestOf, restore } from '../storage/read/restore.ts'
 import { covers } from './cursor.ts'
 import type { QueryParts } from './parts.ts'
 import type { ActorRows, PresentClasses, Stored } from './present-classes.ts'
@@ -169,13 +168,16 @@ export class FeedService {
     if (shard?.epoch !== epoch) return refuse(`does not have the shard of ${key} at present`)
     if (shard.owner !== null)
       return hosting().host.withResident(key, (resident) => this.#read(resident, asked))
-    const newest = await newestOf(reader, key, shard.segments)
+    const newest = await newestOf(reader, key, shard.segments, shard)
     const journal = newest?.segment.journal
-    return this.#read({ key, shard, activation: undefined, last: newest, newest, journal }, asked)
+    return this.#read(
+      { key, shard, activation: undefined, last: newest, newest, journal, written: newest },
+      asked,
+    )
   }
 
   async #read(resident: Resident, asked: Wave): Promise<Latest | null> {
-    const { key, shard, last, newest, activation } = resident
+    const { key, shard, last, written, activation } = resident
     const cipher = cipherFor(shard, this.#parts.cipher)
     const log = activation?.log.now
     if (last === undefined) return [0, 0]
@@ -190,20 +192,14 @@ export class FeedService {
     if (absence) return [incarnation, sequence]
     const { reader, makeRef } = this.#parts
     const services = { reader, makeRef, slicing: this.#parts }
-    const stored = await (newest
-      ? restore(services, key, newest, cipher)
-      : readBack(services, key, last as Passive, cipher))
+    const stored = await restore(services, key, { ...written!, incarnation }, cipher)
     return [incarnation, sequence, ...(await this.#contentOf(key, stored, asked))]
   }
 
   /** Whether the reader meets the name's newest record elsewhere in its pass. */
-  #comesAnyway({ journal, newest, written, activation }: Resident, { unless }: StatesRequest): boolean {
+  #comesAnyway({ journal, written }: Resident, { unless }: StatesRequest): boolean {
     const order = journal && this.#parts.mesh.registry!.journals.get(journal)?.order
-    const block =
-      newest?.blocks.at(-1) ??
-      written?.deltas.at(-1) ??
-      written?.index ??
-      activation?.log.now?.position?.index
+    const block = written?.blocks.at(-1)
     if (unless === undefined || order === undefined || block === undefined) return false
     return covers(unless.cut, [order, block]) && (order !== unless.at[0] || block >= unless.at[1])
   }

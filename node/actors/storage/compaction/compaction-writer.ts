@@ -1,5 +1,5 @@
 // Copies live data from older journals into the current one: states, retained history and tombstones. compactor.ts says
-// when. A passivated actor is copied without being started.
+// when. A passivated actor is copied without being started. Of a chain whose snapshot stays, only deltas are copied.
 //
 // - [copied-means-acked] A name counts as copied only when its copy is acknowledged, because the old journals are
 //   deleted afterwards.
@@ -9,16 +9,17 @@
 // - [tombstone-outlives-records] A tombstone stays while it answers repeats or keeps its name, and as long as an older
 //   segment has a record of its name.
 
+import { type Link, linksOf } from '../../../../checkpoint/records/links.ts'
 import { isFreed, isTombstone } from '../../../../checkpoint/records/records.ts'
 import { type ActorKey, isHashed, type LogKey, typeOfActor } from '../../../../mesh/ids.ts'
 import type { JournalClass } from '../../../../mesh/log-types.ts'
-import { isOnDisks } from '../../../../mesh/registry/cold-segments.ts'
 import { within } from '../../../ports/timing.ts'
 import { entryIn } from '../../type/actor-entry.ts'
 import { isExpired } from '../read/passive.ts'
-import { newestOf } from '../read/restore.ts'
+import { hasRecords } from '../read/restore.ts'
 import { carryHistories, newKeyFor, type Promised } from './history-carrier.ts'
 import type { CompactionParts, StoredName } from './parts.ts'
+import { restateSleeper } from './sleeper-copy.ts'
 
 /** Compaction goes on without an actor whose copy takes longer. That copy keeps running. */
 const PATIENCE_MS = 5000
@@ -75,26 +76,30 @@ export class CompactionWriter {
       return true
     if (!journals.olderAreClosed(journal)) return true // open journals are not yet listed as segments
     const others = shard.segments.filter((segment) => segment.journal !== journal)
-    return (await newestOf(reader, key, others)) !== undefined
+    return hasRecords(reader, key, others)
   }
 
   async #copyOne(resident: StoredName, from: LogKey, to: LogKey, promised: Promised[]): Promise<void> {
     const { types, mesh, residents } = this.#init
-    const { key, shard, last, activation, journal: at } = resident
+    const { key, shard, last, activation, journal: at, written } = resident
     if (last === undefined) return
     const kept = types.find(typeOfActor(key))?.history
     if (kept && !isTombstone(last)) promised.push({ entry: entryIn(shard, key, last.incarnation), kept })
-    const journal = at && mesh.registry!.journals.get(at)
-    const isLasting = journal !== undefined && (journal.status.kind === 'open' || isOnDisks(journal)) // [move-rewrites-nothing]
-    // A shard that has returned to its owner has the current journal as a segment, so `from` can be `to`.
-    const isElsewhere = at !== from && (at === to || isLasting)
     // A copy also erases the answers in memory, which the next snapshot would write again.
-    if (isElsewhere && !(activation !== undefined && mesh.registry!.erasure.answers)) return
+    const erases = activation !== undefined && mesh.registry!.erasure.answers === true
+    const goes = ({ journal, epoch }: Link): boolean =>
+      // A shard that has returned to its owner has the current journal as a segment, so `from` can be `to`.
+      (journal !== to || epoch < shard.epoch) && (journal === from || erases)
+    const oldest = linksOf(written).find(goes) // [copy-before-drop]
+    if (oldest === undefined && !erases && activation?.log.now?.isSettled !== false) return
     if (activation === undefined && at === from && isExpired(last, this.#init.clock.wall()))
       return (await this.needsTombstone(resident, from))
-        ? residents.with(key, (now) => this.#write(now, to))
+        ? residents.with(key, (now) => this.#write(now, goes))
         : this.#forget(typeOfActor(key), last.endedAt!)
-    await this.#write(resident, to)
+    const base = activation === undefined && shard.status.kind === 'running' ? oldest?.before : undefined
+    if (base === undefined) await this.#write(resident, goes)
+    else if (!(await residents.rewrite(resident, () => restateSleeper(this.#init, resident, base))))
+      await residents.with(key, (now) => this.#write(now, goes))
     this.#copied(resident)
   }
 
@@ -102,10 +107,13 @@ export class CompactionWriter {
     this.forgottenAt.set(type, Math.max(endedAt, this.forgottenAt.get(type) ?? 0))
   }
 
-  async #write(resident: StoredName, to: LogKey): Promise<void> {
+  async #write(resident: StoredName, goes: (link: Link) => boolean): Promise<void> {
     if (resident.shard.status.kind !== 'running') throw new Error(`${resident.key} is leaving`)
     const activation = this.#init.residents.activationOf(resident)
-    await activation.copyTo(to) // [copy-without-object]
-    void this.#init.mesh.background.spend('compaction', 0, activation.log.now?.bytes) // The next names wait for it.
+    const wasLoaded = activation.log.now !== undefined
+    await activation.vacate(goes) // [copy-without-object]
+    const { bytes, written } = activation.log.now ?? {}
+    if (wasLoaded && written?.before !== undefined) return // Its state was neither read nor written.
+    void this.#init.mesh.background.spend('compaction', 0, bytes) // The next names wait for it.
   }
 }

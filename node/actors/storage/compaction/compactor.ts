@@ -3,8 +3,8 @@
 // other stays as a cold segment, until half of it is garbage. All this follows from the registry, so it continues after any
 // interruption.
 //
-// - [copy-before-drop] A shard drops a segment only after each of its names there was copied. A name that fails keeps
-//   only its own shard from that.
+// - [copy-before-drop] A shard drops a segment only after each of its names there was copied. That includes those
+//   whose newer records build on it. A name that fails keeps only its own shard from that.
 // - [count-before-drop] The creations and deletions in a segment are counted before it is dropped, or marked as
 //   surveyed. So no later owner has to read it.
 // - [move-rewrites-nothing] A shard that has moved leaves its records in the open journal of its former owner, unless that is

@@ -1,11 +1,13 @@
-// What compaction needs of its host. Only a name's activation may write its records [one-activation], so compaction finds
-// out what to copy, and asks the activation to do it.
+// What compaction needs of its host. A name has one writer [one-activation], so compaction finds out what to copy, and
+// either asks the activation to do it, or locks a name that has none.
 
-import type { ActorLog, Slicing, WrittenSnapshot } from '../../../../checkpoint/records/actor-log.ts'
+import type { ActorLog, Slicing } from '../../../../checkpoint/records/actor-log.ts'
 import type { Keyring } from '../../../../checkpoint/records/keyring.ts'
+import type { Link } from '../../../../checkpoint/records/links.ts'
 import type { ActorKey, BootId, LogKey } from '../../../../mesh/ids.ts'
 import type { Segment, ShardEntry } from '../../../../mesh/registry/types.ts'
 import type { MeshHandle } from '../../../driver/mesh-handle.ts'
+import type { RuntimeLimits } from '../../../limits/runtime-limits.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import type { ActorTypes } from '../../type/known-types.ts'
 import type { JournalReader } from '../read/journal-reader.ts'
@@ -17,7 +19,7 @@ import type { JournalWriter } from '../write/journal-writer.ts'
 interface RecordWriter {
   readonly log: { readonly now: ActorLog | undefined }
   readonly jobs: { readonly usedAt: number }
-  copyTo(journal: LogKey): Promise<unknown>
+  vacate(goes: (link: Link) => boolean): Promise<unknown>
 }
 
 /** What a host knows of a name. Valid only until the next `await`. */
@@ -31,9 +33,12 @@ export interface StoredName<Writer = RecordWriter> {
   readonly journal: LogKey | undefined
   /** Defined if it was found in a segment. */
   readonly newest?: Newest | undefined
-  /** Defined if this boot has written it into a few blocks. */
-  readonly written?: WrittenSnapshot | undefined
+  /** Its chain. See {@link ActorLog.written} if it is loaded. */
+  readonly written?: Link | undefined
 }
+
+/** The new last record of a sleeping actor. */
+export type Rewritten = Passive & { readonly wakeAt: number }
 
 /** Implemented and explained in host/residents.ts. */
 interface StoredNames {
@@ -44,6 +49,7 @@ interface StoredNames {
   isInMemory(segment: Segment, shard: ShardEntry): boolean
   with<Result>(key: ActorKey, work: (name: StoredName) => Result | Promise<Result>): Promise<Result>
   activationOf(name: StoredName): RecordWriter
+  rewrite(name: StoredName, write: () => Promise<Rewritten | undefined>): Promise<boolean>
 }
 
 export interface CompactionParts {
@@ -54,6 +60,7 @@ export interface CompactionParts {
   readonly reader: JournalReader
   readonly journals: JournalWriter
   readonly cipher: Keyring | undefined
+  readonly limits: RuntimeLimits
   readonly slicing: Slicing
   readonly residents: StoredNames
 }

@@ -1,6 +1,8 @@
 // Estimates the live data in a journal, which compaction would have to copy. It looks at a sample of the
-// records, so the cost does not depend on the journal. Actors in use do not count: they soon write into the next journal.
+// records, so the cost does not depend on the journal. Small actors in use do not count: they soon write their whole
+// state into the next journal.
 
+import { linksOf } from '../../../../checkpoint/records/links.ts'
 import { type AnyEntry, isTombstone, readEntries } from '../../../../checkpoint/records/records.ts'
 import { typeOfActor } from '../../../../mesh/ids.ts'
 import { seemsPromised } from '../../type/kept-history.ts'
@@ -18,21 +20,23 @@ export async function sleepingBytes(
   compactionWriter: CompactionWriter,
   { journal, length }: Extent,
 ): Promise<number> {
-  const { mesh, reader, residents, types, clock, boot } = parts
+  const { mesh, reader, residents, types, clock, boot, limits } = parts
 
   const isNeeded = (resident: StoredName, record: AnyEntry, block: number): boolean | Promise<boolean> => {
     const { key, last, activation, newest, written } = resident
     if (last?.incarnation !== record.incarnation) return false
     const isInUse = activation !== undefined && clock.now() - activation.jobs.usedAt < IN_USE_MS
-    const chain = newest?.blocks ?? (written ? [written.index, ...written.deltas] : [])
     const isInChain =
-      record.kind !== 'carried' && (record.sequence === last.sequence || chain.includes(block))
-    const isThere = !isInUse && resident.journal === journal && isInChain
+      record.kind !== 'carried' &&
+      linksOf(written).some((link) => link.journal === journal && link.blocks.includes(block))
+    const isSmall =
+      activation?.log.now?.isSmall ?? (written?.before === undefined && record.length <= limits.smallBytes)
+    const isThere = isInChain && !(isSmall && isInUse)
     if (isTombstone(last))
       return (
         isThere && record.sequence === last.sequence && compactionWriter.needsTombstone(resident, journal)
       )
-    if (isThere && (newest === undefined || newest.wakeAt !== undefined)) return true
+    if (isThere && (!isSmall || newest === undefined || newest.wakeAt !== undefined)) return true
     const kept = types.find(typeOfActor(key))?.history
     const newer = last.sequence - record.sequence
     return kept !== undefined && seemsPromised(kept, newer, clock.wall() - record.at)

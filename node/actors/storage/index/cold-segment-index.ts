@@ -14,7 +14,7 @@
 import type { ActorKey, LogKey, Tally } from '../../../../checkpoint/mesh-types.ts'
 import { decode, encode } from '../../../../checkpoint/records/codec.ts'
 import type { JournalIndex, Trace } from '../../../../checkpoint/records/journal-index.ts'
-import { type Absence, NEVER } from '../../../../checkpoint/records/records.ts'
+import { type Absence, type Base, NEVER } from '../../../../checkpoint/records/records.ts'
 import type { Throttle } from '../../../../checkpoint/records/slices.ts'
 import type { Change, SortedTable } from '../../../../checkpoint/store/sorted-table.ts'
 
@@ -78,6 +78,7 @@ type TraceLine = [
   endedAt: number | null,
   hasWorkflows: boolean,
   isHalted: boolean,
+  base: Base | null,
 ]
 
 const digits = (number: number): string => number.toString(36).padStart(DIGITS, '0')
@@ -203,6 +204,7 @@ function rowOf(actor: ActorKey, traces: readonly PlacedTrace[]): Change {
       endedAt = null,
       hasWorkflows = false,
       isHalted = false,
+      base = null,
     }): TraceLine => [
       order,
       incarnation,
@@ -214,6 +216,7 @@ function rowOf(actor: ActorKey, traces: readonly PlacedTrace[]): Change {
       endedAt,
       hasWorkflows,
       isHalted,
+      base,
     ],
   )
   return lines.length === 0 ? [`n${actor}`] : [`n${actor}`, encode(lines)]
@@ -234,6 +237,7 @@ const tracesIn = (value: Uint8Array | undefined): readonly PlacedTrace[] =>
           endedAt,
           hasWorkflows,
           isHalted,
+          base,
         ]) => ({
           order,
           incarnation,
@@ -244,5 +248,6 @@ const tracesIn = (value: Uint8Array | undefined): readonly PlacedTrace[] =>
           ...(absence && { absence, endedAt: endedAt ?? undefined }),
           ...(hasWorkflows && { hasWorkflows }),
           ...(isHalted && { isHalted }),
+          ...(base && { base }),
         }),
       )

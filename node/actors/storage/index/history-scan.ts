@@ -7,7 +7,9 @@
 
 import type { ActorKey, CallerId, LogKey } from '../../../../checkpoint/mesh-types.ts'
 import {
+  type Base,
   type BlockEntry,
+  beginsLink,
   carriedIn,
   decodeDelta,
   type FoldedChange,
@@ -43,6 +45,7 @@ export interface HistoryLine {
   readonly caller: CallerId | null
   /** The changes that a snapshot contains, including its own. */
   readonly folded: readonly FoldedChange[]
+  readonly base?: Base | undefined
 }
 
 /** Blocks read at a time: a page of a busy journal, without many unnecessary ones. */
@@ -115,8 +118,8 @@ async function pageBefore(store: LogStore, journal: LogKey, to: number): Promise
 }
 
 function lineOf(entry: BlockEntry, bytes: number, block: Uint8Array): HistoryLine {
-  const { sequence, epoch, kind, at, note } = entry
-  const common = { sequence, epoch, kind, at, bytes }
+  const { sequence, epoch, kind, at, note, tags } = entry
+  const common = { sequence, epoch, kind, at, bytes, ...(tags?.base && { base: tags.base }) }
   if (typeof note === 'string' || kind === 'delta')
     return { ...common, method: String(note ?? ''), caller: callerOf(entry, block), folded: [] }
   const folded = note ?? []
@@ -136,7 +139,7 @@ function callerOf(entry: BlockEntry, block: Uint8Array): CallerId | null {
 }
 
 /**
- * The blocks, in order, that are needed to rebuild the state as of one record: everything since the last snapshot.
+ * The blocks, in order, that this journal has of the state as of one record: all since the beginning of its link.
  * Empty if the journal does not have the record, or lacks an earlier one; undefined like {@link historyOf}.
  */
 export async function blocksUpTo(
@@ -163,12 +166,10 @@ export async function blocksUpTo(
     found ||= own.some((entry) => entry.sequence === sequence && entry.part === entry.parts - 1)
     if (!found || own.length === 0) continue
     wanted.push(at)
-    if (own.some(isBeginning)) return wanted.reverse()
+    if (own.some(beginsLink)) return wanted.reverse()
   }
   // Carried records are in no particular order.
-  const from = Math.max(...carried.flatMap(({ entry }) => (isBeginning(entry) ? [entry.sequence] : [])))
+  const from = Math.max(...carried.flatMap(({ entry }) => (beginsLink(entry) ? [entry.sequence] : [])))
   const needed = carried.flatMap(({ at, entry }) => (entry.sequence >= from ? [at] : []))
   return [...new Set(needed)].toReversed()
 }
-
-const isBeginning = ({ kind, part }: BlockEntry): boolean => kind !== 'delta' && part === 0

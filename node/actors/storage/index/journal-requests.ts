@@ -1,7 +1,7 @@
 // Requests about the journals in a peer's store, and their answers. A peer sends them when it restores an actor.
 
 import type { ActorEpoch } from '../../../../checkpoint/records/journal-index.ts'
-import { absence, type FoldedChange } from '../../../../checkpoint/records/records.ts'
+import { absence, base, type FoldedChange } from '../../../../checkpoint/records/records.ts'
 import {
   anything,
   bytes,
@@ -57,6 +57,7 @@ const trace = object<PlacedTrace>({
   isHalted: optional(flag),
   absence: optional(absence),
   endedAt: optional(count),
+  base: optional(base),
 })
 const rows = object<Rows>({ orders: list(count), rows: list(tuple<NameRow>(actor, list(trace))) })
 const inRange = object<Extent & NameRange>({ ...extent, prefix: name, after: name, limit: count })
@@ -76,6 +77,7 @@ const line = object<HistoryLine>({
   method: name,
   caller,
   folded: list(change),
+  base: optional(base),
 })
 
 /** Which blocks below `length` have what each of these needs? Answered in the order of the request. */

@@ -12,7 +12,8 @@
 import { isError } from '../../../../checkpoint/realms.ts'
 import { headerOf } from '../../../../checkpoint/records/journal-index.ts'
 import type { Keyring } from '../../../../checkpoint/records/keyring.ts'
-import { carriedIn } from '../../../../checkpoint/records/records.ts'
+import { type Link, linksOf } from '../../../../checkpoint/records/links.ts'
+import { type Base, beginsLink, carriedIn } from '../../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../../checkpoint/records/reference.ts'
 import { replaying, type StoredState } from '../../../../checkpoint/records/replay.ts'
 import { inSlices } from '../../../../checkpoint/records/slices.ts'
@@ -96,7 +97,9 @@ export class HistoryReader {
     const behind = await this.#catchUp()
     const { found, unreadable } = await this.#read(entry, before, limit + 1)
     const isHidden = entry.options.keyId !== undefined
-    const records = found.slice(0, limit).flatMap((line) => recordsOf(line, isHidden))
+    const page = found.slice(0, limit)
+    const restorable = await this.#restorable(entry, page)
+    const records = page.flatMap((line) => recordsOf(line, isHidden, restorable.get(line.sequence)!))
     const newest = options.before === undefined ? found : (await this.#read(entry, NO_BOUND, 1)).found
     return {
       records,
@@ -165,11 +168,11 @@ export class HistoryReader {
       ...segment,
       length: await this.#looseLengthOf(mesh.registry!.journals.get(segment.journal)!, doubts),
     }))
-    const newest = await newestOf(reader, actor, [...(await Promise.all(open)), ...shard.segments])
+    const newest = await newestOf(reader, actor, [...(await Promise.all(open)), ...shard.segments], shard)
     // A journal that has ended meanwhile may be indexed at another length.
     const isCurrent = mesh.registry!.shards.of(actor)?.segments === shard.segments
     if (newest?.incarnation !== incarnation || !isCurrent) return undefined
-    const blocks = await reader.blocksAt(newest.segment.journal, newest.blocks)
+    const blocks = await reader.read(linksOf(newest))
     const work = replaying(
       { actor, incarnation, epoch: newest.epoch },
       blocks,
@@ -192,12 +195,15 @@ export class HistoryReader {
   }
 
   async #stateOf(entry: ActorEntry, line: Found, makeRef: MakeRef): Promise<RecordedState | undefined> {
-    const { epoch, segment, sequence: record, at } = line
+    const { epoch, sequence: record, at } = line
     const life = { actor: entry.key, incarnation: entry.incarnation, epoch }
     const cipher = this.#cipherOf(entry)
     try {
-      const blocks = await this.#init.reader.readUpTo(segment, life, record)
-      const work = replaying(life, [...carriedIn(blocks, life), ...blocks], makeRef, cipher, record)
+      const links = ((await this.#linksUpTo(entry, line)) ?? []).map(async ({ journal, blocks }) => {
+        const read = await this.#init.reader.blocksAt(journal, blocks)
+        return [...carriedIn(read, life), ...read]
+      })
+      const work = replaying(life, (await Promise.all(links)).flat(), makeRef, cipher, record)
       const restored = await inSlices(work, this.#init.pause)
       if (restored?.sequence !== record) return undefined
       const { state, version, fields, taskQueue, init } = restored
@@ -208,6 +214,58 @@ export class HistoryReader {
         { executed: 'no', cause },
       )
     }
+  }
+
+  /** By record of a page: whether its chain is still there. A delta can outlast the journal with its snapshot. */
+  async #restorable(entry: ActorEntry, page: readonly Found[]): Promise<ReadonlyMap<number, boolean>> {
+    const known = new Map<number, boolean>()
+    // What is out of reach for the moment is not gone.
+    const isKept = (line: Found): Promise<boolean> => this.#linksUpTo(entry, line).then(Boolean, () => true)
+    for (const line of page.toReversed()) {
+      const { kind, sequence, base } = line
+      known.set(sequence, kind !== 'delta' || (known.get(base?.[2] ?? sequence - 1) ?? (await isKept(line))))
+    }
+    return known
+  }
+
+  /** The blocks with the state as of a record, oldest first. Undefined if some are gone. Throws if that is not known. */
+  async #linksUpTo(
+    entry: ActorEntry,
+    { segment, epoch, sequence }: Pick<Found, 'segment' | 'epoch' | 'sequence'>,
+  ): Promise<readonly Pick<Link, 'journal' | 'blocks'>[] | undefined> {
+    const { reader } = this.#init
+    const { key: actor, incarnation } = entry
+    const { journal } = segment
+    const blocks = await reader.placesOf(segment, { actor, upTo: { incarnation, epoch, sequence } })
+    const beginningIn = (some: readonly Uint8Array[]) =>
+      some
+        .flatMap((block) => headerOf(block).get(actor) ?? [])
+        .findLast(
+          (each) =>
+            each.incarnation === incarnation &&
+            each.epoch === epoch &&
+            each.sequence <= sequence &&
+            beginsLink(each),
+        )
+    const first =
+      beginningIn(await reader.blocksAt(journal, blocks.slice(0, 1))) ??
+      beginningIn(carriedIn(await reader.blocksAt(journal, blocks), { actor, incarnation }))
+    const base = first?.tags?.base
+    if (base === undefined) return first && [{ journal, blocks }]
+    const line = base[2] < sequence ? await this.#lineAt(entry, base) : undefined
+    const before = line && (await this.#linksUpTo(entry, line))
+    return before && [...before, { journal, blocks }]
+  }
+
+  /** A record is where it was written, or it has been carried into any other journal. */
+  async #lineAt(entry: ActorEntry, [order, epoch, sequence]: Base): Promise<Found | undefined> {
+    const lineIn = ({ found }: Lines) =>
+      found.find((line) => line.epoch === epoch && line.sequence === sequence)
+    const original = this.#journalsOf(entry).filter((journal) => journal.order === order)
+    const there = await this.#readIn(original, entry, sequence + 1, 1, false)
+    const lines = lineIn(there) ? there : await this.#read(entry, sequence + 1, 1)
+    if (!lineIn(lines) && lines.unreadable.length > 0) throw new Error(lines.unreadable.join('; '))
+    return lineIn(lines)
   }
 
   /** This copy of the registry may lack a new journal. Resolves with the reason if the head cannot confirm that it is complete. */
@@ -330,7 +388,7 @@ function wholeNumber(name: string, value: number, most: number): number {
 }
 
 /** The record, after the changes that it contains and that have no record of their own. */
-function recordsOf(line: HistoryLine, isHidden: boolean): readonly HistoryRecord[] {
+function recordsOf(line: HistoryLine, isHidden: boolean, restorable: boolean): readonly HistoryRecord[] {
   const { sequence, epoch, kind, at, bytes, folded } = line
   const common = { epoch, at: at === 0 ? undefined : at }
   const own = {
@@ -339,7 +397,7 @@ function recordsOf(line: HistoryLine, isHidden: boolean): readonly HistoryRecord
     record: sequence,
     bytes,
     whole: kind !== 'delta',
-    restorable: true,
+    restorable,
     foldedInto: undefined,
   }
   const others = folded

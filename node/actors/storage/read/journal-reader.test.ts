@@ -42,7 +42,7 @@ const indexesOf = (store: LogStore): Indexes =>
 
 /** The blocks from which the actor would be restored. */
 const stateIn = async (reader: JournalReader, segment: Segment, { actor }: { actor: ActorKey }) =>
-  reader.read(segment.journal, (await newestOf(reader, actor, [segment]))!.blocks)
+  reader.read([(await newestOf(reader, actor, [segment], {}))!])
 
 function readerOf(store: LogStore, parts: Partial<MeshHandle>, clock = stopped): JournalReader {
   const mesh = { self, ...parts }

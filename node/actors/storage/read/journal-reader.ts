@@ -5,14 +5,12 @@
 // - [read-only-committed] Only blocks below the length in the registry are read, wherever they come from.
 
 import { isError } from '../../../../checkpoint/realms.ts'
-import { type ActorEpoch, headerOf } from '../../../../checkpoint/records/journal-index.ts'
-import type { BlockEntry } from '../../../../checkpoint/records/records.ts'
+import type { Link } from '../../../../checkpoint/records/links.ts'
 import { DamagedCopyError } from '../../../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../../../checkpoint/store/port.ts'
 import { type ActorKey, type LogKey, type PeerId, peerOfBoot } from '../../../../mesh/ids.ts'
 import { Reach } from '../../../../mesh/membership/reach.ts'
 import { knownNames } from '../../../../mesh/peer-names.ts'
-import type { Segment } from '../../../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../../../api/errors.ts'
 import { type MeshHandle, type RequestType, SilentPeer } from '../../../driver/mesh-handle.ts'
 import type { Clock } from '../../../ports/ports.ts'
@@ -52,9 +50,6 @@ const SCAN_BLOCKS = 128
 
 /** No reachable peer could read the journal. `message` names the peers that were asked, with their answers. */
 export class SegmentUnreachable extends MeshUnavailableError {}
-
-const isBeginning = (entry: BlockEntry, { incarnation, epoch }: ActorEpoch): boolean =>
-  entry.incarnation === incarnation && entry.epoch === epoch && entry.kind !== 'delta' && entry.part === 0
 
 const atOnce = async (): Promise<void> => {}
 
@@ -104,9 +99,9 @@ export class JournalReader {
     this.#pace = new Pace(parts.clock, READS_PER_TURN, READS_PAUSE_MS)
   }
 
-  /** Resolves with the blocks of a trace. */
-  async read(journal: LogKey, indexes: readonly number[]): Promise<readonly Uint8Array[]> {
-    const blocks = await this.blocksAt(journal, indexes)
+  /** Resolves with the blocks of these links, in order. */
+  async read(links: readonly Pick<Link, 'journal' | 'blocks'>[]): Promise<readonly Uint8Array[]> {
+    const blocks = (await Promise.all(links.map((link) => this.blocksAt(link.journal, link.blocks)))).flat()
     await this.#pace.wait()
     return blocks
   }
@@ -249,18 +244,6 @@ export class JournalReader {
     }).finally(() => timer.cancel())
   }
 
-  /** Resolves with the blocks for the state as of one record, in order; none if the segment does not have all of them. */
-  async readUpTo(
-    segment: Segment,
-    { actor, ...life }: ActorEpoch,
-    sequence: number,
-  ): Promise<readonly Uint8Array[]> {
-    return this.blocksAt(
-      segment.journal,
-      await this.placesOf(segment, { actor, upTo: { ...life, sequence } }),
-    )
-  }
-
   /** Resolves with the indexes of the blocks that have the wanted records, ascending. */
   placesOf(segment: Extent, wanted: Wanted): Promise<readonly number[]> {
     return this.fromCopy(
@@ -281,22 +264,6 @@ export class JournalReader {
         this.#ownBlocks(journal, (await this.#store.length(journal)) >= length ? indexes : undefined),
       (peer) => this.#fetch(peer, journal, indexes),
     )
-  }
-
-  /** Reads a snapshot from a journal that this boot has written. Its last part is in block `index`. */
-  async readSnapshot(journal: LogKey, index: number, life: ActorEpoch): Promise<readonly Uint8Array[]> {
-    const blocks: Uint8Array[] = []
-    for (let at = index; at >= 0; at--) {
-      const [block] = await this.blocksAt(journal, [at])
-      blocks.unshift(block!)
-      if (
-        headerOf(block!)
-          .get(life.actor)
-          ?.some((entry) => isBeginning(entry, life))
-      )
-        break
-    }
-    return blocks
   }
 
   /**

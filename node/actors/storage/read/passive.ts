@@ -1,35 +1,35 @@
-// A passivated actor, or a tombstone. Only a few numbers stay in memory: the place of its snapshot and deltas, which this
-// boot has written. Once that journal is in the index on disk, these numbers go too.
+// A passivated actor, or a tombstone. Only a few numbers stay in memory: the place of its snapshot and deltas. Once
+// the journals with this boot's part of them are in the index on disk, these numbers go too.
 //
 // - [sleeper-keeps-answers] Those records also have the table of calls, and the answers that no other record has, until their
 //   callers have received them [cache-unwritten-answers].
 
-import type { ActorLog, WrittenSnapshot } from '../../../../checkpoint/records/actor-log.ts'
+import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
+import type { Link } from '../../../../checkpoint/records/links.ts'
 import type { Tags } from '../../../../checkpoint/records/records.ts'
 
-export interface Passive
-  extends WrittenSnapshot,
-    Pick<Tags, 'absence' | 'endedAt' | 'isHalted' | 'hasWorkflows'> {
+export interface Passive extends Link, Pick<Tags, 'absence' | 'endedAt' | 'isHalted' | 'hasWorkflows'> {
   readonly incarnation: number
-  readonly epoch: number
-  /** Sequence of its record. */
-  readonly sequence: number
 }
 
 /** With few fields, because a host may have very many of these. */
-export function passiveOf(
-  { incarnation, sequence, absence, endedAt, isHalted, written, taskQueue }: ActorLog,
-  epoch: number,
-): Passive {
-  const { journal, index, bytes, deltas } = written!
+export function passiveOf({
+  incarnation,
+  sequence,
+  absence,
+  endedAt,
+  isHalted,
+  written,
+  taskQueue,
+}: ActorLog): Passive {
+  const { journal, epoch, blocks, before } = written!
   return {
     incarnation,
     epoch,
     sequence,
     journal,
-    index,
-    bytes,
-    deltas,
+    blocks: [...blocks], // An array that has grown has room to spare.
+    before,
     ...(absence && { absence, endedAt }),
     ...(isHalted && { isHalted }),
     ...(taskQueue.workflows.heads.length > 0 && { hasWorkflows: true }),

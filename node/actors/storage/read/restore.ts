@@ -1,18 +1,26 @@
 // Finds an actor's state in the segments of its shard: the newest epoch first, and within an epoch the newest journal
 // first. The first segment with a record from its epoch on wins. If there is none, the actor does not exist.
+// From there, each link of its chain names the one before (checkpoint/records/links.ts).
+//
+// - [broken-chain-needs-loss] Records whose base is gone are passed over only if the shard has had an accepted loss. Then
+//   the actor has its newest complete state. Otherwise it is unreadable, and never silently older.
 
 import type { Slicing } from '../../../../checkpoint/records/actor-log.ts'
 import type { Trace } from '../../../../checkpoint/records/journal-index.ts'
 import type { Keyring } from '../../../../checkpoint/records/keyring.ts'
+import { type Link, linksOf } from '../../../../checkpoint/records/links.ts'
+import type { ActorIdentity } from '../../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../../checkpoint/records/reference.ts'
-import { type Replayed, replaying } from '../../../../checkpoint/records/replay.ts'
+import { type Replayed, replaying, restating } from '../../../../checkpoint/records/replay.ts'
 import { inSlices } from '../../../../checkpoint/records/slices.ts'
 import type { ActorKey } from '../../../../mesh/ids.ts'
 import { sameClass } from '../../../../mesh/registry/class.ts'
 import type { RegistryState, Segment, ShardEntry } from '../../../../mesh/registry/types.ts'
 import type { PlacedTrace } from '../index/cold-segment-index.ts'
 import type { JournalReader, Traced } from './journal-reader.ts'
-import type { Passive } from './passive.ts'
+
+/** Deltas are restated in one step, which takes some tens of milliseconds for this much. A snapshot is made in slices. */
+const MOST_RESTATED_BYTES = 16 * 1024 * 1024
 
 export interface RestoredFrom extends Replayed {
   readonly segment: Segment
@@ -25,7 +33,7 @@ export interface RestoringServices {
 }
 
 /** The newest records of a name. */
-export interface Newest extends Trace {
+export interface Newest extends Trace, Link {
   readonly segment: Segment
 }
 
@@ -53,54 +61,106 @@ export const traceIn = (
   // Blocks beyond the segment's length do not count [read-only-committed].
   traces.find((trace) => trace.order === order && trace.epoch >= epoch && trace.blocks.at(-1)! < length)
 
+type TracesIn = (segment: Segment) => Promise<readonly PlacedTrace[]>
+
+function tracesOf(reader: JournalReader, actor: ActorKey): TracesIn {
+  const answers: Traced[] = []
+  return async (segment) => {
+    if (segment.length === 0) return []
+    // A replica answers for all its cold segments at once.
+    const known = answers.find(({ orders }) => orders.size > 1 && orders.has(segment.order))
+    const answer = known ?? (await reader.traces(segment, actor))
+    if (known === undefined) answers.push(answer)
+    return answer.traces
+  }
+}
+
+/** Whether any of the segments has a record of the name, even one without its base. Throws SegmentUnreachable. */
+export async function hasRecords(
+  reader: JournalReader,
+  actor: ActorKey,
+  segments: readonly Segment[],
+): Promise<boolean> {
+  const tracesIn = tracesOf(reader, actor)
+  for (const segment of segments) if (traceIn(await tracesIn(segment), segment)) return true
+  return false
+}
+
 /** Throws SegmentUnreachable if a segment cannot be read at present. None is passed over. */
 export async function newestOf(
   reader: JournalReader,
   actor: ActorKey,
   segments: readonly Segment[],
+  { losses }: Pick<ShardEntry, 'losses'>,
 ): Promise<Newest | undefined> {
-  const answers: Traced[] = []
+  const tracesIn = tracesOf(reader, actor)
   for (const segment of newestFirst(segments)) {
-    if (segment.length === 0) continue
-    // A replica answers for all its cold segments at once.
-    const known = answers.find(({ orders }) => orders.size > 1 && orders.has(segment.order))
-    const answer = known ?? (await reader.traces(segment, actor))
-    if (known === undefined) answers.push(answer)
-    const trace = traceIn(answer.traces, segment)
-    if (trace !== undefined) return { ...trace, segment }
+    const trace = traceIn(await tracesIn(segment), segment)
+    if (trace === undefined) continue
+    const before = trace.base && (await linkBefore(trace, segments, tracesIn))
+    if (before !== undefined || trace.base === undefined)
+      return { ...trace, journal: segment.journal, before, segment }
+    if (!losses) throw brokenChain(actor, trace.sequence) // [broken-chain-needs-loss]
   }
   return undefined
 }
 
-/** Throws SegmentUnreachable. */
+export const brokenChain = (actor: ActorKey, sequence: number): Error =>
+  new Error(`record ${sequence} of ${actor} builds on records that no segment of its shard has`)
+
+/** The chain up to the base of a trace. Undefined if a part of it is gone. */
+async function linkBefore(
+  next: Trace,
+  segments: readonly Segment[],
+  tracesIn: TracesIn,
+): Promise<Link | undefined> {
+  const [order, epoch, sequence] = next.base!
+  const hasBase = (trace: PlacedTrace): boolean =>
+    trace.order === order &&
+    trace.incarnation === next.incarnation &&
+    trace.epoch === epoch &&
+    (trace.base?.[2] ?? 0) < sequence &&
+    sequence <= trace.sequence
+  for (const segment of segments.filter((each) => each.order === order)) {
+    const trace = (await tracesIn(segment)).find(hasBase)
+    if (trace === undefined || trace.blocks.at(-1)! >= segment.length) continue // [read-only-committed]
+    const before = trace.base && (await linkBefore(trace, segments, tracesIn))
+    if (trace.base && before === undefined) return undefined
+    return { journal: segment.journal, epoch, sequence, blocks: trace.blocks, before }
+  }
+  return undefined
+}
+
+/** Reads the state at the end of a chain. Throws SegmentUnreachable. */
 export async function restore(
   { reader, makeRef, slicing }: RestoringServices,
   actor: ActorKey,
-  newest: Newest,
+  last: Link & Pick<ActorIdentity, 'incarnation'>,
   cipher: Keyring | undefined,
-): Promise<RestoredFrom> {
-  const { segment, incarnation, epoch, sequence } = newest
-  const blocks = await reader.read(segment.journal, newest.blocks)
+): Promise<Replayed> {
+  const { journal, incarnation, epoch, sequence } = last
+  const blocks = await reader.read(linksOf(last))
   const restored = await inSlices(
     replaying({ actor, incarnation, epoch }, blocks, makeRef, cipher),
     slicing.pause,
   )
-  if (restored?.sequence === sequence) return { ...restored, segment }
-  throw new Error(`record ${sequence} of ${actor} is not where the index of ${segment.journal} has it`)
+  if (restored?.sequence === sequence) return restored
+  throw new Error(`record ${sequence} of ${actor} is not where it should be in ${journal}`)
 }
 
-/** Reads the state of an actor that was passivated here from its last snapshot, and the deltas since. */
-export async function readBack(
-  { reader, makeRef, slicing }: RestoringServices,
-  key: ActorKey,
-  { incarnation, epoch, journal, index, deltas, sequence }: Passive,
+/** Reads the deltas of a chain that follow its link `kept`. Undefined if they are too large to restate. */
+export async function deltasAfter(
+  { reader, slicing }: Omit<RestoringServices, 'makeRef'>,
+  identity: ActorIdentity,
+  last: Link,
+  kept: Link,
   cipher: Keyring | undefined,
-): Promise<Replayed> {
-  const life = { actor: key, incarnation, epoch }
-  const blocks = (
-    await Promise.all([reader.readSnapshot(journal, index, life), reader.blocksAt(journal, deltas)])
-  ).flat()
-  const restored = await inSlices(replaying(life, blocks, makeRef, cipher), slicing.pause)
-  if (restored?.sequence === sequence) return restored
-  throw new Error(`record ${sequence} of ${key} is not in block ${index} of ${journal}, where it was written`)
+) {
+  const blocks = await reader.read(linksOf(last, kept))
+  const range = { after: kept.sequence, upTo: last.sequence }
+  const read = (await inSlices(
+    restating({ ...identity, epoch: last.epoch }, blocks, cipher, range),
+    slicing.pause,
+  ))!
+  return read.deltas.reduce((sum, [, text]) => sum + text.length, 0) > MOST_RESTATED_BYTES ? undefined : read
 }

@@ -1,14 +1,16 @@
 // Writes the journals of this boot, with one batcher per journal class, and confirms for reads that they are not sealed.
 
 import { Batcher, type BlockLog, type RecordSource } from '../../../../checkpoint/records/batcher.ts'
-import type { EncodedRecord, RecordPart } from '../../../../checkpoint/records/records.ts'
+import { type Link, linksOf } from '../../../../checkpoint/records/links.ts'
+import type { Base, EncodedRecord, RecordPart } from '../../../../checkpoint/records/records.ts'
 import { type LogKey, typeOfActor } from '../../../../mesh/ids.ts'
 import type { JournalClass } from '../../../../mesh/log-types.ts'
 import { classKey, sameClass } from '../../../../mesh/registry/class.ts'
+import { isBeforeErasure } from '../../../../mesh/registry/erasure.ts'
 import { blockAppended } from '../../../api/channels.ts'
 import { Fenced, type MeshHandle, type OpenJournal } from '../../../driver/mesh-handle.ts'
 import type { Clock } from '../../../ports/ports.ts'
-import { Backoff, Signal, sleep } from '../../../ports/timing.ts'
+import { Backoff, Signal, sleep, within } from '../../../ports/timing.ts'
 import type { Tail } from '../../messages/query-requests.ts'
 import { Pause } from './pause.ts'
 
@@ -17,6 +19,8 @@ const MAX_BACKLOG_BYTES = 64 * 1024 * 1024
 
 /** An append takes a few milliseconds. */
 const HOLD_LOOK_MS = 2
+/** Closing a rolled journal takes a tick and a command. */
+const CLOSE_LOOK_MS = 50
 
 export interface JournalWriterInit {
   readonly mesh: MeshHandle
@@ -24,6 +28,8 @@ export interface JournalWriterInit {
   /** An append failed, so this boot's actors cannot continue. */
   readonly failed: (cause: unknown) => void
 }
+
+type Placed = Pick<Link, 'journal' | 'blocks'>
 
 /** The journal functions that the actors of one class share. */
 export interface JournalSide {
@@ -42,6 +48,13 @@ export interface JournalSide {
     records: readonly EncodedRecord[],
     room?: number,
   ) => Promise<number | undefined>
+  /**
+   * Writes the record that `make` returns when a block is formed. Resolves with its place, or with undefined once it is
+   * certain never to count.
+   */
+  readonly writeOnce: (make: () => EncodedRecord | undefined) => Promise<Placed | undefined>
+  /** How a delta names the end of that chain. Undefined if a part of it is lost, or must not be kept. */
+  readonly baseOf: (last: Link) => Base | undefined
 }
 
 /** An open journal, as its batcher appends to it. */
@@ -110,6 +123,8 @@ export class JournalWriter {
         confirm: () => this.confirm(wanted),
         mark: (source) => batcher.mark(source),
         carry: (journal, records, room = 0) => this.#carry(wanted, batcher, journal, records, room),
+        writeOnce: (make) => this.#writeOnce(batcher, make),
+        baseOf: (last) => this.#baseOf(wanted, last),
       }
       this.#sides.set(key, side)
     }
@@ -147,6 +162,23 @@ export class JournalWriter {
   /** Undefined if the journal is retired. */
   readonly orderOf = (journal: LogKey): number | undefined =>
     this.#init.mesh.registry?.journals.get(journal)?.order
+
+  /** Whether an accepted loss has taken some of the link's blocks. */
+  readonly isLost = ({ journal, blocks }: Link): boolean => {
+    const status = this.#init.mesh.registry!.journals.get(journal)?.status
+    return status === undefined || (status.kind !== 'open' && status.length <= blocks.at(-1)!)
+  }
+
+  #baseOf(wanted: JournalClass, last: Link): Base | undefined {
+    const registry = this.#init.mesh.registry!
+    for (const link of linksOf(last)) {
+      if (this.isLost(link)) return undefined
+      // A change is only as durable as its base. And restated deltas would carry overwritten values past an erasure.
+      const journal = registry.journals.get(link.journal)!
+      if (!sameClass(journal.class, wanted) || isBeforeErasure(registry, journal)) return undefined
+    }
+    return [this.orderOf(last.journal)!, last.epoch, last.sequence]
+  }
 
   /** Whether all earlier journals of its class have their final length. Then they are segments of the shards here. */
   olderAreClosed(present: LogKey): boolean {
@@ -280,6 +312,30 @@ export class JournalWriter {
       }),
     )
     return (await this.#unlessRolled(journal, written)) ? last : undefined
+  }
+
+  async #writeOnce(batcher: Batcher, make: () => EncodedRecord | undefined): Promise<Placed | undefined> {
+    const { mesh, clock } = this.#init
+    const { promise, resolve } = Promise.withResolvers<Placed | undefined>()
+    let into: LogKey | undefined
+    batcher.mark({
+      take: (journal) => {
+        const record = into === undefined ? make() : undefined // The batcher asks again after a cut-off.
+        into = journal
+        if (record === undefined) resolve(undefined)
+        return record ? [record] : []
+      },
+      acknowledged: (_sequence, journal, index, _bytes, length) =>
+        resolve({ journal, blocks: Array.from({ length }, (_, n) => index + 1 - length + n) }),
+      cutOff: () => {},
+    })
+    for (;;) {
+      const status = into && (mesh.registry!.journals.get(into)?.status.kind ?? 'closed')
+      const placed = await within(clock, promise, CLOSE_LOOK_MS, null)
+      if (this.#stopped) throw new Fenced(mesh.boot)
+      if (placed !== null) return placed
+      if (status === 'closed') return undefined // [close-at-acked-length]
+    }
   }
 
   /** Resolves with false if the journal was rolled: then its answer proves nothing, or never comes. */
