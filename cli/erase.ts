@@ -9,13 +9,14 @@ export const eraseCommand: CommandSpec = {
   usage: 'erase',
   summary: 'Remove deleted actors from the files of all peers now.',
   details:
-    'It rewrites all data while calls go on, and says which peers have not done so yet. Without it, that happens once a week.',
+    'It rewrites the segments with their data while calls go on, and says which peers have not done so yet. Without it, that happens within a week.',
   options: (command) => {
+    command.option('--all', 'rewrite all data, which also removes the overwritten values of living actors')
     command.option('--check', 'begin no erasure, and report on the last one')
   },
   async run(run) {
-    const { dataDir, check } = run.options<CommonOptions & EraseOptions>()
-    const outcome = await run.services.control(dataDir).send('POST /v1/erase', { check })
+    const { dataDir, check, all } = run.options<CommonOptions & EraseOptions>()
+    const outcome = await run.services.control(dataDir).send('POST /v1/erase', { check, all })
     run.print(outcome, () => textOf(outcome))
     return outcome.done ? undefined : EXIT.unavailable
   },

@@ -50,12 +50,12 @@ export interface MeshSettings {
   /** The registry log is compacted by a new term beyond this many blocks, or bytes, because every peer has it in memory… */
   readonly registryMaxBlocks: number
   readonly registryMaxBytes: number
-  /** …and a journal continues in a new one beyond this many blocks or bytes… */
+  /** …and a journal continues in a new one beyond this many blocks or bytes, which grow with the data (journal-size.ts)… */
   readonly journalMaxBlocks: number
   readonly journalMaxBytes: number
   /** …and beyond this many times its live size. At 2, half of it is history, and a compaction costs as much as was written. */
   readonly journalGrowth: number
-  /** Deleted data leaves all files this often. Each time rewrites everything, and laws commonly allow a month. */
+  /** An erasure begins this long after the first deletion since the last one. Laws commonly allow a month. */
   readonly eraseEveryMs: number
   /** The shards of each type, and so the most hosts that share its actors. Fixed when the mesh is founded. */
   readonly shards: number

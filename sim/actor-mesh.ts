@@ -6,7 +6,6 @@ import { anything } from '../checkpoint/shapes.ts'
 import { type ActorKey, actorKey, type BootId, type PeerId, peerOfBoot, typeOfActor } from '../mesh/ids.ts'
 import type { JournalEntry, RegistryState, ShardEntry } from '../mesh/registry/types.ts'
 import type { MeshSettings } from '../mesh/settings.ts'
-import { KV_TYPE } from '../node/actors/kv/shard.ts'
 import type { Frame } from '../node/actors/messages/frames.ts'
 import { Runtime } from '../node/actors/runtime.ts'
 import {
@@ -20,7 +19,7 @@ import {
   SUMMARY,
   TRACES,
 } from '../node/actors/storage/index/journal-requests.ts'
-import { DEAD_LETTERS_TYPE, LIMITS_TYPE } from '../node/actors/type/reserved.ts'
+import { DEAD_LETTERS_TYPE, KV_TYPE, LIMITS_TYPE } from '../node/actors/type/reserved.ts'
 import type { ActorClasses } from '../node/api/actor.ts'
 import { type MeshHandle, type RequestType, requestType } from '../node/driver/mesh-handle.ts'
 import { describeKeys } from '../node/net/trust/encryption-key.ts'

@@ -67,11 +67,11 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     backup: ['admin'],
   },
   'node/actors/storage': {
-    write: [],
     index: [],
     read: ['index'],
-    compaction: ['read', 'write'],
-    erasure: ['index'],
+    write: ['read'],
+    compaction: ['write'],
+    erasure: ['compaction'],
   },
 }
 

@@ -48,6 +48,12 @@ export interface Trace extends Omit<Tags, 'tally' | 'changedAt'> {
   readonly blocks: readonly number[]
 }
 
+/**
+ * What a journal has of a name: the incarnation of its records, or null if they have several. And if they are a single
+ * snapshot, its sequence.
+ */
+export type Contents = readonly [incarnation: number | null, onlySnapshot: number | null]
+
 type Header = ReadonlyMap<ActorKey, readonly BlockEntry[]>
 const headers = new WeakMap<Uint8Array, Header>()
 
@@ -167,6 +173,18 @@ export class JournalIndex {
   /** The blocks with any record of the name, its own or carried, ascending. */
   blocks(actor: ActorKey, length: number): readonly number[] {
     return [...new Set(this.#marks.of(actor, length).map(({ block }) => block))].reverse()
+  }
+
+  contents(actor: ActorKey, length: number): Contents {
+    const marks = this.#marks.of(actor, length)
+    const first = marks.at(-1)
+    if (first === undefined || marks.some(({ incarnation }) => incarnation !== first.incarnation))
+      return [null, null]
+    const isOneRecord = marks.every(({ sequence, isCarried }) => sequence === first.sequence && !isCarried)
+    return [
+      first.incarnation,
+      isOneRecord && first.beginsLink && first.base === undefined ? first.sequence : null,
+    ]
   }
 
   tallies(actor: ActorKey, length: number): readonly Tally[] {

@@ -142,6 +142,7 @@ export class Reconciler {
     switch (command.kind) {
       case 'compacted':
         return { ...command, term: this.#parts.follower.term }
+      case 'erasable':
       case 'erase':
       case 'redeem':
         return { ...command, at: Math.floor(this.#parts.env.wall) }
@@ -467,9 +468,10 @@ export class Reconciler {
 
   #erase(state: RegistryState): void {
     const { wall, settings } = this.#parts.env
-    const { at, left, term } = state.erasure
+    const { at, left, term, neededAt } = state.erasure
+    const since = left ? at : neededAt // What was left is tried again.
     // A time in the future is from a wrong clock, and must not defer the next erasure for good.
-    const isDue = Math.abs(wall - at) >= settings.eraseEveryMs
+    const isDue = since !== undefined && Math.abs(wall - since) >= settings.eraseEveryMs
     const isRunning = left === undefined || this.#parts.follower.term < term
     if (isCompacted(state)) this.#issue('erase', { kind: 'compacted', term: 0 })
     else if (isDue && !isRunning) this.#issue('erase', { kind: 'erase', at: 0 })

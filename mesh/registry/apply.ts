@@ -28,7 +28,7 @@ import { markCold, rekeep, stored, surveyed } from './cold-segments.ts'
 import { raiseCopies } from './copies.ts'
 import { leaving, left, remove, stopping } from './departures.ts'
 import { ended } from './ended-senders.ts'
-import { compacted, erase, purged } from './erasure.ts'
+import { compacted, copied, erasable, erase, inspected, lend, purged } from './erasure.ts'
 import { dropKey, useKey, whyKeysAreWrong } from './keys.ts'
 import { movedIn, needsOwner } from './owners.ts'
 import { refusalOf } from './permissions.ts'
@@ -170,6 +170,14 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
       return trying(table, command)
     case 'tried':
       return tried(table, command)
+    case 'erasable':
+      return erasable(table, command)
+    case 'inspected':
+      return inspected(table, command)
+    case 'lend':
+      return lend(table, command)
+    case 'copied':
+      return copied(table, issuer, command)
     case 'erase':
       return erase(table, command)
     case 'compacted':
@@ -316,7 +324,7 @@ function trim(
   for (const [type, endedAt] of forgotten) table.shards.forget(type, endedAt)
   for (const { shard: key, epoch, upTo } of shards) {
     const shard = table.shards.get(key)
-    if (!shard || shard.owner !== boot || shard.epoch !== epoch) continue
+    if (!shard || (shard.owner ?? boot) !== boot || shard.epoch !== epoch) continue
     // The shard's pending release may name a journal length from before the compacted records.
     if (shard.status.kind !== 'running') continue
     const segments = shard.segments.filter((segment) => segment.journal !== journal || segment.epoch > upTo)

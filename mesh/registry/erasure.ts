@@ -1,15 +1,22 @@
 // An erasure removes from all files what the mesh no longer needs, such as the data of deleted actors (ADR 0054).
 //
-// 1. `erase`: every journal so far is rolled, compacted and retired.
-// 2. `compacted`: the head begins new terms, until replicas retire the registry's log, too.
-// 3. `purged`: each peer has rewritten the files that had the retired logs (node/actors/storage/erasure/eraser.ts).
+// 1. `erase`: the open journals are rolled.
+// 2. `inspected`: one peer goes through the older journals, and condemns those with erased data. Their shards' owners compact
+//    them. For shards without an owner, that peer does it, with `lend` and `copied`.
+// 3. `compacted`: the head begins new terms, until replicas retire the registry's log, too.
+// 4. `purged`: each peer has rewritten the files that had the retired logs (node/actors/storage/erasure/eraser.ts).
 //
-// - [erasure-covers-all-journals] Step 1 ends only when no older journal is left that an owner could compact. A shard
-//   without an owner does not hold up the others: steps 2 and 3 are repeated once its segments are gone.
+// - [deletion-is-reported] The head begins an erasure only if one is needed, so a mesh at rest writes nothing. A host reports
+//   its deletions with `erasable` before it hands a shard over. A host that is lost is assumed to have made some.
+// - [erasure-covers-all-journals] Step 2 ends only when every older journal is inspected, and no condemned one is left that
+//   could be compacted. One that nobody can copy does not hold up the others: steps 3 and 4 are repeated once it is gone.
+// - [lent-epoch-has-one-writer] No owner ever has a lent epoch, and its copies are listed only if the shard has had no other
+//   writer since. Otherwise a copy would hide a newer state.
 
-import type { PeerId } from '../ids.ts'
+import { type BootId, compareIds, type PeerId } from '../ids.ts'
+import { hasKey } from '../placement/candidates.ts'
 import type { RegistryTable } from './state.ts'
-import type { Command, CommandResult, RegistryState, ShardEntry } from './types.ts'
+import type { Command, CommandResult, JournalEntry, RegistryState, ShardEntry, ShardEpoch } from './types.ts'
 
 /** Replicas retire a registry log this many terms after its own. */
 export const TERMS_KEPT = 2
@@ -17,25 +24,49 @@ export const TERMS_KEPT = 2
 const done: CommandResult = { ok: true }
 type Of<Kind extends Command['kind']> = Command & { kind: Kind }
 
-/** Whether the journal with that opening order has to be compacted, however much of it is still needed. */
+/** Whether the journal with that opening order is from before the newest erasure. */
 export const isBeforeErasure = ({ erasure }: RegistryState, { order }: { order: number }): boolean =>
   order < erasure.order
 
-/** The shards that still have segments from before the erasure. */
-export const uncompactedShards = (state: RegistryState): readonly ShardEntry[] =>
-  [...state.shards.values()].filter(({ segments }) => segments.some((each) => isBeforeErasure(state, each)))
+/** Whether the journal has to be compacted, now or in its turn, however much of it is still needed. */
+export const isDoomed = ({ erasure }: RegistryState, { key, order }: JournalEntry): boolean =>
+  order < erasure.rewriteBelow || erasure.condemned.includes(key)
 
-const oldJournals = (state: RegistryState) =>
-  [...state.journals.values()].filter((journal) => isBeforeErasure(state, journal))
+export const condemnedJournals = ({ erasure, journals }: RegistryState): readonly JournalEntry[] =>
+  erasure.condemned.flatMap((key) => journals.get(key) ?? [])
+
+const lists = ({ segments }: ShardEntry, { order }: JournalEntry): boolean =>
+  segments.some((segment) => segment.order === order)
+
+/** The shards that still have segments in condemned journals. */
+export function uncompactedShards(state: RegistryState): readonly ShardEntry[] {
+  const condemned = condemnedJournals(state)
+  return [...state.shards.values()].filter((shard) => condemned.some((journal) => lists(shard, journal)))
+}
+
+/** Whether the journal stays only for shards without an owner. */
+export const isStranded = ({ shards }: RegistryState, journal: JournalEntry): boolean =>
+  shards.unusual().some((shard) => shard.owner === null && lists(shard, journal)) &&
+  !shards.values().some((shard) => shard.owner !== null && lists(shard, journal))
+
+/** The boot for step 2: a host with the key, so that it can copy. Without one, the head does it. */
+export const inspectorOf = ({ peers, boots, keyId }: RegistryState): BootId | undefined =>
+  [...peers.values()]
+    .filter(
+      (peer) =>
+        peer.canHost && !peer.leaving && hasKey(peer, keyId) && boots.get(peer.boot)?.status === 'live',
+    )
+    .sort((a, b) => compareIds(a.peer, b.peer))[0]?.boot
 
 /** Whether `compacted` is due ([erasure-covers-all-journals]). */
 export function isCompacted(state: RegistryState): boolean {
-  const old = oldJournals(state)
-  if (old.length === state.erasure.left) return false
-  const shards = uncompactedShards(state)
-  if (shards.some(({ owner }) => owner !== null)) return false
-  const stuck = new Set(shards.flatMap(({ segments }) => segments.map(({ journal }) => journal)))
-  return old.every(({ key, status }) => status.kind !== 'open' && stuck.has(key))
+  const { inspected, order, left } = state.erasure
+  const condemned = condemnedJournals(state)
+  return (
+    inspected >= order &&
+    condemned.length !== left &&
+    condemned.every((journal) => isStranded(state, journal))
+  )
 }
 
 /** The peers that store logs, or did when they left, and have not purged their files. */
@@ -50,11 +81,19 @@ export function unpurgedPeers({ erasure, peers, access }: RegistryState): readon
   return [...unpurged]
 }
 
-export function erase(table: RegistryTable, { at, answers }: Omit<Of<'erase'>, 'kind'>): CommandResult {
-  const { round, term, answers: before } = table.erasure
+export function erasable(table: RegistryTable, { at }: { readonly at: number }): CommandResult {
+  table.erasure = { ...table.erasure, neededAt: table.erasure.neededAt ?? at }
+  return done
+}
+
+export function erase(table: RegistryTable, { at, answers, all }: Omit<Of<'erase'>, 'kind'>): CommandResult {
+  const { round, term, rewriteBelow, condemned, answers: before } = table.erasure
   table.erasure = {
     at,
     order: table.nextOrder,
+    inspected: 0,
+    rewriteBelow: all ? table.nextOrder : rewriteBelow,
+    condemned,
     round: round + 1,
     term,
     purged: [],
@@ -63,11 +102,57 @@ export function erase(table: RegistryTable, { at, answers }: Omit<Of<'erase'>, '
   return done
 }
 
+export function inspected(table: RegistryTable, { round, below, condemned }: Of<'inspected'>): CommandResult {
+  const { erasure } = table
+  if (round !== erasure.round || below < erasure.inspected) return done
+  const keys = new Set(condemnedJournals(table).map(({ key }) => key))
+  if (condemned !== undefined) keys.add(condemned)
+  table.erasure = { ...erasure, inspected: below, condemned: [...keys] }
+  return done
+}
+
+/** [lent-epoch-has-one-writer] */
+const areUntouched = ({ shards }: RegistryState, named: readonly ShardEpoch[]): boolean =>
+  named.every(({ shard, epoch }) => shards.get(shard)?.owner === null && shards.get(shard)!.epoch === epoch)
+
+const TAKEN: CommandResult = {
+  ok: false,
+  why: 'stale-epoch',
+  detail: 'another peer has taken a shard meanwhile',
+}
+
+export function lend(table: RegistryTable, { shards }: Of<'lend'>): CommandResult {
+  if (!areUntouched(table, shards)) return TAKEN
+  for (const { shard, epoch } of shards)
+    table.shards.set(shard, { ...table.shards.get(shard)!, epoch: epoch + 1 })
+  return done
+}
+
+export function copied(
+  table: RegistryTable,
+  issuer: BootId,
+  { journal, length, shards }: Of<'copied'>,
+): CommandResult {
+  const entry = table.journals.get(journal)
+  if (entry?.boot !== issuer)
+    return { ok: false, why: 'unknown-journal', detail: 'the copies are in no journal of this boot' }
+  if (!areUntouched(table, shards)) return TAKEN
+  for (const { shard: key, epoch } of shards) {
+    const shard = table.shards.get(key)!
+    const segment = { journal, length, epoch: epoch - 1, order: entry.order }
+    const older = shard.segments.filter(
+      (each) => each.order !== segment.order || each.epoch !== segment.epoch,
+    )
+    table.shards.set(key, { ...shard, segments: [segment, ...older] })
+  }
+  return done
+}
+
 export function compacted(table: RegistryTable, { term }: Of<'compacted'>): CommandResult {
   if (!isCompacted(table)) return done
-  const { at, order, round } = table.erasure
-  const left = oldJournals(table).length
-  table.erasure = { at, order, round: round + 1, left, term: term + TERMS_KEPT, purged: [] }
+  const { answers: _, ...erasure } = table.erasure
+  const left = condemnedJournals(table).length
+  table.erasure = { ...erasure, round: erasure.round + 1, left, term: term + TERMS_KEPT, purged: [] }
   return done
 }
 

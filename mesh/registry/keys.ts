@@ -82,7 +82,7 @@ export function useKey(table: RegistryTable, { keyId }: Of<'useKey'>): CommandRe
   if (keyId !== nextKey(table)) return done // [key-change-needs-all]
   table.keyChange = { from: table.keyId!, order: table.nextOrder }
   table.keyId = keyId
-  return erase(table, { at: table.erasure.at }) // [old-key-until-retired]
+  return erase(table, { at: table.erasure.at, all: true }) // [old-key-until-retired]
 }
 
 export function dropKey(table: RegistryTable, { keyId: old }: Of<'dropKey'>): CommandResult {

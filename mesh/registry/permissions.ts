@@ -51,7 +51,11 @@ export const COMMAND_ROLES: Readonly<Record<Command['kind'], Role | 'head' | 'pr
   trying: 'host',
   tried: 'host',
   nominate: 'host',
+  erasable: 'host',
   erase: 'host',
+  inspected: 'host',
+  lend: 'host',
+  copied: 'host',
 
   retire: 'head',
   rekeep: 'head',

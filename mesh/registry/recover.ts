@@ -10,6 +10,7 @@
 
 import { type ActorKey, type BootId, peerOfBoot } from '../ids.ts'
 import { sameClass } from './class.ts'
+import { erasable } from './erasure.ts'
 import { movedIn } from './owners.ts'
 import { blamed } from './poison-checks.ts'
 import { addReport, type Outcome } from './reports.ts'
@@ -78,6 +79,7 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
       detail: () => describe(next, loss),
     })
   }
+  if (due.length > 0) erasable(table, command) // Its report may have been lost with it [deletion-is-reported].
   table.issued.delete(command.boot)
   forgetOldBoots(table, command.boot)
   followClasses(table)

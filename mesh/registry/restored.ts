@@ -76,7 +76,8 @@ export function restoreRegistry(table: RegistryTable, { meshId, replica, logs }:
     table.shards.set(shard.key, { ...shard, segments })
   }
   resetCopies(table, [replica])
-  // Terms restart, so the erasure is reset. Only a running key change needs a new one.
-  table.erasure = noErasure(table.erasure.at)
-  if (table.keyChange) erase(table, table.erasure)
+  // Terms restart, so the erasure is reset. A backup can have tombstones, and a running key change needs a new one at once.
+  const { at, neededAt = at } = table.erasure
+  table.erasure = { ...noErasure(at), neededAt }
+  if (table.keyChange) erase(table, { at, all: true })
 }

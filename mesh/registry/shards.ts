@@ -21,6 +21,7 @@ import {
   peerOfBoot,
   typeOfActor,
 } from '../ids.ts'
+import { erasable } from './erasure.ts'
 import { canMoveIn, movedIn } from './owners.ts'
 import type { RegistryTable } from './state.ts'
 import type { Command, CommandResult, PeerEntry, RegistryState, ShardEntry, ShardOptions } from './types.ts'
@@ -73,7 +74,9 @@ export function followClasses(table: RegistryTable): void {
   for (const type of new Set(hosts.flatMap(({ capabilities = {} }) => Object.keys(capabilities)))) {
     const classes = hosts.flatMap((host) => capabilityAt(host, type) ?? [])
     const { layout, options } = classes.find((each) => each.layout !== 'hashed') ?? classes[0]!
-    const known = types.get(type)
+    const history = longestHistory(classes)
+    const known = types.has(type) ? withHistory(types.get(type)!, history) : undefined
+    if (known) types.set(type, known)
     const used = shardsOfType(table, type)
     const staysDedicated = layout === 'hashed' && used.some(({ key }) => !isHashed(key)) // [shard-never-changes]
     const next: TypeEntry = { ...known, layout: staysDedicated ? 'dedicated' : layout, options }
@@ -82,7 +85,7 @@ export function followClasses(table: RegistryTable): void {
     )
     const isFirst = used.length === 0 && known?.layout !== layout
     if (canonical(known) === canonical(next) || !(isAgreed || isFirst)) continue
-    types.set(type, next)
+    types.set(type, withHistory(next, history))
     for (const shard of used) {
       if (shard.owner === null) table.shards.set(shard.key, asPlacedNext(table, shard))
       else if (shard.status.kind === 'running')
@@ -90,6 +93,15 @@ export function followClasses(table: RegistryTable): void {
     }
   }
 }
+
+function longestHistory(classes: readonly TypeEntry[]): TypeEntry['history'] {
+  const all = classes.flatMap(({ history }) => history ?? [])
+  const most = (of: 'records' | 'days'): number => Math.max(...all.map((each) => each[of]))
+  return all.length === 0 ? undefined : { records: most('records'), days: most('days') }
+}
+
+const withHistory = ({ history: _, ...type }: TypeEntry, history: TypeEntry['history']): TypeEntry =>
+  history ? { ...type, history } : type
 
 function optionsOf({ shards }: RegistryState, key: ActorKey, keyId: string | undefined): ShardOptions {
   const { layout, options } = shards.types.get(typeOfActor(key))!
@@ -174,7 +186,10 @@ export function occupy(
   const { vacancy, ...occupied } = shard
   if (by === 'nothing') {
     if (endedAt !== undefined) table.shards.forget(typeOfActor(key), endedAt)
-    if (shard.owner === null && shard.segments.length > 0) table.shards.reset(key)
+    if (shard.owner === null && shard.segments.length > 0) {
+      table.shards.reset(key)
+      erasable(table, table.erasure)
+    }
     table.shards.delete(key)
     table.droppedEpoch = Math.max(table.droppedEpoch, epoch) // [epoch-never-repeats]
   } else if (by === 'tombstone') table.shards.set(key, { ...shard, vacancy: 'vacant' })

@@ -52,7 +52,17 @@ export interface RegistryTable extends RegistryState {
 export const NO_ACCESS: Access = { version: 0, members: [], invites: [], expelled: [], secrets: [] }
 
 /** The erasure state of a mesh whose files were created at `at`. */
-export const noErasure = (at: number): Erasure => ({ at, order: 0, round: 0, left: 0, term: 0, purged: [] })
+export const noErasure = (at: number): Erasure => ({
+  at,
+  order: 0,
+  inspected: 0,
+  rewriteBelow: 0,
+  condemned: [],
+  round: 0,
+  left: 0,
+  term: 0,
+  purged: [],
+})
 
 export function emptyRegistry(meshId: LogKey, shards = defaultMeshSettings.shards): RegistryTable {
   return {

@@ -273,11 +273,19 @@ export interface KeyChange {
 export interface Erasure {
   /** When it began, in wall-clock milliseconds. */
   readonly at: number
-  /** Journals with a lower opening order must be compacted and retired. */
+  /** When the first deletion since then was reported. Without one, the head begins no erasure. */
+  readonly neededAt?: number
+  /** It covers the journals with a lower opening order. */
   readonly order: number
+  /** Those below this order are spared or condemned. */
+  readonly inspected: number
+  /** Those below this order are condemned whatever they contain. */
+  readonly rewriteBelow: number
+  /** The journals that must be compacted and retired. Some may be already. */
+  readonly condemned: readonly LogKey[]
   /** An operator started the erasure, so its compaction also erases the answers of deleted actors. */
   readonly answers?: true
-  /** The number of those journals that stay for shards without an owner. Left out while compaction runs. */
+  /** The number of condemned journals that stay for shards without an owner. Left out while compaction runs. */
   readonly left?: number
   /** The term at which the registry's logs from before are retired. */
   readonly term: number
@@ -515,8 +523,25 @@ export type Command =
       readonly isCulprit?: true
       readonly works: readonly ActorWork[]
     }
+  /** The issuer has written a record that leaves something to erase. The head sets `at`. */
+  | { readonly kind: 'erasable'; readonly at: number }
+  /** Raises the epochs of shards without an owner. The issuer may write copies of their records under the former ones. */
+  | { readonly kind: 'lend'; readonly shards: readonly ShardEpoch[] }
+  /** Such copies are acknowledged below `length` of the issuer's `journal`. `shards` has the raised epochs. */
+  | {
+      readonly kind: 'copied'
+      readonly journal: LogKey
+      readonly length: number
+      readonly shards: readonly ShardEpoch[]
+    }
   /** The steps of an erasure. The head sets `at` and `term`. */
-  | { readonly kind: 'erase'; readonly at: number; readonly answers?: true }
+  | { readonly kind: 'erase'; readonly at: number; readonly answers?: true; readonly all?: true }
+  | {
+      readonly kind: 'inspected'
+      readonly round: number
+      readonly below: number
+      readonly condemned?: LogKey
+    }
   | { readonly kind: 'compacted'; readonly term: number }
   | { readonly kind: 'purged'; readonly round: number; readonly retains: boolean }
   /** `useKey` begins a change to this key. `dropKey` ends a change from it. */

@@ -53,7 +53,7 @@ import { type Hosting, makeHosting } from './host/hosting.ts'
 import type { RuntimeParts } from './host/runtime-parts.ts'
 import { KeyValue } from './kv/kv.ts'
 import { shardOf } from './kv/limits.ts'
-import { KV_TYPE, KvShard } from './kv/shard.ts'
+import { KvShard } from './kv/shard.ts'
 import type { LimitGrant } from './messages/limit-reports.ts'
 import { MEMBER } from './messages/member-requests.ts'
 import { Queries } from './query/queries.ts'
@@ -70,7 +70,16 @@ import { DeclaredJobs, jobLogOn } from './system/declared-jobs.ts'
 import { RecheckLog } from './system/recheck-log.ts'
 import type { HoldAlarm } from './task-queue/services.ts'
 import { ActorTypes } from './type/known-types.ts'
-import { CREATE, DELETE, LIMITS_TYPE, RESTART, RESTORE, refuseReserved, TERMINATE } from './type/reserved.ts'
+import {
+  CREATE,
+  DELETE,
+  KV_TYPE,
+  LIMITS_TYPE,
+  RESTART,
+  RESTORE,
+  refuseReserved,
+  TERMINATE,
+} from './type/reserved.ts'
 import { beginPresence, checkedIdentity } from './watch/presence.ts'
 import { Reader } from './watch/reader.ts'
 import { Subscriptions } from './watch/subscriptions.ts'

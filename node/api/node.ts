@@ -292,6 +292,8 @@ export interface EraseOptions {
   readonly waitMs?: number
   /** Begins no erasure, and reports on the last one. */
   readonly check?: boolean | undefined
+  /** Rewrites all data, which also removes the overwritten values of living actors, unless their history is promised. */
+  readonly all?: boolean | undefined
 }
 
 /** How far an erasure has come (docs/operating/erasing.md). */
@@ -304,7 +306,7 @@ export interface EraseOutcome {
   readonly pending: readonly PeerRef[]
   /** The peers with logs from before a rescue, which the mesh never deletes. */
   readonly retaining: readonly PeerRef[]
-  /** The shards whose old records are not compacted yet. Each needs a host for that. */
+  /** The shards that still need a segment with erased data. If that lasts, each needs a host with its key and labels. */
   readonly shards: readonly string[]
 }
 
@@ -628,9 +630,9 @@ export interface MeshNode {
    */
   deleteType(type: string): Promise<void>
   /**
-   * Removes the data of deleted actors from the files of all peers now, instead of within a week. It rewrites all data while
-   * calls go on, and resolves when the running peers have finished. A repeat of a call to such an actor may then get
-   * CALL_EXPIRED. Rejects with MESH_UNAVAILABLE if there is no head.
+   * Removes the data of deleted actors from the files of all peers now, instead of within a week. It rewrites the segments
+   * with such data while calls go on, and resolves when the running peers have finished. A repeat of a call to such an actor
+   * may then get CALL_EXPIRED. Rejects with MESH_UNAVAILABLE if there is no head.
    */
   erase(options?: EraseOptions): Promise<EraseOutcome>
   /**

@@ -4,8 +4,8 @@
 
 import { type ActorKey, actorKey } from '../../mesh/ids.ts'
 import { shardOf } from '../../node/actors/kv/limits.ts'
-import { KV_TYPE } from '../../node/actors/kv/shard.ts'
 import type { Runtime } from '../../node/actors/runtime.ts'
+import { KV_TYPE } from '../../node/actors/type/reserved.ts'
 import { MeshError } from '../../node/api/errors.ts'
 import type { KeyValueStore, KvEntry } from '../../node/api/kv.ts'
 import { checkList, type ListOperation } from '../../testnet/check/linearizability.ts'

@@ -18,6 +18,9 @@ class Customer extends Actor<{ address: string }> {
   note(address: string) {
     this.state.address = address
   }
+  moveLater(address: string) {
+    this.schedule.after(3600_000, this.note, address)
+  }
   refuse(text: string) {
     throw new Error(text)
   }
@@ -93,6 +96,25 @@ test('an idle mesh erases by itself: first the state, and after their time the a
   await mesh.advance('26 hours')
   await nextErasure()
   expect([await isInLogs(ADDRESS), await isInLogs('Customer/ada')]).toEqual([false, false])
+})
+
+test('an erasure needs no class, and keeps states, alarms and promised histories for its return', async () => {
+  const { mesh, node, bob, move, isInLogs } = await stage()
+  for (const address of ['Elm Street', 'Baker Street']) await bob.move(address)
+  await bob.moveLater('Abbey Road')
+  const before = await bob.history()
+  await move()
+  await node.deleteActor(Customer, 'ada')
+  await mesh.deploy({ actors: {} })
+  expect(await isInLogs(ADDRESS)).toBe(true)
+  expect(await node.erase()).toMatchObject({ done: true })
+  expect(await isInLogs(ADDRESS)).toBe(false)
+  await mesh.deploy({ actors: { Customer } })
+  expect((await node.actorState(Customer, 'bob')).state).toEqual({ address: 'Baker Street' })
+  expect((await bob.history()).records).toEqual(expect.arrayContaining([...before.records]))
+  await expect(move()).rejects.toMatchObject({ code: 'CALL_EXPIRED' })
+  await mesh.advance('2 hours')
+  expect((await node.actorState(Customer, 'bob')).state).toEqual({ address: 'Abbey Road' })
 })
 
 test('a deletion removes the letters for its actor, but not its sends, nor those that failed to create another', async () => {

@@ -250,7 +250,7 @@ export class ActivationLog {
       cipher: cipherFor(entry, services.cipher),
       mark: this.side.mark,
       smallBytes: isAlwaysWhole ? undefined : services.limits.smallBytes,
-      baseOf: this.side.baseOf,
+      baseOf: this.side.baseOf.bind(undefined, entry.key),
       orderOf: services.journals.orderOf,
       count: (change, log) => services.reports.count(entry, change, log),
       staysAwake: this.#init.staysAwake,

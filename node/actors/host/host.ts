@@ -37,6 +37,7 @@ import { isPresence, type WatchFrame } from '../messages/watch-frames.ts'
 import { CompactionWriter } from '../storage/compaction/compaction-writer.ts'
 import { Compactor } from '../storage/compaction/compactor.ts'
 import { Uses } from '../storage/compaction/uses.ts'
+import { Inspector } from '../storage/erasure/inspector.ts'
 import { ALARM_LATE_MS } from '../task-queue/limits.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { entryIn, isStandIn, NO_INCARNATION } from '../type/actor-entry.ts'
@@ -44,6 +45,7 @@ import { isReserved } from '../type/reserved.ts'
 import { checkMethod } from '../type/type-info.ts'
 import { NOT_HERE, type Watchable } from '../watch/watched-actor.ts'
 import { EarlyCalls } from './early-calls.ts'
+import { evacuate } from './evacuation.ts'
 import { Passivator } from './passivator.ts'
 import { Releaser } from './releaser.ts'
 import { type HostInit, type HostParts, Residents } from './residents.ts'
@@ -78,6 +80,7 @@ export class Host {
   readonly #early: EarlyCalls
   readonly #seen = new SeenCalls()
   readonly #compactor: Compactor
+  readonly #inspector: Inspector
   readonly #waker: Waker
   readonly #passivator: Passivator
   readonly #releaser: Releaser
@@ -107,6 +110,7 @@ export class Host {
     this.#early = new EarlyCalls(init.clock)
     const uses = new Uses(init.mesh, () => residents.running())
     this.#compactor = new Compactor(init, compactionWriter, uses)
+    this.#inspector = new Inspector({ ...init, evacuate: (journal) => evacuate(init, journal) })
     this.#waker = new Waker(init, revisits, uses)
     this.#passivator = new Passivator(init)
     this.#releaser = new Releaser(init)
@@ -418,6 +422,7 @@ export class Host {
       await within(clock, close(withHook), CLOSE_HOOKS_MS, undefined)
       this.#isClosing = true
       this.#compactor.stop()
+      this.#inspector.stop()
       this.#waker.stop()
       this.#standIns.stop({ kind: 'retry', why: 'its host is closing' })
       await Promise.all([this.#init.poisonChecks.close(), close([...this.#activations.values()])])
@@ -450,6 +455,7 @@ export class Host {
     this.#compactor.stop()
     this.#init.reports.stop()
     this.#releaser.stop()
+    this.#inspector.stop()
     this.#checks.stop()
     this.census.stop()
     this.#init.poisonChecks.stop()
@@ -524,6 +530,7 @@ export class Host {
     for (const shard of registry.shards.values()) if (shard.owner === this.#init.boot) this.#serve(shard)
     this.#waker.look()
     this.#compactor.look()
+    this.#inspector.look()
     this.#checks.look()
     markOwn('hand-over')
   }

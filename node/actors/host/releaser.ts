@@ -249,6 +249,7 @@ export class Releaser {
   async #handOver(shard: ShardEntry, version: number | undefined): Promise<void> {
     const { journals, clock } = this.#init
     const backoff = new Backoff(100, 2000)
+    await journals.deletions.underWay // [deletion-is-reported]
     while (this.#isPending(shard)) {
       const { key: journal } = await journals.current(shard.options.class)
       // Older journals become its segments only when they are closed.

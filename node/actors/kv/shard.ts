@@ -9,10 +9,8 @@
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 import { TooLargeError } from '../../api/errors.ts'
-import { BUILT_IN } from '../type/reserved.ts'
+import { BUILT_IN, KV_TYPE } from '../type/reserved.ts'
 import { checkKey, KV_SHARD_BYTES, KV_SHARD_KEYS, KV_VALUE_BYTES, sizeOf } from './limits.ts'
-
-export const KV_TYPE = 'mesh:kv'
 
 /** Remembered deletions, at some 500 bytes each. More than happen before a watcher asks again. */
 const MAX_GONE = 1024

@@ -1,13 +1,14 @@
 // A promised history survives lost hosts and journals, and each of its records can be restored.
 
 import { describe, expect, test } from 'vitest'
+import type { KeptHistory } from '../../../mesh/capabilities.ts'
 import { actorKey, type PeerId, peerId, peerOfBoot } from '../../../mesh/ids.ts'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import type { ActorRef } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 import { BadInputError } from '../../api/errors.ts'
-import { HistoryReach, type KeptHistory, keptHistoryOf, type Written } from './kept-history.ts'
+import { HistoryReach, keptHistoryOf, type Written } from './kept-history.ts'
 import { describeType } from './type-info.ts'
 
 class Logbook extends Actor<{ lines: string[] }> {

@@ -4,6 +4,7 @@
 // as at most an hour, and a day is added. So a clock that was wrong for a while does not shorten the promise. An actor
 // with few calls therefore keeps more than was promised, which costs little.
 
+import type { KeptHistory } from '../../../mesh/capabilities.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 import { BadInputError } from '../../api/errors.ts'
 import type { HistoryPromised } from '../../api/history.ts'
@@ -12,14 +13,6 @@ const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
 const MOST_RECORDS = 1_000_000
 const MOST_DAYS = 3650
-
-/** If both are set, both hold. */
-export interface KeptHistory {
-  /** Number of the newest records. 0: none. */
-  readonly records: number
-  /** The records of this many days. 0: none. */
-  readonly days: number
-}
 
 /** Throws BadInputError, with class and option. */
 export function keptHistoryOf(type: string, { history }: ActorOptions): KeptHistory | undefined {

@@ -1,5 +1,6 @@
 // Reserved names: those of the mesh's own actor types, which no app can use or call, and those of system calls.
 
+import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import { BadInputError } from '../../api/errors.ts'
 
 /** All names of the mesh's own types begin with it. */
@@ -7,8 +8,13 @@ const PREFIX = 'mesh:'
 
 export const DEAD_LETTERS_TYPE = `${PREFIX}dead-letters`
 export const JOBS_TYPE = `${PREFIX}jobs`
+export const KV_TYPE = `${PREFIX}kv`
 export const LIMITS_TYPE = `${PREFIX}limits`
 export const RECHECKS_TYPE = `${PREFIX}rechecks`
+
+/** Keys and dead letters are deleted by changing the actor that has them. So an erasure removes its earlier states. */
+export const erasesHistory = (actor: ActorKey): boolean =>
+  actor.startsWith(PREFIX) && [KV_TYPE, DEAD_LETTERS_TYPE].includes(typeOfActor(actor))
 
 /** Marks the mesh's own classes. Apps cannot name this symbol. */
 export const BUILT_IN: unique symbol = Symbol('built-in')

@@ -1,7 +1,7 @@
 // Describes a class of actors for the runtime: its name, its checked options, and the methods that can be called.
 
 import { types } from 'node:util'
-import type { Capability, ClassOptions, TypeEntry } from '../../../mesh/capabilities.ts'
+import type { Capability, ClassOptions, KeptHistory, TypeEntry } from '../../../mesh/capabilities.ts'
 import { DEFAULT_REPLICAS } from '../../../mesh/log-types.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { Actor, COPY } from '../../api/actor.ts'
@@ -14,12 +14,12 @@ import { type RelaxedOf, relaxedOf } from './checkpoint-policy.ts'
 import { checkDurability } from './durability.ts'
 import { type IndexInfo, indexesOf } from './indexes.ts'
 import { type Isolation, isolationOf } from './isolation.ts'
-import { type KeptHistory, keptHistoryOf } from './kept-history.ts'
+import { keptHistoryOf } from './kept-history.ts'
 import { checkLabels, placementOf } from './placement.ts'
 import { BUILT_IN, isReserved, RESOLVE_WORKFLOW, SYSTEM_CALLS, TERMINATE } from './reserved.ts'
 import { type RetryPolicy, retryPolicyOf } from './retry-policy.ts'
 
-export interface TypeInfo extends TypeEntry {
+export interface TypeInfo extends Omit<TypeEntry, 'history'> {
   readonly name: string
   readonly type: ActorClass
   /** Failures in a row after which an actor is still started again; -1: no limit. */
@@ -138,6 +138,7 @@ export const capabilityOf = ({
   layout,
   options,
   indexes,
+  history,
 }: TypeInfo): Capability => ({
   version,
   methods: [...allMethods],
@@ -147,6 +148,7 @@ export const capabilityOf = ({
   }),
   layout,
   options,
+  ...(history && { history }),
 })
 
 /** Per-actor placement options need a shard per actor. The mesh's own actors get one too, so that they spread evenly. */

@@ -22,7 +22,7 @@ import {
   variants,
   WrongShape,
 } from '../../../checkpoint/shapes.ts'
-import type { Capability } from '../../../mesh/capabilities.ts'
+import type { Capability, KeptHistory } from '../../../mesh/capabilities.ts'
 import type { StoreId } from '../../../mesh/ids.ts'
 import { MAX_ANCESTORS, MAX_AUTHORS } from '../../../mesh/lineage.ts'
 import type { Ballot, Candidacy, LogCopy, Pointer, Replica, Successor } from '../../../mesh/log-types.ts'
@@ -170,6 +170,7 @@ export const commands: Variants<Command, 'kind'> = {
             methods: types,
             creates: types,
             indexes: optional(labels),
+            history: optional(object<KeptHistory>({ records: count, days: amount() })),
             layout: oneOf('hashed', 'dedicated', 'daemon'),
             options: classOptions,
           }),
@@ -271,7 +272,11 @@ export const commands: Variants<Command, 'kind'> = {
   trying: { boot, works },
   tried: { boot, lostAt: optional(time), isCulprit: optional(oneOf(true)), works },
   useKey: { keyId: anyKeyId },
-  erase: { at: time, answers: optional(oneOf(true)) },
+  erasable: { at: time },
+  erase: { at: time, answers: optional(oneOf(true)), all: optional(oneOf(true)) },
+  inspected: { round: count, below: count, condemned: optional(log) },
+  lend: { shards },
+  copied: { journal: log, length: count, shards },
   compacted: { term: count },
   purged: { round: count, retains: flag },
   dropKey: { keyId: anyKeyId },

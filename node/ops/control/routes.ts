@@ -244,7 +244,11 @@ export const ROUTES = {
     node.terminateWorkflow(type, name, id),
   ),
 
-  'POST /v1/erase': operation({ check: optional(flag) }, COPY_MS, (node, { check }) => node.erase({ check })),
+  'POST /v1/erase': operation(
+    { check: optional(flag), all: optional(flag) },
+    COPY_MS,
+    (node, { check, all }) => node.erase({ check, all }),
+  ),
   'POST /v1/backup': operation({ file }, COPY_MS, (node, { file }) => node.backup(file)),
   'POST /v1/backup-peer': operation({ file }, ANSWER_MS, (node, { file }) => node.backupPeer(file)),
   'POST /v1/restore-actor': operation({ ...actor, file }, COPY_MS, (node, { file, type, name }) =>

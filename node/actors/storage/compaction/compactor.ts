@@ -15,7 +15,7 @@ import { type ActorKey, isHashed, type LogKey, peerOfBoot } from '../../../../me
 import { journalBytesFor } from '../../../../mesh/logs/journal-size.ts'
 import { hash53 } from '../../../../mesh/placement/hash.ts'
 import { classKey } from '../../../../mesh/registry/class.ts'
-import { isBeforeErasure } from '../../../../mesh/registry/erasure.ts'
+import { isDoomed } from '../../../../mesh/registry/erasure.ts'
 import type { JournalEntry, ShardEntry, Tally } from '../../../../mesh/registry/types.ts'
 import { Backoff, Debounce, sleep } from '../../../ports/timing.ts'
 import { type Extent, FIRST_DUE } from '../index/cold-segment-index.ts'
@@ -31,7 +31,7 @@ const NAMES_AT_A_TIME = 128
 /** Limits such a batch by the size of its states in memory. Those on disk are bounded by their journal. */
 const BYTES_AT_A_TIME = 2 * 1024 * 1024
 /** Keeps a command much smaller than a registry block. */
-const SHARDS_PER_COMMAND = 500
+export const SHARDS_PER_COMMAND = 500
 /** A journal with less live data than this share of a full one is compacted, because that is cheap. */
 const FEW = 1 / 64
 /**
@@ -251,11 +251,12 @@ export class Compactor {
 
   /** Whether the journal must be compacted: for an erasure, or because a shard's journal class has changed. */
   #hasToGo({ journal, listing: { classes } }: Listed): boolean {
-    return (
-      isBeforeErasure(this.#init.mesh.registry!, journal) ||
-      classes.size > 1 ||
-      !classes.has(classKey(journal.class))
-    )
+    const registry = this.#init.mesh.registry!
+    // A cold segment waits for its turn [one-segment-at-a-time].
+    const isErased = journal.coldSegment
+      ? registry.erasure.condemned.includes(journal.key)
+      : isDoomed(registry, journal)
+    return isErased || classes.size > 1 || !classes.has(classKey(journal.class))
   }
 
   async #weighAgain(use: Use): Promise<void> {
@@ -282,7 +283,7 @@ export class Compactor {
 
   /** Every shard of a host gets each of its journals as a segment. Those that have nothing in one that stays drop it. */
   async #countAndTrim(use: Use, shards: readonly ShardEntry[]): Promise<void> {
-    const present = await this.#count(use, shards)
+    const present = await countActors(this.#init, use.extent, shards)
     await this.#trim(
       use,
       shards.filter(({ key }) => !present.has(key)),
@@ -309,23 +310,6 @@ export class Compactor {
           .slice(from, from + SHARDS_PER_COMMAND)
           .map(({ key: shard, epoch, losses = 0 }) => ({ shard, epoch, losses })),
       })
-  }
-
-  /** [count-before-drop]. Resolves with the shards that have records in the journal. */
-  async #count({ extent }: Use, shards: readonly ShardEntry[]): Promise<ReadonlySet<ActorKey>> {
-    const { mesh, reader } = this.#init
-    const summary = new Map(shards.length === 0 ? [] : await reader.summary(extent))
-    const untold = shards.flatMap((shard) => {
-      const epochs = segmentsIn(shard, extent).flatMap(({ epoch, survey }) => (survey ? [] : epoch))
-      const isTold = ([epoch, created, deleted]: Tally): boolean =>
-        shard.census?.tallies.some(
-          (told) => told[0] === epoch && told[1] >= created && told[2] >= deleted,
-        ) === true
-      const tallies = summary.get(shard.key)?.filter((tally) => epochs.includes(tally[0]) && !isTold(tally))
-      return tallies?.map((tally) => ({ shard: shard.key, tally })) ?? []
-    })
-    if (untold.length > 0) await mesh.command({ kind: 'counted', shards: untold })
-    return new Set(summary.keys())
   }
 
   async #compact(use: Use): Promise<void> {
@@ -364,7 +348,7 @@ export class Compactor {
 
     if (unread.length > 0)
       for await (const names of pagesOfNames(this.#init.reader, use.extent)) await copy(names)
-    await this.#count(use, unread)
+    await countActors(this.#init, use.extent, unread)
     await this.#trim(
       use,
       unread.filter((shard) => !failed.has(shard)),
@@ -410,9 +394,29 @@ export async function* pagesOfNames(
   prefix = '',
 ): AsyncGenerator<readonly ActorKey[]> {
   for (let after = ''; ; ) {
-    const names = await reader.names(extent, { prefix, after, limit: NAMES_AT_A_TIME })
+    const page = await reader.names(extent, { prefix, after, limit: NAMES_AT_A_TIME })
+    const names = page.map(([name]) => name)
     yield names
     if (names.length < NAMES_AT_A_TIME) return
     after = names.at(-1)!
   }
+}
+
+/** [count-before-drop]. Resolves with the shards that have records in the journal. */
+export async function countActors(
+  { mesh, reader }: Pick<CompactionParts, 'mesh' | 'reader'>,
+  extent: Extent,
+  shards: readonly ShardEntry[],
+): Promise<ReadonlySet<ActorKey>> {
+  const summary = new Map(shards.length === 0 ? [] : await reader.summary(extent))
+  const untold = shards.flatMap((shard) => {
+    const epochs = segmentsIn(shard, extent).flatMap(({ epoch, survey }) => (survey ? [] : epoch))
+    const isTold = ([epoch, created, deleted]: Tally): boolean =>
+      shard.census?.tallies.some((told) => told[0] === epoch && told[1] >= created && told[2] >= deleted) ===
+      true
+    const tallies = summary.get(shard.key)?.filter((tally) => epochs.includes(tally[0]) && !isTold(tally))
+    return tallies?.map((tally) => ({ shard: shard.key, tally })) ?? []
+  })
+  if (untold.length > 0) await mesh.command({ kind: 'counted', shards: untold })
+  return new Set(summary.keys())
 }

@@ -53,12 +53,12 @@ export class Eraser {
   async erase(options: EraseOptions = {}): Promise<EraseOutcome> {
     const { mesh, clock } = this.#init
     checkHost(mesh, 'erasing')
-    checkNames(options, { waitMs: true, check: true }, 'options')
-    const { waitMs = DEFAULT_WAIT_MS, check } = options
+    checkNames(options, { waitMs: true, check: true, all: true }, 'options')
+    const { waitMs = DEFAULT_WAIT_MS, check, all } = options
     if (!(waitMs >= 0)) throw new BadInputError(`waitMs is ${waitMs}: give 0 or more milliseconds`)
     if (check) await mesh.catchUp()
     else {
-      const result = await mesh.command({ kind: 'erase', at: 0, answers: true })
+      const result = await mesh.command({ kind: 'erase', at: 0, answers: true, ...(all && { all: true }) })
       if (!result.ok) throw new MeshUnavailableError(`the erasure has not begun: ${result.detail}`)
     }
     const isAway = (peer: PeerId): boolean =>

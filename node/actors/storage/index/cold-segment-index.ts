@@ -3,7 +3,7 @@
 // its opening order.
 //
 //     n <name>                   its traces in all cold segments, so one read finds an actor among any number of them
-//     j <order> <name>           all blocks of that cold segment with records of the name
+//     j <order> <name>           all blocks of that cold segment with records of the name, and their contents
 //     t <order> <time> <name>    it is due then; with the time NEVER: it has workflows that wait
 //     a <order>                  the cold segment's key and length, and whether its rows are complete
 //     s <order>                  its summary
@@ -13,7 +13,7 @@
 
 import type { ActorKey, LogKey, Tally } from '../../../../checkpoint/mesh-types.ts'
 import { decode, encode } from '../../../../checkpoint/records/codec.ts'
-import type { JournalIndex, Trace } from '../../../../checkpoint/records/journal-index.ts'
+import type { Contents, JournalIndex, Trace } from '../../../../checkpoint/records/journal-index.ts'
 import { type Absence, type Base, NEVER } from '../../../../checkpoint/records/records.ts'
 import type { Throttle } from '../../../../checkpoint/records/slices.ts'
 import type { Change, SortedTable } from '../../../../checkpoint/store/sorted-table.ts'
@@ -67,6 +67,10 @@ export const timesOf = (trace: Trace): readonly number[] => [
 /** The shards that have records in a journal, each with its last tallies there. */
 export type Summary = readonly (readonly [shard: ActorKey, tallies: readonly Tally[]])[]
 
+export type NameContents = readonly [actor: ActorKey, contents: Contents]
+
+type NameLine = readonly [blocks: readonly number[], contents: Contents]
+
 type TraceLine = [
   order: number,
   incarnation: number,
@@ -113,7 +117,10 @@ export class ColdSegmentIndex {
         await this.#throttle(NAME_RECORDS)
         const traces = index.traces(actor, length)
         changes.push(rowOf(actor, [...others, ...traces.map((trace) => ({ ...trace, order }))]))
-        changes.push([within('j', order) + actor, encode(index.blocks(actor, length))])
+        changes.push([
+          within('j', order) + actor,
+          encode([index.blocks(actor, length), index.contents(actor, length)] satisfies NameLine),
+        ])
         for (const at of traces.flatMap(timesOf))
           changes.push([within('t', order) + digits(at) + actor, PRESENT])
       }
@@ -126,7 +133,8 @@ export class ColdSegmentIndex {
     const { order } = extent
     await this.#table.write([lineOf(extent, false)]) // [only-complete-index]
     for (let after = ''; ; ) {
-      const names = await this.namesIn(order, { prefix: '', after, limit: NAMES_PER_WRITE })
+      const page = await this.namesIn(order, { prefix: '', after, limit: NAMES_PER_WRITE })
+      const names = page.map(([name]) => name)
       if (names.length === 0) return this.#table.write([[`s${order}`], [`a${order}`]])
       const changes: Change[] = []
       for (const [actor, traces] of await this.find(names)) {
@@ -157,15 +165,15 @@ export class ColdSegmentIndex {
     return rows.map(([key, value]) => [key.slice(1) as ActorKey, tracesIn(value)])
   }
 
-  async namesIn(order: number, range: NameRange): Promise<readonly ActorKey[]> {
+  async namesIn(order: number, range: NameRange): Promise<readonly NameContents[]> {
     const start = within('j', order)
     const rows = await this.#table.range(start + startOf(range), start + range.prefix + LAST, range.limit)
-    return rows.map(([key]) => key.slice(start.length) as ActorKey)
+    return rows.map(([key, value]) => [key.slice(start.length) as ActorKey, (decode(value) as NameLine)[1]])
   }
 
   async blocks(order: number, actor: ActorKey): Promise<readonly number[]> {
     const [value] = await this.#table.get([within('j', order) + actor])
-    return value === undefined ? [] : (decode(value) as number[])
+    return value === undefined ? [] : (decode(value) as NameLine)[0]
   }
 
   async due(order: number, [at, actor]: Due, limit: number): Promise<readonly Due[]> {

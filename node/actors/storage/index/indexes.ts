@@ -25,6 +25,7 @@ import {
   ColdSegmentIndex,
   type Due,
   type Extent,
+  type NameContents,
   type NameRange,
   type NameRow,
   type Summary,
@@ -216,11 +217,11 @@ export class Indexes {
   }
 
   /** The names with any record in that very journal. */
-  names(extent: Extent, range: NameRange): Promise<readonly ActorKey[] | undefined> {
+  names(extent: Extent, range: NameRange): Promise<readonly NameContents[] | undefined> {
     return this.#answer(
       extent,
       (disk) => disk.namesIn(extent.order, range),
-      (index) => namesOf(index, range),
+      (index) => namesOf(index, range).map((actor) => [actor, index.contents(actor, extent.length)] as const),
     )
   }
 

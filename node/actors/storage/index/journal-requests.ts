@@ -18,7 +18,15 @@ import {
 } from '../../../../checkpoint/shapes.ts'
 import type { ActorKey, CallerId, LogKey } from '../../../../mesh/ids.ts'
 import { requestType } from '../../../driver/mesh-handle.ts'
-import type { Due, Extent, NameRange, NameRow, PlacedTrace, Summary } from './cold-segment-index.ts'
+import type {
+  Due,
+  Extent,
+  NameContents,
+  NameRange,
+  NameRow,
+  PlacedTrace,
+  Summary,
+} from './cold-segment-index.ts'
 import type { HistoryLine, HistoryRequest } from './history-scan.ts'
 
 /** Any record of the name; or with `upTo`, those that the state of an incarnation needs as of one record. */
@@ -96,7 +104,11 @@ export const TRACES = requestType(
 )
 /** With the length 0, an open journal is read as far as the peer has it. */
 export const RANGE = requestType('range', inRange, rows, 'call')
-export const NAMES = requestType('names', inRange, list(actor))
+export const NAMES = requestType(
+  'names',
+  inRange,
+  list(tuple<NameContents>(actor, tuple(nullable(count), nullable(count)))),
+)
 export const SUMMARY = requestType(
   'summary',
   object<Extent>(extent),

@@ -15,7 +15,14 @@ import { MeshUnavailableError } from '../../../api/errors.ts'
 import { type MeshHandle, type RequestType, SilentPeer } from '../../../driver/mesh-handle.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import { Pace, sleep } from '../../../ports/timing.ts'
-import type { Due, Extent, NameRange, PlacedTrace, Summary } from '../index/cold-segment-index.ts'
+import type {
+  Due,
+  Extent,
+  NameContents,
+  NameRange,
+  PlacedTrace,
+  Summary,
+} from '../index/cold-segment-index.ts'
 import type { HistoryLine, HistoryRequest } from '../index/history-scan.ts'
 import { type Indexes, IndexFailed } from '../index/indexes.ts'
 import {
@@ -129,7 +136,7 @@ export class JournalReader {
     return this.#fromIndex(RANGE, { ...extentOf(extent), ...range }, own)
   }
 
-  names(extent: Extent, range: NameRange): Promise<readonly ActorKey[]> {
+  names(extent: Extent, range: NameRange): Promise<readonly NameContents[]> {
     return this.#fromIndex(NAMES, { ...extentOf(extent), ...range }, () => this.#indexes.names(extent, range))
   }
 

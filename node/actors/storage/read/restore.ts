@@ -61,17 +61,24 @@ export const traceIn = (
   // Blocks beyond the segment's length do not count [read-only-committed].
   traces.find((trace) => trace.order === order && trace.epoch >= epoch && trace.blocks.at(-1)! < length)
 
-type TracesIn = (segment: Segment) => Promise<readonly PlacedTrace[]>
+/** Returns undefined at once if the segment is known to have nothing of the name, as all but a few of thousands are. */
+type TracesIn = (segment: Segment) => Promise<readonly PlacedTrace[]> | undefined
 
 function tracesOf(reader: JournalReader, actor: ActorKey): TracesIn {
+  // A replica answers for all its cold segments at once.
   const answers: Traced[] = []
-  return async (segment) => {
-    if (segment.length === 0) return []
-    // A replica answers for all its cold segments at once.
-    const known = answers.find(({ orders }) => orders.size > 1 && orders.has(segment.order))
-    const answer = known ?? (await reader.traces(segment, actor))
-    if (known === undefined) answers.push(answer)
+  const ask = async (segment: Segment): Promise<readonly PlacedTrace[]> => {
+    const answer = await reader.traces(segment, actor)
+    if (answer.orders.size > 1) answers.push(answer)
     return answer.traces
+  }
+  return (segment) => {
+    const { order, length } = segment
+    if (length === 0) return undefined
+    for (const { orders, traces } of answers)
+      if (orders.has(order))
+        return traces.some((trace) => trace.order === order) ? Promise.resolve(traces) : undefined
+    return ask(segment)
   }
 }
 
@@ -82,7 +89,10 @@ export async function hasRecords(
   segments: readonly Segment[],
 ): Promise<boolean> {
   const tracesIn = tracesOf(reader, actor)
-  for (const segment of segments) if (traceIn(await tracesIn(segment), segment)) return true
+  for (const segment of segments) {
+    const traces = tracesIn(segment)
+    if (traces && traceIn(await traces, segment)) return true
+  }
   return false
 }
 
@@ -95,7 +105,8 @@ export async function newestOf(
 ): Promise<Newest | undefined> {
   const tracesIn = tracesOf(reader, actor)
   for (const segment of newestFirst(segments)) {
-    const trace = traceIn(await tracesIn(segment), segment)
+    const traces = tracesIn(segment)
+    const trace = traces && traceIn(await traces, segment)
     if (trace === undefined) continue
     const before = trace.base && (await linkBefore(trace, segments, tracesIn))
     if (before !== undefined || trace.base === undefined)
@@ -122,7 +133,7 @@ async function linkBefore(
     (trace.base?.[2] ?? 0) < sequence &&
     sequence <= trace.sequence
   for (const segment of segments.filter((each) => each.order === order)) {
-    const trace = (await tracesIn(segment)).find(hasBase)
+    const trace = (await tracesIn(segment))?.find(hasBase)
     if (trace === undefined || trace.blocks.at(-1)! >= segment.length) continue // [read-only-committed]
     const before = trace.base && (await linkBefore(trace, segments, tracesIn))
     if (trace.base && before === undefined) return undefined

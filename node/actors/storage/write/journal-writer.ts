@@ -3,15 +3,17 @@
 import { Batcher, type BlockLog, type RecordSource } from '../../../../checkpoint/records/batcher.ts'
 import { type Link, linksOf } from '../../../../checkpoint/records/links.ts'
 import type { Base, EncodedRecord, RecordPart } from '../../../../checkpoint/records/records.ts'
-import { type LogKey, typeOfActor } from '../../../../mesh/ids.ts'
+import { type ActorKey, type LogKey, typeOfActor } from '../../../../mesh/ids.ts'
 import type { JournalClass } from '../../../../mesh/log-types.ts'
 import { classKey, sameClass } from '../../../../mesh/registry/class.ts'
-import { isBeforeErasure } from '../../../../mesh/registry/erasure.ts'
+import { isBeforeErasure, isDoomed } from '../../../../mesh/registry/erasure.ts'
 import { blockAppended } from '../../../api/channels.ts'
 import { Fenced, type MeshHandle, type OpenJournal } from '../../../driver/mesh-handle.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import { Backoff, Signal, sleep, within } from '../../../ports/timing.ts'
 import type { Tail } from '../../messages/query-requests.ts'
+import { erasesHistory } from '../../type/reserved.ts'
+import { DeletionReport } from './deletion-report.ts'
 import { Pause } from './pause.ts'
 
 /** If more bytes of one class are on their way to the replicas, actors stop executing calls. */
@@ -54,7 +56,7 @@ export interface JournalSide {
    */
   readonly writeOnce: (make: () => EncodedRecord | undefined) => Promise<Placed | undefined>
   /** How a delta names the end of that chain. Undefined if a part of it is lost, or must not be kept. */
-  readonly baseOf: (last: Link) => Base | undefined
+  readonly baseOf: (actor: ActorKey, last: Link) => Base | undefined
 }
 
 /** An open journal, as its batcher appends to it. */
@@ -67,6 +69,7 @@ interface Written extends BlockLog {
 }
 
 export class JournalWriter {
+  readonly deletions: DeletionReport
   readonly #init: JournalWriterInit
   readonly #batchers: Batcher[] = []
   readonly #sides = new Map<string, JournalSide>()
@@ -80,6 +83,7 @@ export class JournalWriter {
 
   constructor(init: JournalWriterInit) {
     this.#init = init
+    this.deletions = new DeletionReport(init)
   }
 
   /**
@@ -124,7 +128,7 @@ export class JournalWriter {
         mark: (source) => batcher.mark(source),
         carry: (journal, records, room = 0) => this.#carry(wanted, batcher, journal, records, room),
         writeOnce: (make) => this.#writeOnce(batcher, make),
-        baseOf: (last) => this.#baseOf(wanted, last),
+        baseOf: (actor, last) => this.#baseOf(wanted, actor, last),
       }
       this.#sides.set(key, side)
     }
@@ -169,13 +173,14 @@ export class JournalWriter {
     return status === undefined || (status.kind !== 'open' && status.length <= blocks.at(-1)!)
   }
 
-  #baseOf(wanted: JournalClass, last: Link): Base | undefined {
+  #baseOf(wanted: JournalClass, actor: ActorKey, last: Link): Base | undefined {
+    const hasToGo = erasesHistory(actor) ? isBeforeErasure : isDoomed
     const registry = this.#init.mesh.registry!
     for (const link of linksOf(last)) {
       if (this.isLost(link)) return undefined
       // A change is only as durable as its base. And restated deltas would carry overwritten values past an erasure.
       const journal = registry.journals.get(link.journal)!
-      if (!sameClass(journal.class, wanted) || isBeforeErasure(registry, journal)) return undefined
+      if (!sameClass(journal.class, wanted) || hasToGo(registry, journal)) return undefined
     }
     return [this.orderOf(last.journal)!, last.epoch, last.sequence]
   }
@@ -222,6 +227,7 @@ export class JournalWriter {
   ): Promise<number> {
     const { clock, mesh } = this.#init
     if (this.#pause.isOn) await this.#pause.over()
+    this.deletions.note(parts)
     written.underWay++
     const bytes = block.length
     const since = blockAppended.hasSubscribers ? clock.now() : undefined
