@@ -33,17 +33,17 @@ export const registry: Case = {
           name,
           'ms',
           Array.from({ length: rounds }, () => {
-            const start = performance.now()
+            const start = process.cpuUsage()
             work()
-            return performance.now() - start
+            return process.cpuUsage(start).user / 1000
           }),
         )
       const reader = new BlockReader(registryCodec)
       return [
         row('cold segments', '', [table.journals.size]),
         row('snapshot', 'MiB', [blocks.reduce((sum, { length }) => sum + length, 0) / 2 ** 20]),
-        timed('to encode', () => snapshotBlocks(table, registryCodec)),
-        timed('to decode', () => blocks.map((block) => reader.next(block))),
+        timed('processor time to encode', () => snapshotBlocks(table, registryCodec)),
+        timed('processor time to decode', () => blocks.map((block) => reader.next(block, table))),
       ]
     }),
 }

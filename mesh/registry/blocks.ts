@@ -32,7 +32,10 @@ export class BlockReader {
   }
 
   /** A table when the snapshot is complete, commands of a batch, or nothing while parts are missing. */
-  next(bytes: Uint8Array): { table: RegistryTable } | { commands: readonly IssuedCommand[] } | undefined {
+  next(
+    bytes: Uint8Array,
+    former?: RegistryTable,
+  ): { table: RegistryTable } | { commands: readonly IssuedCommand[] } | undefined {
     const block = this.#codec.decode(bytes) as RegistryBlock
     if (block.kind === 'commands') return { commands: block.commands }
     if (!ArrayBuffer.isView(block.data)) throw new Error('a part of a snapshot without bytes')
@@ -46,6 +49,6 @@ export class BlockReader {
       offset += part.byteLength
     }
     this.#parts = []
-    return { table: decodeRegistry(this.#codec.decode(whole)) }
+    return { table: decodeRegistry(this.#codec.decode(whole), former) }
   }
 }

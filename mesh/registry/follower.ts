@@ -23,7 +23,7 @@ import type { RegistryMessage } from '../messages.ts'
 import { hasSecret } from './access.ts'
 import { applyIssued } from './apply.ts'
 import { BlockReader } from './blocks.ts'
-import { decodeRegistry, encodeRegistry, type RegistryTable } from './state.ts'
+import { copyRegistry, type RegistryTable } from './state.ts'
 import type { Command, CommandResult, IssuedCommand, RegistryState } from './types.ts'
 import { validateRegistry } from './validate.ts'
 
@@ -193,7 +193,7 @@ export class Follower {
 
   /** Applies the next committed block. */
   apply(block: Uint8Array): Applied[] {
-    const read = this.#reader.next(block)
+    const read = this.#reader.next(block, this.#table)
     this.#blocks.push(new Uint8Array(block)) // A copy: it stays, and may be a small part of a frame.
     this.#digests.push(this.#env.door.digest(this.#digests.at(-1)!, block))
     this.#bytes += block.byteLength
@@ -236,7 +236,7 @@ export class Follower {
   replay(log: LogKey, blocks: readonly Uint8Array[]): RegistryTable | undefined {
     const reader = new BlockReader(this.#env.codec)
     const isBegun = log === this.log && this.#snapshotBytes > 0 && this.applied <= blocks.length
-    let table = isBegun && this.#table ? decodeRegistry(encodeRegistry(this.#table)) : undefined
+    let table = isBegun && this.#table ? copyRegistry(this.#table) : undefined
     for (const block of table ? blocks.slice(this.applied) : blocks) {
       const read = reader.next(block)
       if (!read) continue

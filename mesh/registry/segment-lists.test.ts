@@ -44,6 +44,24 @@ test('forty segments of one owner are two runs, and one object each for all its 
   expect(new Set(lists.flat()).size).toBe(2 * journals.length) // The shards have two epochs.
 })
 
+test('a new term keeps the lists that are unchanged, and follows the others', () => {
+  const [former, next] = [made(), made()]
+  const { key: dropped } = journals[0]!
+  expect(former.shards.isListed(dropped)).toBe(true)
+  for (const shard of next.shards.values())
+    next.shards.set(shard.key, {
+      ...shard,
+      segments: shard.segments.filter(({ journal }) => journal !== dropped),
+    })
+  const read = decodeRegistry(encodeRegistry(next), former)
+  expect(read).toEqual(next)
+  expect([read, former].map(({ shards }) => shards.isListed(dropped))).toEqual([false, true])
+  for (const { key, segments } of former.shards.values())
+    expect(read.shards.get(key)!.segments === segments).toBe(
+      segments.every(({ journal }) => journal !== dropped),
+    )
+})
+
 test('[retire-only-unneeded]: after any edits, a journal is listed exactly if a list has it', () => {
   const edit = fc.tuple(fc.nat(2), fc.nat(5), fc.nat(3), fc.array(segment, { maxLength: 3 }))
   const { shards } = made()

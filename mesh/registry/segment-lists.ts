@@ -2,7 +2,8 @@
 // million entries. Three things keep them cheap:
 //
 // - In memory, shards share equal segments, so an entry is one pointer.
-// - Whatever is derived from the lists is updated by their difference, which is usually one segment.
+// - Whatever is derived from the lists is updated by their difference, which is usually one segment. That holds for
+//   a new term, too, because decoding reuses the lists that have not changed.
 // - In a snapshot, an entry is about one bit. The distinct segments are written once, without their epochs, and those of
 //   one writer in a row. A shard names them in runs. "Epoch 7, from number 120, 0b101" stands for 120, 121 and 123.
 
@@ -58,37 +59,70 @@ export interface PackedLists {
   readonly runs: readonly (readonly number[])[]
 }
 
+/** A segment while the lists are packed. */
+interface Numbered {
+  readonly segment: Segment
+  number: number
+  /** What followed it in the last list. Mostly the same does in the next one, which spares a lookup. */
+  next: Numbered | undefined
+}
+
+function numberedAfter(
+  before: Numbered | undefined,
+  segment: Segment,
+  all: Map<Segment, Numbered>,
+): Numbered {
+  if (before?.next?.segment === segment) return before.next
+  const found = all.get(segment) ?? all.set(segment, { segment, number: 0, next: undefined }).get(segment)!
+  if (before) before.next = found
+  return found
+}
+
 export function packLists(
   lists: readonly (readonly Segment[])[],
   journals: readonly JournalEntry[],
 ): PackedLists {
   const places = new Map<LogKey, number>(journals.map(({ key }, place) => [key, place]))
-  const numbers = new Map<Segment, number>()
-  for (const list of lists) for (const segment of list) numbers.set(segment, 0)
+  const all = new Map<Segment, Numbered>()
+  for (const list of lists)
+    list.reduce<Numbered | undefined>((before, segment) => numberedAfter(before, segment, all), undefined)
 
   const newestOf = new Map(journals.map(({ boot }, place) => [boot, place]))
-  const distinct = Array.from(Map.groupBy(numbers.keys(), keyOf), ([key, alike]) => {
-    const place = places.get(alike[0]!.journal)
-    invariant(place !== undefined, 'no segment is retired')
-    return { key, alike, place, writer: newestOf.get(journals[place]!.boot)! }
-  }).sort((a, b) => b.writer - a.writer || b.place - a.place || compareIds(a.key, b.key))
-  for (const [number, { alike }] of distinct.entries())
-    for (const segment of alike) numbers.set(segment, number)
+  const distinct = groupsOf(all.values())
+    .map((alike) => {
+      const { segment } = alike[0]!
+      const place = places.get(segment.journal)
+      invariant(place !== undefined, 'no segment is retired')
+      return { key: keyOf(segment), alike, place, writer: newestOf.get(journals[place]!.boot)! }
+    })
+    .sort((a, b) => b.writer - a.writer || b.place - a.place || compareIds(a.key, b.key))
+  for (const [number, { alike }] of distinct.entries()) for (const each of alike) each.number = number
 
   return {
     segments: distinct.map(({ alike, place }) => {
-      const { length, dueFrom = null, survey = null } = alike[0]!
+      const { length, dueFrom = null, survey = null } = alike[0]!.segment
       return [place, length, dueFrom, survey]
     }),
-    runs: lists.map((list) => runsOf(list, numbers)),
+    runs: lists.map((list) => runsOf(list, all)),
   }
 }
 
-function runsOf(list: readonly Segment[], numbers: ReadonlyMap<Segment, number>): readonly number[] {
+/** Groups those that differ only in their epochs. */
+function groupsOf(all: Iterable<Numbered>): readonly (readonly Numbered[])[] {
+  return [...Map.groupBy(all, ({ segment }) => segment.order).values()].flatMap((inJournal) =>
+    inJournal.every(({ segment }) => isAlike(segment, inJournal[0]!.segment))
+      ? [inJournal]
+      : [...Map.groupBy(inJournal, ({ segment }) => keyOf(segment)).values()],
+  )
+}
+
+function runsOf(list: readonly Segment[], all: Map<Segment, Numbered>): readonly number[] {
   const runs: number[] = []
   let [epoch, first, last] = [0, 0, Number.POSITIVE_INFINITY]
+  let numbered: Numbered | undefined
   for (const segment of list) {
-    const number = numbers.get(segment)!
+    numbered = numberedAfter(numbered, segment, all)
+    const { number } = numbered
     if (segment.epoch === epoch && number > last && number - first <= RUN_BITS)
       runs[runs.length - 1]! |= 1 << (number - first - 1)
     else {
@@ -101,30 +135,46 @@ function runsOf(list: readonly Segment[], numbers: ReadonlyMap<Segment, number>)
   return runs
 }
 
-export function unpackLists(packed: PackedLists, journals: readonly JournalEntry[]): (readonly Segment[])[] {
-  const byEpoch = packed.segments.map(() => new Map<number, Segment>())
-  const make = (number: number, epoch: number): Segment => {
-    const [place, length, dueFrom, survey] = packed.segments[number]!
+/** Where a list equals its counterpart in `known`, that is returned. */
+export function unpackLists(
+  packed: PackedLists,
+  journals: readonly JournalEntry[],
+  known: readonly (readonly Segment[] | undefined)[] = [],
+): (readonly Segment[])[] {
+  const byEpoch = new Map<number, Map<number, Segment>>()
+  const rows = packed.segments.map(([place, length, dueFrom, survey]): Segment => {
     const { key: journal, order } = journals[place]!
-    const segment = {
+    return {
       journal,
       length,
-      epoch,
+      epoch: 0,
       order,
       ...(dueFrom !== null && { dueFrom }),
       ...(survey && { survey }),
     }
-    byEpoch[number]!.set(epoch, segment)
-    return segment
+  })
+  const make = (number: number, epoch: number, old: Segment | undefined): Segment => {
+    if (!(number in rows)) throw new Error('a run names a segment that its snapshot lacks')
+    const segment = { ...rows[number]!, epoch }
+    return old && isSame(old, segment) ? old : segment
   }
-  return packed.runs.map((runs) => {
+  return packed.runs.map((runs, n) => {
+    const old = known[n] ?? []
     const list: Segment[] = []
     for (let at = 0, epoch = 0, first = 0; at < runs.length; at += 3) {
       epoch += runs[at]!
       first += runs[at + 1]!
+      const made = byEpoch.get(epoch) ?? byEpoch.set(epoch, new Map()).get(epoch)!
       for (let bits = (runs[at + 2]! << 1) | 1, number = first; bits !== 0; bits >>>= 1, number++)
-        if (bits & 1) list.push(byEpoch[number]!.get(epoch) ?? make(number, epoch))
+        if (bits & 1)
+          list.push(made.get(number) ?? made.set(number, make(number, epoch, old[list.length])).get(number)!)
     }
-    return list
+    return old.length === list.length && old.every((each, at) => isSame(each, list[at]!)) ? old : list
   })
 }
+
+const isAlike = (a: Segment, b: Segment): boolean =>
+  a.order === b.order && a.length === b.length && a.dueFrom === b.dueFrom && a.survey === b.survey
+
+const isSame = (a: Segment, b: Segment): boolean =>
+  a === b || (a.epoch === b.epoch && a.journal === b.journal && isAlike(a, b))

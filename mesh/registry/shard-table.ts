@@ -76,6 +76,16 @@ export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
     return shard?.owner === boot && shard.epoch === epoch ? shard : undefined
   }
 
+  /** Takes over the counts of the table that it replaces, which is cheaper than counting if most lists are the same. */
+  succeed(former: ShardTable | undefined): this {
+    if (former === undefined || former.#listed === undefined) return this
+    this.#listed = former.#listed
+    former.#listed = undefined
+    for (const key of new Set([...former.keys(), ...this.keys()]))
+      this.#list(key, former.get(key)?.segments ?? [], this.get(key)?.segments ?? [])
+    return this
+  }
+
   isListed(journal: LogKey, type?: string): boolean {
     if (type !== undefined) return this.#listings().get(type)?.has(journal) === true
     for (const counts of this.#listings().values()) if (counts.has(journal)) return true

@@ -127,6 +127,15 @@ export function encodeRegistry(table: RegistryTable): unknown {
   }
 }
 
+/** A table that can be edited without changing the first. Journals and shards skip the packing: their entries are immutable. */
+export function copyRegistry({ journals, shards, ...rest }: RegistryTable): RegistryTable {
+  return {
+    ...decodeRegistry(encodeRegistry({ ...emptyRegistry(rest.meshId), ...rest })),
+    journals: new JournalTable(journals.values()),
+    shards: new ShardTable(shards.perType, shards.values(), shards.types),
+  }
+}
+
 type Encoded = {
   meshId: LogKey
   restoredFrom?: LogKey
@@ -154,11 +163,15 @@ type Encoded = {
   issued: { boot: BootId; lowWaterMark: number; results: [number, CommandResult][] }[]
 }
 
-/** The inverse of {@link encodeRegistry}. The value comes from a log that this mesh wrote, not from another peer's message. */
-export function decodeRegistry(value: unknown): RegistryTable {
+/**
+ * The inverse of {@link encodeRegistry}. The value comes from a log that this mesh wrote, not from another peer's message.
+ * `former`, the table that it replaces, only saves work.
+ */
+export function decodeRegistry(value: unknown, former?: RegistryTable): RegistryTable {
   const encoded = value as Encoded
   const journals = unpackJournals(encoded.journals)
-  const shards = unpackLists(encoded.segments, journals).map((segments, n) => ({
+  const known = encoded.shards.map(({ key }) => former?.shards.get(key)?.segments)
+  const shards = unpackLists(encoded.segments, journals, known).map((segments, n) => ({
     ...encoded.shards[n]!,
     segments,
   }))
@@ -175,7 +188,7 @@ export function decodeRegistry(value: unknown): RegistryTable {
     peers: new Map(encoded.peers.map((entry) => [entry.peer, entry])),
     boots: new Map(encoded.boots.map((entry) => [entry.boot, entry])),
     journals: new JournalTable(journals),
-    shards: new ShardTable(encoded.shardsPerType, shards, encoded.types),
+    shards: new ShardTable(encoded.shardsPerType, shards, encoded.types).succeed(former?.shards),
     droppedEpoch: encoded.droppedEpoch,
     endedSenders: { ...encoded.endedSenders, digests: new Set(encoded.endedSenders.digests) },
     reports: [...encoded.reports],
