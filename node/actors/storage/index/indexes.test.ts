@@ -101,7 +101,11 @@ test('the disk answers as memory did, and after a restart without reading the jo
       indexes.due(extent, [1, key('c')], 2),
     ])
   const before = await answers(await follow())
-  expect(before.slice(0, 3)).toEqual([['T/b1', 'T/b2'], [0, 1], [['T shard 0', [[1, 4, 0]]]]])
+  expect(before.slice(0, 3)).toEqual([
+    ['T/b1', 'T/b2'].map((name) => [name, [1, 1]]),
+    [0, 1],
+    [['T shard 0', [[1, 4, 0]]]],
+  ])
   coldSegment(extent)
   await follow()
   const read = vi.spyOn(store, 'read')

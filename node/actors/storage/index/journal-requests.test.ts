@@ -29,7 +29,7 @@ const readers: readonly (readonly [(value: unknown) => unknown, unknown, ...unkn
   [TRACES.body, { ...extent, actors: [actor] }, { ...extent, actors: [1] }],
   [TRACES.answer, rowsOf(trace, { ...trace, wakeAt: 7 }), rowsOf({ ...trace, blocks: [-1] }), rowsOf(null)],
   [RANGE.body, range, { ...range, limit: -1 }],
-  [NAMES.answer, [actor], [null]],
+  [NAMES.answer, [[actor, [1, null]]], [null]],
   [SUMMARY.answer, [['A shard 1', [[1, 2, 0]]]], [['A shard 1', [[1]]]]],
   [DUE.body, { ...extent, after: [0, ''], limit: 5 }, { ...extent, after: [0.5, ''], limit: 5 }],
   [DUE.answer, [[7, actor]], [[actor, 7]]],
