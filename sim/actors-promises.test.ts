@@ -26,6 +26,19 @@ async function stage() {
       await pause(2000)
       this.add('worked')
     }
+    async transfer(): Promise<void> {
+      await this.context.actor('Ledger', 'debtor').add!('debit')
+      await this.context.actor('Ledger', 'c').with({ timeoutMs: 2000 }).add!('credit')
+    }
+    async delegate(): Promise<void> {
+      await this.context.actor('Ledger', 'c').work!()
+    }
+    async hurry(): Promise<void> {
+      await this.context.actor('Ledger', 'c').with({ timeoutMs: 500 }).dawdle!()
+    }
+    dawdle(): Promise<void> {
+      return pause(60_000)
+    }
     async promise(kind: string, method: 'work'): Promise<void> {
       if (kind === 'alarm') this.schedule.after(1, this[method])
       else if (kind === 'step') this.workflows.start('only', this._flow, method)
@@ -83,6 +96,35 @@ test.each(['send', 'last send', 'send of the app', 'alarm'])(
     expect(at.entry('b')!.poisonChecks).toBeUndefined()
   },
 )
+
+test.each(['send', 'last send', 'send of the app', 'alarm', 'step'])(
+  '[outage-uses-no-attempt]: a %s outlasts the outage of an actor that it calls',
+  async (kind) => {
+    const { at, app, mesh, world, promise, letters } = await stage()
+    world.isDown = true
+    await promise(kind, 'transfer')
+    await mesh.clock.run(40_000)
+    world.isDown = false
+    await mesh.clock.run(60_000)
+    const books = [await at.tokens(app, 'debtor'), await at.tokens(app, 'c')]
+    expect([books, await letters()]).toEqual([[['debit'], ['credit']], []])
+  },
+)
+
+test.each(['send', 'step'])('and a %s outlasts the quarantine of its call', async (kind) => {
+  const { at, app, mesh, crashIn, promise, letters } = await stage()
+  await promise(kind, 'delegate')
+  for (const run of [1, 2, 3]) await crashIn(run, 'c')
+  await mesh.clock.run(60_000)
+  expect([await at.tokens(app, 'c'), await letters()]).toEqual([['worked'], []])
+})
+
+test('but a method that is too slow is no outage', async () => {
+  const { mesh, promise, letters } = await stage()
+  await promise('send', 'hurry')
+  await mesh.clock.run(20_000)
+  expect(await letters()).toMatchObject([{ method: 'hurry', attempts: 2 }])
+})
 
 test('[crash-uses-no-attempt]: a step with two attempts outlasts three crashes, and pauses after them', async () => {
   const { at, app, mesh, world, crashIn } = await stage()

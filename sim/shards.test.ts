@@ -568,7 +568,8 @@ test.each(['throws', 'ends its host'])(
       }
       throw new Error('poison')
     }
-    for (let time = 0; time < 60; time++) {
+    // Until shortly before the first quarantine ends.
+    for (let time = 0; time < 40; time++) {
       await at.mesh.clock.run(500)
       for (const id of at.ids) if (!at.mesh.peers.has(id)) await at.mesh.start(id)
     }

@@ -8,6 +8,7 @@ import { errorPath } from '../../../checkpoint/records/sibling-calls.ts'
 import { type CallerId, isBoot } from '../../../mesh/ids.ts'
 import { digestOfSender } from '../../../mesh/registry/ended-senders.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
+import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import type { CallKind } from '../call/repeat-rules.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { FROM_TASK_QUEUE } from '../task-queue/finisher.ts'
@@ -31,10 +32,12 @@ export const isSend = ({ caller, path }: CallId): boolean => path === '' && !isB
 export const isFromTaskQueue = ({ path }: CallId): boolean => path === FROM_TASK_QUEUE
 
 /** The row of a call in call/repeat-rules.ts. A read stores nothing, whatever it carries. */
-export function kindOf({ id, key, ofStep }: CallFrame, isRead: boolean): CallKind {
+export function kindOf({ id, key, ofStep, leftMs }: CallFrame, isRead: boolean): CallKind {
   if (ofStep && !isRead) return key ? 'keyed below step' : 'below step'
   if (key && !isRead) return key.isSession ? 'session' : 'keyed'
-  return isSend(id) ? 'task' : id.path === '' ? 'plain' : 'nested'
+  if (isSend(id)) return 'task'
+  if (id.path !== '') return 'nested'
+  return leftMs > NO_LIMIT_MS / 2 ? 'patient' : 'plain'
 }
 
 /** The table of calls has the error of a call under this ID [step-calls-finish]. */

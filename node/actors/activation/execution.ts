@@ -319,7 +319,7 @@ export class Execution {
       ruleFor(kind, 'returned').record === 'result' ||
       (isFinished(kind) && this.#init.entered().entryOf(job.frame) !== undefined) ||
       // What it has done elsewhere goes by its position, so a rerun in another order has to find it [rerun-finds-first-call].
-      (kind !== 'plain' && hasUsedId) ||
+      (kind !== 'plain' && kind !== 'patient' && hasUsedId) ||
       this.#init.log.absence === 'provisional'
     )
       return this.#commit(job, outcome, taskQueue.changes)

@@ -24,6 +24,8 @@ import { invariant } from '../../../mesh/invariant.ts'
 export type CallKind =
   /** A call of the app. */
   | 'plain'
+  /** A send of the app, or a call of it without a time limit. */
+  | 'patient'
   /** A call of a method that is none of those below, or any read by one. */
   | 'nested'
   /** A send or an alarm. */
@@ -95,6 +97,7 @@ export const OUTCOMES: readonly RunOutcome[] = [
 export const RULES: Readonly<Record<CallKind, readonly (Rule | undefined)[]>> = {
   //                   returned   threw      unheard    refused    unanswered outage     aborted    overran    ambiguous
   plain:              [CHANGE,    FAIL,      FAIL,      FAIL,      LOST,      LOST,      LOST,      _,         FAIL],
+  patient:            [CHANGE,    FAIL,      FAIL,      FAIL,      LOST,      WAIT,      LOST,      _,         FAIL],
   nested:             [CHANGE,    ANEW,      ANEW,      ANEW,      AGAIN,     WAIT,      AGAIN,     _,         FAIL],
   task:               [RESULT,    ANEW,      ANEW,      ANEW,      AGAIN,     WAIT,      AGAIN,     _,         FAIL],
   step:               [RESULT,    ANEW,      _,         AGAIN,     AGAIN,     WAIT,      AGAIN,     _,         ERROR],
