@@ -175,13 +175,16 @@ export class CallTable {
     return { kind: id.n < (id.path === '' ? caller.own : caller.all) ? 'expired' : 'new' } // [expired-never-runs]
   }
 
-  /** Finds the call that a nested one repeats under another path. `begun`: calls that have no entry yet, and will get one. */
-  match(id: CallId, begun: readonly CallId[] = []): Match {
+  /**
+   * Finds the call that a nested one repeats under another path. `begun`: calls that have no entry yet, and will get one.
+   * `unwritten`: the path of its match among the calls that have left no record.
+   */
+  match(id: CallId, begun: readonly CallId[] = [], unwritten = ''): Match {
     for (const { caller, n, path } of begun)
       if (caller === id.caller && n === id.n) addSibling(this.#caller(caller), n, path)
     const routes = this.#callers.get(id.caller)?.siblings?.get(id.n)
     const call = routes && readPath(id.path)
-    return (call && routes.get(call.route)?.match(call)) ?? NEW
+    return (call && routes.get(call.route)?.match(call, readPath(unwritten))) ?? NEW
   }
 
   settle(call: Omit<SettledCall, 'result'> & { readonly result: Result }, sequence: number): void {

@@ -80,12 +80,17 @@ export class SiblingCalls {
     this.#byPosition.set(call.position, call)
   }
 
-  match(call: NestedPath): Match {
+  /**
+   * `unwritten`: the call at that position in an earlier run, if it threw or changed nothing. The code may have tried it again
+   * then, with success.
+   */
+  match(call: NestedPath, unwritten?: NestedPath): Match {
     const first = this.#byContent.get(contentOf(call)) ?? this.#byPosition.get(call.position) // [rerun-finds-first-call]
     const pair = first && { repeat: call, first }
     if (this.#matches.some((earlier) => disputes(call, earlier)) || (pair && this.#isDisputed(pair)))
       return { kind: 'ambiguous' }
-    if (pair === undefined) return NEW
+    if (pair === undefined)
+      return unwritten && this.#isDisputed({ repeat: call, first: unwritten }) ? { kind: 'ambiguous' } : NEW
     const isChanged = pair.first.args !== call.args
     return { kind: 'repeat', first: writePath(pair.first), isExact: isExact(pair), isChanged }
   }

@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { Actor, type ActorContext } from '../../node/api/actor.ts'
+import { PublicError } from '../../node/api/errors.ts'
 import type { StepOptions, Workflow } from '../../node/api/workflow-types.ts'
 import { createTestMesh, everyCrash } from './index.ts'
 
@@ -33,6 +34,17 @@ class Book extends Actor {
     const once = afterAdd
     afterAdd = undefined
     await once?.()
+  }
+  addOrFail(line: string, _note: unknown): void {
+    if (keys.push(line) === 1) throw new Error('busy')
+    this.add(line)
+  }
+  hang(): Promise<unknown> {
+    return aborted(this.context)
+  }
+  async decline(): Promise<void> {
+    keys.push('asked')
+    await this.context.actor(Book, 'slow').with({ timeoutMs: 1000 }).hang().catch(decline)
   }
   charge(_note: unknown): void {
     keys.push(this.context.idempotencyKey)
@@ -68,6 +80,7 @@ class Clerk extends Actor {
 const options = { actors: { Book, Clerk, Fragile }, log() {} }
 const TASKS = ['send', 'alarm', 'step']
 const KINDS = ['call', 'keyed call', ...TASKS]
+const decline = () => Promise.reject(new PublicError('DECLINED'))
 const never = () => new Promise(() => {})
 const aborted = ({ signal }: ActorContext) =>
   new Promise((_, reject) => signal.addEventListener('abort', reject))
@@ -190,6 +203,44 @@ test.each(TASKS)('[outage-uses-no-attempt]: a %s waits for an actor that is away
   expect(await mesh.actor(Fragile, 'one').lines()).toEqual(['first', 'a'])
 })
 
+test('a call that the first run had to try twice is not made a third time', async () => {
+  const { end } = await start(
+    'step',
+    async (context, run) => {
+      const pay = () => context.actor(Book, 'shop').addOrFail('paid', Math.random())
+      await pay().catch(pay)
+      if (run === 1) await aborted(context)
+    },
+    { timeoutMs: 2000 },
+  )
+  expect(await end('10s')).toMatchObject({ shop: 'paid', errors: ['AMBIGUOUS_RERUN'] })
+})
+
+test('a call below a step that gives up on a slow actor does not run again', async () => {
+  const { end } = await start('step', ({ actor }) => actor(Book, 'shop').decline())
+  expect(await end('10s')).toMatchObject({ errors: ['DECLINED'] })
+  expect(keys).toEqual(['asked'])
+})
+
+test('the steps that one job causes in two meshes have different keys', async () => {
+  const seen: string[] = []
+  class Billing extends Actor {
+    override state = {}
+    bill(): void {
+      this.workflows.start('bill', this._bill)
+    }
+    async _bill(flow: Workflow): Promise<void> {
+      await flow.step('charge', ({ key }) => seen.push(key))
+    }
+  }
+  const jobs = { daily: { cron: '0 0 * * *', timeZone: 'UTC', actor: 'Billing', method: 'bill' } }
+  for (const seed of [1, 2]) {
+    await using mesh = await createTestMesh({ actors: { Billing }, jobs, seed })
+    await mesh.advance('1 day')
+  }
+  expect(new Set(seen).size).toBe(2)
+})
+
 describe('everyCrash', () => {
   const tryAll = () =>
     everyCrash({ ...options, only: (crash) => /^before \d+$/.test(crash) }, (mesh) =>
@@ -242,7 +293,17 @@ describe('a time limit', () => {
     expect(await end()).toEqual({ ...ONCE, errors: [code] })
   })
 
-  test('so does a cancellation, which stops a loop at once', async () => {
+  test('a rerun that outlasts it does not repeat a call as a cleanup', async () => {
+    const ended = await crashing('call', async (context, run) => {
+      const shop = context.actor(Book, 'shop')
+      await shop.lines()
+      if (run > 1) await aborted(context).catch(() => {})
+      await shop.add('paid')
+    })
+    expect(ended).toMatchObject({ shop: 'paid', errors: ['CALL_TIMEOUT'] })
+  })
+
+  test('a cancelled step frees its lock, and its loop stops at once', async () => {
     let [calls, late] = [0, 0]
     const { clerk, until, end } = await start(
       'step',

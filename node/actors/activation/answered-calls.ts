@@ -108,13 +108,14 @@ export function storedError(log: ActorLog | undefined, frame: CallFrame): Answer
 /** Whether a nested write repeats one of an earlier run, which had other arguments or another position. */
 export function matchOf(log: ActorLog | undefined, { id }: CallFrame): Match {
   if (log === undefined || id.path === '' || log.calls.lookup(id).kind !== 'new') return NEW
+  const cached = log.unrecorded?.match(id)
   const match = log.calls.match(
     id,
     [...log.taskQueue.calls()].flatMap(({ by }) => by ?? []),
+    cached?.kind === 'repeat' ? cached.first : undefined,
   )
   if (match.kind === 'repeat' && match.isExact) return match
   // A call that has changed nothing is better run again than answered for other arguments.
-  const cached = log.unrecorded?.match(id)
   return cached?.kind === 'repeat' && cached.isExact ? cached : match
 }
 

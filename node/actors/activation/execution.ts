@@ -69,7 +69,8 @@ function callsOf(frame: CallFrame, kind: CallKind): NestedCalls {
     return key && known.key ? { ...known, id: known.key } : known // The repeats of a read share nothing but its key.
   }
   const root = resumes ?? attemptOf({ id, failures: id.path === '' ? frame.seed.throws : 0 })
-  const isLast = (): boolean => key === undefined && ruleFor(kind, 'aborted').retry === 'none'
+  // Calls that clean up get IDs of their own, so a rerun could repeat what its first run has done.
+  const isLast = (): boolean => key === undefined && !frame.lost && ruleFor(kind, 'aborted').retry === 'none'
   return new NestedCalls({ root, seed, ofStep, ofRead: key, isLast })
 }
 

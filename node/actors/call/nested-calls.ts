@@ -139,8 +139,8 @@ export class NestedCalls {
   threw(error: ErrorFrame): readonly [RunOutcome, ErrorFrame] {
     if (this.ambiguity !== undefined) return ['ambiguous', this.ambiguity]
     const last = this.#last ?? 'threw'
-    if (last === 'outage' || last === 'unanswered' || this.#unknown === undefined || !isTransient(error))
-      return [last, error]
+    if (last === 'outage' || last === 'unanswered') return [isTransient(error) ? last : 'gave up', error]
+    if (this.#unknown === undefined || !isTransient(error)) return [last, error]
     const doubt = new AmbiguousRerunError(
       `${this.#unknown} has not answered, and may have taken effect. Its caller has made further calls and then failed, so a retry could repeat it. Check its effect before you retry. To have such work retried, give that call an idempotencyKey`,
     )

@@ -46,10 +46,12 @@ export type RunOutcome =
   | 'unheard'
   /** It threw after the mesh had refused its last call, as for a deadlock. */
   | 'refused'
-  /** It threw after its last call had got no answer in time. */
+  /** Its last call has got no answer in time, and it has passed that error on. */
   | 'unanswered'
   /** The same, because the mesh could not serve that actor, as during a failover. */
   | 'outage'
+  /** It has caught one of those two errors, and thrown its own. So it does not want to wait for that actor. */
+  | 'gave up'
   /** Its caller has cancelled it, or its time is over. */
   | 'aborted'
   /** Its time is over in a run by which its actor was finishing it. */
@@ -88,6 +90,7 @@ export const OUTCOMES: readonly RunOutcome[] = [
   'refused',
   'unanswered',
   'outage',
+  'gave up',
   'aborted',
   'overran',
   'ambiguous',
@@ -95,16 +98,16 @@ export const OUTCOMES: readonly RunOutcome[] = [
 
 // biome-ignore format: a table
 export const RULES: Readonly<Record<CallKind, readonly (Rule | undefined)[]>> = {
-  //                   returned   threw      unheard    refused    unanswered outage     aborted    overran    ambiguous
-  plain:              [CHANGE,    FAIL,      FAIL,      FAIL,      LOST,      LOST,      LOST,      _,         FAIL],
-  patient:            [CHANGE,    FAIL,      FAIL,      FAIL,      LOST,      WAIT,      LOST,      _,         FAIL],
-  nested:             [CHANGE,    ANEW,      ANEW,      ANEW,      AGAIN,     WAIT,      AGAIN,     _,         FAIL],
-  task:               [RESULT,    ANEW,      ANEW,      ANEW,      AGAIN,     WAIT,      AGAIN,     _,         FAIL],
-  step:               [RESULT,    ANEW,      _,         AGAIN,     AGAIN,     WAIT,      AGAIN,     _,         ERROR],
-  'below step':       [CHANGE,    END,       END,       END,       FINISH,    FINISH,    FINISH,    PAUSE,     ERROR],
-  keyed:              [RESULT,    FREE,      KEEP,      KEEP,      PAUSE,     PAUSE,     PAUSE,     PAUSE,     ERROR],
-  'keyed below step': [RESULT,    FREE,      KEEP,      KEEP,      FINISH,    FINISH,    FINISH,    PAUSE,     ERROR],
-  session:            [RESULT,    ERROR,     ERROR,     ERROR,     ERROR,     ERROR,     PAUSE,     PAUSE,     ERROR],
+  //                   returned   threw      unheard    refused    unanswered outage     gave up    aborted    overran    ambiguous
+  plain:              [CHANGE,    FAIL,      FAIL,      FAIL,      LOST,      LOST,      LOST,      LOST,      _,         FAIL],
+  patient:            [CHANGE,    FAIL,      FAIL,      FAIL,      LOST,      WAIT,      LOST,      LOST,      _,         FAIL],
+  nested:             [CHANGE,    ANEW,      ANEW,      ANEW,      AGAIN,     WAIT,      AGAIN,     AGAIN,     _,         FAIL],
+  task:               [RESULT,    ANEW,      ANEW,      ANEW,      AGAIN,     WAIT,      AGAIN,     AGAIN,     _,         FAIL],
+  step:               [RESULT,    ANEW,      _,         AGAIN,     AGAIN,     WAIT,      AGAIN,     AGAIN,     _,         ERROR],
+  'below step':       [CHANGE,    END,       END,       END,       FINISH,    FINISH,    PAUSE,     FINISH,    PAUSE,     ERROR],
+  keyed:              [RESULT,    FREE,      KEEP,      KEEP,      PAUSE,     PAUSE,     PAUSE,     PAUSE,     PAUSE,     ERROR],
+  'keyed below step': [RESULT,    FREE,      KEEP,      KEEP,      FINISH,    FINISH,    PAUSE,     FINISH,    PAUSE,     ERROR],
+  session:            [RESULT,    ERROR,     ERROR,     ERROR,     ERROR,     ERROR,     ERROR,     PAUSE,     PAUSE,     ERROR],
 }
 
 export function ruleFor(kind: CallKind, outcome: RunOutcome): Rule {

@@ -99,7 +99,7 @@ export function makeHosting(init: HostingInit): Hosting {
   ): Context =>
     new Context(
       {
-        meshId: mesh.registry?.restoredFrom ?? mesh.registry?.meshId ?? '',
+        meshId: firstMeshId(init),
         key,
         peer: mesh.self,
         boot,
@@ -182,6 +182,7 @@ function taskQueueServices(init: HostingInit, wakeUps: WakeUps): TaskQueueServic
     wakeAt: (actor, at) => wakeUps.set(actor, at),
     places: new StepPlaces(clock, mesh.boot, reportUse),
     meshId: () => mesh.registry?.meshId ?? '',
+    firstMeshId: () => firstMeshId(init),
     deadLetter: toDeadLetters('keep'),
     withdrawLetter: toDeadLetters('withdraw'),
     sendFailed: (event, follows) => reportSend(logger, events, event, follows),
@@ -191,3 +192,6 @@ function taskQueueServices(init: HostingInit, wakeUps: WakeUps): TaskQueueServic
     },
   }
 }
+
+const firstMeshId = ({ mesh }: HostingInit): string =>
+  mesh.registry?.restoredFrom ?? mesh.registry?.meshId ?? ''

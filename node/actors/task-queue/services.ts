@@ -35,6 +35,8 @@ export interface TaskQueueServices {
   readonly eraseLetters: (actor: ActorKey) => Promise<void>
   readonly places: StepPlaces
   readonly meshId: () => string
+  /** The ID before any restore. */
+  readonly firstMeshId: () => string
   /** This peer is leaving, so a step that began now would be interrupted. */
   readonly isLeaving: () => boolean
   readonly sendFailed: (event: SendFailed, follows?: string) => void

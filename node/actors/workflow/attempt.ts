@@ -75,7 +75,9 @@ export class Attempt {
     await log.whenDurable(log.sequence) // [attempt-after-commit]: the next host has to know of this attempt
     if (this.#isOver) return
     this.#span = tracing.tracer?.run({ type: info.name, method, step: name }, trace)
-    const args = encode([hash('sha256', `${key} ${name}`).slice(0, 32), attempt, this.id])
+    // A job has the same seeds in every mesh, and two meshes may use one outside service.
+    const stepKey = hash('sha256', `${services.firstMeshId()} ${key} ${name}`).slice(0, 32)
+    const args = encode([stepKey, attempt, this.id])
     const id = { caller: actorCaller(entry.key, entry.incarnation), n, path: '' }
     const seed = (): Seed => seedOfName(key, step)
     const calls = new NestedCalls({ root: id, seed, ofStep: true, isLast: () => this.#mayCleanUp(isLast()) })
