@@ -97,7 +97,7 @@ async function stage() {
 
 /** It comes last in a frame: after a high mark, no other call of that member runs. */
 const lowWaterMarks = { own: 0, all: 0 }
-const optional = { failures: 0, first: 'f', asOf: 0, lost: 0, init: encode([]), trace: { traceparent: 't' } }
+const optional = { failures: 0, asOf: 0, lost: 0, init: encode([]), trace: { traceparent: 't' } }
 const keyOf = (n: number) => ({ name: `${n}`, isSession: true, n: 1, floor: 0, digest: 'd' })
 
 test.each<[string, (n: number) => object]>([

@@ -89,7 +89,8 @@ export class Ledger extends Actor<LedgerState> {
   async mirror(token: string, type: string, name: string): Promise<Seen> {
     const { life, tokens } = this.state
     const base = JSON.stringify([this.context.key, life, tokens.length, brief(tokens.at(-1) ?? '')])
-    return (await this.context.actor(type, name).add!(`${token} saw ${base}`)) as Seen
+    // A rerun may see another state, so the token identifies the call.
+    return (await this.context.actor(type, name).add!(`${token} saw ${base}`, token)) as Seen
   }
   /** The same in a read-only method, which runs alongside writes. */
   async watch(token: string, type: string, name: string): Promise<Seen> {

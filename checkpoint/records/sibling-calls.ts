@@ -7,14 +7,16 @@
 //     credit(30, 12:00)         credit(30, 12:01)         the only such call: a repeat
 //     take(a), take(b)          take(b), take(a)          the same arguments: repeats
 //     take(a, 12:00), take(b…)  take(a, 12:01), take(b…)  `a` and `b` tell them apart: repeats
-//     take(a), take(b)          take(c)                   a new item, or a random ID in place of `a`? ambiguous
+//     take(a)                   take(b)                   a new item, or a random ID in place of `a`? ambiguous
+//     take(a, 1), take(b, 1)    take(c, 1)                `1` fits both: ambiguous
 //
 // "Siblings" are the calls of one piece of work to one method of one actor. The caller stores nothing, so the path of a
 // call's ID has all that is needed, and the actor that was called compares it with those in its call table.
 //
 // - [rerun-finds-first-call] A call repeats the sibling with the same arguments, or else the one at the same position.
-// - [ambiguous-rerun-fails] A match by position counts only while the values that have stayed the same tell that call from
-//   all its siblings, also from later ones. Otherwise the call is neither executed nor answered with a result.
+// - [ambiguous-rerun-fails] A match by position needs arguments of the same shape, with values that have stayed the same. It
+//   counts only while those tell the call from all its siblings, also from later ones. Otherwise the call is neither
+//   executed nor answered with a result.
 
 /** The path of a nested call. No part has a dot. */
 export interface NestedPath {
@@ -28,17 +30,19 @@ export interface NestedPath {
   readonly args: string
   /** How often its parent has passed these before. */
   readonly times: string
-  /** A short hash of each value in the arguments. */
+  /** A short hash of the sizes of the lists and objects in the arguments. */
+  readonly shape: string
+  /** A short hash of each value in them. All dates have the same. */
   readonly values: readonly string[]
 }
 
-export const writePath = ({ route, position, parent, args, times, values }: NestedPath): string =>
-  [route, position, parent, args, times, ...values].join('.')
+export const writePath = ({ route, position, parent, args, times, shape, values }: NestedPath): string =>
+  [route, position, parent, args, times, shape, ...values].join('.')
 
 /** Undefined if the call is not nested. */
 export function readPath(path: string): NestedPath | undefined {
-  const [route = '', position = '', parent = '', args = '', times, ...values] = path.split('.')
-  return times === undefined ? undefined : { route, position, parent, args, times, values }
+  const [route = '', position = '', parent = '', args = '', times, shape = '', ...values] = path.split('.')
+  return times === undefined ? undefined : { route, position, parent, args, times, shape, values }
 }
 
 /** The same for calls with the same arguments at every depth, in whatever order they are made. */
@@ -87,7 +91,10 @@ export class SiblingCalls {
   match(call: NestedPath, unwritten?: NestedPath): Match {
     const first = this.#byContent.get(contentOf(call)) ?? this.#byPosition.get(call.position) // [rerun-finds-first-call]
     const pair = first && { repeat: call, first }
-    if (this.#matches.some((earlier) => disputes(call, earlier)) || (pair && this.#isDisputed(pair)))
+    if (
+      this.#matches.some((earlier) => disputes(call, earlier)) ||
+      (pair && (!isAlike(pair) || this.#isDisputed(pair)))
+    )
       return { kind: 'ambiguous' }
     if (pair === undefined)
       return unwritten && this.#isDisputed({ repeat: call, first: unwritten }) ? { kind: 'ambiguous' } : NEW
@@ -103,6 +110,10 @@ export class SiblingCalls {
 }
 
 const isExact = ({ repeat, first }: Pair): boolean => hasSameContent(repeat, first)
+
+const isAlike = ({ repeat, first }: Pair): boolean =>
+  repeat.args === first.args ||
+  (repeat.shape === first.shape && first.values.some((value, n) => value === repeat.values[n]))
 
 const hasSameContent = (a: NestedPath, b: NestedPath): boolean =>
   a.args === b.args && a.parent === b.parent && a.times === b.times

@@ -48,7 +48,7 @@ export type Scenario = (mesh: TestMesh, crash: Crash | undefined) => unknown
  * Rejects at the first run that throws. The error names the fault, and has that of the scenario as its `cause`. A scenario
  * may end with the error of a call whose caller has crashed, unless that call is left half done.
  *
- * It also rejects if a method or a step runs again, and leaves out a call with which it had changed another actor. If it
+ * It also rejects if a method or a step runs again, and replaces a call that had changed an actor by another. If it
  * only passes other arguments, the description of that fault says so.
  */
 export async function everyCrash(options: EveryCrashOptions, scenario: Scenario): Promise<readonly string[]> {

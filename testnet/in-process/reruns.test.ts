@@ -46,6 +46,12 @@ class Book extends Actor {
     keys.push('asked')
     await this.context.actor(Book, 'slow').with({ timeoutMs: 1000 }).hang().catch(decline)
   }
+  askSlow(): Promise<unknown> {
+    return this.context.actor(Book, 'slow').with({ timeoutMs: 1000 }).linger()
+  }
+  linger(): Promise<unknown> {
+    return aborted(this.context)
+  }
   charge(_note: unknown): void {
     keys.push(this.context.idempotencyKey)
   }
@@ -133,8 +139,8 @@ describe.each(KINDS)('the rerun of a %s', (by) => {
       for (const item of ['a', 'b']) results.push(await actor(Book, 'shop').add(item, { at: new Date() }))
       await actor(Book, 'between').forward('shop', 'c', randomUUID())
       await actor(Book, 'between').with({ idempotencyKey: 'd' }).forward('shop', 'd', Date.now())
-      await actor(Book, 'bank').charge(Math.random())
-      await actor(Book, 'cart').end(Math.random())
+      await actor(Book, 'bank').charge([30, Math.random()])
+      await actor(Book, 'cart').end(new Date())
     })
     expect(ended).toMatchObject({ shop: 'a,b,c,d', errors: [] })
     expect(results).toEqual([1, 2, 1, 2])
@@ -160,6 +166,16 @@ describe.each(KINDS)('the rerun of a %s', (by) => {
     })
     expect([ended.shop, ...new Set(ended.errors), runs]).toEqual(['a,b', 'AMBIGUOUS_RERUN', 2])
   })
+})
+
+test.each([
+  ['another item', ['a'], ['b']],
+  ['a longer list', ['a', [1]], ['a', [1, 2]]],
+] as const)('a lone call with %s is no repeat', async (_, first, second) => {
+  const ended = await crashing('alarm', ({ actor }, run) =>
+    actor('Book', 'shop').add!(...(run === 1 ? first : second)),
+  )
+  expect(ended).toMatchObject({ shop: 'a', errors: ['AMBIGUOUS_RERUN'] })
 })
 
 test('a later call shows that a match was wrong', async () => {
@@ -254,6 +270,19 @@ describe('everyCrash', () => {
     )
   })
 
+  test('accepts a rerun that skips what is done', async () => {
+    const seen = new Set<string>()
+    work = async ({ actor }) =>
+      seen.has('a') ||
+      actor(Book, 'shop')
+        .add('a')
+        .then(() => seen.add('a'))
+    await everyCrash(options, (mesh) => {
+      seen.clear()
+      return mesh.actor(Clerk, 'one').work()
+    })
+  })
+
   test('accepts names from the context, and mentions other arguments', async () => {
     work = (context) => context.actor(Book, context.randomUUID()).add('a', Math.random())
     expect(await tryAll()).toContainEqual(expect.stringContaining('passed other arguments'))
@@ -296,11 +325,11 @@ describe('a time limit', () => {
   test('a rerun that outlasts it does not repeat a call as a cleanup', async () => {
     const ended = await crashing('call', async (context, run) => {
       const shop = context.actor(Book, 'shop')
-      await shop.lines()
+      await shop.free()
       if (run > 1) await aborted(context).catch(() => {})
       await shop.add('paid')
     })
-    expect(ended).toMatchObject({ shop: 'paid', errors: ['CALL_TIMEOUT'] })
+    expect(ended).toMatchObject({ shop: 'freed,paid', errors: ['CALL_TIMEOUT'] })
   })
 
   test('a cancelled step frees its lock, and its loop stops at once', async () => {
@@ -328,7 +357,22 @@ describe('a time limit', () => {
     expect(runs).toBeGreaterThan(1)
   })
 
-  test.each(TASKS)('nor if that %s then frees a lock', async (by) => {
+  test('of a call that never answers in time ends in a dead letter', async () => {
+    const { mesh } = await start(
+      'step',
+      async ({ actor }) => {
+        await actor(Book, 'between').add('exists')
+        await actor(Book, 'between').askSlow()
+      },
+      { attempts: 1 },
+    )
+    await mesh.advance('10 minutes')
+    expect(await mesh.node.deadLetters()).toContainEqual(
+      expect.objectContaining({ kind: 'call', method: 'askSlow' }),
+    )
+  })
+
+  test.each(TASKS)('of a call doubles nothing if that %s then frees a lock', async (by) => {
     afterAdd = never
     const { end } = await start(by, locked(payLate))
     expect(await end()).toEqual({ ...ONCE, errors: ['AMBIGUOUS_RERUN'] })

@@ -56,10 +56,10 @@ export class Reruns {
     this.#recorded.add(nameOfCall(call))
   }
 
-  /** A sentence for each call that has taken effect, and that the last run has not made. */
+  /** A sentence for each call that has taken effect, in whose place the last run has made another. */
   get missed(): readonly string[] {
-    return this.#effects().flatMap(({ name, final, call }) =>
-      final.some(({ place }) => place === call.place)
+    return this.#effects().flatMap(({ name, final, call, hasNewEffects }) =>
+      !hasNewEffects || final.some(({ place }) => place === call.place)
         ? []
         : `The rerun of ${name} does not repeat its call of ${call.to}, whose effect stays. It calls ${[...new Set(final.map(({ to }) => to))].join(', ') || 'nothing'}. ${ADVICE}, or use a send`,
     )
@@ -76,8 +76,12 @@ export class Reruns {
   }
 
   #effects() {
-    return [...this.#works.values()].flatMap(({ name, calls, final }) =>
-      calls.flatMap((call) => (final && this.#recorded.has(call.id) ? { name, final, call } : [])),
-    )
+    return [...this.#works.values()].flatMap(({ name, calls, final }) => {
+      if (final === undefined) return []
+      const effects = calls.filter(({ id }) => this.#recorded.has(id))
+      const earlier = new Set(calls.filter((call) => !final.includes(call)).map(({ place }) => place))
+      const hasNewEffects = effects.some(({ place }) => !earlier.has(place))
+      return effects.map((call) => ({ name, final, call, hasNewEffects }))
+    })
   }
 }

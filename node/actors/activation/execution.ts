@@ -31,6 +31,7 @@ import { type Answer, attemptOf, type CallFrame } from '../messages/frames.ts'
 import { type ErrorFrame, plainError, textOf, toFrame } from '../messages/remote-error.ts'
 import { isWanted } from '../task-queue/alarms.ts'
 import { checkOrder } from '../task-queue/failed-work.ts'
+import { FINISH_MS } from '../task-queue/finisher.ts'
 import { listsOf, type TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
 import { changesAlarms, changesWorkflows } from '../task-queue/task-queue-runner.ts'
 import { CREATE, RESOLVE_WORKFLOW, TERMINATE } from '../type/reserved.ts'
@@ -70,7 +71,7 @@ function callsOf(frame: CallFrame, kind: CallKind): NestedCalls {
   }
   const root = resumes ?? attemptOf({ id, failures: id.path === '' ? frame.seed.throws : 0 })
   // Calls that clean up get IDs of their own, so a rerun could repeat what its first run has done.
-  const isLast = (): boolean => key === undefined && !frame.lost && ruleFor(kind, 'aborted').retry === 'none'
+  const isLast = (): boolean => key === undefined && !frame.lost && kind === 'plain'
   return new NestedCalls({ root, seed, ofStep, ofRead: key, isLast })
 }
 
@@ -566,7 +567,15 @@ export class Execution {
     const { jobs, services } = this.#init
     const { id, actor, method } = job.frame
     const [outcome, error] = job.calls?.threw(thrown) ?? ['threw', thrown]
-    if (outcome === 'ambiguous') return [outcome, error]
+    // Only its app can repeat a plain call, and that learns more from the error itself.
+    if (outcome === 'ambiguous') return [outcome, this.#kindOf(job) === 'plain' ? thrown : error]
+    // A call that always takes too long would hold back the undoing of its caller for ever.
+    if (
+      outcome === 'unanswered' &&
+      isFromTaskQueue(id) &&
+      services.clock.wall() > job.frame.seed.at + FINISH_MS
+    )
+      return ['overran', error]
     if (services.clock.now() < job.deadline && !job.cancellation.isCancelled)
       return [outcome === 'threw' && jobs.awaited(job) === undefined ? 'unheard' : outcome, error]
     if (isFromTaskQueue(id)) return ['overran', error]

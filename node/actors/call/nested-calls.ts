@@ -2,16 +2,17 @@
 // (checkpoint/records/sibling-calls.ts), and how they have ended, which decides about a retry (repeat-rules.ts).
 //
 // - [last-run-cleans-up] After an abort, a run may make calls only if no rerun follows, which would rely on their first
-//   results. It may then call further methods of the actors that it has called. So `finally` frees a lock, while a loop
+//   results. It may then call further methods of the actors that it has written to. So `finally` frees a lock, while a loop
 //   stops, and no work begins at other actors.
 
 import { hash } from 'node:crypto'
+import { types } from 'node:util'
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import { type CallKey, placeOf } from '../../../checkpoint/records/key-table.ts'
 import { isPlain } from '../../../checkpoint/records/patches.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
-import { contentOf, readPath, writePath } from '../../../checkpoint/records/sibling-calls.ts'
+import { contentOf, type NestedPath, readPath, writePath } from '../../../checkpoint/records/sibling-calls.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { hash53 } from '../../../mesh/placement/hash.ts'
 import { AmbiguousRerunError, MeshError } from '../../api/errors.ts'
@@ -23,9 +24,8 @@ import type { Target } from './target.ts'
 
 /** An aborted run has this long to clean up. Then its actor goes on without it. */
 export const GRACE_MS = 5000
-/** These bound the cost of a path. Values beyond them tell no calls apart, which can only make a rerun ambiguous. */
-const MOST_VALUES = 16
-const MOST_BYTES = 16 * 1024
+/** Bounds the length of a path. Further values in the arguments tell no calls apart. */
+const MOST_VALUES = 24
 /** 72 bits, in base64: paths have to differ only within one root call. */
 const PART_LENGTH = 12
 /** The codes of calls that have got no answer from their method. A later run may get one. */
@@ -67,7 +67,7 @@ export class NestedCalls {
   hasCleanedUp = false
   /** Made on demand, because most runs call nobody. */
   #made: { readonly counts: Occurrences; readonly methods: Map<ActorKey, Set<string>> } | undefined
-  /** Defined if the mesh has failed a call, and none has begun since. */
+  /** Defined if the mesh has failed a call, and no write has begun since. */
   #last: 'refused' | 'unanswered' | 'outage' | undefined
   /** A write that may or may not have taken effect. */
   #unknown: string | undefined
@@ -91,10 +91,12 @@ export class NestedCalls {
   begin(call: NestedCall): { readonly id: CallId; readonly seed: Seed; readonly key: CallKey | undefined } {
     const { target, method, key } = call
     const { root, ofRead } = this.init
-    this.#last = undefined
+    const mayWrite = target.info?.readOnly.has(method) !== true // A read takes nothing, and undoes nothing.
+    if (mayWrite) this.#last = undefined
     this.#made ??= { counts: new Occurrences(), methods: new Map() }
     const { counts, methods } = this.#made
-    if (!this.hasCleanedUp) methods.set(target.key, (methods.get(target.key) ?? new Set()).add(method))
+    if (mayWrite && !this.hasCleanedUp)
+      methods.set(target.key, (methods.get(target.key) ?? new Set()).add(method))
     const to = JSON.stringify([target.key, method, key && placeOf(key)])
     const [above, before, args] = [readPath(root.path), counts.next(to), partOf(call.args)]
     const path = writePath({
@@ -103,7 +105,7 @@ export class NestedCalls {
       parent: above ? partOf(contentOf(above)) : '',
       args,
       times: `${counts.next(args + to)}`,
-      values: valuesIn(call.args),
+      ...(key ? { shape: '', values: ['key'] } : outlineOf(call.args)), // A key says which call it is.
     })
     const id = { caller: root.caller, n: root.n, path }
     const own = this.init.seed()
@@ -164,15 +166,23 @@ const partOf = (data: string | Uint8Array): string => hash('sha256', data, 'base
 const isTransient = ({ code, cause }: ErrorFrame): boolean =>
   TRANSIENT.has(code) || (cause !== undefined && isTransient(cause))
 
-/** Short hashes of the first values in the arguments, the outer ones first. */
-function valuesIn(args: Uint8Array): readonly string[] {
-  const hashes: string[] = []
-  const open = args.length > MOST_BYTES ? [] : [decodeUser(args, ({ type, name }) => `${type}/${name}`)]
+const shortHash = (text: string): string =>
+  (hash53(text.length > 100 ? partOf(text) : text) % 36 ** 5).toString(36)
+
+/** Describes the first values in the arguments, the outer ones first. */
+function outlineOf(args: Uint8Array): Pick<NestedPath, 'shape' | 'values'> {
+  const sizes: number[] = []
+  const values: string[] = []
+  const open = [decodeUser(args, ({ type, name }) => `${type}/${name}`)]
   for (const value of open) {
-    if (hashes.length === MOST_VALUES) break
-    const isObject = typeof value === 'object' && value !== null
-    if (isObject && (Array.isArray(value) || isPlain(value))) open.push(...Object.values(value))
-    else hashes.push((hash53(isObject ? partOf(encode(value)) : String(value)) % 36 ** 5).toString(36))
+    if (typeof value !== 'object' || value === null) values.push(shortHash(String(value)))
+    else if (types.isDate(value)) values.push('date')
+    else if (!Array.isArray(value) && !isPlain(value)) values.push(shortHash(partOf(encode(value))))
+    else {
+      const members: readonly unknown[] = Array.isArray(value) ? value : Object.values(value)
+      sizes.push(members.length)
+      open.push(...members.slice(0, MOST_VALUES - open.length))
+    }
   }
-  return hashes
+  return { shape: shortHash(sizes.join()), values }
 }
