@@ -258,3 +258,20 @@ test('[drain-before-cut] [long-call-holds-nobody]: slow calls that overlap witho
   isOver = true
   await at.mesh.await(Promise.all(clients))
 })
+
+test('[writer-reports-length]: a peer that has just restarted does not answer for the journals of its last process', async () => {
+  const at = await meshOf(3)
+  const [zero, one] = at.ids as [PeerId, PeerId]
+  await at.place('a', one, 'kept')
+  at.mesh.network.fate = (_from, _to, { kind }) => (kind === 'seal' ? 'lost' : 0)
+  at.mesh.kill(one)
+  await at.mesh.start(one)
+  await at.mesh.clock.run(500)
+  const cut = at.runtimes
+    .get(zero)!
+    .backups.consistentCuts.take()
+    .then((taken) => tokensIn(at, taken, 'a'))
+  await at.mesh.clock.run(2000)
+  at.mesh.network.fate = undefined
+  expect(await at.mesh.await(cut)).toEqual(['kept'])
+})

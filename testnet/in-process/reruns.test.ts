@@ -279,7 +279,7 @@ describe('everyCrash', () => {
         .then(() => seen.add('a'))
     await everyCrash(options, (mesh) => {
       seen.clear()
-      return mesh.actor(Clerk, 'one').work()
+      return mesh.actor(Clerk, 'one').with({ idempotencyKey: 'k' }).work()
     })
   })
 

@@ -6,6 +6,8 @@
 // - [no-append-during-cut] Then no host appends anything until all hosts have told how long their journals are. Nothing
 //   leaves an actor before its record is acknowledged [output-gate], so the journals have everything that their records
 //   depend on.
+// - [writer-reports-length] An open journal counts only if the boot that writes it has answered. A peer that has just
+//   restarted knows nothing of its former journals, and the backup would have them as empty.
 // - [registry-inside-cut] The registry is copied while all hosts still hold: it has every journal, and every command
 //   that the records depend on. Otherwise it names journals and owners that the backup does not have.
 // - [backup-hold-expires] A hold ends by itself after a time, even if the peer that asked for it is lost. A consistent
@@ -56,6 +58,8 @@ interface Request {
 interface Answer {
   /** False: some calls are still running. */
   readonly quiet?: boolean
+  /** The boot whose journals have these lengths. */
+  readonly boot?: BootId
   readonly lengths?: readonly (readonly [LogKey, number])[]
 }
 
@@ -67,6 +71,7 @@ const CONSISTENT_CUT = requestType(
   }),
   object<Answer>({
     quiet: optional(flag),
+    boot: optional(text<BootId>()),
     lengths: optional(list(tuple<readonly [LogKey, number]>(text(), count))),
   }),
 )
@@ -142,7 +147,8 @@ export class ConsistentCuts {
     const reported = new Map(held.flatMap(({ lengths = [] }) => lengths))
     const lengths = new Map<LogKey, number>()
     for (const { key, boot, status } of state.journals.values()) {
-      if (status.kind === 'open' && !isHeld(state, boot, peers))
+      // [writer-reports-length]
+      if (status.kind === 'open' && !held.some((answer) => answer.boot === boot))
         throw new MeshUnavailableError(
           `the actors of ${this.#nameOf(peerOfBoot(boot))} are not recovered yet. Start that peer again, or try again when "mesh status" has no warnings`,
         )
@@ -198,7 +204,7 @@ export class ConsistentCuts {
     }
     if (step === 'hold') {
       mesh.keepJournals(by, KEEP_MS)
-      return { lengths: [...(await journals.hold())] }
+      return { boot: mesh.boot, lengths: [...(await journals.hold())] }
     }
     return { quiet: await this.#quiet(host, step === 'drain') }
   }
@@ -238,6 +244,3 @@ const peersOf = (registry: RegistryState | undefined): readonly PeerId[] =>
     .filter(({ boot }) => registry?.boots.get(boot)?.status === 'live')
     .map(({ peer }) => peer)
     .sort(compareIds)
-
-const isHeld = (state: RegistryState, boot: BootId, peers: readonly PeerId[]): boolean =>
-  [...state.peers.values()].some((entry) => entry.boot === boot && peers.includes(entry.peer))
