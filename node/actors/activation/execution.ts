@@ -31,6 +31,7 @@ import { type Answer, attemptOf, type CallFrame } from '../messages/frames.ts'
 import { type ErrorFrame, plainError, textOf, toFrame } from '../messages/remote-error.ts'
 import { isWanted } from '../task-queue/alarms.ts'
 import { checkOrder } from '../task-queue/failed-work.ts'
+import { FINISH_MS } from '../task-queue/finisher.ts'
 import { listsOf, type TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
 import { changesAlarms, changesWorkflows } from '../task-queue/task-queue-runner.ts'
 import { CREATE, RESOLVE_WORKFLOW, TERMINATE } from '../type/reserved.ts'
@@ -69,7 +70,8 @@ function callsOf(frame: CallFrame, kind: CallKind): NestedCalls {
     return key && known.key ? { ...known, id: known.key } : known // The repeats of a read share nothing but its key.
   }
   const root = resumes ?? attemptOf({ id, failures: id.path === '' ? frame.seed.throws : 0 })
-  const isLast = (): boolean => key === undefined && ruleFor(kind, 'aborted').retry === 'none'
+  // Calls that clean up get IDs of their own, so a rerun could repeat what its first run has done.
+  const isLast = (): boolean => key === undefined && !frame.lost && kind === 'plain'
   return new NestedCalls({ root, seed, ofStep, ofRead: key, isLast })
 }
 
@@ -319,7 +321,7 @@ export class Execution {
       ruleFor(kind, 'returned').record === 'result' ||
       (isFinished(kind) && this.#init.entered().entryOf(job.frame) !== undefined) ||
       // What it has done elsewhere goes by its position, so a rerun in another order has to find it [rerun-finds-first-call].
-      (kind !== 'plain' && hasUsedId) ||
+      (kind !== 'plain' && kind !== 'patient' && hasUsedId) ||
       this.#init.log.absence === 'provisional'
     )
       return this.#commit(job, outcome, taskQueue.changes)
@@ -565,7 +567,15 @@ export class Execution {
     const { jobs, services } = this.#init
     const { id, actor, method } = job.frame
     const [outcome, error] = job.calls?.threw(thrown) ?? ['threw', thrown]
-    if (outcome === 'ambiguous') return [outcome, error]
+    // Only its app can repeat a plain call, and that learns more from the error itself.
+    if (outcome === 'ambiguous') return [outcome, this.#kindOf(job) === 'plain' ? thrown : error]
+    // A call that always takes too long would hold back the undoing of its caller for ever.
+    if (
+      outcome === 'unanswered' &&
+      isFromTaskQueue(id) &&
+      services.clock.wall() > job.frame.seed.at + FINISH_MS
+    )
+      return ['overran', error]
     if (services.clock.now() < job.deadline && !job.cancellation.isCancelled)
       return [outcome === 'threw' && jobs.awaited(job) === undefined ? 'unheard' : outcome, error]
     if (isFromTaskQueue(id)) return ['overran', error]
