@@ -4,6 +4,7 @@
 import { calls } from './cases/calls.ts'
 import { type DayOptions, day } from './cases/day.ts'
 import { durable } from './cases/durable.ts'
+import { far } from './cases/far.ts'
 import { gateway } from './cases/gateway.ts'
 import { idle, memory } from './cases/idle.ts'
 import { indexes } from './cases/indexes.ts'
@@ -53,5 +54,6 @@ export const allCases = (dayOptions: DayOptions): readonly Case[] => [
   peersCalls,
   peersDurable,
   peersRecovery,
+  far,
   day(dayOptions),
 ]

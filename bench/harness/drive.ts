@@ -92,5 +92,11 @@ export async function paced(
   }
 }
 
+/** A closed loop, or a fixed rate. */
+export type Load = Plan | (Omit<Plan, 'inFlight'> & { readonly perSecond: number })
+
+export const offer = (call: (n: number) => Promise<unknown>, load: Load): Promise<Measured> =>
+  'perSecond' in load ? paced(call, load.perSecond, sleep(load.forMs)) : drive(call, load)
+
 /** Bytes that repeat only after 251, so that they compress badly and a shift is noticed. */
 export const payload = (bytes: number): Uint8Array => Uint8Array.from({ length: bytes }, (_, n) => n % 251)

@@ -6,11 +6,13 @@ import { type BlockAppended, createNode } from '../../node/index.ts'
 import { makeInstruments } from '../../node/ops/metrics/instruments.ts'
 import { measuredNodes } from '../../node/ops/metrics/offer.ts'
 import { PrometheusMeter } from '../../node/ops/metrics/prometheus.ts'
-import { drive, each, type Plan, payload } from '../harness/drive.ts'
+import { drive, each, type Load, offer, type Plan, payload } from '../harness/drive.ts'
 import { type Measured, measured } from '../harness/statistics.ts'
 import * as actors from './actors.ts'
 import { cellAt, seatedActors } from './seated-actors.ts'
 import * as shapedActors from './shaped-actors.ts'
+
+export { slowDisk } from '../../testnet/disk/slow.ts'
 
 const POLL_MS = 10
 
@@ -150,9 +152,9 @@ export async function remove({ type, names }: Pick<Target, 'type' | 'names'>): P
 export const head = (): string => running().status().head?.name ?? ''
 
 /** Calls the target's actors in turn, in a loop. */
-export function calls({ type, method, names, ...plan }: Target & Plan): Promise<Measured> {
+export function calls({ type, method, names, ...plan }: Target & Load): Promise<Measured> {
   const data = payload(plan.bytes)
-  return drive((n) => running().call(type, names[n % names.length]!, method, [data]), plan)
+  return offer((n) => running().call(type, names[n % names.length]!, method, [data]), plan)
 }
 
 /** Calls the actors and their methods in turn, in a loop, with the number of each call. Resolves with how many there were. */

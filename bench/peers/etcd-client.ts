@@ -2,7 +2,7 @@
 // encoded here, so that no client library affects the result.
 
 import { type ClientHttp2Session, connect as dial } from 'node:http2'
-import { drive, type Plan, payload } from '../harness/drive.ts'
+import { type Load, offer, payload } from '../harness/drive.ts'
 import type { Measured } from '../harness/statistics.ts'
 
 const HEADERS = {
@@ -71,8 +71,8 @@ export async function connect(port: number): Promise<void> {
   }
 }
 
-export function puts({ keys, ...plan }: Plan & { readonly keys: number }): Promise<Measured> {
+export function puts({ keys, ...plan }: Load & { readonly keys: number }): Promise<Measured> {
   const value = payload(plan.bytes)
   const messages = Array.from({ length: keys }, (_, n) => putRequest(Buffer.from(`bench/${n}`), value))
-  return drive((n) => put(messages[n % keys]!), plan)
+  return offer((n) => put(messages[n % keys]!), plan)
 }

@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import type { Bench } from '../harness/case.ts'
 import type { Subject } from '../harness/compare.ts'
-import type { Plan } from '../harness/drive.ts'
+import type { Load } from '../harness/drive.ts'
 import { Worker } from '../harness/worker.ts'
 import { Foreign, reservePorts, versionOf } from './foreign.ts'
 
@@ -11,7 +11,17 @@ export const ETCD_HOW = 'Debian: apt-get install etcd-server'
 
 export interface Etcd {
   readonly version: string
-  put(plan: Plan, keys: number): Subject
+  put(plan: Load, keys: number): Subject
+  /** From now on, puts go to the leader instead of the first member. */
+  callLeader(): Promise<void>
+}
+
+/** Slows the links and the disks of the members. */
+interface Distance {
+  /** Resolves with the port through which the others reach that one. */
+  proxy(port: number): Promise<number>
+  /** The command that runs etcd. */
+  readonly wrapper: readonly string[]
 }
 
 interface EtcdCluster {
@@ -22,21 +32,25 @@ interface EtcdCluster {
   start(member: number): Foreign
 }
 
+const url = (port: number | undefined): string => `http://127.0.0.1:${port}`
+
 /** Undefined if etcd is not installed. */
-export async function etcdCluster(bench: Bench): Promise<EtcdCluster | undefined> {
+export async function etcdCluster(bench: Bench, distance?: Distance): Promise<EtcdCluster | undefined> {
   const version = versionOf('etcd', ['--version'])
   if (version === undefined) return undefined
   const directory = bench.directory()
   const names = ['a', 'b', 'c']
   const [clients, peers] = [await reservePorts(bench, names.length), await reservePorts(bench, names.length)]
-  const url = (port: number | undefined): string => `http://127.0.0.1:${port}`
+  const advertised = distance ? await Promise.all(peers.map(distance.proxy)) : peers
+  const [command, ...before] = [...(distance?.wrapper ?? []), 'etcd']
   const start = (n: number): Foreign => {
     const name = names[n]!
-    const member = Foreign.start(bench, 'etcd', [
+    const member = Foreign.start(bench, command, [
+      ...before,
       ...['--name', name, '--data-dir', join(directory, name), '--logger', 'zap', '--log-level', 'error'],
       ...['--listen-client-urls', url(clients[n]), '--advertise-client-urls', url(clients[n])],
-      ...['--listen-peer-urls', url(peers[n]), '--initial-advertise-peer-urls', url(peers[n])],
-      ...['--initial-cluster', names.map((each, m) => `${each}=${url(peers[m])}`).join(',')],
+      ...['--listen-peer-urls', url(peers[n]), '--initial-advertise-peer-urls', url(advertised[n])],
+      ...['--initial-cluster', names.map((each, m) => `${each}=${url(advertised[m])}`).join(',')],
     ])
     bench.teardown(() => member.stop('SIGKILL'))
     return member
@@ -44,8 +58,8 @@ export async function etcdCluster(bench: Bench): Promise<EtcdCluster | undefined
   return { version, ports: clients, start }
 }
 
-export async function startEtcd(bench: Bench): Promise<Etcd | undefined> {
-  const cluster = await etcdCluster(bench)
+export async function startEtcd(bench: Bench, distance?: Distance): Promise<Etcd | undefined> {
+  const cluster = await etcdCluster(bench, distance)
   if (cluster === undefined) return undefined
   const { version, ports } = cluster
   const servers = ports.map((_, n) => cluster.start(n))
@@ -56,6 +70,13 @@ export async function startEtcd(bench: Bench): Promise<Etcd | undefined> {
   await client.run('connect', ports[0]!)
   return {
     version,
+    async callLeader() {
+      for (const port of ports) {
+        const metrics = await (await fetch(`${url(port)}/metrics`)).text()
+        if (metrics.includes('\netcd_server_is_leader 1')) return client.run('connect', port)
+      }
+      throw new Error('etcd has no leader')
+    },
     put: (plan, keys) => ({
       name: 'etcd put',
       measure: () => client.run('puts', { ...plan, keys }),

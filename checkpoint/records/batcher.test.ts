@@ -107,7 +107,7 @@ describe('batcher', () => {
     },
   )
 
-  /** A block with that many changes was acknowledged after `tripMs`, and one more change has waited for it. */
+  /** A block with that many changes was acknowledged after `tripMs`, and one more change has come since. */
   async function afterBlock(changes: number, tripMs: number, bytes = 10) {
     const [journal, clock] = [new FakeJournal('J'), new FakeClock()]
     const batcher = make([journal], [], clock)
@@ -116,20 +116,21 @@ describe('batcher', () => {
     }
     change(changes)
     await clock.pass(tripMs)
-    change(1)
     journal.acknowledge()
+    await settle()
+    change(1)
     await settle()
     return { batcher, clock, change, sizes: () => journal.blocks.map((block) => names(block).length) }
   }
 
   test('[linger-after-full-batch]: after a crowded block, the next one waits until most of its callers are back', async () => {
     const { clock, change, sizes } = await afterBlock(20, 4)
-    change(14)
+    change(13)
     await clock.pass(1)
     expect(sizes()).toEqual([20])
     change(1)
     await settle()
-    expect(sizes()).toEqual([20, 16])
+    expect(sizes()).toEqual([20, 15])
     expect(clock.timers.size).toBe(0)
   })
 
@@ -163,6 +164,43 @@ describe('batcher', () => {
     const { batcher, clock } = await afterBlock(20, 4)
     batcher.stop()
     expect(clock.timers.size).toBe(0)
+  })
+
+  test.each([
+    { changes: 1, gapMs: 4 },
+    { changes: 256, gapMs: 30 },
+  ])(
+    '[paced-pipeline]: behind $changes changes, the next block leaves after $gapMs ms',
+    async ({ changes, gapMs }) => {
+      const [journal, clock] = [new FakeJournal('J'), new FakeClock()]
+      const batcher = make([journal], [], clock)
+      for (let n = 0; n < changes; n++) batcher.mark(new Source(`s${n}`).add(10))
+      await settle()
+      batcher.mark(new Source('a').add(10))
+      await clock.pass(gapMs - 1)
+      batcher.mark(new Source('b').add(10))
+      await clock.pass(1)
+      expect(journal.blocks.slice(1).map(names)).toEqual([['a1', 'b1']])
+      batcher.mark(new Source('c').add(10))
+      batcher.stop()
+      expect(clock.timers.size).toBe(0)
+    },
+  )
+
+  test.each([
+    { bytes: 10, blocks: 32 },
+    { bytes: 100_000, blocks: 4 },
+  ])('[paced-pipeline]: silent replicas get $blocks blocks of $bytes bytes', async ({ bytes, blocks }) => {
+    const [journal, clock] = [new FakeJournal('J'), new FakeClock()]
+    const batcher = make([journal], [], clock)
+    for (let n = 0; n < 40; n++) {
+      batcher.mark(new Source(`s${n}`).add(bytes))
+      await clock.pass(100)
+    }
+    expect(journal.blocks).toHaveLength(blocks)
+    journal.acknowledge()
+    await settle()
+    expect(journal.blocks).toHaveLength(blocks + 1)
   })
 
   test('while a block is in flight the next one fills, with many actors', async () => {

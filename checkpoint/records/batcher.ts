@@ -1,6 +1,9 @@
-// Group commit: puts the records of many actors into one block. While one block is in flight, the next one fills. So
-// batches grow with the load, and a single record never waits for others. A second block in flight would hide the round
-// trip but make both smaller, and most of a block's cost does not depend on its size.
+// Group commit with pipelining: puts the records of many actors into one block, and has several blocks in flight.
+//
+// Most of a block's cost does not depend on its size, so batches should grow with the load. But with replicas that are 40 ms
+// away, a change that waited for the block before it would take two round trips. So the next block fills only for as long
+// as processors may be busy with those in flight: about 4 ms behind one change, and 30 ms behind 256. Near replicas
+// have answered by then, and get one large block at a time. Far ones get a block every few milliseconds.
 //
 // - [take-records-late] Records are taken from an actor only when their block is formed, for the journal of that block.
 //   An actor's first record in a journal is unlike the others, and the journal may have rolled since the change was made.
@@ -8,6 +11,8 @@
 //   a record are next to each other. Otherwise a large state is put together wrongly.
 // - [stop-after-failed-append] After a failed append nothing more is written: the outcome of the blocks in flight is
 //   unknown, and later records depend on them. Otherwise a record builds on one that may be lost.
+// - [paced-pipeline] A block leaves at once if none is in flight, or if it is full. Any other keeps a gap to the one before
+//   it, which grows with the work in flight. Blocks and bytes in flight are limited.
 // - [linger-after-full-batch] After a block with many changes, the next one lingers for the callers that were just
 //   answered. Otherwise callers would split into two groups that take turns, with twice as many blocks.
 // - [large-copies-yield] Snapshots of large unchanged states alternate with all other records. After a loss there can be
@@ -55,7 +60,11 @@ export interface BatcherOptions {
   }
 }
 
-/** Limit on blocks in flight if they are full anyway: two hide the round trip. */
+/** The gap between two blocks, and what each block and change in flight adds: about their processor time at three peers. */
+const GAP_MS = { least: 3, perBlock: 0.5, perChange: 0.1 }
+/** With those gaps, this many blocks span 350 ms. If no answer has come by then, more would only queue. */
+const MOST_BLOCKS = 32
+/** Limit on bytes in flight, in full blocks. A call waits behind them on the link and on the disk. */
 const MOST_FULL_BLOCKS = 2
 /** After a block with this many changes, the next one lingers [linger-after-full-batch]. */
 const CROWD = 8
@@ -77,18 +86,27 @@ interface Piece {
   readonly done?: Flushed
 }
 
+/** What is in flight in one journal. */
+interface Flight {
+  readonly journal: BlockLog
+  blocks: number
+  bytes: number
+  changes: number
+  lastSentAt: number
+}
+
 export class Batcher {
   readonly #options: Required<BatcherOptions>
   readonly #dirty = new Set<RecordSource>()
   /** Parts of a record that did not fit into the last block. They go first, and into the same journal. */
   #rest: Piece[] = []
   #restJournal: BlockLog | undefined
-  /** The current journal, with its blocks and bytes in flight. Those of a rolled journal do not count. */
-  #current: BlockLog | undefined
-  #inFlight = 0
+  /** That of the newest journal. Once that has rolled, nothing waits for it. */
+  #flight: Flight | undefined
+  /** Runs while the next block keeps its gap [paced-pipeline]. */
+  #gap: { cancel(): void } | undefined
   #forming = false
   #dead = false
-  #backlog = 0
   /** Changes since the last block was formed. */
   #changes = 0
   /** The last source was no large copy [large-copies-yield]. */
@@ -102,7 +120,7 @@ export class Batcher {
 
   /** Bytes that are not acknowledged yet, for back-pressure. */
   get backlogBytes(): number {
-    return this.#backlog
+    return this.#flight?.bytes ?? 0
   }
 
   /** The source has another change to write. */
@@ -115,6 +133,7 @@ export class Batcher {
 
   /** The journal has rolled. Waiting records go into the next one, whatever becomes of the blocks in flight in the old one. */
   rolled(): void {
+    this.#endGap()
     this.#schedule()
   }
 
@@ -123,15 +142,39 @@ export class Batcher {
     this.#dirty.clear()
     this.#rest = []
     this.#endDelay()
+    this.#endGap()
   }
 
   #schedule(): void {
-    const most = this.#rest.length > 0 ? MOST_FULL_BLOCKS : 1
-    const full = this.#inFlight >= most && this.#current?.rolled !== true
-    if (this.#forming || this.#dead || full || this.#delay !== undefined) return
+    if (this.#forming || this.#dead || this.#delay !== undefined || this.#gap !== undefined) return
     if (this.#dirty.size === 0 && this.#rest.length === 0) return
-    this.#forming = true
-    void this.#form()
+    const waitMs = this.#waitMs()
+    // A timer cannot wait for less than a millisecond.
+    if (waitMs < 1) {
+      this.#forming = true
+      void this.#form()
+    } else if (Number.isFinite(waitMs))
+      this.#gap = this.#options.clock.setTimer(waitMs, () => {
+        this.#endGap()
+        this.#schedule()
+      })
+  }
+
+  /** How long the next block has to wait, unless an acknowledgement comes first [paced-pipeline]. */
+  #waitMs(): number {
+    const flight = this.#flight
+    if (flight === undefined || flight.blocks === 0 || flight.journal.rolled) return 0
+    const { clock, blockBytes } = this.#options
+    const { blocks, bytes, changes, lastSentAt } = flight
+    const fullBlocks = Math.min(blocks, Math.round(bytes / blockBytes)) // A large record makes a larger block.
+    if (blocks >= MOST_BLOCKS || fullBlocks >= MOST_FULL_BLOCKS) return Number.POSITIVE_INFINITY
+    if (this.#rest.length > 0) return 0
+    return lastSentAt + GAP_MS.least + blocks * GAP_MS.perBlock + changes * GAP_MS.perChange - clock.now()
+  }
+
+  #endGap(): void {
+    this.#gap?.cancel()
+    this.#gap = undefined
   }
 
   /** [linger-after-full-batch]. A timer cannot wait for less than a millisecond. */
@@ -185,17 +228,17 @@ export class Batcher {
     this.#changes = 0
     const pieces = this.#gather(journal)
     if (pieces.length === 0) return
-    if (this.#current !== journal) {
-      this.#current = journal
-      this.#inFlight = 0
-      this.#backlog = 0
-    }
     const bytes = pieces.reduce((sum, piece) => sum + piece.part.bytes.length, 0)
-    this.#inFlight++
-    this.#backlog += bytes
     const parts = pieces.map((piece) => piece.part)
     const block = encodeBlock(parts, Math.round(clock.wall()))
     const since = clock.now()
+    if (this.#flight?.journal !== journal)
+      this.#flight = { journal, blocks: 0, bytes: 0, changes: 0, lastSentAt: since }
+    const flight = this.#flight
+    flight.blocks++
+    flight.bytes += bytes
+    flight.changes += changes
+    flight.lastSentAt = since
     const { part } = pieces[0]! // a part of a large record fills its block
     const room = pieces.reduce(
       (most, { done }) => Math.max(most, done?.source.room ?? 0),
@@ -203,10 +246,10 @@ export class Batcher {
     )
     journal.append(block, room, parts).then(
       (index) => {
-        if (this.#current === journal) {
-          this.#inFlight--
-          this.#backlog -= bytes
-        }
+        flight.blocks--
+        flight.bytes -= bytes
+        flight.changes -= changes
+        this.#endGap()
         if (this.#dead) return
         // Lingering gains little for a large block, whose cost is mostly its bytes.
         if (bytes < blockBytes / 2) this.#awaitCallers(changes, clock.now() - since)

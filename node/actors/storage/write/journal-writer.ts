@@ -209,7 +209,7 @@ export class JournalWriter {
       get rolled() {
         return journal.rolled
       },
-      append: (...block) => this.#append(journal, written, ...block),
+      append: (...block) => this.#pause.pass(() => this.#append(journal, written, ...block)),
       acknowledged: 0,
       underWay: 0,
       ofType: new Map(),
@@ -226,7 +226,6 @@ export class JournalWriter {
     parts: readonly RecordPart[],
   ): Promise<number> {
     const { clock, mesh } = this.#init
-    if (this.#pause.isOn) await this.#pause.over()
     this.deletions.note(parts)
     written.underWay++
     const bytes = block.length

@@ -1,26 +1,26 @@
-// A barrier that releases its waiters in FIFO order.
+// Holds work back, and later begins it in the order of its arrival.
 
 export class Pause {
-  #on: PromiseWithResolvers<void> | undefined
-  #waiting = 0
+  #waiting: (() => void)[] | undefined
 
-  /** True until all waiters have continued, so that no newcomer overtakes them. */
   get isOn(): boolean {
-    return this.#on !== undefined || this.#waiting > 0
+    return this.#waiting !== undefined
   }
 
   begin(): void {
-    this.#on ??= Promise.withResolvers()
+    this.#waiting ??= []
   }
 
+  /** All waiting work begins before this returns, so no newcomer overtakes it. */
   end(): void {
-    this.#on?.resolve()
-    this.#on = undefined
+    const waiting = this.#waiting ?? []
+    this.#waiting = undefined
+    for (const begin of waiting) begin()
   }
 
-  async over(): Promise<void> {
-    this.#waiting++
-    await this.#on?.promise
-    this.#waiting--
+  /** Begins the work at once, or at the end of the pause. */
+  pass<Result>(work: () => Promise<Result>): Promise<Result> {
+    const waiting = this.#waiting
+    return waiting ? new Promise((resolve) => waiting.push(() => resolve(work()))) : work()
   }
 }
