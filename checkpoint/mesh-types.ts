@@ -2,6 +2,7 @@
 
 export type { ActorKey, BootId, CallerId, LogKey, PeerId, StoreId } from '../mesh/ids.ts'
 export type {
+  Ancestor,
   Copied,
   HardStatePatch,
   LogHardState,

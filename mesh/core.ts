@@ -18,7 +18,7 @@ import { type BootId, type LogKey, type PeerId, peerOfBoot } from './ids.ts'
 import type { Input } from './input.ts'
 import { Journals } from './journals.ts'
 import { Leaving } from './leaving.ts'
-import type { DamagedCopy, LogHardState, Pointer, StoreHardState } from './log-types.ts'
+import type { Ancestor, DamagedCopy, LogHardState, Pointer, StoreHardState } from './log-types.ts'
 import { Damage } from './logs/damage.ts'
 import { KeptLogs, soundLength } from './logs/kept-logs.ts'
 import { Repairs } from './logs/repairs.ts'
@@ -97,7 +97,7 @@ export class MeshCore {
     })
     const env = new Env({ ...init, store: hardState.storeId, copied: hardState.copied, opinions: membership })
     const follower = new Follower(env, init.validatesRegistry)
-    const pointers = new PointerStore(env, hardState.pointer, (pointer, before) =>
+    const pointers = new PointerStore(env, hardState, (pointer, before) =>
       this.#leadership.moved(pointer, before),
     )
     if (hardState.pointer) follower.moveTo(hardState.pointer)
@@ -162,6 +162,9 @@ export class MeshCore {
   }
   get pointer(): Pointer | undefined {
     return this.#parts.pointers.current
+  }
+  get ancestors(): readonly Ancestor[] {
+    return this.#parts.pointers.ancestors.slice(0, this.pointer?.lineage.depth ?? 0)
   }
   get isHead(): boolean {
     return this.#leadership.isHead
@@ -370,6 +373,9 @@ export class MeshCore {
         // The voter may have missed the pointer.
         this.#parts.pointers.sendTo(from)
         return this.#founding?.heard(from, message)
+      case 'fetchAncestors':
+      case 'ancestors':
+        return this.#divergence.handle(from, message)
       case 'follow':
         return this.#parts.follower.serve(from, message)
       case 'done':

@@ -10,9 +10,10 @@
 //   After its start, it first listens for a head. A head answers such a pointer with a new term, so that
 //   [follow-own-history] refuses it from then on.
 
+import { AncestorFetches } from './ancestor-fetches.ts'
 import { generationOf } from './generation.ts'
 import type { BootId, PeerId } from './ids.ts'
-import { authorsSince, continued, MAX_ANCESTORS } from './lineage.ts'
+import { authorsSince, continued } from './lineage.ts'
 import type { Pointer } from './log-types.ts'
 import { soundLength } from './logs/kept-logs.ts'
 import { type MeshMessage, pointerIn } from './messages.ts'
@@ -20,7 +21,7 @@ import type { Parts } from './parts.ts'
 import { majority } from './quorum.ts'
 import { SLOWEST_STEP } from './settings.ts'
 
-/** A pointer that is neither followed nor refused yet [head-outranks-rescue]. */
+/** A pointer that is neither followed nor refused yet: it lacks ancestors, or [head-outranks-rescue]. */
 interface Doubt {
   readonly from: PeerId
   readonly boot: BootId
@@ -29,6 +30,8 @@ interface Doubt {
 
 const JOIN_AGAIN = 'stop the node, move its data directory away, and join again'
 const CHOOSE = `The two can't be merged, so decide which one to keep. On each peer of the other, ${JOIN_AGAIN}`
+const OLD_COPIES = 'one side was started from old copies of data directories'
+const forked = (cause: string): string => `follows another history of this mesh: ${cause}. ${CHOOSE}`
 const REFUSED =
   'refuses the history of the mesh that this peer follows. "mesh status" there says why, and what to do'
 
@@ -37,11 +40,13 @@ export class Divergence {
   readonly #hearsHead: () => boolean
   readonly #peers = new Map<PeerId, string>()
   readonly #doubts = new Map<PeerId, Doubt>()
+  readonly #fetches: AncestorFetches
   #listensUntil = 0
 
   constructor(parts: Parts, hearsHead: () => boolean) {
     this.#parts = parts
     this.#hearsHead = hearsHead
+    this.#fetches = new AncestorFetches(parts.env, parts.pointers)
   }
 
   /** The peers that are refused at present, each with the reason in words. */
@@ -55,8 +60,12 @@ export class Divergence {
   ignores(peer: PeerId): boolean {
     return this.#peers.has(peer) || this.#doubts.has(peer)
   }
+  /** With a head, a pointer counts only once it has its ancestors. A silent sender would cause term after term. */
   get hasDoubts(): boolean {
-    return this.#doubts.size > 0
+    const { pointers } = this.#parts
+    return [...this.#doubts.values()].some(
+      ({ pointer }) => !pointers.lacksAncestorsOf(pointer) || !this.#hearsHead(),
+    )
   }
   get isListening(): boolean {
     return this.#parts.env.now < this.#listensUntil
@@ -72,14 +81,23 @@ export class Divergence {
   connected(peer: PeerId): void {
     this.#peers.delete(peer)
     this.#doubts.delete(peer)
+    this.#fetches.forget(peer)
   }
 
-  /** Redelivers each pointer that is in doubt. */
+  /** Redelivers each pointer that is in doubt, with the ancestors that were fetched for it. */
   reconsider(receive: (from: PeerId, boot: BootId, message: MeshMessage) => void): void {
     for (const { from, boot, pointer } of [...this.#doubts.values()]) {
       this.#doubts.delete(from)
-      receive(from, boot, { kind: 'pointer', pointer })
+      const isShort = this.#parts.pointers.lacksAncestorsOf(pointer)
+      const completed = isShort ? this.#fetches.complete(from, pointer) : pointer
+      if (completed === 'forked') this.#refuse(from, 'FORKED', forked(OLD_COPIES))
+      else receive(from, boot, { kind: 'pointer', pointer: completed })
+      if (!this.#doubts.has(from)) this.#fetches.forget(from)
     }
+  }
+
+  handle(from: PeerId, message: MeshMessage & { kind: 'fetchAncestors' | 'ancestors' }): void {
+    this.#fetches.handle(from, message)
   }
 
   /** True if the message must be ignored, because of its pointer or an earlier one of its sender. */
@@ -88,46 +106,45 @@ export class Divergence {
     if (pointer && !this.#peers.has(from))
       this.#judge({ from, boot, pointer }, message.kind === 'pointer' && message.diverged)
     // Probes continue while a pointer is in doubt. Otherwise a rescue would give up this peer's replicas.
-    return 'facts' in message ? this.has(from) : this.ignores(from)
+    return 'facts' in message || message.kind === 'ancestors' ? this.has(from) : this.ignores(from)
   }
 
   #judge(told: Doubt, isRefused = false): void {
-    const { env, pointers } = this.#parts
+    const { pointers } = this.#parts
     const { from, pointer } = told
     const known = pointers.newest
-    if (!known) return
-    const objection = this.#objection(pointer, known) ?? (isRefused ? REFUSED : undefined)
     this.#doubts.set(from, told) // So that #hasHead does not count the sender.
-    if (objection !== undefined || !this.#isDoubtful(pointer, known)) this.#doubts.delete(from)
-    if (objection === undefined) return
+    const objection = known && (this.#objection(pointer, known) ?? (isRefused ? REFUSED : undefined))
+    if (objection !== undefined)
+      this.#refuse(from, pointer.meshId === known?.meshId ? 'FORKED' : 'OTHER_MESH', objection)
+    else if (!pointers.lacksAncestorsOf(pointer) && !(known && this.#isDoubtful(pointer, known)))
+      this.#doubts.delete(from)
+  }
+
+  #refuse(from: PeerId, code: 'FORKED' | 'OTHER_MESH', objection: string): void {
+    const { env, pointers } = this.#parts
     const text = `${from} ${objection}`
+    this.#doubts.delete(from)
     this.#peers.set(from, text)
-    env.event({ kind: 'warning', code: pointer.meshId === known.meshId ? 'FORKED' : 'OTHER_MESH', text })
+    env.event({ kind: 'warning', code, text })
     // So the other side refuses this peer too, whichever of them found out first.
     if (pointers.current) env.send(from, { kind: 'pointer', pointer: pointers.current, diverged: true })
   }
 
   #objection(pointer: Pointer, known: Pointer): string | undefined {
-    const { door, store } = this.#parts.env
+    const { door } = this.#parts.env
+    const { ancestors } = this.#parts.pointers
     if (pointer.meshId !== known.meshId)
       return `belongs to another mesh (${pointer.meshId.slice(0, 8)}, here ${known.meshId.slice(0, 8)}) and is ignored`
     const isNewer = pointer.term > known.term
     const expelled = isNewer && authorsSince(pointer, known.term).find((peer) => door.isExpelled(peer)) // [no-expelled-history]
     if (expelled)
       return `follows a history of this mesh that ${expelled} has continued after it was expelled. On the peer that follows it, ${JOIN_AGAIN}`
-    const length = continued(pointer, known)
-    if (length === 'too-far') {
-      const hasStake = this.#hasHead(known) || known.replicas.some((replica) => replica.store === store)
-      return isNewer && hasStake
-        ? `is more than ${MAX_ANCESTORS} terms ahead, so nothing shows that it has this peer's history. If this peer was away for long, ${JOIN_AGAIN}. Otherwise do that on the other one`
-        : undefined
-    }
+    const length = continued(pointer, { ...known, lineage: { ...known.lineage, ancestors } })
+    if (length === 'too-far') return undefined // It stays in doubt until its ancestors are here.
     const isRescued = pointer.rescues.at(-1) !== known.rescues.at(-1)
     if (length !== 'forked' && (!isNewer || length >= this.#committed(known, isRescued))) return undefined // [follow-own-history]
-    const cause = isRescued
-      ? 'one side was rescued without what the other has'
-      : 'one side was started from old copies of data directories'
-    return `follows another history of this mesh: ${cause}. ${CHOOSE}`
+    return forked(isRescued ? 'one side was rescued without what the other has' : OLD_COPIES)
   }
 
   /**

@@ -2,6 +2,7 @@
 // implements it.
 
 import { type PeerId, peerOfBoot } from './ids.ts'
+import { asSigned } from './lineage.ts'
 import type { Successor } from './log-types.ts'
 import { isExpelled, roleIn } from './registry/access.ts'
 import type { Role } from './registry/roles.ts'
@@ -17,7 +18,7 @@ export interface Door {
   sign(text: string): string
   isSignedBy(peer: PeerId, text: string, signature: string): boolean
   /** The next link in a chain of hashes. */
-  digest(before: string, block: Uint8Array): string
+  digest(before: string, next: Uint8Array | string): string
 }
 
 /** For peers in one process, which have no keys. The registry alone gives the roles. */
@@ -47,4 +48,4 @@ export const isSigned = (door: Door, successor: Successor): boolean =>
   door.isSignedBy(peerOfBoot(successor.writer), textOf(successor), successor.signature ?? '')
 
 const textOf = ({ term, writer, key, replicas, parent, lineage }: Successor): string =>
-  `writes ${JSON.stringify([term, writer, key, replicas.map(({ peer, store }) => [peer, store]), parent?.key, parent?.length, parent?.hash, lineage.depth, lineage.ancestors, lineage.authors])}`
+  `writes ${JSON.stringify([term, writer, key, replicas.map(({ peer, store }) => [peer, store]), parent?.key, parent?.length, parent?.hash, lineage.depth, lineage.earlier, asSigned(lineage).ancestors, lineage.authors])}`

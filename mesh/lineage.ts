@@ -2,10 +2,12 @@
 // data directories begin terms of their own, and may begin more of them than the mesh.
 
 import { type LogKey, type PeerId, peerOfBoot } from './ids.ts'
-import type { Lineage, Pointer, Successor } from './log-types.ts'
+import type { Ancestor, Lineage, Pointer, Successor } from './log-types.ts'
 
-/** The pointer is sent on each new link, and 500 ancestors take 8 KB. At ten terms a day, they cover 50 days. */
-export const MAX_ANCESTORS = 500
+/** A pointer is sent often, so it names only enough ancestors for a few deployments. ancestor-fetches.ts gets the others. */
+export const NAMED_ANCESTORS = 32
+/** 16 KB in one message, and a few milliseconds for their digest. */
+export const ANCESTORS_PER_PAGE = 1024
 /** Only the last writers matter: an honest peer that continues a false history names the one before it. */
 export const MAX_AUTHORS = 16
 
@@ -13,14 +15,37 @@ export const MAX_AUTHORS = 16
 const markOf = (key: LogKey): string => key.slice(0, 12)
 
 /** The lineage of a mesh's first log. */
-export const NO_ANCESTORS: Lineage = { depth: 0, ancestors: [], authors: [] }
+export const NO_ANCESTORS: Lineage = { depth: 0, earlier: '', ancestors: [], authors: [] }
+
+/** The depth of the oldest ancestor that it names. */
+export const firstNamed = ({ depth, ancestors }: Lineage): number => depth - ancestors.length
+
+/** The lineage as its writer has signed it, without fetched ancestors. */
+export const asSigned = (lineage: Lineage): Lineage => ({
+  ...lineage,
+  ancestors: lineage.ancestors.slice(-NAMED_ANCESTORS),
+})
+
+interface Hasher {
+  digest(before: string, next: string): string
+}
+
+/** Continues a chain of hashes. */
+export const digestWith = (hasher: Hasher, digest: string, ancestors: readonly Ancestor[]): string =>
+  ancestors.reduce((before, ancestor) => hasher.digest(before, JSON.stringify(ancestor)), digest)
 
 /** The lineage of a log that continues the first `length` blocks of this one. */
-export function lineageAfter({ lineage, key, term, writer }: Successor, length: number): Lineage {
+export function lineageAfter(
+  hasher: Hasher,
+  { lineage, key, term, writer }: Successor,
+  length: number,
+): Lineage {
   const peer = peerOfBoot(writer)
+  const ancestors = [...lineage.ancestors, [markOf(key), length] as const]
   return {
     depth: lineage.depth + 1,
-    ancestors: [[markOf(key), length] as const, ...lineage.ancestors].slice(0, MAX_ANCESTORS),
+    earlier: digestWith(hasher, lineage.earlier, ancestors.slice(0, -NAMED_ANCESTORS)),
+    ancestors: ancestors.slice(-NAMED_ANCESTORS),
     authors: [[peer, term] as const, ...lineage.authors.filter(([each]) => each !== peer)].slice(
       0,
       MAX_AUTHORS,
@@ -30,16 +55,16 @@ export function lineageAfter({ lineage, key, term, writer }: Successor, length: 
 
 /**
  * How many blocks of the log with the lower term the other one continues. `forked`: it does not descend from that log.
- * `too-far`: its lineage does not reach back so far.
+ * `too-far`: its lineage does not reach back so far, and has to be completed first.
  */
 export function continued(a: Pointer, b: Pointer): number | 'forked' | 'too-far' {
   const [older, newer] = a.term < b.term ? [a, b] : [b, a]
   if (a.meshId !== b.meshId || older.rescues.some((key, index) => newer.rescues[index] !== key))
     return 'forked'
   if (a.term === b.term) return a.key === b.key ? Number.POSITIVE_INFINITY : 'forked'
-  const distance = newer.lineage.depth - older.lineage.depth
-  if (distance > MAX_ANCESTORS) return 'too-far'
-  const ancestor = newer.lineage.ancestors[distance - 1]
+  const index = older.lineage.depth - firstNamed(newer.lineage)
+  if (index < 0) return 'too-far'
+  const ancestor = newer.lineage.ancestors[index]
   return ancestor?.[0] === markOf(older.key) ? ancestor[1] : 'forked'
 }
 

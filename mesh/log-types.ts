@@ -17,12 +17,17 @@ export interface Ballot {
   readonly boot: BootId
 }
 
+/** An earlier registry log: its key's prefix, and how many of its blocks the successor took over. */
+export type Ancestor = readonly [mark: string, length: number]
+
 /** What a registry log descends from, also across rescues (lineage.ts). */
 export interface Lineage {
   /** The number of logs before it. */
   readonly depth: number
-  /** The latest ancestors, newest first: each key's prefix, and how many of its blocks the successor took over. */
-  readonly ancestors: readonly (readonly [mark: string, length: number])[]
+  /** The digest of all ancestors but the latest. */
+  readonly earlier: string
+  /** The latest ancestors, oldest first. */
+  readonly ancestors: readonly Ancestor[]
   /** The last peers that wrote them, newest first, each with its last term. */
   readonly authors: readonly (readonly [peer: PeerId, term: number])[]
 }
@@ -106,6 +111,8 @@ export interface StoreHardState {
   readonly stopped?: BootId
   readonly vote?: Vote
   readonly pointer?: Pointer
+  /** All ancestors of the pointer, oldest first. */
+  readonly ancestors?: readonly Ancestor[]
   readonly logs: Readonly<Record<LogKey, LogHardState>>
   /**
    * Journals with a lower opening order and no hard state here were retired, and their names forgotten
@@ -134,6 +141,8 @@ export interface HardStatePatch {
   readonly stopped?: BootId
   readonly vote?: Vote
   readonly pointer?: Pointer
+  /** These are appended to the stored ones. */
+  readonly ancestors?: readonly Ancestor[]
   readonly logs?: Readonly<Record<LogKey, LogHardState | null>>
   readonly journalLowWaterMark?: number
   readonly peers?: Readonly<Record<PeerId, readonly string[]>>

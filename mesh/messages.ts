@@ -2,7 +2,7 @@
 // actors are not here: they travel beside the protocol and never change it.
 
 import type { ActorKey, BootId, LogKey, PeerId, StoreId } from './ids.ts'
-import type { Ballot, LogClass, Pointer, Successor, Vote } from './log-types.ts'
+import type { Ancestor, Ballot, LogClass, Pointer, Successor, Vote } from './log-types.ts'
 import type { MembershipMessage } from './membership/types.ts'
 import type { CommandResult, IssuedCommand } from './registry/types.ts'
 
@@ -136,6 +136,10 @@ export type RegistryMessage =
   | ({ readonly kind: 'vote'; readonly store: StoreId } & Vote)
   /** `diverged`: the sender refuses the receiver's history, which the two pointers alone may not show. */
   | { readonly kind: 'pointer'; readonly pointer: Pointer; readonly diverged?: true }
+  /** Asks for the ancestors of the receiver's pointer with depths `from` ≤ depth < `upTo`. */
+  | { readonly kind: 'fetchAncestors'; readonly from: number; readonly upTo: number }
+  /** The first page of them, oldest first. */
+  | { readonly kind: 'ancestors'; readonly from: number; readonly ancestors: readonly Ancestor[] }
   /** Committed blocks of the registry log from its writer or any follower; empty as a heartbeat. */
   | {
       readonly kind: 'records'
@@ -201,6 +205,8 @@ const RELAYABLE = [
   'fetch',
   'fetched',
   'pointer',
+  'fetchAncestors',
+  'ancestors',
   'cmd',
   'done',
   'roll',

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
 import { PointerStore } from './pointer.ts'
-import { Bench, pointerAfter, pointerOf } from './test-support/role.ts'
+import { Bench, pointerAfter, pointerOf, storedAs } from './test-support/role.ts'
 
 test('[pointer-never-goes-back]: the pointer only moves forward, and to a descendant', () => {
   const bench = new Bench('a', [])
   const stored = pointerOf('a', ['a'])
-  const pointers = new PointerStore(bench.env, stored, () => {})
+  const pointers = new PointerStore(bench.env, storedAs(stored), () => {})
   const next = pointerAfter(stored)
   const forked = pointerAfter(pointerAfter(next, 'other'))
   const terms = [stored, pointerAfter(next), next, forked].map((pointer) => {

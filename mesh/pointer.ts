@@ -3,12 +3,14 @@
 //
 // - [pointer-follows-lineage] It moves only to a descendant. Two histories that have forked make two meshes, which are
 //   never merged (ADR 0048).
+// - [store-knows-all-ancestors] It is stored together with all its ancestors. So any peer can show one that was away, for
+//   however long, that the mesh continues its history.
 
 import type { Env } from './env.ts'
 import type { PeerId } from './ids.ts'
 import { invariant } from './invariant.ts'
-import { continued } from './lineage.ts'
-import type { Pointer } from './log-types.ts'
+import { asSigned, continued, firstNamed } from './lineage.ts'
+import type { Ancestor, Pointer, StoreHardState } from './log-types.ts'
 
 /** Positive if `a` is newer than `b`. Both must belong to one lineage. */
 export function comparePointers(a: Pointer, b: Pointer | undefined): number {
@@ -19,16 +21,22 @@ export class PointerStore {
   readonly #env: Env
   readonly #changed: (pointer: Pointer, before: Pointer | undefined) => void
   #current: Pointer | undefined
+  #ancestors: readonly Ancestor[]
   /** The newest pointer that is being written, and the callbacks that wait for it. */
   #writing: { pointer: Pointer; waiting: (() => void)[] } | undefined
 
   constructor(
     env: Env,
-    stored: Pointer | undefined,
+    stored: Pick<StoreHardState, 'pointer' | 'ancestors'>,
     changed: (pointer: Pointer, before: Pointer | undefined) => void,
   ) {
     this.#env = env
-    this.#current = stored
+    this.#current = stored.pointer
+    this.#ancestors = stored.ancestors ?? []
+    invariant(
+      this.#ancestors.length === (stored.pointer?.lineage.depth ?? 0),
+      'a pointer is stored with its ancestors',
+    )
     this.#changed = changed
   }
 
@@ -52,6 +60,16 @@ export class PointerStore {
     return this.#writing?.pointer ?? this.#current
   }
 
+  /** All ancestors of the newest pointer, oldest first. */
+  get ancestors(): readonly Ancestor[] {
+    return this.#ancestors
+  }
+
+  /** The pointer is newer, and has ancestors that neither it names nor this store knows. */
+  lacksAncestorsOf(pointer: Pointer): boolean {
+    return comparePointers(pointer, this.newest) > 0 && firstNamed(pointer.lineage) > this.#ancestors.length
+  }
+
   /** The first pointer has arrived, and is not on disk yet. */
   get isFirstUnderWay(): boolean {
     return this.#current === undefined && this.#writing !== undefined
@@ -65,9 +83,17 @@ export class PointerStore {
       this.#writing.waiting.push(then)
       return
     }
+    if (this.lacksAncestorsOf(pointer)) return
+    const { lineage } = pointer
+    const added = lineage.ancestors.slice(this.#ancestors.length - firstNamed(lineage)) // [store-knows-all-ancestors]
+    this.#write({ ...pointer, lineage: asSigned(lineage) }, added, then)
+  }
+
+  #write(pointer: Pointer, ancestors: readonly Ancestor[], then: () => void): void {
+    this.#ancestors = this.#ancestors.concat(ancestors)
     const write = { pointer, waiting: [then] }
     this.#writing = write
-    this.#env.persist({ pointer }, () => {
+    this.#env.persist({ pointer, ancestors }, () => {
       const before = this.#current
       if (comparePointers(pointer, before) > 0) {
         this.#current = pointer

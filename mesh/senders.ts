@@ -32,6 +32,8 @@ export const MESSAGE_ROLES: Readonly<Record<MeshMessage['kind'], Role>> = {
   pingReq: 'call',
   pingAck: 'call',
   pointer: 'call',
+  fetchAncestors: 'call',
+  ancestors: 'call',
   follow: 'call',
   cmd: 'call',
   relay: 'call',

@@ -1,6 +1,7 @@
 // Two histories of one mesh meet (docs/adr/0048). Whatever the other side has done, no peer gives up an answered call.
 
 import { describe, expect, test } from 'vitest'
+import { doorWithoutKeys } from '../mesh/door.ts'
 import { firstOf } from '../mesh/generation.ts'
 import { bootId, logKey, type PeerId } from '../mesh/ids.ts'
 import { lineageAfter } from '../mesh/lineage.ts'
@@ -129,7 +130,11 @@ test('[head-outranks-rescue]: a mesh with a head follows no rescue that has its 
   const c = on.mesh.name(9)
   const known = driver(on, a).pointer!
   const key = logKey('ab'.repeat(32))
-  const lineage = lineageAfter(known, 1000)
+  const lineage = lineageAfter(
+    doorWithoutKeys(() => undefined),
+    known,
+    1000,
+  )
   const pointer = {
     ...known,
     term: firstOf(1),

@@ -16,7 +16,7 @@ import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { type FileHandle, open, realpath, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { crc32 } from 'node:zlib'
-import type { LogKey, Pointer, StoreHardState } from '../mesh-types.ts'
+import type { Ancestor, LogKey, Pointer, StoreHardState } from '../mesh-types.ts'
 import { bytes, count, list, number, object, optional, text, tryRead, tuple, where } from '../shapes.ts'
 import { codeOf, reasonOf } from '../store/errors.ts'
 import { openFile, syncDirectory } from '../store/files.ts'
@@ -46,6 +46,8 @@ export interface PeerHead {
   /** ID of the mesh's encryption key, if it has one. */
   readonly keyId: string | undefined
   readonly pointer: Pointer
+  /** All those of the pointer [store-knows-all-ancestors]. */
+  readonly ancestors: readonly Ancestor[]
   readonly peers: StoreHardState['peers']
 }
 

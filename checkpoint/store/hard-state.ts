@@ -11,6 +11,7 @@ export class HardStateTable {
   #stopped: StoreHardState['stopped']
   #vote: StoreHardState['vote']
   #pointer: StoreHardState['pointer']
+  #ancestors: NonNullable<StoreHardState['ancestors']>
   #journalLowWaterMark: StoreHardState['journalLowWaterMark']
   #storeId: StoreHardState['storeId']
   #copied: StoreHardState['copied']
@@ -22,6 +23,7 @@ export class HardStateTable {
     this.#stopped = hardState.stopped
     this.#vote = hardState.vote
     this.#pointer = hardState.pointer
+    this.#ancestors = hardState.ancestors ?? []
     this.#journalLowWaterMark = hardState.journalLowWaterMark
     this.#logs = new Map(Object.entries(hardState.logs))
     this.#peers = new Map(Object.entries(hardState.peers))
@@ -34,6 +36,7 @@ export class HardStateTable {
     if (patch.stopped !== undefined) this.#stopped = patch.stopped
     if (patch.vote !== undefined) this.#vote = patch.vote
     if (patch.pointer !== undefined) this.#pointer = patch.pointer
+    if (patch.ancestors !== undefined) this.#ancestors = this.#ancestors.concat(patch.ancestors)
     if (patch.journalLowWaterMark !== undefined) this.#journalLowWaterMark = patch.journalLowWaterMark
     for (const [log, hardState] of Object.entries(patch.logs ?? {})) {
       if (hardState === null) this.#logs.delete(log)
@@ -66,6 +69,7 @@ export class HardStateTable {
       ...(this.#stopped === undefined ? {} : { stopped: this.#stopped }),
       ...(this.#vote === undefined ? {} : { vote: this.#vote }),
       ...(this.#pointer === undefined ? {} : { pointer: this.#pointer }),
+      ...(this.#ancestors.length === 0 ? {} : { ancestors: this.#ancestors }),
       logs: Object.fromEntries(this.#logs),
       ...(this.#journalLowWaterMark === undefined ? {} : { journalLowWaterMark: this.#journalLowWaterMark }),
       peers: Object.fromEntries(this.#peers),

@@ -5,7 +5,7 @@ import { PointerStore } from '../pointer.ts'
 import { snapshotBlocks } from '../registry/blocks.ts'
 import { Follower } from '../registry/follower.ts'
 import { emptyRegistry } from '../registry/state.ts'
-import { Bench, boot, peer, pointerOf, store } from '../test-support/role.ts'
+import { Bench, boot, peer, pointerOf, store, storedAs } from '../test-support/role.ts'
 import { Candidate } from './candidate.ts'
 
 const REPLICAS = ['a', 'b', 'c', 'd', 'e']
@@ -32,7 +32,7 @@ class Campaign {
     const follower = new Follower(env)
     follower.moveTo(pointer)
     for (const block of blocks) follower.apply(block)
-    this.#candidate = new Candidate(env, new PointerStore(env, pointer, () => {}), follower, {
+    this.#candidate = new Candidate(env, new PointerStore(env, storedAs(pointer), () => {}), follower, {
       isGone: (id) => this.gone.includes(id),
       isWellLinked: () => this.isWellLinked,
       chooseReplicas: () => [{ peer: peer('e'), store: store('e') }],

@@ -339,7 +339,7 @@ export class Candidate {
       term: pointer.term + 1,
       replicas,
       parent: { key: pointer.key, length: best.length, hash: best.hash },
-      lineage: lineageAfter(pointer, best.length),
+      lineage: lineageAfter(this.#env.door, pointer, best.length),
       holds: (log, term, then) => this.#delegate.holds(log, term, then),
       ready: (successor, length) => {
         this.#written.set(successor.key, length)

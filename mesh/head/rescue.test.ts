@@ -7,7 +7,7 @@ import { PointerStore } from '../pointer.ts'
 import { type RegistryBlock, snapshotBlocks } from '../registry/blocks.ts'
 import { Follower } from '../registry/follower.ts'
 import { emptyRegistry } from '../registry/state.ts'
-import { Bench, peer, pointerOf, store } from '../test-support/role.ts'
+import { Bench, peer, pointerOf, store, storedAs } from '../test-support/role.ts'
 import { Rescue } from './rescue.ts'
 import type { RescueResult } from './rescue-result.ts'
 
@@ -29,7 +29,7 @@ class Attempt {
     }
     const stored = { storeId: env.store, boots: [], logs: { [pointer.key]: hardState }, peers: {} }
     const parts = {
-      pointers: new PointerStore(env, pointer, () => {}),
+      pointers: new PointerStore(env, storedAs(pointer), () => {}),
       follower: new Follower(env),
       logs: new KeptLogs(env, stored, new Map([[pointer.key, own]])),
     }

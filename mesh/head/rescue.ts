@@ -411,7 +411,7 @@ export class Rescue {
       term: firstOf(this.#generation(pointer)),
       replicas: this.#delegate.chooseReplicas(table, this.#slow),
       parent: null,
-      lineage: lineageAfter(pointer, this.#longest),
+      lineage: lineageAfter(this.#env.door, pointer, this.#longest),
       holds: (log, term, then) => this.#delegate.holds(log, term, then),
       ready: (successor, length) => this.#done(order, account, successor, length),
       failed: again,

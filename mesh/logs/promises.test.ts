@@ -3,7 +3,7 @@ import { type LogKey, logKey } from '../ids.ts'
 import type { Ballot, LogHardState, Successor } from '../log-types.ts'
 import type { Force } from '../messages.ts'
 import { PointerStore } from '../pointer.ts'
-import { Bench, boot, peer, pointerOf, store } from '../test-support/role.ts'
+import { Bench, boot, peer, pointerOf, store, storedAs } from '../test-support/role.ts'
 import { KeptLogs } from './kept-logs.ts'
 import { Repairs } from './repairs.ts'
 import { LogReplica } from './replica.ts'
@@ -33,10 +33,16 @@ class Process {
     const logs = new KeptLogs(env, stored, new Map())
     this.logs = logs
     this.#repairs = new Repairs(env, logs)
-    this.#replica = new LogReplica(env, new PointerStore(env, pointer, () => {}), logs, this.#repairs, {
-      promised: () => {},
-      reachesWriter: () => this.reachesWriter,
-    })
+    this.#replica = new LogReplica(
+      env,
+      new PointerStore(env, storedAs(pointer), () => {}),
+      logs,
+      this.#repairs,
+      {
+        promised: () => {},
+        reachesWriter: () => this.reachesWriter,
+      },
+    )
   }
 
   seal(ballot: Ballot, of = store('c'), force: Force = 'consent') {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { PointerStore } from '../pointer.ts'
-import { Bench, pointerAfter, pointerOf } from '../test-support/role.ts'
+import { Bench, pointerAfter, pointerOf, storedAs } from '../test-support/role.ts'
 import { applyIssued } from './apply.ts'
 import { snapshotBlocks } from './blocks.ts'
 import { Follower } from './follower.ts'
@@ -11,7 +11,7 @@ test('a command is repeated as soon as another log follows, also one of the same
   const bench = new Bench('z', ['a'])
   const { env } = bench
   const pointer = pointerOf('a', ['a'])
-  const pointers = new PointerStore(env, pointer, () => {})
+  const pointers = new PointerStore(env, storedAs(pointer), () => {})
   const issuer = new Issuer(env, pointers, new Follower(env))
   const sent = (): number => {
     issuer.tick()
@@ -31,7 +31,7 @@ test("a command whose answer was lost gets its result from this peer's registry"
   const pointer = pointerOf('a', ['a'])
   const follower = new Follower(env)
   follower.moveTo(pointer)
-  const issuer = new Issuer(env, new PointerStore(env, pointer, () => {}), follower)
+  const issuer = new Issuer(env, new PointerStore(env, storedAs(pointer), () => {}), follower)
   const results: unknown[] = []
   for (const _ of ['committed', 'lost']) issuer.issue({ kind: 'noop' }, (result) => results.push(result))
   bench.settle()

@@ -110,15 +110,28 @@ export function pointerOf(head: string, replicas: readonly string[]): Pointer {
     key: logKey('log-3'),
     replicas: replicas.map((name) => ({ peer: peer(name), store: store(name) })),
     parent: { key: logKey('log-2'), length: 1, hash: '' },
-    lineage: { depth: 3, ancestors: [['log-2', 1]], authors: [] },
+    lineage: { depth: 3, earlier: '', ancestors: [0, 1, 2].map((n) => [`log-${n}`, 1]), authors: [] },
     meshId: logKey('log-0'),
     rescues: [],
     addresses: {},
   }
 }
 
+/** Tells chains apart, which the digest of a door without keys does not. */
+export const digest = (before: string, next: Uint8Array | string): string =>
+  `${[...`${before}${next}`].reduce((sum, letter) => (Math.imul(sum, 31) + letter.charCodeAt(0)) | 0, 0)}`
+
 /** The pointer of the next term, with the same head. */
 export function pointerAfter(before: Pointer, key = `log-${before.term + 1}`): Pointer {
   const parent = { key: before.key, length: 1, hash: '' }
-  return { ...before, term: before.term + 1, key: logKey(key), parent, lineage: lineageAfter(before, 1) }
+  return {
+    ...before,
+    term: before.term + 1,
+    key: logKey(key),
+    parent,
+    lineage: lineageAfter({ digest }, before, 1),
+  }
 }
+
+/** The hard state for a pointer that names all its ancestors. */
+export const storedAs = (pointer: Pointer) => ({ pointer, ancestors: pointer.lineage.ancestors })

@@ -13,7 +13,7 @@ import type { RescueResult } from '../../mesh/head/rescue-result.ts'
 import { type ActorKey, type BootId, bootId, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import type { Input } from '../../mesh/input.ts'
 import { InvariantError } from '../../mesh/invariant.ts'
-import type { DamagedCopy, JournalClass, LogHardState, Pointer } from '../../mesh/log-types.ts'
+import type { Ancestor, DamagedCopy, JournalClass, LogHardState, Pointer } from '../../mesh/log-types.ts'
 import { Reach } from '../../mesh/membership/reach.ts'
 import type { Fact, Member, PeerDescription } from '../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
@@ -237,6 +237,10 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   }
   get pointer(): Pointer | undefined {
     return this.#core?.pointer ?? this.#options.store.hardState.pointer
+  }
+  /** All ancestors of {@link pointer}, oldest first. */
+  get ancestors(): readonly Ancestor[] {
+    return this.#core?.ancestors ?? this.#options.store.hardState.ancestors ?? []
   }
   get messages(): { readonly sent: number; readonly received: number } {
     return { sent: this.#sent + this.#frames.sent, received: this.#received }

@@ -132,6 +132,7 @@ export class Node extends BaseNode implements MeshNode {
       secret,
       keyId: driver.registry?.peers.get(driver.self)?.keyId,
       pointer,
+      ancestors: driver.ancestors,
       peers: Object.fromEntries(others.map(({ peer, description }) => [peer, description.addresses])),
     }
     await writeBackup(resolve(file), head, [], this.#parts.runtime.backups.key)

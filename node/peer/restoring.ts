@@ -111,8 +111,8 @@ async function read(
 async function comeBack(
   store: LogStore,
   self: PeerId,
-  { at, pointer, peers }: PeerHead,
+  { at, pointer, ancestors, peers }: PeerHead,
 ): Promise<RestoreOutcome> {
-  await store.persist({ pointer, peers })
+  await store.persist({ pointer, ancestors, peers })
   return { kind: 'peer', peerId: self, meshId: pointer.meshId, at, actors: 0 }
 }

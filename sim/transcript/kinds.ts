@@ -18,6 +18,8 @@ const SHOWN: Readonly<Record<Kind, boolean>> = {
   fill: true,
   held: true,
   pointer: true,
+  fetchAncestors: true,
+  ancestors: true,
   campaigning: true,
   offer: true,
   roll: true,

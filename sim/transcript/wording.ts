@@ -68,6 +68,10 @@ export function wording(message: MeshMessage, names: Names): string {
       return `${message.proofs.length} blocks of ${log} from ${message.from}`
     case 'records':
       return `${log} is committed up to ${message.commit}`
+    case 'fetchAncestors':
+      return `asks for the ancestors from ${message.from} to ${message.upTo}`
+    case 'ancestors':
+      return `${message.ancestors.length} ancestors from ${message.from}`
     case 'follow':
       return `follow ${log} from ${message.from}`
     case 'cmd':

@@ -366,6 +366,8 @@ export function describeLogStore(name: string, options: ConformanceOptions): voi
       await Promise.all([
         store.persist({ boots, peers: { [peerId('a')]: ['/ip4/1'] } }),
         store.persist({ logs: { [NO_LOG]: hardState, [other]: { ...hardState, key: other } } }),
+        store.persist({ ancestors: [['ab', 1]] }),
+        store.persist({ ancestors: [['cd', 2]] }),
         store.persist({ logs: { [other]: null }, journalLowWaterMark: 7, peers: { [peerId('b')]: [] } }),
       ])
       await store.persist({ logs: { [NO_LOG]: { ...hardState, seal: { length: 0, hash: '' } } } })
@@ -377,6 +379,10 @@ export function describeLogStore(name: string, options: ConformanceOptions): voi
         logs: { [NO_LOG]: { ...hardState, seal: { length: 0, hash: '' } } },
         peers: { a: ['/ip4/1'], b: [] },
         journalLowWaterMark: 7,
+        ancestors: [
+          ['ab', 1],
+          ['cd', 2],
+        ],
       })
       await again.close()
     })

@@ -24,8 +24,16 @@ import {
 } from '../../../checkpoint/shapes.ts'
 import type { Capability, KeptHistory } from '../../../mesh/capabilities.ts'
 import type { StoreId } from '../../../mesh/ids.ts'
-import { MAX_ANCESTORS, MAX_AUTHORS } from '../../../mesh/lineage.ts'
-import type { Ballot, Candidacy, LogCopy, Pointer, Replica, Successor } from '../../../mesh/log-types.ts'
+import { ANCESTORS_PER_PAGE, MAX_AUTHORS, NAMED_ANCESTORS } from '../../../mesh/lineage.ts'
+import type {
+  Ancestor,
+  Ballot,
+  Candidacy,
+  LogCopy,
+  Pointer,
+  Replica,
+  Successor,
+} from '../../../mesh/log-types.ts'
 import { MAX_RELAYED, MAX_UNREACHED } from '../../../mesh/membership/settings.ts'
 import {
   type ClockReading,
@@ -83,6 +91,7 @@ const replicas = list(object<Replica>({ peer, store }), 1_000)
 const ballot = object<Ballot>({ n: count, boot })
 
 const signature = optional(text(MAX_ID))
+const ancestor = tuple<Ancestor>(id, count)
 const succession = {
   term: count,
   writer: boot,
@@ -91,7 +100,8 @@ const succession = {
   parent: nullable(object<NonNullable<Successor['parent']>>({ key: log, length: count, hash })),
   lineage: object<Successor['lineage']>({
     depth: count,
-    ancestors: list(tuple(id, count), MAX_ANCESTORS),
+    earlier: hash,
+    ancestors: list(ancestor, NAMED_ANCESTORS),
     authors: list(tuple(peer, count), MAX_AUTHORS),
   }),
   signature,
@@ -351,6 +361,8 @@ const relayed: Variants<RelayedMessage, 'kind'> = {
   fetch: { log, from: count, upTo: count, id: count },
   fetched: { log, from: count, id: count, proofs: blocks },
   pointer: { pointer, diverged: yes },
+  fetchAncestors: { from: count, upTo: count },
+  ancestors: { from: count, ancestors: list(ancestor, ANCESTORS_PER_PAGE) },
   cmd: { issued },
   done: { n: count, boot, result, log, term: count, position: count },
   roll: { journal: log },

@@ -110,8 +110,8 @@ export class Authorizer implements Trust, Door {
     )
   }
 
-  digest(before: string, block: Uint8Array): string {
-    return createHash('sha256').update(before).update(block).digest('hex')
+  digest(before: string, next: Uint8Array | string): string {
+    return createHash('sha256').update(before).update(next).digest('hex')
   }
 
   credentialsFor(self: PeerId, other: PeerId): PeerCredentials {

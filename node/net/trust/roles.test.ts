@@ -251,7 +251,7 @@ test('a host that was misled passes on nothing that its author may not write', a
     ...known,
     term: known.term + 1,
     key: logKey('ab'.repeat(32)),
-    lineage: lineageAfter(known, 1000),
+    lineage: lineageAfter(door, known, 1000),
   }
   const successor = signed(door, { ...next, writer: stranger.boot })
   const command = { kind: 'role', peer: peerId(nodes[1].peerId), role: 'call' } as const

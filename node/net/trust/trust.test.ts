@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { multiaddr } from '@multiformats/multiaddr'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { peerId } from '../../../mesh/ids.ts'
+import { NAMED_ANCESTORS } from '../../../mesh/lineage.ts'
 import { type MeshNode, restoreBackup } from '../../index.ts'
 import { Gossip } from '../transport/gossip.ts'
 import { loadIdentity } from '../transport/identity.ts'
@@ -170,6 +171,19 @@ describe('a new secret', () => {
     await a.leave()
     await isWhole([c, await start({ dataDir: b.dataDir, join: addressesOf(c) })])
   })
+})
+
+test('[store-knows-all-ancestors]: after many terms, a peer joins and another returns', async () => {
+  const a = await start({ settings: { registryMaxBlocks: 2 } })
+  const b = await start({ invite: await a.invite({ role: 'call' }) })
+  await b.leave()
+  const { driver } = insideOf(a)
+  const last = a.status().term + 2 * NAMED_ANCESTORS
+  while (a.status().term < last) await driver.command({ kind: 'noop' })
+  const others = [await start({ invite: await a.invite() }), await start({ dataDir: b.dataDir })]
+  await isWhole([a, ...others])
+  for (const node of others)
+    expect(insideOf(node).driver.ancestors.slice(0, last)).toEqual(driver.ancestors.slice(0, last))
 })
 
 describe('an expulsion', () => {

@@ -33,7 +33,7 @@ const successor = {
   key: log,
   replicas: [{ peer, store: 's' }],
   parent: null,
-  lineage: { depth: 2, ancestors: [['abababababab', 3]], authors: [[peer, 1]] },
+  lineage: { depth: 2, earlier: 'cd'.repeat(32), ancestors: [['abababababab', 3]], authors: [[peer, 1]] },
 }
 export const pointer = {
   ...successor,
@@ -198,6 +198,8 @@ export const samples = [
     term: 3,
     position: 4,
   },
+  { kind: 'fetchAncestors', from: 0, upTo: 1 },
+  { kind: 'ancestors', from: 0, ancestors: [['abababababab', 3]] },
   { kind: 'campaigning', log, ballot },
   { kind: 'offer', log },
   { kind: 'roll', journal: log },
