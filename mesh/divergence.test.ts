@@ -107,10 +107,9 @@ test('[ancestors-match-digest]: the carrier of a fork cannot make up its ancesto
 })
 
 test('a pointer whose ancestors never come is not followed, and makes no head begin a term', () => {
-  const { pointers, divergence } = shown(
-    { ...writtenBy(...'c'.repeat(100)), ancestors: [] },
-    { hearsHead: true },
-  )
+  const { pointers, divergence, receive } = judge('b', 'c', first, { hearsHead: true })
+  receive({ kind: 'pointer', pointer: writtenBy(...'c'.repeat(100)).pointer })
+  divergence.reconsider((_from, _boot, message) => receive(message))
   expect(pointers.current).toBe(first.pointer)
   expect([divergence.ignores(peer('c')), divergence.hasDoubts]).toEqual([true, false])
 })

@@ -8,11 +8,13 @@ import { ActorMesh } from './actor-mesh.ts'
 
 const TRIP_MS = 40
 const SYNC_MS = 5
+/** With a state of this size, changes stay deltas, also in another journal. */
+const FIRST = '.'.repeat(50_000)
 
 async function farApart() {
   const on = await ActorMesh.of(3)
   const [host, other] = on.others(on.head) as [PeerId, PeerId]
-  await on.place('x', host, 'first')
+  await on.place('x', host, FIRST)
   on.mesh.network.maxDelayMs = 0
   on.mesh.network.chaos = () => ({ heldMs: TRIP_MS / 2 })
   for (const id of on.ids) on.mesh.diskSlowness.set(id, SYNC_MS / 3) // A simulated sync takes 3 ms.
@@ -75,7 +77,7 @@ test.each(Object.keys(FAULTS))(
     // The state is read from the disks.
     for (const { id } of on.live) on.mesh.kill(id)
     for (const id of on.ids) await on.mesh.start(id)
-    expect((await on.tokens(other, 'x')).toSorted()).toEqual(['first', ...calls.map((_, n) => `${n}`)].sort())
+    expect((await on.tokens(other, 'x')).toSorted()).toEqual([FIRST, ...calls.map((_, n) => `${n}`)].sort())
     on.end()
   },
 )
