@@ -211,7 +211,15 @@ const ahead = Buffer.concat(
   [[key, proofs[0]!], [key]].flatMap((payload) => [entryHeader(Buffer.from('AMW1'), 0, payload), ...payload]),
 )
 
-const ofPeer = { at: 1, identity: none, secret: none, keyId: 'k', pointer, peers } as PeerHead
+const ofPeer = {
+  at: 1,
+  identity: none,
+  secret: none,
+  keyId: 'k',
+  pointer,
+  ancestors: pointer?.lineage.ancestors,
+  peers,
+} as PeerHead
 const backups = [
   await written((file) =>
     writeBackup(file, { at: 1, registry: encodeRegistry(registry), logs: [[log, 4]] }, [
