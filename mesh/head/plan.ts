@@ -290,7 +290,9 @@ export class Plan {
   }
 
   #sizes({ copies, journals }: RegistryState): { copies: number; most: number } {
-    const asked = journals.values().reduce((most, journal) => Math.max(most, journal.class.replicas), 3)
+    const asked = journals
+      .representatives()
+      .reduce((most, journal) => Math.max(most, journal.class.replicas), 3)
     return { copies, most: Math.max(asked, this.#env.settings.maxCopies) }
   }
 

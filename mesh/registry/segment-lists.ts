@@ -7,7 +7,7 @@
 // - In a snapshot, an entry is about one bit. The distinct segments are written once, without their epochs, and those of
 //   one writer in a row. A shard names them in runs. "Epoch 7, from number 120, 0b101" stands for 120, 121 and 123.
 
-import { compareIds, type LogKey } from '../ids.ts'
+import type { LogKey } from '../ids.ts'
 import { invariant } from '../invariant.ts'
 import type { JournalEntry, Segment } from './types.ts'
 
@@ -15,14 +15,10 @@ import type { JournalEntry, Segment } from './types.ts'
 export function sharing(): (segment: Segment) => Segment {
   const known = new Map<string, Segment>()
   return (segment) => {
-    const key = `${segment.epoch} ${keyOf(segment)}`
+    const key = `${segment.epoch} ${segment.order} ${segment.length} ${segment.dueFrom} ${segment.survey}`
     return known.get(key) ?? known.set(key, segment).get(key)!
   }
 }
-
-/** Leaves out the epoch. */
-const keyOf = ({ order, length, dueFrom, survey }: Segment): string =>
-  `${order} ${length} ${dueFrom} ${survey}`
 
 /** What lies between the common beginning and the common end of two lists. A segment can be in both parts. */
 export function difference(
@@ -59,70 +55,46 @@ export interface PackedLists {
   readonly runs: readonly (readonly number[])[]
 }
 
-/** A segment while the lists are packed. */
-interface Numbered {
-  readonly segment: Segment
-  number: number
-  /** What followed it in the last list. Mostly the same does in the next one, which spares a lookup. */
-  next: Numbered | undefined
-}
-
-function numberedAfter(
-  before: Numbered | undefined,
-  segment: Segment,
-  all: Map<Segment, Numbered>,
-): Numbered {
-  if (before?.next?.segment === segment) return before.next
-  const found = all.get(segment) ?? all.set(segment, { segment, number: 0, next: undefined }).get(segment)!
-  if (before) before.next = found
-  return found
-}
-
 export function packLists(
   lists: readonly (readonly Segment[])[],
   journals: readonly JournalEntry[],
 ): PackedLists {
   const places = new Map<LogKey, number>(journals.map(({ key }, place) => [key, place]))
-  const all = new Map<Segment, Numbered>()
-  for (const list of lists)
-    list.reduce<Numbered | undefined>((before, segment) => numberedAfter(before, segment, all), undefined)
+  const byOrder = new Map<number, { readonly segment: Segment; readonly place: number; number: number }[]>()
+  const rowOf = (segment: Segment) => {
+    const rows = byOrder.get(segment.order) ?? byOrder.set(segment.order, []).get(segment.order)!
+    for (const row of rows) if (isAlike(row.segment, segment)) return row
+    const place = places.get(segment.journal)
+    invariant(place !== undefined, 'no segment is retired')
+    rows.push({ segment, place, number: 0 })
+    return rows.at(-1)!
+  }
+  const listed = lists.map((list) => list.map(rowOf))
 
   const newestOf = new Map(journals.map(({ boot }, place) => [boot, place]))
-  const distinct = groupsOf(all.values())
-    .map((alike) => {
-      const { segment } = alike[0]!
-      const place = places.get(segment.journal)
-      invariant(place !== undefined, 'no segment is retired')
-      return { key: keyOf(segment), alike, place, writer: newestOf.get(journals[place]!.boot)! }
-    })
-    .sort((a, b) => b.writer - a.writer || b.place - a.place || compareIds(a.key, b.key))
-  for (const [number, { alike }] of distinct.entries()) for (const each of alike) each.number = number
+  const writers = journals.map(({ boot }) => newestOf.get(boot)!)
+  const rows = [...byOrder.values()]
+    .flat()
+    .sort((a, b) => writers[b.place]! - writers[a.place]! || b.place - a.place)
+  for (const [number, row] of rows.entries()) row.number = number
 
   return {
-    segments: distinct.map(({ alike, place }) => {
-      const { length, dueFrom = null, survey = null } = alike[0]!.segment
-      return [place, length, dueFrom, survey]
-    }),
-    runs: lists.map((list) => runsOf(list, all)),
+    segments: rows.map(({ place, segment: { length, dueFrom = null, survey = null } }) => [
+      place,
+      length,
+      dueFrom,
+      survey,
+    ]),
+    runs: lists.map((list, n) => runsOf(list, listed[n]!)),
   }
 }
 
-/** Groups those that differ only in their epochs. */
-function groupsOf(all: Iterable<Numbered>): readonly (readonly Numbered[])[] {
-  return [...Map.groupBy(all, ({ segment }) => segment.order).values()].flatMap((inJournal) =>
-    inJournal.every(({ segment }) => isAlike(segment, inJournal[0]!.segment))
-      ? [inJournal]
-      : [...Map.groupBy(inJournal, ({ segment }) => keyOf(segment)).values()],
-  )
-}
-
-function runsOf(list: readonly Segment[], all: Map<Segment, Numbered>): readonly number[] {
+function runsOf(list: readonly Segment[], rows: readonly { readonly number: number }[]): readonly number[] {
   const runs: number[] = []
   let [epoch, first, last] = [0, 0, Number.POSITIVE_INFINITY]
-  let numbered: Numbered | undefined
-  for (const segment of list) {
-    numbered = numberedAfter(numbered, segment, all)
-    const { number } = numbered
+  for (let at = 0; at < list.length; at++) {
+    const segment = list[at]!
+    const { number } = rows[at]!
     if (segment.epoch === epoch && number > last && number - first <= RUN_BITS)
       runs[runs.length - 1]! |= 1 << (number - first - 1)
     else {
@@ -141,8 +113,7 @@ export function unpackLists(
   journals: readonly JournalEntry[],
   known: readonly (readonly Segment[] | undefined)[] = [],
 ): (readonly Segment[])[] {
-  const byEpoch = new Map<number, Map<number, Segment>>()
-  const rows = packed.segments.map(([place, length, dueFrom, survey]): Segment => {
+  const rows = packed.segments.map(([place, length, dueFrom, survey]) => {
     const { key: journal, order } = journals[place]!
     return {
       journal,
@@ -153,10 +124,16 @@ export function unpackLists(
       ...(survey && { survey }),
     }
   })
-  const make = (number: number, epoch: number, old: Segment | undefined): Segment => {
-    if (!(number in rows)) throw new Error('a run names a segment that its snapshot lacks')
-    const segment = { ...rows[number]!, epoch }
-    return old && isSame(old, segment) ? old : segment
+  const byEpoch = rows.map(() => new Map<number, Segment>())
+  const segmentOf = (number: number, epoch: number, old: Segment | undefined): Segment => {
+    const row = rows[number]
+    if (row === undefined) throw new Error('a run names a segment that its snapshot lacks')
+    if (old?.epoch === epoch && isAlike(old, row) && old.journal === row.journal) {
+      row.journal = old.journal // The very same string compares faster next time.
+      return old
+    }
+    const made = byEpoch[number]!
+    return made.get(epoch) ?? made.set(epoch, { ...row, epoch }).get(epoch)!
   }
   return packed.runs.map((runs, n) => {
     const old = known[n] ?? []
@@ -164,17 +141,13 @@ export function unpackLists(
     for (let at = 0, epoch = 0, first = 0; at < runs.length; at += 3) {
       epoch += runs[at]!
       first += runs[at + 1]!
-      const made = byEpoch.get(epoch) ?? byEpoch.set(epoch, new Map()).get(epoch)!
       for (let bits = (runs[at + 2]! << 1) | 1, number = first; bits !== 0; bits >>>= 1, number++)
-        if (bits & 1)
-          list.push(made.get(number) ?? made.set(number, make(number, epoch, old[list.length])).get(number)!)
+        if (bits & 1) list.push(segmentOf(number, epoch, old[list.length]))
     }
-    return old.length === list.length && old.every((each, at) => isSame(each, list[at]!)) ? old : list
+    return old.length === list.length && old.every((each, at) => each === list[at]) ? old : list
   })
 }
 
+/** Equal but for their epochs. Within one registry, the order stands for the journal. */
 const isAlike = (a: Segment, b: Segment): boolean =>
   a.order === b.order && a.length === b.length && a.dueFrom === b.dueFrom && a.survey === b.survey
-
-const isSame = (a: Segment, b: Segment): boolean =>
-  a === b || (a.epoch === b.epoch && a.journal === b.journal && isAlike(a, b))
