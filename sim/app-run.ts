@@ -2,6 +2,7 @@
 
 import { openMemoryStore } from '../checkpoint/store/memory-store.ts'
 import type { LogKey, PeerId } from '../mesh/ids.ts'
+import { isNeeded } from '../mesh/registry/apply.ts'
 import { cutRegistry } from '../mesh/registry/restored.ts'
 import { decodeRegistry, encodeRegistry } from '../mesh/registry/state.ts'
 import { foundRestoredMesh } from '../node/actors/backup/restored-store.ts'
@@ -91,7 +92,9 @@ export abstract class AppRun {
     const { mesh, peers } = this
     const { at, registry, lengths } = await this.ask(({ backups }) => backups.consistentCuts.take())
     const table = decodeRegistry(structuredClone(registry))
-    const logs = [...lengths].filter(([log, length]) => length > 0 && table.shards.isListed(log))
+    const logs = [...lengths].filter(
+      ([log, length]) => length > 0 && isNeeded(table, table.journals.get(log)!),
+    )
     const journals = logs.map(([log, length]) => {
       const copies = [...mesh.disks.values()].map((disk) => disk.writtenLogs.get(log) ?? [])
       return [log, copies.find((copy) => copy.length >= length)!.slice(0, length)] as const

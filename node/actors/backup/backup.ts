@@ -10,6 +10,7 @@ import { inSlices } from '../../../checkpoint/records/slices.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import type { VerifiedBlock } from '../../../checkpoint/store/port.ts'
 import type { ActorKey, LogKey } from '../../../mesh/ids.ts'
+import { isNeeded } from '../../../mesh/registry/apply.ts'
 import { keysInUse } from '../../../mesh/registry/keys.ts'
 import { cutRegistry } from '../../../mesh/registry/restored.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
@@ -68,7 +69,9 @@ export class Backups {
       throw new BadInputError(
         'this mesh is encrypted, and its key protects a backup from changes. Make the backup on a peer that has the key',
       )
-    const logs = [...lengths].filter(([log, length]) => length > 0 && table.shards.isListed(log))
+    const logs = [...lengths].filter(
+      ([log, length]) => length > 0 && isNeeded(table, table.journals.get(log)!),
+    )
     const names = new Map([...table.peers.values()].map(({ peer, name }) => [peer, name]))
     const bytes = await this.#copy(file, table, { at, logs }).catch((cause: unknown) => {
       const failed = `writing the backup to ${file} failed: ${reasonOf(cause)}`
