@@ -4,7 +4,7 @@ import { withNames } from '../mesh/peer-names.ts'
 import type { NodeStatus } from '../node/api/node.ts'
 import { measuredPeers } from '../node/ops/observe/summary.ts'
 import type { CommandSpec } from './helpers/command.ts'
-import { count, duration, facts, megabytes, usage, wrap } from './helpers/output.ts'
+import { copyProgress, count, duration, facts, megabytes, usage, wrap } from './helpers/output.ts'
 import { type NameOf, peerNames } from './helpers/peers.ts'
 
 export const statusCommand: CommandSpec = {
@@ -55,6 +55,7 @@ function describe(status: NodeStatus, nameOf: NameOf): string {
       'registry',
       `${count(status.registryReplicas, 'copy', 'copies')}${status.registrySafe ? '' : ', fewer than there could be'}`,
     ],
+    ...(status.copying ?? []).map((each) => ['copying', copyProgress(each)] as const),
     ...(encryption ? ([['key', `id ${encryption.keyId}, ${encryption.stage}`]] as const) : []),
     ...(links.length > 0
       ? ([['links', `${links.join(', ')}: "mesh doctor" says which, and why`]] as const)

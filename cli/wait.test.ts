@@ -121,3 +121,15 @@ test.each([
   expect(err).toContain(said)
   expect(err.trim().split('\n')).toHaveLength(1)
 })
+
+test('a peer that is fetching its copies shows how far it is', async () => {
+  const node = await healthy()
+  const peer = { peerId: 'c', name: 'shop-3' }
+  const copying = [{ peer, doneBytes: 12e8, totalBytes: 48e8, leftMs: 18_000 }]
+  node.currentStatus = { ...node.currentStatus, copying }
+  const progress = 'shop-3 has 1200 MB of 4800 MB (25 %), about 18.0 s left'
+  expect((await cli(['status'], { node })).out).toContain(progress)
+  expect((await cli(['wait', '--for', 'replicas-ok', ...SOON], { node })).err.replace(/\s+/g, ' ')).toContain(
+    progress,
+  )
+})

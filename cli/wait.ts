@@ -11,7 +11,7 @@ import { copiesOf, notWhole } from '../testnet/view.ts'
 import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
-import { count, duration } from './helpers/output.ts'
+import { copyProgress, count, duration } from './helpers/output.ts'
 import { parseCount, parseDuration } from './helpers/parse.ts'
 
 const POLL_MS = 100
@@ -141,6 +141,7 @@ function headless({ status, members }: MeshAnswers): string | undefined {
 }
 
 function lackingCopies({ status, members, groups }: MeshAnswers): string | undefined {
+  if (status.copying) return `copies are being made: ${some(status.copying.map(copyProgress), '; ')}`
   if (status.unsoundCopies.length > 0) return some(status.unsoundCopies, '; ')
   const lacking = notWhole({ members, groups })
   if (lacking.length === 0)

@@ -1,20 +1,36 @@
 // Replication of cold segments. An ended journal has no writer to catch its replicas up, and one with passivated actors
 // may stay for years. So each replica completes its own copy, and tells the registry. If a replica is lost, the head
-// names another one, which fetches the raw blocks. No actor is loaded for that.
+// names another one, which fetches the raw blocks. No actor is loaded for that. The length of a copy is all the progress
+// there is, so after a restart the fetch goes on from there.
+//
+// One fetch takes turns with two disks and a link, and leaves each idle most of the time. So several segments are fetched
+// at once, from all their holders.
+//
+// - [copy-window-fits-the-link] Like TCP's congestion window, their number grows while answers are prompt, and is halved
+//   by a late one. Otherwise answers would queue up on a slow link, until each is requested and sent again.
 
-import { type LogKey, peerOfBoot } from './ids.ts'
+import { type LogKey, type PeerId, peerOfBoot, type StoreId } from './ids.ts'
 import { soundLength } from './logs/kept-logs.ts'
 import type { Repairs } from './logs/repairs.ts'
 import type { Parts } from './parts.ts'
 import type { JournalEntry } from './registry/types.ts'
+
+/** Each has one answer of `catchUpBytes` on its way. That fills a gigabit link with round trips of 60 ms. */
+const MOST_AT_ONCE = 8
 
 export class ColdSegments {
   readonly #parts: Parts
   readonly #repairs: Repairs
   /** Copies that are being synced and reported. */
   readonly #reporting = new Set<LogKey>()
-  /** Cold segments are fetched one at a time, so that the links stay free for calls. */
-  #fetching: { readonly key: LogKey; readonly length: number; readonly since: number } | undefined
+  /** The running fetches, each with the time of its last progress. */
+  readonly #fetching = new Map<LogKey, number>()
+  /** When fetches were given up. They wait behind all others, because their sources may be away. */
+  readonly #stalled = new Map<LogKey, number>()
+  /** [copy-window-fits-the-link] */
+  #window = 1
+  /** An answer is not missed before this time: twice what the last one took. */
+  #patienceMs = 0
 
   constructor(parts: Parts, repairs: Repairs) {
     this.#parts = parts
@@ -26,42 +42,91 @@ export class ColdSegments {
     this.#reporting.clear()
   }
 
+  /** True if this class keeps that copy whole, also after damage. */
+  tends(log: LogKey): boolean {
+    const journal = this.#parts.follower.state?.journals.get(log)
+    return journal !== undefined && isColdAt(journal, this.#parts.env.store)
+  }
+
   tick(): void {
     const { env, follower, logs } = this.#parts
     const { state } = follower
     // Only the admission shows that this disk is no older copy [admitted-before-voting].
     if (state?.boots.get(env.boot)?.status !== 'live') return
-    const short: JournalEntry[] = []
+    const short = new Map<LogKey, JournalEntry>()
     for (const journal of state.journals.values()) {
+      if (!isColdAt(journal, env.store)) continue
       const { key, coldSegment, order } = journal
-      if (
-        !coldSegment?.wanted.some(({ store }) => store === env.store) ||
-        coldSegment.whole.includes(env.store)
-      )
-        continue
       const log = logs.get(key)
       if (log?.stored !== true) logs.hold(key, 'journal', order)
-      else if (soundLength(log) < endOf(journal)) short.push(journal)
-      else this.#report(key)
+      else if (soundLength(log) < endOf(journal)) short.set(key, journal)
+      else if (!coldSegment!.whole.includes(env.store)) this.#report(key)
     }
-    if (short.length > 0) this.#fetch(short)
+    this.#endFetches(short)
+    if (short.size > 0) this.#fetch(short)
+    else [this.#window, this.#patienceMs] = [1, 0]
   }
 
-  /** A fetch without progress yields to the next segment, because all its sources may be away. */
-  #fetch(short: readonly JournalEntry[]): void {
-    const { env, logs } = this.#parts
-    const last = this.#fetching
-    const at = short.findIndex(({ key }) => key === last?.key)
-    const isTimeUp = last === undefined || at < 0 || env.now - last.since >= env.settings.stepTimeoutMs
-    const goesOn = at >= 0 && (!isTimeUp || logs.get(last!.key)!.length > last!.length)
-    const journal = short[goesOn ? at : (at + 1) % short.length]!
-    const { key, replicas, boot } = journal
-    if (isTimeUp) this.#fetching = { key, length: logs.get(key)!.length, since: env.now }
-    const holders = [...new Set([...replicas.map(({ peer }) => peer), peerOfBoot(boot)])].filter(
-      (peer) => peer !== env.self,
+  #endFetches(short: ReadonlyMap<LogKey, JournalEntry>): void {
+    const { now, settings } = this.#parts.env
+    for (const fetches of [this.#fetching, this.#stalled])
+      for (const key of fetches.keys()) if (!short.has(key)) fetches.delete(key)
+    for (const [key, since] of this.#fetching) {
+      if (now - since < settings.stepTimeoutMs + this.#patienceMs) continue
+      this.#fetching.delete(key)
+      this.#stalled.set(key, now)
+      this.#window = Math.ceil(this.#window / 2)
+    }
+  }
+
+  #fetch(short: ReadonlyMap<LogKey, JournalEntry>): void {
+    const { now } = this.#parts.env
+    const free = this.#window - this.#fetching.size
+    if (free > 0) {
+      const stalledAt = (key: LogKey): number => this.#stalled.get(key) ?? -1
+      const waiting = [...short.keys()].filter((key) => !this.#fetching.has(key))
+      waiting.sort((one, other) => stalledAt(one) - stalledAt(other))
+      for (const key of waiting.slice(0, free)) this.#fetching.set(key, now)
+    }
+    for (const [key, since] of this.#fetching) {
+      if (since < now && now - since < this.#patienceMs) continue
+      const journal = short.get(key)!
+      this.#repairs.mend(key, endOf(journal), this.#holdersOf(journal), () => this.#progressed(key))
+    }
+  }
+
+  /** Returns whether that fetch goes on [copy-window-fits-the-link]. */
+  #progressed(key: LogKey): boolean {
+    const { now, settings } = this.#parts.env
+    const tookMs = now - (this.#fetching.get(key) ?? Number.NEGATIVE_INFINITY)
+    const isPrompt = tookMs < settings.resendMs
+    this.#window = isPrompt ? Math.min(MOST_AT_ONCE, this.#window + 1) : Math.ceil(this.#window / 2)
+    this.#patienceMs = 2 * Math.min(tookMs, settings.stepTimeoutMs)
+    this.#stalled.delete(key)
+    this.#fetching.delete(key)
+    if (this.#fetching.size >= this.#window) return false
+    this.#fetching.set(key, now)
+    return true
+  }
+
+  /** Those with a whole copy come first, beginning with another one for each segment. */
+  #holdersOf({ replicas, coldSegment, boot, order }: JournalEntry): readonly PeerId[] {
+    const { env, follower } = this.#parts
+    const isHere = (peer: PeerId): boolean => peer !== env.self && env.reaches(peer)
+    const whole = replicas.flatMap(({ peer, store }) =>
+      isHere(peer) && coldSegment!.whole.includes(store) && follower.state!.peers.get(peer)?.store === store
+        ? peer
+        : [],
     )
-    const here = holders.filter((peer) => env.reaches(peer))
-    this.#repairs.mend(key, endOf(journal), here.length > 0 ? here : holders)
+    const all = new Set([
+      ...whole.slice(order % whole.length),
+      ...whole,
+      ...replicas.map(({ peer }) => peer),
+      peerOfBoot(boot),
+    ])
+    all.delete(env.self)
+    const here = [...all].filter(isHere)
+    return here.length > 0 ? here : [...all] // unlinked ones may answer through a relay
   }
 
   #report(journal: LogKey): void {
@@ -73,6 +138,9 @@ export class ColdSegments {
     env.sync(() => issuer.issue({ kind: 'stored', journal, store }, () => this.#reporting.delete(journal)))
   }
 }
+
+const isColdAt = ({ coldSegment }: JournalEntry, store: StoreId): boolean =>
+  coldSegment?.wanted.some((replica) => replica.store === store) === true
 
 const endOf = ({ status }: JournalEntry): number =>
   status.kind === 'open' ? Number.POSITIVE_INFINITY : status.length

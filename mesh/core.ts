@@ -111,6 +111,7 @@ export class MeshCore {
     this.#coldSegments = new ColdSegments(parts, repairs)
     this.#damage = new Damage(parts, repairs, {
       replace: (log) => (log === follower.log ? this.#leadership.renew() : this.#journals.roll(log)),
+      isFetchedAnyway: (log) => this.#coldSegments.tends(log),
       changed: () => this.#describe(),
     })
     this.#replica = new LogReplica(env, pointers, logs, repairs, {

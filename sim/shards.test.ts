@@ -12,6 +12,7 @@ import { JournalReader } from '../node/actors/storage/read/journal-reader.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
 import type { Workflow } from '../node/api/workflow-types.ts'
 import { encryptionStatus } from '../node/net/trust/encryption-key.ts'
+import { CopyProgress } from '../node/ops/observe/copy-progress.ts'
 import type { ActorMesh, ActorMeshOptions, SentFrame } from './actor-mesh.ts'
 import { code, expireTombstones, meshOf, watch } from './actor-stage.ts'
 import { Ledger, type Listed, WideLedger } from './ledger.ts'
@@ -652,4 +653,57 @@ test('a new replica asks for each block of a cold segment once, also if the firs
   await clock.run(10_000)
   expect(asked.length).toBeGreaterThan(10)
   expect(asked).toEqual([...new Set(asked)])
+})
+
+/** A replica of many cold segments is lost. Each answer to its successor takes the link for `sendMs`, and travels 50 ms. */
+async function replacement(sendMs: number) {
+  const { at, zero, one } = await stage({ settings: { catchUpBytes: 600 } }, 4)
+  await fill(at, 's', 500)
+  const { network, clock, peers } = at.mesh
+  const progress = new CopyProgress(peers.get(zero)!.driver)
+  const seen = { answers: [] as string[], sources: new Set<PeerId>(), mostOnTheWay: 0 }
+  const arrivals: number[] = []
+  let freeAt = 0
+  network.fate = (from, to, message) => {
+    if (message.kind !== 'fetched' || !coldSegments(at).some(({ key }) => key === message.log)) return 0
+    freeAt = Math.max(freeAt, clock.now) + sendMs
+    arrivals.push(freeAt + 50)
+    seen.answers.push(`${to} ${message.log} ${message.from}`)
+    seen.sources.add(from)
+    seen.mostOnTheWay = Math.max(seen.mostOnTheWay, arrivals.filter((time) => time > clock.now).length)
+    return freeAt + 50 - clock.now
+  }
+  at.mesh.kill(coldSegments(at)[0]!.replicas.find(({ peer }) => peer !== zero && peer !== one)!.peer)
+  await at.mesh.until('the copying begins', () => progress.status.length > 0)
+  const ended = () => at.mesh.until('it has ended', () => progress.status.length === 0, 120_000)
+  return { at, seen, progress, ended }
+}
+
+test('[copy-window-fits-the-link]: a fast link carries many segments at once, from all holders', async () => {
+  const { seen, ended } = await replacement(0)
+  await ended()
+  expect(seen.mostOnTheWay).toBeGreaterThan(4)
+  expect(seen.sources.size).toBeGreaterThan(1)
+})
+
+test.each([150, 900])(
+  '[copy-window-fits-the-link]: a link that needs %i ms for an answer carries hardly any twice',
+  async (ms) => {
+    const { seen, ended } = await replacement(ms)
+    await ended()
+    expect(seen.answers.length - new Set(seen.answers).size).toBeLessThanOrEqual(2)
+    expect(seen.mostOnTheWay).toBeLessThanOrEqual(3)
+  },
+)
+
+test('another peer sees how far a new replica is, and how long the rest takes', async () => {
+  const { at, progress, ended } = await replacement(300)
+  await at.mesh.until(
+    'half is done',
+    () => progress.status.some((each) => 2 * each.doneBytes >= each.totalBytes),
+    60_000,
+  )
+  const [since, leftMs] = [at.mesh.clock.now, progress.status[0]!.leftMs!]
+  await ended()
+  expect(Math.abs(leftMs / (at.mesh.clock.now - since) - 1)).toBeLessThan(0.3)
 })

@@ -359,10 +359,12 @@ describe('damage while the store is open', () => {
     return { directory, store, proofs, log }
   }
 
-  /** Writes until rocksdb has rewritten its older files. */
+  /** Writes until rocksdb has rewritten its older tables. Only a purge moves blobs. */
   async function churn(store: LogStore): Promise<void> {
     const log = await store.createLog()
     for (let i = 0; i < 80; i += 1) await store.append(log, randomBytes(140_000))
+    await store.purge().catch(() => {}) // The next write reports a failure.
+    await store.append(log, randomBytes(140_000))
   }
 
   it.each(['sst', 'blob'])('in a %s costs one block, until the log is fetched again', async (kind) => {

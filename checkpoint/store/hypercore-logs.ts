@@ -18,7 +18,7 @@ import { join } from 'node:path'
 import Corestore from 'corestore'
 import Hypercore, { type KeyPair } from 'hypercore'
 import Bitfield from 'hypercore/lib/bitfield.js'
-import { type Batch, MerkleTree, type TreeNode } from 'hypercore/lib/merkle-tree.js'
+import { MerkleTree, type TreeNode } from 'hypercore/lib/merkle-tree.js'
 import Verifier from 'hypercore/lib/verifier.js'
 import type { LogKey } from '../mesh-types.ts'
 import { isDamage, unlessDamage } from './directory.ts'
@@ -26,10 +26,11 @@ import { codeOf, DamagedCopyError, InvalidProofError } from './errors.ts'
 import {
   blockOf,
   encodeProof,
+  type Head,
+  headAfter,
   manifestOf,
   type Proof,
   SIGNATURE_BYTES,
-  sameRoots,
   seamOf,
   treeOf,
   verifyProofs,
@@ -108,6 +109,11 @@ export class HypercoreLogs {
     return (await this.#store.storage.rocks.currentWalFile()).number
   }
 
+  /** The size of the open logs, which are all that are in use. */
+  get openBytes(): number {
+    return this.#shared.opened.values().reduce((sum, log) => sum + log.byteLength, 0)
+  }
+
   get walDirectory(): string {
     return this.#store.storage.rocks.path
   }
@@ -142,7 +148,7 @@ export class HypercoreLogs {
   }
 
   /** Returns the space of removed logs to the file system. */
-  compact(options: Options = {}): Promise<void> {
+  compact(options: Options): Promise<void> {
     return this.gate.pass(async () => {
       await this.#store.storage.db.flush()
       await this.#store.storage.compact(options)
@@ -306,14 +312,6 @@ export interface NewLog {
   readonly keyPair: KeyPair
 }
 
-/** The end of a log, on which the next block builds. */
-interface Head {
-  readonly length: number
-  readonly roots: readonly TreeNode[]
-  /** Null for an empty log. */
-  readonly signature: Buffer | null
-}
-
 /**
  * An open log. Callers see blocks without their seams (hypercore-proof.ts). New blocks are in this object at once, and
  * in hypercore after {@link settle}, for which every operation waits that reads them.
@@ -373,7 +371,8 @@ export class OpenLog {
     tree.append(stored)
     const signature = this.#verifier.sign(tree, this.#keyPair)
     if (signature.byteLength !== SIGNATURE_BYTES) throw new Error('hypercore changed its signatures')
-    this.#extend(tree, signature, [stored])
+    this.#head = { length: tree.length, roots: tree.roots, signature }
+    this.#waiting.push(stored)
     return encodeProof({ publicKey: this.#publicKey, index, signature, roots, stored })
   }
 
@@ -382,28 +381,8 @@ export class OpenLog {
    * is wrong.
    */
   ingest(run: readonly Proof[]): void {
-    const tree = treeOf(this.#head.roots, this.length)
-    let seam = this.#head.signature ?? Buffer.alloc(0)
-    for (const { publicKey, roots, index, stored, signature } of run) {
-      if (!publicKey.equals(this.#publicKey)) throw new InvalidProofError("its writer is not the log's")
-      if (!sameRoots(roots, tree.roots)) throw new InvalidProofError('its roots are not those of the log')
-      if (!seamOf(index, stored).equals(seam))
-        throw new InvalidProofError('it does not follow the block before')
-      tree.append(stored)
-      seam = signature
-    }
-    // The last signature covers the whole run.
-    if (!this.#verifier.verify(tree, seam)) throw new InvalidProofError('the signature is not of this block')
-    this.#extend(
-      tree,
-      Buffer.from(seam), // Copied, because it is a view that would keep a whole frame in memory.
-      run.map(({ stored }) => stored),
-    )
-  }
-
-  #extend({ length, roots }: Batch, signature: Buffer, stored: readonly Buffer[]): void {
-    this.#head = { length, roots, signature }
-    this.#waiting.push(...stored)
+    this.#head = headAfter(this.#head, { publicKey: this.#publicKey, verifier: this.#verifier }, run)
+    for (const { stored } of run) this.#waiting.push(stored)
   }
 
   /** Resolves when hypercore has all blocks that were here before the call. */

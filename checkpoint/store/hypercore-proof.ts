@@ -36,10 +36,26 @@ export interface Proof {
   readonly stored: Buffer
 }
 
+/** The end of a log, on which the next block builds. */
+export interface Head {
+  readonly length: number
+  readonly roots: readonly TreeNode[]
+  /** Null for an empty log. */
+  readonly signature: Buffer | null
+}
+
+export interface Writer {
+  readonly publicKey: Buffer
+  readonly verifier: Verifier
+}
+
 export const manifestOf = (publicKey: Buffer) => ({ version: 1, signers: [{ publicKey }] })
-const seamBytes = (index: number): number => (index === 0 ? 0 : SIGNATURE_BYTES)
+export const seamBytes = (index: number): number => (index === 0 ? 0 : SIGNATURE_BYTES)
 export const seamOf = (index: number, stored: Buffer): Buffer => stored.subarray(0, seamBytes(index))
 export const blockOf = (index: number, stored: Buffer): Buffer => stored.subarray(seamBytes(index))
+
+export const proofBytes = (index: number, blockBytes: number): number =>
+  HEADER_BYTES + rootIndexes(index).length * ROOT_BYTES + seamBytes(index) + blockBytes
 
 export function encodeProof(proof: Proof): Buffer {
   const bytes = Buffer.allocUnsafe(HEADER_BYTES + proof.roots.length * ROOT_BYTES + proof.stored.byteLength)
@@ -84,19 +100,40 @@ export function decodeProof(input: Uint8Array): Proof {
  * proof begins with the tree that it ends, so a run costs one verification.
  */
 export function verifyProofs(key: Buffer, proofs: readonly Proof[]): void {
-  for (const [at, { publicKey, roots, index, stored, signature }] of proofs.entries()) {
+  for (const [at, proof] of proofs.entries()) {
+    const { roots, index, stored, signature } = proof
     const tree = treeOf(roots, index)
     tree.append(stored)
     const next = proofs[at + 1]
     if (next?.index === index + 1 && sameRoots(tree.roots, next.roots)) continue
-    if (!isWriterOf(key, publicKey)) throw new InvalidProofError("its writer is not the log's")
-    if (!Verifier.fromManifest(manifestOf(publicKey)).verify(tree, signature))
+    if (!writerOfProof(key, proof).verifier.verify(tree, signature))
       throw new InvalidProofError('the signature is not of this block')
   }
 }
 
-function isWriterOf(key: Buffer, publicKey: Buffer): boolean {
-  return Hypercore.key(manifestOf(publicKey)).equals(key)
+/** Throws {@link InvalidProofError} unless the proof names the writer of that log. */
+export function writerOfProof(key: Buffer, { publicKey }: Proof): Writer {
+  const manifest = manifestOf(publicKey)
+  if (!Hypercore.key(manifest).equals(key)) throw new InvalidProofError("its writer is not the log's")
+  return { publicKey, verifier: Verifier.fromManifest(manifest) }
+}
+
+/** Verifies a run of proofs that begins at the end of a log. Throws {@link InvalidProofError}. */
+export function headAfter(head: Head, writer: Writer, run: readonly Proof[]): Head {
+  const tree = treeOf(head.roots, head.length)
+  let seam = head.signature ?? Buffer.alloc(0)
+  for (const { publicKey, roots, index, stored, signature } of run) {
+    if (!publicKey.equals(writer.publicKey)) throw new InvalidProofError("its writer is not the log's")
+    if (!sameRoots(roots, tree.roots)) throw new InvalidProofError('its roots are not those of the log')
+    if (!seamOf(index, stored).equals(seam))
+      throw new InvalidProofError('it does not follow the block before')
+    tree.append(stored)
+    seam = signature
+  }
+  // The last signature covers the whole run.
+  if (!writer.verifier.verify(tree, seam)) throw new InvalidProofError('the signature is not of this block')
+  // Copied, because it is a view that would keep a whole frame in memory.
+  return { length: tree.length, roots: tree.roots, signature: Buffer.from(seam) }
 }
 
 /** A tree that can grow without any storage. */
@@ -113,7 +150,7 @@ export function treeOf(roots: readonly TreeNode[], length: number): MerkleTreeBa
   })
 }
 
-export function sameRoots(a: readonly TreeNode[], b: readonly TreeNode[]): boolean {
+function sameRoots(a: readonly TreeNode[], b: readonly TreeNode[]): boolean {
   return (
     a.length === b.length &&
     a.every((root, i) => root.index === b[i]?.index && root.size === b[i].size && root.hash.equals(b[i].hash))
@@ -121,7 +158,7 @@ export function sameRoots(a: readonly TreeNode[], b: readonly TreeNode[]): boole
 }
 
 /** Flat-tree indexes of the roots over `length` leaves: one full subtree for each set bit, largest first. */
-function rootIndexes(length: number): number[] {
+export function rootIndexes(length: number): number[] {
   const indexes: number[] = []
   let leaves = 0
   for (let size = 2 ** 47; size >= 1; size /= 2) {

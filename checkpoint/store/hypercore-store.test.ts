@@ -158,7 +158,7 @@ describe('hypercore store: keys and hypercore itself', () => {
 
   it('returns the disk space of dropped logs', async () => {
     const directory = await temporaryDirectory()
-    const store = await open(directory, { compactAfterBytes: 8 * 1024 * 1024, writeBufferBytes: 1024 * 1024 })
+    const store = await open(directory, { writeBufferBytes: 1024 * 1024 })
     const keep = await store.createLog()
     await store.append(keep, bytes('keep'))
     const log = await store.createLog()

@@ -1,5 +1,6 @@
-// The LogStore on a real disk: one corestore with the logs, a file with their newest blocks (write-ahead-file.ts), one
-// with their lengths (lengths-file.ts), and a journal with the hard state. opening.ts compares them.
+// The LogStore on a real disk: one corestore with the logs that are in use, a file with their newest blocks
+// (write-ahead-file.ts), a file for each archived log (segments.ts), one with all lengths (lengths-file.ts), and a journal
+// with the hard state. opening.ts compares them.
 //
 // - [serial-log-operations] Operations on one log are serialized (turns.ts). Every promise about a log depends on this.
 // - [blocks-before-hard-state] Hard state is written after the logs are synced, so a seal becomes durable together with the
@@ -23,6 +24,7 @@ import {
   StoreError,
   StoreFailedError,
 } from './errors.ts'
+import { Garbage } from './garbage.ts'
 import type { HardStateJournal } from './hard-state-journal.ts'
 import {
   type HypercoreLogs,
@@ -32,27 +34,24 @@ import {
   type OpenLog,
   type Unreadable,
 } from './hypercore-logs.ts'
-import { blockOf, decodeProof, verifyProofs } from './hypercore-proof.ts'
+import { blockOf, decodeProof, type Proof, verifyProofs } from './hypercore-proof.ts'
 import type { LengthsFile } from './lengths-file.ts'
 import { type OpenFiles, type OpeningOptions, openFiles } from './opening.ts'
 import { writePlace } from './place.ts'
-import { type LogStore, MAX_BLOCK_BYTES, type VerifiedBlock } from './port.ts'
-import { REWRITE_ALL } from './rocks-table.ts'
+import { type ArchiveOutcome, type LogStore, MAX_BLOCK_BYTES, type VerifiedBlock } from './port.ts'
 import { replaceInUse } from './salvage.ts'
+import type { SegmentFile } from './segment-file.ts'
+import type { Segments } from './segments.ts'
 import { SharedRun } from './shared-run.ts'
 import { Turns } from './turns.ts'
 import type { WriteAhead } from './write-ahead.ts'
 
 export interface HypercoreStoreOptions extends OpeningOptions {
   readonly maxOpenLogs?: number
-  /** After logs of this size were dropped, the rest is rewritten to free their space. */
-  readonly compactAfterBytes?: number
 }
 
 /** An open log costs 14 to 18 KB, so this many take 16 MB. Logs created here stay open in addition. */
 const MAX_OPEN_LOGS = 1024
-/** Compaction rewrites all live data, so it pays only if about this much becomes free. */
-const COMPACT_AFTER_BYTES = 64 * 1024 * 1024
 
 /**
  * Opens the store in a directory, or creates one. Throws a {@link StoreError} with one of the codes DIRECTORY_IN_USE,
@@ -71,7 +70,8 @@ class HypercoreStore implements LogStore {
   readonly #ahead: WriteAhead
   readonly #lengths: LengthsFile
   readonly #maxOpenLogs: number
-  readonly #compactAfterBytes: number
+  readonly #segments: Segments
+  readonly #garbage: Garbage
   readonly #turns = new Turns<LogKey>()
   /** Least recently used first. */
   readonly #open = new Map<LogKey, OpenLog>()
@@ -84,8 +84,6 @@ class HypercoreStore implements LogStore {
     this.#guard('Writing hard state failed', () => this.#persistPending()),
   )
   #pending: HardStatePatch[] = []
-  #droppedBytes = 0
-  #compacting: Promise<void> = Promise.resolve()
   #damaged: (log: LogKey, index: number) => void = () => {}
   #failure: StoreFailedError | undefined
   #closing: Promise<void> | undefined
@@ -98,7 +96,8 @@ class HypercoreStore implements LogStore {
     this.#lengths = files.lengths
     this.#files = files
     this.#maxOpenLogs = options.maxOpenLogs ?? MAX_OPEN_LOGS
-    this.#compactAfterBytes = options.compactAfterBytes ?? COMPACT_AFTER_BYTES
+    this.#segments = files.segments
+    this.#garbage = new Garbage(files.logs)
     this.hardState = files.journal.table.snapshot()
     this.#logs.gate.repair = () => this.#replaceCorestore()
   }
@@ -123,15 +122,18 @@ class HypercoreStore implements LogStore {
     })
   }
 
-  ingest(log: LogKey, proofs: readonly Uint8Array[]): Promise<number> {
+  ingest(log: LogKey, proofs: readonly Uint8Array[], end?: number): Promise<number> {
     return this.#inTurn(log, async () => {
       if (!Array.isArray(proofs)) throw new InvalidProofError('there is no list of proofs')
       const decoded = proofs.map((proof) => decodeProof(proof))
-      const found = await this.#find(log)
-      const held = found?.length ?? 0
+      const file = this.#segments.get(log)
+      const found = file === undefined ? await this.#find(log) : undefined
+      const held = (file ?? found)?.length ?? 0
       const run = decoded.filter((proof) => proof.index >= held)
       const last = run.at(-1)
       if (last === undefined || run.some((proof, i) => proof.index !== held + i)) return held
+      if (file !== undefined || (found === undefined && end !== undefined))
+        return this.#ingestArchived(log, run, end ?? 0)
       const open = found ?? (await this.#remember(log, await this.#logs.adopt(keyOf(log), last)))
       while (this.#ahead.isFull) await this.#syncing.request()
       open.ingest(run)
@@ -144,17 +146,37 @@ class HypercoreStore implements LogStore {
     })
   }
 
+  async #ingestArchived(log: LogKey, run: readonly Proof[], end: number): Promise<number> {
+    const { index: held } = run[0]!
+    let file = this.#segments.get(log)
+    try {
+      if (file === undefined || held + run.length > file.capacity) {
+        verifyProofs(keyOf(log), run.slice(-1)) // Or a peer could have files written for blocks that do not exist.
+        const capacity = Math.max(end, held + run.length)
+        file = await (file ? this.#segments.enlarge(file, capacity) : this.#segments.create(log, capacity))
+      }
+      await file.ingest(run)
+    } catch (error) {
+      if (!(error instanceof DamagedCopyError)) throw error
+      this.#damaged(log, error.index)
+      return held
+    }
+    await file.finishIfFull()
+    this.#lengths.written(log, file.length)
+    return file.length
+  }
+
   length(log: LogKey): Promise<number> {
-    return this.#inTurn(log, async () => (await this.#find(log))?.length ?? 0)
+    return this.#inTurn(log, async () => (this.#segments.get(log) ?? (await this.#find(log)))?.length ?? 0)
   }
 
   size(log: LogKey): Promise<number> {
-    return this.#inTurn(log, async () => (await this.#settled(log))?.byteLength ?? 0)
+    return this.#inTurn(log, async () => (await this.#readable(log))?.byteLength ?? 0)
   }
 
   hash(log: LogKey, length: number): Promise<string> {
     return this.#inTurn(log, async () => {
-      const open = await this.#settled(log)
+      const open = await this.#readable(log)
       const held = open?.length ?? 0
       if (!Number.isSafeInteger(length) || length < 0 || length > held)
         throw new NotHeldError(log, length, held)
@@ -169,7 +191,7 @@ class HypercoreStore implements LogStore {
     maxBytes = Number.POSITIVE_INFINITY,
   ): Promise<readonly Uint8Array[]> {
     return this.#inTurn(log, async () =>
-      isRange(from, to) ? ((await (await this.#settled(log, to))?.read(from, to, maxBytes)) ?? []) : [],
+      isRange(from, to) ? ((await (await this.#readable(log, to))?.read(from, to, maxBytes)) ?? []) : [],
     )
   }
 
@@ -180,7 +202,7 @@ class HypercoreStore implements LogStore {
     maxBytes = Number.POSITIVE_INFINITY,
   ): Promise<readonly Uint8Array[]> {
     return this.#inTurn(log, async () =>
-      isRange(from, to) ? ((await (await this.#settled(log))?.prove(from, to, maxBytes)) ?? []) : [],
+      isRange(from, to) ? ((await (await this.#readable(log))?.prove(from, to, maxBytes)) ?? []) : [],
     )
   }
 
@@ -202,21 +224,42 @@ class HypercoreStore implements LogStore {
     await this.#persisting.request()
   }
 
+  archive(log: LogKey, end: number): Promise<ArchiveOutcome> {
+    return this.#inTurn(log, async () => {
+      this.#new.delete(log)
+      const open = this.#segments.get(log) ? undefined : await this.#settled(log)
+      if (open === undefined) return 'done'
+      if (!(await this.#segments.hasRoomFor(log, open))) {
+        await this.#segments.discardDraft(log)
+        return 'no room'
+      }
+      const file = await this.#segments.copyStep(log, open, Math.max(1, end))
+      if (file === undefined) return 'more'
+      await this.#leaveCorestore(log, open)
+      await file.finishIfFull() // [finished-file-is-only-copy]
+      return 'done'
+    })
+  }
+
   drop(log: LogKey): Promise<void> {
     return this.#inTurn(log, async () => {
       this.#new.delete(log)
       await this.#lengths.remove(log)
+      await this.#segments.remove(log)
       const open = await this.#settled(log)
-      if (open === undefined) return
-      while (this.#ahead.isFull) await this.#syncing.request()
-      this.#ahead.drop(log, open)
-      await this.#syncing.request() // [log-drop-before-delete]: or the next start would bring the blocks back
-      this.#open.delete(log)
-      this.#droppedBytes += open.byteLength
-      await this.#logs.remove(open)
-      this.#ahead.dropped(log)
-      if (this.#droppedBytes >= this.#compactAfterBytes) void this.#compact()
+      if (open !== undefined) await this.#leaveCorestore(log, open)
     })
+  }
+
+  async #leaveCorestore(log: LogKey, open: OpenLog): Promise<void> {
+    const { byteLength } = open
+    while (this.#ahead.isFull) await this.#syncing.request()
+    this.#ahead.drop(log, open)
+    await this.#syncing.request() // [log-drop-before-delete]: or the next start would bring the blocks back
+    this.#open.delete(log)
+    await this.#logs.remove(open)
+    this.#ahead.dropped(log)
+    this.#garbage.removed(byteLength)
   }
 
   async purge(): Promise<void> {
@@ -224,7 +267,7 @@ class HypercoreStore implements LogStore {
     await this.#ahead.renew()
     await this.sync()
     this.#assertOpen()
-    await this.#compact(REWRITE_ALL)
+    await this.#garbage.purge()
   }
 
   onDamage(listener: (log: LogKey, index: number) => void): void {
@@ -242,7 +285,7 @@ class HypercoreStore implements LogStore {
     await this.#persisting.request().catch(() => {})
     await this.#syncing.request().catch(() => {})
     await this.#guard('Closing failed', () => this.#ahead.finish()).catch(() => {})
-    await this.#compacting
+    await this.#garbage.idle()
     try {
       await this.#ahead.close()
       await this.#lengths.close()
@@ -272,21 +315,14 @@ class HypercoreStore implements LogStore {
 
   async #replaceCorestore(): Promise<void> {
     const { directory, wal } = this.#files
-    this.#report(await replaceInUse(directory, this.#logs, wal, this.#lengths.logs))
+    const wanted = this.#lengths.logs.filter((log) => this.#segments.get(log) === undefined)
+    this.#report(await replaceInUse(directory, this.#logs, wal, wanted))
     // So that damage is not taken for a copy later [damage-is-no-copy].
     await writePlace(directory.path, this.#journal.table.storeId, false)
   }
 
   #report(unreadable: Unreadable): void {
     for (const [log, index] of unreadable) this.#damaged(log, index)
-  }
-
-  #compact(options = {}): Promise<void> {
-    this.#droppedBytes = 0
-    const compacted = this.#compacting.then(() => this.#logs.compact(options))
-    // No block is at stake. The next write reports a disk that fails here.
-    this.#compacting = compacted.catch(() => {})
-    return compacted
   }
 
   /** [serial-log-operations], [store-fails-for-good]. */
@@ -324,6 +360,10 @@ class HypercoreStore implements LogStore {
     const found = await this.#logs.find(keyOf(log))
     if (found === undefined) return undefined
     return this.#remember(log, found)
+  }
+
+  async #readable(log: LogKey, length?: number): Promise<SegmentFile | OpenLog | undefined> {
+    return this.#segments.get(log) ?? this.#settled(log, length)
   }
 
   /** The log, once hypercore has all its blocks below `length`. */

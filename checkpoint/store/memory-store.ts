@@ -193,6 +193,11 @@ class MemoryStore implements LogStore {
     await this.#persisting.request()
   }
 
+  async archive(log: LogKey): Promise<'done'> {
+    await this.#inTurn(log, async () => this.#writable.delete(log))
+    return 'done'
+  }
+
   drop(log: LogKey): Promise<void> {
     return this.#inTurn(log, async () => {
       this.#writable.delete(log)

@@ -21,6 +21,7 @@ import {
 } from './directory.ts'
 import { reasonOf, StoreDamagedError } from './errors.ts'
 import { replaceFile } from './files.ts'
+import { BLOBS_STAY } from './garbage.ts'
 import { type FoundHardState, HardStateJournal, readHardState } from './hard-state-journal.ts'
 import { HypercoreLogs, isLogKey, type Unreadable } from './hypercore-logs.ts'
 import { LengthsFile, type Promised, readPromised } from './lengths-file.ts'
@@ -28,6 +29,7 @@ import { isMarkerDamaged, judgeCopy, writePlace } from './place.ts'
 import { replay } from './replay.ts'
 import { memoryOptions } from './rocks-table.ts'
 import { endSalvage, removeDamaged, salvage, setAside } from './salvage.ts'
+import { filesIn, Segments } from './segments.ts'
 import { WalSync } from './wal-sync.ts'
 import { WriteAhead, type WriteAheadOptions } from './write-ahead.ts'
 import { type Ahead, readAhead } from './write-ahead-file.ts'
@@ -46,6 +48,7 @@ export interface OpeningOptions extends WriteAheadOptions {
 export interface OpenFiles {
   readonly directory: StoreDirectory
   readonly logs: HypercoreLogs
+  readonly segments: Segments
   readonly journal: HardStateJournal
   readonly lengths: LengthsFile
   readonly wal: WalSync
@@ -63,7 +66,7 @@ interface Closable {
 /** A corestore with the blocks of the write-ahead file, and the length of each log that is still needed. */
 interface Loaded {
   readonly logs: HypercoreLogs
-  readonly held: ReadonlyMap<LogKey, number>
+  readonly held: Map<LogKey, number>
   readonly unreadable?: Unreadable
 }
 
@@ -112,13 +115,22 @@ class Opening {
     const journal = this.#keep(await HardStateJournal.create(directory.hardState, await this.#located(found)))
     if (moved && journal.table.copied) await journal.append([{ copied: null }])
     const needed = neededLogs(found.hardState, promised)
-    const usable = await this.#loadIfSound(needed, blocks)
+    const segments = await Segments.open(directory.segments, promised.lengths)
+    for (const { log, length, path } of segments.all)
+      if (length < (needed.get(log) ?? 0))
+        repairs.push(`${path} was damaged. Some of its blocks must come from other peers.`)
+    const inCorestore = new Map([...needed].filter(([log]) => segments.get(log) === undefined))
+    // A crash may have come before an archived log has left the corestore [finished-file-is-only-copy].
+    const unfinished = segments.all.filter(({ stage }) => stage !== 'finished')
+    const replayed = [...blocks, ...unfinished.map(({ log }) => ({ log }))]
+    const usable = await this.#loadIfSound(inCorestore, replayed)
     if (typeof usable === 'string') this.#assertKnown(promised, directory.logs)
     const {
       logs,
       held,
       unreadable = new Map(),
-    } = typeof usable === 'string' ? await this.#rebuild(needed, blocks) : usable
+    } = typeof usable === 'string' ? await this.#rebuild(inCorestore, replayed) : usable
+    for (const { log, length } of segments.all) held.set(log, length)
 
     const wal = this.#keep(new WalSync(logs.walDirectory, () => logs.currentWal(), walDisk))
     await wal.sync() // [truncate-after-sync]: the file begins anew only when hypercore has synced its blocks
@@ -145,7 +157,9 @@ class Opening {
       () => logs.gate.pass(() => wal.sync()),
       this.#options,
     )
-    return { directory, logs, journal, lengths, wal, ahead, lock, repairs, unreadable }
+    this.#keep(ahead)
+    for (const file of unfinished) await file.finishIfFull()
+    return { directory, logs, segments, journal, lengths, wal, ahead, lock, repairs, unreadable }
   }
 
   /** Makes the files of a new store, or finishes that. The hard state comes last: without it, nothing was ever promised. */
@@ -154,6 +168,7 @@ class Opening {
     const { lengths, hardStateVersion } = await readPromised(directory.lengths)
     const gone = new StoreDamagedError(`The hard state of the store in ${directory.path} is gone`)
     if (lengths.size > 0 || hardStateVersion > 0) throw gone
+    if ((await filesIn(directory.segments)).length > 0) throw gone
     await forgetPlace(directory)
     const logs = await this.#openLogs(true)
     if (!(await logs.isEmpty().finally(() => logs.close()))) throw gone
@@ -180,7 +195,7 @@ class Opening {
       const held = await load(logs, needed, blocks)
       if ([...needed].every(([log, length]) => (held.get(log) ?? 0) >= length)) return { logs, held }
       await logs.close()
-      return 'they had fewer blocks than were acknowledged'
+      return `they had fewer blocks than were acknowledged, or a file in ${directory.segments} is gone`
     } catch (error) {
       if (!isDamage(error)) throw error
       await logs?.close()
@@ -213,6 +228,7 @@ class Opening {
   #openLogs(createIfMissing: boolean): Promise<HypercoreLogs> {
     return HypercoreLogs.open(this.#directory.logs, {
       ...memoryOptions(this.#options.writeBufferBytes),
+      ...BLOBS_STAY,
       createIfMissing,
     })
   }

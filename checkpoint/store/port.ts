@@ -16,7 +16,8 @@
 //  - A log that has fewer blocks at the opening than were synced has `owed` in its hard state.
 //  - `read`, `prove` and `hash` reject with DamagedCopy if they meet a block that cannot be read. The store goes on, and
 //    deletes nothing: it may have the only copy. After `drop`, the log can be ingested again.
-//  - The proof of a block needs the next block, if there is one. If only that is damaged, `prove` names the block itself.
+//  - The proof of a block may need the next block. If only that is damaged, `prove` names the block itself.
+//  - Archiving changes no answer about a log, except that nobody can append to it any more.
 //  - No bytes from a peer can make a method throw synchronously.
 
 import type { HardStatePatch, LogKey, StoreHardState } from '../mesh-types.ts'
@@ -25,6 +26,8 @@ export interface VerifiedBlock {
   readonly index: number
   readonly block: Uint8Array
 }
+
+export type ArchiveOutcome = 'done' | 'more' | 'no room'
 
 export interface LogStore {
   /** The hard state at the opening. The user keeps its own copy up to date with what it persists. */
@@ -36,8 +39,11 @@ export interface LogStore {
   createLog(): Promise<LogKey>
   /** Appends one block (at most {@link MAX_BLOCK_BYTES}); resolves with the new length and the block's proof. */
   append(log: LogKey, block: Uint8Array): Promise<{ readonly length: number; readonly proof: Uint8Array }>
-  /** Verifies and stores proofs. Resolves with the number of contiguous blocks. Creates the log if necessary. */
-  ingest(log: LogKey, proofs: readonly Uint8Array[]): Promise<number>
+  /**
+   * Verifies and stores proofs. Resolves with the number of contiguous blocks. Creates the log if necessary: as an
+   * archived one, if it is known to have ended with `end` blocks.
+   */
+  ingest(log: LogKey, proofs: readonly Uint8Array[], end?: number): Promise<number>
   /** Number of contiguous blocks from 0; 0 for an unknown log. */
   length(log: LogKey): Promise<number>
   /** Bytes that those blocks take in the store. */
@@ -57,9 +63,14 @@ export interface LogStore {
   sync(): Promise<void>
   /** Changes the hard state atomically and syncs. */
   persist(patch: HardStatePatch): Promise<void>
+  /**
+   * Moves a log that has ended with `end` blocks to where it causes no more writes. Each call is one step of about
+   * {@link ARCHIVE_STEP_BYTES}. After `no room` or DamagedCopy, the log is as it was before the first step.
+   */
+  archive(log: LogKey, end: number): Promise<ArchiveOutcome>
   /** Deletes all blocks of a log here, for good. */
   drop(log: LogKey): Promise<void>
-  /** Resolves when no file has bytes of the logs that were dropped before. It rewrites all other logs, which stay usable. */
+  /** Resolves when no file has bytes of the logs that were dropped before. It rewrites those that are not archived. */
   purge(): Promise<void>
   /** Sets the one listener that hears of every DamagedCopy error, and of damage that the store meets by itself. */
   onDamage(listener: (log: LogKey, index: number) => void): void
@@ -68,3 +79,4 @@ export interface LogStore {
 
 /** Hypercore takes blocks of up to 15 MB, including the frame around the batch. */
 export const MAX_BLOCK_BYTES = 14 * 1024 * 1024
+export const ARCHIVE_STEP_BYTES = 1024 * 1024

@@ -1,6 +1,7 @@
 // Formats text for people: aligned columns, short IDs, durations.
 
 import type { ResourceStatus } from '../../node/api/node.ts'
+import type { CopyStatus } from '../../node/api/status.ts'
 import { printable } from '../../node/ops/observe/printable.ts'
 
 export interface Column<Row> {
@@ -92,6 +93,13 @@ export function duration(ms: number): string {
 }
 
 export const megabytes = (bytes: number): string => `${Math.round(bytes / 1e6)} MB`
+
+/** `shop-3 has 1200 MB of 4800 MB (25 %), about 18.0 s left`. */
+export function copyProgress({ peer, doneBytes, totalBytes, leftMs }: CopyStatus): string {
+  const percent = Math.floor((100 * doneBytes) / totalBytes)
+  const left = leftMs === null ? '' : `, about ${duration(leftMs)} left`
+  return `${peer.name} has ${megabytes(doneBytes)} of ${megabytes(totalBytes)} (${percent} %)${left}`
+}
 
 export const count = (n: number, one: string, many = `${one}s`): string => `${n} ${n === 1 ? one : many}`
 

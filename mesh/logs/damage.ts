@@ -16,6 +16,8 @@ import type { Repairs } from './repairs.ts'
 export interface DamageDelegate {
   /** [damaged-writer-rolls]. Called again and again until the log has ended. */
   replace(log: LogKey): void
+  /** True for cold segments, of which a disk can lose too many to fetch them all at once. */
+  isFetchedAnyway(log: LogKey): boolean
   /** Called when the first copy is found damaged, and when the last one is repaired. */
   changed(): void
 }
@@ -66,7 +68,7 @@ export class Damage {
       const here = copy.holders.filter((peer) => env.reaches(peer))
       const holders = here.length > 0 ? here : copy.holders // unlinked ones may answer through a relay
       if (this.#isWrittenHere(copy)) this.#delegate.replace(copy.log)
-      else this.#repairs.mend(copy.log, copy.needed, holders)
+      else if (!this.#delegate.isFetchedAnyway(copy.log)) this.#repairs.mend(copy.log, copy.needed, holders)
     }
   }
 

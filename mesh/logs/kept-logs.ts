@@ -31,7 +31,9 @@ export interface KeptLog {
   drained: (() => void)[]
   heardAt: number
   /** A running repair: the length to reach, its source, and the peers that wait for the answer. */
-  repair: { upTo: number; source: PeerId; asked: number; waiting: Set<PeerId> } | undefined
+  repair:
+    | { upTo: number; source: PeerId; asked: number; waiting: Set<PeerId>; goesOn?: () => boolean }
+    | undefined
 }
 
 export class KeptLogs {

@@ -33,8 +33,11 @@ export class Repairs {
     if (env.now - repair.asked >= env.settings.resendMs) this.#ask(log)
   }
 
-  /** Fetches a damaged copy again. A head that asks for a repair comes first: it knows better where the log ends. */
-  mend(key: LogKey, upTo: number, holders: readonly PeerId[]): void {
+  /**
+   * Fetches what a copy lacks. A head that asks for a repair comes first: it knows better where the log ends. `goesOn` is
+   * called whenever the copy has grown, and can end the repair early.
+   */
+  mend(key: LogKey, upTo: number, holders: readonly PeerId[], goesOn = () => true): void {
     const { now, settings } = this.#env
     const log = this.#logs.get(key)
     if (!log || (log.repair && now - log.repair.asked < 2 * settings.resendMs)) return
@@ -42,7 +45,7 @@ export class Repairs {
     const last = log.repair ? holders.indexOf(log.repair.source) : -1
     const source = holders[(last + 1) % holders.length]
     if (source === undefined) return
-    this.#aim(log, upTo, source)
+    this.#aim(log, upTo, source).goesOn = goesOn
     this.#ask(log)
   }
 
@@ -60,8 +63,9 @@ export class Repairs {
       const before = log.length
       if (length !== null) log.length = Math.max(log.length, length)
       if (log.repair !== repair || length === null) return
+      const yields = length > before && repair.goesOn?.() === false && repair.waiting.size === 0
       // Ask again only after progress. Otherwise each duplicate reply would start its own chain of requests.
-      if (soundLength(log) < repair.upTo) return length > before ? this.#ask(log) : undefined
+      if (soundLength(log) < repair.upTo && !yields) return length > before ? this.#ask(log) : undefined
       log.repair = undefined
       for (const to of repair.waiting) this.#report(log, to)
     })

@@ -5,11 +5,12 @@
 //   dropped only when all wanted ones have. So a majority of the replicas always has all of it, as when it ended
 //   [end-covers-acked].
 
+import type { LogKey } from '../ids.ts'
 import type { Replica } from '../log-types.ts'
 import { majority } from '../quorum.ts'
 import { sharing } from './segment-lists.ts'
 import type { RegistryTable } from './state.ts'
-import type { ColdSegment, Command, CommandResult, JournalEntry } from './types.ts'
+import type { ColdSegment, Command, CommandResult, JournalEntry, RegistryState } from './types.ts'
 
 const done: CommandResult = { ok: true }
 
@@ -18,6 +19,12 @@ type Of<Kind extends Command['kind']> = Command & { kind: Kind }
 /** A cold segment of which a majority has reported complete copies. */
 export const isOnDisks = ({ coldSegment, replicas }: JournalEntry): boolean =>
   coldSegment !== undefined && coldSegment.whole.length >= majority(replicas.length)
+
+/** The number of blocks of a cold segment. Undefined for any other log. */
+export function coldLength(state: RegistryState | undefined, log: LogKey): number | undefined {
+  const journal = state?.journals.get(log)
+  return journal?.coldSegment && journal.status.kind !== 'open' ? journal.status.length : undefined
+}
 
 /** The replicas, without those that still have to complete their copy of a cold segment. */
 export const wholeReplicas = ({ coldSegment, replicas }: JournalEntry): readonly Replica[] =>

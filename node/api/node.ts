@@ -26,7 +26,7 @@ import type {
 } from './membership.ts'
 import type { PeerMetrics } from './metrics.ts'
 import type { Services } from './services.ts'
-import type { ActorName, GroupStatus, PeerRef, Risk } from './status.ts'
+import type { ActorName, CopyStatus, GroupStatus, PeerRef, Risk } from './status.ts'
 import type { WorkflowPage, WorkflowQuery } from './workflow-types.ts'
 
 /** Time-outs and limits of the protocol, explained in mesh/settings.ts. Omitted ones keep their defaults. */
@@ -190,6 +190,8 @@ export interface NodeStatus {
   readonly relayedLinks: readonly RelayedLink[]
   /** A sentence for each live peer whose replicas are behind or damaged; empty if all is well. */
   readonly unsoundCopies: readonly string[]
+  /** The progress of the peers that are fetching their copies; left out if none is. */
+  readonly copying?: readonly CopyStatus[]
   /** What one more lost peer would stop or lose; empty if the mesh survives the loss of any one. */
   readonly risks: readonly Risk[]
   /** The number of dead letters in the mesh. It may be a moment behind. */

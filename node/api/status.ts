@@ -51,6 +51,17 @@ export interface GroupStatus extends Omit<ActorStatus, 'name' | 'durable' | 'uns
   readonly name?: string
 }
 
+/** A peer that is fetching its copies of sleeping actors, for example because it replaces a lost machine. */
+export interface CopyStatus {
+  readonly peer: PeerRef
+  /** Bytes of the cold segments that it has. A segment counts when it is complete. */
+  readonly doneBytes: number
+  /** Bytes of those that it should have. */
+  readonly totalBytes: number
+  /** Milliseconds until it has all, at its recent speed. Null until this peer has seen it make progress. */
+  readonly leftMs: number | null
+}
+
 /** Something that one more lost peer would stop or lose. */
 export interface Risk {
   /** The loss of any one of them is enough. Empty if all that matter are lost already. */

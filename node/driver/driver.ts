@@ -24,6 +24,7 @@ import { BadInputError, DataDirectoryError, MeshUnavailableError, WrongKeyError 
 import type { Clock, Network, NetworkListener, ServiceFrame } from '../ports/ports.ts'
 import { NO_LIMIT_MS, within } from '../ports/timing.ts'
 import { Background } from '../scheduling/background.ts'
+import { Archiver } from './archiver.ts'
 import { CallFrames } from './call-frames.ts'
 import { CatchUps } from './catch-ups.ts'
 import {
@@ -78,6 +79,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   #boot: BootId
   #timer: { cancel(): void } | undefined
   #scrubber: Scrubber | undefined
+  readonly #archiver: Archiver
   readonly #pending = new PendingAnswers()
   /** Separate from the others, because a rescue fences this boot and continues. */
   readonly #rescues = new PendingAnswers()
@@ -107,6 +109,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#options = options
     this.self = options.self
     this.background = new Background(options.clock, options.settings.journalMaxBytes)
+    this.#archiver = new Archiver(options.store, options.clock, this)
     this.#door = options.door ?? doorWithoutKeys(() => this.registry)
     this.#boot = bootId(options.self, options.random.id())
     this.#requests = new Requests(this, options.clock)
@@ -155,6 +158,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#left?.(false)
     this.#stopAnnounced.resolve()
     this.#scrubber?.stop()
+    this.#archiver.stop()
     this.background.stop()
     this.#requests.stop()
     this.#failAll(new MeshUnavailableError('this node was closed'))
@@ -413,8 +417,8 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   }
 
   /**
-   * Copying a cold segment is background work for both peers [calls-come-first]. A replica asks for more only when it has
-   * stored the last blocks, so delaying these is enough.
+   * Copying a cold segment is background work for both peers [redundancy-comes-next]. A replica asks for more only when
+   * it has stored the last blocks, so delaying these is enough.
    */
   #turnOf(message: MeshMessage): Promise<void> | undefined {
     if (message.kind !== 'fetched' || !this.registry?.journals.get(message.log)?.coldSegment) return undefined
@@ -500,6 +504,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       case 'registry': {
         const { registry } = this
         if (!registry) return
+        this.#archiver.registryChanged()
         for (const listener of this.#registryListeners) listener(registry)
         // Drops links to peers that lack a used feature. The next handshake tells them why.
         for (const [peer, linked] of this.#linked)
@@ -549,6 +554,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
         return runInStore(
           this.#options.store,
           effect,
+          this.registry,
           (input) => this.#input(input),
           (error) => this.fail(isError(error) ? error : new Error(String(error))),
         )

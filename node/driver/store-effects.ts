@@ -4,15 +4,18 @@ import { DamagedCopyError, InvalidProofError, NotHeldError } from '../../checkpo
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { StoreEffect, StoreResults } from '../../mesh/effect.ts'
 import type { Input } from '../../mesh/input.ts'
+import { coldLength } from '../../mesh/registry/cold-segments.ts'
+import type { RegistryState } from '../../mesh/registry/types.ts'
 
 /** `failed`: the store cannot be relied on any more. */
 export function runInStore(
   store: LogStore,
   effect: StoreEffect,
+  registry: RegistryState | undefined,
   done: (input: Input) => void,
   failed: (error: unknown) => void,
 ): void {
-  run(store, effect).then(
+  run(store, effect, registry).then(
     (result) => done({ type: 'stored', op: effect.op, result }),
     (error: unknown) => {
       const { type, op } = effect
@@ -28,14 +31,18 @@ export function runInStore(
   )
 }
 
-async function run(store: LogStore, effect: StoreEffect): Promise<StoreResults[keyof StoreResults]> {
+async function run(
+  store: LogStore,
+  effect: StoreEffect,
+  registry: RegistryState | undefined,
+): Promise<StoreResults[keyof StoreResults]> {
   switch (effect.type) {
     case 'createLog':
       return store.createLog()
     case 'append':
       return store.append(effect.log, effect.block)
     case 'ingest':
-      return store.ingest(effect.log, effect.proofs)
+      return store.ingest(effect.log, effect.proofs, coldLength(registry, effect.log))
     case 'prove':
       return store.prove(effect.log, effect.from, effect.to, effect.maxBytes)
     case 'read':

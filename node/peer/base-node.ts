@@ -33,6 +33,7 @@ import type { WorkflowPage, WorkflowQuery } from '../api/workflow-types.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
 import { actorPage } from '../ops/observe/actor-pages.ts'
 import type { ActorView } from '../ops/observe/actor-view.ts'
+import { CopyProgress } from '../ops/observe/copy-progress.ts'
 import {
   groupStatuses,
   memberStatuses,
@@ -50,12 +51,14 @@ export interface BaseParts extends StatusParts {
 
 export abstract class BaseNode {
   readonly #parts: BaseParts
+  readonly #copyProgress: CopyProgress
   readonly #closed = Promise.withResolvers<void>()
   #leaving: Promise<void> | undefined
   #closing: Promise<void> | undefined
 
   constructor(parts: BaseParts) {
     this.#parts = parts
+    this.#copyProgress = new CopyProgress(parts.driver)
   }
 
   get [MESH](): MeshHandle {
@@ -108,7 +111,7 @@ export abstract class BaseNode {
   }
 
   status(): NodeStatus {
-    return nodeStatus(this.#parts)
+    return nodeStatus(this.#parts, this.#copyProgress.status)
   }
   members(): readonly MemberStatus[] {
     return memberStatuses(this.#parts.driver)

@@ -79,18 +79,26 @@ async function read(
 ): Promise<{ readonly head?: BackupHead; readonly peer?: PeerHead; readonly logs: NewLogs }> {
   const logs = new Map<LogKey, LogKey>()
   const found: { head?: BackupHead; peer?: PeerHead } = {}
+  let ends = new Map<LogKey, number>()
   await readBackup(
     backup,
     {
       head: (value) => {
         found.head = value
+        ends = new Map(value.logs)
       },
       peer: (value) => {
         found.peer = value
       },
       piece: async ({ log, blocks }) => {
         if (!logs.has(log)) logs.set(log, await store.createLog())
-        for (const block of blocks) await store.append(logs.get(log)!, block)
+        const own = logs.get(log)!
+        const length = (await store.length(own)) + blocks.length
+        if (length > (ends.get(log) ?? 0))
+          throw new BackupUnreadable(backup, 'it has blocks that it does not list')
+        for (const block of blocks) await store.append(own, block)
+        // At once, so that the corestore never has more than one journal of the backup.
+        if (length === ends.get(log)) while ((await store.archive(own, length)) === 'more');
       },
     },
     keys,

@@ -75,3 +75,17 @@ test('a slice ends in time, although its work was estimated as nothing', async (
   background.stop()
   await expect(turn).resolves.toBeUndefined()
 })
+
+test('[redundancy-comes-next]: copying does not rest for calls, and other work rests for it', async () => {
+  const { clock, background, times, work } = stage()
+  background.called()
+  void work('copying', 500)
+  await clock.run(899)
+  expect(times.splice(0)).toHaveLength(500)
+  await clock.run(2000)
+  void background.spend('copying', 1)
+  background.backlog.indexing = 16 * JOURNAL_BYTES
+  void work('indexing', 1000)
+  await clock.run(899)
+  expect(times).toHaveLength(90)
+})

@@ -7,6 +7,8 @@
 //   each megabyte of another.
 // - [background-keeps-up] The share grows with the backlog that calls have caused. So heavy writing slows down, instead of
 //   filling memory and disk.
+// - [redundancy-comes-next] Copying never rests, because a second loss may come at any time. It only lets the event loop
+//   come round between its steps. Meanwhile all other kinds rest as they do for calls.
 
 import type { BackgroundMetrics, BackgroundWork } from '../api/metrics.ts'
 import { outside } from '../api/running-call.ts'
@@ -65,6 +67,9 @@ export class Background {
   #slice = { since: Number.NEGATIVE_INFINITY, lengthMs: 0, usedMs: 0 }
   #timer: { cancel(): void } | undefined
   #calledAt = Number.NEGATIVE_INFINITY
+  readonly #copies = new Fifo<() => void>()
+  #copyTimer: { cancel(): void } | undefined
+  #copiedAt = Number.NEGATIVE_INFINITY
   #stopped = false
 
   constructor(clock: Clock, journalBytes: number) {
@@ -78,7 +83,9 @@ export class Background {
 
   /** The share of the time that the work may take beside calls, up to 1 [background-keeps-up]. */
   get share(): number {
-    const { compaction, indexing } = this.backlog
+    const { compaction } = this.backlog
+    // Each copied segment adds to that backlog.
+    const indexing = this.#clock.now() - this.#copiedAt < IDLE_MS ? 0 : this.backlog.indexing
     // Squared, because a few waiting journals are normal after each restart.
     return Math.min(1, SHARE + ((compaction + indexing) / this.#mostBacklog) ** 2)
   }
@@ -92,7 +99,9 @@ export class Background {
   spend(work: BackgroundWork, items: number, bytes = 0): Promise<void> | undefined {
     const costMs = items * ITEM_MS[work] + bytes / BYTES_PER_MS
     this.#spentMs[work] += costMs
-    if (this.#stopped || this.#take(costMs)) return undefined
+    if (this.#stopped) return undefined
+    if (work === 'copying') return this.#turnToCopy()
+    if (this.#take(costMs)) return undefined
     return new Promise((go) => {
       const queue = this.#waiting.get(work) ?? new Fifo()
       this.#waiting.set(work, queue)
@@ -105,7 +114,22 @@ export class Background {
   stop(): void {
     this.#stopped = true
     this.#timer?.cancel()
+    this.#copyTimer?.cancel()
+    while (this.#copies.size > 0) this.#copies.shift()!()
     for (const queue of this.#waiting.values()) while (queue.size > 0) queue.shift()!.go()
+  }
+
+  /** [redundancy-comes-next] */
+  #turnToCopy(): Promise<void> | undefined {
+    this.#copiedAt = this.#clock.now()
+    if (this.#copyTimer !== undefined) return new Promise((go) => this.#copies.push(go))
+    const next = (): void => {
+      const go = this.#copies.shift()
+      this.#copyTimer = go && this.#clock.setTimer(0, next)
+      go?.()
+    }
+    this.#copyTimer = outside(() => this.#clock.setTimer(0, next))
+    return undefined
   }
 
   /** A slice ends by the estimates or by the clock, so it is short on a slow machine, too. */
@@ -122,7 +146,7 @@ export class Background {
     if (this.#timer !== undefined) return
     const { since, usedMs } = this.#slice
     const now = this.#clock.now()
-    const isIdle = now - this.#calledAt >= IDLE_MS
+    const isIdle = now - this.#calledAt >= IDLE_MS && now - this.#copiedAt >= IDLE_MS
     const restMs = isIdle
       ? 0
       : Math.ceil(Math.max(0, since + Math.min(usedMs / this.share, MOST_REST_MS) - now))

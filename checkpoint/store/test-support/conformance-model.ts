@@ -22,6 +22,7 @@ type Operation =
       readonly from: number
       readonly count: number
       readonly maxBytes: number
+      readonly end: number | undefined
     }
   | {
       readonly kind: 'check'
@@ -30,6 +31,7 @@ type Operation =
       readonly from: number
       readonly to: number
     }
+  | { readonly kind: 'archive'; readonly store: Side; readonly log: number; readonly end: number }
   | { readonly kind: 'drop'; readonly store: Side; readonly log: number }
   | { readonly kind: 'persist'; readonly store: Side; readonly peer: string; readonly address: string }
   | { readonly kind: 'sync'; readonly store: Side }
@@ -71,12 +73,14 @@ const operation = fc.oneof(
       from: position,
       count: fc.integer({ min: 1, max: 30 }),
       maxBytes: fc.constantFrom(1, 1000, 1_000_000),
+      end: fc.option(position, { nil: undefined, freq: 2 }),
     }),
   },
   {
     weight: 4,
     arbitrary: fc.record({ kind: fc.constant('check' as const), store, log, from: position, to: position }),
   },
+  { weight: 2, arbitrary: fc.record({ kind: fc.constant('archive' as const), store, log, end: position }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant('drop' as const), store, log }) },
   {
     weight: 1,
@@ -241,7 +245,7 @@ async function run(
         mine.held.set(key, held)
         written(mine)
       }
-      expect(await open.ingest(key, proofs)).toBe(held.length)
+      expect(await open.ingest(key, proofs, operation.end)).toBe(held.length)
       return
     }
     case 'check': {
@@ -250,6 +254,10 @@ async function run(
       expect(texts(await open.read(key, from, to))).toEqual(held.slice(from, Math.max(from, to)))
       return
     }
+    case 'archive':
+      mine.writable.delete(key)
+      while ((await open.archive(key, operation.end)) === 'more');
+      return
     case 'drop':
       mine.held.delete(key)
       mine.writable.delete(key)

@@ -41,6 +41,7 @@ const METHODS: readonly Method[] = [
   'verify',
   'sync',
   'purge',
+  'archive',
   'persist',
   'drop',
   'close',

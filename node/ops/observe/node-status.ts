@@ -26,7 +26,7 @@ import type { Runtime } from '../../actors/runtime.ts'
 import { countLetters } from '../../actors/system/dead-letters.ts'
 import { isReserved } from '../../actors/type/reserved.ts'
 import type { MemberStatus, MissingLink, NodeStatus, ResourceStatus } from '../../api/node.ts'
-import type { ActorStatus, GroupStatus, PeerRef } from '../../api/status.ts'
+import type { ActorStatus, CopyStatus, GroupStatus, PeerRef } from '../../api/status.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { live, missingRegistryReplicas } from '../../driver/presence.ts'
 import type { LibP2pNetwork } from '../../net/transport/index.ts'
@@ -55,7 +55,7 @@ export function peerRef(driver: MeshDriver, peer: PeerId): PeerRef {
   return { peerId: peer, name: name ?? peer.slice(-8) }
 }
 
-export function nodeStatus(parts: StatusParts): NodeStatus {
+export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): NodeStatus {
   const { name, startedAt, driver, warnings } = parts
   const { registry, pointer } = driver
   const head = driver.head()
@@ -84,6 +84,7 @@ export function nodeStatus(parts: StatusParts): NodeStatus {
     missingLinks: missingLinksOf(parts),
     relayedLinks: relayedLinks(driver.members()),
     unsoundCopies: unsoundCopiesOf(driver),
+    ...(copying.length > 0 && { copying }),
     risks: risksOf(driver),
     deadLetters: countLetters(driver),
     ...(rollOut !== undefined && { rollOut }),

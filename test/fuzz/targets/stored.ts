@@ -1,7 +1,7 @@
 // Users' values, and what journals and files hold.
 
 import { deepStrictEqual, ok } from 'node:assert/strict'
-import { ftruncateSync, openSync, readFileSync, writeSync } from 'node:fs'
+import { ftruncateSync, openSync, readFileSync, writeFileSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
@@ -40,7 +40,7 @@ import { replay } from '../../../checkpoint/records/replay.ts'
 import { atOnce } from '../../../checkpoint/records/slices.ts'
 import type { TaskQueueChange, TaskQueueData } from '../../../checkpoint/records/task-queue.ts'
 import { entryHeader } from '../../../checkpoint/store/entries.ts'
-import { InvalidProofError, StoreDamagedError } from '../../../checkpoint/store/errors.ts'
+import { DamagedCopyError, InvalidProofError, StoreDamagedError } from '../../../checkpoint/store/errors.ts'
 import { HardStateJournal, readHardState } from '../../../checkpoint/store/hard-state-journal.ts'
 import {
   decodeProof,
@@ -50,6 +50,7 @@ import {
   verifyProofs,
 } from '../../../checkpoint/store/hypercore-proof.ts'
 import { LengthsFile, readPromised } from '../../../checkpoint/store/lengths-file.ts'
+import { SegmentFile } from '../../../checkpoint/store/segment-file.ts'
 import { readAhead } from '../../../checkpoint/store/write-ahead-file.ts'
 import type { ActorKey, BootId, LogKey, StoreId } from '../../../mesh/ids.ts'
 import type { Pointer } from '../../../mesh/log-types.ts'
@@ -220,6 +221,14 @@ const ofPeer = {
   ancestors: pointer?.lineage.ancestors,
   peers,
 } as PeerHead
+
+const segment = await SegmentFile.draft(
+  tmpdir(),
+  Hypercore.key(manifestOf(publicKey)).toString('hex') as LogKey,
+  1,
+)
+await segment.ingest(signed.slice(0, 1))
+
 const backups = [
   await written((file) =>
     writeBackup(file, { at: 1, registry: encodeRegistry(registry), logs: [[log, 4]] }, [
@@ -312,6 +321,16 @@ export const stored: Targets = {
     seeds: [lengths],
     share: 5,
     read: (bytes) => readPromised(asFile(bytes)),
+  }),
+  'segment-file': target({
+    seeds: [readFileSync(segment.path)],
+    share: 5,
+    refusal: DamagedCopyError,
+    read: (bytes) => {
+      writeFileSync(segment.path, bytes)
+      return segment.prove(0, 1, 1)
+    },
+    check: (read) => deepStrictEqual(read, proofs.slice(0, 1)),
   }),
   backups: backupTarget(backups, []),
   'tagged-backups': backupTarget([taggedBackup], [cipher]),

@@ -1,0 +1,373 @@
+// A log that has ended, as one file of its signed blocks (ADR 0069). It is written once, and deleted as a whole.
+//
+//     entry 0, entry 1, … entry n − 1 | block 0, signature 0, block 1, signature 1, …
+//
+// The number of blocks is known beforehand, so the index comes first, and a copy can grow in place while it is fetched.
+// An entry says where its block is, and has the root of the Merkle tree that the block has completed. Seven blocks have
+// the roots of blocks 3, 5 and 6, as in a Fenwick tree. So a proof needs no hashing, and nothing is kept in memory.
+//
+// The file is named `key.blocks` while it grows, and `key.blocks.bytes` when it is finished. So a start reads only the
+// unfinished ones, however much is stored.
+//
+// - [segment-synced-when-written] `ingest` syncs the file itself. So the store's sync, for which calls wait, has nothing
+//   of a copy to write.
+// - [segment-reads-are-checked] Each entry and each block has a checksum, which also covers its log and its place.
+//   Damage costs only the blocks that it has hit.
+// - [unfinished-segment-is-checked] A crash can leave an entry without its block. So beyond the length that the store has
+//   recorded, a block counts only after it was read.
+
+import { type FileHandle, rename, rm, truncate, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { crc32 } from 'node:zlib'
+import type { LogKey } from '../mesh-types.ts'
+import { codeOf, DamagedCopyError } from './errors.ts'
+import { openFile, syncDirectory, syncFile, writeAll } from './files.ts'
+import {
+  blockOf,
+  encodeProof,
+  type Head,
+  headAfter,
+  type Proof,
+  proofBytes,
+  rootIndexes,
+  SIGNATURE_BYTES,
+  seamBytes,
+  treeOf,
+  writerOfProof,
+} from './hypercore-proof.ts'
+import { Turns } from './turns.ts'
+
+/** Where the fields of an entry begin. Integers are big endian. */
+const AT = {
+  start: 0,
+  bytes: 6,
+  rootSize: 10,
+  rootHash: 16,
+  publicKey: 48,
+  blockCheck: 80,
+  check: 84,
+} as const
+const ENTRY_BYTES = 88
+/** One read takes at most this many blocks, and ends after the block with which they reach this size. */
+const WINDOW_BLOCKS = 512
+const WINDOW_BYTES = 4 * 1024 * 1024
+const NO_DESCRIPTOR_PAUSE_MS = 100
+
+/** A draft is still being copied from another place in this store, and is deleted after a crash. */
+type Stage = 'draft' | 'growing' | 'finished'
+
+interface Entry {
+  readonly index: number
+  /** Of the block with its seam before it and its signature behind it. */
+  readonly start: number
+  readonly end: number
+  readonly blockBytes: number
+  readonly root: { readonly size: number; readonly hash: Buffer }
+  readonly publicKey: Buffer
+  readonly blockCheck: number
+}
+
+type Signed = Entry & Pick<Proof, 'stored' | 'signature'>
+
+/** Calls must not overlap. Those that meet damage throw {@link DamagedCopyError}. */
+export class SegmentFile {
+  readonly log: LogKey
+  /** The number of blocks for which the index has room. */
+  readonly capacity: number
+  readonly #directory: string
+  #stage: Stage
+  #length: number
+  /** The end of the last signature in the file. */
+  #bytes: number
+  /** Only while the file grows. */
+  #head: Head | undefined
+
+  /** Touches no file. `bytes`: the size of a finished one. */
+  constructor(directory: string, log: LogKey, capacity: number, stage: Stage, bytes?: number) {
+    this.#directory = directory
+    this.log = log
+    this.capacity = capacity
+    this.#stage = stage
+    this.#length = stage === 'finished' ? capacity : 0
+    this.#bytes = bytes ?? capacity * ENTRY_BYTES
+  }
+
+  /** Undefined for any other file. */
+  static named(directory: string, name: string): SegmentFile | undefined {
+    const [, log, capacity, end] = /^([0-9a-f]{64})\.([1-9]\d*)(?:\.(draft|[1-9]\d*))?$/.exec(name) ?? []
+    if (log === undefined) return undefined
+    return end === undefined || end === 'draft'
+      ? new SegmentFile(directory, log as LogKey, Number(capacity), end ?? 'growing')
+      : new SegmentFile(directory, log as LogKey, Number(capacity), 'finished', Number(end))
+  }
+
+  static async draft(directory: string, log: LogKey, capacity: number): Promise<SegmentFile> {
+    const file = new SegmentFile(directory, log, capacity, 'draft')
+    await writeFile(file.path, '', { mode: 0o600 })
+    return file
+  }
+
+  get path(): string {
+    const end = { draft: '.draft', growing: '', finished: `.${this.#bytes}` }[this.#stage]
+    return join(this.#directory, `${this.log}.${this.capacity}${end}`)
+  }
+  get stage(): Stage {
+    return this.#stage
+  }
+  get length(): number {
+    return this.#length
+  }
+  get fileBytes(): number {
+    return this.#bytes
+  }
+  /** The size of the blocks with their seams, as hypercore counts it. */
+  get byteLength(): number {
+    return Math.max(0, this.#bytes - this.capacity * ENTRY_BYTES - SIGNATURE_BYTES)
+  }
+
+  /** Finds the length of a file that is unfinished, or was cut. `promised` blocks were synced. */
+  async recover(promised: number): Promise<void> {
+    await this.commit() // A killed process leaves blocks that are not synced.
+    this.#length = 0
+    this.#bytes = this.capacity * ENTRY_BYTES
+    await this.#recoverFrom(Math.max(0, promised - 1))
+    if (this.#length === 0) await this.#recoverFrom(0)
+  }
+
+  /** [unfinished-segment-is-checked] */
+  async #recoverFrom(from: number): Promise<void> {
+    try {
+      await this.#use('r', async (file) => {
+        for await (const { index, end } of this.#signed(file, from, this.capacity, () => true)) {
+          this.#length = index + 1
+          this.#bytes = end
+        }
+      })
+    } catch (error) {
+      if (!(error instanceof DamagedCopyError)) throw error
+    }
+  }
+
+  /** From now on, the next start takes this file for the store's copy of the log. */
+  async commit(): Promise<void> {
+    await syncFile(this.path)
+    await this.#rename('growing')
+    await syncDirectory(this.#directory)
+  }
+
+  /** Spares the next start the reading of a file that has all its blocks. It does no harm if a crash undoes that. */
+  async finishIfFull(): Promise<void> {
+    if (this.#stage !== 'growing' || this.#length < this.capacity) return
+    this.#head = undefined
+    await truncate(this.path, this.#bytes)
+    await this.#rename('finished')
+  }
+
+  async remove(): Promise<void> {
+    await rm(this.path, { force: true })
+    await syncDirectory(this.#directory)
+  }
+
+  /** Takes a run of proofs that begins at the current length, and fits. Takes nothing if one is wrong. */
+  ingest(run: readonly Proof[]): Promise<void> {
+    if (this.#length + run.length > this.capacity) throw new Error('a segment has no room for these blocks')
+    return this.#use('r+', async (file) => {
+      const writer = writerOfProof(Buffer.from(this.log, 'hex'), run[0]!)
+      const head = headAfter(this.#head ?? (await this.#readHead(file)), writer, run)
+      const entries = Buffer.allocUnsafe(run.length * ENTRY_BYTES)
+      const pieces: Buffer[] = []
+      let end = this.#bytes
+      for (const [n, proof] of run.entries()) {
+        const block = blockOf(proof.index, proof.stored)
+        this.#encode(entries.subarray(n * ENTRY_BYTES), proof, end, (run[n + 1] ?? head).roots.at(-1)!)
+        pieces.push(block, proof.signature)
+        end += block.byteLength + SIGNATURE_BYTES
+      }
+      const [{ bytesWritten }] = await Promise.all([
+        file.writev(pieces, this.#bytes),
+        writeAll(file, entries, this.#length * ENTRY_BYTES),
+      ])
+      if (this.#bytes + bytesWritten < end)
+        await writeAll(file, Buffer.concat(pieces).subarray(bytesWritten), this.#bytes + bytesWritten)
+      await syncBesideCalls(file) // [segment-synced-when-written]
+      this.#head = head
+      this.#length = head.length
+      this.#bytes = end
+    })
+  }
+
+  async hash(length: number): Promise<string> {
+    if (length === 0) return ''
+    const roots = await this.#use('r', (file) => this.#rootsAt(file, length))
+    return treeOf(roots, length).hash().toString('hex')
+  }
+
+  read(from: number, to: number, maxBytes: number): Promise<Buffer[]> {
+    let bytes = 0
+    const isLast = ({ blockBytes }: Entry): boolean => {
+      bytes += blockBytes
+      return bytes >= maxBytes
+    }
+    return this.#use('r', async (file) => {
+      const blocks: Buffer[] = []
+      const wanted = this.#signed(file, from, Math.min(to, this.#length), (entry) => !isLast(entry) || 'last')
+      for await (const { index, stored } of wanted) blocks.push(blockOf(index, stored))
+      // A cache that keeps one block must not keep all that was read with it.
+      return blocks.length === 1 ? blocks : blocks.map((block) => Buffer.from(block))
+    })
+  }
+
+  async prove(from: number, to: number, maxBytes: number): Promise<Buffer[]> {
+    if (from >= this.#length) return []
+    let bytes = 0
+    const fits = ({ index, blockBytes }: Entry): boolean => {
+      bytes += proofBytes(index, blockBytes)
+      return index === from || bytes <= maxBytes
+    }
+    return this.#use('r', async (file) => {
+      const proofs: Buffer[] = []
+      const roots = await this.#rootsAt(file, from)
+      for await (const signed of this.#signed(file, from, Math.min(to, this.#length), fits)) {
+        const { publicKey, index, signature, stored, root } = signed
+        proofs.push(encodeProof({ publicKey, index, signature, roots, stored }))
+        const indexes = rootIndexes(index + 1)
+        roots.length = indexes.length - 1
+        roots.push({ index: indexes.at(-1)!, ...root })
+      }
+      return proofs
+    })
+  }
+
+  async #readHead(file: FileHandle): Promise<Head> {
+    const length = this.#length
+    let signature: Buffer | null = null
+    for await (const last of this.#signed(file, Math.max(0, length - 1), length, () => true))
+      signature = last.signature
+    return { length, roots: await this.#rootsAt(file, length), signature }
+  }
+
+  /** The roots of the tree of that many blocks. */
+  #rootsAt(file: FileHandle, length: number): Promise<Proof['roots'][number][]> {
+    let leaves = 0
+    const roots = rootIndexes(length).map(async (index) => {
+      leaves = index - leaves + 1 // A node lies in the middle of its leaves, which have the even indexes.
+      const last = leaves - 1
+      const entry = this.#decode(await readAt(file, last * ENTRY_BYTES, ENTRY_BYTES), last)
+      if (entry === undefined) throw new DamagedCopyError(this.log, last)
+      return { index, ...entry.root }
+    })
+    return Promise.all(roots)
+  }
+
+  /** The blocks, as long as they are wanted. Those before a damaged one come before the error. */
+  async *#signed(
+    file: FileHandle,
+    from: number,
+    to: number,
+    isWanted: (entry: Entry) => boolean | 'last',
+  ): AsyncGenerator<Signed> {
+    for (let next = from, end = to; next < end; ) {
+      const index = await readAt(file, next * ENTRY_BYTES, Math.min(end - next, WINDOW_BLOCKS) * ENTRY_BYTES)
+      const window: Entry[] = []
+      for (let bytes = 0; next < end && bytes < WINDOW_BYTES; next++) {
+        const entry = this.#decode(index.subarray(window.length * ENTRY_BYTES), next)
+        if (entry === undefined && window.length === 0) throw new DamagedCopyError(this.log, next)
+        if (entry === undefined) break
+        const wanted = isWanted(entry)
+        if (wanted !== true) end = next
+        if (wanted !== false) window.push(entry)
+        bytes += entry.blockBytes
+      }
+      if (window.length === 0) return
+      const { start } = window[0]!
+      const data = await readAt(file, start, window.at(-1)!.end - start)
+      for (const entry of window) {
+        const bytes = data.subarray(entry.start - start, entry.end - start)
+        // [segment-reads-are-checked]
+        if (crc32(bytes) !== entry.blockCheck) throw new DamagedCopyError(this.log, entry.index)
+        yield {
+          ...entry,
+          stored: bytes.subarray(0, -SIGNATURE_BYTES),
+          signature: bytes.subarray(-SIGNATURE_BYTES),
+        }
+      }
+    }
+  }
+
+  #encode(into: Buffer, proof: Proof, start: number, root: Entry['root']): void {
+    const { index, stored, signature, publicKey } = proof
+    into.writeUIntBE(start, AT.start, 6)
+    into.writeUInt32BE(stored.byteLength - seamBytes(index), AT.bytes)
+    into.writeUIntBE(root.size, AT.rootSize, 6)
+    into.set(root.hash, AT.rootHash)
+    into.set(publicKey, AT.publicKey) // In each entry, so that no single bad byte takes all proofs.
+    into.writeUInt32BE(crc32(signature, crc32(stored)), AT.blockCheck)
+    into.writeUInt32BE(this.#checkOf(into, index), AT.check)
+  }
+
+  /** Undefined if it is cut off, or its checksum is wrong. */
+  #decode(bytes: Buffer, index: number): Entry | undefined {
+    if (bytes.byteLength < ENTRY_BYTES) return undefined
+    if (bytes.readUInt32BE(AT.check) !== this.#checkOf(bytes, index)) return undefined
+    const [start, blockBytes] = [bytes.readUIntBE(AT.start, 6), bytes.readUInt32BE(AT.bytes)]
+    return {
+      index,
+      start: start - seamBytes(index),
+      end: start + blockBytes + SIGNATURE_BYTES,
+      blockBytes,
+      root: { size: bytes.readUIntBE(AT.rootSize, 6), hash: bytes.subarray(AT.rootHash, AT.publicKey) },
+      publicKey: bytes.subarray(AT.publicKey, AT.blockCheck),
+      blockCheck: bytes.readUInt32BE(AT.blockCheck),
+    }
+  }
+
+  #checkOf(entry: Buffer, index: number): number {
+    return crc32(entry.subarray(0, AT.check), (Number.parseInt(this.log.slice(0, 8), 16) ^ index) >>> 0)
+  }
+
+  async #rename(stage: Stage): Promise<void> {
+    const before = this.path
+    this.#stage = stage
+    await rename(before, this.path)
+  }
+
+  /** The file is open only meanwhile, because there may be more segments than file descriptors. */
+  async #use<Result>(mode: 'r' | 'r+', work: (file: FileHandle) => Promise<Result>): Promise<Result> {
+    const file = await this.#open(mode)
+    return work(file).finally(() => file.close())
+  }
+
+  async #open(mode: 'r' | 'r+'): Promise<FileHandle> {
+    for (;;) {
+      try {
+        return await openFile(this.path, mode)
+      } catch (error) {
+        if (['ENOENT', 'EIO'].includes(codeOf(error))) throw new DamagedCopyError(this.log, 0, error)
+        // A burst of connections must not make a read fail the store. If the shortage lasts, the disk counts as hung.
+        if (!['EMFILE', 'ENFILE'].includes(codeOf(error))) throw error
+        await sleep(NO_DESCRIPTOR_PAUSE_MS)
+      }
+    }
+  }
+}
+
+/** Fewer bytes if the file ends, or has a bad sector. */
+async function readAt(file: FileHandle, position: number, length: number): Promise<Buffer> {
+  const bytes = Buffer.allocUnsafe(length)
+  let done = 0
+  try {
+    for (let read = -1; done < length && read !== 0; done += read)
+      read = (await file.read(bytes, done, length - done, position + done)).bytesRead
+  } catch (error) {
+    if (codeOf(error) !== 'EIO') throw error
+  }
+  return bytes.subarray(0, done)
+}
+
+const syncLanes = new Turns<number>()
+let syncs = 0
+
+/** Takes at most two of the four threads that Node.js has for files, so that the sync of a call finds a free one. */
+const syncBesideCalls = (file: FileHandle): Promise<void> =>
+  syncLanes.take(syncs++ % 2, () => file.datasync())

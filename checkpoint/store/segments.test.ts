@@ -1,0 +1,285 @@
+// Archived logs: what they cost, and what is left of them after a crash or damage.
+
+import { randomBytes } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { cp, open as openFile, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import type { LogKey } from '../mesh-types.ts'
+import { HypercoreLogs } from './hypercore-logs.ts'
+import { openHypercoreStore } from './hypercore-store.ts'
+import type { LogStore } from './port.ts'
+import { SegmentFile } from './segment-file.ts'
+import { Segments } from './segments.ts'
+import { temporaryDirectory } from './test-support/temporary-directory.ts'
+import { afterKill, sizeOf } from './test-support/watched-disk.ts'
+import { WriteAhead } from './write-ahead.ts'
+
+const MB = 1_000_000
+
+afterEach(() => void vi.restoreAllMocks())
+
+async function open(directory: string): Promise<LogStore> {
+  const store = await openHypercoreStore({ directory, random: () => randomBytes(16).toString('hex') })
+  onTestFinished(() => store.close())
+  return store
+}
+
+const hold = (store: LogStore, key: LogKey) =>
+  store.persist({ logs: { [key]: { key, class: 'journal', order: 1 } } })
+
+async function written(store: LogStore, blocks: number, bytes: number) {
+  const log = await store.createLog()
+  await hold(store, log)
+  const proofs: Buffer[] = []
+  while (proofs.length < blocks) proofs.push(Buffer.from((await store.append(log, randomBytes(bytes))).proof))
+  await store.sync()
+  return { log, proofs }
+}
+
+async function archive(store: LogStore, log: LogKey): Promise<void> {
+  const end = await store.length(log)
+  while ((await store.archive(log, end)) === 'more');
+}
+
+async function oneLog(blocks = 40, bytes = 1000) {
+  const directory = await temporaryDirectory()
+  const store = await open(directory)
+  return { directory, store, ...(await written(store, blocks, bytes)) }
+}
+
+const filesOf = async (directory: string) =>
+  (await readdir(directory, { recursive: true, withFileTypes: true })).flatMap((entry) =>
+    entry.isFile() ? join(entry.parentPath, entry.name) : [],
+  )
+const segmentsOf = (directory: string) => filesOf(join(directory, 'segments'))
+const bytesIn = async (directory: string) =>
+  (await Promise.all((await filesOf(directory)).map(sizeOf))).reduce((sum, size) => sum + size, 0)
+
+async function flip(path: string, at: (bytes: Buffer) => number): Promise<void> {
+  const bytes = await readFile(path)
+  bytes[at(bytes)]! ^= 1
+  await writeFile(path, bytes)
+}
+
+async function expectWhole(store: LogStore, log: LogKey, proofs: readonly Buffer[]): Promise<void> {
+  expect(Buffer.concat(await store.prove(log, 0, proofs.length + 1)).equals(Buffer.concat(proofs))).toBe(true)
+}
+
+/** The sizes of the files of segments at their syncs. */
+async function syncedSizes(directory: string, how: 'sync' | 'datasync'): Promise<number[]> {
+  const probe = await openFile(join(directory, 'lengths'))
+  const original = probe[how]
+  const sizes: number[] = []
+  vi.spyOn(Object.getPrototypeOf(probe), how).mockImplementation(async function (this: typeof probe) {
+    const { ino, size } = await this.stat()
+    for (const path of await segmentsOf(directory))
+      if ((await stat(path).catch(() => undefined))?.ino === ino) sizes.push(size)
+    await original.call(this)
+  } as never)
+  await probe.close()
+  return sizes
+}
+
+it('an archived log gives the same answers, also between the steps and after a restart', async () => {
+  const { directory, store, log } = await oneLog(700, 30)
+  const hex = (list: readonly Uint8Array[]) => list.map((bytes) => Buffer.from(bytes).toString('hex'))
+  const answers = (of: LogStore) =>
+    Promise.all(
+      [0, 1, 7, 8, 255, 256, 699, 700].map(async (at) => [
+        await of.size(log),
+        await of.hash(log, at),
+        hex(await of.read(log, at, 800)),
+        hex(await of.read(log, at, 800, 90)),
+        hex(await of.prove(log, at, at + 9)),
+        hex(await of.prove(log, at, 800, 1500)),
+      ]),
+    )
+  const before = await answers(store)
+  while ((await store.archive(log, 700)) === 'more') expect(await answers(store)).toEqual(before)
+  expect(await answers(store)).toEqual(before)
+  await store.close()
+  const recover = vi.spyOn(SegmentFile.prototype, 'recover')
+  const find = vi.spyOn(HypercoreLogs.prototype, 'find')
+  expect(await answers(await open(directory))).toEqual(before)
+  expect([...recover.mock.calls, ...find.mock.calls], 'the start has read nothing of it').toEqual([])
+})
+
+it.runIf(process.platform === 'linux')(
+  '[rewriting-follows-garbage]: storing, dropping and purging cost nothing for the other archived logs',
+  async () => {
+    const writtenBytes = () => Number(/wchar: (\d+)/.exec(readFileSync('/proc/self/io', 'utf8'))![1])
+    // This log stays in the corestore, and has a block in many of its blob files.
+    const { directory, store, log: slow } = await oneLog(1)
+    const logs = []
+    let before = writtenBytes()
+    for (let n = 0; n < 6; n++) {
+      await store.append(slow, randomBytes(200_000))
+      logs.push(await written(store, 50, 200_000))
+      await archive(store, logs[n]!.log)
+    }
+    expect(writtenBytes() - before).toBeLessThan(3.4 * 60 * MB)
+    await vi.waitFor(async () => expect(await bytesIn(directory)).toBeLessThan(80 * MB), 10_000)
+    const gone = [logs[2]!, await written(store, 3, 100)]
+    await archive(store, gone[1]!.log)
+    before = writtenBytes()
+    for (const { log } of gone) await store.drop(log)
+    expect(await bytesIn(join(directory, 'segments'))).toBeLessThan(51 * MB)
+    await store.purge()
+    expect(writtenBytes() - before).toBeLessThan(6 * MB)
+    for (const path of await filesOf(directory)) {
+      const bytes = await readFile(path).catch(() => Buffer.alloc(0))
+      for (const { proofs } of gone) expect(bytes.includes(proofs[1]!.subarray(-32)), path).toBe(false)
+    }
+  },
+)
+
+describe('archiving that is interrupted', () => {
+  it('[file-before-removal], [finished-file-is-only-copy]: leaves one whole copy, wherever that was', async () => {
+    const stop = () => {
+      throw new Error('interrupted')
+    }
+    for (const interrupt of [
+      () => vi.spyOn(SegmentFile.prototype, 'commit').mockImplementationOnce(stop),
+      () => vi.spyOn(WriteAhead.prototype, 'drop').mockImplementationOnce(stop),
+      () => vi.spyOn(HypercoreLogs.prototype, 'remove').mockImplementationOnce(stop),
+      () => vi.spyOn(SegmentFile.prototype, 'finishIfFull').mockImplementationOnce(stop),
+    ]) {
+      const { directory, store, log, proofs } = await oneLog()
+      interrupt()
+      await expect(archive(store, log)).rejects.toThrow('interrupted')
+      const killed = await afterKill(directory)
+      const next = await open(killed)
+      expect(next.repairs).toEqual([])
+      await expectWhole(next, log, proofs)
+      await next.close()
+      const logs = await HypercoreLogs.open(join(killed, 'logs'), {})
+      const cores = await logs.storedKeyPairs().finally(() => logs.close())
+      expect(cores.length + (await segmentsOf(killed)).length).toBe(1)
+    }
+  })
+
+  it('by a full disk or a drop leaves no draft', async () => {
+    const { directory, store, log, proofs } = await oneLog(3, MB)
+    expect(await store.archive(log, 3)).toBe('more')
+    vi.spyOn(Segments.prototype, 'hasRoomFor').mockResolvedValueOnce(false)
+    expect(await store.archive(log, 3)).toBe('no room')
+    expect(await segmentsOf(directory)).toEqual([])
+    await expectWhole(store, log, proofs)
+    expect(await store.archive(log, 3)).toBe('more')
+    await store.drop(log)
+    expect(await segmentsOf(directory)).toEqual([])
+  })
+})
+
+describe('a copy of a log that has ended', () => {
+  async function copy() {
+    const { log, proofs } = await oneLog()
+    const directory = await temporaryDirectory()
+    const store = await open(directory)
+    await hold(store, log)
+    return { directory, store, log, proofs }
+  }
+
+  it('[segment-synced-when-written]: goes straight into its file, and resumes after a kill', async () => {
+    const { directory, store, log, proofs } = await copy()
+    const synced = await syncedSizes(directory, 'datasync')
+    await store.ingest(log, proofs.slice(0, 25), 40)
+    expect(synced).toEqual([await bytesIn(join(directory, 'segments'))])
+    expect(await sizeOf(join(directory, 'write-ahead'))).toBe(0)
+    const killed = await afterKill(directory)
+    const syncedAtStart = await syncedSizes(killed, 'sync')
+    const next = await open(killed)
+    expect(syncedAtStart).toEqual(synced)
+    expect(await next.ingest(log, proofs.slice(25))).toBe(40)
+    await expectWhole(next, log, proofs)
+  })
+
+  it('[unfinished-segment-is-checked]: ends before a block that a power failure has torn', async () => {
+    const { directory, store, log, proofs } = await copy()
+    await store.ingest(log, proofs.slice(0, 10), 40)
+    await store.sync()
+    await store.ingest(log, proofs.slice(10, 30), 40)
+    const torn = await afterKill(directory)
+    await flip((await segmentsOf(torn))[0]!, (bytes) => bytes.indexOf(proofs[20]!.subarray(-32)))
+    const next = await open(torn)
+    expect([next.repairs, await next.length(log)]).toEqual([[], 20])
+    await next.ingest(log, proofs)
+    await expectWhole(next, log, proofs)
+  })
+
+  it('takes no forged block, and makes no file for another log', async () => {
+    const { directory, store, log, proofs } = await copy()
+    const refused = { code: 'INVALID_PROOF' }
+    const foreign = (await oneLog(2)).proofs
+    await expect(store.ingest(log, foreign, 40)).rejects.toMatchObject(refused)
+    expect(await segmentsOf(directory)).toEqual([])
+    const forged = Buffer.concat([proofs[0]!, Buffer.of(0)])
+    await expect(store.ingest(log, [forged, proofs[1]!], 40)).rejects.toMatchObject(refused)
+    await expect(store.ingest(log, foreign, 40)).rejects.toMatchObject(refused)
+    expect(await store.length(log)).toBe(0)
+  })
+
+  it('can grow beyond that end, even if a crash leaves both files', async () => {
+    const { directory, store, log, proofs } = await copy()
+    await store.ingest(log, proofs.slice(0, 10), 10)
+    const earlier = await afterKill(directory)
+    await store.ingest(log, proofs, 10)
+    await store.close()
+    await cp(join(earlier, 'segments'), join(directory, 'segments'), { recursive: true })
+    await expectWhole(await open(directory), log, proofs)
+    expect(await segmentsOf(directory)).toHaveLength(1)
+  })
+})
+
+describe('a damaged segment', () => {
+  async function archived() {
+    const made = await oneLog()
+    await archive(made.store, made.log)
+    return { ...made, path: (await segmentsOf(made.directory))[0]! }
+  }
+
+  it.each(['block', 'entry'])('[segment-reads-are-checked]: a bad %s costs one block', async (part) => {
+    const { store, log, proofs, path } = await archived()
+    await flip(path, (bytes) => (part === 'block' ? bytes.indexOf(proofs[20]!.subarray(-32)) : 20 * 88 + 30))
+    const heard = vi.fn()
+    store.onDamage(heard)
+    await expect(store.read(log, 0, 40)).rejects.toMatchObject({ code: 'COPY_DAMAGED', index: 20 })
+    await expect(store.prove(log, 0, 40)).rejects.toMatchObject({ code: 'COPY_DAMAGED', index: 20 })
+    expect(heard).toHaveBeenCalledWith(log, 20)
+    expect(await store.prove(log, 0, 20)).toHaveLength(20)
+    expect(await store.read(log, 21, 40)).toHaveLength(19)
+    await store.drop(log)
+    await store.ingest(log, proofs, 40)
+    await expectWhole(store, log, proofs)
+  })
+
+  it.each([
+    ['cut', (path: string) => truncate(path, 25_000), 20],
+    ['emptied', (path: string) => truncate(path, 0), 0],
+    ['deleted', (path: string) => rm(path), 0],
+  ])('that is %s fails its reads, and owes its blocks after a start', async (_, damage, left) => {
+    const { directory, store, log, proofs, path } = await archived()
+    await damage(path)
+    await expect(store.read(log, 0, 40)).rejects.toMatchObject({ code: 'COPY_DAMAGED', index: left })
+    await store.close()
+    const next = await open(directory)
+    expect(next.repairs).toEqual([expect.stringContaining(join(directory, 'segments'))])
+    expect([await next.length(log), next.hardState.logs[log]?.owed]).toEqual([left, 40])
+    await next.ingest(log, proofs, 40)
+    await expectWhole(next, log, proofs)
+  })
+
+  it('with the bytes of another log returns none of them', async () => {
+    const { store, log, path } = await archived()
+    await cp((await archived()).path, path)
+    await expect(store.read(log, 5, 6)).rejects.toMatchObject({ code: 'COPY_DAMAGED' })
+  })
+
+  it('is not what a lost corestore leaves', async () => {
+    const { directory, store, log, proofs } = await archived()
+    await store.close()
+    await rm(join(directory, 'logs'), { recursive: true })
+    await expectWhole(await open(directory), log, proofs)
+  })
+})

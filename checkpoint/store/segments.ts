@@ -1,0 +1,117 @@
+// The logs of a store that are files of their own (segment-file.ts), and how a log becomes one: it is copied into a
+// draft, step by step, while it stays readable where it is. Calls for one log must not overlap.
+//
+// - [file-before-removal] A log leaves the corestore only after its file is durable.
+// - [finished-file-is-only-copy] A file is named as finished only after the corestore has durably lost the log. So a
+//   start looks for remains of the unfinished ones only.
+
+import { statSync } from 'node:fs'
+import { readdir, statfs } from 'node:fs/promises'
+import type { LogKey } from '../mesh-types.ts'
+import { syncDirectory } from './files.ts'
+import { decodeProof } from './hypercore-proof.ts'
+import { ARCHIVE_STEP_BYTES } from './port.ts'
+import { SegmentFile } from './segment-file.ts'
+
+/** Tiny blocks take as long as a full step of large ones: a few milliseconds of the event loop. */
+const STEP_BLOCKS = 256
+/** A draft leaves this much of the disk to the writes that calls wait for. */
+const SPARE_BYTES = 16 * 1024 * 1024
+
+type Source = Pick<SegmentFile, 'length' | 'byteLength' | 'prove'>
+
+export class Segments {
+  readonly #directory: string
+  readonly #files = new Map<LogKey, SegmentFile>()
+  readonly #drafts = new Map<LogKey, SegmentFile>()
+
+  private constructor(directory: string) {
+    this.#directory = directory
+  }
+
+  /** `promised`: how many blocks of each log were synced. */
+  static async open(directory: string, promised: ReadonlyMap<LogKey, number>): Promise<Segments> {
+    const segments = new Segments(directory)
+    // Of two files for one log, the larger has replaced the other.
+    for (const file of (await filesIn(directory)).sort((one, other) => other.capacity - one.capacity)) {
+      if (file.stage === 'draft' || segments.#files.has(file.log)) await file.remove()
+      else segments.#files.set(file.log, file)
+    }
+    for (const file of segments.all)
+      if (file.stage !== 'finished' || statSync(file.path).size !== file.fileBytes)
+        await file.recover(promised.get(file.log) ?? 0)
+    await syncDirectory(directory) // A killed process may have deleted a file without that.
+    return segments
+  }
+
+  get all(): readonly SegmentFile[] {
+    return [...this.#files.values()]
+  }
+
+  get(log: LogKey): SegmentFile | undefined {
+    return this.#files.get(log)
+  }
+
+  /** For a log that this store does not have. */
+  async create(log: LogKey, capacity: number): Promise<SegmentFile> {
+    return this.#commit(await SegmentFile.draft(this.#directory, log, capacity))
+  }
+
+  /** False if the disk has no room for the rest of the draft. */
+  async hasRoomFor(log: LogKey, source: Source): Promise<boolean> {
+    const { bavail, bsize } = await statfs(this.#directory)
+    return bavail * bsize >= source.byteLength - (this.#drafts.get(log)?.byteLength ?? 0) + SPARE_BYTES
+  }
+
+  /** Copies the next blocks. Returns the file once it has them all, and has taken the place of `source`. */
+  async copyStep(log: LogKey, source: Source, end: number): Promise<SegmentFile | undefined> {
+    const capacity = Math.max(end, source.length)
+    if (this.#drafts.get(log)?.capacity !== capacity) {
+      await this.discardDraft(log)
+      this.#drafts.set(log, await SegmentFile.draft(this.#directory, log, capacity))
+    }
+    const draft = this.#drafts.get(log)!
+    try {
+      const proofs = await source.prove(draft.length, draft.length + STEP_BLOCKS, ARCHIVE_STEP_BYTES)
+      if (proofs.length > 0) await draft.ingest(proofs.map(decodeProof))
+    } catch (error) {
+      await this.discardDraft(log)
+      throw error
+    }
+    if (draft.length < source.length) return undefined
+    this.#drafts.delete(log)
+    return this.#commit(draft)
+  }
+
+  /** Rewrites a file for more blocks. A writer may have sent some beyond the end, and a rescue can make them count. */
+  async enlarge(file: SegmentFile, capacity: number): Promise<SegmentFile> {
+    for (;;) {
+      const larger = await this.copyStep(file.log, file, capacity)
+      if (larger !== undefined) return larger
+    }
+  }
+
+  async discardDraft(log: LogKey): Promise<void> {
+    await this.#drafts.get(log)?.remove()
+    this.#drafts.delete(log)
+  }
+
+  /** Durable when it resolves. */
+  async remove(log: LogKey): Promise<void> {
+    await this.discardDraft(log)
+    await this.#files.get(log)?.remove()
+    this.#files.delete(log)
+  }
+
+  async #commit(draft: SegmentFile): Promise<SegmentFile> {
+    await draft.commit() // [file-before-removal]
+    await this.#files.get(draft.log)?.remove()
+    this.#files.set(draft.log, draft)
+    return draft
+  }
+}
+
+/** Ignores other files. */
+export async function filesIn(directory: string): Promise<SegmentFile[]> {
+  return (await readdir(directory)).flatMap((name) => SegmentFile.named(directory, name) ?? [])
+}

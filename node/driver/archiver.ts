@@ -1,0 +1,93 @@
+// Tells the store which of its logs are cold segments, so that it moves each into a file of its own (ADR 0069).
+//
+// - [archiving-keeps-up] Archiving is background work, until segments queue up for it. Then it does not rest, because the
+//   store's upkeep is cheap only while few logs are in the corestore.
+
+import { ARCHIVE_STEP_BYTES, type LogStore } from '../../checkpoint/store/port.ts'
+import type { LogKey } from '../../mesh/ids.ts'
+import { coldLength } from '../../mesh/registry/cold-segments.ts'
+import type { Clock } from '../ports/ports.ts'
+import { Debounce, Signal } from '../ports/timing.ts'
+import type { MeshHandle } from './mesh-handle.ts'
+
+/** Each takes its size in free space for a moment. The hosts of a usual mesh end their journals at about the same time. */
+const AT_ONCE = 3
+/** Many changes of the registry share one look at its journals. */
+const LOOK_MS = 50
+/** The pause after the store had no room, or met damage. */
+const RETRY_MS = 60_000
+
+type Mesh = Pick<MeshHandle, 'registry' | 'admitted' | 'background'>
+
+export class Archiver {
+  readonly #store: Pick<LogStore, 'archive'>
+  readonly #mesh: Mesh
+  readonly #look: Debounce
+  readonly #retry: Debounce
+  readonly #hurry: Signal
+  /** The cold segments that are archived, or will be. */
+  readonly #known = new Set<LogKey>()
+  readonly #waiting = new Set<LogKey>()
+  readonly #postponed: LogKey[] = []
+  #running = 0
+  #stopped = false
+
+  constructor(store: Pick<LogStore, 'archive'>, clock: Clock, mesh: Mesh) {
+    this.#store = store
+    this.#mesh = mesh
+    this.#hurry = new Signal(clock)
+    this.#look = new Debounce(clock, LOOK_MS, () => this.#findWork())
+    this.#retry = new Debounce(clock, RETRY_MS, () => {
+      for (const log of this.#postponed.splice(0)) this.#known.delete(log)
+      this.#findWork()
+    })
+  }
+
+  registryChanged(): void {
+    if (!this.#stopped) this.#look.ask()
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#look.stop()
+    this.#retry.stop()
+  }
+
+  #findWork(): void {
+    const { registry, admitted } = this.#mesh
+    if (registry === undefined || !admitted) return
+    for (const log of this.#known) if (coldLength(registry, log) === undefined) this.#known.delete(log)
+    for (const { key, coldSegment } of registry.journals.values()) {
+      if (coldSegment === undefined || this.#known.has(key)) continue
+      this.#known.add(key)
+      this.#waiting.add(key)
+    }
+    while (this.#running < AT_ONCE && this.#waiting.size > 0) void this.#work()
+    if (this.#waiting.size > 0) this.#hurry.raise()
+  }
+
+  async #work(): Promise<void> {
+    this.#running++
+    for (const log of this.#waiting) {
+      this.#waiting.delete(log)
+      await this.#archive(log)
+    }
+    this.#running--
+  }
+
+  async #archive(log: LogKey): Promise<void> {
+    for (;;) {
+      const end = coldLength(this.#mesh.registry, log)
+      if (end === undefined || this.#stopped) return
+      // The store itself reports damage, and the next operation of the protocol finds a failed disk.
+      const outcome = await this.#store.archive(log, end).catch(() => 'failed')
+      if (outcome === 'done' || this.#stopped) return
+      if (outcome !== 'more') break
+      if (this.#waiting.size > 0) continue // [archiving-keeps-up]
+      const turn = this.#mesh.background.spend('compaction', 0, ARCHIVE_STEP_BYTES)
+      if (turn) await this.#hurry.unless(turn)
+    }
+    this.#postponed.push(log)
+    this.#retry.ask()
+  }
+}
