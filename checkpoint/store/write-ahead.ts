@@ -15,10 +15,10 @@ export interface WriteAheadOptions {
 /** The most that a start after a crash reads again, in a tenth of a second. It also adds to the disk space of a store. */
 const MAX_AHEAD_BYTES = 16 * 1024 * 1024
 /**
- * A run of this size goes directly into hypercore, and not into the file. A second write would cost more than the wait
- * for hypercore, and would fill the file.
+ * A run of this size goes directly into hypercore, and not into the file. That is a little slower, but saves one of four
+ * writes for the data that fills disks. Batches of small calls stay below it.
  */
-const LARGE_BYTES = 128 * 1024
+const LARGE_BYTES = 32 * 1024
 /** A seal or a command of the registry waits for all unsynced bytes. These take about 2 ms. */
 const MOST_UNSYNCED_BYTES = 512 * 1024
 /** Blocks that arrive within this time go into hypercore together. A run costs as much as dozens of its blocks. */
