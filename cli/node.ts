@@ -41,6 +41,7 @@ interface Options extends CommonOptions {
   readonly host: boolean
   readonly keep: boolean
   readonly memory?: string
+  readonly diskReserve?: string
   readonly metrics?: string
   readonly release?: string
   readonly http?: string
@@ -124,6 +125,10 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
         "the budget for actors, caches and storage, such as 512MiB (default: MESH_MEMORY, or 3/4 of the container's limit)",
       )
       .option(
+        '--disk-reserve <size>',
+        'refuse new data with less free space than this (default: MESH_DISK_RESERVE, or a tenth of the disk, up to 2GiB)',
+      )
+      .option(
         '--http <host:port>',
         'serve the gateway that the --actors module exports; a port alone is for this machine only',
       )
@@ -167,6 +172,7 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
 
 function nodeOptions(options: Options, log: NodeLog, { cwd, env }: Io): NodeOptions {
   const memory = options.memory ?? (env['MESH_MEMORY'] || undefined)
+  const reserve = options.diskReserve ?? (env['MESH_DISK_RESERVE'] || undefined)
   const { listen, announce, allow, deny, join, name, labels, resources, metrics, release } = options
   return {
     dataDir: options.dataDir,
@@ -182,6 +188,9 @@ function nodeOptions(options: Options, log: NodeLog, { cwd, env }: Io): NodeOpti
         options.memory === undefined ? 'MESH_MEMORY' : '--memory',
         MIN_MEMORY_BYTES,
       ),
+    }),
+    ...(reserve !== undefined && {
+      diskReserveBytes: parseBytes(reserve, options.diskReserve ? '--disk-reserve' : 'MESH_DISK_RESERVE', 0),
     }),
     joinTimeoutMs: options.joinTimeout ?? Number.POSITIVE_INFINITY,
     settings: {

@@ -12,6 +12,7 @@
 import { type LogKey, type PeerId, peerOfBoot, type StoreId } from './ids.ts'
 import { soundLength } from './logs/kept-logs.ts'
 import type { Repairs } from './logs/repairs.ts'
+import { hasFullDisk } from './membership/facts.ts'
 import type { Parts } from './parts.ts'
 import type { JournalEntry } from './registry/types.ts'
 
@@ -63,8 +64,14 @@ export class ColdSegments {
       else if (!coldSegment!.whole.includes(env.store)) this.#report(key)
     }
     this.#endFetches(short)
-    if (short.size > 0) this.#fetch(short)
+    // Copies would use up the reserve, which deletions need.
+    if (short.size > 0 && !this.#isDiskFull) this.#fetch(short)
     else [this.#window, this.#patienceMs] = [1, 0]
+  }
+
+  get #isDiskFull(): boolean {
+    const own = this.#parts.membership.get(this.#parts.env.self)
+    return own !== undefined && hasFullDisk(own)
   }
 
   #endFetches(short: ReadonlyMap<LogKey, JournalEntry>): void {
@@ -104,7 +111,7 @@ export class ColdSegments {
     this.#patienceMs = 2 * Math.min(tookMs, settings.stepTimeoutMs)
     this.#stalled.delete(key)
     this.#fetching.delete(key)
-    if (this.#fetching.size >= this.#window) return false
+    if (this.#fetching.size >= this.#window || this.#isDiskFull) return false
     this.#fetching.set(key, now)
     return true
   }

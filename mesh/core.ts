@@ -304,6 +304,8 @@ export class MeshCore {
         return this.#journals.want(input.class, input.token)
       case 'appendJournal':
         return this.#journals.append(input.journal, input.block, input.token, input.recordBytes)
+      case 'rollJournal':
+        return this.#journals.roll(input.journal)
       case 'confirmJournal':
         return this.#journals.confirm(input.journal, input.token)
       case 'probed':

@@ -41,6 +41,7 @@ export type Input =
       /** The approximate size of a record that spans several blocks, so that the journal is not rolled in its middle. */
       readonly recordBytes?: number | undefined
     }
+  | { readonly type: 'rollJournal'; readonly journal: LogKey }
   | { readonly type: 'confirmJournal'; readonly token: number; readonly journal: LogKey }
   /** Whether anything still listens where that boot did. */
   | { readonly type: 'probed'; readonly boot: BootId; readonly result: ProbeResult }

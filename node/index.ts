@@ -72,6 +72,7 @@ export {
   CallTimeoutError,
   CursorExpiredError,
   DataDirectoryError,
+  DiskFullError,
   IncompatibleVersionError,
   IndexNotReadyError,
   JoinFailedError,

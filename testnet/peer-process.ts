@@ -86,7 +86,7 @@ async function start({ actors, routes, ...options }: PeerOptions): Promise<PeerS
       (detail) => void send({ kind: 'event', event: { event, detail, at: Date.now() } as PeerEvent }),
     )
   }
-  // If a node stops by itself, for example because its disk is full, its process ends, as with `mesh node`.
+  // If a node stops by itself, for example because its disk has failed, its process ends, as with `mesh node`.
   void node.closed.then(() => {
     if (!asked) setTimeout(() => exitNow(1), EXIT_AFTER_MS)
   })

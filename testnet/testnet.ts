@@ -48,6 +48,8 @@ export type TestPeerOptions = Pick<
   | 'host'
   | 'keep'
   | 'settings'
+  | 'memoryBytes'
+  | 'diskReserveBytes'
   | 'mdns'
   | 'control'
   | 'listen'

@@ -5,6 +5,7 @@ import { type FileHandle, open, readFile, rename } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
 import { codeOf } from './errors.ts'
+import { untilRoom } from './room.ts'
 
 /** Opens a file that can be synced. Yarn's Plug'n'Play replaces the handles of Node.js by its own, which cannot. */
 export async function openFile(...how: Parameters<typeof open>): Promise<FileHandle> {
@@ -56,11 +57,11 @@ export async function writeAll(handle: FileHandle, bytes: Uint8Array, position: 
 /** Replaces the file at `path` by a new one, durably or not at all. Returns the new file, still open. */
 export async function replaceFile(path: string, bytes: Uint8Array): Promise<FileHandle> {
   const next = `${path}.next`
-  const handle = await openFile(next, 'w+', 0o600)
+  const handle = await untilRoom(() => openFile(next, 'w+', 0o600))
   try {
-    await writeAll(handle, bytes, 0)
+    await untilRoom(() => writeAll(handle, bytes, 0))
     await handle.sync()
-    await rename(next, path)
+    await untilRoom(() => rename(next, path))
     await syncDirectory(dirname(path))
     return handle
   } catch (error) {

@@ -6,10 +6,8 @@
 //
 // - [rewriting-follows-garbage] A rewrite frees several times as much as it writes.
 
-import { readdir, stat } from 'node:fs/promises'
-import { join } from 'node:path'
 import type { HypercoreLogs } from './hypercore-logs.ts'
-import { REWRITE_ALL } from './rocks-table.ts'
+import { bytesIn, REWRITE_ALL } from './rocks-table.ts'
 import { SharedRun } from './shared-run.ts'
 
 /** The option of a corestore, and that of one compaction. They differ in one letter. */
@@ -55,19 +53,12 @@ export class Garbage {
   async #collect(): Promise<void> {
     const logs = this.#logs
     // A compaction rewrites the live part of the tables, which have the small blocks.
-    if (!pays(this.#removedBytes, Math.min(logs.openBytes, await this.#bytesIn('.sst')))) return
+    if (!pays(this.#removedBytes, Math.min(logs.openBytes, await bytesIn(logs.walDirectory, '.sst')))) return
     this.#removedBytes = 0
     await logs.compact(TABLES_ONLY)
-    const blobBytes = await this.#bytesIn('.blob')
+    const blobBytes = await bytesIn(logs.walDirectory, '.blob')
     // Logs that were removed meanwhile need only the next compaction.
     if (pays(blobBytes - logs.openBytes - this.#removedBytes, logs.openBytes)) await logs.compact(REWRITE_ALL)
-  }
-
-  async #bytesIn(extension: string): Promise<number> {
-    const directory = this.#logs.walDirectory
-    const names = (await readdir(directory)).filter((name) => name.endsWith(extension))
-    const files = await Promise.all(names.map((name) => stat(join(directory, name)).catch(() => undefined)))
-    return files.reduce((sum, file) => sum + (file?.size ?? 0), 0)
   }
 }
 

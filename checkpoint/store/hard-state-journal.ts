@@ -19,6 +19,7 @@ import {
   type HardStateEntry,
   HardStateTable,
 } from './hard-state.ts'
+import { untilRoom } from './room.ts'
 
 /** The digit is the format of the whole store, including the blocks in its logs. */
 const MAGIC = Buffer.from('AMF2')
@@ -71,7 +72,7 @@ export class HardStateJournal {
     const bytes = frame(this.#version, { kind: 'patches', patches })
     await Promise.all(
       this.#files.map(async (file) => {
-        await writeAll(file, bytes, this.#size)
+        await untilRoom(() => writeAll(file, bytes, this.#size))
         await file.datasync()
       }),
     )

@@ -36,6 +36,8 @@ import {
   verifyProofs,
 } from './hypercore-proof.ts'
 import { RepairGate } from './repair-gate.ts'
+import { needsReopening } from './rocks-table.ts'
+import { isNoRoom, pauseForRoom, untilRoom } from './room.ts'
 import { SharedRun } from './shared-run.ts'
 
 /** Blocks read at a time: enough to hide the waits for rocksdb's threads. */
@@ -148,11 +150,32 @@ export class HypercoreLogs {
   }
 
   /** Returns the space of removed logs to the file system. */
-  compact(options: Options): Promise<void> {
-    return this.gate.pass(async () => {
-      await this.#store.storage.db.flush()
-      await this.#store.storage.compact(options)
-    })
+  async compact(options: Options = {}): Promise<void> {
+    await this.gate.pass(() => this.#store.storage.db.flush())
+    if (await this.gate.pass(() => needsReopening(this.walDirectory))) await this.gate.reopenNow()
+    // The gate would repeat it, and fill the disk again and again.
+    const hasFitted = await this.gate.pass(() =>
+      this.#store.storage.compact(options).then(
+        () => true,
+        (error: unknown) => (isNoRoom(error) ? false : Promise.reject(error)),
+      ),
+    )
+    if (hasFitted) return
+    await this.gate.reopenNow()
+    throw new Error('the disk has no room for a compaction')
+  }
+
+  /** As after a crash of the process, which loses no finished write. Only for {@link gate}. */
+  async reopen(): Promise<void> {
+    await closeCorestore(this.#store)
+    await pauseForRoom()
+    this.#store = await untilRoom(() => openCorestore(this.#directory, this.#options))
+    for (const log of this.#shared.opened) {
+      const core = await this.#coreIfThere(log.core.key)
+      if (core !== undefined && core.length < log.settledLength)
+        throw new Error(`log ${nameOf(core)} has lost blocks while the disk was full`)
+      log.core = core ?? (await this.#core(log.core.key, writerOf(log.core))) // It was half removed.
+    }
   }
 
   /** Copies those of the logs that the damaged corestore can open [salvage-keeps-length]. */
@@ -253,7 +276,7 @@ async function openCorestore(directory: string, options: Options): Promise<Cores
 }
 
 async function closeCorestore(store: Corestore): Promise<void> {
-  await store.close().catch(unlessDamage) // It gives up at a core that could not be opened.
+  await store.close().catch((error) => isNoRoom(error) || unlessDamage(error)) // It gives up at a core that could not be opened.
   await store.storage.close()
 }
 

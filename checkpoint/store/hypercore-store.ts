@@ -39,6 +39,7 @@ import type { LengthsFile } from './lengths-file.ts'
 import { type OpenFiles, type OpeningOptions, openFiles } from './opening.ts'
 import { writePlace } from './place.ts'
 import { type ArchiveOutcome, type LogStore, MAX_BLOCK_BYTES, type VerifiedBlock } from './port.ts'
+import { isNoRoom, untilRoom } from './room.ts'
 import { replaceInUse } from './salvage.ts'
 import type { SegmentFile } from './segment-file.ts'
 import type { Segments } from './segments.ts'
@@ -100,6 +101,7 @@ class HypercoreStore implements LogStore {
     this.#garbage = new Garbage(files.logs)
     this.hardState = files.journal.table.snapshot()
     this.#logs.gate.repair = () => this.#replaceCorestore()
+    this.#logs.gate.reopen = () => this.#logs.reopen()
   }
 
   async createLog(): Promise<LogKey> {
@@ -133,7 +135,7 @@ class HypercoreStore implements LogStore {
       const last = run.at(-1)
       if (last === undefined || run.some((proof, i) => proof.index !== held + i)) return held
       if (file !== undefined || (found === undefined && end !== undefined))
-        return this.#ingestArchived(log, run, end ?? 0)
+        return untilRoom(() => this.#ingestArchived(log, run, end ?? 0))
       const open = found ?? (await this.#remember(log, await this.#logs.adopt(keyOf(log), last)))
       while (this.#ahead.isFull) await this.#syncing.request()
       open.ingest(run)
@@ -233,7 +235,11 @@ class HypercoreStore implements LogStore {
         await this.#segments.discardDraft(log)
         return 'no room'
       }
-      const file = await this.#segments.copyStep(log, open, Math.max(1, end))
+      const file = await this.#segments.copyStep(log, open, Math.max(1, end)).catch((error: unknown) => {
+        if (!isNoRoom(error)) throw error
+        return 'no room' as const
+      })
+      if (file === 'no room') return file
       if (file === undefined) return 'more'
       await this.#leaveCorestore(log, open)
       await file.finishIfFull() // [finished-file-is-only-copy]

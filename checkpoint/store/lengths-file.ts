@@ -19,6 +19,7 @@ import type { FileHandle } from 'node:fs/promises'
 import { crc32 } from 'node:zlib'
 import type { LogKey } from '../mesh-types.ts'
 import { readIfThere, replaceFile } from './files.ts'
+import { isNoRoom, untilRoom } from './room.ts'
 import { SharedRun } from './shared-run.ts'
 
 const RECORD_BYTES = 64
@@ -48,6 +49,8 @@ export class LengthsFile {
   readonly #slots: Map<LogKey, Slot>
   readonly #free: number[] = []
   readonly #unsynced = new Set<Slot>()
+  /** Records that wait for room, by position [write-awaits-room]. */
+  readonly #unwritten = new Map<number, Buffer>()
   readonly #syncing = new SharedRun(() => this.#sync())
   #records: number
   #syncedRecords: number
@@ -105,6 +108,7 @@ export class LengthsFile {
       this.#write(slot.position, record(slot.key, length))
       this.#syncSoon()
     }
+    if (this.#unwritten.size > 0) await untilRoom(() => this.#flush())
   }
 
   /** This version of the hard state is synced. */
@@ -148,6 +152,7 @@ export class LengthsFile {
 
   async #sync(): Promise<void> {
     const records = this.#records
+    if (this.#unwritten.size > 0) await untilRoom(() => this.#flush())
     await this.#file.datasync().catch((error: unknown) => {
       this.#failure ??= error
     })
@@ -163,8 +168,20 @@ export class LengthsFile {
 
   #write(position: number, bytes: Buffer): void {
     if (this.#failure !== undefined) throw this.#failure
-    const written = writeSync(this.#file.fd, bytes, 0, RECORD_BYTES, position * RECORD_BYTES)
-    if (written !== RECORD_BYTES) throw new Error(`the file system took only ${written} bytes of a length`)
+    this.#unwritten.set(position, bytes)
+    try {
+      this.#flush()
+    } catch (error) {
+      if (!isNoRoom(error)) throw error
+    }
+  }
+
+  #flush(): void {
+    for (const [position, bytes] of this.#unwritten) {
+      const written = writeSync(this.#file.fd, bytes, 0, RECORD_BYTES, position * RECORD_BYTES)
+      if (written !== RECORD_BYTES) throw new Error(`the file system took only ${written} bytes of a length`)
+      this.#unwritten.delete(position)
+    }
   }
 }
 

@@ -6,7 +6,7 @@
 // link remains, or the mark of the first write is missing. Checking that takes a few reads, however large the table is.
 
 import { randomBytes } from 'node:crypto'
-import { readdir, rm } from 'node:fs/promises'
+import { readdir, rm, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import RocksDB from 'rocksdb-native'
 import { StoreClosedError } from './errors.ts'
@@ -29,6 +29,22 @@ export const REWRITE_ALL = {
   bottommostLevelCompaction: RocksDB.constants.bottommostLevelCompaction.FORCE,
   blobGarbageCollectionPolicy: RocksDB.constants.garbageCollectionPolicy.FORCE,
   blobGarbageCollectionAgeCutoff: 1,
+}
+
+/** The size of a database's files of one kind. */
+export async function bytesIn(directory: string, extension: string): Promise<number> {
+  const names = (await readdir(directory)).filter((name) => name.endsWith(extension))
+  const files = await Promise.all(names.map((name) => stat(join(directory, name)).catch(() => undefined)))
+  return files.reduce((sum, file) => sum + (file?.size ?? 0), 0)
+}
+
+/**
+ * Ask before a manual compaction. Once any compaction has had no room, RocksDB refuses those that may not fit, with a status
+ * that has no message. rocksdb-native 3.18 crashes the process on that. A database that was just opened refuses none.
+ */
+export async function needsReopening(directory: string): Promise<boolean> {
+  const { bavail, bsize } = await statfs(directory)
+  return bavail * bsize < 2 * (await bytesIn(directory, '.sst')) + WRITE_BUFFER_BYTES
 }
 
 // The first byte of each key says what it is.
@@ -113,20 +129,25 @@ export class RocksTable implements SortedTable {
 
   /** RocksDB's manifest has the first and last key of each former file, until the database is opened again. */
   async purge(): Promise<void> {
+    if (await this.#use(() => needsReopening(this.#directory))) await this.#closeUntilNextUse()
     await this.#use(async ({ db }) => {
       await db.flush()
       await db.compactRange(REWRITE_ALL)
     })
+    await this.#closeUntilNextUse()
+    await this.#use(({ checked }) => checked)
+    // Its diagnostic log names the keys at which a large compaction has paused.
+    for (const name of await readdir(this.#directory))
+      if (name.startsWith('LOG.old')) await rm(join(this.#directory, name), { force: true })
+  }
+
+  async #closeUntilNextUse(): Promise<void> {
     const closed = Promise.allSettled([this.#isFree, ...this.#running]).then(async () => {
       await this.#opened?.link // No write may follow one that has failed.
       await this.#closeDatabase()
     })
     this.#isFree = closed.catch(() => {})
     await closed
-    await this.#use(({ checked }) => checked)
-    // Its diagnostic log names the keys at which a large compaction has paused.
-    for (const name of await readdir(this.#directory))
-      if (name.startsWith('LOG.old')) await rm(join(this.#directory, name), { force: true })
   }
 
   async clear(): Promise<void> {

@@ -36,6 +36,7 @@ import {
   treeOf,
   writerOfProof,
 } from './hypercore-proof.ts'
+import { untilRoom } from './room.ts'
 import { Turns } from './turns.ts'
 
 /** Where the fields of an entry begin. Integers are big endian. */
@@ -160,7 +161,7 @@ export class SegmentFile {
   async finishIfFull(): Promise<void> {
     if (this.#stage !== 'growing' || this.#length < this.capacity) return
     this.#head = undefined
-    await truncate(this.path, this.#bytes)
+    await untilRoom(() => truncate(this.path, this.#bytes))
     await this.#rename('finished')
   }
 
@@ -329,7 +330,7 @@ export class SegmentFile {
   async #rename(stage: Stage): Promise<void> {
     const before = this.path
     this.#stage = stage
-    await rename(before, this.path)
+    await untilRoom(() => rename(before, this.path))
   }
 
   /** The file is open only meanwhile, because there may be more segments than file descriptors. */

@@ -68,10 +68,13 @@ it('[read-past-bad-entry]: stays readable after the disk was full, whatever is w
   const file = await WriteAheadFile.create(path, new WatchedDisk())
   file.write(LOG, [proofs[0]!])
   disk.left = 150
-  expect(() => file.write(LOG, [Buffer.alloc(1000, 1)])).toThrow('took only')
+  const large = Buffer.alloc(1000, 1)
+  void file.write(LOG, [large])
   disk.left = Number.POSITIVE_INFINITY
-  expect(() => file.write(LOG, [proofs[1]!])).toThrow('did not take')
-  expect(await found(path)).toEqual(first(1))
+  expect(file.write(LOG, [proofs[1]!])).toBeInstanceOf(Promise)
+  await file.sync()
+  const blocks = [proofs[0], large, proofs[1]].map((proof) => ({ log: LOG, proof }))
+  expect(await readAhead(path)).toEqual({ blocks, flaw: undefined })
   await file.close()
 })
 

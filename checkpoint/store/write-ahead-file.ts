@@ -14,7 +14,8 @@ import { writevSync } from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
 import type { LogKey } from '../mesh-types.ts'
 import { entriesBehind, entryAt, entryHeader, HEADER_BYTES } from './entries.ts'
-import { readIfThere, replaceFile } from './files.ts'
+import { readIfThere, replaceFile, writeAll } from './files.ts'
+import { isNoRoom, untilRoom } from './room.ts'
 import type { WalDisk } from './wal-sync.ts'
 
 const KIND = Buffer.from('AMW1')
@@ -33,8 +34,8 @@ export class WriteAheadFile {
   #size: number
   /** Length of the synced part. */
   #synced: number
-  /** A write failed, and may have left a part of its entry at the end. */
-  #isTorn = false
+  /** The last of the writes that wait for room [write-awaits-room]. It stays if one has failed. */
+  #waiting: Promise<void> | undefined
 
   private constructor(path: string, disk: WalDisk, file: FileHandle, size: number) {
     this.#path = path
@@ -55,26 +56,42 @@ export class WriteAheadFile {
     return this.#size
   }
 
-  /** Writes blocks of a log, or, without any, that the log is dropped. The operating system has them when this returns. */
-  write(log: LogKey, proofs: readonly Uint8Array[]): void {
+  /** Writes blocks of a log, or, without any, that the log is dropped. Undefined if the operating system has them already. */
+  write(log: LogKey, proofs: readonly Uint8Array[]): Promise<void> | undefined {
     const key = Buffer.from(log, 'hex')
     const entries: Uint8Array[] = []
     for (const payload of proofs.length === 0 ? [[key]] : proofs.map((proof) => [key, proof]))
       entries.push(entryHeader(KIND, 0, payload), ...payload)
     const bytes = entries.reduce((sum, { byteLength }) => sum + byteLength, 0)
-    // A shorter entry in its place would leave a rest of the torn one, which the next start would report as damage.
-    if (this.#isTorn) throw new Error('the file system did not take what was written before')
-    this.#isTorn = true
-    const written = writevSync(this.#file.fd, entries, this.#size)
-    if (written !== bytes) throw new Error(`the file system took only ${written} of ${bytes} bytes`)
-    this.#isTorn = false
+    const position = this.#size
+    // Behind a torn entry, the next start would report this one as damage.
+    const written = this.#waiting === undefined ? this.#writeNow(entries) : 0
     this.#size += bytes
+    if (written === bytes) return undefined
+    const rest = Buffer.concat(entries).subarray(written)
+    const waiting = Promise.resolve(this.#waiting).then(async () => {
+      await untilRoom(() => writeAll(this.#file, rest, position + written))
+      if (this.#waiting === waiting) this.#waiting = undefined
+    })
+    waiting.catch(() => {}) // The next sync reports it, too.
+    this.#waiting = waiting
+    return waiting
+  }
+
+  #writeNow(entries: readonly Uint8Array[]): number {
+    try {
+      return writevSync(this.#file.fd, entries, this.#size)
+    } catch (error) {
+      if (!isNoRoom(error)) throw error
+      return 0
+    }
   }
 
   /** Resolves when all earlier writes survive a power failure. One call at a time, and none during `beginAnew`. */
   async sync(): Promise<void> {
     const size = this.#size
     if (size === this.#synced) return
+    if (this.#waiting) await this.#waiting
     if (!(await this.#disk.sync(this.#path))) throw new Error(`${this.#path} is gone`)
     this.#synced = size
   }
@@ -86,6 +103,7 @@ export class WriteAheadFile {
    */
   async beginAnew(dropping: Iterable<LogKey>): Promise<void> {
     const bytes = beginning(dropping)
+    await this.#waiting
     const old = this.#file
     this.#file = await replaceFile(this.#path, bytes)
     await old.close()

@@ -83,13 +83,14 @@ export class WriteAhead {
       this.#isWalBehind = true
       return
     }
-    this.#write(log, proofs)
+    const waiting = this.#write(log, proofs)
     this.#unsettled.add(open)
     if (this.#file.size >= this.#maxBytes / 2) this.#preparing ??= this.#prepare()
     this.#run.blocks += proofs.length
     this.#run.bytes += bytes
     if (this.#run.blocks >= RUN_BLOCKS || this.#run.bytes >= RUN_BYTES) this.#endRun()
     else this.#timer ??= setTimeout(() => this.#endRun(), SETTLE_AFTER_MS)
+    if (waiting) await waiting
   }
 
   #endRun(): void {
@@ -102,7 +103,7 @@ export class WriteAhead {
 
   /** Records that the log is about to be removed. Durable after a sync [log-drop-before-delete]. */
   drop(log: LogKey, open: OpenLog): void {
-    this.#write(log, [])
+    void this.#write(log, [])
     this.#dropping.add(log)
     this.#droppedInFile.add(log)
     this.#unsettled.delete(open)
@@ -145,9 +146,9 @@ export class WriteAhead {
   }
 
   /** All writes to the file go through here [truncate-after-sync]. */
-  #write(log: LogKey, proofs: readonly Uint8Array[]): void {
+  #write(log: LogKey, proofs: readonly Uint8Array[]): Promise<void> | undefined {
     if (this.isFull) throw new Error('a block was written while the write-ahead file begins anew')
-    this.#file.write(log, proofs)
+    return this.#file.write(log, proofs)
   }
 
   async #prepare(): Promise<void> {

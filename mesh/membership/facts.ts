@@ -71,6 +71,9 @@ export const renew = (own: Fact): Fact =>
     ? { ...own, incarnation: own.incarnation + 1 }
     : { ...own, startedAt: own.startedAt + 1, incarnation: 0 }
 
+export const hasFullDisk = ({ description: { disk } }: Fact): boolean =>
+  disk !== undefined && disk.level !== 'low'
+
 /** Equal whatever the order of labels. */
 export const sameDescription = (a: PeerDescription, b: PeerDescription): boolean =>
   a === b || canonical(a) === canonical(b)
@@ -88,6 +91,7 @@ const canonical = (d: PeerDescription): string =>
     d.damaged === true,
     d.torn === true,
     d.clockAheadMs ?? 0,
+    [d.disk?.level, d.disk?.since],
     d.keyId ?? '',
     d.previousKeyIds ?? [],
     Object.entries(d.resources ?? {}).sort(([x], [y]) => compareIds(x, y)),

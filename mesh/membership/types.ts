@@ -8,6 +8,9 @@ import type { Resources } from '../resources.ts'
 /** Enough for the digest of an image. */
 export const MAX_RELEASE_LENGTH = 128
 
+/** `full`: only its reserve is left. `exhausted`: most of that is used, too. */
+export type DiskLevel = 'low' | 'full' | 'exhausted'
+
 /** A peer's description of itself. Only the peer itself changes it, with a higher incarnation. */
 export interface PeerDescription {
   readonly name: string
@@ -36,6 +39,8 @@ export interface PeerDescription {
    * otherwise.
    */
   readonly clockAheadMs?: number
+  /** Its disk is short of space; left out otherwise. `since`: when it became low, or full, by the mesh's time. */
+  readonly disk?: { readonly level: DiskLevel; readonly since: number } | undefined
 }
 
 /** `busy`: silent like a dead peer, but its port accepts connections. It keeps its actors, and has no other duties. */

@@ -575,6 +575,11 @@ export class Runtime {
       this.queries.registryChanged()
       this.eraser.registryChanged()
     })
+    this.#mesh.quota.onChange(() => {
+      if (this.#closed) return
+      this.#hosting.host.quotaChanged()
+      if (!this.#mesh.quota.isFull) this.#client.look()
+    })
     this.#mesh.onSealed((journal) => {
       if (this.#closed) return
       headStart(this.#parts, journal).catch(() => {}) // only a prefetch: loading an actor reports the error

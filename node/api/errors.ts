@@ -99,6 +99,17 @@ export class OverloadedError extends MeshError {
 }
 
 /**
+ * A peer's disk has only its reserve left, so the mesh takes no new data. The method may have run, but its change is
+ * discarded. Reads and deletions work, and the state ends by itself when there is room.
+ */
+export class DiskFullError extends MeshError {
+  override name = 'DiskFullError'
+  constructor(message: string) {
+    super('DISK_FULL', message, { executed: 'no' })
+  }
+}
+
+/**
  * Work has run again, or would have to, and the mesh cannot tell which of its calls to other actors have taken effect. It may
  * be half done, and is not retried. The method or step fails with this error even if it catches it.
  */

@@ -53,7 +53,7 @@ export interface Totals {
 export interface DiskMetrics {
   /** By the data directory's content. */
   readonly used: Readonly<Record<'journals' | 'registry' | 'other', number>>
-  /** The free space of the file system for this peer. */
+  /** The free space of the file system for this peer, including its reserve. */
   readonly free: number
 }
 

@@ -115,6 +115,11 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
    */
   readonly memoryBytes?: number
   /**
+   * With less free space than this, the disk counts as full: the mesh refuses new data with `DISK_FULL`, and uses the rest
+   * for deletions, compaction and failovers. Default: a tenth of the disk, from 64 MiB to 2 GiB. 0: no reserve.
+   */
+  readonly diskReserveBytes?: number
+  /**
    * Encrypts what actors store (states, arguments, results, task queues) before it leaves this process. `key`: 32 random
    * bytes, 64 hex digits or base64. Every peer that runs actors needs the same key (`WRONG_KEY`). A peer without it
    * keeps replicas that it cannot read. A mesh needs the key from its first actor on. To change the key, restart

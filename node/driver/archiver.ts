@@ -14,8 +14,10 @@ import type { MeshHandle } from './mesh-handle.ts'
 const AT_ONCE = 3
 /** Many changes of the registry share one look at its journals. */
 const LOOK_MS = 50
-/** The pause after the store had no room, or met damage. */
+/** The pause after the store has met damage… */
 const RETRY_MS = 60_000
+/** …or had no room. That comes with the ballast, and only an archived log gives all its space back. */
+const NO_ROOM_MS = 2000
 
 type Mesh = Pick<MeshHandle, 'registry' | 'admitted' | 'background'>
 
@@ -82,6 +84,7 @@ export class Archiver {
       // The store itself reports damage, and the next operation of the protocol finds a failed disk.
       const outcome = await this.#store.archive(log, end).catch(() => 'failed')
       if (outcome === 'done' || this.#stopped) return
+      if (outcome === 'no room') this.#retry.ask(NO_ROOM_MS)
       if (outcome !== 'more') break
       if (this.#waiting.size > 0) continue // [archiving-keeps-up]
       const turn = this.#mesh.background.spend('compaction', 0, ARCHIVE_STEP_BYTES)

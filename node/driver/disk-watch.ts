@@ -38,6 +38,8 @@ const PROBE_AFTER_LOOKS = 4
 const STUCK_FACTOR = 3
 
 export class DiskWatch {
+  /** While true, operations wait for room on the disk, and are not stuck. */
+  awaitsRoom = (): boolean => false
   readonly #init: DiskWatchInit
   readonly #hung = Promise.withResolvers<StoreHungError>()
   /** Oldest first. */
@@ -128,7 +130,7 @@ export class DiskWatch {
     this.#probedAt = this.#looks
     const answered = (): void => {
       this.#probedAt = undefined
-      this.#answers++
+      if (!this.awaitsRoom()) this.#answers++
     }
     probe().then(answered, answered)
   }

@@ -15,7 +15,7 @@ import type { Input } from '../../mesh/input.ts'
 import { InvariantError } from '../../mesh/invariant.ts'
 import type { Ancestor, DamagedCopy, JournalClass, LogHardState, Pointer } from '../../mesh/log-types.ts'
 import { Reach } from '../../mesh/membership/reach.ts'
-import type { Fact, Member, PeerDescription } from '../../mesh/membership/types.ts'
+import type { DiskLevel, Fact, Member, PeerDescription } from '../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
 import { classKey } from '../../mesh/registry/class.ts'
 import type { Role } from '../../mesh/registry/roles.ts'
@@ -36,6 +36,7 @@ import {
   type Way,
 } from './mesh-handle.ts'
 import { PendingAnswers } from './pending-answers.ts'
+import { Quota } from './quota.ts'
 import { Requests } from './requests.ts'
 import { isHost } from './rights.ts'
 import { Scrubber } from './scrubber.ts'
@@ -68,6 +69,7 @@ type Journal = OpenJournal & { rolled: boolean }
 export class MeshDriver implements MeshHandle, NetworkListener {
   readonly self: PeerId
   readonly background: Background
+  readonly quota: Quota
   readonly #options: DriverOptions
   readonly #door: Door
   #core: MeshCore | undefined
@@ -110,6 +112,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.self = options.self
     this.background = new Background(options.clock, options.settings.journalMaxBytes)
     this.#archiver = new Archiver(options.store, options.clock, this)
+    this.quota = new Quota(options.self, (peer) => this.roleOf(peer))
     this.#door = options.door ?? doorWithoutKeys(() => this.registry)
     this.#boot = bootId(options.self, options.random.id())
     this.#requests = new Requests(this, options.clock)
@@ -148,6 +151,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#scrubber = new Scrubber(store, clock, this.background, () => this.#core?.heldLogs ?? [])
     this.#input({ type: 'start' })
     for (const input of this.#early.splice(0)) this.#input(input)
+    this.quota.follow(this.members())
     this.#tick()
   }
 
@@ -173,6 +177,10 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     })
   }
 
+  get isStopped(): boolean {
+    return this.#stopped
+  }
+
   /** Whether {@link leave} got to its end. */
   get handedOver(): boolean {
     return this.#handedOver
@@ -188,8 +196,16 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   describe(description: Partial<PeerDescription>): void {
     this.#input({ type: 'describe', description })
   }
+  /** The space on this peer's disk has reached another level. Undefined: there is enough. */
+  diskChanged(level: DiskLevel | undefined): void {
+    this.describe({ disk: this.quota.describe(level, this.wall) })
+    this.quota.follow(this.members())
+  }
   get logsOnDisk(): readonly LogHardState[] {
     return this.#core?.logsOnDisk ?? []
+  }
+  roll(journal: LogKey): void {
+    this.#input({ type: 'rollJournal', journal })
   }
   keepJournals(by: string, ms: number): void {
     this.#input({ type: 'keepJournals', by, ms })
@@ -455,6 +471,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   #tick(): void {
     this.#timer = this.#options.clock.setTimer(this.#options.settings.tickMs, () => {
       this.#input({ type: 'tick' })
+      this.quota.follow(this.members())
       if (!this.#stopped) this.#tick()
     })
   }

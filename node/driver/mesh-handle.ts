@@ -11,6 +11,7 @@ import type { Command, CommandResult, RegistryState } from '../../mesh/registry/
 import type { MeshSettings } from '../../mesh/settings.ts'
 import type { ServiceFrame } from '../ports/ports.ts'
 import type { Background } from '../scheduling/background.ts'
+import type { Quota } from './quota.ts'
 
 /** How another peer can be reached now: over a link, not at all, or through other peers, where frames may get lost. */
 export type Way = 'link' | 'none' | 'forwarding'
@@ -80,6 +81,7 @@ export interface MeshHandle extends Stoppable {
   readonly settings: MeshSettings
   /** This peer's budget for work that no call waits for. */
   readonly background: Background
+  readonly quota: Quota
   /** The mesh's time in wall-clock milliseconds. It follows a jump only after a while [follow-settled-time]. */
   settledWall(): number
   members(): readonly Member[]
@@ -101,6 +103,8 @@ export interface MeshHandle extends Stoppable {
   catchUp(timeoutMs?: number): Promise<void>
   /** This boot's open journal of that class, opened on first use. Rejects with {@link Fenced} or MESH_UNAVAILABLE. */
   journal(wanted: JournalClass): Promise<OpenJournal>
+  /** Has a journal of this boot continued in a new one, if possible. */
+  roll(journal: LogKey): void
 
   /** While `by` copies journals, this peer, if it is the head, retires none for `ms`. 0 ends the hold. */
   keepJournals(by: string, ms: number): void

@@ -1,13 +1,22 @@
 // Live peers and missing registry replicas, as this peer sees them.
 
 import type { Replica } from '../../mesh/log-types.ts'
-import { isLive, isLost } from '../../mesh/membership/facts.ts'
+import { hasFullDisk, isLive, isLost } from '../../mesh/membership/facts.ts'
 import type { Member } from '../../mesh/membership/types.ts'
 import { majority } from '../../mesh/quorum.ts'
 import type { MeshHandle } from './mesh-handle.ts'
 
 export const live = (mesh: MeshHandle): readonly Member[] =>
   mesh.members().filter(({ liveness }) => isLive(liveness))
+
+/** Whether most replicas of the registry are here, and their disks are not full. */
+export function majorityHasRoom(mesh: MeshHandle): boolean {
+  const replicas = mesh.pointer?.replicas ?? []
+  const able = live(mesh).filter(
+    (member) => !hasFullDisk(member) && replicas.some(({ peer }) => peer === member.peer),
+  )
+  return able.length >= majority(replicas.length)
+}
 
 /** A busy one is not absent. */
 export function absentRegistryReplicas(mesh: MeshHandle): readonly Replica[] {

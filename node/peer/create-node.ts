@@ -16,7 +16,7 @@ import type { Audit } from '../api/membership.ts'
 import type { MeshNode, NodeOptions } from '../api/node.ts'
 import { CLOSE_SERVICES_MS, openServices } from '../api/services.ts'
 import { MeshDriver } from '../driver/driver.ts'
-import { live } from '../driver/presence.ts'
+import { live, majorityHasRoom } from '../driver/presence.ts'
 import { isHost } from '../driver/rights.ts'
 import { memoryBudget } from '../limits/memory-budget.ts'
 import { registryCodec } from '../net/transport/codec.ts'
@@ -28,7 +28,7 @@ import { checkKeyOf, ciphersOf, describeKeys, rememberKeys } from '../net/trust/
 import { offerMetrics } from '../ops/metrics/offer.ts'
 import { peerState } from '../ops/metrics/peer-state.ts'
 import { ActorView } from '../ops/observe/actor-view.ts'
-import { diskUse, freeBytes, inTime, keptLogs } from '../ops/observe/disk-use.ts'
+import { diskUse, inTime, keptLogs } from '../ops/observe/disk-use.ts'
 import { HeadChanges } from '../ops/observe/head-changes.ts'
 import { meshWarnings } from '../ops/observe/mesh-warnings.ts'
 import { Metrics } from '../ops/observe/metrics.ts'
@@ -52,6 +52,7 @@ import { openDataDirectory } from './directory/data-directory.ts'
 import { watchDisk } from './directory/disk-probe.ts'
 import { storeIn } from './directory/own-store.ts'
 import { identityIn, meshOf, PeerFile } from './directory/peer-file.ts'
+import { Reserve } from './directory/reserve.ts'
 import { join, onlyCalls, planJoining } from './joining.ts'
 import { DEFAULT_LISTEN, listenAgain } from './listening.ts'
 import { Node } from './node.ts'
@@ -84,9 +85,21 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     if (isLate === true) logger.warn(`the services have not closed within ${CLOSE_SERVICES_MS} ms`)
   }
   const watch = watchDisk(storeIn(dataDir), settings.diskTimeoutMs)
+  const reserve = new Reserve(storeIn(dataDir), options.diskReserveBytes)
   const unwatch = watchStrayErrors()
-  const undo: (() => unknown)[] = [unwatch, closeServices, () => watch.stop()]
+  const undo: (() => unknown)[] = [
+    unwatch,
+    closeServices,
+    () => watch.stop(),
+    () => watch.wait(reserve.stop()),
+  ]
   try {
+    await watch.wait(reserve.look())
+    if (reserve.space.level === 'exhausted')
+      logger.warn(
+        { code: 'DISK_FULL' },
+        `the disk of ${dataDir} is full. If the start waits, free some space`,
+      )
     const opening = openDataDirectory(dataDir, {
       disk: watch,
       writeBufferBytes: memory.writeBufferBytes,
@@ -164,6 +177,9 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
         void node?.close()
       },
     })
+    // A peer that can write nothing holds up its actors. So it stops in the end, but only if others can take them over.
+    watch.awaitsRoom = () =>
+      reserve.space.level === 'exhausted' && !driver.isStopped && !majorityHasRoom(driver)
     void watch.hung.then((error) => {
       driver.fail(error)
       if (!fatal) logger.error(error.message) // The peer was closing already.
@@ -272,11 +288,13 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
         ...meshWarnings(driver, performance.now() - startedAt),
         ...headChanges.warnings(performance.now()),
       ],
-      freeBytes: () => freeBytes(directory.path),
+      roomBytes: () => reserve.space.freeBytes - reserve.space.reserveBytes,
       busyTimeoutMs: settings.busyTimeoutMs,
       warn: (code, text) => driver.warning(code, text),
     })
-    const disk = inTime(realClock, () => diskUse(directory.path, store, keptLogs(driver)))
+    const disk = inTime(realClock, () =>
+      diskUse(directory.path, store, keptLogs(driver), reserve.space.freeBytes),
+    )
     const actorView = new ActorView({ clock: realClock, driver, runtime })
     const metrics = new Metrics({
       mesh: driver,
@@ -305,6 +323,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
         await finishFiles().catch(() => {})
         await watch.wait(Promise.all([table.close(), rows.close()])).catch(() => {})
         await store.close().catch(() => {})
+        await watch.wait(reserve.stop()).catch(() => {})
         watch.stop()
         stopWatchdog()
         await closeServices()
@@ -321,6 +340,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
         warnings,
         headChanges,
         memoryBytes: memory.bytes,
+        diskReserveBytes: reserve.space.reserveBytes,
         risks: () => risksOf(driver),
       })
     const endMetrics = await offerMetrics({ peer: self, name, readiness, state }, options.metrics, logger)
@@ -332,6 +352,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       await watch.wait(peerFile.save(undefined))
       await watch.wait(credentials.save())
     }
+    await watch.wait(reserve.keep((level) => driver.diskChanged(level)))
     await driver.start(network, description, runtime.capabilities)
     const over = new AbortController()
     undo.push(() => over.abort())

@@ -1,21 +1,15 @@
-// Real processes with full or slow disks: acknowledged changes survive, and other peers continue.
+// Real processes with failing or slow disks: acknowledged changes survive, and other peers continue.
 
-import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { createTestnet, type Testnet } from '../testnet.ts'
 import { canFillDisk } from './full.ts'
 import { slowDisk } from './slow.ts'
 
 const TOKENS = 60
-/** rocksdb reserves space for its log. Calls with this much data fill it. */
-const LARGE = 'x'.repeat(256 * 1024)
-const FULL_MS = 30_000
-const REFUSED_PAUSE_MS = 50
 const tokens = Array.from({ length: TOKENS }, (_, n) => `t${n}`)
 
 async function hostAndCaller(net: Testnet): Promise<readonly [host: number, caller: number]> {
@@ -106,52 +100,3 @@ test('a slow disk has the requested delay, and its usual speed afterwards', asyn
   await slowDisk(0)
   expect(await took(() => file.sync())).toBeLessThan(395)
 })
-
-/** A small, separate file system, which needs a privilege. */
-function canMount(): boolean {
-  try {
-    execFileSync('unshare', ['--mount', 'mount', '-t', 'tmpfs', 'tmpfs', '/mnt'], { stdio: 'ignore' })
-    return process.getuid?.() === 0
-  } catch {
-    return false
-  }
-}
-
-test.skipIf(!canMount())(
-  'one disk for all, really full (a small tmpfs, where one may be mounted)',
-  async () => {
-    const dir = mkdtempSync(join(tmpdir(), 'small-disk-'))
-    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=200m,mode=700', 'tmpfs', dir])
-    onTestFinished(() => {
-      execFileSync('umount', ['-l', dir])
-      rmdirSync(dir)
-    })
-    const net = await createTestnet(3, { dir, teardown: onTestFinished })
-    const acknowledged: string[] = []
-    const running = (): number => net.peers.find(({ state }) => state.kind === 'running')?.index ?? 0
-    const add = async (token: string, timeoutMs = 30_000): Promise<void> => {
-      await net.call(running(), 'Ledger', 'a', 'add', [token], timeoutMs)
-      acknowledged.push(token)
-    }
-    for (const token of tokens.slice(0, TOKENS / 2)) await add(token)
-    const ballast = join(dir, 'ballast')
-    expect(() => writeFileSync(ballast, Buffer.alloc(200 * 1024 * 1024))).toThrow('ENOSPC')
-    // Only two of three, because a single peer would have nothing to write. A peer that is just stopping refuses at
-    // once.
-    const stopped = (): number => net.peers.filter(({ state }) => state.kind === 'stopped').length
-    const latest = Date.now() + FULL_MS
-    for (let n = 0; stopped() < 2 && Date.now() < latest; n++)
-      await add(`more-${n}-${LARGE}`, 1000).catch(() => delay(REFUSED_PAUSE_MS))
-    expect(stopped()).toBeGreaterThanOrEqual(2)
-    rmSync(ballast)
-    // A peer that is just stopping would look like a running one.
-    for (const { index } of net.peers) await net.kill(index)
-    await net.startAll()
-    await net.settled()
-    const end = (await net.call(2, 'Ledger', 'a', 'tokens')) as string[]
-    expect(acknowledged.length).toBeGreaterThanOrEqual(TOKENS / 2)
-    expect(acknowledged.filter((token) => !end.includes(token))).toEqual([])
-    expect(end.length).toBe(new Set(end).size)
-    await add('there is room again')
-  },
-)

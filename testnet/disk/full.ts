@@ -1,6 +1,6 @@
 // Simulates a full disk without any privilege. The operating system refuses writes beyond a certain file size
 // (RLIMIT_FSIZE). So writes fail in every file of the store, as on a full disk, and a write across the limit is done in
-// part. Only the error has another name: EFBIG instead of ENOSPC.
+// part. But the error is EFBIG instead of ENOSPC, so the peer does not wait for room, and stops as after any failed write.
 
 import { execFileSync } from 'node:child_process'
 import { existsSync, statSync } from 'node:fs'

@@ -93,9 +93,17 @@ groups:
           description: The others may consider it lost. Look for methods that compute for long, or add processors.
 
       - alert: ActorMeshDiskFillsUp
-        expr: predict_linear(actor_mesh_disk_free_bytes[6h], 86400) < 0
+        expr: predict_linear(actor_mesh_disk_free_bytes[6h], 86400) < actor_mesh_disk_reserve_bytes
         for: 30m
         labels: { severity: critical }
         annotations:
           summary: The disk of {{ $labels.instance }} will be full within a day.
-          description: A peer without space stops, and the others take over its actors.
+          description: The mesh then refuses new data. Delete actors, free space or enlarge the disk.
+
+      - alert: ActorMeshDiskFull
+        expr: actor_mesh_disk_full > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} refuses new data, because a disk is full."
+          description: mesh status names the disk. Delete actors, free space or enlarge it.

@@ -11,10 +11,11 @@ import { isEnding, isTombstone } from '../../../checkpoint/records/records.ts'
 import { actorOfCaller } from '../../../mesh/ids.ts'
 import { calledBack, callerGone, notFound, recreated, wasStopped } from '../call/call-errors.ts'
 import { type Answer, type CallFrame, errorAnswer, refusal } from '../messages/frames.ts'
-import { CREATE } from '../type/reserved.ts'
+import { CREATE, isReserved } from '../type/reserved.ts'
 import { checkMethod, type TypeInfo } from '../type/type-info.ts'
 import { ambiguous, asFirst, matchOf, rememberedAnswer, storedError } from './answered-calls.ts'
 import { isSend } from './callers.ts'
+import { diskFullAnswer, mayGrow, permitFor } from './full-disk.ts'
 import { type Job, TOO_LATE } from './jobs.ts'
 import { answerOfKey } from './keyed-calls.ts'
 import type { HostServices } from './services.ts'
@@ -60,7 +61,13 @@ export function answerWithoutObject(
   }
   if (frame.init?.length === 0) return { kind: 'retry', why: 'it does not exist any more', needsInit: true }
   const isCallback = actorOfCaller(frame.id.caller)?.actor === actor // [own-sends-end-with-actor]
-  if (mayCreate(info, frame)) return isCallback && !system ? refusal(calledBack(actor)) : undefined
+  if (mayCreate(info, frame)) {
+    if (isCallback && !system) return refusal(calledBack(actor))
+    const { quota } = services.mesh
+    // Even a first call that is discarded leaves a tombstone. But there are only so many daemons and parts of the mesh.
+    const mayBegin = mayGrow(permitFor(frame, quota)) || info.daemon || isReserved(info.name)
+    return mayBegin ? undefined : diskFullAnswer(quota)
+  }
   if (info.hasStandIns && info.readOnly.has(method) && !frame.mustExist) return 'stand in'
   return refusal(notFound(actor, info.creates, isCallback || log?.absence === 'deleted'))
 }

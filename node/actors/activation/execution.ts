@@ -38,6 +38,7 @@ import { CREATE, RESOLVE_WORKFLOW, TERMINATE } from '../type/reserved.ts'
 import type { AnsweredCalls } from './answered-calls.ts'
 import { isFromTaskQueue, isSend, kindOf } from './callers.ts'
 import type { Ending, EnteredCalls } from './entered-calls.ts'
+import { diskFullAnswer, growthBy, mayGrow, permitFor, RECORD_BYTES, shrinks } from './full-disk.ts'
 import { type Hook, type HookChange, type HookControl, type HookParts, runHook } from './hooks.ts'
 import { checkChange } from './index-checks.ts'
 import type { Job } from './jobs.ts'
@@ -101,6 +102,8 @@ export class Execution {
   #running = 0
   #writing = 0
   #spoiled = false
+  /** By how much the state has shrunk while space was short. */
+  #freedBytes = 0
   /** Made on demand. */
   #measured: ReturnType<typeof measuredOf> | undefined
 
@@ -301,7 +304,8 @@ export class Execution {
   }
 
   #write(job: Job): Later {
-    const { log, taskQueue, gate } = this.#init
+    const { log, taskQueue, gate, services } = this.#init
+    if (services.mesh.quota.isFull && !this.#mayBeginOnFullDisk(job)) return void this.#refuseForSpace(job)
     const base = versionOf(log)
     const draft = taskQueue.draft(job.alarm)
     const outcome = this.#execute('write', job, base, () => gate.confirmed(base.sequence), draft)
@@ -311,6 +315,10 @@ export class Execution {
   #hasWritten(job: Job, base: number, outcome: Outcome, taskQueue: TaskQueueDraft): void {
     const { isOver, gate } = this.#init
     if (isOver()) return
+    if (job.fullDisk !== undefined && !this.#fits(job, outcome, taskQueue.changes)) {
+      this.spoil()
+      return this.#refuseForSpace(job)
+    }
     if ('error' in outcome)
       return this.#threw(job, outcome.error, base, once(gate.unchanged(job.frame, base)))
     const { result, patches, left, hasUsedId } = outcome
@@ -327,6 +335,38 @@ export class Execution {
       return this.#commit(job, outcome, taskQueue.changes)
     const passed = left ? gate.confirmed(base) : gate.unchanged(job.frame, base)
     this.#answerUnrecorded(job, { kind: 'result', result }, base, once(passed))
+  }
+
+  #mayBeginOnFullDisk(job: Job): boolean {
+    const { quota } = this.#init.services.mesh
+    const hasEntered = isFinished(this.#kindOf(job)) && this.#init.entered().entryOf(job.frame) !== undefined
+    const permit = hasEntered || !hasCaller(job) ? 'any' : permitFor(job.frame, quota)
+    job.fullDisk = { permit, refusal: diskFullAnswer(quota) }
+    return permit !== 'wait'
+  }
+
+  /** Whether the outcome of a write that has begun on a full disk may stand (full-disk.ts). */
+  #fits({ fullDisk, frame }: Job, outcome: Outcome, tasks: readonly TaskQueueChange[]): boolean {
+    const { log, services } = this.#init
+    const { quota } = services.mesh
+    const { permit } = fullDisk!
+    if (permit === 'wait') return false
+    if ('error' in outcome || !quota.isFull) return true
+    const { patches, left } = outcome
+    if (permit === 'finish')
+      quota.spendAllowance(RECORD_BYTES + Math.max(frame.args.length, patches?.length ?? 0))
+    if (mayGrow(permit)) return true
+    if (patches === undefined && tasks.length === 0) return !(frame.key && quota.isExhausted) // A key stores its answer.
+    if (left && quota.hadBegun(frame.seed.at) && permit === 'shrink') return true // Its calls may have changed others.
+    if (permit === 'no change') return false
+    if (tasks.some(([kind]) => kind === 'deleted')) return true
+    return !quota.isExhausted && shrinks(log.state, patches, tasks, services.makeRef) // [full-disk-refuses-growth]
+  }
+
+  /** Unlike an error, a refusal leaves nothing in the actor that would have to be written. */
+  #refuseForSpace(job: Job): void {
+    const { gate, log } = this.#init
+    this.#answer(job, job.fullDisk!.refusal, once(gate.confirmed(log.sequence)))
   }
 
   #resolveWorkflow(job: Job): void {
@@ -349,6 +389,7 @@ export class Execution {
   async #runSystemCall(job: Job): Promise<void> {
     const { services, log, isOver, executor } = this.#init
     const { frame } = job
+    if (services.mesh.quota.isFull) throw services.mesh.quota.error()
     const prepare = async () => {
       const replacement = await replacementIn(frame, this.#init)
       const initial = decodeUser(executor.initial, services.makeRef) as object
@@ -537,6 +578,7 @@ export class Execution {
     executor.notify(false)
     const record = log.sequence
     const opening = deferred ? gate.defer(relaxed) : gate.written(record)
+    if (this.#freedBytes > 0) this.#freeRemoved()
     this.#answer(job, { kind: 'result', result }, opening)
     if (key === undefined) return
     // Repeats that have waited share the answer [repeats-share-answer].
@@ -544,10 +586,20 @@ export class Execution {
       this.#answer(repeat, { kind: 'result', result }, gate.written(record))
   }
 
+  /** What a patch has removed stays in the last snapshot, and becomes garbage only with the next one. */
+  #freeRemoved(): void {
+    const { log } = this.#init
+    if (this.#freedBytes < log.bytes / 3 || log.absence !== undefined) return
+    this.#freedBytes = 0
+    log.writeSnapshot().catch(() => {}) // The actor has ended here.
+  }
+
   #record(changes: readonly TaskQueueChange[], patches: Uint8Array | undefined, commit: () => void): void {
     const { taskQueue, executor, log, entry, services } = this.#init
     const watches = services.watches.of(entry.key)
     if (patches !== undefined) watches?.patching(log.copy.state, patches)
+    if (services.mesh.quota.isShort)
+      this.#freedBytes = Math.max(0, this.#freedBytes - growthBy(log.state, patches, services.makeRef))
     taskQueue.record(changes, commit)
     if (patches !== undefined) executor.changed(versionOf(log), patches)
     else if (!changesWorkflows(changes) && !changesAlarms(changes)) return

@@ -28,6 +28,7 @@ import { refusal } from '../messages/frames.ts'
 import { type Activity, type RunDetails, type Running, type Unfinished, waitingOf } from './activity.ts'
 import { overloadedAnswer } from './backlog.ts'
 import { isFromTaskQueue, isSend } from './callers.ts'
+import type { Permit } from './full-disk.ts'
 import { Mailbox } from './mailbox.ts'
 import type { EndPoisonCheck } from './poison-checks.ts'
 import type { EndClaim, HostServices } from './services.ts'
@@ -70,6 +71,8 @@ export interface Job {
   calls?: NestedCalls | undefined
   /** It is in the task queue, so its callers cannot cancel it any more [enqueued-call-finishes]. */
   isEntered?: true
+  /** Set if it has begun while a disk was full. */
+  fullDisk?: { permit: Permit; readonly refusal: Answer }
 }
 
 /** Sends the answer to every waiting attempt. */

@@ -88,6 +88,7 @@ async function record(job: Job, parts: Parts, signal: AbortSignal): Promise<void
 async function restore(job: Job, parts: Parts, signal: AbortSignal): Promise<void> {
   const { log, services } = parts
   const { entry } = log
+  if (services.mesh.quota.isFull) throw services.mesh.quota.error()
   const replacement = await replacementIn(job.frame, { ...parts, entry })
   const { stored, init } = replacement
   const patches = encodeWithin(services, replacing(stored.state))

@@ -7,6 +7,7 @@ import {
   ActorUnavailableError,
   CallCancelledError,
   CallTimeoutError,
+  DiskFullError,
   type Executed,
   MeshError,
   MeshUnavailableError,
@@ -137,6 +138,7 @@ export function passedOn(thrown: unknown, actor: ActorKey, method: string): unkn
   if (!isA(thrown, MeshError) || thrown.actor === undefined || thrown.actor === actor) return thrown
   if (thrown instanceof ActorError || thrown instanceof ReentrantCallError) return thrown
   if (thrown instanceof TakenError) return thrown // It is about a value, whichever actor was to get it.
+  if (thrown instanceof DiskFullError) return thrown // It is about the whole mesh.
   const message = `${actor}.${method} failed because its own call failed: ${thrown.message}`
   const { stack = '' } = thrown
   const error = new ActorError({ name: 'ActorError', message, code: undefined, stack, data: {} })

@@ -99,7 +99,7 @@ export class Client {
     this.#window.flush()
   }
 
-  /** Call it when the node closes or has a new boot. */
+  /** Call it when the node closes, has a new boot, or the disks have room again. */
   look(): void {
     if (this.#services.closed()) {
       this.#window.flush()
@@ -265,6 +265,13 @@ export class Client {
       throw new MeshUnavailableError('this node is leaving its mesh. Send through another one', {
         executed: 'no',
       })
+    const { quota } = this.#services.mesh
+    // Sends that wait for room must leave memory for reads and deletions.
+    if (quota.isFull && this.#pendingBytes >= this.#limits.pendingBytes / 2) {
+      const error = quota.error()
+      await sleep(this.#services.clock, REFUSAL_PAUSE_MS)
+      throw about(target.key, error)
+    }
     if (this.#isFull(prepared)) throw about(target.key, await this.#refuse())
     const call = { ...prepared, trace: tracing.tracer?.later() }
     this.#start(undefined, call, nothing, (error, sent) =>

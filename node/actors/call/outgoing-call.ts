@@ -98,6 +98,7 @@ export interface OutgoingCallInit extends Outgoing {
   readonly mustExist?: true | undefined
   readonly onCost?: (ms: number) => void
   readonly ofStep?: true | undefined
+  readonly isLastSend?: true
   readonly resumes?: CallFrame['resumes']
   readonly retryOf?: CallFrame['retryOf']
   /** Left out: it follows from the call's ID and the present time. */
@@ -466,6 +467,7 @@ export class OutgoingCall implements Waiting, Listener {
       ...(key && { key }),
       ...(this.#init.owner && { owner: this.#init.owner }),
       ...(this.#init.mustExist && { mustExist: true }),
+      ...(this.#init.isLastSend && { isLastSend: true }),
       ...(this.#init.ofStep && { ofStep: true }),
       ...(this.#init.retryOf && { retryOf: this.#init.retryOf }),
       ...(this.#init.resumes && { resumes: this.#init.resumes }),
@@ -566,7 +568,7 @@ export class OutgoingCall implements Waiting, Listener {
   /** [refusal-covers-one-frame] */
   async #refused(error: ErrorFrame): Promise<void> {
     const { clock, makeRef } = this.#services
-    const isForLoad = error.code === 'OVERLOADED' || error.code === 'MAILBOX_FULL'
+    const isForLoad = ['OVERLOADED', 'MAILBOX_FULL', 'DISK_FULL'].includes(error.code ?? '')
     let { executed } = error
     if (this.#sent?.frames !== 1) executed = isForLoad ? 'unknown' : executed
     else if (this.#attempts === 1 && !this.#mayBeRepeat) executed = 'no'

@@ -389,6 +389,13 @@ export class Host {
     this.#scan.ask()
   }
 
+  /** A disk is full, or all have room again. */
+  quotaChanged(): void {
+    this.#init.wakeUps.resume()
+    this.#waker.resume()
+    this.#compactor.quotaChanged()
+  }
+
   /** Another cold segment is in the index on disk. */
   indexed(): void {
     if (!this.#over) this.#scan.ask()

@@ -109,7 +109,11 @@ export function makeHosting(init: HostingInit): Hosting {
       },
       reachable,
     )
-  const wakeUps = new WakeUps(clock, (actor) => host.wake(actor))
+  const wakeUps = new WakeUps(
+    clock,
+    (actor) => host.wake(actor),
+    () => mesh.quota.isFull,
+  )
   const warn = ({ key }: Pick<ActorEntry, 'key'>, text: string, error: unknown): void =>
     logger.warn({ actor: key, err: plainError(toFrame(error)) }, text)
   const turns = new ActorTurns(clock, init.pause)
@@ -181,6 +185,7 @@ function taskQueueServices(init: HostingInit, wakeUps: WakeUps): TaskQueueServic
     generation: () => mesh.registry?.lostOrders.length ?? 0,
     wakeAt: (actor, at) => wakeUps.set(actor, at),
     places: new StepPlaces(clock, mesh.boot, reportUse),
+    isDiskFull: () => mesh.quota.isFull,
     meshId: () => mesh.registry?.meshId ?? '',
     firstMeshId: () => firstMeshId(init),
     deadLetter: toDeadLetters('keep'),

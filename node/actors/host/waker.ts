@@ -53,6 +53,7 @@ export class Waker {
     this.#times = new WakeUps(
       init.clock,
       (journal, isSetBack) => void this.#wake(this.#cursors.get(journal)!, isSetBack),
+      () => init.mesh.quota.isFull,
     )
   }
 
@@ -95,6 +96,10 @@ export class Waker {
     this.#isSettling = true
     for (const cursor of this.#cursors.values()) await this.#settle(cursor).catch(() => {}) // it only saves time
     this.#isSettling = false
+  }
+
+  resume(): void {
+    this.#times.resume()
   }
 
   stop(): void {

@@ -68,6 +68,8 @@ export interface CallFrame {
   readonly retryOf?: FirstSend | undefined
   /** The number of the caller's send that must have taken effect before this one begins [send-names-predecessor]. */
   readonly after?: number | undefined
+  /** The deletion of its sender waits for it (task-queue/last-sends.ts). */
+  readonly isLastSend?: true | undefined
   /** It comes from the dead letter of an alarm or a workflow, so the method may be one that only the actor itself can call. */
   readonly alarm?: true | undefined
   /**
@@ -194,6 +196,7 @@ const frame = variants<Frame, 'kind'>('kind', {
     seed,
     after: optional(count),
     alarm: yes,
+    isLastSend: yes,
     init: optional(bytes),
     asOf: optional(count),
     lost: optional(count),

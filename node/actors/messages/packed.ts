@@ -62,11 +62,13 @@ const isUsual = ({
   retryOf,
   mustExist,
   owner,
+  isLastSend,
 }: CallFrame): boolean =>
   id.path === '' &&
   chain.length === 0 &&
   !mustExist &&
   !owner &&
+  !isLastSend &&
   !retryOf &&
   (system ??
     durability ??

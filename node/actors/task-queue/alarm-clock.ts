@@ -13,6 +13,7 @@ const LOOK_MS = 5000
 export class WakeUps<Key = ActorKey> {
   readonly #clock: Clock
   readonly #wake: (actor: Key, isSetBack: boolean) => void
+  readonly #isHeld: () => boolean
   readonly #due = new Map<Key, number>()
   /** Difference between wall-clock and monotonic time. */
   #offset: number
@@ -20,7 +21,9 @@ export class WakeUps<Key = ActorKey> {
   /** When the timer will fire. */
   #next = Number.POSITIVE_INFINITY
 
-  constructor(clock: Clock, wake: (actor: Key, isSetBack: boolean) => void) {
+  /** While `isHeld`, nobody is woken, so the actors whose work has to wait take no memory. */
+  constructor(clock: Clock, wake: (actor: Key, isSetBack: boolean) => void, isHeld = () => false) {
+    this.#isHeld = isHeld
     this.#clock = clock
     this.#wake = wake
     this.#offset = clock.wall() - clock.now()
@@ -45,6 +48,11 @@ export class WakeUps<Key = ActorKey> {
     if (at < this.#next) this.#arm(at)
   }
 
+  /** Call it when `isHeld` may have ended. */
+  resume(): void {
+    if (Number.isFinite(this.#next)) this.#arm(this.#next)
+  }
+
   stop(): void {
     this.#timer?.cancel()
     this.#next = Number.NEGATIVE_INFINITY
@@ -59,6 +67,7 @@ export class WakeUps<Key = ActorKey> {
   }
 
   #look(): void {
+    if (this.#isHeld()) return
     const now = this.#clock.wall()
     const offset = now - this.#clock.now()
     const isSetBack = offset <= this.#offset - STEP_MS

@@ -105,6 +105,7 @@ export class Alarms {
 
   #due(): AlarmEntry | undefined {
     const { log, services } = this.#init
+    if (services.isDiskFull()) return undefined // [promised-work-awaits-room]
     const wall = services.clock.wall()
     const first = this.#first()
     if (first === undefined || this.#timeOf(first) <= wall) return first

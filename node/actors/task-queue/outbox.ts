@@ -204,6 +204,7 @@ export class Outbox {
       key: origin?.key,
       retryOf: origin?.send,
       after, // [send-names-predecessor]
+      ...(this.#init.waits && { isLastSend: true as const }),
       ...((origin?.alarm ?? origin?.workflow) !== undefined && { alarm: true as const }),
     }
     return services.deliver(call, () => this.#stopped || isAbandoned(), this.#init.waits)

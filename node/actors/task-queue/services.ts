@@ -39,6 +39,8 @@ export interface TaskQueueServices {
   readonly firstMeshId: () => string
   /** This peer is leaving, so a step that began now would be interrupted. */
   readonly isLeaving: () => boolean
+  /** No alarm and no step may begin [promised-work-awaits-room]. */
+  readonly isDiskFull: () => boolean
   readonly sendFailed: (event: SendFailed, follows?: string) => void
   readonly alarmFailed: (event: AlarmFailed) => void
 }

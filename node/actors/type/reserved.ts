@@ -32,6 +32,10 @@ export const isReserved = (type: string): boolean => type.startsWith(PREFIX)
 /** The runtime calls these to finish work that it has accepted. */
 export const isForRuntime = (type: string): boolean => type === DEAD_LETTERS_TYPE || type === LIMITS_TYPE
 
+/** All of the mesh's own types but the key-value store, which has data of the app. */
+export const isBookkeeping = (type: string): boolean =>
+  isForRuntime(type) || type === JOBS_TYPE || type === RECHECKS_TYPE
+
 /** Throws BadInputError for a type of the mesh's own, and says what to use instead. */
 export function refuseReserved(type: string): void {
   if (!isReserved(type)) return

@@ -693,6 +693,10 @@ export class WorkflowRun {
     // Others should not wait through the pause for a lock that only the next attempt can free.
     const isDue = (stored?.dueAt ?? 0) <= this.#now || open.lastAttempt?.isUnclean
     if (stored?.isRunning || !isDue || !this.#mayBeginSteps()) return false
+    if (this.#parts.services.isDiskFull()) {
+      if (stored?.dueAt === undefined) this.#put(open, { dueAt: this.#now })
+      return false // [promised-work-awaits-room]: its actor is woken when there is room
+    }
     if (!this.#hasPlace(open)) return false
     const { n } = this.#parts.taskQueue.numberOf(stored) // [interrupted-step-keeps-number]
     this.#put(open, { n, attempts: (stored?.attempts ?? 0) + 1, isRunning: true, dueAt: undefined })

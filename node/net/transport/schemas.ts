@@ -129,6 +129,9 @@ const description = object<PeerDescription>({
   damaged: optional(flag),
   torn: optional(flag),
   clockAheadMs: optional(number),
+  disk: optional(
+    object<NonNullable<PeerDescription['disk']>>({ level: oneOf('low', 'full', 'exhausted'), since: time }),
+  ),
 })
 const clock = optional(object<ClockReading>({ wall: time, standing: oneOf('wrong', 'new', 'used') }))
 const anyFact = object<Fact>({

@@ -213,6 +213,18 @@ const OBSERVED: readonly Observed[] = [
     description: 'What the file system has left for the peer.',
     values: ({ disk }) => [[disk.free]],
   },
+  {
+    name: 'actor_mesh.disk.reserve',
+    unit: 'By',
+    description: 'With less free space than this, the disk counts as full.',
+    values: ({ diskReserveBytes }) => [[diskReserveBytes]],
+  },
+  {
+    name: 'actor_mesh.disk.full',
+    unit: '{state}',
+    description: '1 while this peer refuses new data, because its disk or that of a replica is full.',
+    values: ({ isDiskFull }) => [[Number(isDiskFull)]],
+  },
 ]
 
 /** Callers can name types and methods that do not exist. All of these count as one. */

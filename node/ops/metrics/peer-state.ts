@@ -31,6 +31,8 @@ export interface PeerState {
   readonly members: number
   /** Those of them whose clock is wrong. */
   readonly wrongClocks: number
+  /** This peer refuses new data, because of its own disk or that of a replica. */
+  readonly isDiskFull: boolean
   readonly actorsHere: number
   /** All actors of the mesh, by what the registry says about them. */
   readonly registered: ReadonlyMap<string, number>
@@ -46,6 +48,7 @@ export interface PeerState {
   readonly indexes: readonly ReplicaStatus[]
   /** The budget. */
   readonly memoryBytes: number
+  readonly diskReserveBytes: number
   readonly actorMemory: Runtime['actorMemory']
   readonly disk: DiskMetrics
   readonly background: BackgroundMetrics
@@ -60,9 +63,10 @@ export interface MeasuredNode {
 }
 
 export interface PeerStateParts {
-  readonly driver: Pick<MeshDriver, 'boot' | 'members' | 'registry' | 'isHead' | 'background'>
+  readonly driver: Pick<MeshDriver, 'boot' | 'members' | 'registry' | 'isHead' | 'quota' | 'background'>
   readonly runtime: Pick<Runtime, 'activity' | 'taskQueue' | 'watches' | 'actorMemory' | 'queries'>
   readonly memoryBytes: number
+  readonly diskReserveBytes: number
   readonly disk: () => Promise<DiskMetrics>
   readonly warnings: { readonly texts: readonly string[] }
   readonly risks: () => readonly Risk[]
@@ -91,6 +95,8 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
     watches: runtime.watches,
     indexes: runtime.queries.replicas.statuses,
     memoryBytes: parts.memoryBytes,
+    diskReserveBytes: parts.diskReserveBytes,
+    isDiskFull: driver.quota.isFull,
     actorMemory: runtime.actorMemory,
   }
 }

@@ -1,6 +1,6 @@
 // What a data directory takes, by kind, and what its file system has left.
 
-import { readdir, stat, statfs } from 'node:fs/promises'
+import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import type { LogKey } from '../../../mesh/ids.ts'
@@ -12,6 +12,9 @@ import { within } from '../../ports/timing.ts'
 
 /** Must be shorter than the two seconds after which a request for metrics times out. */
 const DISK_MS = 1000
+
+/** It counts as free space, because the peer gives it up when it needs that. */
+export const BALLAST_FILE = 'ballast'
 
 /** Journals and logs of the registry that this peer keeps. */
 export interface LogsOnDisk {
@@ -26,12 +29,16 @@ export function keptLogs({ self, registry, pointer }: MeshDriver): LogsOnDisk {
   return { journals, registry: pointer ? [pointer.key] : [] }
 }
 
-export async function diskUse(directory: string, store: LogStore, kept: LogsOnDisk): Promise<DiskMetrics> {
+export async function diskUse(
+  directory: string,
+  store: LogStore,
+  kept: LogsOnDisk,
+  free: number,
+): Promise<DiskMetrics> {
   const sizeOf = async (logs: readonly LogKey[]): Promise<number> =>
     (await Promise.all(logs.map((log) => store.size(log)))).reduce((sum, size) => sum + size, 0)
-  const [all, free, journals, registry] = await Promise.all([
+  const [all, journals, registry] = await Promise.all([
     bytesIn(directory),
-    freeBytes(directory),
     sizeOf(kept.journals),
     sizeOf(kept.registry),
   ])
@@ -56,16 +63,10 @@ export function inTime(clock: Clock, read: () => Promise<DiskMetrics>): () => Pr
   }
 }
 
-/** The free space of the file system for this process. */
-export async function freeBytes(directory: string): Promise<number> {
-  const { bavail, bsize } = await statfs(directory)
-  return bavail * bsize
-}
-
 /** Blocks that the files take on the disk. The store deletes files at any time. */
 async function bytesIn(directory: string): Promise<number> {
   const entries = await readdir(directory, { recursive: true, withFileTypes: true })
-  const files = entries.filter((entry) => entry.isFile())
+  const files = entries.filter((entry) => entry.isFile() && entry.name !== BALLAST_FILE)
   const sizes = files.map(({ parentPath, name }) =>
     stat(join(parentPath, name)).then(
       ({ blocks }) => blocks * 512,

@@ -83,6 +83,7 @@ export function meshWarnings(driver: MeshDriver, uptimeMs: number): readonly War
     ...warnings,
     ...busyPeers(driver),
     ...wrongClocks(driver),
+    ...shortDisks(driver),
     ...damagedCopies(driver),
     ...waitingActors(driver),
     ...emptiedTypes(driver),
@@ -116,6 +117,29 @@ const wrongClocks = (driver: MeshDriver): readonly Warning[] =>
           over: `the clock of ${name} agrees with the others again, or that peer is gone`,
         },
   )
+
+const shortDisks = (driver: MeshDriver): readonly Warning[] =>
+  live(driver).flatMap(({ peer, description: { name, disk, canHost, canKeep } }): Warning | [] => {
+    if (disk === undefined || !(canHost || canKeep)) return []
+    if (disk.level === 'low')
+      return {
+        key: `disk ${peer}`,
+        code: 'DISK_FILLS',
+        text: `the disk of ${name} is nearly full. When only its reserve is left, new data is refused. Delete actors, free space or enlarge the disk`,
+        over: `the disk of ${name} has enough space, or is full by now, or that peer is gone`,
+      }
+    const remedy =
+      disk.level === 'full'
+        ? 'Delete actors, free space or enlarge the disk'
+        : 'Its reserve is nearly used up, so compaction waits, too. Free space or enlarge the disk'
+    return {
+      key: `full disk ${peer}`,
+      code: 'DISK_FULL',
+      text: `the disk of ${name} is full. New data is refused, and sends, alarms and workflows wait. ${remedy}: the mesh then goes on by itself`,
+      over: `the disk of ${name} has room again, or that peer is gone`,
+      afterMs: 0,
+    }
+  })
 
 const damagedCopies = (driver: MeshDriver): readonly Warning[] =>
   driver.damagedCopies().map((copy) => {

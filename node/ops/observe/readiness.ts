@@ -15,7 +15,7 @@
 import { anything, count, flag, list, object, text, tuple } from '../../../checkpoint/shapes.ts'
 import { SharedRun } from '../../../checkpoint/store/shared-run.ts'
 import type { BootId, LogKey, PeerId } from '../../../mesh/ids.ts'
-import { isLive, isLost } from '../../../mesh/membership/facts.ts'
+import { hasFullDisk, isLive, isLost } from '../../../mesh/membership/facts.ts'
 import { majorityLength } from '../../../mesh/quorum.ts'
 import { isOnDisks } from '../../../mesh/registry/cold-segments.ts'
 import type { PeerEntry } from '../../../mesh/registry/types.ts'
@@ -174,7 +174,10 @@ export class Readiness {
       if (!member || isLost(member.liveness))
         return { text: `${name} is lost, and not recovered yet`, isPassing: hasAnswered }
       if (!isLive(member.liveness) || !hasAnswered) return passing(`${name} does not answer`)
-      return leaving ? passing(`${name} is still handing over`) : []
+      if (leaving) return passing(`${name} is still handing over`)
+      // It could not take over the copies of another peer. The others are ready, so that a larger disk can replace it.
+      const isFull = boot === this.#driver.boot && hasFullDisk(member) && member.description.canKeep
+      return isFull ? { text: `the disk of ${name} is full`, isPassing: false } : []
     })
     const lengthAt = (survey: Survey, peer: PeerId, log: LogKey): number =>
       survey.get(peers.get(peer)?.boot)?.lengths.get(log) ?? -1

@@ -54,7 +54,7 @@ async function watched(
     runtime,
     ofMesh,
     busyTimeoutMs: 10_000,
-    freeBytes: async () => 100 * GB,
+    roomBytes: () => 100 * GB,
     warn: (code, text) => void told.push(`${code} ${text}`),
   })
   const pass = async (seconds: number): Promise<void> => {
@@ -251,9 +251,6 @@ test('a disk that will be full is told in time, and one that a backup fills for 
   expect(trend.look()).toEqual([])
   for (let at = 70; at < 140; at++) trend.measured((100 - 0.2 * (at - 70)) * GB, at * minute)
   expect(trend.look()).toMatchObject([{ text: expect.stringMatching(/full in about 7 h/) }])
-  const small = new DiskTrend()
-  small.measured(GB / 8, 0)
-  expect(small.look()).toMatchObject([{ text: expect.stringContaining('has 134 MB left. ') }])
 })
 
 test('background work that slows the calls is named', async () => {

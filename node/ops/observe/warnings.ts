@@ -12,8 +12,8 @@ export interface WarningsInit {
   readonly runtime: Pick<Runtime, 'activity' | 'problemOf' | 'savedOf'>
   /** What is wrong with the mesh, as this peer sees it. */
   readonly ofMesh: () => readonly Warning[]
-  /** Bytes that the peer's disk has left. */
-  readonly freeBytes: () => Promise<number>
+  /** Bytes that the peer's disk has left above its reserve. */
+  readonly roomBytes: () => number
   readonly background: Pick<Background, 'share' | 'backlog'>
   readonly busyTimeoutMs: number
   /** Called once when a warning has lasted for a moment, and once when it is over. */
@@ -63,10 +63,7 @@ export class Warnings {
   look(now: number): void {
     if (now - this.#diskAt >= DISK_EVERY_MS) {
       this.#diskAt = now
-      this.#init.freeBytes().then(
-        (free) => this.#disk.measured(free, now),
-        () => {}, // a disk that can't be asked fails at the next write, which stops the peer
-      )
+      this.#disk.measured(this.#init.roomBytes(), now)
     }
     this.#ofPeer = [...this.#calls.look(now), ...this.#disk.look(), ...ofBacklog(this.#init.background)]
     for (const { code, text } of this.#lasting.toReport(this.#present, now)) this.#init.warn(code, text)

@@ -214,6 +214,8 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
     indexes: [],
     wrongClocks: 0,
     memoryBytes: 0,
+    diskReserveBytes: 0,
+    isDiskFull: false,
     actorMemory: { used: 0, limit: 0 },
     warnings: 0,
     members: 3,

@@ -17,6 +17,7 @@ import {
 } from '../../../checkpoint/store/errors.ts'
 import { openHypercoreStore } from '../../../checkpoint/store/hypercore-store.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
+import { untilRoom } from '../../../checkpoint/store/room.ts'
 import { type DataDirectoryCode, DataDirectoryError } from '../../api/errors.ts'
 import { realRandom } from '../../ports/real-world.ts'
 
@@ -44,7 +45,7 @@ export async function openOwnStore(
   { hasOthers, warn, ...options }: StoreOpening,
 ): Promise<LogStore> {
   const directory = storeIn(dataDir)
-  const open = () => openHypercoreStore({ directory, random: realRandom.id, ...options })
+  const open = () => untilRoom(() => openHypercoreStore({ directory, random: realRandom.id, ...options }))
   try {
     return await open().catch(async (error: unknown) => {
       if (!(error instanceof StoreDamagedError) || !hasOthers) throw error // [keep-damaged-store]

@@ -53,6 +53,7 @@ const SHOWN: ReadonlyMap<string, Shown> = new Map([
   ['CALL_CANCELLED', AWAY],
   ['INDEX_NOT_READY', [503, 'INDEX_NOT_READY', 'The list is being prepared. Try again later.']],
   ['CALL_TIMEOUT', [504, 'CALL_TIMEOUT', 'The actor has not answered in time.']],
+  ['DISK_FULL', [507, 'DISK_FULL', 'There is no room for new data. You can still read and delete.']],
 ])
 
 export const INTERNAL = 'INTERNAL'

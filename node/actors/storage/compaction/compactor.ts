@@ -7,6 +7,8 @@
 //   whose newer records build on it. A name that fails keeps only its own shard from that.
 // - [count-before-drop] The creations and deletions in a segment are counted before it is dropped, or marked as
 //   surveyed. So no later owner has to read it.
+// - [compaction-spares-reserve] A copy takes space before it frees any. On an exhausted disk, only journals with next to
+//   nothing in them are compacted.
 // - [move-rewrites-nothing] A shard that has moved leaves its records in the open journal of its former owner, unless that is
 //   tiny, or the shard keeps returning to it. When the journal has ended, it is judged like any other.
 
@@ -39,6 +41,13 @@ const FEW = 1 / 64
  * twice their live data, and compaction writes at most one byte for each that it frees.
  */
 const SPARSE = 1 / 2
+/** The same if a disk is nearly full, or full. Space is then worth more than writes. */
+const SPARSE_IF_LOW = 3 / 4
+const SPARSE_IF_FULL = 7 / 8
+/** On a full disk, little may be under way when the reserve runs out. */
+const NAMES_IF_FULL = 16
+/** On a full disk, the app waits for the garbage to be found. */
+const WEIGH_IF_FULL_MS = 100
 /** A cold segment with less live data than this share of a full journal is sparse, too, so that small ones are merged. */
 const SMALL = 1 / 5
 /** The same share of a journal that has grown with the mesh. Lower, so that early segments are merged only once. */
@@ -96,6 +105,7 @@ export class Compactor {
   readonly #later: Debounce
   readonly #expiry: Debounce
   readonly #deletions: Debounce
+  readonly #sweep: Debounce
   #stopped = false
 
   constructor(init: CompactionParts, compactionWriter: CompactionWriter, uses: Uses) {
@@ -104,6 +114,7 @@ export class Compactor {
     this.#compactionWriter = compactionWriter
     this.#later = new Debounce(init.clock, WEIGH_MS, () => this.look())
     this.#expiry = new Debounce(init.clock, EXPIRY_LOOK_MS, () => this.look())
+    this.#sweep = new Debounce(init.clock, WEIGH_MS, () => this.#searchAll())
     this.#deletions = new Debounce(init.clock, WEIGH_MS, () => {
       this.#mayHeedDeletionsAt = init.clock.now() + REST_AFTER_DELETIONS_MS * this.#coldSegments.size
       this.#mayHaveGarbage(this.#coldSegments.size)
@@ -127,6 +138,22 @@ export class Compactor {
       this.#deletions.ask(Math.max(WEIGH_MS, this.#mayHeedDeletionsAt - this.#init.clock.now()))
   }
 
+  /** A disk is full, or has room again. That changes what is worth compacting. */
+  quotaChanged(): void {
+    this.#mayHaveGarbage(this.#coldSegments.size)
+    this.#coldSegments.clear()
+    this.look()
+  }
+
+  /** Repeated while a disk is full. Garbage also comes from states that shrink, and from hosts that leave a shared segment. */
+  #searchAll(): void {
+    const { mesh, journals } = this.#init
+    if (!mesh.quota.isFull) return
+    journals.rollLargerThan(SMALL * mesh.settings.journalMaxBytes) // No new data would end them.
+    this.#mayHaveGarbage(this.#coldSegments.size)
+    this.look()
+  }
+
   /** The registry has changed. */
   look(): void {
     if (this.#stopped) return
@@ -144,6 +171,7 @@ export class Compactor {
         void this.#work(each, (use) => this.#settle(use, each))
     if (!this.#isOnColdSegment) this.#tend(free.filter(({ journal }) => journal.coldSegment !== undefined))
     this.#noteBacklog(all)
+    if (this.#init.mesh.quota.isFull) this.#sweep.ask(WEIGH_MS * (1 + this.#coldSegments.size / 4))
   }
 
   /** An erasure does not count, because calls do not add to it [background-keeps-up]. */
@@ -161,6 +189,7 @@ export class Compactor {
     this.#later.stop()
     this.#expiry.stop()
     this.#deletions.stop()
+    this.#sweep.stop()
   }
 
   async #work({ journal: { key, coldSegment } }: Listed, work: (use: Use) => Promise<void>): Promise<void> {
@@ -194,10 +223,10 @@ export class Compactor {
       const pilesUp = use.shards
         .values()
         .some((shard) => segmentsIn(shard, use.journal).length > MOST_SEGMENTS)
-      return isTiny || pilesUp ? this.#compact(use) : this.#surveyOpen(use, arrivals)
+      return isTiny || pilesUp ? this.#compact(use, isTiny && bytes > 0) : this.#surveyOpen(use, arrivals)
     }
     const verdict = await this.#weigh(use, bytes).catch(() => 'compact')
-    if (verdict === 'compact') await this.#compact(use)
+    if (verdict === 'compact') await this.#compact(use, bytes > 0)
     else await mesh.command({ kind: 'markCold', journal, bytes })
   }
 
@@ -215,6 +244,7 @@ export class Compactor {
   }
 
   #tend(coldSegments: readonly Listed[]): void {
+    const { isFull, isExhausted } = this.#init.mesh.quota
     const period = Math.floor(this.#init.clock.wall() / PERIOD_MS)
     if (period !== this.#period) this.#mayHaveGarbage(WEIGHINGS_PER_ROLL)
     this.#period = period
@@ -223,30 +253,32 @@ export class Compactor {
     // One sparse cold segment is left alone. Its actors would only make the next journal a sparse one, again and again.
     const sparse = coldSegments.filter((use) => this.#known(use).verdict === 'sparse')
     for (const alike of Map.groupBy(sparse, ({ journal }) => classKey(journal.class)).values())
-      if (alike.length > 1) for (const use of alike) this.#known(use).verdict = 'compact'
+      if (alike.length > 1 && !isFull) for (const use of alike) this.#known(use).verdict = 'compact'
 
     const fresh = coldSegments.find(({ listing }) => listing.unsurveyed > 0)
     if (fresh) return void this.#work(fresh, (use) => this.#survey(use))
+    const isDue = (each: Listed): boolean => this.#hasToGo(each) || (isFull && sparse.includes(each))
     // The oldest first, because that makes tombstones in the others unnecessary.
     const [due] = coldSegments
-      .filter((use) => this.#known(use).verdict === 'compact' || this.#hasToGo(use))
+      .filter((use) => this.#known(use).verdict === 'compact' || (!isExhausted && isDue(use)))
       .sort((a, b) => a.journal.order - b.journal.order)
-    if (due) return void this.#work(due, (use) => this.#compact(use))
+    if (due) return void this.#work(due, (use) => this.#compact(use, isExhausted))
     const stale = coldSegments.filter((each) => this.#known(each).weighedAt < this.#changes)
     if (stale.length === 0) return
     const restMs = this.#init.clock.now() - this.#lastWeighedAt
     if (this.#paidWeighings === 0 && restMs < EXPIRY_LOOK_MS) return
-    if (restMs < WEIGH_MS) return this.#later.ask()
+    const pauseMs = isFull ? WEIGH_IF_FULL_MS : WEIGH_MS
+    if (restMs < pauseMs) return this.#later.ask(pauseMs)
     const oldest = stale.reduce((a, b) => (this.#known(b).weighedAt < this.#known(a).weighedAt ? b : a))
     void this.#work(oldest, (use) => this.#weighAgain(use))
   }
 
-  #known({ journal: { key } }: Listed | Use): KnownColdSegment {
+  #known({ journal: { key, order } }: Listed | Use): KnownColdSegment {
+    // A shared segment is freed only when all its hosts have left it. So on a full disk they go in the same order.
+    const rank = () =>
+      this.#init.mesh.quota.isFull ? Number.MAX_SAFE_INTEGER - 1 - order : hash53(this.#init.boot + key)
     const known = this.#coldSegments
-    return (
-      known.get(key) ??
-      known.set(key, { verdict: undefined, weighedAt: -1 - hash53(this.#init.boot + key) }).get(key)!
-    )
+    return known.get(key) ?? known.set(key, { verdict: undefined, weighedAt: -1 - rank() }).get(key)!
   }
 
   /** Whether the journal must be compacted: for an erasure, or because a shard's journal class has changed. */
@@ -271,13 +303,16 @@ export class Compactor {
 
   async #weigh({ extent }: Use, bytes: number): Promise<Verdict> {
     if (bytes === 0) return 'compact'
-    const { settings, registry } = this.#init.mesh
+    const { settings, registry, quota } = this.#init.mesh
     const fullAt = (limit: number): number =>
       Math.max(bytes, Math.min(limit, (bytes * settings.journalMaxBlocks) / extent.length))
     const full = fullAt(settings.journalMaxBytes)
     const grown = fullAt(journalBytesFor(registry!.journals.coldBytes, settings))
-    const needed = bytes < FEW * full ? 0 : await sleepingBytes(this.#init, this.#compactionWriter, extent)
+    if (bytes < FEW * full) return 'compact'
+    const { needed, share } = await sleepingBytes(this.#init, this.#compactionWriter, extent)
     if (needed < FEW * full) return 'compact'
+    if (quota.isFull) return share < SPARSE_IF_FULL ? 'sparse' : 'keep' // Merging small ones frees nothing.
+    if (quota.isShort && share < SPARSE_IF_LOW) return 'sparse'
     return needed < Math.max(SPARSE * bytes, SMALL * full, SMALL_OF_GROWN * grown) ? 'sparse' : 'keep'
   }
 
@@ -312,8 +347,8 @@ export class Compactor {
       })
   }
 
-  async #compact(use: Use): Promise<void> {
-    const { residents } = this.#init
+  async #compact(use: Use, isCheap: boolean): Promise<void> {
+    const { residents, mesh } = this.#init
     const { key: journal } = use.journal
     const left = new Map(use.shards)
     const shardOf = (name: ActorKey): ShardEntry | undefined => left.get(residents.shardOf(name)?.key ?? name)
@@ -331,6 +366,7 @@ export class Compactor {
     )
     const failed = new Set<ShardEntry | undefined>()
     const copy = async (names: readonly ActorKey[]): Promise<void> => {
+      if (mesh.quota.isExhausted && !isCheap) throw mesh.quota.error() // [compaction-spares-reserve]
       const own = names.filter((name) => shardOf(name) !== undefined)
       for (const alike of Map.groupBy(own, (name) => classKey(shardOf(name)!.options.class)).values()) {
         const wanted = alike.map(shardOf).find(Boolean)?.options.class
@@ -347,7 +383,8 @@ export class Compactor {
     for (const { key } of done) left.delete(key)
 
     if (unread.length > 0)
-      for await (const names of pagesOfNames(this.#init.reader, use.extent)) await copy(names)
+      for await (const page of pagesOfNames(this.#init.reader, use.extent))
+        for (const names of mesh.quota.isFull ? this.#portionsOf(page) : [page]) await copy(names)
     await countActors(this.#init, use.extent, unread)
     await this.#trim(
       use,
@@ -360,7 +397,8 @@ export class Compactor {
     let [from, bytes] = [0, 0]
     for (const [n, name] of names.entries()) {
       bytes += this.#init.residents.awake.get(name)?.log.now?.bytes ?? 0
-      if (n + 1 - from < NAMES_AT_A_TIME && bytes < BYTES_AT_A_TIME && n + 1 < names.length) continue
+      const most = this.#init.mesh.quota.isFull ? NAMES_IF_FULL : NAMES_AT_A_TIME
+      if (n + 1 - from < most && bytes < BYTES_AT_A_TIME && n + 1 < names.length) continue
       yield names.slice(from, n + 1)
       from = n + 1
       bytes = 0

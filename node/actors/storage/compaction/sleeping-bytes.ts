@@ -14,12 +14,12 @@ const IN_USE_MS = 2000
 const BLOCKS = 32
 const RECORDS_PER_BLOCK = 8
 
-/** Rejects if the journal cannot be read. The shards of other hosts are taken to be like those here. */
+/** In bytes, and as a share of the sample. Rejects if the journal cannot be read. The shards of other hosts are taken to be like those here. */
 export async function sleepingBytes(
   parts: CompactionParts,
   compactionWriter: CompactionWriter,
   { journal, length }: Extent,
-): Promise<number> {
+): Promise<{ readonly needed: number; readonly share: number }> {
   const { mesh, reader, residents, types, clock, boot, limits } = parts
 
   const isNeeded = (resident: StoredName, record: AnyEntry, block: number): boolean | Promise<boolean> => {
@@ -43,13 +43,14 @@ export async function sleepingBytes(
   }
 
   const blocks = Math.min(BLOCKS, length)
-  const bytes = { named: 0, here: 0, needed: 0 }
+  const bytes = { all: 0, named: 0, here: 0, needed: 0 }
   for (let n = 0; n < blocks; n++) {
     const index = Math.floor(((n + 0.5) * length) / blocks)
     const [block] = await reader.blocksAt(journal, [index])
     await mesh.background.spend('compaction', RECORDS_PER_BLOCK, block!.length)
     const share = (block!.length * length) / blocks / RECORDS_PER_BLOCK
     const looks = sampleOf(block!).map(async (record) => {
+      bytes.all += share
       const shard = mesh.registry?.shards.of(record.actor)
       if (!shard?.segments.some((segment) => segment.journal === journal)) return
       bytes.named += share
@@ -60,9 +61,10 @@ export async function sleepingBytes(
     })
     await Promise.all(looks)
   }
-  if (bytes.here > 0) return (bytes.needed / bytes.here) * bytes.named
   // Otherwise the first few shards of a hand-over would be copied out of every cold segment.
-  return mesh.registry?.journals.get(journal)?.coldSegment ? bytes.named : 0
+  const ifNoneHere = mesh.registry?.journals.get(journal)?.coldSegment ? 1 : 0
+  const needed = (bytes.here > 0 ? bytes.needed / bytes.here : ifNoneHere) * bytes.named
+  return { needed, share: needed / bytes.all }
 }
 
 /** Records at equal distances in bytes, so a large one can be there several times. */

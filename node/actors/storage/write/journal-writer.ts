@@ -62,6 +62,7 @@ export interface JournalSide {
 /** An open journal, as its batcher appends to it. */
 interface Written extends BlockLog {
   acknowledged: number
+  bytes: number
   /** Appended blocks that are not acknowledged yet. */
   underWay: number
   /** By type: the acknowledged length up to its last record. */
@@ -159,6 +160,12 @@ export class JournalWriter {
     return recorded.wait(ms)
   }
 
+  /** Only a journal that has ended can be compacted. */
+  rollLargerThan(leastBytes: number): void {
+    for (const { key, bytes, rolled } of this.#written.values())
+      if (bytes > leastBytes && !rolled) this.#init.mesh.roll(key)
+  }
+
   isRolled(journal: LogKey): boolean {
     return this.#written.get(journal)?.rolled === true
   }
@@ -211,6 +218,7 @@ export class JournalWriter {
       },
       append: (...block) => this.#pause.pass(() => this.#append(journal, written, ...block)),
       acknowledged: 0,
+      bytes: 0,
       underWay: 0,
       ofType: new Map(),
     }
@@ -229,6 +237,7 @@ export class JournalWriter {
     this.deletions.note(parts)
     written.underWay++
     const bytes = block.length
+    written.bytes += bytes
     const since = blockAppended.hasSubscribers ? clock.now() : undefined
     const index = await journal.append(block, recordBytes)
     if (since !== undefined)

@@ -1,0 +1,68 @@
+// What a write may do while a disk is full (docs/adr/0068).
+//
+// `post(text)` and `clear()` look alike from outside. So a call of the app runs, and its change is judged afterwards: one
+// that makes the actor smaller counts, and any other is discarded, as if the method had thrown.
+//
+// - [full-disk-refuses-growth] A call of the app may only shrink or delete its actor.
+// - [full-disk-splits-no-work] A nested call may not even do that: `b.put(await a.take())` would lose the item. But work
+//   that had begun before is finished from the reserve, within an allowance.
+// - [promised-work-awaits-room] A send, an alarm or a step does not begin, and uses up no attempt. If it ran and were
+//   discarded, it would repeat its outside effects for as long as the disk is full.
+
+import { decodePatch, encode } from '../../../checkpoint/records/codec.ts'
+import { growthOf } from '../../../checkpoint/records/growth.ts'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import { typeOfActor } from '../../../mesh/ids.ts'
+import type { Quota } from '../../driver/quota.ts'
+import { NO_LIMIT_MS } from '../../ports/timing.ts'
+import type { Answer, CallFrame } from '../messages/frames.ts'
+import { toFrame } from '../messages/remote-error.ts'
+import { isBookkeeping } from '../type/reserved.ts'
+import { isSend } from './callers.ts'
+
+/** `finish`: any change, which counts against the allowance. `wait`: it must not run. */
+export type Permit = 'any' | 'finish' | 'shrink' | 'no change' | 'wait'
+
+/** About what a record takes besides its patch. */
+export const RECORD_BYTES = 256
+
+export function permitFor(frame: CallFrame, quota: Quota): Permit {
+  if (!quota.isFull) return 'any'
+  const { id, actor, chain, seed, leftMs, isLastSend } = frame
+  if (isBookkeeping(typeOfActor(actor))) return 'any' // Deletions, deployments and revoked logins need these.
+  if (id.path !== '') return quota.hadBegun(seed.at) && quota.hasAllowance ? 'finish' : 'no change' // [full-disk-splits-no-work]
+  // A deletion waits for its last sends, and a read for the calls of `onActivate`.
+  if ((isLastSend || chain.length > 0) && !quota.isExhausted) return 'any'
+  // The sends of the app are calls without a time limit.
+  return isSend(id) || leftMs > NO_LIMIT_MS / 2 ? 'wait' : 'shrink' // [promised-work-awaits-room]
+}
+
+export const mayGrow = (permit: Permit): boolean => permit === 'any' || permit === 'finish'
+
+/** To promised work, it is an outage [outage-uses-no-attempt]. */
+export const diskFullAnswer = (quota: Quota): Answer => ({
+  kind: 'error',
+  error: toFrame(quota.error()),
+  isRefusal: true,
+  isPostponed: true,
+})
+
+/** Whether a change leaves less of the actor than before. */
+export function shrinks(
+  state: object,
+  patches: Uint8Array | undefined,
+  tasks: readonly TaskQueueChange[],
+  makeRef: MakeRef,
+): boolean {
+  const growth = tasks.map((task) => (isCancellation(task) ? -1 : encode(task).length))
+  return growth.reduce((sum, bytes) => sum + bytes, growthBy(state, patches, makeRef)) < 0
+}
+
+export function growthBy(state: object, patches: Uint8Array | undefined, makeRef: MakeRef): number {
+  const patch = patches && decodePatch(patches, makeRef)
+  return patch ? growthOf(state, patch) : 0
+}
+
+const isCancellation = ([kind, head]: TaskQueueChange): boolean =>
+  kind === 'gone' || kind === 'finished' || (kind === 'workflow' && head.isCancelled === true)

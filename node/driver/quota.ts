@@ -1,0 +1,93 @@
+// Whether the mesh's data may grow (docs/adr/0068). Each peer measures its own disk (../peer/directory/reserve.ts), and
+// gossips a shortage. Nothing is stored, so the state ends by itself, also when the full peer is stopped.
+//
+// - [one-full-disk-stops-growth] One full replica is enough. The others could commit without it, but it would fall behind
+//   for good, and the next loss would stop everything.
+
+import type { PeerId } from '../../mesh/ids.ts'
+import { hasFullDisk, isLost } from '../../mesh/membership/facts.ts'
+import type { DiskLevel, Member, PeerDescription } from '../../mesh/membership/types.ts'
+import type { Role } from '../../mesh/registry/roles.ts'
+import { DiskFullError } from '../api/errors.ts'
+
+/** Gossip reaches all hosts within this time. They then agree on which work had begun before. */
+const SPREAD_MS = 1000
+/** What each host may take from the reserve for work that had begun: thousands of ordinary calls, but no import. */
+const ALLOWANCE_BYTES = 2 * 1024 * 1024
+
+export class Quota {
+  readonly #self: PeerId
+  readonly #roleOf: (peer: PeerId) => Role | undefined
+  readonly #listeners: (() => void)[] = []
+  #members: readonly Member[] = []
+  #full: readonly Member[] = []
+  #isShort = false
+  #allowance = ALLOWANCE_BYTES
+  #fullSince: number | undefined
+
+  constructor(self: PeerId, roleOf: (peer: PeerId) => Role | undefined) {
+    this.#roleOf = roleOf
+    this.#self = self
+  }
+
+  /** A disk is nearly full, or full. */
+  get isShort(): boolean {
+    return this.#isShort
+  }
+  get isFull(): boolean {
+    return this.#full.length > 0
+  }
+  /** The rest of a reserve is needed for deletions, and for the protocol. */
+  get isExhausted(): boolean {
+    return this.#full.some(({ description }) => description.disk?.level === 'exhausted')
+  }
+  get hasAllowance(): boolean {
+    return this.#allowance > 0 && !this.isExhausted
+  }
+
+  /** Whether work that began at this time of the wall clock may have changed actors before the disk was full. */
+  hadBegun(at: number): boolean {
+    return this.#full.every(({ description }) => at < description.disk!.since + SPREAD_MS)
+  }
+
+  spendAllowance(bytes: number): void {
+    this.#allowance -= bytes
+  }
+
+  error(): DiskFullError {
+    const names = this.#full.map(({ description }) => description.name).join(' and of ')
+    return new DiskFullError(
+      `the disk of ${names} is full, so the mesh takes no new data. Reads and deletions still work. Delete actors, free space or enlarge the disk, and call again`,
+    )
+  }
+
+  /** Called whenever {@link isFull} has changed. */
+  onChange(listener: () => void): void {
+    this.#listeners.push(listener)
+  }
+
+  /** What this peer tells the others about its disk. */
+  describe(level: DiskLevel | undefined, wall: number): PeerDescription['disk'] {
+    const now = Math.floor(wall)
+    this.#fullSince = level === undefined || level === 'low' ? undefined : (this.#fullSince ?? now)
+    return level && { level, since: this.#fullSince ?? now }
+  }
+
+  follow(members: readonly Member[]): void {
+    if (members === this.#members) return
+    const wasFull = this.isFull
+    this.#members = members
+    const short = members.filter((member) => member.description.disk && this.#getsOurRecords(member))
+    this.#isShort = short.length > 0
+    this.#full = short.filter(hasFullDisk) // [one-full-disk-stops-growth]
+    if (this.isFull === wasFull) return
+    this.#allowance = ALLOWANCE_BYTES
+    for (const listener of this.#listeners) listener()
+  }
+
+  /** A host stores its own journals, even if it is no replica. A mere caller cannot stop the mesh, whatever it says. */
+  #getsOurRecords({ peer, liveness, description: { canKeep, canHost } }: Member): boolean {
+    if (peer === this.#self) return canKeep || canHost
+    return canKeep && !isLost(liveness) && (this.#roleOf(peer) ?? 'call') !== 'call'
+  }
+}

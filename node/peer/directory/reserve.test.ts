@@ -1,0 +1,38 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { temporaryDirectory } from '../../../checkpoint/store/test-support/temporary-directory.ts'
+import { problemOf } from '../../web/http/problems.ts'
+import { createNode } from '../create-node.ts'
+import { ReservedPorts } from '../platform/reserved-ports.ts'
+import { levelOf, reserveFor } from './reserve.ts'
+
+test.each([
+  [260, undefined, undefined],
+  [260, 'low', 'low'],
+  [105, 'low', 'low'],
+  [99, 'low', 'full'],
+  [105, 'full', 'full'],
+  [113, 'full', 'low'],
+  [24, 'full', 'exhausted'],
+] as const)('with %i MB of 1,000 left, %s becomes %s', (mb, before, level) =>
+  expect(levelOf(mb * 1e6, reserveFor(1e9), before)).toBe(level),
+)
+
+test('a full disk shows in the status, the metrics, the readiness and the answer of a gateway', async () => {
+  const ports = new ReservedPorts()
+  onTestFinished(() => ports.release())
+  const metrics = `127.0.0.1:${await ports.take()}`
+  const node = await createNode({
+    dataDir: await temporaryDirectory(),
+    name: 'a',
+    metrics,
+    diskReserveBytes: 1e15,
+  })
+  onTestFinished(() => node.close())
+  const page = async (path: string): Promise<string> => (await fetch(`http://${metrics}/${path}`)).text()
+  const error = await node.kv.put('key', 1).catch((thrown: unknown) => thrown)
+  expect(problemOf(error, 'unknown')).toMatchObject({ status: 507, code: 'DISK_FULL', executed: 'no' })
+  expect(node.status().warnings.join()).toContain('the disk of a is full')
+  expect(await page('metrics')).toMatch(/^actor_mesh_disk_full\S* 1$/m)
+  expect(await page('readyz')).toContain('the disk of a is full')
+  expect((await page('servingz')).trim()).toBe('ok')
+})
