@@ -32,6 +32,8 @@ export class ColdSegments {
   #window = 1
   /** An answer is not missed before this time: twice what the last one took. */
   #patienceMs = 0
+  /** Set while all copies are whole. There can be thousands, so not every tick looks for damage among them. */
+  #rest: { readonly revision: object; readonly until: number } | undefined
 
   constructor(parts: Parts, repairs: Repairs) {
     this.#parts = parts
@@ -54,6 +56,9 @@ export class ColdSegments {
     const { state } = follower
     // Only the admission shows that this disk is no older copy [admitted-before-voting].
     if (state?.boots.get(env.boot)?.status !== 'live') return
+    const { revision } = state.journals
+    if (revision === this.#rest?.revision && env.now < this.#rest.until) return
+    this.#rest = { revision, until: env.now + env.settings.resendMs }
     const short = new Map<LogKey, JournalEntry>()
     for (const journal of state.journals.values()) {
       if (!isColdAt(journal, env.store)) continue
@@ -62,6 +67,8 @@ export class ColdSegments {
       if (log?.stored !== true) logs.hold(key, 'journal', order)
       else if (soundLength(log) < endOf(journal)) short.set(key, journal)
       else if (!coldSegment!.whole.includes(env.store)) this.#report(key)
+      else continue
+      this.#rest = undefined
     }
     this.#endFetches(short)
     // Copies would use up the reserve, which deletions need.
