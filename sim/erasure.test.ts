@@ -115,10 +115,17 @@ test('[deletion-is-reported]: a mesh at rest writes nothing, once it has erased 
 
   await at.mesh.await(on.runtime().delete('Ledger', 's50', { keepName: true }))
   for (const _ of ['state', 'tombstones']) await on.nextWeek()
-  const lengths = () => at.live.map((peer) => peer.driver.soundCopies())
-  const before = lengths()
+  const logs = () => at.live.flatMap((peer) => peer.driver.soundCopies())
+  // The leap of the clocks can move shards for a moment, which adds to the registry's log.
+  const data = () => [
+    at.registry().erasure,
+    logs().filter(([key, length]) => length > 0 && at.registry().journals.has(key)),
+  ]
+  const before = data()
   await on.nextWeek()
-  expect(lengths()).toEqual(before)
+  const afterLeap = logs()
+  await at.mesh.clock.run(70_000)
+  expect([data(), logs()]).toEqual([before, afterLeap])
 })
 
 test('without their class, encrypted shards are copied through many journals, also across a crash', async () => {

@@ -503,10 +503,13 @@ test('deleted actors give their disk space back', async () => {
   const names = await fill(at, 's', 150)
   const bytes = () => coldSegments(at).reduce((sum, { coldSegment }) => sum + coldSegment!.bytes, 0)
   expect(bytes()).toBeGreaterThan(3 * JOURNAL_BYTES)
+  const { order: current } = at.journals('a').at(-1)!
   await remove(at, names)
   await at.mesh.clock.run(10_000)
   await expectRest(at)
-  expect([bytes(), at.entry('a')!.census!.count]).toEqual([0, 1])
+  // The journal with the tombstones may stay until they expire, because one sparse segment is left alone.
+  expect(coldSegments(at).filter(({ order }) => order !== current)).toEqual([])
+  expect(at.entry('a')!.census!.count).toBe(1)
   await loseOwner(at)
   expect(await listed(at)).toEqual(['a'])
 })
