@@ -20,6 +20,9 @@ async function stage(options: ActorMeshOptions, classOptions: ActorOptions = {})
   class Room extends Ledger {
     static readonly actorName = 'Ledger'
     static override readonly options = { ...Ledger.options, ...classOptions }
+    replace(token: string): void {
+      this.state.tokens = [token]
+    }
   }
   const settings = { shards: 1, journalMaxBytes: 640 * 1024 }
   const at = await meshOf(3, { types: [Room, WideLedger], settings, ...options })
@@ -120,6 +123,28 @@ test('[rewrite-after-roll] changes that a rolled journal never acknowledges are 
   at.mesh.network.fate = () => 1
   await restartOwner(at)
   await expectAll([...said, 'under way'])
+  expect(withStates(at)).toEqual([cold])
+})
+
+test('a release with a new field writes only that field, once', async () => {
+  let release = 0
+  class Room extends Ledger {
+    static readonly actorName = 'Ledger'
+    override state = { life: 1, tokens: [], look: { size: 1, ...(release > 0 && { colour: release }) } }
+    takeColour(): number | undefined {
+      const { colour } = this.state.look
+      delete this.state.look.colour
+      return colour
+    }
+  }
+  const { at, cold, say } = await stage({ types: [Room, WideLedger], idleMs: 300 })
+  for (const expected of [undefined, 1, undefined]) {
+    expect(await at.call(at.head, 'a', 'takeColour')).toBe(expected)
+    await say(`${release}`)
+    release++
+    await restartOwner(at)
+  }
+  expect(await at.call(at.head, 'b', 'takeColour')).toBe(1)
   expect(withStates(at)).toEqual([cold])
 })
 
@@ -240,7 +265,7 @@ test('a history does not offer a delta whose base is gone', async () => {
   }
   await say('y')
   expect(await offered()).toEqual([true, true])
-  await at.call(at.head, 'a', 'add', 'a'.repeat(2 * STATE_BYTES))
+  await at.call(at.head, 'a', 'replace', 'z'.repeat(2 * STATE_BYTES))
   for (const name of NAMES.slice(1)) await at.mesh.await(runtimeOf(at).delete('Ledger', name))
   await at.mesh.until('it is retired', () => !at.registry().journals.has(cold))
   expect(await offered()).toEqual([true, false])

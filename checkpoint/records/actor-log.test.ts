@@ -420,6 +420,32 @@ describe('actor log', () => {
     expect(snapshots).toBeLessThan(40)
   })
 
+  test.each<[string, (n: number, text: string) => readonly Uint8Array[], boolean]>([
+    ['only grows', (n, text) => [appending(n, text), encode([KEYS, [], 'count', [VALUE, n]])], false],
+    ['is a queue', (_, text) => [appending(0, text), encode([KEYS, [], 'list', [PIECES, []]])], true],
+    ['is overwritten', (_, text) => [encode([KEYS, [], 'text', [VALUE, text]])], true],
+  ])(
+    'deltas are worth a snapshot only if they leave garbage: a state that %s',
+    (_, patchesOf, hasGarbage) => {
+      const options = { life, calls: new CallTable(), sequence: 0, isGone: () => false, mark: () => {} }
+      const log = new ActorLog({ ...options, state: initial(), smallBytes: 0 })
+      void log.writeSnapshot()
+      const records = [...log.take(J)]
+      for (let n = 0; n < 100; n++)
+        for (const patches of patchesOf(n, `${n}`.repeat(2000))) {
+          log.commit(patches, undefined)
+          records.push(...log.take(J))
+        }
+      expect(records.slice(-10).some(({ head }) => head.kind === 'snapshot')).toBe(hasGarbage)
+      if (!hasGarbage) expect(records.filter(({ head }) => head.kind === 'snapshot')).toHaveLength(1)
+      const { chain } = replay(
+        life,
+        records.map((record) => encodeBlock(cut(record))),
+      )!
+      expect(chain.isTooLongWith(0, 0)).toBe(false)
+    },
+  )
+
   test('promises settle when their record is acknowledged, or with the failure', async () => {
     const log = makeLog({ n: 0 })
     const first = log.writeSnapshot()

@@ -88,6 +88,7 @@ interface Change {
   /** The method that made the change; empty if there was no call. */
   readonly method: string
   readonly key: SettledKey | undefined
+  readonly fields?: readonly string[]
 }
 
 /** How snapshots of large states are made. */
@@ -421,7 +422,12 @@ export class ActorLog implements RecordSource {
   ): void {
     const change = { patches: patches ?? NO_PATCH, call, taskQueue, method, key }
     this.wakeAt = undefined // [record-says-when-due]
-    this.#copies.apply(change.patches, this.#options.makeRef, this.#stateBytes)
+    this.#copies.apply(
+      change.patches,
+      this.#options.makeRef,
+      this.#stateBytes,
+      this.isSmall ? undefined : this.#chain,
+    )
     this.#stateBytes += change.patches.length
     if (patches !== undefined && this.#absence === undefined) this.#changedAt = this.#sequence + 1
     this.#options.onChange?.(this.#options.life.actor, change, (resolve) =>
@@ -440,14 +446,25 @@ export class ActorLog implements RecordSource {
     }
   }
 
-  /** Replaces the state by its migrated form, in a record of its own that contains everything. */
-  migrate({ state, version, fields }: StoredState): void {
+  /**
+   * Replaces the state by its migrated form, in a record of its own. That contains everything, unless `patches` lead to the
+   * new state within its version.
+   */
+  migrate({ state, version, fields }: StoredState, patches?: Uint8Array): void {
+    const sequence = this.#sequence + 1
     this.#fields = fields
     this.wakeAt = undefined
-    this.#copies.replace(state)
-    if (this.#absence === undefined) this.#changedAt = this.#sequence + 1
+    if (this.#absence === undefined) this.#changedAt = sequence
     this.#version = version
-    this.#push({ sequence: this.#sequence + 1, kind: 'snapshot' })
+    if (patches === undefined || this.isSmall) {
+      this.#copies.replace(state)
+      this.#push({ sequence, kind: 'snapshot' })
+    } else {
+      this.#copies.apply(patches, this.#options.makeRef, this.#stateBytes) // [memory-equals-replay]
+      this.#stateBytes += patches.length
+      const change = { ...NO_CHANGE, patches, method: upkeepNote('snapshot'), fields }
+      this.#push({ sequence, change, kind: 'delta', tags: this.#tags() })
+    }
     this.#changed = this.#sequence
   }
 
@@ -838,7 +855,7 @@ export class ActorLog implements RecordSource {
     let bytes = 0
     for (const { change, sequence, kind, tags, asDelta } of pending) {
       if (change === undefined && asDelta === undefined) return undefined
-      const { patches, call, taskQueue, method, key } = change ?? NO_CHANGE
+      const { patches, call, taskQueue, method, key, fields } = change ?? NO_CHANGE
       const head: RecordHead = { actor, incarnation, epoch, sequence, kind: 'delta' }
       const calls = call === undefined ? [] : [call]
       const delta = {
@@ -846,6 +863,7 @@ export class ActorLog implements RecordSource {
         calls,
         taskQueue,
         key,
+        fields,
         unrecorded: asDelta?.unrecorded,
         isRelease: kind === 'release',
       }

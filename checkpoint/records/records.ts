@@ -153,6 +153,8 @@ export interface DeltaBody {
   readonly unrecorded?: CallTableData | undefined
   /** It stands for a record of the kind `release`. */
   readonly isRelease?: boolean | undefined
+  /** Replaces {@link SnapshotBody.fields}. */
+  readonly fields?: readonly string[] | undefined
 }
 
 /** An earlier delta: its number, and its body before encryption. */
@@ -280,14 +282,14 @@ export function snapshotOf<State>(
 }
 
 export function encodeDelta(delta: DeltaBody): Uint8Array {
-  const { patches, calls, taskQueue, key, restated, unrecorded, isRelease } = delta
+  const { patches, calls, taskQueue, key, restated, unrecorded, isRelease, fields } = delta
   const lines = calls.map(
     ({ caller, n, path, lowWaterMarks: { own, all }, result, retryOf }): CallLine =>
       retryOf ? [caller, n, path, own, all, result, retryOf] : [caller, n, path, own, all, result],
   )
   const keyLine = key && keyLineOf(key, calls[0])
-  if (restated?.length || unrecorded || isRelease) {
-    const rest = [keyLine ?? null, restated ?? [], unrecorded ?? null, isRelease === true]
+  if (restated?.length || unrecorded || isRelease || fields) {
+    const rest = [keyLine ?? null, restated ?? [], unrecorded ?? null, isRelease === true, fields ?? null]
     return encode([patches, lines, taskQueue, ...rest], patches.length)
   }
   if (keyLine !== undefined) return encode([patches, lines, taskQueue, keyLine], patches.length)
@@ -312,6 +314,7 @@ const deltaFields = tuple<
     (readonly Restated[])?,
     (CallTableData | null)?,
     boolean?,
+    (readonly string[] | null)?,
   ]
 >(
   bytes,
@@ -321,11 +324,14 @@ const deltaFields = tuple<
   optional(list(tuple(count, bytes))),
   optional(nullable(callTableData)),
   optional(flag),
+  optional(nullable(list(text()))),
 )
 
 /** Throws on other bytes. */
 export function decodeDelta(body: Uint8Array): DeltaBody {
-  const [patches, lines, taskQueue = [], keyLine, restated, unrecorded, isRelease] = deltaFields(decode(body))
+  const [patches, lines, taskQueue = [], keyLine, restated, unrecorded, isRelease, fields] = deltaFields(
+    decode(body),
+  )
   const calls = lines.map(([caller, n, path, own, all, result, retryOf]) => ({
     caller,
     n,
@@ -334,7 +340,12 @@ export function decodeDelta(body: Uint8Array): DeltaBody {
     result,
     ...(retryOf && { retryOf }),
   }))
-  const rest = restated && { restated, unrecorded: unrecorded ?? undefined, isRelease }
+  const rest = restated && {
+    restated,
+    unrecorded: unrecorded ?? undefined,
+    isRelease,
+    fields: fields ?? undefined,
+  }
   if (!keyLine) return { patches, calls, taskQueue, ...rest }
   const [name, n, floor, digest, until, own, isError] = keyLine
   const key = { name, n, floor, digest, until, result: bytes(own ?? calls[0]?.result), isError }

@@ -90,7 +90,7 @@ export function* replaying(
   if (first === undefined || first.entry.kind === 'delta') return undefined
   const parts = yield* textOf(first, cipher)
   const snapshot = isLarge(parts) ? yield* decodeLarge(parts, makeRef) : decodeSmall(joined(parts), makeRef)
-  let { state, unrecorded } = snapshot
+  let { state, unrecorded, fields = [] } = snapshot
   let bytes = parts.reduce((sum, { length }) => sum + length, 0)
   let work = 0
   const chain = new Chain(bytes)
@@ -116,7 +116,11 @@ export function* replaying(
         work = 0
       }
       const patch = decodePatch(delta.patches, makeRef)
-      if (patch !== undefined) state = patched(state, patch) as object
+      if (patch !== undefined) {
+        chain.willPatch(state, patch, delta.patches.length)
+        state = patched(state, patch) as object
+      }
+      fields = delta.fields ?? fields
       for (const call of delta.calls) calls.settle(call, sequence)
       if (delta.key !== undefined) {
         keys ??= new KeyTable()
@@ -134,7 +138,7 @@ export function* replaying(
     keys,
     ...(unrecorded && { unrecorded: CallTable.from(unrecorded) }),
     version: snapshot.version,
-    fields: snapshot.fields ?? [],
+    fields,
     sequence: last.sequence,
     kind,
     init: snapshot.init && kept(snapshot.init),
@@ -175,8 +179,10 @@ export function* restating(
   return { deltas, tags: records.at(-1)!.entry.tags }
 }
 
-const isEmpty = ({ patches, calls, taskQueue, key, unrecorded }: DeltaBody): boolean =>
-  calls.length + taskQueue.length === 0 && !key && !unrecorded && Buffer.compare(patches, NO_PATCH) === 0
+const isEmpty = ({ patches, calls, taskQueue, key, unrecorded, fields }: DeltaBody): boolean =>
+  calls.length + taskQueue.length === 0 &&
+  !(key ?? unrecorded ?? fields) &&
+  Buffer.compare(patches, NO_PATCH) === 0
 
 /** The deltas that a record restates, and then its own. */
 function* unfolded(

@@ -8,6 +8,7 @@
 // A new copy owns nothing, so its first change of a large Map copies the Map. Reads beside writes would pay that again
 // and again. So a copy that is free again catches up with the changes that it has missed, and becomes the newest.
 
+import type { Chain } from './chain.ts'
 import { decodePatch } from './codec.ts'
 import { type Patch, patched } from './patches.ts'
 import type { MakeRef } from './reference.ts'
@@ -67,9 +68,10 @@ export class StateCopies {
   }
 
   /** Applies an encoded patch, as a replay does. `stateBytes`: about the size of the encoded state. */
-  apply(bytes: Uint8Array, makeRef: MakeRef | undefined, stateBytes: number): void {
+  apply(bytes: Uint8Array, makeRef: MakeRef | undefined, stateBytes: number, chain?: Chain): void {
     const patch = decodePatch(bytes, makeRef)
     if (patch === undefined) return
+    chain?.willPatch(this.#newest.state, patch, bytes.length)
     if (this.#newest.holders > 0) this.#succeed(this.#takeFree() ?? this.#share(this.#newest.state)) // [held-copy-is-immutable]
     this.#newest.apply(patch)
     if (this.#older === undefined) return

@@ -5,7 +5,7 @@
 //   does not prove that: it begins as soon as the hook calls another actor.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import { isEnding } from '../../../checkpoint/records/records.ts'
 import type { Health } from '../../../checkpoint/records/task-queue.ts'
@@ -17,7 +17,7 @@ import { besideCalls } from '../call/scope.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
 import { type Executor, type ExecutorInit, ExecutorLost, versionOf } from '../execute/executor.ts'
 import { inCurrentVersion, UnfitState } from '../execute/migration.ts'
-import { fieldsOf, withNewFields } from '../execute/new-fields.ts'
+import { additions, type Fields, fieldsOf, withNewFields } from '../execute/new-fields.ts'
 import { refusal } from '../messages/frames.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { isA } from '../messages/thrown.ts'
@@ -286,7 +286,9 @@ export class Activator {
     })
     await services.reports.announce(entry, info.version, signal)
     signal.throwIfAborted()
-    if (current !== log) log.migrate(current)
+    if (current === log) return
+    const patch = current.version === log.version && additions(log.state as Fields, current.state as Fields)
+    log.migrate(current, patch ? encode(patch) : undefined)
   }
 
   /** Runs onActivate. A new actor's first record is written before the hook's first outgoing call. */

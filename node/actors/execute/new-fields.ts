@@ -5,7 +5,7 @@
 // the state forget that it was given, and the newer one gives it again if it is missing.
 
 import { isDeepStrictEqual } from 'node:util'
-import { isPlain } from '../../../checkpoint/records/patches.ts'
+import { isPlain, KEYS, type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
 import type { StoredState } from '../../../checkpoint/records/replay.ts'
 
 export type Fields = Readonly<Record<string, unknown>>
@@ -74,4 +74,13 @@ export function withNewFields(stored: StoredState, initial: object): StoredState
   return isDeepStrictEqual(next, fields)
     ? stored
     : { state: filled(state, initial, '') as object, version, fields: next }
+}
+
+/** The patch from a state to the one that {@link withNewFields} has made of it. They share all that has no fields. */
+export function additions(before: Fields, after: Fields): Patch {
+  const members = Object.entries(after).flatMap(([name, inner]): unknown[] => {
+    if (!Object.hasOwn(before, name)) return [name, [VALUE, inner]]
+    return Object.is(before[name], inner) ? [] : [name, additions(before[name] as Fields, inner as Fields)]
+  })
+  return [KEYS, [], ...members]
 }
