@@ -241,6 +241,8 @@ export class ActorLog implements RecordSource {
   #journal: LogKey | undefined
   #chain: Chain
   #end: ChainEnd
+  /** Changes have ended the chain before this one within two journals, and not by making the state larger. */
+  #wasShortLived = false
   #position: Position | undefined
   #released = false
   /** The number of changes of {@link unrecorded} that are written. Only the last record of a passivated actor has them. */
@@ -369,6 +371,13 @@ export class ActorLog implements RecordSource {
   /** [snapshot-or-base-first] */
   get isSmall(): boolean {
     return this.#chain.snapshotBytes <= (this.#options.smallBytes ?? Number.POSITIVE_INFINITY)
+  }
+  /** If it goes on like this, the next journal gets a snapshot anyway. */
+  get rewritesSoon(): boolean {
+    return this.isSmall || (this.#isRecent && (this.#wasShortLived || this.#chain.isHalfSpent))
+  }
+  get #isRecent(): boolean {
+    return this.written?.before?.before === undefined
   }
   /** A snapshot would cost less than it saves the next load. */
   get isScattered(): boolean {
@@ -770,6 +779,8 @@ export class ActorLog implements RecordSource {
   #wrote({ head, unrecorded, tags }: Snapshot, bytes: number, journal: LogKey): void {
     this.#wakeAtWritten = tags?.wakeAt
     this.#journal = journal
+    this.#wasShortLived =
+      this.#isRecent && this.#changed >= head.sequence && bytes < 1.5 * this.#chain.snapshotBytes
     this.#end = new ChainEnd()
     this.#end.begin(head.sequence)
     this.#unrecordedWritten = unrecorded

@@ -42,6 +42,11 @@ export class Chain {
     this.snapshotBytes = snapshotBytes
   }
 
+  /** The garbage among its deltas has paid for half of the next snapshot. */
+  get isHalfSpent(): boolean {
+    return 2 * (this.#bytes - this.#grown) >= this.snapshotBytes + this.#grown
+  }
+
   /** More deltas, whose bodies have that many bytes together. */
   add(records: number, bytes: number): void {
     this.#records += records

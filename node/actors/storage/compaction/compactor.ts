@@ -298,7 +298,9 @@ export class Compactor {
     Object.assign(this.#known(use), { verdict, weighedAt })
     if (verdict === 'keep') this.#paidWeighings = Math.max(0, this.#paidWeighings - 1)
     else this.#paidWeighings++ // garbage rarely comes alone
-    if (verdict === 'compact') this.#changes++ // tombstones in other segments may become droppable
+    if (verdict !== 'compact') return
+    this.#changes++ // tombstones in other segments may become droppable
+    this.#lastWeighedAt -= WEIGH_MS // a host can fill more than one journal in that time
   }
 
   async #weigh({ extent }: Use, bytes: number): Promise<Verdict> {

@@ -1,6 +1,6 @@
 // Estimates the live data in a journal, which compaction would have to copy. It looks at a sample of the
-// records, so the cost does not depend on the journal. Small actors in use do not count: they soon write their whole
-// state into the next journal.
+// records, so the cost does not depend on the journal. Actors in use do not count if they soon write their whole state
+// into the next journal, because it is small, or they keep overwriting it.
 
 import { linksOf } from '../../../../checkpoint/records/links.ts'
 import { type AnyEntry, isTombstone, readEntries } from '../../../../checkpoint/records/records.ts'
@@ -29,14 +29,15 @@ export async function sleepingBytes(
     const isInChain =
       record.kind !== 'carried' &&
       linksOf(written).some((link) => link.journal === journal && link.blocks.includes(block))
-    const isSmall =
-      activation?.log.now?.isSmall ?? (written?.before === undefined && record.length <= limits.smallBytes)
-    const isThere = isInChain && !(isSmall && isInUse)
+    const rewritesSoon =
+      activation?.log.now?.rewritesSoon ??
+      (written?.before === undefined && record.length <= limits.smallBytes)
+    const isThere = isInChain && !(rewritesSoon && isInUse)
     if (isTombstone(last))
       return (
         isThere && record.sequence === last.sequence && compactionWriter.needsTombstone(resident, journal)
       )
-    if (isThere && (!isSmall || newest === undefined || newest.wakeAt !== undefined)) return true
+    if (isThere && (!rewritesSoon || newest === undefined || newest.wakeAt !== undefined)) return true
     const kept = types.find(typeOfActor(key))?.history
     const newer = last.sequence - record.sequence
     return kept !== undefined && seemsPromised(kept, newer, clock.wall() - record.at)

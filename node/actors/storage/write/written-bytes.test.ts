@@ -13,6 +13,9 @@ class Chat extends Actor<{ history: string[]; last: number }> {
   fill(bytes: number): void {
     this.state.history.push('.'.repeat(bytes))
   }
+  overwrite(bytes: number): void {
+    this.state.history = ['-'.repeat(bytes)]
+  }
   token(n: number): void {
     this.state.last = n
   }
@@ -46,11 +49,14 @@ test('2,000 small changes beside 200 kB write less than 1 MB, and their long cha
   expect(await mesh.await(chat.peek())).toBe(2000)
 })
 
-test('a state that is larger than a new journal may get is written once at its next owner', async () => {
+test('a state that is larger than a new journal may get is written by its next owner only when it is replaced, and once', async () => {
   const bytes = 20_000_000
   const { mesh, host, chat, written } = await chatOf(bytes)
   mesh.crash(host)
   await mesh.await(chat.token(1))
   await mesh.clock.run(10_000)
-  expect(written.bytes / bytes).toBeCloseTo(1)
+  expect(written.bytes).toBeLessThan(1000)
+  await mesh.await(chat.overwrite(1.1 * bytes))
+  await mesh.clock.run(10_000)
+  expect(written.bytes / (1.1 * bytes)).toBeCloseTo(1)
 })
