@@ -200,6 +200,19 @@ describe.each([
     expect(withStates(at)).toEqual([cold])
   })
 
+  test('the erasure of a neighbour copies only the deltas beside it', async () => {
+    const { at, cold, say, expectAll } = await stage({ idleMs })
+    await say('x')
+    await at.call(at.head, 'neighbour', 'add', 'secret')
+    await at.mesh.await(runtimeOf(at).delete('Ledger', 'neighbour'))
+    const { key } = at.journals('a').at(-1)!
+    await at.mesh.await(at.live[0]!.driver.command({ kind: 'erase', at: 0, answers: true }))
+    await at.mesh.clock.run(10_000)
+    expect(at.registry().journals.has(key)).toBe(false)
+    await expectAll()
+    expect(withStates(at)).toEqual([cold])
+  })
+
   test('a change of the key reaches every link', async () => {
     let keys = [OLD_KEY]
     const { at, say, expectAll } = await stage({ idleMs, cipher: () => keys })

@@ -510,7 +510,7 @@ export class ActorLog implements RecordSource {
     const oldest = linksOf(end.last).find(goes)
     if (oldest === undefined && this.#sequence > 0) return this.whenDurable(this.#sequence)
     const kept = oldest?.before
-    if (kept === undefined || this.isSmall || this.#options.baseOf?.(end.last!) === undefined)
+    if (kept === undefined || this.isSmall || this.#options.baseOf?.(kept) === undefined)
       return this.writeSnapshot()
     const restate = (): void => {
       check()

@@ -231,10 +231,16 @@ export class CallTable {
   }
 
   /** See erased.ts. */
-  erase(upTo: number): void {
+  erase(upTo: number): boolean {
+    let hasErased = false
     for (const { entries } of this.#callers.values())
-      for (const [key, entry] of entries)
-        if (entry.sequence <= upTo) entries.set(key, { ...entry, result: erased(bytesOf(entry.result)) })
+      for (const [key, entry] of entries) {
+        if (entry.sequence > upTo) continue
+        const result = bytesOf(entry.result)
+        hasErased ||= erased(result) !== result
+        entries.set(key, { ...entry, result: erased(result) })
+      }
+    return hasErased
   }
 
   #caller(id: CallerId): Caller {

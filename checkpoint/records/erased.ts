@@ -14,11 +14,12 @@ export const isErased = (result: Uint8Array): boolean => result.length === 0
 
 interface Answers {
   /** Erases the answers of the records up to that one. Those of a former incarnation have the number 0. */
-  erase(upTo: number): void
+  erase(upTo: number): boolean
 }
 
 type Tables = { readonly [Name in 'calls' | 'keys' | 'unrecorded']?: Answers | undefined }
 
-export function eraseAnswers({ calls, keys, unrecorded }: Tables, upTo: number): void {
-  for (const table of [calls, keys, unrecorded]) table?.erase(upTo)
+/** Returns whether there was anything to erase. */
+export function eraseAnswers({ calls, keys, unrecorded }: Tables, upTo: number): boolean {
+  return [calls, keys, unrecorded].map((table) => table?.erase(upTo)).includes(true)
 }

@@ -158,16 +158,16 @@ export class KeyTable {
   }
 
   /** See erased.ts. */
-  erase(upTo: number): void {
+  erase(upTo: number): boolean {
+    let hasErased = false
     this.load(
-      this.#mapped(([n, digest, result, isError, sequence]) => [
-        n,
-        digest,
-        sequence > upTo ? result : erased(result),
-        isError,
-        sequence,
-      ]),
+      this.#mapped(([n, digest, result, isError, sequence]) => {
+        const left = sequence > upTo ? result : erased(result)
+        hasErased ||= left !== result
+        return [n, digest, left, isError, sequence]
+      }),
     )
+    return hasErased
   }
 
   #mapped(change: (answer: AnswerData) => AnswerData): KeyTableData {

@@ -6,7 +6,7 @@
 import { isError } from '../../../checkpoint/realms.ts'
 import { ActorLog, type ActorLogOptions } from '../../../checkpoint/records/actor-log.ts'
 import { CallTable } from '../../../checkpoint/records/call-table.ts'
-import type { Link } from '../../../checkpoint/records/links.ts'
+import { type Link, linksOf } from '../../../checkpoint/records/links.ts'
 import { BEGINNING, isTombstone, NEVER, type Place } from '../../../checkpoint/records/records.ts'
 import type { Replayed, StoredState } from '../../../checkpoint/records/replay.ts'
 import { invariant } from '../../../mesh/invariant.ts'
@@ -203,6 +203,7 @@ export class ActivationLog {
     const { services } = this.#init
     const { key: actor, incarnation } = this.entry
     const read = async (last: Link, kept: Link) => {
+      if (linksOf(last).some(services.journals.isLost)) throw new Error('some deltas are lost')
       const found = await deltasAfter(
         services,
         { actor, incarnation },

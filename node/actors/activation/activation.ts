@@ -544,8 +544,9 @@ export class Activation {
     this.#copying = undefined
     const beforeWriting = (): void => {
       if (this.isLeaving) throw new MeshUnavailableError(`${this.entry.key} is moving`) // [nothing-after-release]
-      if (log !== undefined && this.#init.services.mesh.registry!.erasure.answers)
-        eraseAnswers(log, isTombstone(log) ? log.sequence : 0)
+      if (log === undefined || !this.#init.services.mesh.registry!.erasure.answers) return
+      // A replay would bring the answers back, so the whole chain goes.
+      if (eraseAnswers(log, isTombstone(log) ? log.sequence : 0)) tests.push(() => true)
     }
     try {
       await this.log.vacate((link) => tests.some((goes) => goes(link)), beforeWriting)

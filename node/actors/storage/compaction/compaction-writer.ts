@@ -89,7 +89,7 @@ export class CompactionWriter {
     const erases = activation !== undefined && mesh.registry!.erasure.answers === true
     const goes = ({ journal, epoch }: Link): boolean =>
       // A shard that has returned to its owner has the current journal as a segment, so `from` can be `to`.
-      (journal !== to || epoch < shard.epoch) && (journal === from || erases)
+      (journal !== to || epoch < shard.epoch) && journal === from
     const oldest = linksOf(written).find(goes) // [copy-before-drop]
     if (oldest === undefined && !erases && activation?.log.now?.isSettled !== false) return
     if (activation === undefined && at === from && isExpired(last, this.#init.clock.wall()))

@@ -21,7 +21,7 @@ export async function restateSleeper(
   const { incarnation } = last!
   const cipher = cipherFor(shard, parts.cipher)
   const side = journals.side(shard.options.class)
-  if (side.baseOf(actor, written!) === undefined) return undefined
+  if (side.baseOf(actor, kept) === undefined) return undefined
   const place = [journals.orderOf(written!.journal)!, written!.blocks.at(-1)!] as const
   const read = await deltasAfter(parts, { actor, incarnation }, written!, kept, cipher)
   if (read?.tags?.wakeAt === undefined) return undefined
@@ -32,7 +32,7 @@ export async function restateSleeper(
   void mesh.background.spend('compaction', 0, text.length) // The next names wait for it.
 
   const link = await side.writeOnce((): EncodedRecord | undefined => {
-    const base = side.baseOf(actor, written!) && side.baseOf(actor, kept)
+    const base = side.baseOf(actor, kept)
     const body = cipher?.encrypt({ what: 'record', ...head }, text) ?? text // [record-uses-current-key]
     return base && { head, body, note: upkeepNote('snapshot'), tags: { ...tags, changedAt, base } }
   })
