@@ -1,5 +1,6 @@
 // How much larger a patch makes a state, without encoding that. A delta that appends a document is no garbage, so a
 // snapshot would only write the document a second time (chain.ts).
+// growth.ts is exact, but encodes all that a patch removes. That would stall an ordinary call that clears a large list.
 
 import { KEYS, type Patch, PIECES, VALUE } from './patches.ts'
 
