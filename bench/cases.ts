@@ -18,13 +18,15 @@ import { start } from './cases/start.ts'
 import { strangers } from './cases/strangers.ts'
 import { watchers } from './cases/watchers.ts'
 import { workflows } from './cases/workflows.ts'
+import { gigabytes } from './data/gigabytes.ts'
+import { rooms } from './data/rooms.ts'
 import type { Case } from './harness/case.ts'
 import { program } from './harness/program.ts'
 import { peersCalls } from './peers/calls.ts'
 import { peersDurable } from './peers/durable.ts'
 import { peersRecovery } from './peers/recovery.ts'
 
-export const allCases = (dayOptions: DayOptions): readonly Case[] => [
+export const allCases = (dayOptions: DayOptions, storedBytes: number): readonly Case[] => [
   calls,
   durable,
   reads,
@@ -56,4 +58,6 @@ export const allCases = (dayOptions: DayOptions): readonly Case[] => [
   peersRecovery,
   far,
   day(dayOptions),
+  rooms,
+  gigabytes(dayOptions, storedBytes),
 ]

@@ -10,6 +10,7 @@
 // --warm-up-ms <ms> (3000) duration of the calls before a subject is measured
 // --metrics                `calls` and `durable` compare calls with metrics on all peers, and without a listener
 // --size <n> (100000)      actors of `indexes`; with 1000 it leaves out the backfill and the memory, and takes a minute
+// --stored-mb <n> (10000) the data of `gigabytes`, which needs four times as much free disk
 // --beside <checkout>      `start` also measures another checkout, which must be built
 //
 // docs/performance.md has the options of `day`: --size, --rate, --seconds, --phases, --systems, --plot, --host-flag.
@@ -86,6 +87,7 @@ async function main(): Promise<void> {
       metrics: { type: 'boolean', default: false },
       beside: { type: 'string' },
       size: { type: 'string', default: '100000' },
+      'stored-mb': { type: 'string', default: '10000' },
       rate: { type: 'string', default: '300' },
       seconds: { type: 'string', default: '30' },
       phases: { type: 'string', default: PHASES.join() },
@@ -96,15 +98,18 @@ async function main(): Promise<void> {
       list: { type: 'boolean', default: false },
     },
   })
-  const cases = allCases({
-    size: wholeNumber('size', values.size),
-    rate: wholeNumber('rate', values.rate),
-    seconds: wholeNumber('seconds', values.seconds),
-    phases: namesIn('phases', values.phases, PHASES),
-    systems: namesIn('systems', values.systems, SYSTEMS),
-    plot: values.plot,
-    hostFlags: values['host-flag'],
-  })
+  const cases = allCases(
+    {
+      size: wholeNumber('size', values.size),
+      rate: wholeNumber('rate', values.rate),
+      seconds: wholeNumber('seconds', values.seconds),
+      phases: namesIn('phases', values.phases, PHASES),
+      systems: namesIn('systems', values.systems, SYSTEMS),
+      plot: values.plot,
+      hostFlags: values['host-flag'],
+    },
+    wholeNumber('stored-mb', values['stored-mb']) * 1e6,
+  )
   const list = cases.map(({ name, about }) => `${name.padEnd(16)}${about}`).join('\n')
   if (values.list) {
     process.stdout.write(`${list}\n`)

@@ -1,5 +1,6 @@
 // The mesh for the day: three hosts, and a peer in this process that only calls.
 
+import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createNode, type MeshNode } from '../../node/index.ts'
 import { built } from '../harness/built.ts'
@@ -17,6 +18,10 @@ export interface MeshSystem extends System {
   readonly servers: NonNullable<System['servers']>
   processes(): readonly Host[]
   failedHandOvers(): number
+  /** Kills a host other than the first, and starts a new one with an empty disk. */
+  replace(server: number): Promise<void>
+  /** Resolves when all copies are complete. */
+  whole(): Promise<void>
 }
 
 /** `flags` are for the Node.js of the hosts. `jobs` has the jobs of host.ts. */
@@ -48,6 +53,12 @@ export async function meshSystem(
   return {
     node,
     failedHandOvers: () => failedHandOvers,
+    async replace(n) {
+      await hosts[n]!.kill()
+      await rm(join(directory, `host-${n}`), { recursive: true })
+      await start(n, { invite: await hosts[0]!.run('invite') })
+    },
+    whole: () => ready(0),
     insert: (name, fields) => node.actor(User, name).insert(fields),
     async read(name) {
       const { fields, changes } = await node.actor(User, name).read()

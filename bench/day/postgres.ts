@@ -4,7 +4,7 @@ import { execFile, execFileSync } from 'node:child_process'
 import { appendFileSync, globSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import type { Bench, NoteRow, Tools } from '../harness/case.ts'
+import { type Bench, type NoteRow, runCase, type Tools } from '../harness/case.ts'
 import { Foreign, reservePorts, skipped, versionOf } from '../peers/foreign.ts'
 import { ready, SERVERS, type System } from './system.ts'
 
@@ -46,6 +46,27 @@ export async function postgresSystem(bench: Bench): Promise<System | NoteRow> {
     update: (name, field, text) => query('update', name, [field], JSON.stringify(text)),
     processes: () => [...pids, ...children()].map((pid) => ({ pid: Number(pid) })),
   }
+}
+
+/** How long `pg_basebackup` takes for a database of that size. NaN if PostgreSQL is not installed. */
+export async function baseBackupSeconds(bench: Bench, bytes: number): Promise<number> {
+  let seconds = Number.NaN
+  const run = async (own: Bench): Promise<[]> => {
+    const ports = await reservePorts(own, 1)
+    await startPostgres(own, ports)
+    const client = (program: string, ...args: string[]) =>
+      promisify(execFile)(join(BIN, program), ['-h', HOST, '-p', `${ports[0]}`, '-U', USER, ...args])
+    // One row to a page, because pages are what it copies.
+    const table = `create table pages with (fillfactor = 10, autovacuum_enabled = off) as select repeat('x', 800) from generate_series(1, ${Math.round(bytes / 8192)})`
+    await client('psql', '-c', table, '-c', 'checkpoint')
+    const since = performance.now()
+    await client('pg_basebackup', '-c', 'fast', '-D', own.directory())
+    seconds = (performance.now() - since) / 1000
+    return []
+  }
+  // As a case of its own, so that its files are gone afterwards.
+  if (postgresVersion() !== undefined) await runCase({ name: 'pg_basebackup', about: '', run }, bench)
+  return seconds
 }
 
 /** A primary on the first port, and standbys on the others. Resolves with the IDs of their main processes. */

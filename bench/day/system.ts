@@ -26,7 +26,7 @@ export interface System {
 }
 
 /** Longer than any start that is worth measuring. */
-const READY_MS = 300_000
+const READY_MS = 1_800_000
 const PROBE_MS = 250
 
 /** Repeats the probe until it resolves. */

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { constants, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Stalls } from './stalls.ts'
-import type { Spread } from './statistics.ts'
+import { type Spread, spread } from './statistics.ts'
 
 /** The result for one subject of a comparison, over all rounds. */
 export interface CallsRow {
@@ -42,6 +42,24 @@ export interface MetricRow {
   readonly value: Spread
   readonly ratio?: { readonly to: string; readonly median: number }
 }
+
+/** The row for one measurement, with its ratio to another one. */
+export const metric = (
+  group: string,
+  name: string,
+  unit: string,
+  value: number,
+  anchor?: readonly [name: string, value: number],
+): MetricRow => ({
+  kind: 'metric',
+  group,
+  name,
+  unit,
+  value: spread([value]),
+  ...(anchor && {
+    ratio: { to: `${anchor[0]} (${Number(anchor[1].toPrecision(3))} ${unit})`, median: value / anchor[1] },
+  }),
+})
 
 /** A remark for readers of the tables: versions, or why something was left out. */
 export interface NoteRow {

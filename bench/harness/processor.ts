@@ -32,3 +32,13 @@ export function memoryMiB(processes: readonly { readonly pid: number }[]): numbe
     return Number.NaN
   }
 }
+
+/** The bytes that these processes have made their disks write so far, in whole pages. NaN if unknown. */
+export function writtenBytes(processes: readonly { readonly pid: number }[]): number {
+  try {
+    const texts = processes.map(({ pid }) => readFileSync(`/proc/${pid}/io`, 'latin1'))
+    return texts.reduce((sum, text) => sum + Number(/^write_bytes: (\d+)/m.exec(text)?.[1]), 0)
+  } catch {
+    return Number.NaN
+  }
+}

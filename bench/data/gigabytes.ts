@@ -1,0 +1,125 @@
+// The life of a mesh with much data that sleeps: it is filled, has an ordinary day, loses a machine, and erases some actors.
+// In the end, every actor is read back.
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type MeshSystem, meshSystem } from '../day/mesh.ts'
+import { type DayPlan, type Phase, runPhases } from '../day/phases.ts'
+import { baseBackupSeconds } from '../day/postgres.ts'
+import { phaseTable } from '../day/report.ts'
+import { SERVERS, type System } from '../day/system.ts'
+import { type Case, metric, type Row } from '../harness/case.ts'
+import { each, paced } from '../harness/drive.ts'
+import { writtenBytes } from '../harness/processor.ts'
+import { tables } from '../harness/table.ts'
+import { DOCUMENT_BYTES, DOCUMENT_TYPES } from './host.ts'
+
+const IN_FLIGHT = 32
+const PARTS = 4
+const LIGHT_LOAD = 20
+const ERASED = 10
+const COMPARED = [
+  ['steady', 'p99Ms', 'p99', 'ms'],
+  ['steady', 'memoryMiB', 'memory', 'MiB'],
+  ['deploy', 'p99Ms', 'p99 in a deployment', 'ms'],
+  ['deploy', 'seconds', 'its duration', 's'],
+  ['kill', 'maxMs', 'the longest call through a kill', 'ms'],
+] as const
+
+const addressOf = (n: number) => [DOCUMENT_TYPES[n % DOCUMENT_TYPES.length]!, `${n}`] as const
+
+export const gigabytes = (plan: DayPlan, bytes: number): Case => ({
+  name: 'gigabytes',
+  about: 'writes, an ordinary day, a replaced machine and an erasure, with much data that sleeps',
+  async run(bench) {
+    const postgresSeconds = await baseBackupSeconds(bench, bytes)
+    const mesh = await meshSystem(bench, [], new URL('./host.ts', import.meta.url))
+    const { node } = mesh
+    const rows: Row[] = []
+    const report = (...more: Row[]): void => {
+      rows.push(...more)
+      bench.say(tables(more)) // The rest takes minutes.
+    }
+    const cost = async (work: () => Promise<unknown>) => {
+      const before = writtenBytes(mesh.processes())
+      const seconds = await secondsOf(work())
+      return { seconds, written: (writtenBytes(mesh.processes()) - before) / SERVERS.length }
+    }
+
+    const without = await dayOf(mesh, plan, 'early')
+    const digests: unknown[] = []
+    const count = Math.round(bytes / DOCUMENT_BYTES / PARTS)
+    for (let part = 0; part < PARTS; part++) {
+      const write = async (n: number): Promise<void> => {
+        digests[part * count + n] = await node.call(...addressOf(part * count + n), 'write', [])
+      }
+      const { seconds, written } = await cost(() => each(count, IN_FLIGHT, write))
+      const name = `part ${part + 1} of ${PARTS}`
+      report(
+        metric('to each disk, for each new byte', name, 'bytes', written / count / DOCUMENT_BYTES),
+        metric('new data', name, 'MB/s', (count * DOCUMENT_BYTES) / 1e6 / seconds),
+      )
+    }
+    const beside = await dayOf(mesh, plan, 'late')
+    report(
+      ...COMPARED.map(([phase, figure, name, unit]) => {
+        const of = (day: readonly Phase[]): number => day.find((each) => each.name === phase)![figure]
+        return metric('the day', name, unit, of(beside), ['without the data', of(without)])
+      }),
+    )
+
+    const replacing = secondsOf(mesh.replace(2).then(() => mesh.whole()))
+    await paced((n) => mesh.update(`light-${n % 100}`, 0, 'text'), LIGHT_LOAD, replacing)
+    report(
+      metric('a new machine', 'until it has its copies', 's', await replacing, [
+        'pg_basebackup',
+        postgresSeconds,
+      ]),
+    )
+    await mesh.replace(1)
+    await sleep((await replacing) * 500)
+    await mesh.servers.kill(1)
+    report(
+      metric('a new machine', 'the rest, after a kill half way', 's', await secondsOf(mesh.servers.start(1))),
+    )
+
+    for (let n = 0; n < digests.length; n += Math.ceil(digests.length / ERASED)) {
+      await node.deleteActor(...addressOf(n))
+      digests[n] = ''
+    }
+    const erasure = await cost(() => node.erase())
+    report(
+      metric(`erasing ${ERASED} actors`, 'duration', 's', erasure.seconds),
+      metric(`erasing ${ERASED} actors`, 'to each disk', 'MB', erasure.written / 1e6),
+    )
+
+    await mesh.servers.kill(0) // The other two have only what they have copied.
+    const reading = await each(digests.length, IN_FLIGHT, async (n) => {
+      if ((await node.call(...addressOf(n), 'digest', [])) !== digests[n])
+        throw new Error(`${addressOf(n).join('/')} is wrong`)
+    })
+    report(metric('reading back', `all ${digests.length} actors`, '/s', reading.perSecond))
+    return rows
+  },
+})
+
+async function secondsOf(work: Promise<unknown>): Promise<number> {
+  const since = performance.now()
+  await work
+  return (performance.now() - since) / 1000
+}
+
+/** The deployment comes first, so that the rest is measured on processes that have not written the data. */
+async function dayOf(mesh: MeshSystem, plan: DayPlan, prefix: string): Promise<readonly Phase[]> {
+  const own: System = {
+    ...mesh,
+    insert: (name, fields) => mesh.insert(prefix + name, fields),
+    read: (name) => mesh.read(prefix + name),
+    update: (name, field, text) => mesh.update(prefix + name, field, text),
+  }
+  const phases: Phase[] = []
+  for await (const phase of runPhases(own, { ...plan, phases: ['deploy', 'steady', 'kill'] }))
+    phases.push(phase)
+  if (phases.some(({ wrong, failures }) => wrong + failures.length > 0))
+    throw new Error(`calls have failed, or were wrong\n${phaseTable('mesh', phases)}`)
+  return phases
+}
