@@ -1,12 +1,15 @@
-// The life of a mesh with much data that sleeps: it is filled, has an ordinary day, loses a machine, and erases some actors.
-// In the end, every actor is read back.
+// The life of a mesh with much data that sleeps: it is filled, has an ordinary day, loses a machine, erases some actors,
+// and runs out of space. In the end, every actor is read back.
 
+import assert from 'node:assert'
+import { rm, statfs, writeFile } from 'node:fs/promises'
+import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type MeshSystem, meshSystem } from '../day/mesh.ts'
 import { type DayPlan, type Phase, runPhases } from '../day/phases.ts'
 import { baseBackupSeconds } from '../day/postgres.ts'
 import { phaseTable } from '../day/report.ts'
-import { SERVERS, type System } from '../day/system.ts'
+import { ready, SERVERS, type System } from '../day/system.ts'
 import { type Case, metric, type Row } from '../harness/case.ts'
 import { each, paced } from '../harness/drive.ts'
 import { writtenBytes } from '../harness/processor.ts'
@@ -92,12 +95,22 @@ export const gigabytes = (plan: DayPlan, bytes: number): Case => ({
       metric(`erasing ${ERASED} actors`, 'to each disk', 'MB', erasure.written / 1e6),
     )
 
+    // A reserve of more than the free space makes the disks full, and leaves this machine usable.
+    const { bavail, bsize } = await statfs(bench.directory())
+    const grow = () => node.call(DOCUMENT_TYPES[0]!, randomUUID(), 'write', [])
+    await mesh.restartAll({ diskReserveBytes: 2 * bavail * bsize })
+    await ready(() => assert.rejects(grow(), { code: 'DISK_FULL' }))
+    await node.deleteActor(...addressOf(1))
+    digests[1] = ''
+
     await mesh.servers.kill(0) // The other two have only what they have copied.
     const reading = await each(digests.length, IN_FLIGHT, async (n) => {
       if ((await node.call(...addressOf(n), 'digest', [])) !== digests[n])
         throw new Error(`${addressOf(n).join('/')} is wrong`)
     })
-    report(metric('reading back', `all ${digests.length} actors`, '/s', reading.perSecond))
+    report(metric('reading back, from full disks', `all ${digests.length} actors`, '/s', reading.perSecond))
+    await mesh.restartAll({})
+    await ready(grow)
     return rows
   },
 })

@@ -7,7 +7,7 @@ import { built } from '../harness/built.ts'
 import type { Tools } from '../harness/case.ts'
 import type { Worker } from '../harness/worker.ts'
 import { reservePorts } from '../peers/foreign.ts'
-import { User } from './host.ts'
+import { type HostOptions, User } from './host.ts'
 import { FIELDS, healthy, SERVERS, type System } from './system.ts'
 
 type Host = Worker<typeof import('./host.ts')>
@@ -20,6 +20,8 @@ export interface MeshSystem extends System {
   failedHandOvers(): number
   /** Kills a host other than the first, and starts a new one with an empty disk. */
   replace(server: number): Promise<void>
+  /** Kills all hosts, and starts them with these options. */
+  restartAll(options: Partial<HostOptions>): Promise<void>
   /** Resolves when all copies are complete. */
   whole(): Promise<void>
 }
@@ -35,12 +37,12 @@ export async function meshSystem(
   const fork: () => Promise<Host> = built(jobs, bench.directory(), flags)
   const hosts: Host[] = []
   bench.teardown(() => Promise.all(hosts.map((host) => host.close())))
-  const start = async (n: number, joining: { invite?: string } = {}): Promise<void> => {
+  const start = async (n: number, more: Partial<HostOptions> = {}): Promise<void> => {
     const name = `host-${n}`
     const host = await fork()
     hosts[n] = host
     bench.say(`${name} is process ${host.pid}`)
-    await host.run('start', { name, dataDir: join(directory, name), metrics: `${ports[n]}`, ...joining })
+    await host.run('start', { name, dataDir: join(directory, name), metrics: `${ports[n]}`, ...more })
   }
   const ready = (n: number) => healthy(`http://127.0.0.1:${ports[n]}/readyz`)
   await start(0)
@@ -58,6 +60,10 @@ export async function meshSystem(
       await rm(join(directory, `host-${n}`), { recursive: true })
       await start(n, { invite: await hosts[0]!.run('invite') })
     },
+    async restartAll(options) {
+ await Promise.all(hosts.map((host) => host.kill()))
+ await Promise.all(SERVERS.map((n) => start(n, options)))
+ },
     whole: () => ready(0),
     insert: (name, fields) => node.actor(User, name).insert(fields),
     async read(name) {
