@@ -114,8 +114,9 @@ it.runIf(process.platform === 'linux')(
     const logs = []
     let before = writtenBytes()
     for (let n = 0; n < 6; n++) {
+      logs.push(await written(store, 25, 200_000))
       await store.append(slow, randomBytes(200_000))
-      logs.push(await written(store, 50, 200_000))
+      for (let more = 0; more < 25; more++) await store.append(logs[n]!.log, randomBytes(200_000))
       await archive(store, logs[n]!.log)
     }
     expect(writtenBytes() - before).toBeLessThan(3.4 * 60 * MB)
