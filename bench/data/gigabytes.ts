@@ -2,8 +2,8 @@
 // and runs out of space. In the end, every actor is read back.
 
 import assert from 'node:assert'
-import { rm, statfs, writeFile } from 'node:fs/promises'
 import { randomUUID } from 'node:crypto'
+import { statfs } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type MeshSystem, meshSystem } from '../day/mesh.ts'
 import { type DayPlan, type Phase, runPhases } from '../day/phases.ts'

@@ -61,9 +61,9 @@ export async function meshSystem(
       await start(n, { invite: await hosts[0]!.run('invite') })
     },
     async restartAll(options) {
- await Promise.all(hosts.map((host) => host.kill()))
- await Promise.all(SERVERS.map((n) => start(n, options)))
- },
+      await Promise.all(hosts.map((host) => host.kill()))
+      await Promise.all(SERVERS.map((n) => start(n, options)))
+    },
     whole: () => ready(0),
     insert: (name, fields) => node.actor(User, name).insert(fields),
     async read(name) {
