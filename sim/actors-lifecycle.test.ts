@@ -101,7 +101,17 @@ test('[sleeper-keeps-answers] a late copy of a call that threw gets the old answ
 })
 
 test('[sleeper-keeps-answers] a passivated actor is copied into the next journal with its answers to calls that threw', async () => {
-  const at = await meshOf(5, { idleMs: IDLE_MS, settings: { journalMaxBytes: 200_000 } })
+  class Slate extends Ledger {
+    static readonly actorName = 'Ledger'
+    replace(token: string): void {
+      this.state.tokens = [token]
+    }
+  }
+  const at = await meshOf(5, {
+    types: [Slate, WideLedger],
+    idleMs: IDLE_MS,
+    settings: { journalMaxBytes: 200_000 },
+  })
   const [zero, one, , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
   await at.place('busy', one, 'b0')
@@ -113,8 +123,8 @@ test('[sleeper-keeps-answers] a passivated actor is copied into the next journal
   expect(await code(at.mesh.await(at.send(three, 'a', 'addThenThrow', ['never'])))).toBe('ACTOR_ERROR')
   await asleep(at, 'a')
   const wholeIn = at.journals('a').map(({ key }) => key)
-  // Beside such records, the sleeper is not worth a cold segment.
-  for (let n = 1; n <= 12; n++) await at.call(zero, 'busy', 'add', `b${n}`.repeat(20_000))
+  // Beside so much garbage, the sleeper is not worth a cold segment. Added tokens would stay live.
+  for (let n = 1; n <= 12; n++) await at.call(zero, 'busy', 'replace', `b${n}`.repeat(20_000))
   await at.mesh.clock.run(8000)
   await asleep(at, 'a')
   expect(at.journals('a').filter(({ key }) => wholeIn.includes(key))).toEqual([])
