@@ -13,6 +13,8 @@
 //   unknown, and later records depend on them. Otherwise a record builds on one that may be lost.
 // - [paced-pipeline] A block leaves at once if none is in flight, or if it is full. Any other keeps a gap to the one before
 //   it, which grows with the work in flight. Blocks and bytes in flight are limited.
+// - [acks-in-order] Actors hear of a journal's blocks in their order, because they list them for their next wake. The
+//   promises of blocks that are acknowledged together can settle in another order, for example after a backup's pause.
 // - [linger-after-full-batch] After a block with many changes, the next one lingers for the callers that were just
 //   answered. Otherwise callers would split into two groups that take turns, with twice as many blocks.
 // - [large-copies-yield] Snapshots of large unchanged states alternate with all other records. After a loss there can be
@@ -86,13 +88,22 @@ interface Piece {
   readonly done?: Flushed
 }
 
+interface Sent {
+  readonly pieces: readonly Piece[]
+  readonly bytes: number
+  readonly changes: number
+  readonly at: number
+  /** Defined once it is acknowledged. */
+  index: number | undefined
+}
+
 /** What is in flight in one journal. */
 interface Flight {
   readonly journal: BlockLog
-  blocks: number
+  /** Oldest first. */
+  readonly sent: Sent[]
   bytes: number
   changes: number
-  lastSentAt: number
 }
 
 export class Batcher {
@@ -163,9 +174,10 @@ export class Batcher {
   /** How long the next block has to wait, unless an acknowledgement comes first [paced-pipeline]. */
   #waitMs(): number {
     const flight = this.#flight
-    if (flight === undefined || flight.blocks === 0 || flight.journal.rolled) return 0
+    if (flight === undefined || flight.sent.length === 0 || flight.journal.rolled) return 0
     const { clock, blockBytes } = this.#options
-    const { blocks, bytes, changes, lastSentAt } = flight
+    const { sent, bytes, changes } = flight
+    const [blocks, lastSentAt] = [sent.length, sent.at(-1)!.at]
     const fullBlocks = Math.min(blocks, Math.round(bytes / blockBytes)) // A large record makes a larger block.
     if (blocks >= MOST_BLOCKS || fullBlocks >= MOST_FULL_BLOCKS) return Number.POSITIVE_INFINITY
     if (this.#rest.length > 0) return 0
@@ -223,7 +235,7 @@ export class Batcher {
   }
 
   #send(journal: BlockLog): void {
-    const { clock, blockBytes } = this.#options
+    const { clock } = this.#options
     const changes = this.#changes
     this.#changes = 0
     const pieces = this.#gather(journal)
@@ -231,14 +243,12 @@ export class Batcher {
     const bytes = pieces.reduce((sum, piece) => sum + piece.part.bytes.length, 0)
     const parts = pieces.map((piece) => piece.part)
     const block = encodeBlock(parts, Math.round(clock.wall()))
-    const since = clock.now()
-    if (this.#flight?.journal !== journal)
-      this.#flight = { journal, blocks: 0, bytes: 0, changes: 0, lastSentAt: since }
+    const sent: Sent = { pieces, bytes, changes, at: clock.now(), index: undefined }
+    if (this.#flight?.journal !== journal) this.#flight = { journal, sent: [], bytes: 0, changes: 0 }
     const flight = this.#flight
-    flight.blocks++
+    flight.sent.push(sent)
     flight.bytes += bytes
     flight.changes += changes
-    flight.lastSentAt = since
     const { part } = pieces[0]! // a part of a large record fills its block
     const room = pieces.reduce(
       (most, { done }) => Math.max(most, done?.source.room ?? 0),
@@ -246,19 +256,24 @@ export class Batcher {
     )
     journal.append(block, room, parts).then(
       (index) => {
-        flight.blocks--
-        flight.bytes -= bytes
-        flight.changes -= changes
-        this.#endGap()
-        if (this.#dead) return
-        // Lingering gains little for a large block, whose cost is mostly its bytes.
-        if (bytes < blockBytes / 2) this.#awaitCallers(changes, clock.now() - since)
-        for (const { done } of pieces)
-          done?.source.acknowledged(done.sequence, journal.key, index, bytes, done.blocks)
-        this.#schedule()
+        sent.index = index
+        while (flight.sent[0]?.index !== undefined) this.#acknowledged(flight, flight.sent.shift()!) // [acks-in-order]
       },
       (error: unknown) => this.#fail(error),
     )
+  }
+
+  #acknowledged(flight: Flight, { pieces, bytes, changes, at, index }: Sent): void {
+    const { clock, blockBytes } = this.#options
+    flight.bytes -= bytes
+    flight.changes -= changes
+    this.#endGap()
+    if (this.#dead) return
+    // Lingering gains little for a large block, whose cost is mostly its bytes.
+    if (bytes < blockBytes / 2) this.#awaitCallers(changes, clock.now() - at)
+    for (const { done } of pieces)
+      done?.source.acknowledged(done.sequence, flight.journal.key, index!, bytes, done.blocks)
+    this.#schedule()
   }
 
   /** Fills one block: first with parts that were left over, then with records of the actors in their turn. */
