@@ -66,12 +66,17 @@ async function append(store: LogStore, proofs: Proofs, log: LogKey, ...sizes: nu
   for (const size of sizes) proofs.get(log)?.push((await store.append(log, randomBytes(size))).proof)
 }
 
-/** An open store with blocks in tables, in blobs, in rocksdb's WAL only, and in the write-ahead file. */
+/** An open store with blocks in tables, in blobs, in rocksdb's WAL only, in the write-ahead file, and in segments. */
 async function busyStore() {
   const directory = await temporaryDirectory()
   const proofs: Proofs = new Map()
   for (const isLast of [false, false, true]) {
     const store = await open(directory) // Each opening makes a table of the WAL.
+    if (!isLast) {
+      const cold = await newLog(store, proofs)
+      await append(store, proofs, cold, ...Array(10).fill(900))
+      await store.archive(cold, proofs.size === 1 ? 10 : 12) // The second one stays unfinished.
+    }
     const [one, other] = [await newLog(store, proofs), await newLog(store, proofs)]
     await append(store, proofs, one, ...Array(40).fill(900), 20_000, 20_000, 900)
     await append(store, proofs, other, 100, 200_000, 100, 140_000)
@@ -103,7 +108,8 @@ async function repair(store: LogStore, proofs: Proofs): Promise<LogKey[]> {
 describe.each(['a kill', 'a close'])('one damaged file after %s', (end) => {
   const HARMLESS = ['hard-state', 'hard-state.copy', 'lengths', 'place.json']
   const ROCKSDB = ['CURRENT', 'IDENTITY', 'OPTIONS']
-  const WITH_BLOCKS = ['write-ahead', '\\.log', '\\.sst', '\\.blob', 'MANIFEST']
+  const SEGMENTS = ['segments/\\w+\\.10\\.\\d+', 'segments/\\w+\\.12']
+  const WITH_BLOCKS = ['write-ahead', '\\.log', '\\.sst', '\\.blob', 'MANIFEST', ...SEGMENTS]
   it.each([...HARMLESS, ...ROCKSDB, ...WITH_BLOCKS])('%s', async (kind) => {
     const { directory, store, proofs } = await busyStore()
     if (end === 'a close') await store.close()

@@ -174,6 +174,9 @@ export class SegmentFile {
   ingest(run: readonly Proof[]): Promise<void> {
     if (this.#length + run.length > this.capacity) throw new Error('a segment has no room for these blocks')
     return this.#use('r+', async (file) => {
+      // Writing behind the end of a file that was cut would leave a hole, and hide the loss from the next start.
+      if (this.#length > 0 && (await file.stat()).size < this.#bytes)
+        throw new DamagedCopyError(this.log, this.#length - 1)
       const writer = writerOfProof(Buffer.from(this.log, 'hex'), run[0]!)
       const head = headAfter(this.#head ?? (await this.#readHead(file)), writer, run)
       const entries = Buffer.allocUnsafe(run.length * ENTRY_BYTES)

@@ -160,6 +160,20 @@ describe('archiving that is interrupted', () => {
     }
   })
 
+  it.each([
+    ['deleted', (path: string) => rm(path)],
+    ['cut', (path: string) => truncate(path, 1000)],
+  ])('by a draft that is %s begins anew, and blames no sound copy', async (_, damage) => {
+    const { directory, store, log, proofs } = await oneLog(3, MB)
+    const heard = vi.fn()
+    store.onDamage(heard)
+    expect(await store.archive(log, 3)).toBe('more')
+    await damage((await segmentsOf(directory))[0]!)
+    await archive(store, log)
+    await expectWhole(store, log, proofs)
+    expect(heard).not.toHaveBeenCalled()
+  })
+
   it('by a full disk or a drop leaves no draft', async () => {
     const { directory, store, log, proofs } = await oneLog(3, MB)
     expect(await store.archive(log, 3)).toBe('more')
@@ -207,6 +221,16 @@ describe('a copy of a log that has ended', () => {
     expect([next.repairs, await next.length(log)]).toEqual([[], 20])
     await next.ingest(log, proofs)
     await expectWhole(next, log, proofs)
+  })
+
+  it('does not become whole if its file was cut meanwhile', async () => {
+    const { directory, store, log, proofs } = await copy()
+    const heard = vi.fn()
+    store.onDamage(heard)
+    await store.ingest(log, proofs.slice(0, 25), 40)
+    await truncate((await segmentsOf(directory))[0]!, 10_000)
+    expect(await store.ingest(log, proofs, 40)).toBe(25)
+    expect(heard).toHaveBeenCalledWith(log, 24)
   })
 
   it('takes no forged block, and makes no file for another log', async () => {

@@ -8,6 +8,7 @@
 import { statSync } from 'node:fs'
 import { readdir, statfs } from 'node:fs/promises'
 import type { LogKey } from '../mesh-types.ts'
+import { DamagedCopyError } from './errors.ts'
 import { syncDirectory } from './files.ts'
 import { decodeProof } from './hypercore-proof.ts'
 import { ARCHIVE_STEP_BYTES } from './port.ts'
@@ -71,11 +72,14 @@ export class Segments {
       this.#drafts.set(log, await SegmentFile.draft(this.#directory, log, capacity))
     }
     const draft = this.#drafts.get(log)!
+    let proofs: readonly Buffer[] | undefined
     try {
-      const proofs = await source.prove(draft.length, draft.length + STEP_BLOCKS, ARCHIVE_STEP_BYTES)
+      proofs = await source.prove(draft.length, draft.length + STEP_BLOCKS, ARCHIVE_STEP_BYTES)
       if (proofs.length > 0) await draft.ingest(proofs.map(decodeProof))
     } catch (error) {
       await this.discardDraft(log)
+      // Only the draft is lost, so the next step begins anew. A report of damage would have the sound source dropped.
+      if (proofs !== undefined && error instanceof DamagedCopyError) return undefined
       throw error
     }
     if (draft.length < source.length) return undefined

@@ -6,6 +6,8 @@
 //   this copy, and then perhaps no other replica has them.
 // - [damaged-writer-rolls] A log that this boot writes is not fetched again, because the store could not append to the
 //   new copy. The writer continues in a new log instead.
+// - [reported-copy-is-owed] A store owes all of a cold segment that the registry counts as whole there, even if it has
+//   lost its own record of that, too. Otherwise an operator is told that the other copies can be spared.
 
 import { type BootId, type LogKey, peerOfBoot } from '../ids.ts'
 import type { DamagedCopy, Replica } from '../log-types.ts'
@@ -74,10 +76,11 @@ export class Damage {
 
   #judge(log: KeptLog): DamagedCopy | undefined {
     const sound = soundLength(log)
-    const use = sound < formerLength(log) ? this.#useOf(log.hardState.key) : undefined
+    const former = Math.max(formerLength(log), this.#reportedLength(log.hardState.key)) // [reported-copy-is-owed]
+    const use = sound < former ? this.#useOf(log.hardState.key) : undefined
     if (!use) return undefined
     const { writer, replicas, end } = use
-    const needed = Math.min(formerLength(log), end) // [repair-only-needed]
+    const needed = Math.min(former, end) // [repair-only-needed]
     if (sound >= needed) return undefined
     const holders = new Set([...replicas.map(({ peer }) => peer), peerOfBoot(writer)])
     holders.delete(this.#parts.env.self)
@@ -89,6 +92,13 @@ export class Damage {
       needed,
       holders: [...holders],
     }
+  }
+
+  #reportedLength(key: LogKey): number {
+    const { env, follower } = this.#parts
+    const journal = follower.state?.journals.get(key)
+    if (journal === undefined || journal.status.kind === 'open') return 0
+    return journal.coldSegment?.whole.includes(env.store) ? journal.status.length : 0
   }
 
   /** Undefined if the mesh does not need the log, as far as this peer knows. */

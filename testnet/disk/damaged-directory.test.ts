@@ -13,6 +13,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { pino } from 'pino'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { MeshNode, NodeOptions } from '../../node/api/node.ts'
@@ -220,6 +221,61 @@ describe('the index of sleeping actors', () => {
       await expect.poll(() => again.status().actorsTotal, { timeout: 30_000 }).toBe(names.length + 1)
     },
   )
+})
+
+describe('the file of a cold segment', () => {
+  class Page extends Actor<{ text: string }> {
+    static readonly options = { idleMs: 20 }
+    override state = { text: '' }
+    write(text: string): void {
+      this.state.text = text
+    }
+  }
+  const options = { actors: { Counter, Page }, settings: { shards: 1, journalMaxBytes: 65_536 } }
+
+  /** Writes until all peers have archived several segments. Returns the path of the first, within a data directory. */
+  async function archived(nodes: readonly MeshNode[]): Promise<string> {
+    const directory = join('store', 'segments')
+    const seen = new Set<string>()
+    for (let n = 0; ; n++) {
+      await nodes[0]!.actor(Page, `page-${n}`).write(randomBytes(10_000).toString('hex'))
+      await sleep(50)
+      for (const name of readdirSync(join(nodes[0]!.dataDir, directory)))
+        if (/\.\d+\.\d+$/.test(name)) seen.add(join(directory, name))
+      const files = [...seen].filter((file) => nodes.every(({ dataDir }) => existsSync(join(dataDir, file))))
+      if (files.length >= 3) return files[0]!
+    }
+  }
+
+  test('is fetched again after any damage, even without the lengths', { timeout: 120_000 }, async () => {
+    const nodes = await meshOf(3, options)
+    const { dataDir } = nodes[2]!
+    const file = join(dataDir, await archived(nodes))
+    const sound = readFileSync(file)
+    for (const alsoLost of [[], ['store/lengths']])
+      for (const damage of DAMAGES) {
+        await nodes[2]!.close()
+        damageFile(file, damage)
+        // Only a read finds wrong bytes, and a new index reads everything.
+        if (damage === 'flip' || damage === 'zero')
+          rmSync(join(dataDir, 'index'), { recursive: true, force: true })
+        lose(dataDir, ...alsoLost)
+        nodes[2] = await start({ ...options, dataDir })
+        await vi.waitFor(() => expect(readFileSync(file).equals(sound), damage).toBe(true), 30_000)
+        await whole(nodes)
+      }
+  })
+
+  test('[reported-copy-is-owed]: is missed, even without the lengths', async () => {
+    const [node] = await meshOf(1, options)
+    const file = await archived([node])
+    const { dataDir } = node
+    await node.close()
+    lose(dataDir, file, 'store/lengths')
+    await start({ ...options, dataDir })
+    const warning = expect.stringContaining('has damaged its copy of journal')
+    await vi.waitFor(() => expect(log).toContainEqual(warning), 10_000)
+  })
 })
 
 describe('the store', () => {
