@@ -17,6 +17,7 @@ export {
   CallTimeoutError,
   CursorExpiredError,
   DataDirectoryError,
+  DiskFullError,
   IncompatibleVersionError,
   IndexNotReadyError,
   JoinFailedError,
