@@ -22,7 +22,7 @@ const release = await load(process.argv[2] as ReleaseName)
 const node = await release.createNode({
   settings: { busyTimeoutMs: 0 }, // a frozen process stands for a lost machine
   ...(JSON.parse(process.argv[3]!) as NodeOptions),
-  actors: Object.values(classesOf(release)),
+  actors: classesOf(release),
   logger: pino({ level: 'warn' }),
 })
 const warnings: string[] = []
