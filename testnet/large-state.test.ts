@@ -97,7 +97,7 @@ test(`${STATE_BYTES / MB} MB are written and read back, and survive their host, 
 }, async () => {
   const { net, call, host, fill, killInSnapshot } = await meshWithLarge()
   await fill(BLOBS)
-  // The actor is passivated, so all of it is written. The next call reads it back into a new object.
+  // The actor is passivated. The next call reads it back into a new object.
   expect(await call('callsOfObject')).toBe(1)
   do await sleep(LARGE_IDLE_MS * 1.5)
   while ((await call('callsOfObject')) !== 1)

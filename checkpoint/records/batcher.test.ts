@@ -168,7 +168,7 @@ describe('batcher', () => {
 
   test.each([
     { changes: 1, gapMs: 4 },
-    { changes: 256, gapMs: 30 },
+    { changes: 256, gapMs: 81 },
   ])(
     '[paced-pipeline]: behind $changes changes, the next block leaves after $gapMs ms',
     async ({ changes, gapMs }) => {

@@ -2,7 +2,7 @@
 //
 // Most of a block's cost does not depend on its size, so batches should grow with the load. But with replicas that are 40 ms
 // away, a change that waited for the block before it would take two round trips. So the next block fills only for as long
-// as processors may be busy with those in flight: about 4 ms behind one change, and 30 ms behind 256. Near replicas
+// as processors may be busy with those in flight: about 4 ms behind one change, and 80 ms behind 256. Near replicas
 // have answered by then, and get one large block at a time. Far ones get a block every few milliseconds.
 //
 // - [take-records-late] Records are taken from an actor only when their block is formed, for the journal of that block.
@@ -63,7 +63,7 @@ export interface BatcherOptions {
 }
 
 /** The gap between two blocks, and what each block and change in flight adds: about their processor time at three peers. */
-const GAP_MS = { least: 3, perBlock: 0.5, perChange: 0.1 }
+const GAP_MS = { least: 3, perBlock: 0.5, perChange: 0.3 }
 /** With those gaps, this many blocks span 350 ms. If no answer has come by then, more would only queue. */
 const MOST_BLOCKS = 32
 /** Limit on bytes in flight, in full blocks. A call waits behind them on the link and on the disk. */

@@ -1,9 +1,11 @@
-// An actor with a state of many MB, which is written as a whole after each short pause.
+// An actor with a state of many MB, which is passivated after each short pause.
 
 import { writeFileSync } from 'node:fs'
 import { Actor } from 'actor-mesh'
 
 export const BLOB_BYTES = 512 * 1024
+/** Within the limit of one change. */
+const BLOBS_PER_CHANGE = 120
 
 /** Part of every blob. A storage engine cannot compress it. */
 export const MARK = 'kJ9-plain-x2Qv7Rt0'
@@ -12,10 +14,8 @@ const mark = new TextEncoder().encode(MARK)
 export const LARGE_IDLE_MS = 2000
 
 export class Large extends Actor<{ blobs: Map<number, Uint8Array>; tokens: string[] }> {
-  /** With `maxRestarts`, a passivation after a change always writes a snapshot. */
   static readonly options = {
     idleMs: LARGE_IDLE_MS,
-    maxRestarts: 100,
     readOnly: ['blobsWhole', 'callsOfObject'],
   }
   override state = { blobs: new Map<number, Uint8Array>(), tokens: [] as string[] }
@@ -29,17 +29,19 @@ export class Large extends Actor<{ blobs: Map<number, Uint8Array>; tokens: strin
     for (let n = from; n < to; n++) {
       const blob = new Uint8Array(BLOB_BYTES).fill(n)
       blob.set(mark, BLOB_BYTES / 2)
+      blob[1] = (this.state.blobs.get(n)?.[1] ?? 0) + 1
       this.state.blobs.set(n, blob)
     }
     return this.state.blobs.size
   }
-  /** Changes something, so that everything is written when the actor is idle. Creates a file when that begins. */
+  /** Has the blobs overwritten when the actor is idle, which makes a snapshot. Creates a file when that begins. */
   changeAndTell(file: string): void {
-    this.fill(0, 1)
     this.#resting = file
   }
   protected override onDeactivate(): void {
-    if (this.#resting !== undefined) writeFileSync(this.#resting, '')
+    if (this.#resting === undefined) return
+    this.fill(0, Math.min(this.state.blobs.size, BLOBS_PER_CHANGE))
+    writeFileSync(this.#resting, '')
   }
   add(token: string): readonly string[] {
     this.state.tokens.push(token)

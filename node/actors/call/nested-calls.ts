@@ -26,6 +26,8 @@ import type { Target } from './target.ts'
 export const GRACE_MS = 5000
 /** Bounds the length of a path. Further values in the arguments tell no calls apart. */
 const MOST_VALUES = 24
+/** Larger arguments would block the event loop once more. So a rerun that changes them is ambiguous. */
+const MOST_BYTES = 1024 * 1024
 /** 72 bits, in base64: paths have to differ only within one root call. */
 const PART_LENGTH = 12
 /** The codes of calls that have got no answer from their method. A later run may get one. */
@@ -173,7 +175,7 @@ const shortHash = (text: string): string =>
 function outlineOf(args: Uint8Array): Pick<NestedPath, 'shape' | 'values'> {
   const sizes: number[] = []
   const values: string[] = []
-  const open = [decodeUser(args, ({ type, name }) => `${type}/${name}`)]
+  const open = args.length > MOST_BYTES ? [] : [decodeUser(args, ({ type, name }) => `${type}/${name}`)]
   for (const value of open) {
     if (typeof value !== 'object' || value === null) values.push(shortHash(String(value)))
     else if (types.isDate(value)) values.push('date')
