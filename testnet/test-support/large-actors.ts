@@ -28,8 +28,8 @@ export class Large extends Actor<{ blobs: Map<number, Uint8Array>; tokens: strin
   fill(from: number, to: number): number {
     for (let n = from; n < to; n++) {
       const blob = new Uint8Array(BLOB_BYTES).fill(n)
+      blob.fill((this.state.blobs.get(n)?.[1] ?? 0) + 1, 1, -1) // A patch has only the bytes that differ.
       blob.set(mark, BLOB_BYTES / 2)
-      blob[1] = (this.state.blobs.get(n)?.[1] ?? 0) + 1
       this.state.blobs.set(n, blob)
     }
     return this.state.blobs.size
