@@ -364,8 +364,10 @@ export class World {
   /** Repairs everything, and waits until all members run. */
   async restart(ms: number): Promise<void> {
     this.heal()
+    await this.mesh.until('whoever was leaving has left', () => this.leaving.size === 0, ms)
+    this.heal() // A removal needs the others, and all of them may have stopped just now.
     await this.mesh.until(
-      'whoever was leaving has left',
+      'whoever was being removed has left',
       () => this.leaving.size + this.removing.size === 0,
       ms,
     )
