@@ -116,13 +116,20 @@ test('[deletion-is-reported]: a mesh at rest writes nothing, once it has erased 
   await at.mesh.await(on.runtime().delete('Ledger', 's50', { keepName: true }))
   for (const _ of ['state', 'tombstones']) await on.nextWeek()
   const logs = () => at.live.flatMap((peer) => peer.driver.soundCopies())
-  // The leap of the clocks can move shards for a moment, which adds to the registry's log.
   const data = () => [
     at.registry().erasure,
     logs().filter(([key, length]) => length > 0 && at.registry().journals.has(key)),
   ]
-  const before = data()
-  await on.nextWeek()
+  // The leap of the clocks can move shards, and a move copies a tiny journal. Such a week is no rest.
+  const epochs = () => [...at.registry().shards.values()].map(({ epoch }) => epoch).join()
+  const { erasure } = at.registry()
+  let before = data()
+  for (let weeks = 0, last = ''; weeks < 5 && last !== epochs(); weeks++) {
+    last = epochs()
+    before = data()
+    await on.nextWeek()
+  }
+  expect(at.registry().erasure).toEqual(erasure)
   const afterLeap = logs()
   await at.mesh.clock.run(70_000)
   expect([data(), logs()]).toEqual([before, afterLeap])
