@@ -20,11 +20,14 @@ export interface Seed {
   readonly key?: string | undefined
 }
 
+/** In characters. A seed is stored, so no reader of calls may accept one that the reader of records refuses. */
+export const MAX_SEED_ID = 64
+
 export const seed = object<Seed>({
-  id: text(64),
+  id: text(MAX_SEED_ID),
   at: count,
   throws: optional(count),
-  key: optional(text(64)),
+  key: optional(text(MAX_SEED_ID)),
 })
 
 export const afterThrow = (before: Seed): Seed => ({ ...before, throws: (before.throws ?? 0) + 1 })

@@ -58,6 +58,11 @@ describe('packed frames', () => {
     expect(pack({ kind: 'answer', token: '', answer: { kind: 'retry', why: '' } })).toBeUndefined()
   })
 
+  test('a seed that no record could store is refused in both forms', () => {
+    const frame = { ...fc.sample(call, 1)[0]!, seed: { id: 'x'.repeat(65), at: 0 } }
+    expect([readBody(frame), readBody(pack(frame))]).toEqual([undefined, undefined])
+  })
+
   test('incomplete bytes are not a frame', () => {
     fc.assert(
       fc.property(fc.oneof(call, again, following, keyed), fc.nat(), (frame, at) => {

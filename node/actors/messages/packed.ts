@@ -3,6 +3,7 @@
 
 import { FieldReader, packFields } from '../../../checkpoint/packing.ts'
 import { isBytes } from '../../../checkpoint/realms.ts'
+import { MAX_SEED_ID } from '../../../checkpoint/records/seed.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
 import { type CallFrame, type Frame, readFrame } from './frames.ts'
 
@@ -92,6 +93,7 @@ function unpack(bytes: Uint8Array): Frame | undefined {
   const actor = reader.text() as ActorKey
   const method = reader.text()
   const seedId = reader.text()
+  if (seedId.length > MAX_SEED_ID) return undefined
   const hashes = bytes[0] === CALL_KEYED ? { name: reader.text(), digest: reader.text() } : undefined
   const id = { caller, n: reader.count(), path: '' }
   const lowWaterMarks = { own: reader.count(), all: reader.count() }
