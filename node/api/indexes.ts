@@ -10,12 +10,22 @@ export type KeyPart = null | boolean | number | Date | string
 export type IndexKey = KeyPart | readonly KeyPart[]
 
 /** What an index function makes of a state. `value` is plain data of at most 16 KiB, which queries return with the key. */
-export interface IndexEntry<Key extends IndexKey = IndexKey, Value = unknown> {
+export interface IndexEntry<Key extends UniqueKey = IndexKey, Value = unknown> {
   readonly key: Key
   readonly value?: Value
 }
 
 type Nothing = undefined | null | false | ''
+
+/** What the function of a unique index may give as a key. */
+type UniqueKey = KeyPart | undefined | readonly (KeyPart | undefined)[]
+
+/** The keys that are taken, which have no empty parts. */
+type Taken<Key> = 0 extends 1 & Key
+  ? Key
+  : Key extends readonly unknown[]
+    ? { readonly [At in keyof Key]: NonNullable<Key[At]> }
+    : NonNullable<Key>
 
 export interface IndexOptions {
   /** A change of it builds the index anew, as a change of the function's text does. Default 0. */
@@ -54,15 +64,16 @@ export function index<const Key extends IndexKey, Value = undefined, State = Unn
  * Declares an index in which no two actors have the same key: `static indexes = { email: unique((s: State) => s.email) }`.
  * A call that would make a second one fails with `TAKEN`, and changes nothing.
  *
- * `of` returns a key, or entries as for {@link index}. Undefined, null, false and the empty text take nothing.
+ * `of` returns a key, entries as for {@link index}, or `false`. A key with an empty part takes nothing and has no row. Empty
+ * are undefined, null and the empty text. The parts 0 and `false` are values like any other.
  */
-export function unique<const Key extends IndexKey, Value = undefined, State = Unnamed>(
+export function unique<const Key extends UniqueKey, Value = undefined, State = Unnamed>(
   of: (
     state: State,
     name: string,
   ) => IndexEntry<Key, Value> | readonly IndexEntry<Key, Value>[] | Key | Nothing,
   options: IndexOptions = {},
-): Index<Key, Value> {
+): Index<Extract<Taken<Key>, IndexKey>, Value> {
   return { of, isUnique: true, options }
 }
 
@@ -82,16 +93,49 @@ export type KeyPrefix<Key> = [Key] extends [KeyPart]
     ? Readonly<Partial<Key>>
     : readonly KeyPart[]
 
-/** The rows whose keys begin with `prefix`. The bounds apply to the parts after it. Without either: all rows. */
-export interface IndexRange<Key = IndexKey> {
-  readonly prefix?: KeyPrefix<Key> | undefined
-  readonly gt?: IndexKey | undefined
-  readonly gte?: IndexKey | undefined
-  readonly lt?: IndexKey | undefined
-  readonly lte?: IndexKey | undefined
+/** Any value of the part's type: a bound need not be a key. */
+type BoundOf<Part> = Part extends string
+  ? string
+  : Part extends number
+    ? number
+    : Part extends boolean
+      ? boolean
+      : Extract<Part, Date>
+
+interface Bounds<Bound> {
+  readonly gt?: Bound | undefined
+  readonly gte?: Bound | undefined
+  readonly lt?: Bound | undefined
+  readonly lte?: Bound | undefined
 }
 
-export interface IndexQuery<Key = IndexKey> extends IndexRange<Key> {
+/** One member for each length of the prefix, with the bounds that fit the parts after it. */
+type BoundedRange<Rest extends readonly unknown[], Prefix extends readonly unknown[]> =
+  | ((Prefix extends readonly [] ? { readonly prefix?: Prefix | undefined } : { readonly prefix: Prefix }) &
+      Bounds<BoundOf<Rest[0]> | { readonly [At in keyof Rest]?: BoundOf<Rest[At]> }>)
+  | (Rest extends readonly [infer Next, ...infer Later extends readonly [unknown, ...unknown[]]]
+      ? BoundedRange<Later, readonly [...Prefix, Next]>
+      : never)
+
+/**
+ * The rows whose keys begin with `prefix`, and lie within the bounds `gt`, `gte`, `lt` and `lte`. Without either: all rows.
+ *
+ * A bound is compared with the part after the prefix, or as a list with several. It matches only parts of its own type: no
+ * number is below a date. Bounds of different types are BAD_INPUT.
+ */
+export type IndexRange<Key = IndexKey> = IndexKey extends Key
+  ? { readonly prefix?: readonly KeyPart[] | undefined } & Bounds<IndexKey>
+  :
+      | ({ readonly prefix?: KeyPrefix<Key> | undefined } & Bounds<never>)
+      | (Key extends readonly (infer Part)[]
+          ? number extends Key['length']
+            ? { readonly prefix?: readonly Part[] | undefined } & Bounds<
+                BoundOf<Part> | readonly BoundOf<Part>[]
+              >
+            : BoundedRange<Key, readonly []>
+          : BoundedRange<readonly [Key], readonly []>)
+
+export type IndexQuery<Key = IndexKey> = IndexRange<Key> & {
   /** The highest key first. */
   readonly reverse?: boolean | undefined
   /** From 1 to 1,000 rows. Default 100. */

@@ -4,7 +4,14 @@ import { describe, expect, expectTypeOf, onTestFinished, test, vi } from 'vitest
 import { Residents } from '../../node/actors/host/residents.ts'
 import { Actor, type ActorClasses } from '../../node/api/actor.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
-import { type Change, type IndexQuery, type IndexRef, index } from '../../node/api/indexes.ts'
+import {
+  type Change,
+  type IndexQuery,
+  type IndexRange,
+  type IndexRef,
+  index,
+} from '../../node/api/indexes.ts'
+import type { ListRange } from '../../node/web/http/expose.ts'
 import { createTestMesh, type TestMesh } from './index.ts'
 import { rowsOf } from './mesh.ts'
 import type { PeerNode } from './peer-node.ts'
@@ -79,6 +86,76 @@ describe('an index', () => {
       await mine.count({ prefix: ['ad'] }),
     ]).toEqual([8, 4, 0])
     expect((await mine.get(['bob', 3]))?.name).toBe('t3')
+  })
+
+  test('has bounds that are typed like the parts after the prefix', () => {
+    type Mine = IndexQuery<readonly ['ada' | 'bob', number | null, Date]>
+    const at = new Date()
+    const some = ['ada'] as ['ada'] | ['ada', 1]
+    const good: Mine[] = [
+      { gte: 'a', lt: ['b', 5] },
+      { prefix: ['ada'], gt: 1, lte: [5, at], reverse: true },
+      { prefix: ['ada', null], lt: at },
+      { prefix: some },
+    ]
+    const bad: Mine[] = [
+      // @ts-expect-error: the first part is a text
+      { lt: 5 },
+      // @ts-expect-error: the second is a number
+      { prefix: ['ada'], lt: at },
+      // @ts-expect-error: also in a list
+      { lt: ['ada', at] },
+      // @ts-expect-error: there is no fourth
+      { prefix: ['ada', 1, at], lt: at },
+    ]
+    expectTypeOf(good).toEqualTypeOf(bad)
+    expectTypeOf({ lt: 5 }).toExtend<IndexQuery<number>>()
+    expectTypeOf({ lt: at }).not.toExtend<IndexQuery<number>>()
+    expectTypeOf({ prefix: ['ada'] as const, lt: at }).not.toExtend<ListRange<readonly [string, number]>>()
+  })
+
+  test('matches a bound only with parts of its type, in pages, counts and watches', async () => {
+    const parts = { none: null, no: false, yes: true, one: 1, two: 2, day: new Date(1), text: 'a' }
+    const { set, mine } = await stage(0, { Ticket }, 1)
+    for (const owner of ['ada', 'bob'])
+      for (const [name, at] of Object.entries(parts))
+        await set(`${owner} ${name}`, { owner, at: at as never })
+    const prefix = ['ada']
+    const table: [IndexRange, string[]][] = [
+      [{ prefix, lt: new Date(1) }, []],
+      [{ prefix, lte: new Date(1) }, ['ada day']],
+      [{ prefix, lt: 2 }, ['ada one']],
+      [{ prefix, gt: 0 }, ['ada one', 'ada two']],
+      [{ prefix, gte: false }, ['ada no', 'ada yes']],
+      [{ prefix, gte: null }, ['ada none']],
+      [{ prefix, lt: 'b' }, ['ada text']],
+      [{ gt: 0 }, []],
+      [{ lt: ['bob', 2] }, ['ada one', 'ada two', 'bob one']],
+      [{ gte: 'ada', lte: ['bob', new Date(5)] }, ['ada day', 'bob day']],
+      [{ gt: ['ada', 1], lt: ['bob', 9] }, ['ada two', 'bob one', 'bob two']],
+    ]
+    for (const [range, expected] of table) {
+      expect(await mine.count(range)).toBe(expected.length)
+      for (const reverse of [false, true]) {
+        const found: string[] = []
+        for (let after: string | undefined, isFirst = true; isFirst || after; isFirst = false) {
+          const { rows, next } = await mine.page({ ...range, reverse, limit: 1, after })
+          found.push(...rows.map(({ name }) => name))
+          after = next
+        }
+        expect(reverse ? found.reverse() : found).toEqual(expected)
+      }
+      for await (const { rows } of mine.watch(range)) {
+        expect(rows.map(({ name }) => name)).toEqual(expected)
+        break
+      }
+    }
+    const { next: after } = await mine.page({ limit: 1 })
+    expect(await names(mine, { prefix, lt: 2, after })).toEqual(['ada one'])
+    await expect(mine.count({ prefix, gt: 1, lt: new Date() })).rejects.toThrow(
+      'gt has a number where lt has a date',
+    )
+    await expect(mine.page({ gt: ['a', 1], lt: ['b', '1'] })).rejects.toMatchObject({ code: 'BAD_INPUT' })
   })
 
   test('refuses wrong queries with advice', async () => {

@@ -1,6 +1,6 @@
 // What indexes refuse: a second actor with a unique value, and a state on which their function fails.
 
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
 import {
   Actor,
   type ActorClasses,
@@ -115,6 +115,31 @@ test('a call that would double a value changes nothing, and the value is free af
   await mesh.node.deleteActor('User', 'ada')
   await user('cy').set({ email: 'c@x' })
   expect((await emails().page()).rows.map(({ name }) => name)).toEqual(['bob', 'cy'])
+})
+
+test('a key with an empty part takes nothing, but 0 and false are values', async () => {
+  type Nick = string | number | boolean | null | undefined
+  class Member extends Actor {
+    static indexes = {
+      list: unique((s: Member['state']) => ['team', s.list]),
+      entry: unique((s: Member['state']) => ({ key: ['team', s.entry] })),
+      entries: unique((s: Member['state']) => [{ key: s.entries }]),
+    }
+    override state: { list?: Nick; entry?: Nick; entries?: Nick } = {}
+    set(field: string, nick: Nick) {
+      this.state = { [field]: nick }
+    }
+  }
+  const { mesh } = await stage({ Member })
+  const row = await mesh.node.index(Member, 'list').get(['team', ''])
+  expectTypeOf(row?.key[1]).toEqualTypeOf<string | number | boolean | undefined>()
+  for (const field of Object.keys(Member.indexes))
+    for (const nick of ['', null, undefined, 0, false, 'ada']) {
+      const isEmpty = nick === '' || nick === null || nick === undefined
+      const calls = ['a', 'b'].map((name) => mesh.actor(Member, `${name} ${field} ${nick}`).set(field, nick))
+      expect(await sorted(calls)).toEqual([isEmpty ? 'ok' : 'TAKEN', 'ok'])
+    }
+  expect(await mesh.node.index(Member, 'list').count()).toBe(3)
 })
 
 test('[intents-before-rows], [lowest-name-goes-first]: exactly one of many rivals wins, and sign-ups share their rounds', async () => {

@@ -15,7 +15,7 @@ import type {
 import { checkNames } from '../../api/option-names.ts'
 import type { Watch } from '../../api/watch.ts'
 import { MOST_ROWS, type Selection } from '../messages/query-requests.ts'
-import { BEYOND, END, partsOf, sortable } from '../type/index-keys.ts'
+import { BEYOND, END, type PartType, partsOf, sortable, spanOf, typeOfPart } from '../type/index-keys.ts'
 import type { ActorTypes } from '../type/known-types.ts'
 import { refuseReserved } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
@@ -101,7 +101,27 @@ function rangeOf(range: IndexRange, known: object): Selection {
   if (gt !== undefined) from = later(from, bound(gt) + BEYOND)
   if (lt !== undefined) to = bound(lt)
   if (lte !== undefined) to = earlier(to, bound(lte) + BEYOND)
-  return { prefix, from, to, reverse: false, limit: 0 }
+  // All numbers sort before all dates. But who asks for what is older than a date does not mean all rows with a number.
+  const types = typesOf({ gt, gte, lt, lte })
+  if (types[0] !== undefined) {
+    from = later(from, prefix + spanOf(types[0]).from)
+    to = earlier(to, prefix + spanOf(types[0]).to)
+  }
+  return { prefix, from, to, ...(types.length > 1 && { types }), reverse: false, limit: 0 }
+}
+
+/** The types that the bounds demand of the parts after the prefix. */
+function typesOf(bounds: Readonly<Record<string, unknown>>): readonly PartType[] {
+  const demands: { readonly type: PartType; readonly by: string }[] = []
+  for (const [by, bound] of Object.entries(bounds))
+    for (const [at, type] of (bound === undefined ? [] : partsOf(bound)).map(typeOfPart).entries()) {
+      demands[at] ??= { type, by }
+      if (demands[at].type !== type)
+        throw new BadInputError(
+          `the bound ${demands[at].by} has a ${demands[at].type} where ${by} has a ${type}, so no row can match both. Give both the type of the key`,
+        )
+    }
+  return demands.map(({ type }) => type)
 }
 
 function pageOf(query: IndexQuery): Selection {

@@ -11,11 +11,13 @@ import {
   optional,
   text,
   tuple,
+  where,
 } from '../../../checkpoint/shapes.ts'
 import type { ActorKey, BootId, LogKey } from '../../../mesh/ids.ts'
 import type { IndexStatus } from '../../api/indexes.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 import { log, name, singleActor } from '../../driver/registry-shapes.ts'
+import { isPartType, type PartType } from '../type/index-keys.ts'
 
 /** A writer holds a {@link TAIL} with `after` for at most this long. So a reader soon notices that it is cut off. */
 export const TAIL_WAIT_MS = 3000
@@ -121,6 +123,8 @@ export interface Selection {
   readonly prefix: string
   readonly from: string
   readonly to: string
+  /** Only for bounds with several parts: of the rows in between, those count whose parts after `prefix` have these types. */
+  readonly types?: readonly PartType[] | undefined
   readonly reverse: boolean
   /** 0: the rows are counted. */
   readonly limit: number
@@ -160,7 +164,14 @@ export const QUERY = requestType(
     index: name,
     keys: optional(keys),
     selection: optional(
-      object<Selection>({ prefix: bound, from: bound, to: bound, reverse: flag, limit: count }),
+      object<Selection>({
+        prefix: bound,
+        from: bound,
+        to: bound,
+        types: optional(list(where<PartType>(isPartType, 'a type'))),
+        reverse: flag,
+        limit: count,
+      }),
     ),
     watch: optional(object<NonNullable<QueryRequest['watch']>>({ id: name, seen: name })),
   }),

@@ -17,6 +17,7 @@ import { BEYOND, END, sortable } from '../type/index-keys.ts'
 import type { IndexInfo } from '../type/indexes.ts'
 import type { Cursor } from './cursor.ts'
 import type { ActorRows } from './present-classes.ts'
+import { countSelected, selectedRows } from './selected-rows.ts'
 
 /** Rows that are deleted in one write. */
 const SWEEP_ROWS = 512
@@ -124,10 +125,10 @@ export class IndexTable {
     )
   }
 
-  async page({ n }: StoredIndex, { from, to, limit, reverse }: Selection): Promise<IndexPage> {
+  async page({ n }: StoredIndex, selection: Selection): Promise<IndexPage> {
+    const { limit } = selection
     const start = `${n} r`
-    const found =
-      from < to ? await this.#use((table) => table.range(start + from, start + to, limit + 1, reverse)) : []
+    const found = await this.#use((table) => selectedRows(table, start, selection, limit + 1))
     const rows = found.slice(0, limit).map(([, bytes]): IndexRow => {
       const [name, key, value] = decodeUser(bytes, this.#makeRef) as [string, IndexKey, unknown]
       return { name, key, value }
@@ -136,9 +137,9 @@ export class IndexTable {
     return { rows, next: last && Buffer.from(encode(last)).toString('base64url') }
   }
 
-  async count({ n, rows }: StoredIndex, { from, to }: Selection): Promise<number> {
-    if (from === '' && to === BEYOND) return rows
-    return from < to ? this.#use((table) => table.count(`${n} r${from}`, `${n} r${to}`)) : 0
+  async count({ n, rows }: StoredIndex, selection: Selection): Promise<number> {
+    if (selection.from === '' && selection.to === BEYOND) return rows
+    return this.#use((table) => countSelected(table, `${n} r`, selection))
   }
 
   /** The first names with exactly that sortable key. */

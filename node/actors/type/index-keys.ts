@@ -25,6 +25,31 @@ export function sortable(key: unknown, what: string): string {
   return text
 }
 
+/** For each type of part: the texts between which its values sort, and the pattern of one value. */
+const PART_TYPES = {
+  null: { from: 'a', to: 'b', pattern: 'a' },
+  boolean: { from: 'b', to: 'd', pattern: '[bc]' },
+  number: { from: 'd', to: 'e', pattern: 'd.{16}' },
+  date: { from: 'e', to: 'f', pattern: 'e.{16}' },
+  text: { from: 'f', to: 'g', pattern: `f[^${END}]*${END}` },
+}
+
+export type PartType = keyof typeof PART_TYPES
+export const isPartType = (name: unknown): name is PartType =>
+  typeof name === 'string' && Object.hasOwn(PART_TYPES, name)
+
+/** For a part that can be ordered. */
+export function typeOfPart(part: unknown): PartType {
+  const text = sortablePart(part, 'a key')
+  return (Object.keys(PART_TYPES) as PartType[]).find((type) => text < PART_TYPES[type].to)!
+}
+
+export const spanOf = (type: PartType): { readonly from: string; readonly to: string } => PART_TYPES[type]
+
+/** Matches the sortable texts whose first parts have these types. */
+export const patternOf = (parts: readonly PartType[]): RegExp =>
+  new RegExp(`^${parts.map((type) => PART_TYPES[type].pattern).join('')}`)
+
 function sortablePart(part: unknown, what: string): string {
   if (part === null) return 'a'
   if (typeof part === 'boolean') return part ? 'c' : 'b'

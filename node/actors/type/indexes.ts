@@ -8,7 +8,7 @@ import type { ActorClass } from '../../api/actor.ts'
 import { BadInputError } from '../../api/errors.ts'
 import type { Index, IndexEntry, IndexKey } from '../../api/indexes.ts'
 import { checkNames } from '../../api/option-names.ts'
-import { sortable } from './index-keys.ts'
+import { partsOf, sortable } from './index-keys.ts'
 
 /** A change rewrites them in one step. */
 const MOST_ENTRIES = 1000
@@ -51,6 +51,7 @@ export function entriesOf({ of, title, isUnique }: IndexInfo, state: object, nam
         throw new Error(`it returned ${kindOf(entry)}. Return { key, value }, a list of those, or false`)
       checkNames(entry, { key: true, value: true }, 'its entry')
       const { key, value } = entry
+      if (isUnique && partsOf(key).some(isEmpty)) continue
       if (checkUser(value, 'value') > VALUE_BYTES)
         throw new Error(`its value has more than ${VALUE_BYTES} bytes. Keep only what a list shows`)
       if (entries.set(sortable(key, 'its key'), [key, value]).size > MOST_ENTRIES)
@@ -61,6 +62,9 @@ export function entriesOf({ of, title, isUnique }: IndexInfo, state: object, nam
   }
   return entries
 }
+
+/** Like NULL in SQL, it equals nothing. So any number of a team's members can be without a nickname. */
+const isEmpty = (part: unknown): boolean => part === undefined || part === null || part === ''
 
 const isEntry = (value: unknown): value is IndexEntry =>
   typeof value === 'object' && value !== null && 'key' in value
@@ -75,6 +79,7 @@ function listOf(made: unknown, isUnique: boolean): readonly unknown[] {
     throw new Error('it is asynchronous. Compute the entries at once, from the state alone')
   }
   const list: readonly unknown[] = Array.isArray(made) ? made : [made]
-  const isKey = isUnique && (typeof made === 'number' || made) && list.length > 0 && !list.some(isEntry)
+  // Nothing but `false` is what `&&` leaves of a key, or of entries.
+  const isKey = isUnique && !list.some(isEntry) && !list.every((part) => part === false)
   return isKey ? [{ key: made }] : list
 }

@@ -117,7 +117,7 @@ export const expose: Expose = (type, options) => ({ ...options, type }) as never
 export type ExposedActors = Readonly<Record<string, Exposed>>
 
 /** The rows that a user gets. `prefix: []` stands for all rows. */
-export interface ListRange<Key = IndexKey> extends IndexRange<Key> {
+export type ListRange<Key = IndexKey> = IndexRange<Key> & {
   readonly prefix: KeyPrefix<Key>
   /** The highest key first. */
   readonly reverse?: boolean | undefined
