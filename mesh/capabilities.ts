@@ -34,6 +34,27 @@ export interface KnownType extends TypeEntry {
   readonly forgottenAt?: number
   /** Rises when records are lost, or dropped without tombstones. */
   readonly resets?: number
+  /** The latest pass over its states. */
+  readonly migration?: Migration
+  /** An operator wants its states in this older version. */
+  readonly downgradeTo?: number
+}
+
+/** A pass that brings all states of a type to the shape of its class (registry/migrations.ts). */
+export interface Migration {
+  /** A hash of that shape. Another one needs a new pass. */
+  readonly goal: string
+  readonly version: number
+  /** A hash of the boots that have run it. Others may have a repaired class. */
+  readonly hosts: string
+  /** Where it goes on, as a cursor of the change feed. Left out when it has ended. */
+  readonly cursor?: string
+  readonly progress: number
+  readonly read: number
+  readonly converted: number
+  readonly failed: number
+  /** How many of those that have failed had a notice when it ended. */
+  readonly listed: number
 }
 
 /** Describes one peer's class. */
@@ -44,7 +65,7 @@ export interface Capability extends TypeEntry {
   readonly methods: readonly string[]
   /** The methods that create the actor if it does not exist. */
   readonly creates: readonly string[]
-  /** A hash of the definition of each index, by name. Left out if it has none. */
+  /** The definition of each index, by name, such as `2 unique`. Left out if it has none. */
   readonly indexes?: Readonly<Record<string, string>>
 }
 

@@ -51,7 +51,7 @@ import {
   wakeTimeOf,
 } from './records.ts'
 import type { MakeRef } from './reference.ts'
-import type { StoredState } from './replay.ts'
+import type { Stored, StoredState } from './replay.ts'
 import { inSlices, type Sliced } from './slices.ts'
 import { StateCopies, type StateCopy } from './state-copies.ts'
 import { TaskQueue, type TaskQueueChange } from './task-queue.ts'
@@ -192,7 +192,6 @@ export class ActorLog implements RecordSource {
   unrecorded: CallTable | undefined
   /** Undefined until it is needed: most actors never get a call with a key. */
   keys: KeyTable | undefined
-  readonly init: Uint8Array | undefined
   /** Set when the actor is passivated, and cleared when it wakes or changes [record-says-when-due]. */
   wakeAt: number | undefined
   /** For a tombstone: when the actor ended. */
@@ -223,6 +222,7 @@ export class ActorLog implements RecordSource {
   readonly #copies: StateCopies
   #version: number
   #fields: readonly string[]
+  #init: Uint8Array | undefined
   #sequence: number
   #changed: number
   #durable: number
@@ -278,7 +278,7 @@ export class ActorLog implements RecordSource {
     this.taskQueue = taskQueue ?? new TaskQueue()
     this.unrecorded = unrecorded
     this.keys = keys
-    this.init = init
+    this.#init = init
     this.#absence = absence
     this.endedAt = endedAt
     this.#changedAt = changedAt
@@ -328,6 +328,9 @@ export class ActorLog implements RecordSource {
   }
   get fields(): readonly string[] {
     return this.#fields
+  }
+  get init(): Uint8Array | undefined {
+    return this.#init
   }
   get sequence(): number {
     return this.#sequence
@@ -457,14 +460,15 @@ export class ActorLog implements RecordSource {
 
   /**
    * Replaces the state by its migrated form, in a record of its own. That contains everything, unless `patches` lead to the
-   * new state within its version.
+   * new state within its version, and with the same arguments.
    */
-  migrate({ state, version, fields }: StoredState, patches?: Uint8Array): void {
+  migrate({ state, version, fields, init }: Stored, patches?: Uint8Array): void {
     const sequence = this.#sequence + 1
     this.#fields = fields
     this.wakeAt = undefined
     if (this.#absence === undefined) this.#changedAt = sequence
     this.#version = version
+    this.#init = init
     if (patches === undefined || this.isSmall) {
       this.#copies.replace(state)
       this.#push({ sequence, kind: 'snapshot' })

@@ -35,7 +35,13 @@ export interface StoredState {
   readonly fields: readonly string[]
 }
 
-export interface Replayed extends StoredState, Pick<Tags, 'absence' | 'endedAt' | 'changedAt'> {
+/** All that a release can change when it converts a state. */
+export interface Stored extends StoredState {
+  /** The encoded arguments of its constructor, if it has any. */
+  readonly init?: Uint8Array | undefined
+}
+
+export interface Replayed extends Stored, Pick<Tags, 'absence' | 'endedAt' | 'changedAt'> {
   readonly calls: CallTable
   readonly taskQueue: TaskQueue
   /** Undefined if it has no idempotency keys or sessions. */
@@ -45,8 +51,6 @@ export interface Replayed extends StoredState, Pick<Tags, 'absence' | 'endedAt' 
   /** Sequence of the last record. */
   readonly sequence: number
   readonly kind: RecordKind
-  /** The encoded arguments of its constructor, if it has any. */
-  readonly init?: Uint8Array | undefined
   /** That of the last record; see {@link Tags.wakeAt}. */
   readonly wakeAt?: number | undefined
   /** The last record is known to hold a call's change, so the actor had started [proven-start-skips-check]. */

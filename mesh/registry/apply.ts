@@ -30,6 +30,7 @@ import { leaving, left, remove, stopping } from './departures.ts'
 import { ended } from './ended-senders.ts'
 import { compacted, copied, erasable, erase, inspected, lend, purged } from './erasure.ts'
 import { dropKey, useKey, whyKeysAreWrong } from './keys.ts'
+import { downgrade, passed } from './migrations.ts'
 import { movedIn, needsOwner } from './owners.ts'
 import { refusalOf } from './permissions.ts'
 import { tried, trying } from './poison-checks.ts'
@@ -162,6 +163,10 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
       return released(table, command)
     case 'migrating':
       return migrating(table, command)
+    case 'passed':
+      return passed(table, command)
+    case 'downgrade':
+      return downgrade(table, command)
     case 'steady':
       return steady(table, command)
     case 'notice':
@@ -232,7 +237,7 @@ function admit(
   const leavingStill = known?.boot === entry.boot && known.leaving
   table.peers.set(entry.peer, { ...entry, leaving: leavingStill, ...(known?.removed && { removed: true }) })
   table.boots.set(entry.boot, { ...own, boot: entry.boot, store: entry.store, status: 'live' })
-  followClasses(table)
+  followClasses(table, table.peers.get(entry.peer))
   raiseCopies(table) // A replica may have got its role back before any term began without it.
   return done
 }

@@ -46,6 +46,8 @@ export const COMMAND_ROLES: Readonly<Record<Command['kind'], Role | 'head' | 'pr
   move: 'host',
   released: 'host',
   migrating: 'host',
+  passed: 'host',
+  downgrade: 'host',
   steady: 'host',
   notice: 'host',
   trying: 'host',

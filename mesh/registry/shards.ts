@@ -22,6 +22,7 @@ import {
   typeOfActor,
 } from '../ids.ts'
 import { erasable } from './erasure.ts'
+import { followVersions, shardsOfType } from './migrations.ts'
 import { canMoveIn, movedIn } from './owners.ts'
 import type { RegistryTable } from './state.ts'
 import type { Command, CommandResult, PeerEntry, RegistryState, ShardEntry, ShardOptions } from './types.ts'
@@ -41,9 +42,6 @@ const canonical = (value: unknown): string =>
       ? Object.entries(part).sort(([a], [b]) => compareIds(a, b))
       : part,
   )
-
-const shardsOfType = ({ shards }: RegistryState, type: string): readonly ShardEntry[] =>
-  [...shards.values()].filter(({ key }) => typeOfActor(key) === type)
 
 /** Why a peer with these classes cannot be admitted; undefined if it can ([shard-never-changes]). */
 export function whyClassesConflict(
@@ -66,7 +64,8 @@ function fitsLayout(
 }
 
 /** Declares the types of the live hosts, and applies [options-follow-class]. Call it when those hosts have changed. */
-export function followClasses(table: RegistryTable): void {
+export function followClasses(table: RegistryTable, arrived?: PeerEntry): void {
+  followVersions(table, arrived)
   const { types } = table.shards
   const hosts = [...table.peers.values()].filter(
     ({ canHost, boot }) => canHost && table.boots.get(boot)?.status === 'live',

@@ -1,7 +1,7 @@
 // The registry: the mesh's own replicated table of peers, boots, journals and shards, and the commands that change
 // it. `apply` (apply.ts) is the only code that changes a RegistryState, and it is a pure function of state and command.
 
-import type { Capabilities, ClassOptions, KnownType } from '../capabilities.ts'
+import type { Capabilities, ClassOptions, KnownType, Migration } from '../capabilities.ts'
 import type { ActorKey, BootId, LogKey, PeerId, StoreId } from '../ids.ts'
 import type { JournalClass, Replica } from '../log-types.ts'
 import type { Occupancy } from '../placement/occupancy.ts'
@@ -159,7 +159,8 @@ export type Tally = readonly [epoch: number, created: number, deleted: number]
 /** What every peer shows about an actor, also while it is passivated. */
 export interface Notice {
   readonly actor: ActorKey
-  readonly status: 'running' | 'failing' | 'halted' | 'stopped'
+  /** `unfit`: its state cannot be converted. Unlike `failing`, that stays when its shard moves. */
+  readonly status: 'running' | 'failing' | 'unfit' | 'halted' | 'stopped'
   readonly text: string
 }
 
@@ -504,6 +505,10 @@ export type Command =
       readonly version: number
       readonly shards: readonly ShardEpoch[]
     }
+  /** How far the pass over the states of a type has come. */
+  | { readonly kind: 'passed'; readonly type: string; readonly migration: Migration }
+  /** The states of a type are to get that older version. Without `to`, they follow its class again. */
+  | { readonly kind: 'downgrade'; readonly type: string; readonly to?: number }
   /** These shards have run for a while, so earlier crashes no longer count. */
   | { readonly kind: 'steady'; readonly boot: BootId; readonly shards: readonly ShardEpoch[] }
   /** Replaces the notices of these actors. An empty text removes one. */

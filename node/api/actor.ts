@@ -3,6 +3,7 @@
 // and references depend on each other, so both are here.
 
 import { fileURLToPath } from 'node:url'
+import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { PACKAGE_ROOT } from '../entries.ts'
 import type { ActorOptions } from './actor-options.ts'
 import type { CallOptions } from './call-options.ts'
@@ -218,18 +219,21 @@ export interface ActorClass<A extends AnyActor = AnyActor> {
   readonly version?: number
   /**
    * Converts a state of an older version into this one. It gets a copy, which it may change, and returns the new state,
-   * not a promise. The new state is durable before the actor answers anything. While this method is missing or throws,
-   * the actor waits with its old state, and `ref.status()` says why.
+   * not a promise. `args` are the stored arguments of the constructor: what is in that list afterwards is stored in their place.
+   *
+   * The mesh converts every state once, in the background or before its next call. While this method is missing or throws,
+   * that one actor waits with its old state, and `mesh migrate` says why.
    */
   // biome-ignore lint/suspicious/noExplicitAny: it was a state of whatever the class was then
-  migrate?(state: any, fromVersion: number): object
-  /**
-   * The reverse of `migrate`: converts a state into the older version `toVersion`. It runs when an actor leaves its
-   * peer and only peers with an older class are left. It gets a copy and returns the older state, not a promise.
-   * Without this method, the actor waits for a peer with the newer class.
-   */
+  migrate?(state: any, fromVersion: number, args: any[]): object
+  /** The reverse of `migrate`, for a rollback: `mesh migrate <type> --to <version>` runs it on every state. */
   // biome-ignore lint/suspicious/noExplicitAny: as above
-  downgrade?(state: any, toVersion: number): object
+  downgrade?(state: any, toVersion: number, args: any[]): object
+  /**
+   * A synchronous [Standard Schema](https://standardschema.dev) of the state, as from zod. A migration whose result it refuses
+   * has failed, and `mesh check` tries it on every state. Calls are not checked.
+   */
+  readonly schema?: StandardSchemaV1
   readonly name: string
 }
 

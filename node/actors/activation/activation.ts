@@ -11,7 +11,7 @@ import { MeshUnavailableError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { killedForGood } from '../call/call-errors.ts'
 import { besideCalls } from '../call/scope.ts'
-import { downgradeState } from '../execute/migration.ts'
+import { inOlderVersion } from '../execute/migration.ts'
 import { type Answer, type CallFrame, errorAnswer, type Reply } from '../messages/frames.ts'
 import { deliverLastSends } from '../task-queue/last-sends.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
@@ -572,7 +572,7 @@ export class Activation {
       await this.log.loadIfReadable()
       const log = this.log.living
       if (log?.version === info.version)
-        besideCalls(() => downgradeState(info, log, version, services.makeRef))
+        log.migrate(besideCalls(() => inOlderVersion(info, log, version, services.makeRef)))
     } catch (error) {
       services.warn(
         this.entry,

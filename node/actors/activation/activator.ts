@@ -288,7 +288,7 @@ export class Activator {
     signal.throwIfAborted()
     if (current === log) return
     const patch = current.version === log.version && additions(log.state as Fields, current.state as Fields)
-    log.migrate(current, patch ? encode(patch) : undefined)
+    log.migrate({ ...current, init: log.init }, patch ? encode(patch) : undefined)
   }
 
   /** Runs onActivate. A new actor's first record is written before the hook's first outgoing call. */

@@ -118,7 +118,7 @@ function replace(job: Job, { log, services }: Parts, replacement: Replacement, p
   const target = log.living ?? log.begin(log.fresh(log.nextEntry(), { ...stored, init }, patches.length))
   // Only a snapshot has a version and fields. It is written together with the call, as one record.
   const isAlike = stored.version === target.version && isDeepStrictEqual(stored.fields, target.fields)
-  if (!isAlike) target.migrate(stored)
+  if (!isAlike) target.migrate({ ...stored, init: target.init })
   if (target.absence === 'provisional') target.create()
   const changes = [
     ...withAlarms(target.taskQueue, replacement),

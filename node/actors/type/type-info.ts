@@ -210,7 +210,7 @@ function hasOwnState(name: string, methods: ReadonlySet<string>, { reads }: Acto
   return true
 }
 
-function versionOf(name: string, { version = 0, migrate, downgrade }: ActorClass): number {
+function versionOf(name: string, { version = 0, migrate, downgrade, schema }: ActorClass): number {
   if (!Number.isSafeInteger(version) || version < 0)
     throw new BadInputError(`${name}.version is ${version}, but must be a whole number of at least 0`)
   if (migrate !== undefined && typeof migrate !== 'function')
@@ -218,6 +218,10 @@ function versionOf(name: string, { version = 0, migrate, downgrade }: ActorClass
   if (downgrade !== undefined && (typeof downgrade !== 'function' || version === 0))
     throw new BadInputError(
       `${name}.downgrade has to be a function, and needs a static version above 0: static downgrade(state, toVersion) { … }`,
+    )
+  if (schema !== undefined && typeof schema?.['~standard']?.validate !== 'function')
+    throw new BadInputError(
+      `${name}.schema is no Standard Schema. Give it one for the state, such as z.object({ … }) of zod, or rename it`,
     )
   if (migrate !== undefined && version === 0)
     throw new BadInputError(

@@ -22,7 +22,7 @@ import {
   variants,
   WrongShape,
 } from '../../../checkpoint/shapes.ts'
-import type { Capability, KeptHistory } from '../../../mesh/capabilities.ts'
+import type { Capability, KeptHistory, Migration } from '../../../mesh/capabilities.ts'
 import type { StoreId } from '../../../mesh/ids.ts'
 import { ANCESTORS_PER_PAGE, MAX_AUTHORS, NAMED_ANCESTORS } from '../../../mesh/lineage.ts'
 import type {
@@ -269,6 +269,21 @@ export const commands: Variants<Command, 'kind'> = {
     ),
   },
   migrating: { boot, version: count, shards },
+  passed: {
+    type: name,
+    migration: object<Migration>({
+      goal: name,
+      version: count,
+      hosts: name,
+      cursor: optional(text(65_536)),
+      progress: amount(1),
+      read: count,
+      converted: count,
+      failed: count,
+      listed: count,
+    }),
+  },
+  downgrade: { type: name, to: optional(count) },
   steady: { boot, shards },
   notice: {
     boot,
@@ -276,7 +291,7 @@ export const commands: Variants<Command, 'kind'> = {
       object<Extract<Command, { kind: 'notice' }>['notices'][number]>({
         actor: singleActor,
         epoch: count,
-        status: oneOf('running', 'failing', 'halted', 'stopped'),
+        status: oneOf('running', 'failing', 'unfit', 'halted', 'stopped'),
         text: text(4096),
       }),
       MANY,

@@ -1,0 +1,145 @@
+// What the registry knows of migrations (ADR 0070): for each type, how far the pass over its states has come, and whether
+// an operator has asked for an older version. node/actors/query/migrator.ts makes the pass.
+
+import { type Migration, versionAt } from '../capabilities.ts'
+import { type ActorKey, peerOfBoot, typeOfActor } from '../ids.ts'
+import type { RegistryTable } from './state.ts'
+import type { Command, CommandResult, PeerEntry, RegistryState, ShardEntry } from './types.ts'
+
+const done: CommandResult = { ok: true }
+const unknown: CommandResult = { ok: false, why: 'unknown-type', detail: 'no host has had its class' }
+
+export function passed(
+  table: RegistryTable,
+  { type, migration }: Command & { kind: 'passed' },
+): CommandResult {
+  const known = table.shards.types.get(type)
+  if (known !== undefined) table.shards.types.set(type, { ...known, migration })
+  return known ? done : unknown
+}
+
+export function downgrade(
+  table: RegistryTable,
+  { type, to }: Command & { kind: 'downgrade' },
+): CommandResult {
+  const known = table.shards.types.get(type)
+  if (known === undefined || known.downgradeTo === to) return known ? done : unknown
+  const { migration: _, downgradeTo: __, ...rest } = known
+  table.shards.types.set(type, to === undefined ? rest : { ...rest, downgradeTo: to })
+  return done
+}
+
+/** A host with an older class can write old states again. With the last newer host, a downgrade is over. */
+export function followVersions(table: RegistryTable, arrived?: PeerEntry): void {
+  for (const [type, { migration, downgradeTo, ...rest }] of table.shards.types) {
+    const isOlder =
+      arrived?.canHost && arrived.types.includes(type) && versionAt(arrived, type) < (migration?.version ?? 0)
+    const isOver =
+      downgradeTo !== undefined &&
+      isDowngraded(table, type, downgradeTo) &&
+      isRolledBack(table, type, downgradeTo)
+    if (isOver || (isOlder && downgradeTo === undefined)) table.shards.types.set(type, rest)
+  }
+}
+
+function isRolledBack(state: RegistryState, type: string, to: number): boolean {
+  const hosts = liveHostsOf(state, type)
+  return hosts.length > 0 && hosts.every((host) => versionAt(host, type) <= to)
+}
+
+export const shardsOfType = ({ shards }: RegistryState, type: string): readonly ShardEntry[] =>
+  [...shards.values()].filter(({ key }) => typeOfActor(key) === type)
+
+export const liveHostsOf = ({ peers, boots }: RegistryState, type: string): readonly PeerEntry[] =>
+  [...peers.values()].filter(
+    ({ canHost, types, boot }) => canHost && types.includes(type) && boots.get(boot)?.status === 'live',
+  )
+
+/** The hosts with shards of the type, in the order of their IDs. */
+export function ownersOf(state: RegistryState, type: string): readonly PeerEntry[] {
+  const peers = new Set(shardsOfType(state, type).flatMap(({ owner }) => (owner ? peerOfBoot(owner) : [])))
+  return [...peers].sort().flatMap((peer) => state.peers.get(peer) ?? [])
+}
+
+/** Undefined while the classes of the owners have different versions, or there is no owner. */
+export function agreedVersion(owners: readonly PeerEntry[], type: string): number | undefined {
+  const versions = new Set(owners.map((owner) => versionAt(owner, type)))
+  return versions.size === 1 ? [...versions][0] : undefined
+}
+
+/** Whether a class of that version can own every shard of the type. */
+export const isDowngraded = (state: RegistryState, type: string, to: number): boolean =>
+  shardsOfType(state, type).every(({ version = 0 }) => version <= to)
+
+export const hasEnded = (migration: Migration | undefined): migration is Migration =>
+  migration !== undefined && migration.cursor === undefined
+
+/** A few odd states are no reason to stop a roll-out, but more than a tenth is. */
+export const failsBroadly = (failed: number, tried: number): boolean => failed >= 2 && failed > tried / 10
+
+/** The actors whose states could not be converted, as far as their shards have room to name them. */
+export const unfitActors = (
+  state: RegistryState,
+  type: string,
+): readonly { actor: ActorKey; why: string }[] =>
+  state.shards
+    .unusual()
+    .flatMap(({ key, notices = [] }) => (typeOfActor(key) === type ? notices : []))
+    .flatMap(({ actor, status, text }) => (status === 'unfit' ? { actor, why: text } : []))
+
+/** How far the states of a type have been brought to the shape of its class. */
+export interface MigrationStatus {
+  readonly type: string
+  /** The version that the states are to have. */
+  readonly version: number
+  /** True if that is an older one, which `mesh migrate --to` has asked for. */
+  readonly isDowngrade: boolean
+  /**
+   * `waiting`: hosts with an older class still have actors of the type. `done`: every state has that version and all fields.
+   * `failed`: all have been tried, and some could not be converted.
+   */
+  readonly phase: 'waiting' | 'running' | 'done' | 'failed'
+  /** About how much of the logs was read, from 0 to 1. */
+  readonly progress: number
+  /** The states that the pass has looked at, those that it has changed, and those that it could not. */
+  readonly read: number
+  readonly converted: number
+  readonly failed: number
+  /** The latter with their reasons: up to 16 of each shard. */
+  readonly unfit: readonly { readonly actor: string; readonly why: string }[]
+}
+
+/** Undefined for a type without shards, or without a running host. A release that only adds fields shows once its pass has begun. */
+export function migrationOf(state: RegistryState, type: string): MigrationStatus | undefined {
+  const { migration: last, downgradeTo } = state.shards.types.get(type) ?? {}
+  const owners = ownersOf(state, type)
+  if (owners.length === 0) return undefined
+  const isDowngrade = downgradeTo !== undefined
+  const version = downgradeTo ?? Math.max(...owners.map((owner) => versionAt(owner, type)))
+  const migration = last?.version === version ? last : undefined
+  const { progress = 0, read = 0, converted = 0, failed: counted = 0 } = migration ?? {}
+  const unfit = unfitActors(state, type)
+  const failed = Math.max(counted, unfit.length)
+  const isEmpty = shardsOfType(state, type).every(({ census, vacancy }) => census?.count === 0 || vacancy)
+  const isOver = isDowngrade ? isDowngraded(state, type, version) : hasEnded(migration) || isEmpty
+  let phase: MigrationStatus['phase'] = 'running'
+  if (!isDowngrade && agreedVersion(owners, type) === undefined) phase = 'waiting'
+  else if (isOver) phase = failed > 0 ? 'failed' : 'done'
+  return {
+    type,
+    version,
+    isDowngrade,
+    phase,
+    progress: isOver ? 1 : progress,
+    read,
+    converted,
+    failed,
+    unfit,
+  }
+}
+
+/** For the app's types. The names of the mesh's own begin with `mesh:`. */
+export const migrationsIn = (state: RegistryState): readonly MigrationStatus[] =>
+  [...state.shards.types.keys()].flatMap((type) =>
+    type.startsWith('mesh:') ? [] : (migrationOf(state, type) ?? []),
+  )
