@@ -15,6 +15,9 @@ class Post extends Actor<Record<string, unknown>> {
   set(field: string, value: unknown): void {
     this.state[field] = value
   }
+  replace(state: Record<string, unknown>): void {
+    this.state = state
+  }
   unset(field: string): void {
     delete this.state[field]
   }
@@ -31,6 +34,9 @@ class LocalPost extends LikedPost {
 }
 class IsolatedPost extends LikedPost {
   static override readonly options: ActorOptions = { ...KEPT, isolation: { worker: import.meta.url } }
+}
+class IsolatedOlderPost extends Post {
+  static override readonly options: ActorOptions = IsolatedPost.options
 }
 class MigratedPost extends LikedPost {
   static readonly version = 1
@@ -54,8 +60,8 @@ class OwnPost extends Actor {
 }
 
 /** Record 2 of post `a` is from before the release. */
-async function released(type: ActorClass) {
-  const types: ActorClass[] = [Post, WideLedger]
+async function released(type: ActorClass, before: ActorClass = Post) {
+  const types: ActorClass[] = [before, WideLedger]
   const at = await meshOf(3, { types: () => types })
   const from = at.ids[0]!
   await at.call(from, 'a', 'set', 'title', 'old')
@@ -74,6 +80,15 @@ test.each(
   const ref = runtime.ref('Ledger', 'a')
   await at.mesh.await(ref.rewind({ record: 2 }))
   expect(await at.call(from, 'a', 'all')).toEqual(whole)
+})
+
+test('[keep-unknown-fields] a worker keeps them, too, and a rewind replaces them', async () => {
+  const { at, from, runtime } = await released(IsolatedOlderPost, LikedPost)
+  await at.call(from, 'a', 'set', 'likes', 3)
+  await at.call(from, 'a', 'replace', { title: 'new' })
+  expect(await at.call(from, 'a', 'all')).toEqual({ title: 'new', likes: 3 })
+  await at.mesh.await(runtime.ref('Ledger', 'a').rewind({ record: 2 }))
+  expect(await at.call(from, 'a', 'all')).toEqual({ title: 'old', likes: 0 })
 })
 
 test('a field that a method has deleted or emptied stays so after a start and a restore', async () => {

@@ -31,7 +31,7 @@ export interface StoredState {
   readonly state: object
   /** Version of the class that the state belongs to. */
   readonly version: number
-  /** JSON pointers to the fields whose initial values it has been given. */
+  /** JSON pointers to the fields whose initial values it has been given. A mark before one says that its class lacks it. */
   readonly fields: readonly string[]
 }
 

@@ -1,7 +1,7 @@
 // A release with new fields is rolled out, taken back, and rolled out again.
 
 import { expect, onTestFinished, test } from 'vitest'
-import { Actor, type ActorClass } from '../../node/index.ts'
+import { Actor, type ActorClass, type Workflow } from '../../node/index.ts'
 import { createTestMesh } from './index.ts'
 
 interface Cart {
@@ -44,6 +44,45 @@ const own = (initial: () => object, load: (stored: Cart) => object = (stored) =>
 
 const picked = ({ items, tax: { rate } }: Cart): Cart => ({ items, tax: { rate } })
 
+/** The older class, with another way to change its state. */
+const doing = (change: (actor: { state: Cart }) => void) =>
+  class extends Actor<Cart> {
+    override state = older()
+    put(): void {
+      change(this)
+    }
+    all(): object {
+      return this.state
+    }
+  }
+
+const inFlow = (how: 'turn' | 'update', change: (actor: { state: Cart }) => void) =>
+  class extends doing(change) {
+    override put(): void {
+      this.workflows.start('put', this._put)
+    }
+    async _put(flow: Workflow): Promise<void> {
+      if (how === 'turn') await flow.turn('put', () => change(this))
+      else await flow.step('put', ({ update }) => update(() => change(this)))
+    }
+  }
+
+function reset(actor: { state: Cart }): void {
+  actor.state = older()
+}
+
+function deleteAndReset(actor: { state: Cart }): void {
+  delete actor.state.total
+  delete actor.state.tax.sum
+  actor.state = { tax: { rate: 7 }, items: 0 }
+}
+
+class Resetting extends doing(reset) {
+  override onActivate(): void {
+    this.put()
+  }
+}
+
 class Versioned extends plain(newer) {
   static readonly version = 1
   static readonly migrate = picked
@@ -59,19 +98,64 @@ async function after(
   for (const [Cart, state] of releases) {
     await mesh.restart(0, { actors: { Cart } })
     if (state !== undefined) await mesh.node.call('Cart', 'a', 'put', [state])
+    await mesh.advance('1 second') // for workflows
     read = await mesh.node.call('Cart', 'a', 'all', [])
   }
   return read
 }
 
+const kept: Cart = { ...used, items: 0 }
+
 test.each([
   ['only reads', plain(older), undefined, plain(newer), used],
-  ['replaces the state', plain(older), older(), plain(newer), newer()],
+  ['replaces the state', plain(older), older(), plain(newer), kept],
+  ['replaces it in another order', plain(older), { tax: { rate: 7 }, items: 0 }, plain(newer), kept],
+  ['replaces it in a hook', Resetting, undefined, plain(newer), kept],
+  ['replaces it in a turn', inFlow('turn', reset), {}, plain(newer), kept],
+  ['replaces it in an update', inFlow('update', reset), {}, plain(newer), kept],
+  [
+    'replaces an inner object',
+    doing(({ state }) => void Object.assign(state, older())),
+    {},
+    plain(newer),
+    kept,
+  ],
   ['loads its own fields, and reads', own(older, picked), undefined, own(newer), used],
-  ['loads its own fields, and writes', own(older, picked), older(), own(newer), { ...used, items: 0 }],
-  ['loads all, and replaces it', own(older), older(), own(newer), newer()],
-])('out, back and out again, where the older class %s', async (_how, Old, put, New, wanted) => {
-  expect(await after([Old, older()], [New, used], [Old, put], [New])).toStrictEqual(wanted)
+  ['loads its own fields, and writes', own(older, picked), older(), own(newer), kept],
+  ['loads all, and replaces it', own(older), older(), own(newer), kept],
+])(
+  '[keep-unknown-fields] out, back and out again, where the older class %s',
+  async (_how, Old, put, New, wanted) => {
+    expect(await after([Old, older()], [New, used], [Old, put], [Old, put], [New])).toStrictEqual(wanted)
+  },
+)
+
+test.each([
+  ['method', doing(deleteAndReset)],
+  ['turn', inFlow('turn', deleteAndReset)],
+  ['update', inFlow('update', deleteAndReset)],
+])('a %s can delete a field that its class no longer declares', async (_where, Old) => {
+  expect(await after([plain(newer), used], [Old, {}])).toStrictEqual(older())
+})
+
+test.each([null, {}])(
+  'a field whose object the older class has set to %j gets its initial value again',
+  async (tax) => {
+    const Old = plain(older)
+    expect(
+      await after([plain(newer), used], [Old, { items: 0, tax }], [Old, older()], [plain(newer)]),
+    ).toStrictEqual({ ...newer(), total: 5 })
+  },
+)
+
+test('a migration drops unknown fields for good', async () => {
+  class Dropping extends plain(older) {
+    static readonly version = 1
+    static readonly migrate = picked
+  }
+  expect(
+    await after([plain(newer), used], [plain(older), older()], [Dropping, used], [Dropping, older()]),
+  ).toStrictEqual(older())
 })
 
 test('fields that the newer class has deleted stay away', async () => {
@@ -91,12 +175,35 @@ test('a table that begins with a new key each time gets no more of them', async 
   expect(await after([Lists, { lists: {} }], [Lists], [Lists])).toStrictEqual({ lists: {} })
 })
 
-test('a field that loadState has read is not kept for another release', async () => {
+test.each<[string, (start: number) => object]>([
+  ['a new key each time', (start) => ({ [`at${start}`]: {} })],
+  ['a fixed key and a new one', (start) => ({ inbox: {}, [`at${start}`]: {} })],
+  ['the last two days', (start) => ({ [`at${start - 1}`]: {}, [`at${start}`]: {} })],
+  ['a key only the first time', (start) => (start === 1 ? { first: {} } : {})],
+])('a table that begins with %s loses its keys when it is replaced', async (_what, lists) => {
+  let starts = 0
+  const Lists = plain(() => ({ lists: lists(++starts) }))
+  const next = { lists: { mine: {} } }
+  expect(await after([Lists], [Lists], [Lists, next])).toStrictEqual(next)
+})
+
+test('a table is still one after a release that did not know it', async () => {
+  let id = 0
+  const Lists = plain(() => ({ lists: { [++id]: {} } }))
+  const next = { lists: { mine: {} } }
+  expect(await after([Lists], [plain(() => ({})), {}], [Lists, next], [Lists])).toStrictEqual(next)
+})
+
+test('a read does not fail because getState leaves out a field that no class has declared', async () => {
+  expect(await after([own(older), used], [own(older, picked)])).toStrictEqual(picked(used))
+})
+
+test('a field that loadState has read is kept for the way back', async () => {
   const Renaming = own(
     () => ({ sum: 0 }),
     ({ total }) => ({ sum: total }),
   )
   expect(
     await after([own(() => ({ total: 0 })), { total: 5 }], [Renaming, { sum: 6 }], [plain(() => ({}))]),
-  ).toStrictEqual({ sum: 6 })
+  ).toStrictEqual({ sum: 6, total: 5 })
 })

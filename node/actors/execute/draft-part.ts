@@ -27,6 +27,8 @@ export interface Whole {
   see(stored: object, parent: Part, key: unknown): unknown
   /** Only in a workflow: gets each value that is put into the state, and returns what to put there (frozen-copies.ts). */
   readonly adopt: ((value: unknown) => unknown) | undefined
+  /** The method has deleted this key of a stored object. */
+  noteDeleted(stored: object, key: unknown): void
   /** For changes that no view is told of: `look` is called before the changes are read. */
   atEnd(look: () => void): void
 }

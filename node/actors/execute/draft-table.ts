@@ -143,7 +143,7 @@ export class RecordPart extends TablePart<Members> implements ProxyHandler<objec
   }
 
   deleteProperty(_: object, key: Key): boolean {
-    this.remove(key)
+    if (this.remove(key)) this.whole.noteDeleted(this.stored, key)
     return true
   }
 

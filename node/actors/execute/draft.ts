@@ -16,6 +16,7 @@ import { leafCopy, type Part, partOf, patchOf, plain, type Whole } from './draft
 import { CollectionPart, RecordPart } from './draft-table.ts'
 import type { Footprint } from './footprint.ts'
 import { Shield } from './inherited.ts'
+import type { Deleted, UnknownFields } from './unknown-fields.ts'
 
 const isView = (value: object): boolean => partOf(value) !== undefined
 
@@ -25,13 +26,17 @@ export class Draft implements CallState, Whole {
   #looks: (() => void)[] | undefined
   readonly #view: unknown
   #state: unknown
+  readonly #unknown: UnknownFields | undefined
+  /** Made on demand. */
+  #deleted: Deleted | undefined
   adopt: Whole['adopt']
   isOver = false
   readonly reads: Footprint | undefined
   readonly shield = new Shield(isView)
 
   /** Holds `base` until it ends. */
-  constructor(base: StateCopy, reads?: Footprint) {
+  constructor(base: StateCopy, reads?: Footprint, unknown?: UnknownFields) {
+    this.#unknown = unknown
     this.reads = reads
     this.#base = base.hold()
     this.#view = this.see(base.state, undefined, undefined)
@@ -64,6 +69,12 @@ export class Draft implements CallState, Whole {
     return copy
   }
 
+  noteDeleted(stored: object, key: unknown): void {
+    if (this.#unknown === undefined) return
+    this.#deleted ??= new Map()
+    this.#deleted.set(stored, (this.#deleted.get(stored) ?? new Set()).add(key))
+  }
+
   atEnd(look: () => void): void {
     this.#looks ??= []
     this.#looks.push(look)
@@ -76,7 +87,8 @@ export class Draft implements CallState, Whole {
 
   #patch(): Patch | undefined {
     for (const look of this.#looks ?? []) look()
-    return patchOf(this.#base.state, this.state)
+    const patch = patchOf(this.#base.state, this.state)
+    return this.#unknown ? this.#unknown.spare(this.#base.state, patch, this.#deleted) : patch // [keep-unknown-fields]
   }
 
   encodeResult(result: unknown): Uint8Array {

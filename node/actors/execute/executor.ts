@@ -24,14 +24,17 @@ export interface Version {
   readonly bytes: number
   /** Nobody reads states before this record any more. */
   readonly durable: number
+  /** As in `StoredState`. They stay the same while an executor lives. */
+  readonly fields: readonly string[]
 }
 
 /** The current version of a log. */
-export const versionOf = ({ sequence, copy, bytes, durable }: Version): Version => ({
+export const versionOf = ({ sequence, copy, bytes, durable, fields }: Version): Version => ({
   sequence,
   copy,
   bytes,
   durable,
+  fields,
 })
 
 /** One run of a method, or of a hook, whose result nobody gets. */

@@ -10,6 +10,7 @@ import type { Attribution, Origin, Strayed } from '../../api/running-call.ts'
 import { passedOn } from '../call/call-errors.ts'
 import { unlessAborted } from '../call/cancellation.ts'
 import { besideCalls, CallScope, type CallState, currentScope } from '../call/scope.ts'
+import { STORE_UPDATES } from '../messages/flow-requests.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { type BuiltInActor, CHANGED } from '../type/reserved.ts'
 import { notSynchronous, type TypeInfo } from '../type/type-info.ts'
@@ -32,6 +33,7 @@ import { type Instance, makeInstance } from './instance.ts'
 import { explain, refuseChange, tooLarge } from './method-errors.ts'
 import { closeCall, openCall } from './open-calls.ts'
 import { loadOwn, OwnCallState } from './own-state.ts'
+import { UnknownFields } from './unknown-fields.ts'
 import { Updates } from './updates.ts'
 
 /** Limits that all executors of a peer share. */
@@ -57,6 +59,7 @@ export class LocalExecutor implements Executor {
   #instance: AnyActor
   /** Made on demand. */
   #flows: Flows | undefined
+  #unknown: UnknownFields | undefined
   #isOver = false
 
   /** Throws errors of the constructor, or UnserialisableValue if the initial state cannot be stored. */
@@ -71,7 +74,8 @@ export class LocalExecutor implements Executor {
     this.initial = kept(initial())
   }
 
-  async begin({ copy }: Version, isInitial: boolean): Promise<void> {
+  async begin({ copy, fields }: Version, isInitial: boolean): Promise<void> {
+    this.#unknown = UnknownFields.among(fields)
     if (this.#info.ownState && !isInitial) this.#load(this.#instance, copy.state)
   }
 
@@ -166,10 +170,7 @@ export class LocalExecutor implements Executor {
   }
 
   #load(actor: AnyActor, state: object): void {
-    besideCalls(
-      () => loadOwn(this.#info.name, actor, state, this.initial, this.#limits.makeRef),
-      this.#ofStart(),
-    )
+    besideCalls(() => loadOwn(this.#info.name, actor, state, this.#limits.makeRef), this.#ofStart())
   }
 
   #scope(work: Invocation, draft: CallState): CallScope {
@@ -179,10 +180,15 @@ export class LocalExecutor implements Executor {
     return scope
   }
 
-  #draft({ base: { copy }, kind, method }: Invocation): CallState {
+  #draft({ base: { copy }, kind, method, closure }: Invocation): CallState {
+    const unknown = closure === STORE_UPDATES ? undefined : this.#unknown // Each update has kept them itself.
     return this.#info.ownState
-      ? new OwnCallState(this.#info.name, this.#instance, copy, kind === 'read' || kind === 'watch')
-      : new Draft(copy, kind === 'watch' && !this.#info.volatile.has(method) ? new Footprint() : undefined)
+      ? new OwnCallState(this.#info.name, this.#instance, copy, kind === 'read' || kind === 'watch', unknown)
+      : new Draft(
+          copy,
+          kind === 'watch' && !this.#info.volatile.has(method) ? new Footprint() : undefined,
+          unknown,
+        )
   }
 
   /** Turns an error that is thrown synchronously into a rejection. */
@@ -205,7 +211,7 @@ export class LocalExecutor implements Executor {
     this.#flows ??= new Flows(
       this.#info.retry,
       makeRef,
-      new Updates(base.copy, makeRef, (error) => this.#thrown('update', error)),
+      new Updates(base.copy, makeRef, (error) => this.#thrown('update', error), this.#unknown),
     )
     const ending = new Flow(this.#flows, scope).run(id, own, call.bind(this.#instance))
     return unlessAborted(scope.signal, ending, () => scope.signal.reason)

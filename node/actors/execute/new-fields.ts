@@ -1,8 +1,11 @@
 // A class can get new fields without a new version. A state remembers which initial values it has been given, as JSON
 // pointers such as `/settings/size`. So a field that a method has deleted stays away: a restart must not undo an answered call.
 //
-// Only a class that has a field deletes it on purpose. An older release may drop it without knowing it. So that release makes
-// the state forget that it was given, and the newer one gives it again if it is missing.
+// A class that does not declare such a field marks its path, and then keeps the field (unknown-fields.ts). It may still lose
+// it, as with `this.state.settings = null`. That was not meant for the field, so a class that declares it gives it again.
+//
+// The keys of a table are data, even if a constructor has made them, as in `lists: { [randomUUID()]: inbox }`. They are not
+// kept. An inner object is a table if it begins empty, or if its initial value has both lost and gained names.
 
 import { isDeepStrictEqual } from 'node:util'
 import { isPlain, KEYS, type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
@@ -14,19 +17,32 @@ export type Fields = Readonly<Record<string, unknown>>
 export const hasFields = (value: unknown): value is Fields =>
   typeof value === 'object' && value !== null && isPlain(value)
 
-const pathOf = (parent: string, name: string): string =>
+export const pathOf = (parent: string, name: string): string =>
   `${parent}/${name.replaceAll('~', '~0').replaceAll('/', '~1')}`
-const parentOf = (path: string): string => path.slice(0, path.lastIndexOf('/'))
+export const parentOf = (path: string): string => path.slice(0, path.lastIndexOf('/'))
 
-function has(state: unknown, path: string): boolean {
+/** Marks the path of a field that the last class did not declare. The fields inside it need no mark. */
+const UNKNOWN = '?'
+/** The same for a field that a class had deleted while it declared it. */
+const DELETED = '-'
+
+export const isMarked = (entry: string): boolean => !entry.startsWith('/')
+export const pathIn = (entry: string): string => (isMarked(entry) ? entry.slice(1) : entry)
+
+const ABSENT = Symbol('absent')
+
+/** The path may have a mark. */
+function valueAt(state: unknown, path: string): unknown {
   let value = state
   for (const part of path.split('/').slice(1)) {
     const name = part.replaceAll('~1', '/').replaceAll('~0', '~')
-    if (!hasFields(value) || !Object.hasOwn(value, name)) return false
+    if (!hasFields(value) || !Object.hasOwn(value, name)) return ABSENT
     value = value[name]
   }
-  return true
+  return value
 }
+
+const has = (state: unknown, path: string): boolean => valueAt(state, path) !== ABSENT
 
 /** The fields of a state, at every depth. */
 export const fieldsOf = (value: unknown, path = ''): readonly string[] =>
@@ -39,41 +55,57 @@ export const fieldsOf = (value: unknown, path = ''): readonly string[] =>
 export const fieldsAfter = ({ state, fields }: StoredState, converted: object): readonly string[] =>
   fields.filter((path) => has(converted, path) || (!has(state, path) && has(converted, parentOf(path))))
 
-/** Gives the state the initial values of the fields that are new to it. Returns `stored` itself if nothing changes. */
+/**
+ * Gives the state the initial values of the fields that are new to it, and marks those that `initial` lacks. Returns
+ * `stored` itself if nothing changes.
+ */
 export function withNewFields(stored: StoredState, initial: object): StoredState {
-  const { state, version, fields } = stored
-  const [given, declared] = [new Set(fields), new Set(fieldsOf(initial))]
-  const [added, gone] = [
-    [...declared].filter((path) => !given.has(path)),
-    fields.filter((path) => !declared.has(path)),
+  const { state, version, fields } = stored // those of a log are getters, which a spread leaves out
+  const [known, declared] = [
+    new Map(fields.map((entry) => [pathIn(entry), entry])),
+    new Set(fieldsOf(initial)),
   ]
-  if (added.length + gone.length === 0) return stored
+  const added = [...declared].filter((path) => !known.has(path))
+  if (added.length === 0 && fields.every((entry) => declared.has(entry))) return stored
 
-  // An inner object whose initial names have all changed is a table, with keys such as random IDs or dates.
-  const steady = new Set(fields.filter((path) => declared.has(path)).map(parentOf))
+  const isOutermost = (path: string): boolean => parentOf(path) === '' || declared.has(parentOf(path))
+  const lost = fields.filter((entry) => !isMarked(entry) && !declared.has(entry) && isOutermost(entry))
+  const steady = new Set([...declared].filter((path) => known.has(path)).map(parentOf))
   const grown = new Set(added.map(parentOf))
-  const tables = new Set(
-    gone.map(parentOf).filter((path) => path !== '' && grown.has(path) && !steady.has(path)),
+  const isTable = (path: string): boolean => path !== '' && (grown.has(path) || !steady.has(path))
+  // A table whose initial names have all changed gets no more of them. Its first ones stay listed, to see that next time.
+  const closed = new Set(
+    lost.map(parentOf).filter((path) => path !== '' && grown.has(path) && !steady.has(path)),
   )
-  const isInTable = (path: string): boolean =>
-    path !== '' && (tables.has(parentOf(path)) || isInTable(parentOf(path)))
+  const isInClosed = (path: string): boolean =>
+    path !== '' && (closed.has(parentOf(path)) || isInClosed(parentOf(path)))
+
+  const [next, forgotten] = [[] as string[], new Set<string>()]
+  for (const [path, entry] of known) {
+    const parent = parentOf(path)
+    if (declared.has(path)) next.push(path)
+    else if (forgotten.has(parent)) forgotten.add(path)
+    else if (isInClosed(path) || !isOutermost(path) || entry.startsWith(UNKNOWN)) next.push(entry)
+    else if (!has(state, path) && (isMarked(entry) || hasFields(valueAt(state, parent))))
+      next.push(DELETED + path)
+    else if (isTable(parent)) forgotten.add(path)
+    else next.push(UNKNOWN + path)
+  }
+  for (const path of added) if (!isInClosed(path)) next.push(path)
 
   const filled = (value: unknown, first: unknown, parent: string): unknown => {
-    if (!hasFields(value) || !hasFields(first) || tables.has(parent)) return value
+    if (!hasFields(value) || !hasFields(first) || closed.has(parent)) return value
     const changes = Object.entries(first).flatMap(([name, inner]) => {
       const path = pathOf(parent, name)
-      if (!Object.hasOwn(value, name)) return given.has(path) ? [] : [[name, inner]]
-      return given.has(path) ? [[name, filled(value[name], inner, path)]] : []
+      const isDue = !known.has(path) || known.get(path) === UNKNOWN + path
+      if (!Object.hasOwn(value, name)) return isDue ? [[name, inner]] : []
+      return known.has(path) ? [[name, filled(value[name], inner, path)]] : []
     })
     return { ...value, ...Object.fromEntries(changes) }
   }
-  const next = [
-    ...fields.filter((path) => declared.has(path) || isInTable(path) || !has(state, path)),
-    ...added.filter((path) => !isInTable(path)),
-  ]
   return isDeepStrictEqual(next, fields)
     ? stored
-    : { state: filled(state, initial, '') as object, version, fields: next }
+    : { ...stored, state: filled(state, initial, '') as object, version, fields: next }
 }
 
 /** The patch from a state to the one that {@link withNewFields} has made of it. They share all that has no fields. */

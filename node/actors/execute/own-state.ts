@@ -7,10 +7,8 @@
 //   discarded, and the next call gets one that is made from the log. So the call has changed nothing, like any other
 //   failed call [atomic-calls].
 // - [own-state-is-exclusive] Nothing runs alongside a call, not even reads, because there is only one set of fields.
-// - [keep-unknown-fields] A field that `loadState` does not read and `getState` does not give belongs to another
-//   release. It stays stored.
 
-import { isDeepStrictEqual, types } from 'node:util'
+import { types } from 'node:util'
 import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
@@ -19,13 +17,16 @@ import { StateError } from '../../api/errors.ts'
 import { besideCalls, type CallState } from '../call/scope.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { difference, encodePatch } from './diff.ts'
-import { type ForeignFields, foreignFields, withForeign } from './foreign-fields.ts'
 import { UnfitState } from './migration.ts'
+import type { UnknownFields } from './unknown-fields.ts'
 
 type OwnStateActor = AnyActor & OwnState<unknown>
 
-/** [keep-unknown-fields] */
-const foreign = new WeakMap<AnyActor, ForeignFields>()
+/**
+ * What `getState` gave after `loadState`, if that is not the stored state: another release may have had other fields, or
+ * another order. That is no change by a read, so reads are compared with this until the first write.
+ */
+const asLoaded = new WeakMap<AnyActor, unknown>()
 
 /** Reads the state of the object after a call has returned. */
 export class OwnCallState implements CallState {
@@ -34,8 +35,10 @@ export class OwnCallState implements CallState {
   /** Not held, because no other call changes it before this one counts [own-state-is-exclusive]. */
   readonly #base: StateCopy
   readonly #isRead: boolean
+  readonly #unknown: UnknownFields | undefined
 
-  constructor(type: string, actor: AnyActor, base: StateCopy, isRead: boolean) {
+  constructor(type: string, actor: AnyActor, base: StateCopy, isRead: boolean, unknown?: UnknownFields) {
+    this.#unknown = unknown
     this.#isRead = isRead
     this.#base = base
     this.#type = type
@@ -47,11 +50,10 @@ export class OwnCallState implements CallState {
   }
 
   finish(): Uint8Array | undefined {
-    const { state } = this.#base
-    const next = withForeign(stateOf(this.#type, this.#actor), foreign.get(this.#actor))
-    const patch = difference(state, next)
-    // Another release may have stored the fields in another order, which is no change by this read.
-    if (patch && this.#isRead && isDeepStrictEqual(state, next)) return undefined
+    if (!this.#isRead) asLoaded.delete(this.#actor)
+    const state = asLoaded.get(this.#actor) ?? this.#base.state
+    let patch = difference(state, stateOf(this.#type, this.#actor))
+    if (this.#unknown !== undefined) patch = this.#unknown.spare(state, patch) // [keep-unknown-fields]
     return patch && encodePatch(state, patch)
   }
 
@@ -65,23 +67,18 @@ export const ownInitial = (type: string, actor: AnyActor): Uint8Array =>
   encodeUser(stateOf(type, actor as OwnStateActor), 'state')
 
 /** Throws UnfitState. */
-export function loadOwn(
-  type: string,
-  actor: AnyActor,
-  state: object,
-  initial: Uint8Array,
-  makeRef: MakeRef,
-): void {
+export function loadOwn(type: string, actor: AnyActor, state: object, makeRef: MakeRef): void {
   const own = actor as OwnStateActor
   try {
-    const copy = decodeUser(encode(state), makeRef) // [own-state-is-diffed]
-    const fields = foreignFields(copy, decodeUser(initial, makeRef), {
-      load: () => loadAtOnce(own, copy),
-      get: () => stateOf(type, own),
-    })
-    if (fields.size > 0) foreign.set(actor, fields)
+    loadAtOnce(own, decodeUser(encode(state), makeRef)) // [own-state-is-diffed]
   } catch (error) {
     throw new UnfitState(`${type}.loadState failed: ${textOf(error)}`)
+  }
+  try {
+    const given = stateOf(type, own)
+    if (difference(state, given)) asLoaded.set(actor, decodeUser(encodeUser(given, 'state'), makeRef))
+  } catch {
+    // The next call runs `getState` again, and tells its caller what is wrong.
   }
 }
 

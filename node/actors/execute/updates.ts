@@ -20,6 +20,7 @@ import { difference, memberOf } from './diff.ts'
 import { Draft } from './draft.ts'
 import { plain } from './draft-part.ts'
 import { explainFrozen, storing } from './frozen-copies.ts'
+import type { UnknownFields } from './unknown-fields.ts'
 
 /** An attempt of a step. */
 export interface Updater {
@@ -56,10 +57,17 @@ interface Batch {
 export class Updates {
   readonly #makeRef: MakeRef
   readonly #frameOf: (error: unknown) => ErrorFrame
+  readonly #unknown: UnknownFields | undefined
   #newest: StateCopy
   #batch: Batch | undefined
 
-  constructor(newest: StateCopy, makeRef: MakeRef, frameOf: (error: unknown) => ErrorFrame) {
+  constructor(
+    newest: StateCopy,
+    makeRef: MakeRef,
+    frameOf: (error: unknown) => ErrorFrame,
+    unknown: UnknownFields | undefined,
+  ) {
+    this.#unknown = unknown
     this.#newest = newest
     this.#makeRef = makeRef
     this.#frameOf = frameOf
@@ -117,7 +125,7 @@ export class Updates {
   }
 
   #effectOf({ scope: step }: Updater, change: () => unknown, state: StateCopies): Effect {
-    const draft = new Draft(state.newest)
+    const draft = new Draft(state.newest, undefined, this.#unknown)
     const { lowWaterMarks, chain, deadline, owner, strayed } = step
     const flow = { place: 'update', ask: step.flow!.ask } as const
     const unused = {

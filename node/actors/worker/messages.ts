@@ -46,7 +46,12 @@ export type ToWorker =
   /** A piece of the first state. Pieces arrive in order. */
   | { readonly t: 'piece'; readonly bytes: Uint8Array }
   /** Begins with the state from the pieces. `isInitial`: with the state from the constructor. */
-  | { readonly t: 'begin'; readonly sequence: number; readonly isInitial: boolean }
+  | {
+      readonly t: 'begin'
+      readonly sequence: number
+      readonly isInitial: boolean
+      readonly fields: readonly string[]
+    }
   /** Replaces the object by a new one with the current state. */
   | { readonly t: 'renew' }
   | ({

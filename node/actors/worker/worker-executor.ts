@@ -100,7 +100,7 @@ class WorkerExecutor implements Executor {
     return this.#initial
   }
 
-  async begin({ sequence, copy }: Version, isInitial: boolean): Promise<void> {
+  async begin({ sequence, copy, fields }: Version, isInitial: boolean): Promise<void> {
     const pieces = isInitial ? undefined : encodePieces(copy.state)
     copy.hold()
     for (let piece = pieces?.next(); piece !== undefined && piece.done !== true; ) {
@@ -112,7 +112,7 @@ class WorkerExecutor implements Executor {
     copy.release()
     this.check()
     const taken = this.#take()
-    this.#post({ t: 'begin', sequence, isInitial })
+    this.#post({ t: 'begin', sequence, isInitial, fields })
     await taken
   }
 

@@ -48,6 +48,7 @@ export class WorkerSide {
   /** The record that has made the newest copy, and about the size of its state. */
   #sequence = 0
   #bytes = 0
+  #fields: readonly string[] = []
   /** For local reads: the durable state, and the records after it. */
   #durable: StateCopies | undefined
   readonly #later: Change[] = []
@@ -84,7 +85,7 @@ export class WorkerSide {
         this.#pieces ??= new Builder(this.#peer.makeRef)
         return this.#pieces.add(message.bytes)
       case 'begin':
-        return this.#begin(message.sequence, message.isInitial)
+        return this.#begin(message)
       case 'renew':
         return this.#take(this.#executor.renew(this.#version()))
       case 'changed':
@@ -100,12 +101,13 @@ export class WorkerSide {
     }
   }
 
-  #begin(sequence: number, isInitial: boolean): void {
+  #begin({ sequence, isInitial, fields }: ToWorker & { readonly t: 'begin' }): void {
     const { makeRef } = this.#peer
     const state = (isInitial ? decodeUser(this.initial, makeRef) : this.#pieces!.value) as object
     this.#pieces = undefined
     this.#copies = new StateCopies(state)
     this.#sequence = sequence
+    this.#fields = fields
     if (this.#hasLocalReads) this.#durable = this.#copies.fork()
     this.#take(this.#executor.begin(this.#version(), isInitial))
   }
@@ -134,7 +136,7 @@ export class WorkerSide {
   /** A run begins on the newest state, or on the durable one. Some records do not change the state. */
   #version(sequence = this.#sequence, durable = sequence): Version {
     const { newest } = sequence < this.#sequence ? this.#durable! : this.#copies
-    return { sequence, durable, bytes: this.#bytes, copy: newest }
+    return { sequence, durable, bytes: this.#bytes, copy: newest, fields: this.#fields }
   }
 
   #run({
