@@ -20,6 +20,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Comm
     actors: async () => (await import('./actors.ts')).actorsCommand,
     find: async () => (await import('./find.ts')).findCommand,
     workflows: async () => (await import('./workflows.ts')).workflowsCommand,
+    jobs: async () => (await import('./jobs.ts')).jobsCommand,
     explain: async () => (await import('./explain.ts')).explainCommand,
     state: async () => (await import('./state.ts')).stateCommand,
     history: async () => (await import('./history.ts')).historyCommand,

@@ -60,7 +60,7 @@ export type {
   DeadLetterQuery,
   DeadLetterRetryOptions,
 } from './api/dead-letters.ts'
-export { defineMesh, type Job, type MeshDefinition } from './api/definition.ts'
+export { defineMesh, type Job, type JobStatus, type MeshDefinition } from './api/definition.ts'
 export {
   ActorDiedError,
   ActorError,

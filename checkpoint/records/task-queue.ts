@@ -44,6 +44,8 @@ export interface Origin {
   readonly alarm?: string | undefined
   /** The ID and the key of the workflow, if it was one. */
   readonly workflow?: readonly [id: string, key: string] | undefined
+  /** The name and the calendar of the declared job, if it is a run of one. */
+  readonly job?: readonly [name: string, cron: string, timeZone: string] | undefined
   /** Its name, if it was a call that its actor could not finish. */
   readonly call?: string | undefined
   /** The key of that call. */
@@ -236,6 +238,7 @@ const origin = object<Origin>({
   from: optional(text<ActorKey>()),
   alarm: optional(name),
   call: optional(name),
+  job: optional(tuple<NonNullable<Origin['job']>>(name, name, name)),
   key: optional(callKey),
   resumes: optional(callId),
   send: optional(firstSend),

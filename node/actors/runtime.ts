@@ -178,7 +178,13 @@ export class Runtime {
     const limiter = limiterOn(clock, (host) => isOver(mesh.registry, host))
     this.#types = new ActorTypes(
       init.types,
-      [KvShard, RecheckLog, jobLogOn(clock), limiter, deadLetterStoreOn({ mesh, clock })],
+      [
+        KvShard,
+        RecheckLog,
+        jobLogOn(clock, (host) => isOver(mesh.registry, host)),
+        limiter,
+        deadLetterStoreOn({ mesh, clock }),
+      ],
       init.harness,
     )
     const cache = new BlockCache(limits.cacheBytes)

@@ -7,20 +7,22 @@ export interface DeadLetter extends ActorName {
   /** For `retryDeadLetters` and `dropDeadLetters`. */
   readonly id: number
   /** `call`: a call with a key, or made under a step, that was interrupted after calling others and could not be finished. */
-  readonly kind: 'send' | 'alarm' | 'workflow' | 'call'
+  readonly kind: 'send' | 'alarm' | 'job' | 'workflow' | 'call'
   readonly method: string
   readonly args: readonly unknown[]
-  /** The actor that sent or scheduled it; undefined if the app sent it. */
+  /** The actor that sent or scheduled it; undefined if the app sent it, or for a job. */
   readonly from: ActorName | undefined
   /** The ID of the alarm. */
   readonly alarm?: string
+  /** The name of the job. */
+  readonly job?: string
   /** The ID of the workflow. A retry continues it, and dropping the letter removes it. */
   readonly workflow?: string
   /** The name and the message of the last error, and its code. */
   readonly cause: string
   readonly code: string | undefined
   readonly attempts: number
-  /** How many equal runs of an alarm it stands for. A retry makes one. */
+  /** How many runs of an alarm or a job it stands for. A retry makes the last one. */
   readonly runs: number
   /** When the last of them became a dead letter, in milliseconds since 1970. */
   readonly at: number

@@ -5,6 +5,7 @@ import type { CheckedClasses } from './class-checks.ts'
 import { BadInputError } from './errors.ts'
 import { checkNames } from './option-names.ts'
 import type { ServicesOption } from './services.ts'
+import type { ActorName } from './status.ts'
 
 /** A method that runs at the times of a calendar, once for the whole mesh. It gets the `Date` at which it was due. */
 export interface Job<Type extends string = string, Method extends string = string> {
@@ -17,6 +18,23 @@ export interface Job<Type extends string = string, Method extends string = strin
   /** The name of the actor. Default: that of the job. */
   readonly name?: string
   readonly method: Method
+}
+
+/** A job that a running host declares. Times are milliseconds since 1970. */
+export interface JobStatus {
+  readonly name: string
+  readonly cron: string
+  readonly timeZone: string
+  readonly actor: ActorName
+  readonly method: string
+  /** Undefined if its calendar has no further time. */
+  readonly nextAt: number | undefined
+  /** The run that is under way. It may be waiting for its actor, or for a retry. */
+  readonly running: { readonly dueAt: number } | undefined
+  /** The latest run that has ended. `cause` is the last error of one that has failed for good. */
+  readonly last:
+    | { readonly dueAt: number; readonly endedAt: number; readonly cause: string | undefined }
+    | undefined
 }
 
 type JobMethod<Ref> = {

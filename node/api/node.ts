@@ -9,7 +9,7 @@ import type { ActorPage, ActorQuery } from './actor-list.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from './actor-options.ts'
 import type { CallOptions } from './call-options.ts'
 import type { DeadLetter, DeadLetterGroup, DeadLetterQuery, DeadLetterRetryOptions } from './dead-letters.ts'
-import type { MeshDefinition } from './definition.ts'
+import type { JobStatus, MeshDefinition } from './definition.ts'
 import type { Change, ChangesOptions, IndexOf } from './indexes.ts'
 import type { ActorExplained, ActorState, StateOptions } from './inspection.ts'
 import type { KeyValueStore } from './kv.ts'
@@ -582,6 +582,13 @@ export interface MeshNode {
    * queued behind it begins. Rejects like a call, and with BAD_INPUT if the actor has none with that ID.
    */
   terminateWorkflow(type: ActorClass | string, name: string, id: string): Promise<void>
+  /** The jobs that running hosts declare, sorted by name. Rejects like a call. */
+  jobs(): Promise<readonly JobStatus[]>
+  /**
+   * Begins a run of the job now, besides those of its calendar. Resolves when that is durable: {@link jobs} shows how it
+   * ends. Rejects with BAD_INPUT if no running host declares the job, or if a run of it is under way.
+   */
+  runJob(name: string): Promise<void>
   /**
    * Makes a string with which one peer can join within a day, unless `options` say otherwise. Treat it like a password.
    * Rejects with ROLE_TOO_LOW unless this peer is an admin, and with MESH_UNAVAILABLE if the mesh has no head.

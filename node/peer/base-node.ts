@@ -14,6 +14,7 @@ import type {
   DeadLetterQuery,
   DeadLetterRetryOptions,
 } from '../api/dead-letters.ts'
+import type { JobStatus } from '../api/definition.ts'
 import type { Change, ChangesOptions, IndexOf } from '../api/indexes.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../api/inspection.ts'
 import type { KeyValueStore } from '../api/kv.ts'
@@ -170,6 +171,13 @@ export abstract class BaseNode {
   }
   terminateWorkflow(type: string | ActorClass, name: string, id: string): Promise<void> {
     return this.#parts.runtime.terminateWorkflow(type, name, id)
+  }
+
+  jobs(): Promise<readonly JobStatus[]> {
+    return this.#parts.runtime.jobs.list()
+  }
+  runJob(name: string): Promise<void> {
+    return this.#parts.runtime.jobs.run(name)
   }
 
   createActor(type: string | ActorClass, name: string, options?: CreateOptions): Promise<void> {

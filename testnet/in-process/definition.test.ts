@@ -2,6 +2,7 @@
 
 import { expect, onTestFinished, test } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'
+import type { ActorOptions } from '../../node/api/actor-options.ts'
 import { defineMesh, type Job } from '../../node/api/definition.ts'
 import { createTestMesh } from './create.ts'
 import { runtimeMesh } from './test-support/runtime-mesh.ts'
@@ -70,6 +71,119 @@ test('[missed-job-runs-late]: once for all the times at which the mesh was down'
   await mesh.deploy()
   await mesh.advance('1 day')
   expect(await reports.made()).toEqual(['02T03', '05T03'])
+})
+
+/** `poll` is due each minute, and `report` at 12:10, both at one actor. Times are minutes after noon. */
+async function withChores(poll: (chores: Actor) => unknown, options: ActorOptions = {}) {
+  const minuteOf = (time: number) => Math.floor((time - Date.parse('2030-01-01T12:00Z')) / 60_000)
+  const [polls, reports] = [[] as number[], [] as number[]]
+  class Chores extends Actor {
+    static readonly options = options
+    async poll(dueAt: Date): Promise<void> {
+      await poll(this)
+      polls.push(minuteOf(+dueAt))
+    }
+    report(): void {
+      reports.push(minuteOf(Date.now()))
+    }
+  }
+  const job = (cron: string, method: string) => ({
+    cron,
+    method,
+    timeZone: 'UTC',
+    actor: 'Chores',
+    name: 'main',
+  })
+  const app = {
+    actors: { Chores },
+    jobs: { poll: job('* * * * *', 'poll'), report: job('10 12 * * *', 'report') },
+  }
+  const { mesh } = await start({ ...app, now: new Date('2030-01-01T12:00:10Z'), log() {} })
+  const status = async () => (await mesh.node.jobs())[0]!
+  const pass = async (minutes: number) => {
+    for (let n = 0; n < minutes; n++) await mesh.advance('1 minute')
+  }
+  return { mesh, app, polls, reports, status, pass, minuteOf }
+}
+
+test('failing runs leave no backlog and one dead letter, and hold up no other job', async () => {
+  let isDown = true
+  const { mesh, polls, reports, status, pass } = await withChores(
+    () => isDown && Promise.reject(new Error('the supplier is down')),
+    { retry: { attempts: 1000 } },
+  )
+  await pass(15)
+  await mesh.advance('30 seconds')
+  expect(reports).toEqual([10])
+  expect((await status()).last?.cause).toContain('the supplier is down')
+  const letters = await mesh.node.deadLetters()
+  expect(letters).toMatchObject([{ kind: 'job', job: 'poll', type: 'Chores', method: 'poll', runs: 15 }])
+  isDown = false
+  await mesh.node.retryDeadLetters([letters[0]!.id])
+  await mesh.settle()
+  expect(await status()).toMatchObject({ running: undefined, last: { cause: undefined } })
+  await pass(2)
+  expect(polls).toEqual([15, 16, 17])
+})
+
+test('a job that waits for its retry holds up no other job of its actor', async () => {
+  const { mesh, app, reports, pass } = await withChores(() => Promise.reject(new Error('no')), {
+    retry: { delayMs: 3600_000 },
+  })
+  await mesh.deploy({ ...app, jobs: { ...app.jobs, poll: { ...app.jobs.poll, cron: '9 12 * * *' } } })
+  await pass(11)
+  expect(reports).toEqual([10])
+})
+
+test('[one-run-at-a-time]: the times that pass during a slow run make one run, also if peers are lost', async () => {
+  const slow = Promise.withResolvers<void>()
+  const { mesh, polls, status, pass, minuteOf } = await withChores(() => slow.promise)
+  for (const peer of mesh.peers) {
+    await pass(2)
+    await mesh.crash(peer)
+    await mesh.restart(peer)
+  }
+  expect(minuteOf((await status()).running!.dueAt)).toBe(1)
+  await expect(mesh.node.runJob('poll')).rejects.toThrow('is still under way')
+  slow.resolve()
+  await mesh.settle()
+  // The method has also run to its end on the lost peers.
+  expect([...new Set(polls)]).toEqual([1, 2])
+  await pass(1)
+  expect(polls.at(-1)).toBe(minuteOf(mesh.now))
+})
+
+test('a job whose actor was stopped has no backlog when that exists again', async () => {
+  const { mesh, polls, status, pass } = await withChores(() => {})
+  await pass(1)
+  await mesh.node.deleteActor('Chores', 'main', { keepName: true })
+  await pass(5)
+  expect((await status()).last?.cause).toContain('stopped')
+  await mesh.node.createActor('Chores', 'main')
+  await pass(1)
+  expect(polls).toEqual([1, 7])
+})
+
+test('jobs are listed as long as a host declares them, and one can be run by hand', async () => {
+  const { mesh, reports } = await start(release({}))
+  expect(await mesh.node.jobs()).toEqual([])
+  await expect(mesh.node.runJob('nightly')).rejects.toThrow('Add it to the jobs')
+  await mesh.deploy(release({ nightly: at(3) }))
+  await expect(mesh.node.runJob('daily')).rejects.toThrow('They declare nightly')
+  await mesh.node.runJob('nightly')
+  await mesh.advance('1 day')
+  expect(await reports.made()).toEqual(['01T12', '02T03'])
+  expect(await mesh.node.jobs()).toMatchObject([
+    {
+      name: 'nightly',
+      actor: { type: 'Reports', name: 'nightly' },
+      nextAt: Date.parse('2030-01-03T03:00Z'),
+      running: undefined,
+      last: { dueAt: Date.parse('2030-01-02T03:00Z'), cause: undefined },
+    },
+  ])
+  await mesh.deploy(release({ weekly: at(5) }))
+  expect(await mesh.node.jobs()).toMatchObject([{ name: 'weekly', last: undefined }])
 })
 
 /** Peers whose clocks the test sets. `runs` counts the days from the first run to each one. */

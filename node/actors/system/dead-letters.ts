@@ -75,7 +75,7 @@ interface State {
   bytes: number
   /** By ID, the oldest first. */
   letters: Map<number, Letter>
-  /** The IDs of the letters of alarms, by {@link alarmOf}. */
+  /** The IDs of the letters of alarms and jobs, by {@link alarmOf}. */
   alarms: Map<string, number>
 }
 
@@ -294,18 +294,25 @@ function toRetry(letters: readonly Letter[], force: boolean): readonly Letter[] 
   })
 }
 
-/** The same for all runs of an alarm. So an interval that fails each time has one letter, not thousands. */
-function alarmOf({ origin: { alarm }, target, incarnation, method, args }: FailedWork): string | undefined {
+/** The same for all runs of an alarm or a job. So an interval that fails each time has one letter, not thousands. */
+function alarmOf({
+  origin: { alarm, job },
+  target,
+  incarnation,
+  method,
+  args,
+}: FailedWork): string | undefined {
+  if (job !== undefined) return JSON.stringify([job[0], target, method]) // Its argument is the time of the run.
   if (alarm === undefined) return undefined
   const digest = createHash('sha256').update(JSON.stringify([alarm, target, incarnation, method]))
   return digest.update(args).digest('base64').slice(0, 22)
 }
 
-const kindOf = ({ alarm, workflow, call }: FailedWork['origin']): DeadLetter['kind'] =>
-  workflow ? 'workflow' : call ? 'call' : alarm === undefined ? 'send' : 'alarm'
+const kindOf = ({ alarm, job, workflow, call }: FailedWork['origin']): DeadLetter['kind'] =>
+  workflow ? 'workflow' : call ? 'call' : job ? 'job' : alarm === undefined ? 'send' : 'alarm'
 
 function noticeOf(count: number, { origin, target, method, cause }: Letter, isSecret: boolean): string {
-  const what = `${{ call: 'an interrupted call to', send: 'a send to', alarm: 'an alarm of', workflow: 'a workflow of' }[kindOf(origin)]} ${target}`
+  const what = `${{ call: 'an interrupted call to', send: 'a send to', alarm: 'an alarm of', job: 'a job of', workflow: 'a workflow of' }[kindOf(origin)]} ${target}`
   const which = count === 1 ? '1 dead letter:' : `${count} dead letters. The newest:`
   const why = isSecret ? '' : ` (${cause})`
   return `${which} ${what} failed for good in ${method.slice(0, 200)}${why}. "mesh dead-letters" lists, retries and drops them`.toWellFormed()
@@ -344,6 +351,7 @@ export class DeadLetters {
       args: argumentsIn(args, makeRef),
       from: origin.from && nameOf(origin.from),
       ...(origin.alarm !== undefined && { alarm: origin.alarm }),
+      ...(origin.job && { job: origin.job[0] }),
       ...(origin.workflow && { workflow: origin.workflow[0] }),
       cause,
       code,

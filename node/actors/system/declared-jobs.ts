@@ -2,14 +2,24 @@
 // job keeps its time, and then asks one built-in actor, which turns the first request into a durable send. So a job that a
 // release changes or removes leaves nothing behind that would have to be cancelled.
 //
+// A job polls a supplier each minute, and the supplier is down for six hours. Afterwards it must not poll 360 times. So a run
+// is treated like that of a cron alarm: its retries end at the next time, and all failed runs share one dead letter
+// (task-queue/failed-work.ts, dead-letters.ts).
+//
 // - [job-runs-once] Each time of a job makes at most one send, however many hosts ask.
 // - [missed-job-runs-late] If no host was there at its time, a job runs when the first one returns, once for all missed times.
+// - [one-run-at-a-time] While a run is under way, the job begins no other. All times that pass meanwhile make one run after it.
+//   The record that ends a send also reports that here (task-queue/outbox.ts), so no job waits for a run that is over.
 
 import { encode } from '../../../checkpoint/records/codec.ts'
+import type { Seed } from '../../../checkpoint/records/seed.ts'
+import { type BootId, nameOfActor } from '../../../mesh/ids.ts'
 import { Actor, type ActorClass } from '../../api/actor.ts'
-import type { Job } from '../../api/definition.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
+import type { Job, JobStatus } from '../../api/definition.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
+import { checkHost } from '../../driver/rights.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { traceForLater } from '../../ports/tracing.ts'
 import { hashOf } from '../call/keys.ts'
@@ -17,6 +27,7 @@ import { currentScope } from '../call/scope.ts'
 import { makeTarget } from '../call/target.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import { WakeUps } from '../task-queue/alarm-clock.ts'
+import { type EndedRun, JOBS } from '../task-queue/failed-work.ts'
 import { nextTime } from '../task-queue/rhythm.ts'
 import type { HoldAlarm } from '../task-queue/services.ts'
 import type { TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
@@ -44,41 +55,138 @@ interface JobState {
   readonly lastAt: number
 }
 
+interface Run {
+  readonly job: Job
+  /** Its time is that at which the run was due. */
+  readonly seed: Seed
+}
+
+interface State {
+  readonly jobs: Map<string, JobState>
+  /** By job, what each host has declared. The newest declaration is the last. */
+  readonly declared: Map<string, Map<BootId, Job>>
+  /** By {@link lineOf}: the run that is under way, and the one that waits for it. */
+  readonly open: Map<string, { readonly running: Seed; next?: Run }>
+  /** By job. */
+  readonly ended: Map<string, NonNullable<JobStatus['last']>>
+}
+
+/** A release may move a job away from an actor that never answers again. The run that waits there must not hold it up. */
+const lineOf = (id: string, { actor, name = id, method }: Job): string =>
+  JSON.stringify([id, actor, name, method])
+
 /** The class has the mesh's time, so that one wrong clock neither runs a job early nor puts it off. */
-export const jobLogOn = (clock: Clock): ActorClass =>
-  class JobLog extends Actor {
+export const jobLogOn = (clock: Clock, isOver: (host: BootId) => boolean): ActorClass =>
+  class JobLog extends Actor<State> {
     static readonly actorName = JOBS_TYPE
     static readonly [BUILT_IN] = true
-    override state = { jobs: new Map<string, JobState>() }
+    static readonly options: ActorOptions = {
+      readOnly: ['list'],
+      retry: { attempts: Number.POSITIVE_INFINITY, maxDelayMs: 60_000 }, // Without `ended`, a job would wait for ever.
+    }
+    override state: State = { jobs: new Map(), declared: new Map(), open: new Map(), ended: new Map() }
 
     /** `waitedFor` is the last answer to that host. During a roll-out, hosts can have different calendars. Returns the next time. */
-    tick(id: string, job: Job, waitedFor: number | undefined): number | undefined {
+    tick(id: string, job: Job, waitedFor: number | undefined, host: BootId): number | undefined {
+      this.#declare(id, job, host)
       const [known, now] = [this.state.jobs.get(id), clock.wall()]
       const calendar = `${job.cron} ${job.timeZone}`
       const lastAt = known !== undefined && known.lastAt < now + SET_BACK_MS ? known.lastAt : 0
       const stored = known?.calendar === calendar ? known.nextAt : undefined // [missed-job-runs-late]
       const dueAt = Math.max(...[waitedFor, stored].map((at = 0) => (at <= now ? at : 0)))
       const isDue = dueAt > lastAt // [job-runs-once]
-      if (isDue) sendRun(id, job, dueAt)
+      // The seed follows from the job and its time, and not from the host that has asked [seed-outlasts-restore].
+      if (isDue) this.#begin(id, { job, seed: { id: hashOf(`job ${dueAt} ${id}`), at: Math.floor(dueAt) } })
       const nextAt = nextTime([job.cron, job.timeZone], 0, now)
       this.state.jobs.set(id, { calendar, nextAt, lastAt: isDue ? dueAt : lastAt })
       return nextAt
     }
+
+    run(id: string): void {
+      const job = this.#current(id)
+      if (job === undefined) throw noSuchJob(id, this.list())
+      const open = this.state.open.get(lineOf(id, job))
+      if (open !== undefined)
+        throw new BadInputError(
+          `the run of ${id} from ${new Date(open.running.at).toISOString()} is still under way. "mesh explain ${job.actor}/${job.name ?? id}" says whether its actor answers`,
+        )
+      const seed = { id: hashOf(`job ${this.context.idempotencyKey}`), at: Math.floor(clock.wall()) }
+      this.#begin(id, { job, seed })
+    }
+
+    /** The retry of a dead letter ends here too, although it is in no line. */
+    ended({ job: id, seed, cause }: EndedRun): void {
+      const { open, ended } = this.state
+      const [line, { next } = {}] = [...open].find(([, { running }]) => running.id === seed.id) ?? []
+      if (line !== undefined || ended.get(id)?.dueAt === seed.at)
+        ended.set(id, { dueAt: seed.at, endedAt: clock.wall(), cause })
+      if (line !== undefined) open.delete(line)
+      if (next !== undefined) this.#begin(id, next)
+    }
+
+    list(): readonly JobStatus[] {
+      const { declared, open, ended } = this.state
+      return [...declared.keys()].sort().flatMap((id) => {
+        const job = this.#current(id)
+        if (job === undefined) return []
+        const { cron, timeZone, actor: type, name = id, method } = job
+        const nextAt = nextTime([cron, timeZone], 0, clock.wall())
+        const run = open.get(lineOf(id, job))
+        const running = run && { dueAt: run.running.at }
+        return {
+          name: id,
+          cron,
+          timeZone,
+          actor: { type, name },
+          method,
+          nextAt,
+          running,
+          last: ended.get(id),
+        }
+      })
+    }
+
+    #declare(id: string, job: Job, host: BootId): void {
+      const hosts = this.state.declared.get(id)
+      if (hosts?.has(host)) return
+      const others = [...(hosts ?? [])].filter(([other]) => !isOver(other))
+      this.state.declared.set(id, new Map([...others, [host, job]]))
+    }
+
+    #current(id: string): Job | undefined {
+      return [...(this.state.declared.get(id) ?? [])].findLast(([host]) => !isOver(host))?.[1]
+    }
+
+    /** [one-run-at-a-time] */
+    #begin(id: string, run: Run): void {
+      const line = lineOf(id, run.job)
+      const open = this.state.open.get(line)
+      if (open !== undefined) open.next ??= run
+      else {
+        this.state.open.set(line, { running: run.seed })
+        sendRun(id, run)
+      }
+    }
   }
 
-/** The seed of a run follows from its job and its time, and not from the host that has asked [seed-outlasts-restore]. */
-function sendRun(id: string, { actor, name = id, method }: Job, at: number): void {
+const noSuchJob = (id: string, known: readonly JobStatus[]): BadInputError =>
+  new BadInputError(
+    `no running host declares a job ${JSON.stringify(id)}. ${known.length > 0 ? `They declare ${known.map(({ name }) => name).join(', ')}` : 'Add it to the jobs of defineMesh'}`,
+  )
+
+function sendRun(id: string, { job, seed }: Run): void {
+  const { cron, timeZone, actor, name = id, method } = job
   const { key: target, init } = makeTarget(actor, name, undefined, [])
-  const seed = { id: hashOf(`job ${at} ${id}`), at: Math.floor(at) }
   // The built-in actor never runs in a worker, so it has the draft itself.
   const taskQueue = currentScope()!.changing('send') as TaskQueueDraft
   taskQueue.add({
     target,
     incarnation: 0,
     method,
-    args: encode([new Date(at)]),
+    args: encode([new Date(seed.at)]),
     init,
-    seed,
+    seed: { ...seed },
+    origin: { job: [id, cron, timeZone] },
     ...traceForLater(),
   })
 }
@@ -108,7 +216,9 @@ export class DeclaredJobs {
   readonly #holdAlarm: HoldAlarm | undefined
   readonly #wakeUps: WakeUps<string>
   readonly #waitsFor = new Map<string, number | undefined>()
-  #hasBegun = false
+  /** The boot under which this host has declared its jobs. */
+  #boot: BootId | undefined
+  #declared: Promise<unknown> | undefined
   #asking = 0
 
   /** Throws BadInputError. */
@@ -131,9 +241,33 @@ export class DeclaredJobs {
   /** A peer that only calls, such as a script, may have another release than the mesh. So it runs no jobs. */
   registryChanged(): void {
     const { mesh } = this.#parts
-    if (this.#hasBegun || !mesh.admitted || !mesh.registry?.peers.get(mesh.self)?.canHost) return
-    this.#hasBegun = true
-    for (const id of Object.keys(this.#jobs)) void this.#tick(id)
+    if (this.#boot === mesh.boot || !mesh.admitted || !mesh.registry?.peers.get(mesh.self)?.canHost) return
+    this.#boot = mesh.boot
+    this.#declared = Promise.all(Object.keys(this.#jobs).map((id) => this.#tick(id)))
+  }
+
+  async list(): Promise<readonly JobStatus[]> {
+    checkHost(this.#parts.mesh, 'listing jobs')
+    return (await this.#hasLog()) ? ((await this.#call('list', [])) as readonly JobStatus[]) : []
+  }
+
+  async run(id: string): Promise<void> {
+    checkHost(this.#parts.mesh, 'running a job')
+    if (!(await this.#hasLog())) throw noSuchJob(id, [])
+    await this.#call('run', [id])
+  }
+
+  /** Asking must not create the built-in actor. But a host that has just started finds its own jobs there. */
+  async #hasLog(): Promise<boolean> {
+    const { mesh } = this.#parts
+    await this.#declared
+    if (mesh.registry?.shards.of(JOBS) === undefined) await mesh.catchUp()
+    return mesh.registry?.shards.of(JOBS) !== undefined
+  }
+
+  #call(method: string, args: readonly unknown[]): Promise<unknown> {
+    const { client, types } = this.#parts
+    return client.call(makeTarget(JOBS_TYPE, nameOfActor(JOBS), types.find(JOBS_TYPE), []), method, args)
   }
 
   stop(): void {
@@ -141,13 +275,14 @@ export class DeclaredJobs {
   }
 
   async #tick(id: string): Promise<void> {
-    const { client, types, clock, closed, logger } = this.#parts
+    const { mesh, clock, closed, logger } = this.#parts
     const waitedFor = this.#waitsFor.get(id)
     while (waitedFor !== undefined && this.#holdAlarm?.(waitedFor)) await this.#holdAlarm(waitedFor)
-    const log = makeTarget(JOBS_TYPE, 'all', types.find(JOBS_TYPE), [])
     this.#asking++
     try {
-      const nextAt = (await client.call(log, 'tick', [id, this.#jobs[id], waitedFor])) as number | undefined
+      const nextAt = (await this.#call('tick', [id, this.#jobs[id], waitedFor, mesh.boot])) as
+        | number
+        | undefined
       this.#waitsFor.set(id, nextAt)
       this.#wakeUps.set(id, nextAt && nextAt === waitedFor ? clock.wall() + AHEAD_MS : nextAt)
     } catch (err) {

@@ -30,7 +30,7 @@ import { postponedFor } from '../call/outage.ts'
 import { type Answer, attemptOf } from '../messages/frames.ts'
 import { fromFrame } from '../messages/remote-error.ts'
 import { pauseAfter, type RetryPolicy } from '../type/retry-policy.ts'
-import { causeOf, isQuarantined, retryInMs } from './failed-work.ts'
+import { causeOf, isQuarantined, nextAttemptAt, retryInMs } from './failed-work.ts'
 import { MAX_SENDS } from './limits.ts'
 import type { OpenNumbers } from './open-numbers.ts'
 import { nextTime } from './rhythm.ts'
@@ -165,8 +165,8 @@ export class Alarms {
     const { id, method, every, at, plannedAt = at } = alarm
     const attempt = alarm.failures + 1
     const wall = services.clock.wall()
-    const again = wall + (retryInMs(retry, attempt, error) ?? Number.POSITIVE_INFINITY)
-    const willRetry = again < (nextTime(every, plannedAt, wall) ?? Number.POSITIVE_INFINITY)
+    const again = nextAttemptAt(retryInMs(retry, attempt, error), every, plannedAt, wall)
+    const willRetry = again !== undefined
     await commit(
       willRetry
         ? [['failed', id, again, isInterrupted]]

@@ -6,15 +6,17 @@
 
 import type { CallTable, FirstSend } from '../../../checkpoint/records/call-table.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
-import type { Origin } from '../../../checkpoint/records/task-queue.ts'
+import type { Origin, Rhythm } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
 import { actorKey } from '../../../mesh/ids.ts'
 import { MeshError, NotFoundError } from '../../api/errors.ts'
 import { textOf } from '../messages/remote-error.ts'
-import { DEAD_LETTERS_TYPE } from '../type/reserved.ts'
+import { DEAD_LETTERS_TYPE, JOBS_TYPE } from '../type/reserved.ts'
 import { pauseAfter, type RetryPolicy } from '../type/retry-policy.ts'
+import { nextTime } from './rhythm.ts'
 
 export const DEAD_LETTERS = actorKey(DEAD_LETTERS_TYPE, 'all')
+export const JOBS = actorKey(JOBS_TYPE, 'all')
 
 /** Characters of a cause. */
 const CAUSE_LENGTH = 1000
@@ -34,6 +36,14 @@ export interface FailedWork {
   /** Of the last error. */
   readonly cause: string
   readonly code: string | undefined
+}
+
+/** What the actor of the jobs is told when a run has succeeded, or has failed for good (../system/declared-jobs.ts). */
+export interface EndedRun {
+  readonly job: string
+  readonly seed: Seed
+  /** Undefined if it has succeeded. */
+  readonly cause: string | undefined
 }
 
 export const causeOf = (error: unknown): Pick<FailedWork, 'cause' | 'code'> => ({
@@ -75,6 +85,20 @@ const FOR_GOOD: ReadonlySet<string | undefined> = new Set([
 export function retryInMs(policy: RetryPolicy, failures: number, error: unknown): number | undefined {
   const isOver = failures >= policy.attempts || FOR_GOOD.has(causeOf(error).code)
   return isOver ? undefined : pauseAfter(policy, failures)
+}
+
+/**
+ * The time of the next attempt, after a failure at `wall`. Undefined if there is none. Work that repeats is retried only
+ * until its next time, because the run that is due then takes its place.
+ */
+export function nextAttemptAt(
+  pauseMs: number | undefined,
+  every: Rhythm,
+  plannedAt: number,
+  wall: number,
+): number | undefined {
+  const again = wall + (pauseMs ?? Number.POSITIVE_INFINITY)
+  return again < (nextTime(every, plannedAt, wall) ?? Number.POSITIVE_INFINITY) ? again : undefined
 }
 
 /** Such a send leaves no letter, whose arguments would outlast the deletion. A nested call's error names another actor. */

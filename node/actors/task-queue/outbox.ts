@@ -13,7 +13,7 @@
 // - [failed-send-is-dead-letter] An entry that fails for good becomes a dead letter in the record that removes it. The
 //   letter keeps its number, so that number stays open. It may be lower than those of earlier letters, so their
 //   low-water mark is the lowest of all.
-//   Only an entry for a deleted actor leaves no letter.
+//   Only an entry for a deleted actor leaves no letter, and the run of a job while thousands of letters wait.
 // - [send-retry-keeps-number] A retry is another attempt under the same number: the target's state changes once,
 //   whichever attempt succeeds. But it gets no remembered error of the target. After a throw, the target's calls are
 //   new ones, too.
@@ -22,25 +22,36 @@
 //   lost, refused or overtaken (send-queue.ts).
 
 import type { CallLowWaterMarks } from '../../../checkpoint/records/call-table.ts'
+import { encode } from '../../../checkpoint/records/codec.ts'
 import { afterThrow } from '../../../checkpoint/records/seed.ts'
 import type { SendEntry, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorCaller, type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { ReentrantCallError } from '../../api/errors.ts'
 import { Backoff, Debounce, NO_LIMIT_MS, Signal } from '../../ports/timing.ts'
 import type { Delivered } from '../call/client.ts'
+import { NO_ARGUMENTS } from '../call/target.ts'
 import type { Waits } from '../call/waits.ts'
 import { attemptOf } from '../messages/frames.ts'
 import { DEFAULT_RETRY, pauseAfter } from '../type/retry-policy.ts'
 import {
   causeOf,
   DEAD_LETTERS,
+  type EndedRun,
   isForDeleted,
   isQuarantined,
+  JOBS,
   NOT_KEPT,
+  nextAttemptAt,
   OVERTAKEN,
   retryInMs,
 } from './failed-work.ts'
-import { DELIVERY_PAUSE_FIRST_MS, DELIVERY_PAUSE_MOST_MS, MAX_UNDER_WAY, SETTLE_MS } from './limits.ts'
+import {
+  DELIVERY_PAUSE_FIRST_MS,
+  DELIVERY_PAUSE_MOST_MS,
+  MAX_SENDS,
+  MAX_UNDER_WAY,
+  SETTLE_MS,
+} from './limits.ts'
 import type { OpenNumbers } from './open-numbers.ts'
 import { type Deliver, SendQueue } from './send-queue.ts'
 import type { TaskQueueServices } from './services.ts'
@@ -63,8 +74,12 @@ const CALLS_AGAIN = 'It may be half done, and another retry repeats its calls to
 /** The key of a FIFO queue: usually the target. */
 type Line = ActorKey | number
 
-/** A failed send of the app needs no order, so it gets its own queue. Otherwise thousands would be retried serially. */
-const lineOf = ({ n, target, origin, failures }: SendEntry): Line => (origin && failures ? n : target)
+/**
+ * A failed send of the app needs no order, so it gets its own queue. Otherwise thousands would be retried serially. So does
+ * the run of a job, which must not wait for another job's retries.
+ */
+const lineOf = ({ n, target, origin, failures }: SendEntry): Line =>
+  origin && (failures || origin.job) ? n : target
 
 export class Outbox {
   readonly #init: OutboxInit
@@ -152,21 +167,37 @@ export class Outbox {
       // A retry would close the same cycle again [last-sends-have-no-deadline].
       if (this.#init.waits && error instanceof ReentrantCallError && error.actor === target)
         pauseMs = undefined
-      retryAt = pauseMs === undefined ? undefined : services.clock.wall() + pauseMs
+      const every = origin.job ? ([origin.job[1], origin.job[2]] as const) : 0
+      retryAt = nextAttemptAt(pauseMs, every, 0, services.clock.wall())
       const isDropped = isForDeleted(target, error)
       let change: TaskQueueChange = ['answered', n]
       if (retryAt !== undefined) change = ['threw', n, retryAt, keepsCalls]
-      else if (!isDropped) change = deadLetterOf(this.#init, { ...entry, seed }, failures, error, keepsCalls) // [failed-send-is-dead-letter]
-      await this.#commit(change) // [sends-in-order]
+      else if (!isDropped && this.#hasRoomForLetter(entry))
+        change = deadLetterOf(this.#init, { ...entry, seed }, failures, error, keepsCalls) // [failed-send-is-dead-letter]
+      const report = retryAt === undefined ? this.#reportOf(entry, causeOf(error).cause) : []
+      await this.#commit(change, ...report) // [sends-in-order]
       const about = { from: origin.from, type: typeOfActor(target), name: nameOfActor(target), method }
       const event = { ...about, attempt: failures, willRetry: retryAt !== undefined, error }
       void Promise.resolve().then(() => services.sendFailed(event, isDropped ? NOT_KEPT : undefined)) // an error of a listener must not end the task queue
       if (retryAt === undefined || this.#stopped) return
     }
+    if (origin.job) return this.#commit(['answered', n], ...this.#reportOf(entry, undefined))
     this.#answered.push(n)
     // The target keeps a result for each until then, also in its snapshots [send-open-until-removed].
     if (this.#answered.length >= MAX_UNDER_WAY) this.#commitAnswered()
     else this.#settle.ask()
+  }
+
+  /** For the record that ends an entry: if that was the run of a job, the send that says so [one-run-at-a-time]. */
+  #reportOf({ origin, seed }: SendEntry, cause: string | undefined): readonly TaskQueueChange[] {
+    if (origin?.job === undefined || seed === undefined) return []
+    const ended: EndedRun = { job: origin.job[0], seed, cause }
+    return [['send', this.#init.open.take(), JOBS, 0, 'ended', encode([ended]), NO_ARGUMENTS]]
+  }
+
+  /** While the mesh takes no more letters, those of one failing job would fill the outbox that all jobs need. */
+  #hasRoomForLetter({ origin }: SendEntry): boolean {
+    return origin?.job === undefined || (this.#queues.get(DEAD_LETTERS)?.length ?? 0) < MAX_SENDS / 2
   }
 
   /** Resolves with the answer for the first entry. Rejects if the actor has ended here. */

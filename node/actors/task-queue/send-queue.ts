@@ -51,6 +51,10 @@ export class SendQueue {
     return this.#entries[0]
   }
 
+  get length(): number {
+    return this.#entries.length
+  }
+
   push(entry: SendEntry): void {
     this.#entries.push(entry)
     this.#follow()

@@ -45,6 +45,8 @@ export type ControlledNode = Pick<
   | 'retryDeadLetters'
   | 'dropDeadLetters'
   | 'terminateWorkflow'
+  | 'jobs'
+  | 'runJob'
   | 'invite'
   | 'invites'
   | 'withdrawInvite'
@@ -240,6 +242,8 @@ export const ROUTES = {
     ORDER_MS,
     (node, query) => node.workflows(query),
   ),
+  'POST /v1/jobs': operation({}, ORDER_MS, (node) => node.jobs()),
+  'POST /v1/jobs/run': operation({ name: filled }, ORDER_MS, (node, { name }) => node.runJob(name)),
   'POST /v1/terminate': operation({ ...actor, id: filled }, ORDER_MS, (node, { type, name, id }) =>
     node.terminateWorkflow(type, name, id),
   ),

@@ -235,6 +235,8 @@ export class FakeNode implements MeshNode {
   currentWorkflows: WorkflowPage = { counts: [], workflows: [], next: undefined }
   workflows = async (): Promise<WorkflowPage> => this.currentWorkflows
   retryDeadLetters = async (ids: readonly number[]): Promise<void> => void this.asked.push(`retry ${ids}`)
+  jobs = async () => []
+  runJob = async (name: string): Promise<void> => void this.asked.push(`run ${name}`)
   terminateWorkflow = async (type: unknown, name: string, id: string): Promise<void> =>
     void this.asked.push(`terminate ${type}/${name} ${id}`)
   erase = async ({ check }: { check?: boolean | undefined } = {}) => {
