@@ -11,13 +11,11 @@ import {
   optional,
   text,
   tuple,
-  where,
 } from '../../../checkpoint/shapes.ts'
 import type { ActorKey, BootId, LogKey } from '../../../mesh/ids.ts'
 import type { IndexStatus } from '../../api/indexes.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 import { log, name, singleActor } from '../../driver/registry-shapes.ts'
-import { isPartType, type PartType } from '../type/index-keys.ts'
 
 /** A writer holds a {@link TAIL} with `after` for at most this long. So a reader soon notices that it is cut off. */
 export const TAIL_WAIT_MS = 3000
@@ -124,7 +122,7 @@ export interface Selection {
   readonly from: string
   readonly to: string
   /** Only for bounds with several parts: of the rows in between, those count whose parts after `prefix` have these types. */
-  readonly types?: readonly PartType[] | undefined
+  readonly types?: readonly string[] | undefined
   readonly reverse: boolean
   /** 0: the rows are counted. */
   readonly limit: number
@@ -154,6 +152,8 @@ export interface QueryAnswer extends IndexStatus {
 }
 
 const bound = text(4096)
+/** A key has up to 1,000 characters. */
+const MOST_PARTS = 1000
 const keys = list(bound, MOST_ROWS)
 const namesByKey = list(tuple<NamesByKey[number]>(bound, list(text())))
 
@@ -168,7 +168,7 @@ export const QUERY = requestType(
         prefix: bound,
         from: bound,
         to: bound,
-        types: optional(list(where<PartType>(isPartType, 'a type'))),
+        types: optional(list(name, MOST_PARTS)),
         reverse: flag,
         limit: count,
       }),

@@ -3,7 +3,7 @@
 
 import type { Row, SortedTable } from '../../../checkpoint/store/sorted-table.ts'
 import type { Selection } from '../messages/query-requests.ts'
-import { END, type PartType, patternOf } from '../type/index-keys.ts'
+import { END, patternOf } from '../type/index-keys.ts'
 
 /** Rows that are read in one step. */
 const BATCH_ROWS = 256
@@ -40,7 +40,7 @@ async function* batchesOf(
   table: SortedTable,
   start: string,
   selection: Selection,
-  types: readonly PartType[],
+  types: readonly string[],
 ): AsyncGenerator<readonly Row[]> {
   const { prefix, reverse } = selection
   const pattern = patternOf(types)

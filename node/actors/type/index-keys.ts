@@ -35,8 +35,7 @@ const PART_TYPES = {
 }
 
 export type PartType = keyof typeof PART_TYPES
-export const isPartType = (name: unknown): name is PartType =>
-  typeof name === 'string' && Object.hasOwn(PART_TYPES, name)
+const isPartType = (name: string): name is PartType => Object.hasOwn(PART_TYPES, name)
 
 /** For a part that can be ordered. */
 export function typeOfPart(part: unknown): PartType {
@@ -46,9 +45,9 @@ export function typeOfPart(part: unknown): PartType {
 
 export const spanOf = (type: PartType): { readonly from: string; readonly to: string } => PART_TYPES[type]
 
-/** Matches the sortable texts whose first parts have these types. */
-export const patternOf = (parts: readonly PartType[]): RegExp =>
-  new RegExp(`^${parts.map((type) => PART_TYPES[type].pattern).join('')}`)
+/** Matches the sortable texts whose first parts have these types. A type that a peer has made up matches nothing. */
+export const patternOf = (parts: readonly string[]): RegExp =>
+  new RegExp(`^${parts.map((type) => (isPartType(type) ? PART_TYPES[type].pattern : '(?!)')).join('')}`)
 
 function sortablePart(part: unknown, what: string): string {
   if (part === null) return 'a'
