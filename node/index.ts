@@ -54,6 +54,7 @@ export type {
   MethodRan,
   PeerRecovered,
 } from './api/channels.ts'
+export type { ConsumedChange, Consumer, ConsumerContext, ConsumerStatus } from './api/consumers.ts'
 export type {
   DeadLetter,
   DeadLetterGroup,

@@ -63,6 +63,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     host: ['activation'],
     query: ['host'],
     system: ['host'],
+    consumer: ['query', 'system'],
     admin: ['system'],
     backup: ['admin'],
   },

@@ -12,6 +12,7 @@ import { type ActorKey, type LogKey, nameOfActor, typeOfActor } from '../../mesh
 import type { ActorClass, ActorClasses, ActorContext, AnyRef, DeactivateReason, RefOf } from '../api/actor.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../api/actor-options.ts'
 import type { CallOptions } from '../api/call-options.ts'
+import type { Consumer } from '../api/consumers.ts'
 import type { Job } from '../api/definition.ts'
 import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { IndexOf } from '../api/indexes.ts'
@@ -27,7 +28,7 @@ import type { RuntimeLimits } from '../limits/runtime-limits.ts'
 import { defaultLimits } from '../limits/runtime-limits.ts'
 import type { Clock } from '../ports/ports.ts'
 import { type RuntimeEvents, type RuntimeLogger, silent } from '../ports/runtime-events.ts'
-import { pollUntil, sleep } from '../ports/timing.ts'
+import { NO_LIMIT_MS, pollUntil, sleep } from '../ports/timing.ts'
 import type { Saved } from './activation/activation-log.ts'
 import type { Activity } from './activation/activity.ts'
 import { isOver } from './activation/callers.ts'
@@ -47,6 +48,9 @@ import { checkedOptions, type Invoke, makeRef } from './call/ref.ts'
 import { Repeats } from './call/repeats.ts'
 import type { Target } from './call/target.ts'
 import { checkType, makeTarget } from './call/target.ts'
+import { checkConsumers, withConsumers } from './consumer/declaration.ts'
+import { DeclaredConsumers, type OnConsume } from './consumer/declared-consumers.ts'
+import { leasesOn } from './consumer/leases.ts'
 import type { Executor, OpenExecutor } from './execute/executor.ts'
 import { LocalExecutor, type LocalExecutorInit } from './execute/local-executor.ts'
 import { type Hosting, makeHosting } from './host/hosting.ts'
@@ -99,6 +103,7 @@ export interface Harness {
   readonly nameOf: (type: ActorClass) => string | undefined
   readonly holdAlarm: HoldAlarm
   readonly onChange: OnChange | undefined
+  readonly onConsume: OnConsume
 }
 
 export interface RuntimeInit {
@@ -114,6 +119,7 @@ export interface RuntimeInit {
   readonly types: ActorClasses
   readonly services?: Services | undefined
   readonly jobs?: Readonly<Record<string, Job>> | undefined
+  readonly consumers?: Readonly<Record<string, Consumer>> | undefined
   /** The keys that encrypt what actors store, the newest first. */
   readonly ciphers?: readonly Cipher[]
   readonly logger?: RuntimeLogger
@@ -151,6 +157,7 @@ export class Runtime {
   readonly queries: Queries
   readonly culprits: Culprits
   readonly jobs: DeclaredJobs
+  readonly consumers: DeclaredConsumers
   readonly services: Services | undefined
   readonly #daemons: Daemons
   readonly #statusOf: NonNullable<RuntimeInit['statusOf']>
@@ -183,6 +190,7 @@ export class Runtime {
         RecheckLog,
         jobLogOn(clock, (host) => isOver(mesh.registry, host)),
         limiter,
+        leasesOn(mesh, clock),
         deadLetterStoreOn({ mesh, clock }),
       ],
       init.harness,
@@ -263,6 +271,19 @@ export class Runtime {
     this.culprits = new Culprits(mesh, clock)
     this.services = init.services
     this.jobs = new DeclaredJobs(parts, init.jobs ?? {}, init.harness?.holdAlarm)
+    this.consumers = new DeclaredConsumers(
+      {
+        ...parts,
+        services: init.services,
+        actor: this.#actor,
+        onConsume: init.harness?.onConsume,
+        reader: ({ info }, after) => this.queries.reader(info, after),
+        call: (type, method, args, timeoutMs = NO_LIMIT_MS) =>
+          this.#client.call(this.#target(type, 'all'), method, args, { timeoutMs }),
+        watch: (type, method, args) => this.#watch(this.#target(type, 'all'), method, args, {}),
+      },
+      checkConsumers(init.consumers ?? {}, this.#types),
+    )
     this.#daemons = new Daemons(parts, (type) =>
       this.#order(this.#target(type, mesh.self), CREATE, { timeoutMs: DAEMON_MS }),
     )
@@ -287,7 +308,7 @@ export class Runtime {
   }
   /** The capabilities of those types, for the registry. */
   get capabilities(): Capabilities {
-    return this.#types.capabilities
+    return withConsumers(this.#types.capabilities, this.consumers.declared)
   }
   /** Number of actors with an object here. */
   get live(): number {
@@ -441,12 +462,13 @@ export class Runtime {
     this.#isLeaving = true
     const deadline = this.#clock.now() + withinMs
     this.#hosting.host.leaveBy(deadline)
+    this.consumers.finish()
     const until = (condition: () => boolean, mostMs = withinMs): Promise<boolean> =>
       this.#until(condition, Math.min(mostMs, deadline - this.#clock.now()))
     const ofApp = (): readonly object[] => this.#client.ofApp()
     const open = (): readonly object[] => [...ofApp(), ...this.#hosting.host.reads()]
     const first = new Set(open())
-    await until(() => !open().some((work) => first.has(work)))
+    await until(() => !this.consumers.isRunning && !open().some((work) => first.has(work)))
     await until(() => ofApp().length === 0, LAST_CALLS_MS)
     this.#client.shut()
     await until(() => ofApp().length === 0)
@@ -460,6 +482,7 @@ export class Runtime {
 
   /** Ends the actors here in good order, within a few seconds. The registry keeps them at this host. Must be followed by `close`. */
   async finish(reason: DeactivateReason): Promise<void> {
+    this.consumers.stop()
     if (!this.#closed) await this.#hosting.host.close(reason)
   }
 
@@ -467,6 +490,7 @@ export class Runtime {
   close(): void {
     if (this.#closed) return
     this.#closed = true
+    this.consumers.stop()
     this.#hosting.host.stop(new MeshUnavailableError('this node was closed', { executed: 'unknown' }))
     this.#client.look()
     this.#subscriptions.close()
@@ -540,6 +564,9 @@ export class Runtime {
     return new Reader({ target, method, options, clock: this.#clock, follow })
   }
 
+  readonly #actor = ((type: string, name: string, ...init: unknown[]) =>
+    this.#refTo(this.#appTarget(type, name, init))) as ActorContext['actor']
+
   /** Makes a stored or received reference usable. */
   readonly #makeRef: MakeRef = (referent) => this.#refTo(this.#kept(referent))
 
@@ -577,6 +604,7 @@ export class Runtime {
       this.#client.registryChanged()
       this.#daemons.registryChanged()
       this.jobs.registryChanged()
+      this.consumers.registryChanged()
       this.deadLetters.registryChanged()
       this.queries.registryChanged()
       this.eraser.registryChanged()
@@ -601,6 +629,7 @@ export class Runtime {
     })
     this.#mesh.onFenced((old) => {
       if (this.#closed) return
+      this.consumers.abort()
       this.#hosting.host.stop(new Fenced(old))
       this.#hosting = this.#makeHosting()
       this.#client.look()
@@ -631,8 +660,7 @@ export class Runtime {
       services: this.services,
       index: this.index,
       changes: (type, options) => this.queries.changes(type, options),
-      actor: ((type: string, name: string, ...init: unknown[]) =>
-        this.#refTo(this.#appTarget(type, name, init))) as ActorContext['actor'],
+      actor: this.#actor,
     })
   }
 

@@ -17,7 +17,8 @@ import { isBuild, LEAVE_TIMEOUT_MS, optionsIn } from './environment.ts'
 import { AppRequests, closeServer } from './requests.ts'
 
 /** Options of `startMesh`. Those of the node override the environment. */
-export interface StartOptions extends Partial<Omit<NodeOptions, 'actors' | 'gateway' | 'jobs'>> {
+export interface StartOptions
+  extends Partial<Omit<NodeOptions, 'actors' | 'gateway' | 'jobs' | 'consumers'>> {
   /**
    * Run `stop` and end the process at SIGTERM and SIGINT, and when the node closes without `stop`: with code 1 if it has
    * failed, else with 0. All HTTP servers of the app are then closed like attached ones. Default true.

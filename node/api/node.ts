@@ -8,6 +8,7 @@ import type { ActorClass, ActorClasses, AnyActor, AnyRef, RefOf, StateOf } from 
 import type { ActorPage, ActorQuery } from './actor-list.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from './actor-options.ts'
 import type { CallOptions } from './call-options.ts'
+import type { ConsumerStatus } from './consumers.ts'
 import type { DeadLetter, DeadLetterGroup, DeadLetterQuery, DeadLetterRetryOptions } from './dead-letters.ts'
 import type { JobStatus, MeshDefinition } from './definition.ts'
 import type { Change, ChangesOptions, IndexOf } from './indexes.ts'
@@ -565,7 +566,14 @@ export interface MeshNode {
    * with BAD_INPUT, also if this peer lacks the encryption key.
    */
   workflows(query?: WorkflowQuery): Promise<WorkflowPage>
-  /** The sends, alarms and workflows of the whole mesh that have failed for good, oldest first. Rejects like a call. */
+  /** The consumers that any host declares, by name, each as its host sees it. Rejects with ROLE_TOO_LOW below the role `host`. */
+  consumers(): Promise<readonly ConsumerStatus[]>
+  /**
+   * Has a consumer begin anew: its `reset` runs, and it gets all states again. Resolves when that order is durable. Rejects
+   * like a call, and with BAD_INPUT if no host declares it.
+   */
+  resetConsumer(name: string): Promise<void>
+  /** The sends, alarms, workflows and changes of the whole mesh that have failed for good, oldest first. Rejects like a call. */
   deadLetters(query?: DeadLetterQuery): Promise<readonly DeadLetter[]>
   /** The same by cause, the largest group first. Rejects like a call. */
   deadLetterGroups(query?: DeadLetterQuery): Promise<readonly DeadLetterGroup[]>

@@ -8,6 +8,7 @@ import type { ActorClass, AnyActor, AnyRef, DeactivateReason, RefOf, StateOf } f
 import type { ActorPage, ActorQuery } from '../api/actor-list.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../api/actor-options.ts'
 import type { CallOptions } from '../api/call-options.ts'
+import type { ConsumerStatus } from '../api/consumers.ts'
 import type {
   DeadLetter,
   DeadLetterGroup,
@@ -152,6 +153,13 @@ export abstract class BaseNode {
   }
   async explainActor(type: string | ActorClass, name: string): Promise<ActorExplained> {
     return this.#parts.actorView.explain(this.#parts.runtime.nameOf(type), name)
+  }
+
+  consumers(): Promise<readonly ConsumerStatus[]> {
+    return this.#parts.runtime.consumers.list()
+  }
+  resetConsumer(name: string): Promise<void> {
+    return this.#parts.runtime.consumers.reset(name)
   }
 
   deadLetters(query?: DeadLetterQuery): Promise<readonly DeadLetter[]> {

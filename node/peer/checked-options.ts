@@ -48,6 +48,7 @@ const RULES: Readonly<Record<keyof NodeOptions, Rule>> = {
     'an object, or a function that makes one',
   ],
   jobs: OBJECT,
+  consumers: OBJECT,
   labels: OBJECT,
   resources: OBJECT,
   mdns: FLAG,

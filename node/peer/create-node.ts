@@ -229,6 +229,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       types: options.actors ?? {},
       services,
       jobs: options.jobs,
+      consumers: options.consumers,
       ciphers,
       // After a fatal error, the warnings about actors are only its consequences, and would hide it.
       logger: {

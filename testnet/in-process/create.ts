@@ -309,6 +309,7 @@ class InProcessMesh implements TestMesh {
       peer,
       actors,
       jobs: options.jobs,
+      consumers: options.consumers,
       services: this.#services.get(options.services)!.services,
       time: this.#time,
       nameOf: (type) => this.#types.get(type),

@@ -1,6 +1,7 @@
 // Checks what a test gives to its mesh, before anything starts or changes.
 
 import { inspect, types } from 'node:util'
+import { checkConsumers } from '../../node/actors/consumer/declaration.ts'
 import { checkJobs } from '../../node/actors/system/declared-jobs.ts'
 import { ActorTypes } from '../../node/actors/type/known-types.ts'
 import { checkLabels, checkResources } from '../../node/actors/type/placement.ts'
@@ -30,6 +31,7 @@ const OPTIONS: Readonly<Record<keyof TestMeshOptions, true>> = {
   gateway: true,
   services: true,
   jobs: true,
+  consumers: true,
   peers: true,
   now: true,
   patienceMs: true,
@@ -41,6 +43,7 @@ const PEER_OPTIONS: Readonly<Record<keyof TestMeshPeerOptions, true>> = {
   gateway: true,
   services: true,
   jobs: true,
+  consumers: true,
   labels: true,
   resources: true,
   host: true,
@@ -86,15 +89,15 @@ export function checkedOptions(options: TestMeshOptions): Settings {
   check(Number.isInteger(seed), 'seed', seed, 'a whole number')
   check(typeof log === 'function', 'log', log, 'a function that takes a line of text')
   const given = typeof peers === 'number' ? Array.from({ length: peers }, () => ({})) : peers
-  const { actors = {}, jobs = {}, services } = options
-  const app = { actors, jobs, ...(services && { services }) }
+  const { actors = {}, jobs = {}, consumers = {}, services } = options
+  const app = { actors, jobs, consumers, ...(services && { services }) }
   checkPeerOptions(app, 'options')
   const all = given.map((peer, index) => changedOptions(app, peer, `peers[${index}]`))
   return { peers: all, own: { ...app, host: false, keep: false }, now: at, patienceMs, seed, log }
 }
 
 /**
- * A definition is a whole release, so it has no jobs unless it names some. But its own services do not replace those of the
+ * A definition is a whole release, so it has no jobs or consumers unless it names some. But its own services do not replace those of the
  * test, or a deployment would begin to send real mail. Throws BadInputError.
  */
 export function changedOptions(
@@ -104,7 +107,7 @@ export function changedOptions(
 ): TestMeshPeerOptions {
   check(isObject(changes), where, changes, 'the options of a peer, such as { actors: { Counter } }')
   const release = definitionOf(changes)
-  const options = { ...before, ...(release && { jobs: {} }), ...changes }
+  const options = { ...before, ...(release && { jobs: {}, consumers: {} }), ...changes }
   if (before.services !== undefined && options.services === release?.services)
     options.services = before.services
   checkPeerOptions(options, where)
@@ -120,7 +123,9 @@ function checkPeerOptions(options: TestMeshPeerOptions, where: string): void {
     actors,
     'classes by the names of their types, such as { Counter }',
   )
-  checkJobs(options.jobs ?? {}, new ActorTypes(actors, [], { nameOf: () => undefined }))
+  const known = new ActorTypes(actors, [], { nameOf: () => undefined })
+  checkJobs(options.jobs ?? {}, known)
+  checkConsumers(options.consumers ?? {}, known)
   checkLabels(labels, `${where}.labels`)
   checkResources(resources, `${where}.resources`)
 }

@@ -20,10 +20,10 @@ import { NodeEventSource } from '../../node/peer/node-events.ts'
 import { beginDates } from './actor-date.ts'
 import { driven, drivenPresence, drivenWatch, type Wait } from './driven.ts'
 import { rowsOf, type SimPeer } from './mesh.ts'
-import { executorFor, type OnRun } from './runs.ts'
+import { consuming, executorFor, type OnRun } from './runs.ts'
 import type { MeshTime } from './time.ts'
 
-export interface PeerNodeInit extends Pick<RuntimeInit, 'jobs' | 'services'> {
+export interface PeerNodeInit extends Pick<RuntimeInit, 'jobs' | 'consumers' | 'services'> {
   readonly name: string
   readonly peer: SimPeer
   readonly actors: ActorClasses
@@ -60,6 +60,7 @@ export class PeerNode extends BaseNode implements MeshNode {
     peer,
     actors,
     jobs,
+    consumers,
     services,
     time,
     nameOf,
@@ -85,6 +86,7 @@ export class PeerNode extends BaseNode implements MeshNode {
       clock: time.clock,
       types: actors,
       jobs,
+      consumers,
       services,
       logger: { info: () => {}, warn },
       events: events.ofActors,
@@ -104,6 +106,7 @@ export class PeerNode extends BaseNode implements MeshNode {
         nameOf,
         holdAlarm: (at) => time.holdAlarm(at),
         onChange,
+        onConsume: (consumer, work) => consuming(time, consumer, work),
       },
     })
     driver.onRegistry((state) => events.registry(state))
@@ -147,13 +150,20 @@ export class PeerNode extends BaseNode implements MeshNode {
     return options?.follow === false ? driven(this.#wait, changes) : changes
   }
 
-  /** Whether an actor here has a call, a send or a step that has not ended, or a list or a feed is behind. */
+  /** Whether an actor here has a call, a send or a step that has not ended, or a list, a feed or a consumer is behind. */
   get hasUnfinishedWork(): boolean {
     const calls = [...this.runtime.activity()].some(
       ([key, { waiting, running }]) => !isReserved(typeOfActor(key)) && waiting + running.length > 0,
     )
-    const { delivering, host, queries, jobs } = this.runtime
-    return calls || jobs.isAsking || delivering > 0 || host.hasBusyWorkflows || queries.isBehind
+    const { delivering, host, queries, jobs, consumers } = this.runtime
+    return (
+      calls ||
+      jobs.isAsking ||
+      delivering > 0 ||
+      host.hasBusyWorkflows ||
+      queries.isBehind ||
+      consumers.isBusy
+    )
   }
 
   readonly metrics = missing('metrics')

@@ -4,9 +4,12 @@ import type { Invocation, Outcome } from '../../node/actors/execute/executor.ts'
 import { LocalExecutor, type LocalExecutorInit } from '../../node/actors/execute/local-executor.ts'
 import { isReserved } from '../../node/actors/type/reserved.ts'
 
-/** A method or hook that has not returned. */
+/** A method, a hook or a consumer that has not returned. */
 export interface Run {
-  readonly work: Omit<Invocation, 'args' | 'base'>
+  readonly work: Pick<Invocation, 'method'> & {
+    readonly kind: Invocation['kind'] | 'consumer'
+    readonly scope: Pick<Invocation['scope'], 'chain' | 'waits'>
+  }
   /** On the clock of {@link realMs}. */
   readonly since: number
 }
@@ -24,6 +27,17 @@ export interface Runs {
 export function waitsOutside({ work }: Run): boolean {
   const { waits } = work.scope
   return waits === undefined || (waits.calls !== undefined && waits.actors.length === 0)
+}
+
+export function consuming<Result>(runs: Runs, name: string, work: () => Promise<Result>): Promise<Result> {
+  const scope = { chain: [] }
+  const run: Run = { work: { kind: 'consumer', method: `consumers.${name}`, scope }, since: realMs() }
+  runs.running.add(run)
+  runs.stirred()
+  return work().finally(() => {
+    runs.running.delete(run)
+    runs.stirred()
+  })
 }
 
 /** Hears of each run before it begins. Returns what to call if the run ends with a result, on a host that is alive. */

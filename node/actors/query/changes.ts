@@ -1,7 +1,7 @@
 // The change feed as an app reads it: one change at a time, through all faults.
 
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
-import { nameOfActor } from '../../../mesh/ids.ts'
+import { type ActorKey, nameOfActor } from '../../../mesh/ids.ts'
 import {
   BadInputError,
   CursorExpiredError,
@@ -12,17 +12,18 @@ import type { Change, ChangesOptions } from '../../api/indexes.ts'
 import { checkHost } from '../../driver/rights.ts'
 import { Backoff, sleep } from '../../ports/timing.ts'
 import { feedLoops } from '../call/feed-loops.ts'
+import { NAMES_PER_BATCH } from '../messages/query-requests.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { ChangeFeed, type FeedItem } from './change-feed.ts'
 import { type Cursor, cursorOf, textOfCursor } from './cursor.ts'
 import { decodeState } from './feed-service.ts'
-import { type QueryParts, RETRY_MS } from './parts.ts'
+import { ANSWER_MS, type QueryParts, RETRY_MS } from './parts.ts'
 import type { PresentClasses } from './present-classes.ts'
 
 /** Without progress for this long, a feed that follows warns, and any other gives up. */
 const PATIENCE_MS = 30_000
 /** Between two passes, so that a busy type is read in batches. */
-const PACE_MS = 20
+export const PACE_MS = 20
 
 export interface Followed {
   readonly type: string
@@ -32,40 +33,51 @@ export interface Followed {
   readonly isUntyped: boolean
 }
 
+export interface SizedChange {
+  readonly change: Omit<Change, 'cursor'>
+  /** Of the encoded state. */
+  readonly bytes: number
+}
+
+interface Reading {
+  readonly follow: boolean
+  readonly flush: boolean
+  readonly signal: AbortSignal
+}
+
+/** One reader of a feed, pass by pass. */
+export interface ChangeReader {
+  readonly feed: Pick<ChangeFeed, 'hasAllStates' | 'progress'>
+  /** That after the last complete pass. */
+  readonly cursor: string
+  /** All changes from before it began, each with the cursor after it. */
+  pass(how: Reading): AsyncGenerator<SizedChange & Pick<Change, 'cursor'>>
+  /** The present states of these actors, whether they have changed or not. Makes one attempt. */
+  present(actors: readonly ActorKey[]): AsyncGenerator<SizedChange>
+  /** Resolves when another pass may bring something. */
+  changed(): Promise<void>
+}
+
 /** Throws BadInputError. */
 export function changesOf(
   parts: QueryParts,
   classes: PresentClasses,
-  { type, info, isUntyped }: Followed,
+  followed: Followed,
   options: ChangesOptions,
 ): AsyncIterable<Change> {
+  const { type, info } = followed
   const { after, follow = true } = options
   const start = after === undefined || after === null ? undefined : cursorOf(after)
 
-  async function changeOf({ actor, latest: [, , encoded] }: FeedItem, cursor: Cursor): Promise<Change> {
-    const stored = encoded && decodeState(parts, actor, encoded)
-    const unfit = (cause: unknown): never => {
-      throw new BadInputError(`the feed cannot go on with ${actor}: ${reasonOf(cause)}`, { cause })
-    }
-    const isConverted = stored && info && !(isUntyped && stored.version > info.version)
-    const state = isConverted ? await classes.stateOf(info, actor, stored).catch(unfit) : stored?.state
-    return { name: nameOfActor(actor), state, cursor: textOfCursor(cursor) }
-  }
-
   async function* read(signal: AbortSignal): AsyncGenerator<Change, undefined> {
-    const feed = new ChangeFeed(parts, type, start)
+    const reader = readerOf(parts, classes, followed, start)
     for (let flush = true; !signal.aborted; flush = false) {
-      // The last item of a pass gets its final cursor, with which compaction causes no repeats.
-      let held: FeedItem | undefined
-      for await (const item of wholePass(parts, feed, { type, follow, flush, signal })) {
-        if (held) yield await changeOf(held, held.cursor())
-        held = item
-      }
-      if (held) yield await changeOf(held, feed.cursor!)
+      for await (const { change, cursor } of reader.pass({ follow, flush, signal }))
+        yield { ...change, cursor }
       if (info === undefined && !parts.mesh.registry!.shards.types.has(type))
         throw new UnknownTypeError(`no host has had a class ${type}. "mesh status" shows the types`)
       if (!follow) return
-      await Promise.all([parts.readers.waiting(feed.changed()), sleep(parts.clock, PACE_MS)])
+      await Promise.all([parts.readers.waiting(reader.changed()), sleep(parts.clock, PACE_MS)])
     }
   }
 
@@ -75,11 +87,56 @@ export function changesOf(
   })
 }
 
+export function readerOf(
+  parts: QueryParts,
+  classes: PresentClasses,
+  { type, info, isUntyped }: Followed,
+  start: Cursor | undefined,
+): ChangeReader {
+  const feed = new ChangeFeed(parts, type, start)
+
+  async function changeOf({ actor, latest: [, , encoded] }: Omit<FeedItem, 'cursor'>): Promise<SizedChange> {
+    const stored = encoded && decodeState(parts, actor, encoded)
+    const unfit = (cause: unknown): never => {
+      throw new BadInputError(`the feed cannot go on with ${actor}: ${reasonOf(cause)}`, { cause })
+    }
+    const isConverted = stored && info && !(isUntyped && stored.version > info.version)
+    const state = isConverted ? await classes.stateOf(info, actor, stored).catch(unfit) : stored?.state
+    return { change: { name: nameOfActor(actor), state }, bytes: encoded?.[0].length ?? 0 }
+  }
+
+  return {
+    feed,
+    get cursor() {
+      return textOfCursor(feed.cursor!)
+    },
+    changed: () => feed.changed(),
+    async *pass(how) {
+      // The last item of a pass gets its final cursor, with which compaction causes no repeats.
+      let held: FeedItem | undefined
+      for await (const item of wholePass(parts, feed, type, how)) {
+        if (held) yield { ...(await changeOf(held)), cursor: textOfCursor(held.cursor()) }
+        held = item
+      }
+      if (held) yield { ...(await changeOf(held)), cursor: this.cursor }
+    },
+    async *present(actors) {
+      await parts.mesh.catchUp(ANSWER_MS) // [feed-never-goes-back]
+      for (let from = 0; from < actors.length; )
+        for await (const portion of feed.latest(actors.slice(from, from + NAMES_PER_BATCH), {
+          isBackground: false,
+        }))
+          for (const latest of portion) yield await changeOf({ actor: actors[from++]!, latest: latest! })
+    },
+  }
+}
+
 /** Makes passes until one is complete. */
 async function* wholePass(
   { mesh, clock, cipher, logger, checkOpen }: QueryParts,
   feed: ChangeFeed,
-  { type, follow, flush, signal }: { type: string; follow: boolean; flush: boolean; signal: AbortSignal },
+  type: string,
+  { follow, flush, signal }: Reading,
 ): AsyncGenerator<FeedItem> {
   const pause = new Backoff(...RETRY_MS)
   for (let failedAt: number | undefined; ; await sleep(clock, pause.next())) {

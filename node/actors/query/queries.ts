@@ -9,8 +9,10 @@ import { outside } from '../../api/running-call.ts'
 import type { Way } from '../../driver/mesh-handle.ts'
 import type { Indexing } from '../activation/services.ts'
 import { queriedIndex, queriedType } from '../call/index-ref.ts'
+import type { TypeInfo } from '../type/type-info.ts'
 import { BootRequests } from './boot-requests.ts'
-import { changesOf } from './changes.ts'
+import { type ChangeReader, changesOf, readerOf } from './changes.ts'
+import { cursorOf } from './cursor.ts'
 import { FeedService } from './feed-service.ts'
 import { IndexClient } from './index-client.ts'
 import { IndexService } from './index-service.ts'
@@ -54,6 +56,12 @@ export class Queries {
   changes(given: string | ActorClass, options: ChangesOptions = {}): AsyncIterable<Change> {
     const followed = { ...queriedType(this.#parts.types, given), isUntyped: typeof given === 'string' }
     return changesOf(this.#parts, this.#classes, followed, options)
+  }
+
+  /** For a declared consumer. */
+  reader(info: TypeInfo, after: string | undefined): ChangeReader {
+    const start = after === undefined ? undefined : cursorOf(after)
+    return readerOf(this.#parts, this.#classes, { type: info.name, info, isUntyped: false }, start)
   }
 
   /** Whether a watch or a feed may lack a change, although no message is on its way. */

@@ -1,6 +1,7 @@
-// Dead letters: sends, alarms and workflows that have failed for good. One ordinary actor, whose class every peer has, keeps them for
+// Dead letters: sends, alarms, workflows and changes that have failed for good. One ordinary actor, whose class every peer has, keeps them for
 // the whole mesh. So they are as durable as any state, encrypted and in backups like it, and they outlive the actors that
 // they are from. A retry is a send of that actor, which becomes a dead letter again if it fails.
+// The retry of a change is only noted here, where its consumer watches for it.
 //
 // The actor puts a sentence about its letters into the registry. So every peer can warn of them without waking it.
 
@@ -36,7 +37,7 @@ import { reportSend } from '../../ports/runtime-events.ts'
 import { Debounce, NO_LIMIT_MS, within } from '../../ports/timing.ts'
 import { DEFAULT_TIMEOUT_MS } from '../call/client.ts'
 import { currentScope } from '../call/scope.ts'
-import { makeTarget, type Target } from '../call/target.ts'
+import { makeTarget, NO_ARGUMENTS, type Target } from '../call/target.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import {
   causeOf,
@@ -62,11 +63,23 @@ import { groupLetters } from './letter-groups.ts'
 const NOTICE_MS = 100
 /** A deletion waits this long for the removal of its letters: longer than a failover of their actor takes. */
 const ERASE_MS = 5000
+/** So a consumer that fails for most changes cannot turn its feed into letters, nor take the room of all others. */
+const LETTERS_PER_CONSUMER = 1000
 
 interface Letter extends FailedWork {
   readonly id: number
   readonly runs: number
   readonly at: number
+  /** Its name, if the work was a change of the target. */
+  readonly consumer?: string
+}
+
+/** What a consumer has to know of one of its letters. */
+export interface ChangeLetter {
+  readonly id: number
+  readonly actor: ActorKey
+  /** It is no letter any more, but stays here until the consumer has handled its actor, or has failed again. */
+  readonly isRetried: boolean
 }
 
 interface State {
@@ -77,6 +90,8 @@ interface State {
   letters: Map<number, Letter>
   /** The IDs of the letters of alarms and jobs, by {@link alarmOf}. */
   alarms: Map<string, number>
+  /** By consumer and actor. */
+  changes: Map<string, Map<ActorKey, ChangeLetter>>
 }
 
 interface Surroundings {
@@ -92,10 +107,10 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   static readonly actorName = DEAD_LETTERS_TYPE
   static readonly [BUILT_IN] = true
   static readonly options: ActorOptions = {
-    readOnly: ['list', 'groups'],
+    readOnly: ['list', 'groups', 'changesOf'],
     retry: { maxDelayMs: 60_000 },
   }
-  override state: State = { lastId: 0, bytes: 0, letters: new Map(), alarms: new Map() }
+  override state: State = { lastId: 0, bytes: 0, letters: new Map(), alarms: new Map(), changes: new Map() }
   readonly #around: Surroundings
   readonly #publishing: Debounce
   #notice = ''
@@ -134,6 +149,42 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     this.#note(id)
   }
 
+  /** Replaces an earlier letter for that actor. False if there is no room: the consumer then keeps trying. */
+  keepChange(consumer: string, actor: ActorKey, attempts: number, why: ReturnType<typeof causeOf>): boolean {
+    const { letters, changes } = this.state
+    this.withdrawChanges(consumer, [actor])
+    if (letters.size >= MAX_SENDS || (changes.get(consumer)?.size ?? 0) >= LETTERS_PER_CONSUMER) return false
+    const id = ++this.state.lastId
+    const call = { target: actor, method: `consumers.${consumer}`, args: NO_ARGUMENTS, init: NO_ARGUMENTS }
+    letters.set(id, {
+      ...call,
+      ...why,
+      origin: {},
+      consumer,
+      attempts,
+      id,
+      runs: 1,
+      at: this.#around.clock.wall(),
+    })
+    if (!changes.has(consumer)) changes.set(consumer, new Map())
+    changes.get(consumer)!.set(actor, { id, actor, isRetried: false })
+    this.#note(id)
+    return true
+  }
+
+  changesOf(consumer: string): readonly ChangeLetter[] {
+    return [...(this.state.changes.get(consumer)?.values() ?? [])]
+  }
+
+  withdrawChanges(consumer: string, actors: readonly ActorKey[]): void {
+    const own = this.state.changes.get(consumer)
+    for (const actor of actors) {
+      this.state.letters.delete(own?.get(actor)?.id ?? 0)
+      own?.delete(actor)
+    }
+    this.#note()
+  }
+
   /** Makes the further attempts of a send of the app, which has no task queue of its own. */
   adopt(work: FailedWork, pauseMs: number): void {
     if (!this.#trySend(work, { failures: work.attempts, retryAt: this.#around.clock.wall() + pauseMs }))
@@ -153,7 +204,11 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   }
 
   retry(ids: readonly number[], force: boolean): void {
-    for (const letter of toRetry(this.#take(ids), force)) this.#send(letter)
+    for (const letter of toRetry(this.#take(ids), force)) {
+      const { id, consumer, target: actor } = letter
+      if (consumer === undefined) this.#send(letter)
+      else this.state.changes.get(consumer)!.set(actor, { id, actor, isRetried: true })
+    }
     this.#note()
   }
 
@@ -171,9 +226,12 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
 
   /** Removes the letters for a deleted actor or type. Those from after `until` may be for the next incarnation. */
   async erase(deleted: string, until: number): Promise<void> {
-    const own = this.#all().filter(
-      ({ target, at }) => (target === deleted || typeOfActor(target) === deleted) && at <= until,
-    )
+    const isGone = (actor: ActorKey): boolean => actor === deleted || typeOfActor(actor) === deleted
+    // The feed brings the deletion itself to the consumers.
+    for (const changes of this.state.changes.values())
+      for (const { actor, isRetried } of [...changes.values()])
+        if (isRetried && isGone(actor)) changes.delete(actor)
+    const own = this.#all().filter(({ target, at }) => isGone(target) && at <= until)
     if (own.length === 0) return
     for (const letter of own) this.#remove(letter)
     this.#note()
@@ -222,6 +280,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     this.state.bytes -= sizeOf(letter)
     const alarm = alarmOf(letter)
     if (alarm !== undefined) this.state.alarms.delete(alarm)
+    if (letter.consumer !== undefined) this.state.changes.get(letter.consumer)!.delete(letter.target)
   }
 
   #send(
@@ -308,11 +367,14 @@ function alarmOf({
   return digest.update(args).digest('base64').slice(0, 22)
 }
 
-const kindOf = ({ alarm, job, workflow, call }: FailedWork['origin']): DeadLetter['kind'] =>
-  workflow ? 'workflow' : call ? 'call' : job ? 'job' : alarm === undefined ? 'send' : 'alarm'
+function kindOf({ origin: { alarm, job, workflow, call }, consumer }: Letter): DeadLetter['kind'] {
+  if (consumer !== undefined) return 'change'
+  return workflow ? 'workflow' : call ? 'call' : job ? 'job' : alarm === undefined ? 'send' : 'alarm'
+}
 
-function noticeOf(count: number, { origin, target, method, cause }: Letter, isSecret: boolean): string {
-  const what = `${{ call: 'an interrupted call to', send: 'a send to', alarm: 'an alarm of', job: 'a job of', workflow: 'a workflow of' }[kindOf(origin)]} ${target}`
+function noticeOf(count: number, letter: Letter, isSecret: boolean): string {
+  const { target, method, cause } = letter
+  const what = `${{ call: 'an interrupted call to', send: 'a send to', alarm: 'an alarm of', job: 'a job of', workflow: 'a workflow of', change: 'a change of' }[kindOf(letter)]} ${target}`
   const which = count === 1 ? '1 dead letter:' : `${count} dead letters. The newest:`
   const why = isSecret ? '' : ` (${cause})`
   return `${which} ${what} failed for good in ${method.slice(0, 200)}${why}. "mesh dead-letters" lists, retries and drops them`.toWellFormed()
@@ -343,22 +405,25 @@ export class DeadLetters {
   async list(query: DeadLetterQuery = {}, timeoutMs?: number): Promise<readonly DeadLetter[]> {
     const { makeRef } = this.#init
     const letters = await this.#read<Letter>('list', query, timeoutMs)
-    return letters.map(({ id, origin, target, method, args, cause, code, attempts, runs, at }) => ({
-      id,
-      kind: kindOf(origin),
-      ...nameOf(target),
-      method,
-      args: argumentsIn(args, makeRef),
-      from: origin.from && nameOf(origin.from),
-      ...(origin.alarm !== undefined && { alarm: origin.alarm }),
-      ...(origin.job && { job: origin.job[0] }),
-      ...(origin.workflow && { workflow: origin.workflow[0] }),
-      cause,
-      code,
-      attempts,
-      runs,
-      at,
-    }))
+    return letters.map(
+      ({ id, origin, consumer, target, method, args, cause, code, attempts, runs, at }, n) => ({
+        id,
+        kind: kindOf(letters[n]!),
+        ...nameOf(target),
+        method,
+        args: consumer === undefined ? argumentsIn(args, makeRef) : [],
+        from: origin.from && nameOf(origin.from),
+        ...(origin.alarm !== undefined && { alarm: origin.alarm }),
+        ...(origin.job && { job: origin.job[0] }),
+        ...(origin.workflow && { workflow: origin.workflow[0] }),
+        ...(consumer !== undefined && { consumer }),
+        cause,
+        code,
+        attempts,
+        runs,
+        at,
+      }),
+    )
   }
 
   groups(query: DeadLetterQuery = {}): Promise<readonly DeadLetterGroup[]> {

@@ -6,6 +6,7 @@ import { BadInputError } from '../../api/errors.ts'
 /** All names of the mesh's own types begin with it. */
 const PREFIX = 'mesh:'
 
+export const CONSUMERS_TYPE = `${PREFIX}consumers`
 export const DEAD_LETTERS_TYPE = `${PREFIX}dead-letters`
 export const JOBS_TYPE = `${PREFIX}jobs`
 export const KV_TYPE = `${PREFIX}kv`
@@ -30,7 +31,8 @@ export interface BuiltInActor {
 export const isReserved = (type: string): boolean => type.startsWith(PREFIX)
 
 /** The runtime calls these to finish work that it has accepted. */
-export const isForRuntime = (type: string): boolean => type === DEAD_LETTERS_TYPE || type === LIMITS_TYPE
+export const isForRuntime = (type: string): boolean =>
+  type === DEAD_LETTERS_TYPE || type === LIMITS_TYPE || type === CONSUMERS_TYPE
 
 /** All of the mesh's own types but the key-value store, which has data of the app. */
 export const isBookkeeping = (type: string): boolean =>

@@ -158,7 +158,8 @@ export class Subscriptions {
     const isOfHost = isHost(mesh, from)
     if (frame.kind === 'update' || frame.kind === 'over')
       return isOfHost ? this.#streams.get(token)?.hear(frame) : undefined
-    if (frame.kind === 'watch' && typeOfActor(frame.actor) === DEAD_LETTERS_TYPE) return // No app can watch them.
+    // Only consumers watch the dead letters, and they run at hosts.
+    if (!isOfHost && frame.kind === 'watch' && typeOfActor(frame.actor) === DEAD_LETTERS_TYPE) return
     this.#hosted().receive(isOfHost ? frame : { ...frame, token: tokenOf(from, token) }, {
       watcher: boot,
       send: (answer) => void this.#send(from, { ...answer, token }),

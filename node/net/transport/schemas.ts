@@ -183,6 +183,7 @@ export const commands: Variants<Command, 'kind'> = {
             methods: types,
             creates: types,
             indexes: optional(labels),
+            consumers: optional(record(name, count)),
             history: optional(object<KeptHistory>({ records: count, days: amount() })),
             layout: oneOf('hashed', 'dedicated', 'daemon'),
             options: classOptions,

@@ -5,6 +5,7 @@ import { actorKey } from '../../../../mesh/ids.ts'
 import { groupLetters } from '../../../actors/system/letter-groups.ts'
 import type { ActorClass } from '../../../api/actor.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../../../api/actor-options.ts'
+import type { ConsumerStatus } from '../../../api/consumers.ts'
 import type { DeadLetter } from '../../../api/dead-letters.ts'
 import type { ActorHistory, RewindOptions } from '../../../api/history.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../../../api/inspection.ts'
@@ -226,6 +227,8 @@ export class FakeNode implements MeshNode {
     return { type, name, answers: true, sentences, advice: ['Start 1 more peer.'], status: FAKE_ACTORS[0]! }
   }
   currentLetters: readonly DeadLetter[] = []
+  consumers = async (): Promise<readonly ConsumerStatus[]> => []
+  resetConsumer = async (): Promise<void> => {}
   deadLetters = async ({ ids }: { ids?: readonly number[] } = {}): Promise<readonly DeadLetter[]> =>
     this.currentLetters.filter(({ id }) => ids?.includes(id) ?? true)
   deadLetterGroups = async () =>

@@ -1,0 +1,266 @@
+// Runs the consumers that an app declares (ADR 0071). The registry says which host should run each (declaration.ts), and a
+// lease says when it may begin (leases.ts). So a consumer that a release adds, changes or removes needs no command.
+
+import { amount, nullable, object, oneOf, text } from '../../../checkpoint/shapes.ts'
+import type { BootId } from '../../../mesh/ids.ts'
+import { knownNames } from '../../../mesh/peer-names.ts'
+import type { ActorContext } from '../../api/actor.ts'
+import type { ConsumerContext, ConsumerStatus } from '../../api/consumers.ts'
+import { BadInputError, CallCancelledError } from '../../api/errors.ts'
+import { outside } from '../../api/running-call.ts'
+import { needed, type Services } from '../../api/services.ts'
+import { requestType } from '../../driver/mesh-handle.ts'
+import { name as anyName } from '../../driver/registry-shapes.ts'
+import { checkHost } from '../../driver/rights.ts'
+import { Backoff, Signal } from '../../ports/timing.ts'
+import { unlessAborted } from '../call/cancellation.ts'
+import { DEFAULT_TIMEOUT_MS } from '../call/client.ts'
+import { causeOf } from '../task-queue/failed-work.ts'
+import { CONSUMERS_TYPE } from '../type/reserved.ts'
+import { type ConsumerParts, Consumption } from './consumption.ts'
+import { chosenOffer, type Declared, offersIn } from './declaration.ts'
+import type { Lease } from './leases.ts'
+
+/** The former host needs the time of one batch to give the lease back. */
+const ACQUIRE_MS = [10, 500] as const
+const AFTER_ERROR_MS = [250, 10_000] as const
+const STATUS_MS = 1000
+
+/** What the host of a consumer knows about it. */
+export type Standing = Pick<ConsumerStatus, 'phase' | 'lagMs' | 'progress' | 'why'>
+
+const STANDING = requestType(
+  'consumer',
+  anyName,
+  object<Standing>({
+    phase: oneOf('waiting', 'copying', 'following', 'failing'),
+    lagMs: nullable(amount()),
+    progress: amount(),
+    why: text(),
+  }),
+)
+
+const absent = (why: string): Standing => ({ phase: 'waiting', lagMs: null, progress: 0, why })
+
+/** A test mesh lets real time pass while code of the app waits for something outside. */
+export type OnConsume = <Result>(consumer: string, work: () => Promise<Result>) => Promise<Result>
+
+export interface ConsumersInit extends ConsumerParts {
+  readonly services: Services | undefined
+  readonly actor: ActorContext['actor']
+  readonly onConsume: OnConsume | undefined
+}
+
+export class DeclaredConsumers {
+  readonly declared: readonly Declared[]
+  readonly #init: ConsumersInit
+  readonly #runners = new Map<string, Runner>()
+  #isEnding = false
+
+  constructor(init: ConsumersInit, declared: readonly Declared[]) {
+    this.#init = init
+    this.declared = declared
+    init.mesh.answer(
+      STANDING,
+      (name) => this.#runners.get(name)?.standing ?? absent('it is changing its host'),
+    )
+  }
+
+  /** Those of this peer, by name. */
+  get standings(): ReadonlyMap<string, Standing> {
+    return new Map(Array.from(this.#runners, ([name, { standing }]) => [name, standing]))
+  }
+
+  /** Whether one has work that it could do now. */
+  get isBusy(): boolean {
+    return this.#runners.values().some(({ isBusy }) => isBusy)
+  }
+
+  get isRunning(): boolean {
+    return this.#runners.size > 0
+  }
+
+  /** All that any host declares. Rejects with ROLE_TOO_LOW. */
+  async list(): Promise<readonly ConsumerStatus[]> {
+    const { mesh } = this.#init
+    checkHost(mesh, 'listing consumers')
+    const { registry } = mesh
+    const types = new Map(registry && offersIn(registry).map(({ name, type }) => [name, type]))
+    const statusOf = async (name: string): Promise<ConsumerStatus> => {
+      const offer = chosenOffer(registry!, name)
+      if (offer === undefined)
+        return { name, type: types.get(name)!, peer: null, ...absent('all hosts that declare it are away') }
+      const peerId = offer.peer.peer
+      const standing = await mesh
+        .ask(peerId, STANDING, name, STATUS_MS)
+        .catch(() => absent('its host does not answer'))
+      return { name, type: offer.type, peer: { peerId, name: knownNames(mesh)(peerId) }, ...standing }
+    }
+    return Promise.all([...types.keys()].sort().map(statusOf))
+  }
+
+  /** Rejects like a call, and with BAD_INPUT if no host declares it. */
+  async reset(name: string): Promise<void> {
+    const { mesh, call } = this.#init
+    checkHost(mesh, 'resetting a consumer')
+    await mesh.catchUp()
+    if (!offersIn(mesh.registry!).some((offer) => offer.name === name))
+      throw new BadInputError(
+        `no host declares a consumer ${JSON.stringify(name)}. "mesh consumers" lists them`,
+      )
+    await call(CONSUMERS_TYPE, 'reset', [name], DEFAULT_TIMEOUT_MS)
+  }
+
+  registryChanged(): void {
+    const { mesh } = this.#init
+    for (const consumer of this.declared) {
+      const { name } = consumer
+      const isChosen = !this.#isEnding && chosenOffer(mesh.registry!, name)?.peer.boot === mesh.boot
+      const present = this.#runners.get(name)
+      if (!isChosen) present?.finish()
+      if (!isChosen || present !== undefined) continue
+      const runner = new Runner(this.#init, consumer)
+      this.#runners.set(name, runner)
+      void outside(() => runner.run()).then(() => {
+        this.#runners.delete(name)
+        this.registryChanged()
+      })
+    }
+  }
+
+  /** This peer leaves. Each consumer ends its present call, saves its position, and gives its lease back. */
+  finish(): void {
+    this.#isEnding = true
+    for (const runner of this.#runners.values()) runner.finish()
+  }
+
+  /** This boot is over, so another host may have the leases already. */
+  abort(): void {
+    for (const runner of this.#runners.values()) runner.abort()
+  }
+
+  stop(): void {
+    this.#isEnding = true
+    this.abort()
+  }
+}
+
+/** One consumer, for as long as this boot is the one that should run it. */
+class Runner {
+  readonly #init: ConsumersInit
+  readonly #consumer: Declared
+  readonly #boot: BootId
+  readonly #finished = new AbortController()
+  readonly #aborted = new AbortController()
+  readonly #woken: Signal
+  #consumption: Consumption | undefined
+  /** Between two consumptions. */
+  #behindSince: number
+  #error: string | undefined
+
+  constructor(init: ConsumersInit, consumer: Declared) {
+    this.#init = init
+    this.#consumer = consumer
+    this.#boot = init.mesh.boot
+    this.#woken = new Signal(init.clock)
+    this.#behindSince = init.clock.wall()
+  }
+
+  get isBusy(): boolean {
+    return this.#consumption ? !this.#consumption.isResting : this.#error === undefined
+  }
+
+  get standing(): Standing {
+    const now = this.#init.clock.wall()
+    const since = this.#consumption ? (this.#consumption.behindSince ?? now) : this.#behindSince
+    const lagMs = Math.max(0, Math.round(now - since))
+    if (this.#consumption) return { ...this.#consumption.status, lagMs }
+    if (this.#error !== undefined) return { phase: 'failing', lagMs, progress: 0, why: this.#error }
+    return { ...absent('it has no lease yet'), lagMs }
+  }
+
+  finish(): void {
+    this.#finished.abort()
+    this.#woken.raise()
+  }
+
+  abort(): void {
+    this.#aborted.abort(new CallCancelledError('this peer no longer runs the consumer'))
+    this.finish()
+  }
+
+  /** Never rejects. */
+  async run(): Promise<void> {
+    const { name } = this.#consumer
+    const { signal } = this.#finished
+    const [acquiring, afterError] = [new Backoff(...ACQUIRE_MS), new Backoff(...AFTER_ERROR_MS)]
+    while (!signal.aborted)
+      try {
+        const lease = (await this.#call('acquire')) as Lease | undefined
+        if (signal.aborted) break
+        await (lease ? this.#consume(lease) : this.#woken.wait(acquiring.next()))
+        this.#error = undefined
+      } catch (err) {
+        if (signal.aborted) break
+        const { cause } = causeOf(err)
+        if (cause !== this.#error)
+          this.#init.logger.warn({ consumer: name, err }, 'a consumer cannot go on, and is started again')
+        this.#error = cause
+        await this.#woken.wait(afterError.next())
+      }
+    // While this boot lives, nothing else frees the lease.
+    while (!this.#aborted.signal.aborted)
+      try {
+        return void (await this.#call('release'))
+      } catch {
+        if (!this.#aborted.signal.aborted) await this.#woken.wait(afterError.next())
+      }
+  }
+
+  async #consume(lease: Lease): Promise<void> {
+    const consumption = new Consumption({
+      ...this.#init,
+      consumer: this.#consumer,
+      lease: { ...lease, behindSince: Math.min(lease.behindSince ?? Infinity, this.#behindSince) },
+      save: (position) => this.#call('save', lease.resets, position) as Promise<Lease | undefined>,
+      invoke: (code, token) => this.#invoke(code, token),
+      stop: this.#finished.signal,
+    })
+    this.#consumption = consumption
+    await consumption.run().finally(() => {
+      this.#behindSince = consumption.behindSince ?? this.#init.clock.wall()
+      this.#consumption = undefined
+    })
+  }
+
+  async #invoke(code: (context: ConsumerContext) => unknown, fencingToken: number): Promise<unknown> {
+    const { clock, services, actor, onConsume = (_, work) => work() } = this.#init
+    const { name, timeoutMs } = this.#consumer
+    const late = new AbortController()
+    const timer = clock.setTimer(timeoutMs, () =>
+      late.abort(
+        new CallCancelledError(`the consumer ${name} has not returned within its timeoutMs, ${timeoutMs}`),
+      ),
+    )
+    const signal = AbortSignal.any([late.signal, this.#aborted.signal])
+    const context: ConsumerContext = {
+      get services() {
+        return needed(services)
+      },
+      actor,
+      signal,
+      fencingToken,
+    }
+    const call = async (): Promise<unknown> => code(context)
+    return onConsume(name, () => unlessAborted(signal, call(), () => signal.reason)).finally(() =>
+      timer.cancel(),
+    )
+  }
+
+  async #call(method: string, ...args: unknown[]): Promise<unknown> {
+    const { signal } = this.#aborted
+    signal.throwIfAborted()
+    const answer = this.#init.call(CONSUMERS_TYPE, method, [this.#consumer.name, this.#boot, ...args])
+    return unlessAborted(signal, answer, () => signal.reason)
+  }
+}
