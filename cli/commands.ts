@@ -29,6 +29,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Comm
   'Change actors and data': {
     call: async () => (await import('./call.ts')).callCommand,
     create: async () => (await import('./create.ts')).createCommand,
+    import: async () => (await import('./import.ts')).importCommand,
     restart: async () => (await import('./restart.ts')).restartCommand,
     rewind: async () => (await import('./rewind.ts')).rewindCommand,
     delete: async () => (await import('./delete.ts')).deleteCommand,

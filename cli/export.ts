@@ -1,7 +1,10 @@
-// `mesh export`: writes the change feed of a type as JSON lines.
+// `mesh export`: writes the change feed of a type as JSON lines, or the stored state of one actor.
 
-import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
+import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
+import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
+import { wrap } from './helpers/output.ts'
+import { parseActor } from './helpers/parse.ts'
 
 interface Options extends CommonOptions {
   readonly after?: string
@@ -10,17 +13,22 @@ interface Options extends CommonOptions {
 
 export const exportCommand: CommandSpec = {
   usage: 'export <type>',
-  summary: 'Write the states of all actors of a type as JSON lines.',
-  details: `A line has "name", "cursor", and either "state" or "deleted". The last line of a name counts. What JSON lacks is tagged, as in {"$date": "…"}.
+  summary: 'Write the states of all actors of a type, or of one, as JSON lines.',
+  details: `A line has "name", "cursor", and either "state" with its "version", or "deleted". The last line of a name counts. What JSON lacks is tagged, as in {"$date": "…"}.
 
   mesh export Ticket > tickets.jsonl
-  mesh export Ticket --after "$(tail -1 tickets.jsonl | jq -r .cursor)" >> tickets.jsonl`,
+  mesh export Ticket --after "$(tail -1 tickets.jsonl | jq -r .cursor)" >> tickets.jsonl
+
+With <type>/<name>, it writes the state of that actor as it is stored, also if it cannot start. "mesh import" reads both.
+
+  mesh export Account/ada > ada.jsonl`,
   options: (command) => {
     command
       .option('--after <cursor>', 'only what has changed since the line with this cursor')
       .option('--follow', 'go on with each change, until Ctrl-C', false)
   },
   async run(run) {
+    if (argument(run, 0).includes('/')) return exportOne(run)
     const { io } = run
     const { dataDir, after, follow } = run.options<Options>()
     const over = new AbortController()
@@ -39,4 +47,19 @@ export const exportCommand: CommandSpec = {
     }
     return over.signal.aborted && !follow ? EXIT.interrupted : EXIT.ok
   },
+}
+
+async function exportOne(run: Run): Promise<undefined> {
+  const { dataDir, after, follow } = run.options<Options>()
+  if (after !== undefined || follow)
+    throw new UsageError(
+      '--after and --follow are for a whole type. Leave them out, or the name of the actor',
+    )
+  const { line, notes } = await run.services
+    .control(dataDir)
+    .send('POST /v1/export', parseActor(argument(run, 0)))
+  run.io.out(`${JSON.stringify(line)}\n`)
+  for (const note of notes) run.io.err(wrap(note, '  ', 'mesh: '))
+  await run.io.flushed()
+  return undefined
 }

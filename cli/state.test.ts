@@ -16,6 +16,8 @@ test('state: nested, shortened, and harmless for a terminal', async () => {
     record: 7,
     at: 0,
     version: 0,
+    args: [],
+    fields: [],
     taskQueue: [`The alarm "${CLEAR}" runs ship.`],
     notes: ['ship has been running for 12 s.'],
   }
@@ -34,7 +36,16 @@ test('state: nested, shortened, and harmless for a terminal', async () => {
 test('JSON and errors steer no terminal either, and JSON keeps its meaning', async () => {
   const node = await fakeNode()
   const state = `${CLEAR}\\\u009b2J\u202e\u007f`
-  node.currentState = { state: [state], record: 1, at: 0, version: 0, taskQueue: [], notes: [] }
+  node.currentState = {
+    state: [state],
+    record: 1,
+    at: 0,
+    version: 0,
+    args: [],
+    fields: [],
+    taskQueue: [],
+    notes: [],
+  }
   const { out } = await cli(['state', 'Cart/ada', '--json'], { node })
   const { err } = await cli(['state', 'Cart/ada', `--${state}`], { node })
   expect(out + err).toMatch(/^[\n -~]+$/)
@@ -48,6 +59,8 @@ test('state: an earlier record, and a part of it', async () => {
     record: 3,
     at: undefined,
     version: 0,
+    args: [],
+    fields: [],
     taskQueue: [],
     notes: [],
   }

@@ -133,7 +133,14 @@ export type {
   QueryOptions,
 } from './api/indexes.ts'
 export { index, unique } from './api/indexes.ts'
-export type { ActorExplained, ActorState, CallsNow, StateOptions } from './api/inspection.ts'
+export type {
+  ActorExplained,
+  ActorState,
+  CallsNow,
+  ImportedActor,
+  ImportOptions,
+  StateOptions,
+} from './api/inspection.ts'
 export type {
   KeyValueStore,
   KvChange,

@@ -17,6 +17,8 @@ export interface Io {
   steer(sequence: string): void
   /** Resolves with the first line of standard input, or an empty text if there is none. */
   readLine(): Promise<string>
+  /** All of standard input. */
+  input(): AsyncIterable<Buffer> | Iterable<Buffer>
   /** True if stdout is a terminal, so that a person is reading. */
   readonly isTty: boolean
   /** The same for stderr. */
@@ -52,6 +54,7 @@ export function processIo(): Io {
       lines.close()
       return value
     },
+    input: () => process.stdin,
     isTty: process.stdout.isTTY === true,
     isErrTty: process.stderr.isTTY === true,
     isInteractive: isatty(0) && isatty(2),

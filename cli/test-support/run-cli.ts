@@ -25,7 +25,7 @@ export interface CliSetup {
   readonly isErrTty?: boolean
   readonly isInteractive?: boolean
   readonly env?: Io['env']
-  /** The first line of standard input. */
+  /** Standard input. */
   readonly input?: string
   /** Until then, nobody reads standard output. */
   readonly flushed?: Promise<void>
@@ -55,6 +55,7 @@ export function startCli(argv: readonly string[], setup: CliSetup = {}): CliRun 
     },
     flushed: async () => setup.flushed,
     readLine: async () => setup.input ?? '',
+    input: () => [Buffer.from(setup.input ?? '')],
     isTty: setup.isTty ?? false,
     isErrTty: setup.isErrTty ?? false,
     isInteractive: setup.isInteractive ?? false,

@@ -16,6 +16,7 @@ import type { Consumer } from '../api/consumers.ts'
 import type { Job } from '../api/definition.ts'
 import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { IndexOf } from '../api/indexes.ts'
+import type { ImportedActor, ImportOptions } from '../api/inspection.ts'
 import type { KeyValueStore } from '../api/kv.ts'
 import { checkNames } from '../api/option-names.ts'
 import { outside } from '../api/running-call.ts'
@@ -34,6 +35,7 @@ import type { Activity } from './activation/activity.ts'
 import { isOver } from './activation/callers.ts'
 import { Culprits } from './activation/culprits.ts'
 import { Directory } from './admin/directory.ts'
+import { importActor } from './admin/import.ts'
 import { order } from './admin/lifecycle.ts'
 import { OpenWorkflows } from './admin/open-workflows.ts'
 import { Backups } from './backup/backup.ts'
@@ -47,7 +49,7 @@ import { UnusedShards } from './call/locate.ts'
 import { checkedOptions, type Invoke, makeRef } from './call/ref.ts'
 import { Repeats } from './call/repeats.ts'
 import type { Target } from './call/target.ts'
-import { checkType, makeTarget } from './call/target.ts'
+import { argumentsIn, checkType, makeTarget } from './call/target.ts'
 import { checkConsumers, withConsumers } from './consumer/declaration.ts'
 import { DeclaredConsumers, type OnConsume } from './consumer/declared-consumers.ts'
 import { leasesOn } from './consumer/leases.ts'
@@ -65,7 +67,7 @@ import { Eraser } from './storage/erasure/eraser.ts'
 import { headStart } from './storage/index/head-start.ts'
 import { Indexes } from './storage/index/indexes.ts'
 import { BlockCache } from './storage/read/block-cache.ts'
-import { HistoryReader } from './storage/read/history-reader.ts'
+import { HistoryReader, type RecordedState } from './storage/read/history-reader.ts'
 import { JournalReader } from './storage/read/journal-reader.ts'
 import { serveRestores } from './storage/read/journal-service.ts'
 import { Daemons, daemonsIn } from './system/daemons.ts'
@@ -421,6 +423,12 @@ export class Runtime {
     await this.#order(this.#appTarget(type, name), DELETE, how)
   }
 
+  async import(type: string | ActorClass, actor: ImportedActor, options: ImportOptions): Promise<boolean> {
+    const target = this.#appTarget(type, actor?.name)
+    const remove = () => this.#order(target, DELETE, {})
+    return importActor({ ...this.#parts, directory: this.directory, remove }, target, actor, options)
+  }
+
   #order(target: Target, method: Parameters<typeof order>[3], how: DeleteOptions & Patience): Promise<void> {
     return order(this.#parts, this.deadLetters, target, method, how)
   }
@@ -441,11 +449,17 @@ export class Runtime {
   }
 
   /** Reads a state from the log: as of a record, or the newest one. Rejects like {@link HistoryReader.stateAt}. */
-  async stateOf(actor: ActorKey, record: number | undefined): ReturnType<HistoryReader['newestState']> {
+  async stateOf(
+    actor: ActorKey,
+    record: number | undefined,
+  ): Promise<RecordedState & { readonly doubts: readonly string[]; readonly args: readonly unknown[] }> {
     const { history } = this.#parts
     const entry = await this.directory.entryOf(actor)
-    if (record === undefined) return history.newestState(entry, this.#makeRef)
-    return { ...(await history.stateAt(entry, record, this.#makeRef)), doubts: [] }
+    const found =
+      record === undefined
+        ? await history.newestState(entry, this.#makeRef)
+        : { ...(await history.stateAt(entry, record, this.#makeRef)), doubts: [] }
+    return { ...found, args: argumentsIn(found.init, this.#makeRef) }
   }
 
   /** For an actor that is in memory here. */

@@ -211,6 +211,12 @@ export interface Change<State = unknown> {
   readonly name: string
   /** Undefined if the actor was deleted. */
   readonly state: State | undefined
+  /** The version of the class to which the state belongs. Undefined if the actor was deleted. */
+  readonly version: number | undefined
+  /** The arguments of the actor's constructor. */
+  readonly args: readonly unknown[]
+  /** Only for `importActor`: which initial values the state has been given. */
+  readonly fields: readonly string[]
   /** Store it together with what was made of the change. It has some tens of characters, and nothing of any actor. */
   readonly cursor: string
 }

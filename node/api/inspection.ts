@@ -16,10 +16,32 @@ export interface ActorState<State = object> {
   readonly at: number | undefined
   /** The version of the class that wrote it. */
   readonly version: number
+  /** The arguments of its constructor. */
+  readonly args: readonly unknown[]
+  /** Only for `importActor`: which initial values the state has been given. */
+  readonly fields: readonly string[]
   /** Sentences: its alarms, the next one first, and its sends that are not delivered yet. Long lists are shortened. */
   readonly taskQueue: readonly string[]
   /** Sentences: why there may be newer changes, or changes that do not count yet. Empty for a given record. */
   readonly notes: readonly string[]
+}
+
+/** An actor for `importActor`. Each `Change` of a feed is one. */
+export interface ImportedActor {
+  readonly name: string
+  /** Undefined stands for a deleted actor. */
+  readonly state: unknown
+  /** The version of the class to which the state belongs: 0 for a class without one. Only a deleted actor has none. */
+  readonly version: number | undefined
+  /** The arguments of its constructor. Default: none. */
+  readonly args?: readonly unknown[] | undefined
+  /** As it was read. It keeps away the fields that the actor has deleted. Without it, missing fields get their initial values. */
+  readonly fields?: readonly string[] | undefined
+}
+
+export interface ImportOptions {
+  /** An actor that exists is overwritten, or deleted. Default false: it is left alone. */
+  readonly replace?: boolean | undefined
 }
 
 /** One peer's findings about an actor. */

@@ -12,7 +12,7 @@ import type { ConsumerStatus } from './consumers.ts'
 import type { DeadLetter, DeadLetterGroup, DeadLetterQuery, DeadLetterRetryOptions } from './dead-letters.ts'
 import type { JobStatus, MeshDefinition } from './definition.ts'
 import type { Change, ChangesOptions, IndexOf } from './indexes.ts'
-import type { ActorExplained, ActorState, StateOptions } from './inspection.ts'
+import type { ActorExplained, ActorState, ImportedActor, ImportOptions, StateOptions } from './inspection.ts'
 import type { KeyValueStore } from './kv.ts'
 import type { Logger } from './logger.ts'
 import type {
@@ -676,6 +676,12 @@ export interface MeshNode {
    * works even if the actor cannot start. Rejects with BAD_INPUT if the actor is not in the file.
    */
   restoreActor(backup: string, type: ActorClass | string, name: string): Promise<void>
+  /**
+   * Creates an actor with the given state, which is migrated if it is older than the class. With `replace`, it overwrites one
+   * that exists, even if that cannot start. Its alarms, workflows and sends stay. Resolves with whether anything was changed.
+   * Rejects like a call: with TAKEN, and with BAD_INPUT if the state is too new, or `migrate` or an index fails on it.
+   */
+  importActor(type: ActorClass | string, actor: ImportedActor, options?: ImportOptions): Promise<boolean>
   /**
    * Continues without a lost majority of the registry. Run it on one peer only. Commits that no reachable peer has are
    * lost. Without `acceptLoss` it only returns what it would do. Rejects with NOT_NEEDED while a majority is there.

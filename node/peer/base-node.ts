@@ -17,7 +17,13 @@ import type {
 } from '../api/dead-letters.ts'
 import type { JobStatus } from '../api/definition.ts'
 import type { Change, ChangesOptions, IndexOf } from '../api/indexes.ts'
-import type { ActorExplained, ActorState, StateOptions } from '../api/inspection.ts'
+import type {
+  ActorExplained,
+  ActorState,
+  ImportedActor,
+  ImportOptions,
+  StateOptions,
+} from '../api/inspection.ts'
 import type { KeyValueStore } from '../api/kv.ts'
 import type {
   Daemon,
@@ -190,6 +196,13 @@ export abstract class BaseNode {
 
   createActor(type: string | ActorClass, name: string, options?: CreateOptions): Promise<void> {
     return this.#parts.runtime.create(type, name, options)
+  }
+  importActor(
+    type: string | ActorClass,
+    actor: ImportedActor,
+    options: ImportOptions = {},
+  ): Promise<boolean> {
+    return this.#parts.runtime.import(type, actor, options)
   }
   async restartActor(type: string | ActorClass, name: string, options: RestartOptions = {}): Promise<void> {
     checkNames(options, { force: true }, 'options')

@@ -1,4 +1,4 @@
-// Orders restart, delete or restore an actor. They need only its log, so they work although the actor cannot start.
+// Orders restart, delete, restore or import an actor. They need only its log, so they work although the actor cannot start.
 //
 // - [order-is-a-record] An order is one record, with its entry in the table of calls. It stays in the mailbox, and is
 //   answered from that table once all that follows from the record is done. So it takes effect once, under any owner.
@@ -9,10 +9,10 @@ import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { isEnding, isTaken } from '../../../checkpoint/records/records.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { BadInputError, MeshError } from '../../api/errors.ts'
 import { noSuchActor, wasStopped } from '../call/call-errors.ts'
 import { type Answer, refusal } from '../messages/frames.ts'
-import { DELETE, RESTART } from '../type/reserved.ts'
+import { DELETE, IMPORT, RESTART } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { ActivationLog } from './activation-log.ts'
 import { rememberedAnswer } from './answered-calls.ts'
@@ -21,6 +21,7 @@ import { checkRestore } from './index-checks.ts'
 import type { Job, Jobs } from './jobs.ts'
 import type { HostServices } from './services.ts'
 import {
+  EXISTS,
   encodeWithin,
   endOf,
   isRewind,
@@ -90,12 +91,15 @@ async function restore(job: Job, parts: Parts, signal: AbortSignal): Promise<voi
   const { entry } = log
   if (services.mesh.quota.isFull) throw services.mesh.quota.error()
   const replacement = await replacementIn(job.frame, { ...parts, entry })
-  const { stored, init } = replacement
+  const { stored, mayReplace } = replacement
+  if (mayReplace === false && isTaken(log.now))
+    throw new MeshError(EXISTS, `${entry.key} exists already`, { executed: 'no' })
+  const init = log.living && job.frame.method !== IMPORT ? log.living.init : replacement.init
   const patches = encodeWithin(services, replacing(stored.state))
   // First, so that no older class becomes the owner of this state [owner-can-read-state].
   await services.reports.announce(entry, stored.version, signal)
   const isWanted = (): boolean => !signal.aborted && job.isQueued && services.clock.now() < job.deadline
-  const restored = { ...stored, init: log.living ? log.living.init : init }
+  const restored = { ...stored, init }
   const endClaim = await checkRestore({ ...parts, entry }, log.living, restored, {
     isWanted,
     isPatient: false,
@@ -106,7 +110,7 @@ async function restore(job: Job, parts: Parts, signal: AbortSignal): Promise<voi
       await log.written() // [tombstone-before-next-life]
     }
     signal.throwIfAborted()
-    if (job.isQueued) replace(job, parts, replacement, patches) // Otherwise it was cancelled.
+    if (job.isQueued) replace(job, parts, { ...replacement, init }, patches) // Otherwise it was cancelled.
   } finally {
     endClaim?.(log.now)
   }
@@ -116,9 +120,11 @@ function replace(job: Job, { log, services }: Parts, replacement: Replacement, p
   const { entry } = log
   const { stored, did, init } = replacement
   const target = log.living ?? log.begin(log.fresh(log.nextEntry(), { ...stored, init }, patches.length))
-  // Only a snapshot has a version and fields. It is written together with the call, as one record.
-  const isAlike = stored.version === target.version && isDeepStrictEqual(stored.fields, target.fields)
-  if (!isAlike) target.migrate({ ...stored, init: target.init })
+  // Only a snapshot has a version, fields and arguments. It is written together with the call, as one record.
+  const isAlike =
+    stored.version === target.version &&
+    isDeepStrictEqual([stored.fields, init], [target.fields, target.init])
+  if (!isAlike) target.migrate({ ...stored, init })
   if (target.absence === 'provisional') target.create()
   const changes = [
     ...withAlarms(target.taskQueue, replacement),

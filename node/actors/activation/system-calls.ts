@@ -8,13 +8,13 @@ import { decode, decodeArguments, decodeUser, encode } from '../../../checkpoint
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import { type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import type { StoredState } from '../../../checkpoint/records/replay.ts'
+import type { Stored, StoredState } from '../../../checkpoint/records/replay.ts'
 import {
   type TaskQueue,
   type TaskQueueChange,
   taskQueueChange,
 } from '../../../checkpoint/records/task-queue.ts'
-import { bytes, count, list, object, optional, text, tryRead } from '../../../checkpoint/shapes.ts'
+import { bytes, count, flag, list, object, optional, text, tryRead } from '../../../checkpoint/shapes.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { besideCalls } from '../call/scope.ts'
@@ -24,13 +24,13 @@ import type { CallFrame } from '../messages/frames.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
-import { DELETE, RESTART, RESTORE } from '../type/reserved.ts'
+import { DELETE, IMPORT, RESTART, RESTORE } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { HostServices } from './services.ts'
 
 /** Whether the call works without an object. */
 export const isOrder = ({ system, method }: CallFrame): boolean =>
-  system === true && (method === RESTORE || method === RESTART || method === DELETE)
+  system === true && (method === RESTORE || method === IMPORT || method === RESTART || method === DELETE)
 
 export interface OrderOptions {
   readonly force: boolean
@@ -69,7 +69,11 @@ export interface SentState extends Omit<StoredState, 'state'> {
   readonly init?: Uint8Array | undefined
   /** Sets the alarms and workflows of a former incarnation. */
   readonly alarms?: readonly TaskQueueChange[] | undefined
+  /** False: only if there is no such actor. Otherwise the call fails with the code {@link EXISTS}. */
+  readonly mayReplace?: boolean | undefined
 }
+
+export const EXISTS = 'EXISTS'
 
 const sentState = object<SentState>({
   state: bytes,
@@ -77,6 +81,7 @@ const sentState = object<SentState>({
   version: count,
   fields: list(text()),
   alarms: optional(list(taskQueueChange)),
+  mayReplace: optional(flag),
 })
 
 export const toSend = ({
@@ -110,8 +115,8 @@ interface Actor {
   readonly services: HostServices
 }
 
-/** What `#restore` gives an actor. */
-export interface Replacement extends Pick<SentState, 'init'> {
+/** What `#restore` or `#import` gives an actor. */
+export interface Replacement extends Pick<SentState, 'init' | 'mayReplace'> {
   /** For the history. */
   readonly did: string
   readonly stored: StoredState
@@ -131,12 +136,14 @@ export async function replacementIn(
   }
   const sent = unwrapped(entry.key, source, cipher)
   if (sent === undefined) throw new BadInputError(`restoring ${entry.key} needs the number of a record`)
-  const { version, fields, alarms = [] } = sent
-  const stored = { state: decodeUser(sent.state, makeRef) as object, version, fields }
-  return { did: '#restore backup', stored: currentOf(info, stored, makeRef), alarms, init: sent.init }
+  const { version, fields, init, alarms = [], mayReplace } = sent
+  const state = decodeUser(sent.state, makeRef) as object
+  const stored = currentOf(info, { state, version, fields, init }, makeRef)
+  const did = frame.method === IMPORT ? '#restore import' : '#restore backup'
+  return { did, stored, alarms, init: stored.init, mayReplace }
 }
 
-function currentOf(info: TypeInfo, earlier: StoredState, makeRef: MakeRef): StoredState {
+function currentOf(info: TypeInfo, earlier: Stored, makeRef: MakeRef): Stored {
   try {
     return besideCalls(() => inCurrentVersion(info, earlier, makeRef))
   } catch (error) {

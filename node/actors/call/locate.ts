@@ -9,7 +9,7 @@ import { BadInputError, UnknownTypeError } from '../../api/errors.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { live, missingRegistryReplicas } from '../../driver/presence.ts'
 import type { Clock } from '../../ports/ports.ts'
-import { CREATE, isReserved, RESTORE } from '../type/reserved.ts'
+import { CREATE, IMPORT, isReserved, RESTORE } from '../type/reserved.ts'
 import { notFound } from './call-errors.ts'
 import type { Target } from './target.ts'
 
@@ -128,7 +128,13 @@ export class UnusedShards {
       )
     }
     // A dedicated shard takes room on every peer, and resources on one ([only-creators-create]).
-    if (layout !== 'dedicated' || isReserved(type) || method === CREATE || method === RESTORE)
+    if (
+      layout !== 'dedicated' ||
+      isReserved(type) ||
+      method === CREATE ||
+      method === RESTORE ||
+      method === IMPORT
+    )
       return undefined
     const creates = new Set(classes.flatMap((each) => each.creates))
     return method !== undefined && creates.has(method) ? undefined : notFound(key, creates)

@@ -1,8 +1,9 @@
 // The meaning of a reference: an actor, its type, and the arguments for its first start.
 
 import { inspect } from 'node:util'
-import { encodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
+import { decodeArguments, encodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { actorKey } from '../../../mesh/ids.ts'
 import { BadInputError, UnserialisableStateError } from '../../api/errors.ts'
@@ -80,5 +81,16 @@ export function encodeArguments(args: readonly unknown[], what: string): Uint8Ar
       `${what}: ${error.message}, which can't be sent: pass plain data`,
       error.path,
     )
+  }
+}
+
+/** Stored arguments, to show them. Any member can have sent them, so unreadable ones come as their bytes, and hide nothing else. */
+export function argumentsIn(bytes: Uint8Array | undefined, makeRef: MakeRef): readonly unknown[] {
+  if (!bytes?.length) return []
+  try {
+    const args = decodeArguments(bytes, makeRef)
+    return Array.isArray(args) ? args : [bytes]
+  } catch {
+    return [bytes]
   }
 }

@@ -1,5 +1,6 @@
 // The change feed as an app reads it: one change at a time, through all faults.
 
+import type { Stored } from '../../../checkpoint/records/replay.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { type ActorKey, nameOfActor } from '../../../mesh/ids.ts'
 import {
@@ -12,6 +13,9 @@ import type { Change, ChangesOptions } from '../../api/indexes.ts'
 import { checkHost } from '../../driver/rights.ts'
 import { Backoff, sleep } from '../../ports/timing.ts'
 import { feedLoops } from '../call/feed-loops.ts'
+import { besideCalls } from '../call/scope.ts'
+import { argumentsIn } from '../call/target.ts'
+import { inCurrentVersion } from '../execute/migration.ts'
 import { NAMES_PER_BATCH } from '../messages/query-requests.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { ChangeFeed, type FeedItem } from './change-feed.ts'
@@ -101,8 +105,20 @@ export function readerOf(
       throw new BadInputError(`the feed cannot go on with ${actor}: ${reasonOf(cause)}`, { cause })
     }
     const isConverted = stored && info && !(isUntyped && stored.version > info.version)
-    const state = isConverted ? await classes.stateOf(info, actor, stored).catch(unfit) : stored?.state
-    return { change: { name: nameOfActor(actor), state }, bytes: encoded?.[0].length ?? 0 }
+    const convert = async (info: TypeInfo, stored: Stored): Promise<Stored> => {
+      const migrated = besideCalls(() => inCurrentVersion(info, stored, parts.makeRef))
+      return { ...migrated, state: await classes.stateOf(info, actor, migrated) }
+    }
+    const shown = isConverted ? await convert(info, stored).catch(unfit) : stored
+    const { state, version, init, fields = [] } = shown ?? {}
+    const change = {
+      name: nameOfActor(actor),
+      state,
+      version,
+      args: argumentsIn(init, parts.makeRef),
+      fields,
+    }
+    return { change, bytes: encoded?.[0].length ?? 0 }
   }
 
   return {

@@ -6,8 +6,7 @@
 // The actor puts a sentence about its letters into the registry. So every peer can warn of them without waking it.
 
 import { createHash } from 'node:crypto'
-import { decodeArguments, encode } from '../../../checkpoint/records/codec.ts'
-import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import { encode } from '../../../checkpoint/records/codec.ts'
 import { afterThrow, type Seed } from '../../../checkpoint/records/seed.ts'
 import { hasMethod } from '../../../mesh/capabilities.ts'
 import { type ActorKey, type BootId, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
@@ -37,7 +36,7 @@ import { reportSend } from '../../ports/runtime-events.ts'
 import { Debounce, NO_LIMIT_MS, within } from '../../ports/timing.ts'
 import { DEFAULT_TIMEOUT_MS } from '../call/client.ts'
 import { currentScope } from '../call/scope.ts'
-import { makeTarget, NO_ARGUMENTS, type Target } from '../call/target.ts'
+import { argumentsIn, makeTarget, NO_ARGUMENTS, type Target } from '../call/target.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import {
   causeOf,
@@ -526,16 +525,6 @@ export class DeadLetters {
     outside(() => this.#call('retryWith', [mesh.boot])).catch(() => {
       this.#offered = undefined
     })
-  }
-}
-
-/** Any member can leave a letter. If its arguments are unreadable, it shows their bytes, and hides no other letter. */
-function argumentsIn(bytes: Uint8Array, makeRef: MakeRef): readonly unknown[] {
-  try {
-    const args = decodeArguments(bytes, makeRef)
-    return Array.isArray(args) ? args : [bytes]
-  } catch {
-    return [bytes]
   }
 }
 

@@ -49,6 +49,9 @@ export function refuseReserved(type: string): void {
 /** `[record]`, or `[state]` from a backup: gives the actor that state. Returns the number of the new record. */
 export const RESTORE = '#restore'
 
+/** `[state]` from outside: like a restore, but it also sets the arguments of the constructor, so it takes a new object. */
+export const IMPORT = '#import'
+
 /** `[{ force }]`: a first call without a method. `force`: also if the name was stopped. */
 export const CREATE = '#create'
 
@@ -58,7 +61,7 @@ export const RESTART = '#restart'
 /** `[{ force, keepName }]`: ends the actor. */
 export const DELETE = '#delete'
 
-export const SYSTEM_CALLS: ReadonlySet<string> = new Set([RESTORE, CREATE, RESTART, DELETE])
+export const SYSTEM_CALLS: ReadonlySet<string> = new Set([RESTORE, IMPORT, CREATE, RESTART, DELETE])
 
 /** `['retry' | 'drop', id, key]`: retries or drops a failed workflow. */
 export const RESOLVE_WORKFLOW = '#workflow'

@@ -22,8 +22,10 @@ import type { MeshNode } from '../../api/node.ts'
 import { role } from '../../driver/registry-shapes.ts'
 import { handOver } from './hand-over.ts'
 import { columnsOf } from './index-columns.ts'
+import { fromLine, toLine } from './lines.ts'
 import { toReadable } from './readable.ts'
-import { keyOfTagged, toTagged } from './tagged.ts'
+import { fromTagged, toTagged } from './tagged.ts'
+import { errorToWire, type WireError } from './wire.ts'
 
 /** The members of a node that the socket offers. */
 export type ControlledNode = Pick<
@@ -64,6 +66,7 @@ export type ControlledNode = Pick<
   | 'backup'
   | 'backupPeer'
   | 'restoreActor'
+  | 'importActor'
   | 'rescueRegistry'
   | 'rescueActors'
   | 'kv'
@@ -104,6 +107,8 @@ const ANSWER_MS = 10_000
 /** The node's own deadline fires first and says more. */
 const afterCall = (timeoutMs = 30_000): number => timeoutMs + 5_000
 const ORDER_MS = afterCall()
+/** A look-up, and then an order. */
+const IMPORT_MS = 2 * ORDER_MS
 /** The hand-over of actors waits for other peers. */
 const LEAVE_MS = 60_000
 /** Every replica has time to answer, and then every boot is recovered. */
@@ -208,9 +213,28 @@ export const ROUTES = {
     { ...actor, record: optional(positive) },
     ORDER_MS,
     async (node, { type, name, ...options }) => {
-      const found = await node.actorState(type, name, options)
-      return { ...found, state: toReadable(found.state) }
+      const { fields: _, ...found } = await node.actorState(type, name, options)
+      return { ...found, state: toReadable(found.state), args: toReadable(found.args) }
     },
+  ),
+  /** The stored state as a line of an export (lines.ts). */
+  'POST /v1/export': operation(actor, ORDER_MS, async (node, { type, name }) => {
+    const found = await node.actorState(type, name)
+    return { line: toLine({ ...found, name }), notes: found.notes }
+  }),
+  /** Answers for each line whether it has changed anything, or with its error. No name may come twice. */
+  'POST /v1/import': operation(
+    { type: filled, lines: list(anything), replace: flag },
+    IMPORT_MS,
+    (node, { type, lines, replace }) =>
+      Promise.all(
+        lines
+          .map(fromLine)
+          .map(
+            (line): Promise<boolean | WireError> =>
+              node.importActor(type, line, { replace }).catch(errorToWire),
+          ),
+      ),
   ),
   'POST /v1/history': operation(
     { ...actor, limit: optional(positive), before: optional(positive) },
@@ -306,7 +330,7 @@ interface AnyOperation {
 }
 
 const rangeOf = (keys: object): IndexRange =>
-  Object.fromEntries(Object.entries(keys).map(([name, json]) => [name, keyOfTagged(json)]))
+  Object.fromEntries(Object.entries(keys).map(([name, json]) => [name, fromTagged(json)]))
 
 /** Null: no such key. */
 const readable = (entry: KvEntry | undefined): KvEntry | null =>

@@ -2,8 +2,10 @@
 // as in MongoDB's Extended JSON. The rest stays plain, so that `jq` and databases can read it.
 
 import { types } from 'node:util'
+import { TYPED_ARRAYS } from '../../../checkpoint/cbor.ts'
 import { isBytes } from '../../../checkpoint/realms.ts'
-import { contentOf, Reference } from '../../../checkpoint/records/reference.ts'
+import { contentOf, Reference, referentOf } from '../../../checkpoint/records/reference.ts'
+import { BadInputError } from '../../api/errors.ts'
 
 /** For any value that a state can have. docs/reference/cli.md lists the tags. */
 export function toTagged(value: unknown): unknown {
@@ -17,6 +19,7 @@ export function toTagged(value: unknown): unknown {
   if (types.isDate(value)) return { $date: value.toJSON() }
   if (types.isMap(value)) return { $map: toTagged([...value]) }
   if (types.isSet(value)) return { $set: toTagged([...value]) }
+  if (Buffer.isBuffer(value)) return { $Buffer: value.toString('base64') }
   if (isBytes(value)) return { $bytes: Buffer.from(value).toString('base64') }
   if (types.isTypedArray(value)) return { [`$${value[Symbol.toStringTag]}`]: toTagged([...value]) }
   return Object.fromEntries(
@@ -24,10 +27,68 @@ export function toTagged(value: unknown): unknown {
   )
 }
 
-/** The way back for the key of an index, or a part of it. The index refuses what is none. */
-export function keyOfTagged(json: unknown): unknown {
-  if (Array.isArray(json)) return json.map(keyOfTagged)
-  const { $date, $number } = Object(json) as Readonly<Record<string, unknown>>
-  if (typeof $date === 'string') return new Date($date)
-  return typeof $number === 'string' ? Number($number) : json
+const WRONG = Symbol('wrong')
+const isText = (value: unknown): value is string => typeof value === 'string'
+const isPair = (value: unknown): value is [unknown, unknown] => Array.isArray(value) && value.length === 2
+
+function bytesIn(text: unknown): Buffer | typeof WRONG {
+  const bytes = Buffer.from(isText(text) ? text : '', 'base64')
+  return bytes.toString('base64') === text ? bytes : WRONG // Buffer.from skips what is no base64.
+}
+
+/** For each tag, the value with that content. They return WRONG or throw for any other. */
+const TAGS = new Map<string, (content: unknown) => unknown>([
+  ['$undefined', (flag) => (flag === true ? undefined : WRONG)],
+  ['$bigint', (text) => (isText(text) && /^-?\d+$/.test(text) ? BigInt(text) : WRONG)],
+  ['$number', (text) => (isText(text) && /^(NaN|-?Infinity|-0)$/.test(text) ? Number(text) : WRONG)],
+  [
+    '$date',
+    (text) =>
+      text === null
+        ? new Date(Number.NaN)
+        : isText(text) && Number.isFinite(Date.parse(text))
+          ? new Date(text)
+          : WRONG,
+  ],
+  ['$map', (pairs) => (Array.isArray(pairs) && pairs.every(isPair) ? new Map(pairs) : WRONG)],
+  ['$set', (items) => (Array.isArray(items) ? new Set(items) : WRONG)],
+  ['$actor', (parts) => (Array.isArray(parts) ? new Reference(referentOf(parts)) : WRONG)],
+  ['$Buffer', bytesIn],
+  [
+    '$bytes',
+    (text) => {
+      const bytes = bytesIn(text)
+      return bytes === WRONG ? WRONG : new Uint8Array(bytes)
+    },
+  ],
+])
+for (const TypedArray of TYPED_ARRAYS.values())
+  TAGS.set(`$${TypedArray.name}`, (items) =>
+    Array.isArray(items) && items.every((item) => typeof item === 'number' || typeof item === 'bigint')
+      ? Reflect.construct(TypedArray, [items])
+      : WRONG,
+  )
+
+/** The way back. A reference can be stored or sent, but not called. Throws BadInputError. */
+export function fromTagged(json: unknown): unknown {
+  if (typeof json !== 'object' || json === null) return json
+  if (Array.isArray(json)) return json.map(fromTagged)
+  const members = Object.entries(json).map(([key, item]) => [key, fromTagged(item)] as const)
+  const [tag, content] = members.find(([key]) => /^\$(?!\$)/.test(key)) ?? []
+  if (tag === undefined)
+    return Object.fromEntries(members.map(([key, item]) => [key.replace(/^\$/, ''), item]))
+  const read = TAGS.get(tag)
+  if (read === undefined || members.length > 1)
+    throw new BadInputError(
+      `"${tag}" is no tag, or not alone in its object. For a key of that name, write "$${tag}"`,
+    )
+  try {
+    const value = read(content)
+    if (value !== WRONG) return value
+  } catch {
+    // The error below says more.
+  }
+  throw new BadInputError(
+    `the content of a "${tag}" is wrong. Write it as "mesh export" does, such as {"$date":"2030-01-31"} or {"$map":[[key,value]]}`,
+  )
 }

@@ -6,10 +6,10 @@ import { count, flag, object, optional, text } from '../../../checkpoint/shapes.
 import type { KeyValueStore } from '../../api/kv.ts'
 import type { ActorName } from '../../api/status.ts'
 import { RECORD } from '../../api/watch.ts'
+import { toLine } from './lines.ts'
 import { toReadable } from './readable.ts'
 import type { ControlledNode } from './routes.ts'
 import { bodyOf } from './serve.ts'
-import { toTagged } from './tagged.ts'
 import { type ChangesRequest, errorToWire } from './wire.ts'
 
 const watch = object<{ readonly key?: string; readonly prefix?: string; readonly after?: number }>({
@@ -41,8 +41,7 @@ export function watchChanges(node: ControlledNode, body: unknown, response: Serv
   return stream(
     response,
     (signal) => node.changes(type, { ...options, signal }),
-    ({ name, state, cursor }) =>
-      state === undefined ? { name, deleted: true, cursor } : { name, state: toTagged(state), cursor },
+    (change) => ({ ...toLine(change), cursor: change.cursor }),
   )
 }
 

@@ -100,7 +100,16 @@ export class ActorView {
     checkHost(driver, 'reading a state')
     const actor = actorKey(type, name)
     const host = record === undefined ? await this.#newestAt(actor) : undefined
-    const { state, record: found, at, version, taskQueue, doubts } = await runtime.stateOf(actor, record)
+    const {
+      state,
+      record: found,
+      at,
+      version,
+      args,
+      fields,
+      taskQueue,
+      doubts,
+    } = await runtime.stateOf(actor, record)
     const why = host?.silence ? [host.silence] : doubts
     const isNewest = why.length === 0 || (host?.durable !== undefined && found >= host.durable)
     const doubt = `This is the newest state that was found. Later changes may be missing, and the last one may not count: ${why.join('; ')}.`
@@ -110,6 +119,8 @@ export class ActorView {
       record: found,
       at: at === 0 ? undefined : at,
       version,
+      args,
+      fields,
       taskQueue: taskQueueText(taskQueue),
       notes: [...(host?.notes ?? []), ...(isNewest ? [] : [doubt])].map((note) => withNames(note, nameOf)),
     }

@@ -213,7 +213,16 @@ export class FakeNode implements MeshNode {
   hasActor = async (): Promise<boolean> => true
   reports = (): ReturnType<MeshNode['reports']> => []
   metrics = async (): Promise<readonly PeerMetrics[]> => this.currentMetrics
-  currentState: ActorState = { state: {}, record: 1, at: undefined, version: 0, taskQueue: [], notes: [] }
+  currentState: ActorState = {
+    state: {},
+    record: 1,
+    at: undefined,
+    version: 0,
+    args: [],
+    fields: [],
+    taskQueue: [],
+    notes: [],
+  }
   async actorState(
     type: string | ActorClass,
     name: string,
@@ -238,6 +247,8 @@ export class FakeNode implements MeshNode {
   currentWorkflows: WorkflowPage = { counts: [], workflows: [], next: undefined }
   workflows = async (): Promise<WorkflowPage> => this.currentWorkflows
   retryDeadLetters = async (ids: readonly number[]): Promise<void> => void this.asked.push(`retry ${ids}`)
+  importActor = async (type: unknown, { name }: { name: string }): Promise<boolean> =>
+    this.asked.push(`import ${type}/${name}`) > 0
   jobs = async () => []
   runJob = async (name: string): Promise<void> => void this.asked.push(`run ${name}`)
   terminateWorkflow = async (type: unknown, name: string, id: string): Promise<void> =>

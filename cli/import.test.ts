@@ -1,0 +1,140 @@
+// `mesh import` against real nodes. testnet/in-process/import.test.ts has what an import does to one actor.
+
+import { randomBytes } from 'node:crypto'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { Actor, createNode, type NodeOptions, unique } from '../node/index.ts'
+import { cli, fakeNode, tempDir } from './test-support/run-cli.ts'
+
+interface State {
+  email: string
+  trial?: boolean
+  data?: unknown
+}
+
+class Account extends Actor<State> {
+  static readonly indexes = { email: unique((s: State) => s.email) }
+  override state: State = { email: '', trial: true }
+  readonly #currency: string
+  constructor(currency = 'EUR') {
+    super()
+    this.#currency = currency
+  }
+  set(email: string, data?: unknown): void {
+    delete this.state.trial
+    Object.assign(this.state, { email, data })
+  }
+  get() {
+    return { ...this.state, currency: this.#currency }
+  }
+}
+
+async function stage(options: Partial<NodeOptions> = {}) {
+  const dataDir = options.dataDir ?? tempDir()
+  const logger = { debug() {}, info() {}, warn() {}, error() {}, fatal() {} }
+  const node = await createNode({ actors: { Account }, control: true, logger, ...options, dataDir })
+  onTestFinished(() => node.close())
+  const mesh = (line: string, input = '') => cli(line.split(' '), { env: { MESH_DATA_DIR: dataDir }, input })
+  return { node, mesh, dataDir }
+}
+
+function fileWith(text: string): string {
+  const file = join(tempDir(), 'actors.jsonl')
+  writeFileSync(file, text)
+  return file
+}
+
+const lineOf = (name: string, email: string) => JSON.stringify({ name, version: 0, state: { email } })
+
+test('an export makes the same actors in an empty mesh that is encrypted', async () => {
+  const from = await stage()
+  const data = [
+    new Map<unknown, unknown>([[1n, new Set([undefined, new Date(5)])]]),
+    [Float32Array.of(Number.NaN, -0), BigInt64Array.of(-1n), Uint8Array.of(1), Buffer.of(2), -Infinity],
+    { $date: '\u202e\u2028\r\n\ud800', $$: { constructor: 1 } },
+  ]
+  await from.node.actor(Account, 'ada', 'CHF').set('a@x', data)
+  await from.node.actor(Account, 'bob').set('b@x', from.node.actor(Account, 'cy', 'USD'))
+  const { out } = await from.mesh('export Account')
+  const { node, mesh } = await stage({ encryption: { key: randomBytes(32) } })
+  expect(await mesh('import Account', out)).toEqual({ code: 0, out: 'imported 2 actors\n', err: '' })
+  expect(await node.actor(Account, 'ada').get()).toStrictEqual({ email: 'a@x', data, currency: 'CHF' })
+  const cy = (await node.actor(Account, 'bob').get()).data as { get(): unknown }
+  expect(await cy.get()).toMatchObject({ currency: 'USD' })
+  expect((await node.index(Account, 'email').get('b@x'))?.name).toBe('bob')
+
+  await node.actor(Account, 'ada').set('new@x')
+  expect((await mesh('import Account', out)).out).toMatch(/^imported 0 actors, skipped 2 .*--replace/)
+  expect((await node.actor(Account, 'ada').get()).email).toBe('new@x')
+})
+
+test('the last line of a name counts, a later line can free a value, and a bad line stops no other', async () => {
+  const { node, mesh } = await stage()
+  await node.actor(Account, 'ada').set('a@x')
+  await node.actor(Account, 'gone').set('g@x')
+  const lines = [
+    lineOf('bob', 'first@x'),
+    lineOf('bob', 'a@x'),
+    lineOf('gone', 'g@x'),
+    ...Array.from({ length: 140 }, (_, n) => lineOf(`u${n}`, `${n}@x`)),
+    lineOf('ada', 'moved@x'),
+    lineOf('thief', '0@x'),
+    '{"name":"old","state":{}}',
+    '{"name":"gone","deleted":true}',
+    '{"name":"never","deleted":true}',
+    '{"name":"odd","version":0,"state":{"__proto__":{}}}',
+  ]
+  const { code, out, err } = await mesh(`import --replace Account ${fileWith(`${lines.join('\r\n')}\n\n`)}`)
+  expect([code, out]).toEqual([14, 'imported 142 actors, deleted 1, 3 failed, skipped 1 (deleted already)\n'])
+  expect(err).toMatch(/^mesh: line 145, Account\/thief: .*\nmesh: line 146, Account\/old: "version" must/)
+  const emails = node.index(Account, 'email')
+  expect([(await emails.get('a@x'))?.name, await emails.count()]).toEqual(['bob', 142])
+})
+
+test('an actor whose migration throws is repaired with a line of the old or the new version', async () => {
+  const first = await stage()
+  for (const name of ['ada', 'bob']) await first.node.actor(Account, name).set(`${name}@x`, null)
+  await first.node.close()
+  class Next extends Account {
+    static readonly version = 1
+    static migrate = (state: State) => ({ ...state, data: (state.data as string).toUpperCase() })
+  }
+  const { node, mesh } = await stage({ dataDir: first.dataDir, actors: { Account: Next } })
+  await expect(node.actor(Next, 'ada').with({ timeoutMs: 500 }).get()).rejects.toThrow()
+  const [ada, bob] = [(await mesh('export Account/ada')).out, (await mesh('export Account/bob')).out]
+  expect(JSON.parse(ada)).toMatchObject({ name: 'ada', version: 0, state: { data: null } })
+  const repair = (line: string) => mesh(`import --replace Account ${fileWith(line)}`)
+  expect(await repair(ada)).toMatchObject({ code: 2, err: expect.stringContaining('migrate failed') })
+  expect(await repair(ada.replace('null', '"old"'))).toMatchObject({ code: 0 })
+  expect(await repair(bob.replace('null', '"new"').replace('"version":0', '"version":1'))).toMatchObject({
+    code: 0,
+  })
+  expect((await node.actor(Next, 'ada').get()).data).toBe('OLD')
+  expect((await node.actor(Next, 'bob').get()).data).toBe('new')
+  expect((await mesh('export Account/nobody')).code).toBe(12)
+})
+
+test.each([
+  ['{"name":', 'is not JSON'],
+  ['{"name":"a","version":0}', '"deleted":true'],
+  ['{"name":"a","version":0,"state":{},"arg":[]}', 'arg does not exist'],
+  ['{"name":"a","version":0,"state":{"at":{"$date":"soon"}}}', '$date'],
+  ['{"name":"a","version":0,"state":{"$price":1}}', '$$price'],
+  ['{"name":"a","version":0,"state":{"$map":[1]}}', '$map'],
+])('%s is refused before anything is imported', async (line, advice) => {
+  const node = await fakeNode()
+  const { code, err } = await cli(['import', 'Account'], { node, input: `${lineOf('ok', '')}\n${line}` })
+  expect([code, node.asked]).toEqual([2, []])
+  expect(err).toContain('line 2: ')
+  expect(err).toContain(advice)
+})
+
+test('an import stops when the mesh is unavailable, and says how to go on', async () => {
+  const node = await fakeNode()
+  node.importActor = () => Promise.reject(Object.assign(new Error('no head'), { code: 'MESH_UNAVAILABLE' }))
+  expect(await cli(['import', 'Account'], { node, input: lineOf('a', '') })).toMatchObject({
+    code: 10,
+    err: expect.stringContaining('line 1, and goes on if you run it again'),
+  })
+})

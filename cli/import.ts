@@ -1,0 +1,217 @@
+// `mesh import`: reads what `mesh export` writes.
+//
+// An export can have a name several times, and only its last line counts. So the input is read twice: first to check it and to
+// find the last lines, and then to import those. Each actor is thus written once, and an import that was interrupted can simply
+// be run again.
+
+import { createReadStream, statSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { reasonOf } from '../checkpoint/store/errors.ts'
+import { fromLine } from '../node/ops/control/lines.ts'
+import { ControlError, MAX_BODY_BYTES, type WireError } from '../node/ops/control/wire.ts'
+import { printable } from '../node/ops/observe/printable.ts'
+import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
+import { UsageError } from './helpers/errors.ts'
+import { exitCodeOf } from './helpers/exit-codes.ts'
+import { count } from './helpers/output.ts'
+
+interface Options extends CommonOptions {
+  readonly replace: boolean
+}
+
+interface Line {
+  /** From 1. */
+  readonly n: number
+  readonly name: string
+  readonly isDeletion: boolean
+  readonly json: unknown
+  readonly bytes: number
+}
+
+interface Outcome {
+  imported: number
+  deleted: number
+  skipped: number
+  failed: { readonly line: Line; readonly error: WireError }[]
+}
+
+/** The lines of a batch are imported side by side, so they share their writes. */
+const BATCH_LINES = 128
+/** What a request leaves for its lines. */
+const BATCH_BYTES = MAX_BODY_BYTES - 4096
+/** These errors concern one line. After any other, the following lines would fail as well. */
+const OF_ONE_LINE: ReadonlySet<string> = new Set(['BAD_INPUT', 'TAKEN', 'TOO_LARGE'])
+
+export const importCommand: CommandSpec = {
+  usage: 'import <type> [file]',
+  summary: 'Create actors from the lines of "mesh export", or replace their states.',
+  details: `Without a file, it reads standard input. The last line of a name counts. States of an older version are migrated. If it was interrupted, run it again.
+
+  mesh import Ticket tickets.jsonl
+
+To repair an actor, also one that cannot start:
+
+  mesh export Account/ada > ada.jsonl
+  mesh import --replace Account ada.jsonl   (after you have edited the file)`,
+  options: (command) => {
+    command.option(
+      '--replace',
+      'overwrite actors that exist, and delete those that a line says are deleted',
+      false,
+    )
+  },
+  async run(run) {
+    const type = argument(run, 0)
+    if (type.includes('/'))
+      throw new UsageError(
+        `import takes only the type, because the lines have the names: write ${type.split('/')[0]}`,
+      )
+    await run.services.control(run.options().dataDir).send('GET /v1/status') // before a long input is read in vain
+    const read = await sourceOf(run)
+    const last = new Map<string, number>()
+    for await (const { name, n } of linesIn(read())) last.set(name, n)
+    const outcome: Outcome = { imported: 0, deleted: 0, skipped: 0, failed: [] }
+    await importAll(run, linesIn(read(), new Set(last.values())), outcome)
+    // A later line may have freed a unique value.
+    for (let before = Number.POSITIVE_INFINITY; outcome.failed.length < before; ) {
+      before = outcome.failed.length
+      const { taken = [], other = [] } = Object.groupBy(outcome.failed, ({ error }) =>
+        error.code === 'TAKEN' ? 'taken' : 'other',
+      )
+      outcome.failed = other
+      await importAll(
+        run,
+        taken.map(({ line }) => line),
+        outcome,
+      )
+    }
+    return report(run, outcome)
+  },
+}
+
+/** A pipe can be read only once. It is kept in memory, because no disk should get the states of an encrypted mesh unasked. */
+async function sourceOf({
+  args: [, given],
+  io,
+}: Run): Promise<() => AsyncIterable<Buffer> | Iterable<Buffer>> {
+  const file = typeof given === 'string' && given !== '-' ? resolve(io.cwd, given) : undefined
+  if (file === undefined && io.isInteractive)
+    throw new UsageError('name a file that "mesh export" has written, or pipe its lines into this command')
+  try {
+    const found = file === undefined ? undefined : statSync(file)
+    // An export that follows may still be appending.
+    if (found?.isFile())
+      return () => (found.size === 0 ? [] : createReadStream(file!, { end: found.size - 1 }))
+    const chunks: Buffer[] = []
+    for await (const chunk of file === undefined ? io.input() : createReadStream(file)) chunks.push(chunk)
+    return () => chunks
+  } catch (error) {
+    throw new UsageError(`${file ?? 'the input'} cannot be read: ${reasonOf(error)}`)
+  }
+}
+
+/** Not `readline`, which also ends a line at characters that JSON leaves in its texts. */
+async function* split(chunks: AsyncIterable<Buffer> | Iterable<Buffer>): AsyncGenerator<Buffer> {
+  let pieces: Buffer[] = []
+  for await (let chunk of chunks) {
+    for (let end = chunk.indexOf('\n'); end >= 0; end = chunk.indexOf('\n')) {
+      yield Buffer.concat([...pieces, chunk.subarray(0, end)])
+      pieces = []
+      chunk = chunk.subarray(end + 1)
+    }
+    pieces.push(chunk)
+  }
+  yield Buffer.concat(pieces)
+}
+
+/** `wanted`: only the lines with these numbers. Throws UsageError. */
+async function* linesIn(
+  chunks: AsyncIterable<Buffer> | Iterable<Buffer>,
+  wanted?: ReadonlySet<number>,
+): AsyncGenerator<Line> {
+  let n = 0
+  for await (const bytes of split(chunks)) {
+    n++
+    try {
+      const line = wanted?.has(n) === false ? undefined : lineOf(bytes, n)
+      if (line !== undefined) yield line
+    } catch (error) {
+      throw new UsageError(`line ${n}: ${reasonOf(error)}${wanted ? '' : '. Nothing was imported'}`)
+    }
+  }
+}
+
+const utf8 = new TextDecoder('utf-8', { fatal: true })
+
+/** Undefined for an empty line. */
+function lineOf(encoded: Buffer, n: number): Line | undefined {
+  let json: unknown
+  try {
+    const text = utf8.decode(encoded)
+    if (text.trim() === '') return undefined
+    json = JSON.parse(text)
+  } catch {
+    // The parser's message would quote the state.
+    throw new Error('it is not JSON in UTF-8. Each actor must be on one line, as "jq -c" writes it')
+  }
+  const { name, state } = fromLine(json)
+  const bytes = Buffer.byteLength(JSON.stringify(json)) + 1
+  if (bytes > BATCH_BYTES)
+    throw new Error(
+      `it has more than the ${BATCH_BYTES} bytes that a command can send. Use node.importActor for it`,
+    )
+  return { n, name, isDeletion: state === undefined, json, bytes }
+}
+
+async function importAll(
+  run: Run,
+  lines: AsyncIterable<Line> | Iterable<Line>,
+  outcome: Outcome,
+): Promise<void> {
+  let [batch, bytes] = [[] as Line[], 0]
+  for await (const line of lines) {
+    if (batch.length === BATCH_LINES || bytes + line.bytes > BATCH_BYTES) {
+      await importBatch(run, batch, outcome)
+      batch = []
+      bytes = 0
+    }
+    batch.push(line)
+    bytes += line.bytes
+  }
+  if (batch.length > 0) await importBatch(run, batch, outcome)
+}
+
+async function importBatch(run: Run, batch: readonly Line[], outcome: Outcome): Promise<void> {
+  const { dataDir, replace } = run.options<Options>()
+  const asked = { type: argument(run, 0), lines: batch.map(({ json }) => json), replace }
+  const results = await run.services.control(dataDir).send('POST /v1/import', asked)
+  for (const [at, result] of results.entries()) {
+    const line = batch[at]!
+    if (typeof result === 'boolean') outcome[!result ? 'skipped' : line.isDeletion ? 'deleted' : 'imported']++
+    else if (OF_ONE_LINE.has(result.code)) outcome.failed.push({ line, error: result })
+    else
+      throw new ControlError({
+        ...result,
+        message: `the import has stopped at line ${line.n}, and goes on if you run it again: ${result.message}`,
+      })
+  }
+}
+
+function report(run: Run, { failed, ...counts }: Outcome): ReturnType<typeof exitCodeOf> | undefined {
+  const { json, replace } = run.options<Options>()
+  const { imported, deleted, skipped } = counts
+  const errors = failed
+    .map(({ line: { n, name }, error: { code, message } }) => ({ line: n, name, code, message }))
+    .sort((a, b) => a.line - b.line)
+  for (const { line, name, message } of json ? [] : errors)
+    run.io.err(`mesh: ${printable(`line ${line}, ${argument(run, 0)}/${name}: ${message}`)}\n`)
+  const why = replace ? 'deleted already' : 'deleted, or there already: --replace overwrites actors'
+  const parts = [
+    `imported ${count(imported, 'actor')}`,
+    deleted > 0 && `deleted ${deleted}`,
+    errors.length > 0 && `${errors.length} failed`,
+    skipped > 0 && `skipped ${skipped} (${why})`,
+  ]
+  run.print({ ...counts, failed: errors }, () => `${parts.filter(Boolean).join(', ')}\n`)
+  return errors[0] && exitCodeOf(errors[0].code)
+}
