@@ -164,6 +164,23 @@ test('a job whose actor was stopped has no backlog when that exists again', asyn
   expect(polls).toEqual([1, 7])
 })
 
+test('a job whose actor is halted has no backlog after its restart, and can be moved to another actor meanwhile', async () => {
+  const { mesh, app, polls, pass } = await withChores(() => {}, { maxRestarts: 0 })
+  const halt = () => mesh.node.restartActor('Chores', 'main', { force: true })
+  await pass(1)
+  await halt()
+  await pass(5)
+  await mesh.node.restartActor('Chores', 'main')
+  await mesh.advance('40 seconds')
+  await pass(1)
+  expect(polls).toEqual([1, 2, 3, 7])
+  await halt()
+  await pass(2)
+  await mesh.deploy({ ...app, jobs: { poll: { ...app.jobs.poll, name: 'other' } } })
+  await pass(1)
+  expect(polls.at(-1)).toBeGreaterThan(9)
+})
+
 test('jobs are listed as long as a host declares them, and one can be run by hand', async () => {
   const { mesh, reports } = await start(release({}))
   expect(await mesh.node.jobs()).toEqual([])
