@@ -16,6 +16,7 @@ export type StoreEffect =
       readonly op: number
       readonly log: LogKey
       readonly proofs: readonly Uint8Array[]
+      readonly overwrites: boolean
     }
   | {
       readonly type: 'prove'

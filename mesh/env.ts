@@ -128,8 +128,14 @@ export class Env {
   append(log: LogKey, block: Uint8Array, then: (result: StoreResults['append']) => void): void {
     this.#operation<'append'>((op) => ({ type: 'append', op, log, block }), then)
   }
-  ingest(log: LogKey, proofs: readonly Uint8Array[], then: (length: number | null) => void): void {
-    this.#operation<'ingest'>((op) => ({ type: 'ingest', op, log, proofs }), then)
+  /** `overwrites`: the blocks that the store has are written anew, too [repair-in-place]. */
+  ingest(
+    log: LogKey,
+    proofs: readonly Uint8Array[],
+    then: (length: number | null) => void,
+    overwrites = false,
+  ): void {
+    this.#operation<'ingest'>((op) => ({ type: 'ingest', op, log, proofs, overwrites }), then)
   }
   prove(log: LogKey, from: number, upTo: number, then: (proofs: readonly Uint8Array[]) => void): void {
     const maxBytes = this.settings.catchUpBytes

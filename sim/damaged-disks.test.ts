@@ -222,7 +222,7 @@ test('[damaged-writer-rolls]: a host whose own copy rots goes on in a new journa
   expect(await at.tokens(at.others()[0]!, 'a')).toEqual(['kept', 'later'])
 })
 
-test('[keep-last-damaged-copy]: a rotten copy stays while nobody shows a better one', async () => {
+test('[repair-in-place]: a rotten copy and one that is behind make a whole one', async () => {
   const at = await meshOf(3)
   for (const token of ['1', '2', '3']) await at.call(at.head, 'a', 'add', token)
   const host = at.owner('a')
@@ -232,27 +232,59 @@ test('[keep-last-damaged-copy]: a rotten copy stays while nobody shows a better 
   await at.call(host, 'a', 'add', '4')
   at.mesh.kill(late)
   at.mesh.freeze(host)
-  const length = lengthOf(at, replica, key)
   diskOf(at, replica).rot(key, 1)
   await at.mesh.until('it is found', () => driverOf(at, replica).damagedCopies().length > 0)
   await at.mesh.start(late)
-  await at.mesh.clock.run(10_000)
-  expect(lengthOf(at, replica, key)).toBe(length)
+  expect(await at.tokens(late, 'a')).toEqual(['1', '2', '3', '4'])
 })
 
-test('[keep-last-damaged-copy]: a replica that ends between dropping a rotten copy and fetching it still knows what it owes', async () => {
+test('[repair-in-place]: a replica that ends in the middle of a repair still has all that it acknowledged', async () => {
   const { on, damaged, host, key, acknowledged } = await withLateReplica()
   const { fate } = on.mesh.network
-  on.mesh.network.fate = (from, to, message) =>
-    message.kind === 'fetched' && message.from === 0 ? 'lost' : fate!(from, to, message)
+  let isAnswered = false
+  on.mesh.network.fate = (from, to, message) => {
+    if (message.kind !== 'fetched') return fate!(from, to, message)
+    isAnswered = true
+    return 'lost'
+  }
   diskOf(on, damaged).rot(key, 0)
   await on.mesh.await(code(on.mesh.peers.get(damaged)!.store.read(key, 0, 1)))
-  await on.mesh.until('it is dropped', () => lengthOf(on, damaged, key) === 0)
+  await on.mesh.until('it has asked', () => isAnswered)
   for (const id of [damaged, host]) on.mesh.kill(id)
   await on.start(damaged)
   await on.mesh.clock.run(15_000)
   await on.whole()
   expect(on.oracle.ended.get(key)).toBeGreaterThanOrEqual(acknowledged)
+})
+
+test.each([
+  ['two', [[2], [6]]],
+  ['two', [[2, 8], [5]]],
+  [
+    'three',
+    [
+      [2, 5],
+      [5, 8],
+      [2, 8],
+    ],
+  ],
+])('[repair-in-place]: %s copies that are rotten at the blocks %j mend each other', async (_, rotten) => {
+  const at = await meshOf(3)
+  const tokens = [...'abcdefghijkl']
+  for (const token of tokens) await at.call(at.head, 'a', 'add', token)
+  await at.mesh.clock.run(500)
+  const { key } = at.journals('a').at(-1)!
+  const length = lengthOf(at, at.head, key)
+  const present = [...at.others(at.owner('a')), at.owner('a')].slice(0, rotten.length)
+  for (const id of at.ids) at.mesh.kill(id)
+  for (const [n, id] of present.entries()) for (const index of rotten[n]!) diskOf(at, id).rot(key, index)
+  for (const id of present) await at.mesh.start(id)
+  // All find their damage at the same moment.
+  await at.mesh.await(
+    Promise.all(present.map((id) => code(at.mesh.peers.get(id)!.store.read(key, 0, length)))),
+  )
+  await at.mesh.until('all are mended', () => present.every((id) => !diskOf(at, id).isDamaged(key)))
+  expect(await at.tokens(present[0]!, 'a')).toEqual(tokens)
 })
 
 test('a single peer with a shortened disk loses nothing quietly, and the advice brings back what is left', async () => {

@@ -97,7 +97,7 @@ async function repair(store: LogStore, proofs: Proofs): Promise<LogKey[]> {
       () => true,
       (error: unknown) => void expect(error).toMatchObject({ code: 'COPY_DAMAGED', log }),
     )
-    if (!isReadable) await store.drop(log)
+    if (!isReadable) for (let at = 0; at < length; at += 16) await store.repair(log, all.slice(at, at + 16))
     if (!isReadable || length < all.length) repaired.push(log)
     expect(await store.ingest(log, all)).toBe(all.length)
     expect(Buffer.concat(await store.prove(log, 0, all.length)).equals(Buffer.concat(all))).toBe(true)
@@ -373,7 +373,7 @@ describe('damage while the store is open', () => {
     await store.append(log, randomBytes(140_000))
   }
 
-  it.each(['sst', 'blob'])('in a %s costs one block, until the log is fetched again', async (kind) => {
+  it.each(['sst', 'blob'])('in a %s costs one block, until the log is repaired', async (kind) => {
     const { store, proofs, log } = await rotten(kind)
     const heard = vi.fn()
     store.onDamage(heard)
@@ -426,7 +426,7 @@ describe('damage while the store is open', () => {
     },
   )
 
-  it('in a table that is lost as a whole lets the log be dropped and fetched again', async () => {
+  it('in a table that is lost as a whole is repaired, too', async () => {
     const { directory, store, proofs, log } = await rotten('sst')
     await DAMAGES.zeroed(await fileOf(directory, 'sst'))
     expect(await repair(store, proofs)).toEqual([log])

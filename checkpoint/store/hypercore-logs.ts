@@ -28,6 +28,7 @@ import {
   encodeProof,
   type Head,
   headAfter,
+  headBefore,
   manifestOf,
   type Proof,
   SIGNATURE_BYTES,
@@ -406,6 +407,20 @@ export class OpenLog {
   ingest(run: readonly Proof[]): void {
     this.#head = headAfter(this.#head, { publicKey: this.#publicKey, verifier: this.#verifier }, run)
     for (const { stored } of run) this.#waiting.push(stored)
+  }
+
+  /** Writes a run of blocks that hypercore has anew, with their part of the tree. Throws {@link InvalidProofError}. */
+  async overwrite(run: readonly Proof[]): Promise<void> {
+    const before = headBefore(run[0]!)
+    headAfter(before, { publicKey: this.#publicKey, verifier: this.#verifier }, run)
+    const tree = treeOf(before.roots, before.length)
+    for (const { stored } of run) tree.append(stored)
+    await this.#shared.gate.pass(() => {
+      const writer = this.core.core.state.storage.write()
+      for (const { index, stored } of run) writer.putBlock(index, stored)
+      for (const node of tree.nodes) writer.putTreeNode(node)
+      return writer.flush()
+    })
   }
 
   /** Resolves when hypercore has all blocks that were here before the call. */

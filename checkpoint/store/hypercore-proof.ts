@@ -136,6 +136,13 @@ export function headAfter(head: Head, writer: Writer, run: readonly Proof[]): He
   return { length: tree.length, roots: tree.roots, signature: Buffer.from(seam) }
 }
 
+/** The log before that block, as its proof describes it. {@link headAfter} verifies that, too. */
+export const headBefore = ({ index, roots, stored }: Proof): Head => ({
+  length: index,
+  roots,
+  signature: index === 0 ? null : seamOf(index, stored),
+})
+
 /** A tree that can grow without any storage. */
 export function treeOf(roots: readonly TreeNode[], length: number): MerkleTreeBatch {
   const byteLength = roots.reduce((sum, root) => sum + root.size, 0)

@@ -125,27 +125,43 @@ class HypercoreStore implements LogStore {
   }
 
   ingest(log: LogKey, proofs: readonly Uint8Array[], end?: number): Promise<number> {
+    return this.#inTurn(log, () => this.#ingest(log, proofs, end))
+  }
+
+  repair(log: LogKey, proofs: readonly Uint8Array[], end?: number): Promise<number> {
     return this.#inTurn(log, async () => {
-      if (!Array.isArray(proofs)) throw new InvalidProofError('there is no list of proofs')
-      const decoded = proofs.map((proof) => decodeProof(proof))
       const file = this.#segments.get(log)
-      const found = file === undefined ? await this.#find(log) : undefined
-      const held = (file ?? found)?.length ?? 0
-      const run = decoded.filter((proof) => proof.index >= held)
-      const last = run.at(-1)
-      if (last === undefined || run.some((proof, i) => proof.index !== held + i)) return held
-      if (file !== undefined || (found === undefined && end !== undefined))
-        return untilRoom(() => this.#ingestArchived(log, run, end ?? 0))
-      const open = found ?? (await this.#remember(log, await this.#logs.adopt(keyOf(log), last)))
-      while (this.#ahead.isFull) await this.#syncing.request()
-      open.ingest(run)
-      await this.#write(
-        log,
-        open,
-        proofs.filter((_, i) => decoded[i]!.index >= held),
-      )
-      return open.length
+      const open = file === undefined ? await this.#settled(log) : undefined
+      const held = decodeAll(proofs).filter(({ index }) => index < ((file ?? open)?.length ?? 0))
+      if (file !== undefined) await untilRoom(() => file.overwrite(held))
+      else if (open !== undefined && held.length > 0) {
+        await open.overwrite(held)
+        this.#ahead.bypassed()
+        await this.#syncing.request()
+      }
+      return this.#ingest(log, proofs, end)
     })
+  }
+
+  async #ingest(log: LogKey, proofs: readonly Uint8Array[], end: number | undefined): Promise<number> {
+    const decoded = decodeAll(proofs)
+    const file = this.#segments.get(log)
+    const found = file === undefined ? await this.#find(log) : undefined
+    const held = (file ?? found)?.length ?? 0
+    const run = decoded.filter((proof) => proof.index >= held)
+    const last = run.at(-1)
+    if (last === undefined || run.some((proof, i) => proof.index !== held + i)) return held
+    if (file !== undefined || (found === undefined && end !== undefined))
+      return untilRoom(() => this.#ingestArchived(log, run, end ?? 0))
+    const open = found ?? (await this.#remember(log, await this.#logs.adopt(keyOf(log), last)))
+    while (this.#ahead.isFull) await this.#syncing.request()
+    open.ingest(run)
+    await this.#write(
+      log,
+      open,
+      proofs.filter((_, i) => decoded[i]!.index >= held),
+    )
+    return open.length
   }
 
   async #ingestArchived(log: LogKey, run: readonly Proof[], end: number): Promise<number> {
@@ -210,7 +226,7 @@ class HypercoreStore implements LogStore {
 
   async verify(log: LogKey, proofs: readonly Uint8Array[]): Promise<readonly VerifiedBlock[]> {
     this.#assertOpen()
-    const decoded = proofs.map((proof) => decodeProof(proof))
+    const decoded = decodeAll(proofs)
     verifyProofs(keyOf(log), decoded)
     return decoded.map(({ index, stored }) => ({ index, block: blockOf(index, stored) }))
   }
@@ -401,6 +417,11 @@ class HypercoreStore implements LogStore {
     }
     return opened
   }
+}
+
+function decodeAll(proofs: readonly Uint8Array[]): Proof[] {
+  if (!Array.isArray(proofs)) throw new InvalidProofError('there is no list of proofs')
+  return proofs.map((proof) => decodeProof(proof))
 }
 
 function keyOf(log: LogKey): Buffer {

@@ -171,6 +171,9 @@ declare module 'hypercore/lib/merkle-tree.js' {
     })
     readonly roots: readonly TreeNode[]
     readonly length: number
+    readonly byteLength: number
+    /** The nodes that `append` has made. */
+    readonly nodes: readonly TreeNode[]
     append(block: Buffer): void
     hash(): Buffer
   }

@@ -188,6 +188,13 @@ export class MemoryDisk {
     this.#unsynced.push(write)
   }
 
+  /** Ends the rot of a block, if the log has it. */
+  rewrite(log: LogKey, index: number): void {
+    if (this.#fault === 'write') throw new Error('no space left on device')
+    const block = this.#written.get(log)?.[index]
+    if (block) this.#rotten.delete(block)
+  }
+
   /** Number of writes that a sync covers if it begins now. */
   unsynced(): number {
     return this.#unsynced.length

@@ -106,22 +106,32 @@ class MemoryStore implements LogStore {
   }
 
   ingest(log: LogKey, proofs: readonly Uint8Array[]): Promise<number> {
+    return this.#inTurn(log, async () => this.#ingest(log, verifyAll(log, proofs)))
+  }
+
+  repair(log: LogKey, proofs: readonly Uint8Array[]): Promise<number> {
     return this.#inTurn(log, async () => {
-      if (!Array.isArray(proofs)) throw new InvalidProofError('there is no list of proofs')
-      const decoded = proofs.map((proof) => verifyMemoryProof(log, proof))
-      const held = this.#held(log).length
-      const run = decoded.filter((proof) => proof.index >= held)
-      if (run.length === 0 || run.some((proof, i) => proof.index !== held + i))
-        return this.#step('read', () => held)
-      let hash = this.#held(log).at(-1)?.hash ?? ''
-      for (const proof of run) {
-        if (proof.before !== hash) throw new InvalidProofError('it does not follow the block before')
-        hash = proof.after
-      }
-      const blocks = run.map(({ block, after }) => ({ block, hash: after }))
-      await this.#write('ingest', { kind: 'append', log, blocks })
-      return held + run.length
+      const decoded = verifyAll(log, proofs)
+      await this.#step('ingest', () => {
+        for (const { index } of decoded) this.#disk.rewrite(log, index)
+      })
+      return this.#ingest(log, decoded)
     })
+  }
+
+  async #ingest(log: LogKey, decoded: ReturnType<typeof verifyAll>): Promise<number> {
+    const held = this.#held(log).length
+    const run = decoded.filter((proof) => proof.index >= held)
+    if (run.length === 0 || run.some((proof, i) => proof.index !== held + i))
+      return this.#step('read', () => held)
+    let hash = this.#held(log).at(-1)?.hash ?? ''
+    for (const proof of run) {
+      if (proof.before !== hash) throw new InvalidProofError('it does not follow the block before')
+      hash = proof.after
+    }
+    const blocks = run.map(({ block, after }) => ({ block, hash: after }))
+    await this.#write('ingest', { kind: 'append', log, blocks })
+    return held + run.length
   }
 
   length(log: LogKey): Promise<number> {
@@ -303,6 +313,11 @@ class MemoryStore implements LogStore {
     if (this.#closing !== undefined) throw new StoreClosedError()
     if (this.#failure !== undefined) throw this.#failure
   }
+}
+
+function verifyAll(log: LogKey, proofs: readonly Uint8Array[]) {
+  if (!Array.isArray(proofs)) throw new InvalidProofError('there is no list of proofs')
+  return proofs.map((proof) => verifyMemoryProof(log, proof))
 }
 
 function range(held: readonly MemoryBlock[], from: number, to: number): readonly MemoryBlock[] {

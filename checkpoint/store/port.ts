@@ -14,8 +14,8 @@
 //  - A new log is not on the disk before its first block. Meanwhile its user stores hard state for it, so the disk never
 //    has a log without hard state, whenever the process ends.
 //  - A log that has fewer blocks at the opening than were synced has `owed` in its hard state.
-//  - `read`, `prove` and `hash` reject with DamagedCopy if they meet a block that cannot be read. The store goes on, and
-//    deletes nothing: it may have the only copy. After `drop`, the log can be ingested again.
+//  - `read`, `prove`, `hash` and `repair` reject with DamagedCopy if they meet a block that cannot be read. The store goes on, and
+//    deletes nothing: it may have the only copy. `repair` makes the blocks readable again.
 //  - The proof of a block may need the next block. If only that is damaged, `prove` names the block itself.
 //  - Archiving changes no answer about a log, except that nobody can append to it any more.
 //  - No bytes from a peer can make a method throw synchronously.
@@ -44,6 +44,11 @@ export interface LogStore {
    * archived one, if it is known to have ended with `end` blocks.
    */
   ingest(log: LogKey, proofs: readonly Uint8Array[], end?: number): Promise<number>
+  /**
+   * Like `ingest`, but the blocks that the store has are written anew, and synced. All others stay as they are, also in
+   * a crash. A copy is sound once all its blocks have been repaired in their order, whatever its damage was.
+   */
+  repair(log: LogKey, proofs: readonly Uint8Array[], end?: number): Promise<number>
   /** Number of contiguous blocks from 0; 0 for an unknown log. */
   length(log: LogKey): Promise<number>
   /** Bytes that those blocks take in the store. */

@@ -1,4 +1,4 @@
-// A log that has ended, as one file of its signed blocks (ADR 0069). It is written once, and deleted as a whole.
+// A log that has ended, as one file of its signed blocks (ADR 0069). Only a repair writes a block twice.
 //
 //     entry 0, entry 1, … entry n − 1 | block 0, signature 0, block 1, signature 1, …
 //
@@ -28,11 +28,13 @@ import {
   encodeProof,
   type Head,
   headAfter,
+  headBefore,
   type Proof,
   proofBytes,
   rootIndexes,
   SIGNATURE_BYTES,
   seamBytes,
+  seamOf,
   treeOf,
   writerOfProof,
 } from './hypercore-proof.ts'
@@ -53,6 +55,7 @@ const ENTRY_BYTES = 88
 /** One read takes at most this many blocks, and ends after the block with which they reach this size. */
 const WINDOW_BLOCKS = 512
 const WINDOW_BYTES = 4 * 1024 * 1024
+const PAGE_BYTES = 4096
 const NO_DESCRIPTOR_PAUSE_MS = 100
 
 /** A draft is still being copied from another place in this store, and is deleted after a crash. */
@@ -177,17 +180,7 @@ export class SegmentFile {
       // Writing behind the end of a file that was cut would leave a hole, and hide the loss from the next start.
       if (this.#length > 0 && (await file.stat()).size < this.#bytes)
         throw new DamagedCopyError(this.log, this.#length - 1)
-      const writer = writerOfProof(Buffer.from(this.log, 'hex'), run[0]!)
-      const head = headAfter(this.#head ?? (await this.#readHead(file)), writer, run)
-      const entries = Buffer.allocUnsafe(run.length * ENTRY_BYTES)
-      const pieces: Buffer[] = []
-      let end = this.#bytes
-      for (const [n, proof] of run.entries()) {
-        const block = blockOf(proof.index, proof.stored)
-        this.#encode(entries.subarray(n * ENTRY_BYTES), proof, end, (run[n + 1] ?? head).roots.at(-1)!)
-        pieces.push(block, proof.signature)
-        end += block.byteLength + SIGNATURE_BYTES
-      }
+      const { head, entries, pieces, end } = this.#laidOut(this.#head ?? (await this.#readHead(file)), run)
       const [{ bytesWritten }] = await Promise.all([
         file.writev(pieces, this.#bytes),
         writeAll(file, entries, this.#length * ENTRY_BYTES),
@@ -199,6 +192,41 @@ export class SegmentFile {
       this.#length = head.length
       this.#bytes = end
     })
+  }
+
+  /** Writes a run of blocks that the file has anew, also if it is gone. Changes nothing else that can be read. */
+  async overwrite(run: readonly Proof[]): Promise<void> {
+    await writeFile(this.path, '', { flag: 'a', mode: 0o600 })
+    await syncDirectory(this.#directory)
+    const [first] = run
+    if (first === undefined) return
+    const { entries, pieces, start } = this.#laidOut(headBefore(first), run)
+    // The seam of the first block is the signature of the one before it.
+    const seam = seamOf(first.index, first.stored)
+    await this.#use('r+', async (file) => {
+      // A file that was cut is repaired from its beginning, because a hole would hide the loss.
+      if (first.index > 0 && (await file.stat()).size < start) throw new DamagedCopyError(this.log, 0)
+      await writePages(file, Buffer.concat([seam, ...pieces]), start - seam.byteLength)
+      await writePages(file, entries, first.index * ENTRY_BYTES)
+      await syncBesideCalls(file)
+    })
+  }
+
+  /** Verifies a run that follows `before`. Returns its entries, and the pieces that lie from `start` to `end`. */
+  #laidOut(before: Head, run: readonly Proof[]) {
+    const head = headAfter(before, writerOfProof(Buffer.from(this.log, 'hex'), run[0]!), run)
+    const { byteLength } = treeOf(before.roots, before.length)
+    const start = this.capacity * ENTRY_BYTES + byteLength + seamBytes(before.length)
+    const entries = Buffer.allocUnsafe(run.length * ENTRY_BYTES)
+    const pieces: Buffer[] = []
+    let end = start
+    for (const [n, proof] of run.entries()) {
+      const block = blockOf(proof.index, proof.stored)
+      this.#encode(entries.subarray(n * ENTRY_BYTES), proof, end, (run[n + 1] ?? head).roots.at(-1)!)
+      pieces.push(block, proof.signature)
+      end += block.byteLength + SIGNATURE_BYTES
+    }
+    return { head, entries, pieces, start, end }
   }
 
   async hash(length: number): Promise<string> {
@@ -367,6 +395,24 @@ async function readAt(file: FileHandle, position: number, length: number): Promi
     if (codeOf(error) !== 'EIO') throw error
   }
   return bytes.subarray(0, done)
+}
+
+/** To write a part of a page, the operating system must read the rest, which fails on a bad sector. */
+async function writePages(file: FileHandle, bytes: Buffer, position: number): Promise<void> {
+  const { blksize, size } = await file.stat()
+  const end = position + bytes.byteLength
+  const start = position - (position % blksize)
+  const before = await readOrZeros(file, start, position)
+  const after = await readOrZeros(file, end, Math.min(size, Math.ceil(end / blksize) * blksize))
+  await writeAll(file, Buffer.concat([before, bytes, after]), start)
+}
+
+/** Page by page, so that a bad one hides no other. */
+async function readOrZeros(file: FileHandle, from: number, to: number): Promise<Buffer> {
+  const bytes = Buffer.alloc(Math.max(0, to - from))
+  for (let at = from; at < to; at += PAGE_BYTES - (at % PAGE_BYTES))
+    bytes.set(await readAt(file, at, Math.min(to - at, PAGE_BYTES - (at % PAGE_BYTES))), at - from)
+  return bytes
 }
 
 const syncLanes = new Turns<number>()

@@ -274,9 +274,20 @@ describe('a damaged segment', () => {
     expect(heard).toHaveBeenCalledWith(log, 20)
     expect(await store.prove(log, 0, 20)).toHaveLength(20)
     expect(await store.read(log, 21, 40)).toHaveLength(19)
-    await store.drop(log)
-    await store.ingest(log, proofs, 40)
+    expect(await store.repair(log, proofs.slice(20, 21))).toBe(40)
     await expectWhole(store, log, proofs)
+  })
+
+  it.each([
+    ['cut', (path: string) => truncate(path, 25_000)],
+    ['zeroed', async (path: string) => writeFile(path, (await readFile(path)).fill(0))],
+    ['deleted', (path: string) => rm(path)],
+  ])('that is %s while in use has its old bytes after a repair', async (_, damage) => {
+    const { store, log, proofs, path } = await archived()
+    const sound = await readFile(path)
+    await damage(path)
+    for (let at = 0; at < 40; at += 7) await store.repair(log, proofs.slice(at, at + 7))
+    expect((await readFile(path)).equals(sound)).toBe(true)
   })
 
   it.each([
@@ -293,6 +304,16 @@ describe('a damaged segment', () => {
     expect([await next.length(log), next.hardState.logs[log]?.owed]).toEqual([left, 40])
     await next.ingest(log, proofs, 40)
     await expectWhole(next, log, proofs)
+  })
+
+  it('that is cut gets no hole from a repair', async () => {
+    const { store, log, proofs, path } = await archived()
+    await truncate(path, 25_000)
+    await expect(store.repair(log, proofs.slice(30))).rejects.toMatchObject({
+      code: 'COPY_DAMAGED',
+      index: 0,
+    })
+    expect(await sizeOf(path)).toBe(25_000)
   })
 
   it('with the bytes of another log returns none of them', async () => {

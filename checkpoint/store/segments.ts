@@ -78,7 +78,7 @@ export class Segments {
       if (proofs.length > 0) await draft.ingest(proofs.map(decodeProof))
     } catch (error) {
       await this.discardDraft(log)
-      // Only the draft is lost, so the next step begins anew. A report of damage would have the sound source dropped.
+      // Only the draft is lost, so the next step begins anew. A report of damage would have the sound source repaired.
       if (proofs !== undefined && error instanceof DamagedCopyError) return undefined
       throw error
     }

@@ -80,8 +80,7 @@ export class WriteAhead {
     this.#unsyncedBytes += bytes
     if (bytes >= LARGE_BYTES && !this.#droppedInFile.has(log)) {
       await open.settle()
-      this.#isWalBehind = true
-      return
+      return this.bypassed()
     }
     const waiting = this.#write(log, proofs)
     this.#unsettled.add(open)
@@ -91,6 +90,11 @@ export class WriteAhead {
     if (this.#run.blocks >= RUN_BLOCKS || this.#run.bytes >= RUN_BYTES) this.#endRun()
     else this.#timer ??= setTimeout(() => this.#endRun(), SETTLE_AFTER_MS)
     if (waiting) await waiting
+  }
+
+  /** hypercore has blocks that are not in the file, so the next sync must cover its own. */
+  bypassed(): void {
+    this.#isWalBehind = true
   }
 
   #endRun(): void {

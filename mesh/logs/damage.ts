@@ -4,8 +4,8 @@
 //
 // - [repair-only-needed] A copy is repaired only up to the log's end. A journal may have ended before the last blocks of
 //   this copy, and then perhaps no other replica has them.
-// - [damaged-writer-rolls] A log that this boot writes is not fetched again, because the store could not append to the
-//   new copy. The writer continues in a new log instead.
+// - [damaged-writer-rolls] A log that this boot writes is not repaired, because a damaged copy acknowledges no further
+//   blocks meanwhile, and may be the only one. The writer continues in a new log instead.
 // - [reported-copy-is-owed] A store owes all of a cold segment that the registry counts as whole there, even if it has
 //   lost its own record of that, too. Otherwise an operator is told that the other copies can be spared.
 

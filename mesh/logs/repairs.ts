@@ -3,18 +3,21 @@
 //
 // - [repair-below-seal] A repair may still add blocks below the seal; nothing else is written to a sealed log.
 //   Otherwise nothing can be repaired.
-// - [keep-last-damaged-copy] A copy with an unreadable block is dropped only after another holder has shown the last
-//   block that is wanted. Until then it may be the only one. Its former length (`owed`) is on disk before it is dropped.
+// - [repair-in-place] A repair never deletes a block. One copy may have lost block 2 and another block 6, and each is then
+//   the only source of what the other lacks. So a copy is written anew where it is, from its first unreadable block to
+//   its end, because only that one is remembered. Each run of blocks comes from the copy itself if it can prove them, and
+//   otherwise from another holder.
 
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId } from '../ids.ts'
 import type { LogMessage } from '../messages.ts'
-import { formerLength, type KeptLog, type KeptLogs, soundLength, whenDrained } from './kept-logs.ts'
+import { type KeptLog, type KeptLogs, soundLength } from './kept-logs.ts'
+
+type Repair = NonNullable<KeptLog['repair']>
 
 export class Repairs {
   readonly #env: Env
   readonly #logs: KeptLogs
-  readonly #dropping = new Set<KeptLog>()
 
   constructor(env: Env, logs: KeptLogs) {
     this.#env = env
@@ -35,7 +38,7 @@ export class Repairs {
 
   /**
    * Fetches what a copy lacks. A head that asks for a repair comes first: it knows better where the log ends. `goesOn` is
-   * called whenever the copy has grown, and can end the repair early.
+   * called after each progress, and can end the repair early.
    */
   mend(key: LogKey, upTo: number, holders: readonly PeerId[], goesOn = () => true): void {
     const { now, settings } = this.#env
@@ -54,35 +57,50 @@ export class Repairs {
     const log = this.#logs.get(message.log)
     const repair = log?.repair
     if (!log || !repair || message.id !== 0 || message.proofs.length === 0) return
-    if (log.unreadable !== undefined) {
-      if (message.from + message.proofs.length >= repair.upTo) this.#drop(log) // [keep-last-damaged-copy]
-      return
-    }
-    if (message.from === log.length) repair.asked = this.#env.now // a slow disk is no reason to ask again
-    this.#env.ingest(message.log, message.proofs, (length) => {
-      const before = log.length
-      if (length !== null) log.length = Math.max(log.length, length)
-      if (log.repair !== repair || length === null) return
-      const yields = length > before && repair.goesOn?.() === false && repair.waiting.size === 0
-      // Ask again only after progress. Otherwise each duplicate reply would start its own chain of requests.
-      if (soundLength(log) < repair.upTo && !yields) return length > before ? this.#ask(log) : undefined
-      log.repair = undefined
-      for (const to of repair.waiting) this.#report(log, to)
-    })
+    this.#store(log, repair, message.from, message.proofs)
   }
 
-  #aim(log: KeptLog, upTo: number, source: PeerId): NonNullable<KeptLog['repair']> {
+  #store(log: KeptLog, repair: Repair, from: number, proofs: readonly Uint8Array[]): void {
+    const overwrites = log.unreadable !== undefined
+    // A slow disk is no reason to ask again.
+    if (from === soundLength(log)) repair.asked = this.#env.now
+    else if (overwrites) return
+    const stored = (length: number | null): void => {
+      if (length === null) return
+      const before = soundLength(log)
+      log.length = Math.max(log.length, length)
+      if (overwrites) markRewritten(log, from, Math.min(length, from + proofs.length))
+      if (log.repair !== repair) return
+      const hasProgressed = soundLength(log) > before
+      const yields = hasProgressed && repair.goesOn?.() === false && repair.waiting.size === 0
+      // Ask again only after progress. Otherwise each duplicate reply would start its own chain of requests.
+      if (soundLength(log) < repair.upTo && !yields) return hasProgressed ? this.#ask(log) : undefined
+      log.repair = undefined
+      for (const to of repair.waiting) this.#report(log, to)
+    }
+    this.#env.ingest(log.hardState.key, proofs, stored, overwrites)
+  }
+
+  #aim(log: KeptLog, upTo: number, source: PeerId): Repair {
     log.repair ??= { upTo, source, asked: Number.NEGATIVE_INFINITY, waiting: new Set() }
     return Object.assign(log.repair, { upTo, source })
   }
 
   #ask(log: KeptLog): void {
+    const env = this.#env
     const { repair } = log
     if (!repair) return
-    const { source, upTo } = repair
-    const from = log.unreadable === undefined ? log.length : upTo - 1 // [keep-last-damaged-copy]
-    repair.asked = this.#env.now
-    this.#env.send(source, { kind: 'fetch', log: log.hardState.key, from, upTo, id: 0 })
+    const { key } = log.hardState
+    const from = soundLength(log)
+    const fetch = () => env.send(repair.source, { kind: 'fetch', log: key, from, upTo: repair.upTo, id: 0 })
+    repair.asked = env.now
+    if (log.unreadable === undefined) return fetch()
+    // [repair-in-place]
+    env.prove(key, from, repair.upTo, (own) => {
+      if (log.repair !== repair || from !== soundLength(log)) return
+      if (own.length > 0) this.#store(log, repair, from, own)
+      else fetch()
+    })
   }
 
   /** Only synced blocks count. */
@@ -94,25 +112,10 @@ export class Repairs {
       env.send(to, { kind: 'held', log: log.hardState.key, store: env.store, length })
     })
   }
+}
 
-  /** [keep-last-damaged-copy]. The copy takes no blocks while it has an unreadable one, so its writes come to an end. */
-  #drop(log: KeptLog): void {
-    if (this.#dropping.has(log)) return
-    this.#dropping.add(log)
-    const env = this.#env
-    const { key } = log.hardState
-    whenDrained(log, () => {
-      if (log.hardState.retired === true) return void this.#dropping.delete(log)
-      log.hardState = { ...log.hardState, owed: formerLength(log) }
-      env.persist({ logs: { [key]: log.hardState } }, () =>
-        env.drop(key, () => {
-          this.#dropping.delete(log)
-          log.length = 0
-          log.synced = 0
-          log.unreadable = undefined
-          this.#ask(log)
-        }),
-      )
-    })
-  }
+/** The blocks `from` ≤ i < `to` are sound again. That is no progress if damage was found before them meanwhile. */
+function markRewritten(log: KeptLog, from: number, to: number): void {
+  if (log.unreadable === undefined || log.unreadable < from || log.unreadable >= to) return
+  log.unreadable = to < log.length ? to : undefined
 }

@@ -157,7 +157,7 @@ export class LogReplica {
     log.writesInFlight++
     this.#env.sync(() => {
       log.writesInFlight--
-      log.synced = Math.max(log.synced, Math.min(length, log.length)) // A repair may have dropped the copy.
+      log.synced = Math.max(log.synced, length)
       if (log.sealing) this.#answerSealed(from, log)
       else this.#acknowledge(from, log, length)
       drain(log)

@@ -1,5 +1,11 @@
 // Scrubs all replicas in the store, slowly and continuously. Most of them are read only after the loss of a peer, which is
 // the worst moment to find them damaged. The store itself reports what it cannot read (`onDamage`).
+//
+// A round over 100 GB takes more than a day, and a peer may be deployed daily. Storing its position would make a mesh at
+// rest write. So the logs lie on a dial, in the order of their random keys, and a hand goes round by the wall clock.
+//
+// - [scrub-follows-the-clock] A round begins at the hand, which is slower than the reading. So a new process begins with
+//   logs that the last one has reached, and skips none.
 
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { LogKey } from '../../mesh/ids.ts'
@@ -14,18 +20,29 @@ const STEP_BLOCKS = 256
 const PAUSE_MS = 250
 /** Before each round. A small store is checked about this often. */
 const REST_MS = 30_000
+/** The hand takes at least this many times as long as a round, because keys and sizes are uneven, and reading takes time. */
+const SLOWER = 4
+
+interface Copy {
+  readonly log: LogKey
+  /** At the beginning of the round, however fast the log grows. */
+  readonly length: number
+  next: number
+}
+
+type Store = Pick<LogStore, 'length' | 'size' | 'read'>
 
 export class Scrubber {
-  readonly #store: LogStore
+  readonly #store: Store
   readonly #clock: Clock
   readonly #background: Background
   readonly #logs: () => readonly LogKey[]
-  /** The logs that are left in this round. Each is read up to the length at which its turn began, however fast it grows. */
-  #left: { readonly log: LogKey; length?: number; next: number }[] = []
+  /** What is left of this round, the next one last. */
+  #left: Copy[] = []
   /** Undefined once it is stopped. */
   #timer: { cancel(): void } | undefined
 
-  constructor(store: LogStore, clock: Clock, background: Background, logs: () => readonly LogKey[]) {
+  constructor(store: Store, clock: Clock, background: Background, logs: () => readonly LogKey[]) {
     this.#store = store
     this.#clock = clock
     this.#background = background
@@ -43,10 +60,9 @@ export class Scrubber {
   }
 
   async #step(): Promise<void> {
-    if (this.#left.length === 0) this.#left = this.#logs().map((log) => ({ log, next: 0 }))
+    if (this.#left.length === 0) this.#left = await this.#round()
     const copy = this.#left.at(-1)
     if (copy) {
-      copy.length ??= await this.#store.length(copy.log).catch(() => 0)
       const { log, length, next } = copy
       const to = Math.min(length, next + STEP_BLOCKS)
       await this.#background.spend('scrubbing', to - next, STEP_BYTES)
@@ -55,5 +71,22 @@ export class Scrubber {
       if (blocks.length === 0 || copy.next >= length) this.#left.pop()
     }
     if (this.#timer) this.#wait()
+  }
+
+  async #round(): Promise<Copy[]> {
+    const copies: Copy[] = []
+    let steps = 0
+    for (const log of this.#logs()) {
+      const [length, bytes] = await Promise.all([this.#store.length(log), this.#store.size(log)]).catch(
+        () => [0, 0] as const,
+      )
+      copies.push({ log, length, next: 0 })
+      steps += 1 + length / STEP_BLOCKS + bytes / STEP_BYTES
+    }
+    // A power of two, so that the hand jumps only when the data has doubled or halved.
+    const turnMs = 2 ** Math.ceil(Math.log2(SLOWER * (REST_MS + steps * PAUSE_MS)))
+    const hand = (this.#clock.wall() / turnMs) % 1 // [scrub-follows-the-clock]
+    const aheadOf = ({ log }: Copy): number => (Number.parseInt(log.slice(0, 8), 16) / 2 ** 32 - hand + 1) % 1
+    return copies.sort((one, other) => aheadOf(other) - aheadOf(one))
   }
 }

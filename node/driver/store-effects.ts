@@ -24,11 +24,24 @@ export function runInStore(
       if (error instanceof DamagedCopyError && (type === 'prove' || type === 'read'))
         return done({ type: 'stored', op, result: [] })
       // The log was retired or found damaged while the operation waited for its turn. The core retries if it needs to.
-      if (error instanceof NotHeldError || (error instanceof DamagedCopyError && type === 'hash'))
+      const mayMeetDamage = type === 'hash' || (type === 'ingest' && effect.overwrites)
+      if (error instanceof NotHeldError || (error instanceof DamagedCopyError && mayMeetDamage))
         return done({ type: 'storeVoid', op })
       return failed(error)
     },
   )
+}
+
+/** Ends before a damaged block, because those before it may be just what another damaged copy lacks [repair-in-place]. */
+function proveSound(
+  store: LogStore,
+  effect: StoreEffect & { type: 'prove' },
+): Promise<readonly Uint8Array[]> {
+  const { log, from, to, maxBytes } = effect
+  return store.prove(log, from, to, maxBytes).catch((error: unknown) => {
+    if (!(error instanceof DamagedCopyError) || error.index <= from || error.index >= to) throw error
+    return proveSound(store, { ...effect, to: error.index })
+  })
 }
 
 async function run(
@@ -41,10 +54,13 @@ async function run(
       return store.createLog()
     case 'append':
       return store.append(effect.log, effect.block)
-    case 'ingest':
-      return store.ingest(effect.log, effect.proofs, coldLength(registry, effect.log))
+    case 'ingest': {
+      const { log, proofs, overwrites } = effect
+      const end = coldLength(registry, log)
+      return overwrites ? store.repair(log, proofs, end) : store.ingest(log, proofs, end)
+    }
     case 'prove':
-      return store.prove(effect.log, effect.from, effect.to, effect.maxBytes)
+      return proveSound(store, effect)
     case 'read':
       return store.read(effect.log, effect.from, effect.to)
     case 'verify':

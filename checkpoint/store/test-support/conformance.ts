@@ -275,7 +275,21 @@ export function describeLogStore(name: string, options: ConformanceOptions): voi
     })
   })
 
-  describe(`${name}: dropping and closing`, () => {
+  describe(`${name}: repairing, dropping and closing`, () => {
+    it.each([undefined, 9])('repairs without losing or forging a block, if the end is %s', async (end) => {
+      const store = await (await disk()).open()
+      const { store: writer, log, proofs } = await writerWith(9)
+      await store.ingest(log, proofs.slice(0, 6), end)
+      const forged = Buffer.from(proofs[3]!)
+      forged[forged.length - 1]! ^= 1
+      await expect(store.repair(log, [forged], end)).rejects.toMatchObject({ code: 'INVALID_PROOF' })
+      expect(await store.repair(log, proofs.slice(1, 3), end)).toBe(6)
+      expect(await store.repair(log, proofs.slice(7), end)).toBe(6)
+      expect(await store.repair(log, proofs.slice(4), end)).toBe(9)
+      expect(await store.prove(log, 0, 9)).toEqual(await writer.prove(log, 0, 9))
+      await Promise.all([store.close(), writer.close()])
+    })
+
     it('drops a log for good, and can take it up anew from others', async () => {
       const harness = await disk()
       const store = await harness.open()
