@@ -18,7 +18,7 @@ import { start } from './cases/start.ts'
 import { strangers } from './cases/strangers.ts'
 import { watchers } from './cases/watchers.ts'
 import { workflows } from './cases/workflows.ts'
-import { gigabytes } from './data/gigabytes.ts'
+import { gigabytes, replacement } from './data/gigabytes.ts'
 import { rooms } from './data/rooms.ts'
 import type { Case } from './harness/case.ts'
 import { program } from './harness/program.ts'
@@ -59,5 +59,6 @@ export const allCases = (dayOptions: DayOptions, storedBytes: number): readonly 
   far,
   day(dayOptions),
   rooms,
+  replacement(storedBytes, dayOptions.hostFlags),
   gigabytes(dayOptions, storedBytes),
 ]

@@ -12,10 +12,11 @@ import { phaseTable } from '../day/report.ts'
 import { ready, SERVERS, type System } from '../day/system.ts'
 import { type Case, metric, type Row } from '../harness/case.ts'
 import { each, paced } from '../harness/drive.ts'
-import { writtenBytes } from '../harness/processor.ts'
+import { processorUs, writtenBytes } from '../harness/processor.ts'
 import { tables } from '../harness/table.ts'
 import { DOCUMENT_BYTES, DOCUMENT_TYPES } from './host.ts'
 
+const HOST = new URL('./host.ts', import.meta.url)
 const IN_FLIGHT = 32
 const PARTS = 4
 const LIGHT_LOAD = 20
@@ -35,7 +36,7 @@ export const gigabytes = (plan: DayPlan, bytes: number): Case => ({
   about: 'writes, an ordinary day, a replaced machine and an erasure, with much data that sleeps',
   async run(bench) {
     const postgresSeconds = await baseBackupSeconds(bench, bytes)
-    const mesh = await meshSystem(bench, [], new URL('./host.ts', import.meta.url))
+    const mesh = await meshSystem(bench, [], HOST)
     const { node } = mesh
     const rows: Row[] = []
     const report = (...more: Row[]): void => {
@@ -70,16 +71,10 @@ export const gigabytes = (plan: DayPlan, bytes: number): Case => ({
       }),
     )
 
-    const replacing = secondsOf(mesh.replace(2).then(() => mesh.whole()))
-    await paced((n) => mesh.update(`light-${n % 100}`, 0, 'text'), LIGHT_LOAD, replacing)
-    report(
-      metric('a new machine', 'until it has its copies', 's', await replacing, [
-        'pg_basebackup',
-        postgresSeconds,
-      ]),
-    )
+    const replaced = await replaceMachine(mesh, bytes, postgresSeconds)
+    report(...replaced.rows)
     await mesh.replace(1)
-    await sleep((await replacing) * 500)
+    await sleep(replaced.seconds * 500)
     await mesh.servers.kill(1)
     report(
       metric('a new machine', 'the rest, after a kill half way', 's', await secondsOf(mesh.servers.start(1))),
@@ -114,6 +109,39 @@ export const gigabytes = (plan: DayPlan, bytes: number): Case => ({
     return rows
   },
 })
+
+/** Only the replacement, because the rest of `gigabytes` takes far longer. */
+export const replacement = (bytes: number, hostFlags: readonly string[]): Case => ({
+  name: 'replacement',
+  about: 'a new machine fetches much data that sleeps, beside pg_basebackup',
+  async run(bench) {
+    const postgresSeconds = await baseBackupSeconds(bench, bytes)
+    const mesh = await meshSystem(bench, hostFlags, HOST)
+    await each(Math.round(bytes / DOCUMENT_BYTES), IN_FLIGHT, (n) =>
+      mesh.node.call(...addressOf(n), 'write', []),
+    )
+    // After a deployment the actors sleep, as most of them do in a mesh of this size.
+    for (const n of SERVERS) await mesh.servers.stop(n).then(() => mesh.servers.start(n))
+    return (await replaceMachine(mesh, bytes, postgresSeconds)).rows
+  },
+})
+
+/** From the kill of the old process until the new one has all its copies, beside a light load. */
+async function replaceMachine(mesh: MeshSystem, bytes: number, postgresSeconds: number) {
+  const senders = mesh.processes().slice(0, 2)
+  const before = processorUs(senders)
+  const replacing = secondsOf(mesh.replace(2).then(() => mesh.whole()))
+  await paced((n) => mesh.update(`light-${n % 100}`, 0, 'text'), LIGHT_LOAD, replacing)
+  const seconds = await replacing
+  const cost = (name: string, us: number) =>
+    metric('processor time for each MB', name, 'ms', (us * 1000) / bytes)
+  const rows = [
+    metric('a new machine', 'until it has its copies', 's', seconds, ['pg_basebackup', postgresSeconds]),
+    cost('the new machine', processorUs(mesh.processes().slice(2))),
+    cost('the other two', processorUs(senders) - before),
+  ]
+  return { seconds, rows }
+}
 
 async function secondsOf(work: Promise<unknown>): Promise<number> {
   const since = performance.now()
