@@ -36,6 +36,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Comm
     erase: async () => (await import('./erase.ts')).eraseCommand,
     terminate: async () => (await import('./terminate.ts')).terminateCommand,
     'dead-letters': async () => (await import('./dead-letters.ts')).deadLettersCommand,
+    consumers: async () => (await import('./consumers.ts')).consumersCommand,
     kv: async () => (await import('./kv.ts')).kvCommand,
   },
   Members: {

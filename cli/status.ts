@@ -1,9 +1,11 @@
 // `mesh status`: shows the state of a peer and its mesh.
 
 import { withNames } from '../mesh/peer-names.ts'
+import type { ConsumerStatus } from '../node/api/consumers.ts'
 import type { NodeStatus } from '../node/api/node.ts'
 import { measuredPeers } from '../node/ops/observe/summary.ts'
 import type { CommandSpec } from './helpers/command.ts'
+import { consumerLine } from './helpers/consumer-line.ts'
 import { copyProgress, count, duration, facts, megabytes, usage, wrap } from './helpers/output.ts'
 import { type NameOf, peerNames } from './helpers/peers.ts'
 
@@ -12,9 +14,10 @@ export const statusCommand: CommandSpec = {
   summary: 'Show the state of the running node and its mesh.',
   async run(run) {
     const client = run.services.control(run.options().dataDir)
-    const [own, metrics] = await Promise.all([
+    const [own, metrics, consumers] = await Promise.all([
       client.send('GET /v1/status'),
       client.send('GET /v1/metrics').catch(() => []),
+      client.send('POST /v1/consumers').catch(() => []),
     ])
     // A stuck actor is known to its host only.
     const warnings = measuredPeers(metrics).flatMap(({ peer, warnings }) =>
@@ -22,12 +25,14 @@ export const statusCommand: CommandSpec = {
     )
     const status: NodeStatus = { ...own, warnings: [...new Set([...own.warnings, ...warnings])] }
     const nameOf = await peerNames(run, status.head ? [status.head] : [])
-    run.print(status, () => describe(status, nameOf))
+    run.print({ ...status, ...(consumers.length > 0 && { consumers }) }, () =>
+      describe(status, consumers, nameOf),
+    )
     return undefined
   },
 }
 
-function describe(status: NodeStatus, nameOf: NameOf): string {
+function describe(status: NodeStatus, consumers: readonly ConsumerStatus[], nameOf: NameOf): string {
   const head = status.head === null ? 'none yet' : status.isHead ? 'this peer' : nameOf(status.head.peerId)
   const missing = status.missingLinks.filter(({ lost }) => !lost).length
   const links = Object.entries({ missing, relayed: status.relayedLinks.length }).flatMap(([kind, n]) =>
@@ -56,6 +61,7 @@ function describe(status: NodeStatus, nameOf: NameOf): string {
       `${count(status.registryReplicas, 'copy', 'copies')}${status.registrySafe ? '' : ', fewer than there could be'}`,
     ],
     ...(status.copying ?? []).map((each) => ['copying', copyProgress(each)] as const),
+    ...consumers.map((each) => ['consumer', consumerLine(each)] as const),
     ...(encryption ? ([['key', `id ${encryption.keyId}, ${encryption.stage}`]] as const) : []),
     ...(links.length > 0
       ? ([['links', `${links.join(', ')}: "mesh doctor" says which, and why`]] as const)

@@ -1,48 +1,18 @@
 // The example against real PostgreSQL and real peers. Skipped where PostgreSQL is not installed.
 
-import { type ChildProcess, spawn } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { createNode, type MeshNode } from 'actor-mesh'
 import { createTestnet } from 'actor-mesh/testnet'
 import { Client } from 'pg'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { HOST, postgresVersion, startPostgres, USER } from '../bench/day/postgres.ts'
 import { type Tools, withTools } from '../bench/harness/case.ts'
 import { reservePorts } from '../bench/peers/foreign.ts'
-import { cursorOf, textOfCursor } from '../node/actors/query/cursor.ts'
-import { guardChild } from '../testnet/orphans.ts'
-import { Ticket } from './tickets.ts'
+import { Ticket } from './postgres-table.ts'
 
 const PATIENCE = { timeout: 60_000, interval: 100 }
-const PROGRAM = fileURLToPath(new URL('./postgres-table.ts', import.meta.url))
 
-function readerWith(tools: Tools, env: NodeJS.ProcessEnv) {
-  let child: ChildProcess | undefined
-  let ended: Promise<unknown> | undefined
-  const reader = {
-    said: '',
-    start(): void {
-      child = spawn(process.execPath, [PROGRAM], {
-        env: { ...process.env, ...env },
-        stdio: ['ignore', 'pipe', 'inherit'],
-      })
-      guardChild(child)
-      ended = new Promise((resolve) => child!.once('close', resolve))
-      child.stdout!.on('data', (text) => {
-        reader.said += text
-      })
-    },
-    kill(): unknown {
-      child?.kill('SIGKILL')
-      return ended
-    },
-  }
-  tools.teardown(reader.kill)
-  return reader
-}
-
-/** Each name is used only for a while, so that no later change hides one that the reader has missed. */
+/** Each name is used only for a while, so that no later change hides one that the consumer has missed. */
 function startLoad(node: MeshNode) {
   const names = new Set<string>()
   let isOver = false
@@ -79,57 +49,57 @@ async function underFaults(tools: Tools): Promise<void> {
   await db.connect()
   tools.teardown(() => db.end())
   const table = async () => (await db.query('select * from tickets order by name collate "C"')).rows
+  const database = { PGHOST: HOST, PGPORT: `${ports[0]}`, PGUSER: USER, PGDATABASE: USER }
+  for (const [name, value] of Object.entries(database)) vi.stubEnv(name, value)
+  tools.teardown(() => vi.unstubAllEnvs())
   const net = await createTestnet(3, {
-    actors: new URL('./tickets.ts', import.meta.url).href,
+    actors: new URL('./postgres-table.ts', import.meta.url).href,
     teardown: tools.teardown,
   })
-  const invite = () => net.peer(0).request('invite', undefined)
   const node = await createNode({
     dataDir: tools.directory(),
-    invite: await invite(),
+    invite: await net.peer(0).request('invite', undefined),
     actors: { Ticket },
     host: false,
     keep: false,
   })
   tools.teardown(() => node.close())
-  const database = { PGHOST: HOST, PGPORT: `${ports[0]}`, PGUSER: USER, PGDATABASE: USER }
-  const reader = readerWith(tools, { ...database, DATA_DIR: tools.directory(), INVITE: await invite() })
   const { names, stop } = startLoad(node)
   const grown = async (): Promise<void> => {
-    const { length } = await table().catch(() => []) // The reader makes the table.
+    const { length } = await table().catch(() => []) // The consumer makes the table.
     await expect.poll(async () => (await table()).length, PATIENCE).toBeGreaterThan(length + 20)
   }
 
-  reader.start()
-  for (const peer of [1, 0]) {
+  for (let kills = 0; kills < 2; kills++) {
     await grown()
     await expect.poll(() => node.status().risks, PATIENCE).toEqual([])
-    await net.kill(peer)
-    if (peer === 1) await grown() // Once the reader lives through the failover, and once it dies with the peer.
-    await reader.kill()
-    reader.start()
-    await net.start(peer)
+    const [consumer] = await node.consumers()
+    const host = (await net.views()).findIndex(({ peerId }) => peerId === consumer!.peer!.peerId)
+    await net.kill(host)
+    await grown()
+    await db.query(
+      'select pg_terminate_backend(pid) from pg_stat_activity where pid <> pg_backend_pid() and usename = user',
+    )
+    await net.start(host)
   }
   await grown()
   await stop()
   const tickets = await ticketsOf(node, names)
   expect(tickets.length).toBeLessThan(names.size)
   await expect.poll(table, PATIENCE).toEqual(tickets)
-  expect(reader.said).toBe('')
 
-  await reader.kill()
-  await db.query(
-    "select pg_advisory_xact_lock(hashtext('tickets')); insert into tickets values ('gone', '', 1)",
-  )
-  const [{ cursor }] = (await db.query('select cursor from feeds')).rows
-  await db.query('update feeds set cursor = $1', [textOfCursor({ ...cursorOf(cursor), era: 'another' })])
-  reader.start()
+  await db.query("insert into tickets values ('gone', '', 1)")
+  await node.resetConsumer('table')
   await expect.poll(table, PATIENCE).toEqual(tickets)
-  expect(reader.said).toContain('filled anew')
+
+  // PostgreSQL refuses this character.
+  await Promise.all([node.actor(Ticket, 'bad').rename('\0'), node.actor(Ticket, 'good').rename('fine')])
+  await expect.poll(table, PATIENCE).toEqual([...tickets, { name: 'good', title: 'fine', edits: 1 }])
+  await expect.poll(() => node.consumers(), PATIENCE).toMatchObject([{ phase: 'failing' }])
 }
 
 test.skipIf(postgresVersion() === undefined)(
-  'peers and the reader are killed under load, and its cursor expires: the table ends equal to the mesh',
+  'the hosts of the consumer and its connections are killed under load: the table ends equal to the mesh',
   { timeout: 240_000 },
   () => withTools(() => {}, underFaults),
 )

@@ -28,10 +28,16 @@ export interface TypeEntry {
   readonly history?: KeptHistory
 }
 
+/**
+ * The last block of a journal with such a deletion. The journal had ended before the one with the order `endedBefore` was
+ * opened. That is left out as long as the registry has not seen it end.
+ */
+export type Forgotten = readonly [order: number, block: number, endedBefore?: number]
+
 /** A type in the registry. The readers of its changes learn from it what they may have missed [cursor-expires]. */
 export interface KnownType extends TypeEntry {
-  /** The time of the latest deletion whose tombstone is gone, in wall-clock milliseconds. */
-  readonly forgottenAt?: number
+  /** Where the deletions were recorded whose tombstones are gone. */
+  readonly forgotten?: readonly Forgotten[]
   /** Rises when records are lost, or dropped without tombstones. */
   readonly resets?: number
   /** The latest pass over its states. */

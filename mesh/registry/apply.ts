@@ -29,6 +29,7 @@ import { raiseCopies } from './copies.ts'
 import { leaving, left, remove, stopping } from './departures.ts'
 import { ended } from './ended-senders.ts'
 import { compacted, copied, erasable, erase, inspected, lend, purged } from './erasure.ts'
+import { forget, noteWritten } from './forgotten.ts'
 import { dropKey, useKey, whyKeysAreWrong } from './keys.ts'
 import { downgrade, passed } from './migrations.ts'
 import { movedIn, needsOwner } from './owners.ts'
@@ -326,7 +327,7 @@ function trim(
   table: RegistryTable,
   { journal, boot, shards, forgotten = [] }: Command & { kind: 'trim' },
 ): CommandResult {
-  for (const [type, endedAt] of forgotten) table.shards.forget(type, endedAt)
+  forget(table, forgotten)
   for (const { shard: key, epoch, upTo } of shards) {
     const shard = table.shards.get(key)
     if (!shard || (shard.owner ?? boot) !== boot || shard.epoch !== epoch) continue
@@ -373,6 +374,7 @@ function released(table: RegistryTable, command: Command & { kind: 'released' })
   const journal = table.journals.get(command.journal)
   if (!journal || journal.boot !== command.boot)
     return reject('unknown-journal', 'the release is in no journal of this boot')
+  noteWritten(table, journal, command.length)
   const shared = sharing()
   for (const { shard: key, epoch, owner, version } of command.shards) {
     const shard = table.shards.get(key)

@@ -108,13 +108,6 @@ export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
     return [...this.#unusual.values()]
   }
 
-  /** A tombstone of the type from that time is dropped. The mark always rises, because a wrong clock may have set it too high. */
-  forget(type: string, endedAt: number): void {
-    const known = this.types.get(type)
-    if (known)
-      this.types.set(type, { ...known, forgottenAt: Math.max(endedAt, (known.forgottenAt ?? 0) + 1) })
-  }
-
   /** Records of the shard are lost, or dropped without tombstones. */
   reset(shard: ActorKey): void {
     const known = this.types.get(typeOfActor(shard))

@@ -22,6 +22,7 @@ import {
   typeOfActor,
 } from '../ids.ts'
 import { erasable } from './erasure.ts'
+import { forget } from './forgotten.ts'
 import { followVersions, shardsOfType } from './migrations.ts'
 import { canMoveIn, movedIn } from './owners.ts'
 import type { RegistryTable } from './state.ts'
@@ -173,7 +174,7 @@ export const hostsOf = ({ peers }: RegistryState, type: string): readonly string
 export function occupy(
   table: RegistryTable,
   issuer: BootId,
-  { shard: key, epoch, by, endedAt }: Of<'occupy'>,
+  { shard: key, epoch, by, forgotten = [] }: Of<'occupy'>,
 ): CommandResult {
   const shard = table.shards.get(key)
   if (
@@ -184,7 +185,7 @@ export function occupy(
     return { ok: false, why: 'stale-epoch', detail: `${key} has moved meanwhile` }
   const { vacancy, ...occupied } = shard
   if (by === 'nothing') {
-    if (endedAt !== undefined) table.shards.forget(typeOfActor(key), endedAt)
+    forget(table, forgotten)
     if (shard.owner === null && shard.segments.length > 0) {
       table.shards.reset(key)
       erasable(table, table.erasure)

@@ -54,6 +54,9 @@ export interface BootEntry {
   readonly planned?: true
 }
 
+/** Where the deletion of an actor was first recorded. */
+export type Deletion = readonly [type: string, order: number, block: number]
+
 export interface JournalEntry {
   readonly key: LogKey
   readonly boot: BootId
@@ -61,8 +64,8 @@ export interface JournalEntry {
   readonly replicas: readonly Replica[]
   /** Opening order over the whole mesh, from 1. */
   readonly order: number
-  readonly status:
-    | { readonly kind: 'open' }
+  readonly status: /** `written`: at least so many blocks are acknowledged. A feed whose type has left the journal passes over them. */
+    | { readonly kind: 'open'; readonly written?: number }
     /** Rolled by its writer: everything up to `length` was acknowledged. */
     | { readonly kind: 'closed'; readonly length: number }
     /** Sealed by recovery at `length` blocks with tree hash `hash`. */
@@ -438,8 +441,8 @@ export type Command =
       readonly journal: LogKey
       readonly boot: BootId
       readonly shards: readonly (ShardEpoch & { readonly upTo: number })[]
-      /** Raises {@link KnownType.forgottenAt}. */
-      readonly forgotten?: readonly (readonly [type: string, endedAt: number])[]
+      /** For {@link KnownType.forgotten}. */
+      readonly forgotten?: readonly Deletion[]
     }
   | { readonly kind: 'markCold'; readonly journal: LogKey; readonly bytes: number }
   /** The head has chosen these replicas for a cold segment. `stored`: one of them has all of it on its disk. */
@@ -455,11 +458,11 @@ export type Command =
     }
   /** The shard of that name is needed for the first time. The head chooses its owner. */
   | { readonly kind: 'shard'; readonly actor: ActorKey; readonly owner: BootId | null }
-  /** What a dedicated shard has from now on. With `nothing`, it is dropped, perhaps with a tombstone from `endedAt`. */
+  /** What a dedicated shard has from now on. With `nothing`, it is dropped, perhaps with the tombstone of a deletion. */
   | ({
       readonly kind: 'occupy'
       readonly by: 'actor' | 'tombstone' | 'nothing'
-      readonly endedAt?: number
+      readonly forgotten?: readonly Deletion[]
     } & ShardEpoch)
   | {
       readonly kind: 'counted'

@@ -482,7 +482,7 @@ export class Runtime {
     const ofApp = (): readonly object[] => this.#client.ofApp()
     const open = (): readonly object[] => [...ofApp(), ...this.#hosting.host.reads()]
     const first = new Set(open())
-    await until(() => !this.consumers.isRunning && !open().some((work) => first.has(work)))
+    await until(() => !this.consumers.isFinishing && !open().some((work) => first.has(work)))
     await until(() => ofApp().length === 0, LAST_CALLS_MS)
     this.#client.shut()
     await until(() => ofApp().length === 0)

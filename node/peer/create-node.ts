@@ -28,6 +28,7 @@ import { checkKeyOf, ciphersOf, describeKeys, rememberKeys } from '../net/trust/
 import { offerMetrics } from '../ops/metrics/offer.ts'
 import { peerState } from '../ops/metrics/peer-state.ts'
 import { ActorView } from '../ops/observe/actor-view.ts'
+import { consumerWarnings } from '../ops/observe/consumer-warnings.ts'
 import { diskUse, inTime, keptLogs } from '../ops/observe/disk-use.ts'
 import { HeadChanges } from '../ops/observe/head-changes.ts'
 import { meshWarnings } from '../ops/observe/mesh-warnings.ts'
@@ -288,6 +289,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
         ...relayWarnings(driver.members(), missingLinksOf({ driver, network })),
         ...meshWarnings(driver, performance.now() - startedAt),
         ...headChanges.warnings(performance.now()),
+        ...consumerWarnings(runtime.consumers.standings),
       ],
       roomBytes: () => reserve.space.freeBytes - reserve.space.reserveBytes,
       busyTimeoutMs: settings.busyTimeoutMs,

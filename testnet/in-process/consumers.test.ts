@@ -1,6 +1,6 @@
 // Declared consumers of the change feed, through failures of their handlers, crashes and deployments.
 
-import { describe, expect, expectTypeOf, onTestFinished, test } from 'vitest'
+import { describe, expect, expectTypeOf, onTestFinished, test, vi } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'
 import type { Consumer, ConsumerContext } from '../../node/api/consumers.ts'
 import { defineMesh } from '../../node/api/definition.ts'
@@ -160,28 +160,41 @@ describe('through faults', () => {
     expect(outside.copy).toEqual({ a: 'milk' })
   })
 
-  test('[token-only-rises]: a host that is cut off ends one call, with a lower token, and gets the signal', async () => {
-    const { mesh, outside, write, host } = await stage(
-      { batchSize: 1, timeoutMs: 600_000 },
-      { patienceMs: 0 },
-    )
-    const peer = await host()
-    const held = Promise.withResolvers<void>()
-    const contexts: ConsumerContext[] = []
-    outside.before = (context) => contexts.push(context) === 1 && held.promise
-    await Promise.all(numbers(3).map((name) => write(name, 'old')))
-    await mesh.advance(1000)
-    await mesh.partition(peer)
-    await mesh.advance(20_000)
-    expect(Object.keys(outside.copy)).toEqual(numbers(3))
-    held.resolve()
-    await mesh.advance(5000)
-    expect(contexts).toHaveLength(4)
-    await mesh.heal()
-    await mesh.advance(5000)
-    expect(contexts).toHaveLength(4)
-    expect(contexts[0]!.signal.aborted).toBe(true)
-    expect(outside.tokens).toEqual([...new Set(outside.tokens)].sort((a, b) => a - b))
+  test.each([false, true])(
+    '[token-only-rises]: a host that is cut off makes no further call (it returns during its last: %s)',
+    async (returns) => {
+      const { mesh, outside, write, host } = await stage(
+        { batchSize: 1, timeoutMs: 600_000 },
+        { patienceMs: 0 },
+      )
+      const peer = await host()
+      const held = Promise.withResolvers<void>()
+      const contexts: ConsumerContext[] = []
+      outside.before = (context) => contexts.push(context) === 1 && held.promise
+      await Promise.all(numbers(3).map((name) => write(name, 'old')))
+      await mesh.advance(1000)
+      await mesh.partition(peer)
+      await mesh.advance(20_000)
+      expect(Object.keys(outside.copy)).toEqual(numbers(3))
+      if (returns) await mesh.heal()
+      expect(contexts[0]!.signal.aborted).toBe(returns)
+      held.resolve()
+      await mesh.advance(5000)
+      await mesh.heal()
+      await mesh.advance(5000)
+      expect(contexts).toHaveLength(4)
+      expect(outside.tokens).toEqual([...new Set(outside.tokens)].sort((a, b) => a - b))
+    },
+  )
+
+  test('the last host of a mesh without a majority waits only briefly for its consumer before it leaves', async () => {
+    const { mesh, host } = await stage()
+    const last = await host()
+    await mesh.crash(...mesh.peers.filter((peer) => peer !== last))
+    const handOver = vi.spyOn((mesh.peer(last) as PeerNode).peer.driver, 'leave')
+    await mesh.peer(last).leave()
+    const [waitedMs] = handOver.mock.calls[0]!
+    expect(waitedMs).toBeLessThan(2500)
   })
 
   test('a call that hangs gets the signal, and is repeated', async () => {
@@ -280,13 +293,30 @@ describe('it begins anew', () => {
   })
 })
 
+test('a quiet consumer writes nothing, and does not begin anew when its last deletion is forgotten', async () => {
+  const { mesh, outside, write, host } = await stage()
+  await Promise.all([write('a', 'milk'), write('b', 'bread')])
+  await mesh.node.deleteActor(Note, 'a')
+  await mesh.settle()
+  const calls = mesh.peers.map((peer) => vi.spyOn((mesh.peer(peer) as PeerNode).peer.store, 'append'))
+  await mesh.advance('10 m') // for what follows a deletion
+  for (const each of calls) each.mockClear()
+  await mesh.advance('12 h')
+  expect(calls.flatMap(({ mock }) => mock.calls)).toEqual([])
+  await forget(mesh)
+  await mesh.crash(await host())
+  await write('c', 'tea')
+  await mesh.settle()
+  expect([outside.copy, outside.resets]).toEqual([{ b: 'bread', c: 'tea' }, 1])
+})
+
 /** Lets the tombstones expire, and has them dropped. */
 async function forget(mesh: TestMesh): Promise<void> {
   await mesh.node.erase()
   await mesh.advance('3 days')
   await mesh.node.erase()
   const { registry } = (mesh.peer(0) as PeerNode).peer.driver
-  expect(registry!.shards.types.get('Note')!.forgottenAt).toBeDefined()
+  expect(registry!.shards.types.get('Note')!.forgotten).toBeDefined()
 }
 
 describe('a handler that throws', () => {
@@ -321,9 +351,43 @@ describe('a handler that throws', () => {
     await mesh.crash(await host())
     await mesh.settle()
     expect((await status()).lagMs).toBeGreaterThan(3600_000)
+    expect(
+      mesh
+        .peer(await host())
+        .status()
+        .warnings.join(),
+    ).toContain('the consumer table fails')
     outside.isDown = false
     await mesh.advance('2 m')
     expect([outside.rows.size, await letters()]).toEqual([21, []])
+  })
+
+  test('gets the original state again after it has changed that', async () => {
+    const seen: string[] = []
+    const { mesh, write } = await stage({
+      handle([change]) {
+        change!.state!.text += '!'
+        if (seen.push(change!.state!.text) === 1) throw new Error('once')
+      },
+    })
+    await write('a', 'milk')
+    await mesh.advance(2000)
+    expect(seen).toEqual(['milk!', 'milk!'])
+  })
+
+  test('for most changes leaves at most 1,000 letters, and loses no change', {
+    timeout: 120_000,
+  }, async () => {
+    const { mesh, outside, write, letters } = await stage({ retry: { attempts: 1 } }, { peers: 1 })
+    await write('good', 'x')
+    await mesh.settle()
+    await Promise.all(numbers(1005).map((name) => write(name, 'bad')))
+    await mesh.advance('15 m')
+    expect(await letters()).toHaveLength(1000)
+    outside.isStrict = false
+    await mesh.node.retryDeadLetters((await mesh.node.deadLetters()).map(({ id }) => id))
+    await mesh.advance('5 m')
+    expect([outside.rows.size, await letters()]).toEqual([1006, []])
   })
 
   async function withLetter() {

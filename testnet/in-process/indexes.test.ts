@@ -269,21 +269,6 @@ describe('an index', () => {
       expect(await mesh.peer(n).index('Ticket', 'mine').page()).toMatchObject({ rows: [{ key: 'ADA' }] })
   })
 
-  test('[cursor-expires]: serves after a clock that was ahead has dropped a fresh tombstone', async () => {
-    const { mesh, mine } = await stage(2, { Ticket }, 1)
-    const { driver } = (mesh.peer(mesh.peers[0]!) as PeerNode).peer
-    const [journal] = driver.registry!.journals.keys()
-    const forgotten = [['Ticket', mesh.now]] as const
-    for (let n = 0; n < 2; n++) {
-      const { cursor } = (await changes(mesh)).at(-1)!
-      expect(await changes(mesh, cursor)).toEqual([])
-      void driver.command({ kind: 'trim', journal: journal!, boot: driver.boot, shards: [], forgotten })
-      await mesh.advance(1000)
-      await expect(changes(mesh, cursor)).rejects.toMatchObject({ code: 'CURSOR_EXPIRED' })
-      expect(await mine.count()).toBe(2)
-    }
-  })
-
   test('has three replicas among five hosts, and leaves no rows when it is removed', async () => {
     const { mesh, mine } = await stage(4, { Ticket }, 5)
     const holders = async () =>
@@ -348,6 +333,35 @@ describe('the change feed', () => {
     await mesh.restart(away)
     await mesh.advance(2000)
     expect(await names(mesh.peer(away).index('Ticket', 'mine'))).toEqual(['t2', 't1'])
+  })
+
+  class Spread extends Plain {
+    static override readonly options: ActorOptions = { spread: 'peer' }
+  }
+
+  test.each([
+    ['share shards', Plain],
+    ['have shards of their own', Spread],
+  ])('[cursor-expires]: never if it has missed no deletion of actors that %s', async (_, Ticket) => {
+    const { mesh, node, set } = await stage(4, { Ticket })
+    const forgotten = () =>
+      (mesh.peer(0) as PeerNode).peer.driver.registry!.shards.types.get('Ticket')!.forgotten
+    let { cursor } = (await changes(mesh)).at(-1)!
+    for (const name of ['t0', 't1', 't2']) {
+      const [stale, before] = [cursor, forgotten()]
+      await set(name, { at: 7 })
+      await node.deleteActor('Ticket', name)
+      cursor = (await changes(mesh, cursor)).at(-1)!.cursor
+      await mesh.deploy() // The tombstone moves, and is copied.
+      await node.erase()
+      const { cursor: later } = (await changes(mesh)).at(-1)!
+      await mesh.advance('3 days')
+      await node.erase()
+      expect(forgotten()).not.toEqual(before)
+      expect([await changes(mesh, cursor), await changes(mesh, later)]).toEqual([[], []])
+      await expect(changes(mesh, stale)).rejects.toMatchObject({ code: 'CURSOR_EXPIRED' })
+    }
+    expect(forgotten()!.length).toBeLessThan(3)
   })
 
   test('[cursor-expires]: when the type is deleted as a whole', async () => {

@@ -11,6 +11,7 @@ import type { Change, ChangesOptions } from '../../node/api/indexes.ts'
 import type { KeyValueStore } from '../../node/api/kv.ts'
 import type { MeshNode } from '../../node/api/node.ts'
 import { ActorView } from '../../node/ops/observe/actor-view.ts'
+import { consumerWarnings } from '../../node/ops/observe/consumer-warnings.ts'
 import { inFull } from '../../node/ops/observe/lasting-warnings.ts'
 import { meshWarnings } from '../../node/ops/observe/mesh-warnings.ts'
 import { actorStatusOf, peerRef } from '../../node/ops/observe/node-status.ts'
@@ -120,7 +121,8 @@ export class PeerNode extends BaseNode implements MeshNode {
       network: { missing: () => new Map() },
       warnings: {
         get full() {
-          return meshWarnings(driver, clock.now() - startedAt).map(inFull)
+          const ofConsumers = consumerWarnings(runtime.consumers.standings)
+          return [...meshWarnings(driver, clock.now() - startedAt), ...ofConsumers].map(inFull)
         },
       },
       actorView: new ActorView({ driver, runtime, clock: time.clock }),

@@ -8,6 +8,7 @@ import { digestOfSender } from '../../../mesh/registry/ended-senders.ts'
 import type {
   AuditedOrder,
   Command,
+  Deletion,
   Notice,
   ShardEntry,
   ShardEpoch,
@@ -194,10 +195,15 @@ export class ShardReports {
   async occupy(
     { key: shard, epoch }: Place,
     by: (Command & { kind: 'occupy' })['by'],
-    endedAt?: number,
+    forgotten?: () => Promise<readonly Deletion[]>,
   ): Promise<void> {
     const told = Promise.resolve(this.#occupying.get(shard)).then(() =>
-      this.#tell({ kind: 'occupy', shard, epoch, by, ...(endedAt !== undefined && { endedAt }) }),
+      forgotten === undefined
+        ? this.#tell({ kind: 'occupy', shard, epoch, by })
+        : forgotten().then(
+            (forgotten) => this.#tell({ kind: 'occupy', shard, epoch, by, forgotten }),
+            () => {}, // The shard stays until its next check.
+          ),
     )
     this.#occupying.set(shard, told)
     await told

@@ -22,7 +22,7 @@ import { tracing } from '../../ports/tracing.ts'
 import { typeOfError } from '../messages/error-type.ts'
 import type { Query } from '../messages/watch-frames.ts'
 import { checkDurability } from '../type/durability.ts'
-import { isForRuntime, LIMITS_TYPE } from '../type/reserved.ts'
+import { CONSUMERS_TYPE, isForRuntime, LIMITS_TYPE } from '../type/reserved.ts'
 import { checkMethod, type How } from '../type/type-info.ts'
 import { about, cancelled, tooDeep, tooManyCalls } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
@@ -364,8 +364,10 @@ export class Client {
     const waited = scope?.waits?.add(call, scope.chain.includes(init.target.key)) ?? nothing
     const weight = scope === undefined ? weightOfCall(init.args) : 0
     this.#pendingBytes += weight
+    // A leave has a shorter limit of its own for the calls of consumers.
+    const isOfApp = scope === undefined && !init.isTooLate && init.target.type !== CONSUMERS_TYPE
     const leave: Leave = (ended) =>
-      this.#send(call, this.#calls, scope === undefined && !init.isTooLate, (result, error) => {
+      this.#send(call, this.#calls, isOfApp, (result, error) => {
         this.#pendingBytes -= weight
         waited()
         this.#unanswered.ended(init, call.givenUpAt)

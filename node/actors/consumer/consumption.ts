@@ -10,6 +10,7 @@
 import { actorKey, nameOfActor } from '../../../mesh/ids.ts'
 import type { ConsumedChange, ConsumerContext, ConsumerStatus } from '../../api/consumers.ts'
 import { CursorExpiredError } from '../../api/errors.ts'
+import { snapshot } from '../../api/snapshot.ts'
 import type { Watch } from '../../api/watch.ts'
 import { Signal, sleep } from '../../ports/timing.ts'
 import { unlessAborted } from '../call/cancellation.ts'
@@ -25,6 +26,8 @@ import { type Pending, PendingChanges } from './pending-changes.ts'
 const BATCH_BYTES = 4 * 1024 * 1024
 /** With nothing due, only an event ends a rest. */
 const REST_MS = 3600_000
+
+const OUTDATED = new Error('the lease is over')
 
 export interface ConsumerParts extends Pick<RuntimeParts, 'mesh' | 'clock' | 'logger'> {
   readonly reader: (consumer: Declared, after: string | undefined) => ChangeReader
@@ -101,7 +104,7 @@ export class Consumption {
     const { mesh, consumer, logger, stop } = this.#init
     try {
       this.#watch(CONSUMERS_TYPE, 'resetsOf', (resets: number) => {
-        if (resets > this.#lease.resets) this.#over.abort()
+        if (resets > this.#lease.resets) this.#over.abort(OUTDATED)
       })
       await mesh.catchUp()
       // With that actor, each deletion in the mesh costs a call. So it is not created before there is a letter.
@@ -113,7 +116,7 @@ export class Consumption {
         const text = 'a consumer may have missed deletions, or have states that are lost. It begins anew'
         logger.warn({ consumer: consumer.name }, text)
         await this.#save({ cursor: undefined, behindSince: this.behindSince })
-      } else if (!stop.aborted && error !== this.#signal.reason) throw error
+      } else if (!stop.aborted && error !== OUTDATED) throw error
     } finally {
       this.#over.abort()
       for (const watch of this.#watches) watch.close()
@@ -190,7 +193,8 @@ export class Consumption {
   }
 
   #handle(batch: readonly Pending[], changes: readonly ConsumedChange[] = batch.map(({ change }) => change)) {
-    return this.#attempt(batch, (context) => this.#init.consumer.code.handle(changes, context))
+    // Copies, because a handler that changes a state and then throws must get the original again.
+    return this.#attempt(batch, (context) => this.#init.consumer.code.handle(snapshot(changes), context))
   }
 
   /** Resolves with the cause if the code has thrown. */
@@ -221,7 +225,7 @@ export class Consumption {
 
   async #save(position: Position): Promise<void> {
     const lease = await this.#init.save(position)
-    if (lease === undefined) this.#over.abort()
+    if (lease === undefined) this.#over.abort(OUTDATED)
     else this.#lease = lease
   }
 
@@ -255,8 +259,8 @@ export class Consumption {
   #watch<Value>(type: string, method: string, listener: (value: Value) => void): Watch<unknown> {
     const watch = this.#init.watch(type, method, [this.#init.consumer.name])
     this.#watches.push(watch)
-    watch.subscribe(({ hasValue, value, isOver }) => {
-      if (isOver) this.#over.abort()
+    watch.subscribe(({ hasValue, value, error }) => {
+      if (error) this.#over.abort(error)
       else if (hasValue) listener(value as Value)
     })
     return watch

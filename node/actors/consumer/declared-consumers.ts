@@ -25,6 +25,8 @@ import type { Lease } from './leases.ts'
 const ACQUIRE_MS = [10, 500] as const
 const AFTER_ERROR_MS = [250, 10_000] as const
 const STATUS_MS = 1000
+/** A peer that leaves waits this long to save a position. Without that, as in a mesh without a majority, one batch comes again. */
+const LAST_REPORTS_MS = 2000
 
 /** What the host of a consumer knows about it. */
 export type Standing = Pick<ConsumerStatus, 'phase' | 'lagMs' | 'progress' | 'why'>
@@ -76,8 +78,9 @@ export class DeclaredConsumers {
     return this.#runners.values().some(({ isBusy }) => isBusy)
   }
 
-  get isRunning(): boolean {
-    return this.#runners.size > 0
+  /** After {@link finish}: whether one is still worth waiting for. */
+  get isFinishing(): boolean {
+    return this.#runners.values().some(({ isFinishing }) => isFinishing)
   }
 
   /** All that any host declares. Rejects with ROLE_TOO_LOW. */
@@ -157,6 +160,10 @@ class Runner {
   /** Between two consumptions. */
   #behindSince: number
   #error: string | undefined
+  /** For the call of the app's code that is running. */
+  #calling: AbortController | undefined
+  /** When it was told to finish, or when its last call has ended after that. */
+  #finishedAt = Number.POSITIVE_INFINITY
 
   constructor(init: ConsumersInit, consumer: Declared) {
     this.#init = init
@@ -170,6 +177,10 @@ class Runner {
     return this.#consumption ? !this.#consumption.isResting : this.#error === undefined
   }
 
+  get isFinishing(): boolean {
+    return this.#calling !== undefined || this.#init.clock.now() < this.#finishedAt + LAST_REPORTS_MS
+  }
+
   get standing(): Standing {
     const now = this.#init.clock.wall()
     const since = this.#consumption ? (this.#consumption.behindSince ?? now) : this.#behindSince
@@ -180,12 +191,14 @@ class Runner {
   }
 
   finish(): void {
+    this.#finishedAt = Math.min(this.#finishedAt, this.#init.clock.now())
     this.#finished.abort()
     this.#woken.raise()
   }
 
   abort(): void {
     this.#aborted.abort(new CallCancelledError('this peer no longer runs the consumer'))
+    this.#calling?.abort(this.#aborted.signal.reason)
     this.finish()
   }
 
@@ -236,13 +249,14 @@ class Runner {
   async #invoke(code: (context: ConsumerContext) => unknown, fencingToken: number): Promise<unknown> {
     const { clock, services, actor, onConsume = (_, work) => work() } = this.#init
     const { name, timeoutMs } = this.#consumer
-    const late = new AbortController()
+    const controller = new AbortController()
+    const { signal } = controller
     const timer = clock.setTimer(timeoutMs, () =>
-      late.abort(
+      controller.abort(
         new CallCancelledError(`the consumer ${name} has not returned within its timeoutMs, ${timeoutMs}`),
       ),
     )
-    const signal = AbortSignal.any([late.signal, this.#aborted.signal])
+    this.#calling = controller
     const context: ConsumerContext = {
       get services() {
         return needed(services)
@@ -252,9 +266,11 @@ class Runner {
       fencingToken,
     }
     const call = async (): Promise<unknown> => code(context)
-    return onConsume(name, () => unlessAborted(signal, call(), () => signal.reason)).finally(() =>
-      timer.cancel(),
-    )
+    return onConsume(name, () => unlessAborted(signal, call(), () => signal.reason)).finally(() => {
+      timer.cancel()
+      this.#calling = undefined
+      if (this.#finished.signal.aborted) this.#finishedAt = clock.now()
+    })
   }
 
   async #call(method: string, ...args: unknown[]): Promise<unknown> {

@@ -18,6 +18,7 @@ import type { OpenJournal } from '../../driver/mesh-handle.ts'
 import { within } from '../../ports/timing.ts'
 import { ActivationLog } from '../activation/activation-log.ts'
 import { countActors, pagesOfNames, SHARDS_PER_COMMAND } from '../storage/compaction/compactor.ts'
+import { Forgetting } from '../storage/compaction/forgetting.ts'
 import { carryHistories, newKeyFor, type Promised } from '../storage/compaction/history-carrier.ts'
 import { type Use, useOf } from '../storage/compaction/uses.ts'
 import { isExpired } from '../storage/read/passive.ts'
@@ -57,8 +58,7 @@ class Evacuation {
   readonly #from: Use
   readonly #shards: ReadonlyMap<ActorKey, ShardEntry>
   readonly #class: JournalClass
-  /** By type: the time of the latest deletion whose tombstone was not copied [cursor-expires]. */
-  readonly #forgotten = new Map<string, number>()
+  readonly #forgetting: Forgetting
   readonly #room = { bytes: 0 }
   /** One for each journal that it has written to, so that the remains of a failed portion never count. */
   #lentEpochs = 0
@@ -67,6 +67,7 @@ class Evacuation {
   constructor(init: HostInit, from: Use, shards: readonly ShardEntry[]) {
     this.#init = init
     this.#from = from
+    this.#forgetting = new Forgetting(init)
     this.#shards = new Map(shards.map((shard) => [shard.key, shard]))
     this.#class = shards[0]!.options.class
   }
@@ -94,7 +95,7 @@ class Evacuation {
       journal: extent.journal,
       boot,
       shards,
-      forgotten: [...this.#forgotten],
+      forgotten: await this.#forgetting.deletions(),
     })
   }
 
@@ -153,8 +154,7 @@ class Evacuation {
     if (!linksOf(newest).some(({ journal }) => journal === from)) return
     if (isFreed(newest) && isExpired(newest, clock.wall())) {
       const others = shard.segments.filter(({ journal }) => journal !== from) // [tombstone-outlives-records]
-      if (!(await hasRecords(reader, name, others)))
-        return void this.#forgotten.set(type, Math.max(newest.endedAt!, this.#forgotten.get(type) ?? 0))
+      if (!(await hasRecords(reader, name, others))) return this.#forgetting.add(name, newest)
     }
     const log: ActivationLog = new ActivationLog(entry, {
       services: this.#init,

@@ -6,6 +6,7 @@ import { type ActorKey, isHashed, typeOfActor } from '../../../mesh/ids.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { Debounce } from '../../ports/timing.ts'
 import { STEADY_MS } from '../activation/health.ts'
+import { Forgetting } from '../storage/compaction/forgetting.ts'
 import { EXPIRY_LOOK_MS, isExpired } from '../storage/read/passive.ts'
 import { isReserved } from '../type/reserved.ts'
 import type { HostParts, Resident } from './residents.ts'
@@ -68,14 +69,17 @@ export class ShardChecks {
   }
 
   /** [vacant-shard-holds-nothing] */
-  async #vacate({ shard, last, activation }: Resident): Promise<void> {
+  async #vacate({ key, shard, last, written, activation }: Resident): Promise<void> {
     const { reports, clock } = this.#init
     if (last !== undefined && !isTombstone(last)) return void this.#checked.set(shard, {})
     if (activation !== undefined) return // An actor may be starting.
     const deletion = { endedAt: isFreed(last) ? last?.endedAt : undefined }
-    if (last === undefined || isExpired(deletion, clock.wall()))
-      await reports.occupy(shard, 'nothing', deletion.endedAt)
-    else if (shard.vacancy === undefined) await reports.occupy(shard, 'tombstone')
+    if (last === undefined) await reports.occupy(shard, 'nothing')
+    else if (isExpired(deletion, clock.wall())) {
+      const forgetting = new Forgetting(this.#init)
+      forgetting.add(key, written!)
+      await reports.occupy(shard, 'nothing', () => forgetting.deletions())
+    } else if (shard.vacancy === undefined) await reports.occupy(shard, 'tombstone')
     else this.#checked.set(shard, deletion)
   }
 }

@@ -31,7 +31,6 @@ import {
   type Cursor,
   checkCursor,
   covers,
-  earliestTime,
   eraOf,
   NOTHING,
   offsetOf,
@@ -42,7 +41,7 @@ import { ANSWER_MS, type QueryParts } from './parts.ts'
 
 /** Large states take long to load, so the time-out doubles after each miss, up to this. */
 const STATES_MOST_MS = 60_000
-/** A cursor expires by its time, so a reader makes a pass this often even without changes. */
+/** A reader makes a pass this often even without changes, so that it notices an expiry. */
 const IDLE_PASS_MS = 30_000
 /** Beyond this, a reader may get a state twice. */
 const MOST_AHEAD = 10_000
@@ -70,7 +69,6 @@ export interface PassOptions {
 /** What a pass has to read. */
 interface Goal {
   readonly cut: Cut
-  readonly at: number
   /** In their opening order, each with the block from which it has nothing of the type. */
   readonly journals: readonly (readonly [JournalEntry, end: number])[]
 }
@@ -127,7 +125,7 @@ export class ChangeFeed {
         this.cursor = { ...this.cursor!, read: advanced(this.cursor!.read, goal.cut, order, offsetOf(from)) }
         this.progress = progressOf(this.cursor.read, goal)
       }
-    this.cursor = { era: this.cursor!.era, at: goal.at, known: goal.cut, read: goal.cut }
+    this.cursor = { era: this.cursor!.era, known: goal.cut, read: goal.cut }
     this.#passed = id
   }
 
@@ -219,8 +217,7 @@ export class ChangeFeed {
 
   /** [feed-misses-nothing] */
   async #goal(flush: boolean): Promise<Goal & { readonly id: string }> {
-    const { mesh, clock } = this.#parts
-    const wall = Math.floor(clock.wall())
+    const { mesh } = this.#parts
     // The sources rarely change, so their writers are asked while the head confirms them.
     const guess = mesh.registry && this.#sourcesNow()
     const guessed = this.#tails(guess?.journals ?? [], flush)
@@ -229,20 +226,20 @@ export class ChangeFeed {
     const { of: registry, journals, id } = this.#sourcesNow()
     const { nextOrder } = registry
     const era = eraOf(registry, this.#type)
-    // After a clock was wrong, a new cursor would otherwise be expired from the start.
-    const at = Math.max(0, wall, earliestTime(registry, this.#type))
     const open = registry.journals.recent().filter(({ status }) => status.kind === 'open')
     const tails = await (id === guess?.id ? guessed : this.#tails(journals, flush))
     const read = this.cursor?.read ?? NOTHING
-    const reach = ({ key, order }: JournalEntry): number => {
+    const reach = ({ key, order, status }: JournalEntry): number => {
       const tail = tails.get(key)
-      // Another open journal may become a source later. The reader stays where it is in that.
-      return tail ? offsetOf(tail.length) : Math.min(reachOf(read, order), Number.MAX_SAFE_INTEGER)
+      if (tail) return offsetOf(tail.length)
+      // Another open journal may become a source later. What it had of the type until now was copied, or is forgotten.
+      const written = offsetOf((status.kind === 'open' && status.written) || 0)
+      return Math.max(written, Math.min(reachOf(read, order), Number.MAX_SAFE_INTEGER))
     }
     const cut: Cut = [nextOrder, open.map((journal) => [journal.order, reach(journal)])]
     if (this.cursor !== undefined) checkCursor(this.cursor, mesh.registry!, this.#type, cut)
-    this.cursor ??= { era, at, known: NOTHING, read, first: cut }
-    return { id, cut, at, journals: journals.map((journal) => [journal, tails.get(journal.key)!.ofType]) }
+    this.cursor ??= { era, known: NOTHING, read, first: cut }
+    return { id, cut, journals: journals.map((journal) => [journal, tails.get(journal.key)!.ofType]) }
   }
 
   async #tails(journals: readonly JournalEntry[], flush: boolean): Promise<ReadonlyMap<LogKey, Tail>> {
@@ -304,7 +301,13 @@ export class ChangeFeed {
           const latest = found[n]
           const isEarlier = before.first !== undefined && covers(before.first, changedAt ?? [order, block])
           if (!latest || (isEarlier && !exists(latest))) return []
-          if (latest[0] === incarnation && latest[1] > sequence && this.#ahead.size < MOST_AHEAD)
+          // A deletion comes once more with its own record, because only a cursor after that outlasts the tombstone.
+          if (
+            exists(latest) &&
+            latest[0] === incarnation &&
+            latest[1] > sequence &&
+            this.#ahead.size < MOST_AHEAD
+          )
             this.#ahead.set(actor, [incarnation, latest[1]])
           return [{ actor, latest, cursor: () => after(mention) }]
         })

@@ -2,19 +2,18 @@
 // the same on every peer.
 //
 // - [cursor-expires] A cursor is refused if its reader may have missed a deletion, or may have a state that the mesh has lost.
+//   Its age plays no part, so a feed without changes never expires.
 
 import { hash } from 'node:crypto'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import type { Place } from '../../../checkpoint/records/records.ts'
-import { count, optional, text, tuple } from '../../../checkpoint/shapes.ts'
+import { optional, text, tuple } from '../../../checkpoint/shapes.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
 import { BadInputError, CursorExpiredError } from '../../api/errors.ts'
 import { type Cut, cut } from '../messages/query-requests.ts'
 
 /** More entries than a block can have. */
 const PER_BLOCK = 2 ** 20
-/** For the clocks of the reader and of the host that has written a tombstone. */
-const MARGIN_MS = 3600_000
 
 export const offsetOf = (block: number, entry = 0): number => block * PER_BLOCK + entry
 export const blockAt = (offset: number): number => Math.floor(offset / PER_BLOCK)
@@ -36,8 +35,6 @@ export const advanced = (read: Cut, goal: Cut, order: number, offset: number): C
 
 export interface Cursor {
   readonly era: string
-  /** The time of `known`, or of `first`, in wall-clock milliseconds. */
-  readonly at: number
   /** The reader has a state that is at least as new as each record in it. */
   readonly known: Cut
   /** Needs no more reading. It may pass over retired journals, whose copies are still ahead. */
@@ -52,13 +49,9 @@ export function eraOf({ meshId, lostOrders, shards }: RegistryState, type: strin
   return hash('sha256', `${meshId} ${lostOrders.length} ${type} ${resets}`, 'base64url').slice(0, 8)
 }
 
-/** Cursors from before this time have expired. */
-export const earliestTime = ({ shards }: RegistryState, type: string): number =>
-  (shards.types.get(type)?.forgottenAt ?? Number.NEGATIVE_INFINITY) + MARGIN_MS + 1
-
 /** [cursor-expires]. `logs`: all that the mesh has written. */
 export function checkCursor(
-  { era, at, read }: Cursor,
+  { era, known, read, first = known }: Cursor,
   registry: RegistryState,
   type: string,
   logs: Cut,
@@ -69,22 +62,22 @@ export function checkCursor(
     throw new CursorExpiredError(
       `the cursor is from another type or mesh, or records of ${type} were lost or dropped since. ${advice}`,
     )
-  if (at < earliestTime(registry, type))
+  if (registry.shards.types.get(type)?.forgotten?.some(([order, block]) => !covers(first, [order, block])))
     throw new CursorExpiredError(
-      `the cursor is more than a day old, and deletions of ${type} from its time are forgotten. ${advice}`,
+      `the cursor is from before a deletion of ${type} that is more than a day old, and forgotten. ${advice}`,
     )
 }
 
-export const textOfCursor = ({ era, at, known, read, first }: Cursor): string =>
-  Buffer.from(encode([era, at, known, read, first])).toString('base64url')
+export const textOfCursor = ({ era, known, read, first }: Cursor): string =>
+  Buffer.from(encode([era, known, read, first])).toString('base64url')
 
-const fields = tuple<[string, number, Cut, Cut, Cut?]>(text(), count, cut, cut, optional(cut))
+const fields = tuple<[string, Cut, Cut, Cut?]>(text(), cut, cut, optional(cut))
 
 /** Throws BadInputError. */
 export function cursorOf(given: string): Cursor {
   try {
-    const [era, at, known, read, first] = fields(decode(Buffer.from(given, 'base64url')))
-    return { era, at, known, read, first }
+    const [era, known, read, first] = fields(decode(Buffer.from(given, 'base64url')))
+    return { era, known, read, first }
   } catch {
     throw new BadInputError(
       '"after" is no cursor of a change. Pass one unchanged, or leave it out to get all states',

@@ -48,6 +48,7 @@ import type {
   AuditedOrder,
   Command,
   CommandResult,
+  Deletion,
   IssuedCommand,
   JournalEnd,
   PeerEntry,
@@ -159,6 +160,7 @@ type Item<Kind extends Command['kind']> = Extract<
   Command,
   { readonly kind: Kind; readonly shards: unknown }
 >['shards'][number]
+const forgotten = optional(list(tuple<Deletion>(name, count, count), MANY))
 const shardEpoch = { shard: actor, epoch: count }
 const shards = list(object<ShardEpoch>(shardEpoch), MANY)
 
@@ -218,7 +220,7 @@ export const commands: Variants<Command, 'kind'> = {
     journal: log,
     boot,
     shards: list(object<Item<'trim'>>({ ...shardEpoch, upTo: count }), MANY),
-    forgotten: optional(list(tuple(name, count), MANY)),
+    forgotten,
   },
   markCold: { journal: log, bytes: count },
   rekeep: { journal: log, replicas },
@@ -230,7 +232,7 @@ export const commands: Variants<Command, 'kind'> = {
     shards: list(object<Item<'surveyed'>>({ ...shardEpoch, losses: count }), MANY),
   },
   shard: { actor: singleActor, owner: nullable(boot) },
-  occupy: { ...shardEpoch, by: oneOf('actor', 'tombstone', 'nothing'), endedAt: optional(count) },
+  occupy: { ...shardEpoch, by: oneOf('actor', 'tombstone', 'nothing'), forgotten },
   counted: {
     shards: list(object<Item<'counted'>>({ shard: actor, tally: tuple<Tally>(count, count, count) }), MANY),
   },

@@ -44,6 +44,8 @@ export type ControlledNode = Pick<
   | 'deadLetters'
   | 'deadLetterGroups'
   | 'workflows'
+  | 'consumers'
+  | 'resetConsumer'
   | 'retryDeadLetters'
   | 'dropDeadLetters'
   | 'terminateWorkflow'
@@ -268,6 +270,10 @@ export const ROUTES = {
   ),
   'POST /v1/jobs': operation({}, ORDER_MS, (node) => node.jobs()),
   'POST /v1/jobs/run': operation({ name: filled }, ORDER_MS, (node, { name }) => node.runJob(name)),
+  'POST /v1/consumers': operation({}, ORDER_MS, (node) => node.consumers()),
+  'POST /v1/consumers/reset': operation({ name: filled }, ORDER_MS, (node, { name }) =>
+    node.resetConsumer(name),
+  ),
   'POST /v1/terminate': operation({ ...actor, id: filled }, ORDER_MS, (node, { type, name, id }) =>
     node.terminateWorkflow(type, name, id),
   ),

@@ -64,6 +64,7 @@ beforeAll(async () => {
     name: 'berlin',
     release: 'example.com/shop/web:1.20.3',
     actors: { Note, Brittle },
+    consumers: { search: { actor: 'Note', reset() {}, handle() {} } },
     dashboard: true,
     logger: { ...logger, debug: () => {}, info: () => {}, error: () => {}, fatal: () => {} } as never,
   })
@@ -219,6 +220,12 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     await page.getByRole('link', { name: 'Note/b' }).click()
     await see('It answers, but a call is quarantined')
     await page.unroute('**/v1/explain*')
+    expect(wrong).toEqual([])
+  })
+
+  test('the overview shows the consumers', PATIENCE, async () => {
+    await open('Overview')
+    await page.getByRole('row', { name: /search Note berlin following none/ }).waitFor()
     expect(wrong).toEqual([])
   })
 

@@ -71,6 +71,7 @@ const READS: ReadonlySet<string> = new Set<Route>([
   'POST /v1/dead-letters',
   'POST /v1/dead-letters/groups',
   'POST /v1/workflows',
+  'POST /v1/consumers',
 ])
 /** What changes something, and is logged. */
 const CHANGES: ReadonlySet<string> = new Set<Route>([

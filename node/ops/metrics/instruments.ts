@@ -2,6 +2,7 @@
 // conventions. An actor's name is never an attribute, because there may be millions.
 
 import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_channel'
+import type { Standing } from '../../actors/consumer/declared-consumers.ts'
 import type { ChannelMessages } from '../../api/channels.ts'
 import { TIME_BOUNDS_MS } from '../../api/metrics.ts'
 import { ByMethod } from '../observe/by-method.ts'
@@ -30,6 +31,11 @@ const ofIndexes =
   (field: 'ready' | 'progress' | 'rows'): Observed['values'] =>
   ({ indexes }) =>
     indexes.map((index) => [Number(index[field]), { 'actor_mesh.index': index.title }])
+
+const ofConsumers =
+  (value: (standing: Standing) => number): Observed['values'] =>
+  ({ consumers }) =>
+    Array.from(consumers, ([name, standing]) => [value(standing), { 'actor_mesh.consumer': name }])
 
 const OBSERVED: readonly Observed[] = [
   {
@@ -174,6 +180,18 @@ const OBSERVED: readonly Observed[] = [
     unit: '{row}',
     description: 'The rows of that replica.',
     values: ofIndexes('rows'),
+  },
+  {
+    name: 'actor_mesh.consumer.lag',
+    unit: 's',
+    description: 'For how long a consumer that runs here has been behind the change feed.',
+    values: ofConsumers(({ lagMs }) => (lagMs ?? 0) / 1000),
+  },
+  {
+    name: 'actor_mesh.consumer.failing',
+    unit: '{consumer}',
+    description: '1 if that consumer throws, or has changes that wait for another attempt, else 0.',
+    values: ofConsumers(({ phase }) => Number(phase === 'failing')),
   },
   {
     name: 'actor_mesh.watches',

@@ -46,6 +46,8 @@ export interface PeerState {
   readonly taskQueue: Runtime['taskQueue']
   readonly watches: Runtime['watches']
   readonly indexes: readonly ReplicaStatus[]
+  /** Those that run here, by name. */
+  readonly consumers: Runtime['consumers']['standings']
   /** The budget. */
   readonly memoryBytes: number
   readonly diskReserveBytes: number
@@ -64,7 +66,10 @@ export interface MeasuredNode {
 
 export interface PeerStateParts {
   readonly driver: Pick<MeshDriver, 'boot' | 'members' | 'registry' | 'isHead' | 'quota' | 'background'>
-  readonly runtime: Pick<Runtime, 'activity' | 'taskQueue' | 'watches' | 'actorMemory' | 'queries'>
+  readonly runtime: Pick<
+    Runtime,
+    'activity' | 'taskQueue' | 'watches' | 'actorMemory' | 'queries' | 'consumers'
+  >
   readonly memoryBytes: number
   readonly diskReserveBytes: number
   readonly disk: () => Promise<DiskMetrics>
@@ -94,6 +99,7 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
     taskQueue: runtime.taskQueue,
     watches: runtime.watches,
     indexes: runtime.queries.replicas.statuses,
+    consumers: runtime.consumers.standings,
     memoryBytes: parts.memoryBytes,
     diskReserveBytes: parts.diskReserveBytes,
     isDiskFull: driver.quota.isFull,

@@ -212,6 +212,7 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
     },
     headChanges: 0,
     indexes: [],
+    consumers: new Map(),
     wrongClocks: 0,
     memoryBytes: 0,
     diskReserveBytes: 0,

@@ -17,6 +17,7 @@ import { within } from '../../../ports/timing.ts'
 import { entryIn } from '../../type/actor-entry.ts'
 import { isExpired } from '../read/passive.ts'
 import { hasRecords } from '../read/restore.ts'
+import { Forgetting } from './forgetting.ts'
 import { carryHistories, newKeyFor, type Promised } from './history-carrier.ts'
 import type { CompactionParts, StoredName } from './parts.ts'
 import { restateSleeper } from './sleeper-copy.ts'
@@ -27,14 +28,14 @@ const PATIENCE_MS = 5000
 const MOST_TRIES = 8
 
 export class CompactionWriter {
-  /** By type: the time of the latest deletion whose tombstone was not copied [cursor-expires]. */
-  readonly forgottenAt = new Map<string, number>()
+  readonly forgetting: Forgetting
   readonly #init: CompactionParts
   readonly #copied: (name: StoredName) => void
 
   constructor(init: CompactionParts, copied: (name: StoredName) => void) {
     this.#copied = copied
     this.#init = init
+    this.forgetting = new Forgetting(init)
   }
 
   /**
@@ -95,16 +96,12 @@ export class CompactionWriter {
     if (activation === undefined && at === from && isExpired(last, this.#init.clock.wall()))
       return (await this.needsTombstone(resident, from))
         ? residents.with(key, (now) => this.#write(now, goes))
-        : this.#forget(typeOfActor(key), last.endedAt!)
+        : this.forgetting.add(key, written!)
     const base = activation === undefined && shard.status.kind === 'running' ? oldest?.before : undefined
     if (base === undefined) await this.#write(resident, goes)
     else if (!(await residents.rewrite(resident, () => restateSleeper(this.#init, resident, base))))
       await residents.with(key, (now) => this.#write(now, goes))
     this.#copied(resident)
-  }
-
-  #forget(type: string, endedAt: number): void {
-    this.forgottenAt.set(type, Math.max(endedAt, this.forgottenAt.get(type) ?? 0))
   }
 
   async #write(resident: StoredName, goes: (link: Link) => boolean): Promise<void> {

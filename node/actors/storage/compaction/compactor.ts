@@ -415,14 +415,15 @@ export class Compactor {
         epoch: shard.epoch,
         upTo: Math.max(...segmentsIn(shard, extent).map(({ epoch }) => epoch)),
       }))
-      const forgotten = [...this.#compactionWriter.forgottenAt]
-      await mesh.command({
+      const forgotten = await this.#compactionWriter.forgetting.deletions()
+      const { ok } = await mesh.command({
         kind: 'trim',
         journal,
         boot,
         shards: some,
         ...(forgotten.length > 0 && { forgotten }),
       })
+      if (ok) this.#compactionWriter.forgetting.reported(forgotten)
     }
   }
 }

@@ -1,6 +1,7 @@
 // The first view: what needs a person, whether the data is safe, which peers are live, and what the methods do.
 
 import { Chart } from './chart.js'
+import { Consumers } from './consumers.js'
 import { DeadLetters, useLetters } from './dead-letters.js'
 import { actorLink, badge, html } from './html.js'
 import { actorsIn, hasUnnamed, isThere, liveReplicas, ratesOf, recentMethods, warningsOf } from './mesh.js'
@@ -25,6 +26,7 @@ export function Overview({ mesh }) {
       <${Chart} title="Average time in a method" times=${times} values=${ms} colour="#14a89a" inWords=${duration} />
       <${Chart} title="Errors a second" times=${times} values=${errors} colour="#e5484d" inWords=${rate} />
     </div>
+    <${Consumers} mesh=${mesh} />
     <${Methods} mesh=${mesh} />
     <${ActorLines} title="Long work" actors=${workingActors(mesh)} />`
 }
