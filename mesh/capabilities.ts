@@ -67,6 +67,8 @@ export interface Migration {
 export interface Capability extends TypeEntry {
   /** Version of the states that it writes. It can migrate older states, but not read newer ones. */
   readonly version: number
+  /** It has `downgrade`. */
+  readonly canDowngrade?: true
   /** Names of its methods, including those that only its alarms call. */
   readonly methods: readonly string[]
   /** The methods that create the actor if it does not exist. */
@@ -80,7 +82,7 @@ export interface Capability extends TypeEntry {
 /** By type. If a type is missing, its version is 0 and its methods are unknown. */
 export type Capabilities = Readonly<Record<string, Capability>>
 
-interface Able {
+export interface Able {
   readonly capabilities?: Capabilities
 }
 

@@ -239,7 +239,7 @@ export class MeshCore {
     return this.registry && this.#leadership.lossRefusal(this.registry, boot)
   }
   /** Where shards could live. */
-  get owners(): Pick<Plan, 'whyNoOwner' | 'ownerWith' | 'olderOwner'> {
+  get owners(): Pick<Plan, 'whyNoOwner' | 'ownerWith'> {
     return this.#parts.plan
   }
   /** The peers that relay call frames. */

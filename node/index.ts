@@ -16,6 +16,7 @@
 /** @internal Left out of the declarations. */
 import '#node-version'
 
+export type { MigrationStatus } from '../mesh/registry/migrations.ts'
 export type { Role } from '../mesh/registry/roles.ts'
 export type { Report } from '../mesh/registry/types.ts'
 export { defaultMeshSettings, type MeshSettings } from '../mesh/settings.ts'
@@ -171,6 +172,7 @@ export {
   type PeerMetrics,
   TIME_BOUNDS_MS,
 } from './api/metrics.ts'
+export type { MigrateOptions } from './api/migrations.ts'
 export type {
   ActorHere,
   ActorRecovered,

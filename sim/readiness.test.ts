@@ -139,7 +139,19 @@ test('[last-index-replica-stays]: the only ready replica of an index waits for a
   const given = (...states: string[]) => {
     for (const [n, state] of states.entries())
       indexes.set(ids[n]!, [
-        { title: 'mine', ready: state === 'ready', isBuilding: state === 'building', progress: 0, rows: 0 },
+        {
+          title: 'mine',
+          ready: state === 'ready',
+          isBuilding: state === 'building',
+          type: 'A',
+          actors: 0,
+          failed: 0,
+          outdated: 0,
+          failsBroadly: false,
+          isVerifying: false,
+          progress: 0,
+          rows: 0,
+        },
       ])
     return whyNotReady()
   }

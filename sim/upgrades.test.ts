@@ -202,13 +202,16 @@ test('an alarm of the newer class runs there, wherever the actor is at that time
   expect(at.failed).toEqual([])
 })
 
-test('a rollback peer by peer: the last upgraded peer hands its actors over in a form that the others can read', async () => {
+test('[downgrade-is-final]: a rollback peer by peer, in which the command hands the actors to the older class', async () => {
   const newer = new Set([1, 2])
   const { at, ids, problems } = await mixed(3, newer, Reversible)
   const [zero, one, two] = ids
   await at.place('a', zero, 'a1')
   await at.move('a', one)
   expect(await at.tokens(zero, 'a')).toEqual(['a1', 'migrated'])
+  const meanwhile = at.send(zero, 'a', 'add', ['meanwhile'])
+  await at.mesh.await(at.runtimes.get(zero)!.queries.migrator.finish('Ledger', { to: 0 }))
+  await at.mesh.await(meanwhile)
   newer.clear()
   for (const id of [one, two]) {
     const leaving = at.send(zero, 'a', 'add', [`while ${id} leaves`])
@@ -217,30 +220,28 @@ test('a rollback peer by peer: the last upgraded peer hands its actors over in a
     await at.mesh.await(leaving)
     await at.mesh.start(id)
   }
-  expect(await at.tokens(one, 'a')).toEqual(['a1', `while ${one} leaves`, `while ${two} leaves`])
+  expect(await at.tokens(one, 'a')).toEqual(['a1', 'meanwhile', `while ${one} leaves`, `while ${two} leaves`])
   expect(at.entry('a')!.version ?? 0).toBe(0)
   expect(problems).toEqual([])
 })
 
-test.each(['record', 'block'])('a rollback goes on without an unreadable %s', async (what) => {
+test('a rollback goes on without an unreadable record', async () => {
   const at = await meshOf(5, {
     types: (id) => [index(id) < 3 ? Ledger : Reversible],
     settings: { shards: 1, rebalanceMoves: 0 },
   })
-  const [zero, , , three, four] = at.ids as [PeerId, PeerId, PeerId, PeerId, PeerId]
+  const [zero, , , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', three, 'a1')
   const { epoch, options } = at.entry('a')!
   const journal = await at.mesh.await(at.mesh.peers.get(three)!.driver.journal(options.class))
   const bytes = new Uint8Array([99])
   const head = { actor: actorKey('Ledger', 'bad'), incarnation: 1, epoch, sequence: 1, part: 0, parts: 1 }
-  const block = what === 'block' ? bytes : encodeBlock([{ ...head, kind: 'snapshot', bytes }])
-  await at.mesh.await(journal.append(block))
+  await at.mesh.await(journal.append(encodeBlock([{ ...head, kind: 'snapshot', bytes }])))
   await at.call(zero, 'b', 'add', 'b1')
   at.mesh.kill(three)
   await at.call(zero, 'b', 'add', 'b2')
-  const left = at.mesh.peers.get(four)!.driver.leave()
-  await at.mesh.until('an older peer has it', () => !at.entry('b', zero)!.version, 15_000)
-  await at.mesh.await(left)
+  const { unfit } = await at.mesh.await(at.runtimes.get(zero)!.queries.migrator.finish('Ledger', { to: 0 }))
+  expect(unfit).toEqual([{ actor: 'Ledger/bad', why: expect.stringContaining('cannot be read') }])
   expect(await at.tokens(zero, 'b')).toEqual(['b1', 'b2'])
   await expect(at.mesh.await(at.send(zero, 'bad', 'all', [], 2000))).rejects.toThrow(ActorUnavailableError)
 })

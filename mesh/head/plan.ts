@@ -1,15 +1,13 @@
 // Derives the candidates for replicas.ts and hosts.ts from the registry and the health verdicts. Only the head plans,
 // and a plan counts only once it is committed.
 
-import { hasMethod, versionAt } from '../capabilities.ts'
 import type { Env } from '../env.ts'
-import { type ActorKey, type BootId, type LogKey, type PeerId, type StoreId, typeOfActor } from '../ids.ts'
+import type { ActorKey, BootId, LogKey, PeerId, StoreId } from '../ids.ts'
 import type { JournalClass, Replica } from '../log-types.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { Verdict } from '../membership/verdict.ts'
 import { namesOf } from '../peer-names.ts'
 import { areSameReplicas, canKeepNow, isAmong, keyIdsOf, withAbsent } from '../placement/candidates.ts'
-import { isOpen, suits } from '../placement/fit.ts'
 import { chooseRegistryReplicas } from '../placement/registry-replicas.ts'
 import {
   chooseReplicas,
@@ -372,32 +370,18 @@ export class Plan {
     return whyNoOwner(hostedShardOf(shard), this.#hostCandidates(state), namesOf(state.peers.values()))
   }
 
-  /** Another peer that can run the shard and has the method; undefined if there is none. */
-  ownerWith(key: ActorKey, method: string): PeerId | undefined {
+  /** Another peer that can run the shard and passes that test; undefined if there is none. */
+  ownerWith(key: ActorKey, isAble: (host: HostCandidate) => boolean): PeerId | undefined {
     const { state } = this.#follower
     const shard = state?.shards.of(key)
     if (!state || !shard) return undefined
-    const able = this.#hostCandidates(state).filter((peer) => hasMethod(peer, typeOfActor(key), method))
+    const able = this.#hostCandidates(state).filter(isAble)
     if (able.length === 0) return undefined
     return new OwnerPlan(
       state,
       () => able,
       () => [],
     ).betterFor(shard)
-  }
-
-  /** If no other owner can read the shard's state: the newest version of its class among them. */
-  olderOwner(key: ActorKey): number | undefined {
-    const { state } = this.#follower
-    const shard = state?.shards.of(key)
-    if (!state || !shard) return undefined
-    const asked = hostedShardOf(shard)
-    const others = this.#hostCandidates(state).filter(
-      (candidate) => isOpen(candidate) && candidate.boot !== shard.owner,
-    )
-    if (others.some((candidate) => suits(candidate, asked))) return undefined
-    const older = others.filter((candidate) => suits(candidate, { ...asked, version: 0 }))
-    return older.length === 0 ? undefined : Math.max(...older.map((peer) => versionAt(peer, asked.type)))
   }
 
   #hostCandidates(state: RegistryState): HostCandidate[] {

@@ -1,8 +1,13 @@
 // What the registry knows of migrations (ADR 0070): for each type, how far the pass over its states has come, and whether
 // an operator has asked for an older version. node/actors/query/migrator.ts makes the pass.
+//
+// - [downgrade-is-final] Once the pass of a downgrade has ended, the newer class starts no actor of the type. Each shard is
+//   released with the older version, and from then on an older host can take it, also after a crash.
 
 import { type Migration, versionAt } from '../capabilities.ts'
 import { type ActorKey, peerOfBoot, typeOfActor } from '../ids.ts'
+import { hash53 } from '../placement/hash.ts'
+import { livingIn } from './shard-table.ts'
 import type { RegistryTable } from './state.ts'
 import type { Command, CommandResult, PeerEntry, RegistryState, ShardEntry } from './types.ts'
 
@@ -74,6 +79,33 @@ export const isDowngraded = (state: RegistryState, type: string, to: number): bo
 export const hasEnded = (migration: Migration | undefined): migration is Migration =>
   migration !== undefined && migration.cursor === undefined
 
+/** The version to which a host with that class has to convert the states; undefined if the type follows its class. */
+export function downgradeTarget(
+  { shards }: RegistryState,
+  type: string,
+  version: number,
+): number | undefined {
+  const to = shards.types.get(type)?.downgradeTo
+  return to !== undefined && to < version ? to : undefined
+}
+
+/** A newer host that was lost may have left newer states behind, so each change of those hosts needs another pass. */
+export function downgradeGoal(state: RegistryState, type: string, to: number): string {
+  const newer = liveHostsOf(state, type).filter((host) => versionAt(host, type) > to)
+  return `down ${to} ${hash53(`${state.lostOrders.length} ${newer.map(({ boot }) => boot).sort()}`)}`
+}
+
+/** [downgrade-is-final]: whether no actor of the shard may start at a host with that class. */
+export function awaitsOlderClass(state: RegistryState, shard: ShardEntry, version: number): boolean {
+  const type = typeOfActor(shard.key)
+  const to = downgradeTarget(state, type, version)
+  if (to === undefined) return false
+  const { migration } = state.shards.types.get(type)!
+  return (
+    (shard.version ?? 0) <= to || (hasEnded(migration) && migration.goal === downgradeGoal(state, type, to))
+  )
+}
+
 /** A few odd states are no reason to stop a roll-out, but more than a tenth is. */
 export const failsBroadly = (failed: number, tried: number): boolean => failed >= 2 && failed > tried / 10
 
@@ -117,10 +149,10 @@ export function migrationOf(state: RegistryState, type: string): MigrationStatus
   const isDowngrade = downgradeTo !== undefined
   const version = downgradeTo ?? Math.max(...owners.map((owner) => versionAt(owner, type)))
   const migration = last?.version === version ? last : undefined
-  const { progress = 0, read = 0, converted = 0, failed: counted = 0 } = migration ?? {}
+  const { progress = 0, read = 0, converted = 0, failed: counted = 0, listed = 0 } = migration ?? {}
   const unfit = unfitActors(state, type)
-  const failed = Math.max(counted, unfit.length)
-  const isEmpty = shardsOfType(state, type).every(({ census, vacancy }) => census?.count === 0 || vacancy)
+  const failed = hasEnded(migration) ? counted - listed + unfit.length : Math.max(counted, unfit.length)
+  const isEmpty = livingIn(shardsOfType(state, type)) === 0
   const isOver = isDowngrade ? isDowngraded(state, type, version) : hasEnded(migration) || isEmpty
   let phase: MigrationStatus['phase'] = 'running'
   if (!isDowngrade && agreedVersion(owners, type) === undefined) phase = 'waiting'

@@ -31,7 +31,7 @@ import type { Command, CommandResult, PeerEntry, RegistryState, ShardEntry, Shar
 /** More than a host can hold. A census stops there, so that the sum over all shards stays a safe integer. */
 const MAX_COUNTED = 2 ** 32
 /** A broken release can make every actor fail. A few notices per shard are enough. */
-const MAX_NOTICES = 16
+export const MAX_NOTICES = 16
 
 const done: CommandResult = { ok: true }
 

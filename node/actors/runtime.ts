@@ -55,6 +55,7 @@ import { DeclaredConsumers, type OnConsume } from './consumer/declared-consumers
 import { leasesOn } from './consumer/leases.ts'
 import type { Executor, OpenExecutor } from './execute/executor.ts'
 import { LocalExecutor, type LocalExecutorInit } from './execute/local-executor.ts'
+import { Shapes } from './execute/shapes.ts'
 import { type Hosting, makeHosting } from './host/hosting.ts'
 import type { RuntimeParts } from './host/runtime-parts.ts'
 import { KeyValue } from './kv/kv.ts'
@@ -258,6 +259,7 @@ export class Runtime {
       logger,
       events,
       heapUsed,
+      shapes: new Shapes(this.#makeRef, (...made) => this.#hosting.initialState(...made)),
       types: this.#types,
       client: this.#client,
       hosting: () => this.#hosting,
@@ -268,7 +270,9 @@ export class Runtime {
     this.deadLetters = new DeadLetters(parts)
     this.workflows = new OpenWorkflows(parts)
     this.backups = new Backups({ ...parts, directory, target: (...actor) => this.#appTarget(...actor) })
-    this.queries = new Queries(parts, init.rows ?? new MemoryTable())
+    const firstActors = async (type: string, limit: number) =>
+      (await directory.list({ prefix: `${type}/`, after: '', limit })).actors.map(({ key }) => key)
+    this.queries = new Queries({ ...parts, firstActors }, init.rows ?? new MemoryTable())
     this.eraser = new Eraser(parts, () => this.queries.replicas.purge())
     this.culprits = new Culprits(mesh, clock)
     this.services = init.services
@@ -632,7 +636,9 @@ export class Runtime {
       if (this.#closed) return
       headStart(this.#parts, journal).catch(() => {}) // only a prefetch: loading an actor reports the error
     })
-    this.#mesh.onSuggestedMove((actor) => this.#hosting.host.mayMove(actor))
+    this.#mesh.onSuggestedMove(
+      (actor) => this.#hosting.host.mayMove(actor) && this.queries.migrator.mayMove(actor),
+    )
     this.#mesh.onWay((peer, way) => {
       this.#client.wayChanged(peer, way)
       this.queries.wayChanged(peer, way)

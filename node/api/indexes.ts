@@ -28,7 +28,10 @@ type Taken<Key> = 0 extends 1 & Key
     : NonNullable<Key>
 
 export interface IndexOptions {
-  /** A change of it builds the index anew, as a change of the function's text does. Default 0. */
+  /**
+   * Raise it when a unique index gives other keys for the same states. New values then wait until all rows have the new keys, so
+   * that none is taken twice. The rows of every index follow its function without that. Default 0.
+   */
   readonly version?: number
 }
 
@@ -146,7 +149,7 @@ export type IndexQuery<Key = IndexKey> = IndexRange<Key> & {
 
 export interface IndexPage<Key = IndexKey, Value = unknown> {
   readonly rows: readonly IndexRow<Key, Value>[]
-  /** Undefined on the last page. It contains the last row's key and name, and any peer takes it at any time. */
+  /** Undefined on the last page. It contains the last row's key and name, and any peer takes it, until a release changes keys of the index. */
   readonly next: string | undefined
 }
 
@@ -158,6 +161,12 @@ export interface IndexStatus {
   readonly rows: number
   /** Why it is not ready; otherwise empty. */
   readonly why: string
+  /** Only after a change of its `version`: the actors that still have the rows of another one. */
+  readonly outdated?: number
+  /** Only if there are any: the actors whose rows cannot be made. Each keeps those that it had. */
+  readonly failed?: number
+  /** The first hundred of them. */
+  readonly failures?: readonly { readonly name: string; readonly why: string }[]
   /**
    * Only if a unique index has keys that several actors share, for example from before it existed: the first ten names for each
    * of the first hundred such keys.

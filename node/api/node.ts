@@ -1,6 +1,7 @@
 // The public types of a node: its options, methods and events. Only types are here, so that the command line and the
 // control socket can use the API without depending on how a node is built.
 
+import type { MigrationStatus } from '../../mesh/registry/migrations.ts'
 import type { Role } from '../../mesh/registry/roles.ts'
 import type { Report } from '../../mesh/registry/types.ts'
 import type { MeshSettings } from '../../mesh/settings.ts'
@@ -26,6 +27,7 @@ import type {
   RotateOutcome,
 } from './membership.ts'
 import type { PeerMetrics } from './metrics.ts'
+import type { MigrateOptions } from './migrations.ts'
 import type { Services } from './services.ts'
 import type { ActorName, CopyStatus, GroupStatus, PeerRef, Risk } from './status.ts'
 import type { WorkflowPage, WorkflowQuery } from './workflow-types.ts'
@@ -651,6 +653,13 @@ export interface MeshNode {
    * BAD_INPUT if it has none, or while a host has the class, even one that is away. After MESH_UNAVAILABLE, call it again.
    */
   deleteType(type: string): Promise<void>
+  /**
+   * Resolves when all states of the type have been brought to the shape of its class, or have failed. The mesh does that by
+   * itself after a deployment, so without `to` this only waits. With `to`, it takes the states back to that version for a
+   * rollback (docs/operating/upgrades.md). Rejects with BAD_INPUT if the class has no `downgrade`, with UNKNOWN_TYPE, and
+   * with MESH_UNAVAILABLE if no running host has the class.
+   */
+  migrate(type: string | ActorClass, options?: MigrateOptions): Promise<MigrationStatus>
   /**
    * Removes the data of deleted actors from the files of all peers now, instead of within a week. It rewrites the segments
    * with such data while calls go on, and resolves when the running peers have finished. A repeat of a call to such an actor

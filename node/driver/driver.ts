@@ -17,6 +17,7 @@ import type { Ancestor, DamagedCopy, JournalClass, LogHardState, Pointer } from 
 import { Reach } from '../../mesh/membership/reach.ts'
 import type { DiskLevel, Fact, Member, PeerDescription } from '../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
+import type { HostCandidate } from '../../mesh/placement/fit.ts'
 import { classKey } from '../../mesh/registry/class.ts'
 import type { Role } from '../../mesh/registry/roles.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
@@ -284,11 +285,8 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   whyNoOwner(actor: ActorKey): string {
     return this.#core?.owners.whyNoOwner(actor) ?? ''
   }
-  ownerWith(actor: ActorKey, method: string): PeerId | undefined {
-    return this.#core?.owners.ownerWith(actor, method)
-  }
-  olderOwner(actor: ActorKey): number | undefined {
-    return this.#core?.owners.olderOwner(actor)
+  ownerWith(actor: ActorKey, isAble: (host: HostCandidate) => boolean): PeerId | undefined {
+    return this.#core?.owners.ownerWith(actor, isAble)
   }
   soundCopies(): MeshCore['soundCopies'] {
     return this.#core?.soundCopies ?? []

@@ -6,6 +6,7 @@ import type { ActorKey, BootId, LogKey, PeerId } from '../../mesh/ids.ts'
 import type { Stoppable } from '../../mesh/invariant.ts'
 import type { JournalClass, LogHardState, Pointer } from '../../mesh/log-types.ts'
 import type { Member } from '../../mesh/membership/types.ts'
+import type { HostCandidate } from '../../mesh/placement/fit.ts'
 import type { Role } from '../../mesh/registry/roles.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
 import type { MeshSettings } from '../../mesh/settings.ts'
@@ -90,10 +91,8 @@ export interface MeshHandle extends Stoppable {
   head(): PeerId | undefined
   /** Why the actor has no owner, in words; empty if it has one, or is about to get one. */
   whyNoOwner(actor: ActorKey): string
-  /** Another peer that can run the actor and has the method; undefined if there is none. */
-  ownerWith(actor: ActorKey, method: string): PeerId | undefined
-  /** If no other owner can read the actor's state: the newest version of its class among them. Otherwise undefined. */
-  olderOwner(actor: ActorKey): number | undefined
+  /** Another peer that can run the actor and passes that test; undefined if there is none. */
+  ownerWith(actor: ActorKey, isAble: (host: HostCandidate) => boolean): PeerId | undefined
   /**
    * Has the head commit a command, and retries under one ID through any number of heads. Rejects with MESH_UNAVAILABLE
    * after `timeoutMs`; the command may still take effect then.

@@ -1,6 +1,7 @@
 // The part of a node that needs neither files nor sockets. A real peer and a peer of a test mesh share it.
 
 import { peerId } from '../../mesh/ids.ts'
+import type { MigrationStatus } from '../../mesh/registry/migrations.ts'
 import type { Report } from '../../mesh/registry/types.ts'
 import { deleteType } from '../actors/admin/lifecycle.ts'
 import { refuseReserved } from '../actors/type/reserved.ts'
@@ -25,6 +26,7 @@ import type {
   StateOptions,
 } from '../api/inspection.ts'
 import type { KeyValueStore } from '../api/kv.ts'
+import type { MigrateOptions } from '../api/migrations.ts'
 import type {
   Daemon,
   EraseOptions,
@@ -217,6 +219,11 @@ export abstract class BaseNode {
     refuseReserved(name)
     await deleteType(this.#parts.driver, name)
     await this.#parts.runtime.deadLetters.erase(name)
+  }
+  async migrate(type: string | ActorClass, options: MigrateOptions = {}): Promise<MigrationStatus> {
+    const name = this.#parts.runtime.typeName(type)
+    refuseReserved(name)
+    return this.#parts.runtime.queries.migrator.finish(name, options)
   }
   erase(options?: EraseOptions): Promise<EraseOutcome> {
     return this.#parts.runtime.eraser.erase(options)

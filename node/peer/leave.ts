@@ -13,6 +13,7 @@ export async function leave(driver: MeshDriver, runtime: Runtime): Promise<void>
   const began = driver.now
   void driver.announceStop() // at once, because a process manager may not wait for the end
   await runtime.finishCalls(leaveTimeoutMs * (1 - HAND_OVER_SHARE))
+  await runtime.queries.finish()
   await driver.leave(driver.now - began)
   await runtime.finishMethods(began + leaveTimeoutMs - driver.now)
 }

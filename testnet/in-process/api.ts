@@ -86,7 +86,10 @@ export interface TestMesh extends AsyncDisposable {
    * those that it had, for example `{ actors: { Cart: NewCart } }`.
    */
   restart(peer: number, options?: TestMeshPeerOptions): Promise<void>
-  /** A rolling deployment: {@link restart} with these options for one peer after the other, crashed ones first. */
+  /**
+   * A rolling deployment: {@link restart} with these options for one peer after the other, crashed ones first. Resolves when
+   * the states are migrated, and the indexes verified.
+   */
   deploy(options?: TestMeshPeerOptions): Promise<void>
   /** Cuts these peers off from all others, and from `node`. They still reach each other. */
   partition(...peers: number[]): Promise<void>

@@ -43,6 +43,8 @@ export async function startTestMesh(options: TestMeshOptions, saboteur?: Saboteu
 
 /** The longest wait for a recovery. Each time-out of the protocol on the way to it is less than half of this. */
 const RECOVERY_MS = 10_000
+/** The longest wait for the migrations and indexes of a deployment. */
+const UPGRADE_MS = 600_000
 /** With this factor, a sync ends within {@link IN_FLIGHT_MS}. */
 const DISK_SLOWNESS = 0.05
 
@@ -238,6 +240,11 @@ class InProcessMesh implements TestMesh {
     // While a peer is down, the mesh may have no other one to spare.
     const crashed = this.peers.filter((peer) => this.#machineAt(peer).node === undefined)
     for (const peer of new Set([...crashed, ...this.peers])) await this.restart(peer, options)
+    const isDone = () => !this.#running().some(({ runtime }) => runtime.queries.isUpgrading)
+    await this.#time.during(
+      'patient',
+      pollUntil(this.#time.clock, isDone, UPGRADE_MS, () => this.#closing !== undefined),
+    )
   }
 
   async #begin(machine: Machine): Promise<void> {

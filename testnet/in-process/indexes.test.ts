@@ -213,17 +213,19 @@ describe('an index', () => {
     expect(started).not.toHaveBeenCalled()
   })
 
-  test('[index-is-whole]: says which old state it lacks, until that changes', async () => {
+  test('serves without an old state for which its function fails, and names that until it changes', async () => {
     class Strict extends Plain {
       static readonly indexes = { mine: index((s: State) => ({ key: s.at / s.at })) }
     }
     const { mesh, set, mine } = await stage(3, { Ticket: Plain })
     await mesh.deploy({ actors: { Ticket: Strict } })
-    await expect(mine.count()).rejects.toMatchObject({
-      code: 'INDEX_NOT_READY',
-      message: expect.stringMatching(/"t0".*NaN/),
+    expect(await mine.count()).toBe(2)
+    expect(await mine.status()).toMatchObject({
+      failed: 1,
+      failures: [{ name: 't0', why: expect.stringContaining('NaN') }],
     })
     await set('t0', { at: 9 })
+    expect(await mine.status()).not.toHaveProperty('failed')
     expect(await mine.count()).toBe(3)
   })
 
@@ -234,7 +236,7 @@ describe('an index', () => {
     }
     const { mesh, mine } = await stage(1, { Ticket: Plain }, 1)
     await mesh.deploy({ actors: { Ticket: Broken } })
-    await expect(mine.count()).rejects.toThrow('its constructor must work')
+    await expect(mine.count()).rejects.toThrow(/lacks 1 of 1 actors.*its constructor failed/)
   })
 
   const releaseWith = (helper: (state: State) => string) =>
@@ -249,7 +251,7 @@ describe('an index', () => {
     expect(await mine.count({ prefix: ['ADA'] })).toBe(2)
   })
 
-  test('[rows-follow-code]: a restart builds nothing anew, and scrubs what its sample has missed', async () => {
+  test('[rows-follow-code]: a restart builds nothing anew, and finds the one row that differs', async () => {
     const { mesh, mine } = await stage(300, { Ticket: releaseWith(({ owner }) => owner) }, 1)
     expect(await mine.count()).toBe(300)
     const write = vi.spyOn(tableOf(mesh, mesh.peers[0]!), 'write')
@@ -259,12 +261,11 @@ describe('an index', () => {
     expect(write.mock.calls.flat(2).length).toBeLessThan(50)
   })
 
-  test('[rows-follow-code]: rows that an old owner has made of a large state are made again', async () => {
+  test('[rows-follow-code]: every replica makes the rows of a large state again', async () => {
     const { mesh, set } = await stage(0, { Ticket: releaseWith(({ owner }) => owner) })
     await set('t0', { owner: 'ada', text: 'x'.repeat(50_000) })
     await mesh.advance(2000)
     await mesh.deploy({ actors: { Ticket: releaseWith(({ owner }) => owner.toUpperCase()) } })
-    for (let n = 0; n < 35; n++) await mesh.advance(1000)
     for (const n of mesh.peers)
       expect(await mesh.peer(n).index('Ticket', 'mine').page()).toMatchObject({ rows: [{ key: 'ADA' }] })
   })

@@ -163,6 +163,7 @@ export class PeerNode extends BaseNode implements MeshNode {
       jobs.isAsking ||
       delivering > 0 ||
       host.hasBusyWorkflows ||
+      queries.isUpgrading ||
       queries.isBehind ||
       consumers.isBusy
     )

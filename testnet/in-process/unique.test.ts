@@ -266,15 +266,13 @@ test('two releases with different texts of a function exclude each other', async
   ])
 })
 
-test('unfit states can be started, repaired and deleted, and other claims wait for that', async () => {
+test('unfit states can be started, repaired and deleted, and other claims go on', async () => {
   const { mesh, user, emails } = await stage({ User: Unindexed })
   for (const name of ['ada', 'bob', 'cy']) await user(name).set({ email: null, rank: Number.NaN })
   await user('dan').set({ email: 'd' })
   await mesh.deploy({ actors: { User } })
-  expect(await codeOf(user('eve').set({ email: 'e' }))).toBe('INDEX_NOT_READY')
-  expect(await codeOf(user('fay').with({ timeoutMs: 1000 }).set({ email: 'f' }))).toBe('CALL_TIMEOUT')
-  await user('eve').setLater({ email: 'e' })
-  await mesh.advance('20 seconds')
+  expect(await codeOf(emails().page())).toBe('INDEX_NOT_READY') // It lacks most of them.
+  await user('eve').set({ email: 'e' })
   await expect(user('ada').set({ nick: 'a' })).rejects.toThrow(/User.indexes.email failed for "ada"/)
   expect(await codeOf(user('ada').set({ email: 'd' }))).toBe('TAKEN')
   await user('ada').set({ email: 'a' })

@@ -8,7 +8,7 @@ import { ActorLog, type ActorLogOptions } from '../../../checkpoint/records/acto
 import { CallTable } from '../../../checkpoint/records/call-table.ts'
 import { type Link, linksOf } from '../../../checkpoint/records/links.ts'
 import { BEGINNING, isTombstone, NEVER, type Place } from '../../../checkpoint/records/records.ts'
-import type { Replayed, StoredState } from '../../../checkpoint/records/replay.ts'
+import type { Stored } from '../../../checkpoint/records/replay.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import { Backoff, sleep, within } from '../../ports/timing.ts'
 import { cipherFor } from '../messages/encryption.ts'
@@ -37,7 +37,7 @@ export interface ActivationLogInit extends Required<Pick<ActorLogOptions, 'stays
 }
 
 /** Whether a read that has failed for so long is no longer worth waiting for. Only an absent peer can return. */
-export const isLasting = (error: unknown, forMs: number): boolean =>
+const isLasting = (error: unknown, forMs: number): boolean =>
   !(error instanceof SegmentUnreachable) || forMs >= LAST_READ_MS
 
 /** How far an actor's records are acknowledged. */
@@ -123,6 +123,14 @@ export class ActivationLog {
     }
   }
 
+  /** Resolves with the reason if its records are there, but make no sense. Otherwise with undefined, once it is loaded. */
+  unreadable(): Promise<unknown> {
+    return this.loadIfReadable().then(
+      () => undefined,
+      (error: unknown) => (error instanceof SegmentUnreachable || this.#failure ? undefined : error),
+    )
+  }
+
   /** Resolves when all records are acknowledged, deferred ones too. Rejects after {@link fail}. */
   async written(): Promise<void> {
     const log = this.#log
@@ -147,7 +155,7 @@ export class ActivationLog {
   }
 
   /** Makes the log of a provisional actor. `bytes` estimates its state. Nothing is written before {@link begin}. */
-  fresh({ incarnation }: ActorEntry, first: StoredState & Pick<Replayed, 'init'>, bytes: number): ActorLog {
+  fresh({ incarnation }: ActorEntry, first: Stored, bytes: number): ActorLog {
     const { calls, keys, unrecorded } = this.#log ?? {}
     return this.#make(incarnation, {
       ...first,

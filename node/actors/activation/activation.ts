@@ -10,8 +10,6 @@ import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { killedForGood } from '../call/call-errors.ts'
-import { besideCalls } from '../call/scope.ts'
-import { inOlderVersion } from '../execute/migration.ts'
 import { type Answer, type CallFrame, errorAnswer, type Reply } from '../messages/frames.ts'
 import { deliverLastSends } from '../task-queue/last-sends.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
@@ -23,6 +21,7 @@ import { ActivationLog, type ActivationLogInit } from './activation-log.ts'
 import { Activator } from './activator.ts'
 import type { RunDetails } from './activity.ts'
 import { rememberedAnswer } from './answered-calls.ts'
+import { type Conversion, Converter } from './converter.ts'
 import { haltedByBug } from './health.ts'
 import { type Job, Jobs, MOVING, tell } from './jobs.ts'
 import { ASLEEP, type Effect, type LifeEvent, next, type Phase, type Situation } from './life.ts'
@@ -61,8 +60,13 @@ export interface Departure {
   readonly reason: DeactivateReason
   /** False if the peer closes, and the shard stays its own. */
   readonly isRelease: boolean
-  /** The older version for which the state has to be converted. */
-  readonly version?: number | undefined
+}
+
+/** What is to be written beside the phases. Requests that come before it begins share it. */
+interface Copy extends PromiseWithResolvers<Conversion> {
+  /** For the links that have to go. */
+  readonly tests: ((link: Link) => boolean)[]
+  converts: boolean
 }
 
 export class Activation {
@@ -71,6 +75,7 @@ export class Activation {
   readonly info: TypeInfo
   readonly #init: ActivationInit
   readonly #activator: Activator
+  readonly #converter: Converter
   #life = ASLEEP
   /** An effect can cause events. They wait until all effects of the current one have begun. */
   readonly #events: LifeEvent[] = []
@@ -85,7 +90,9 @@ export class Activation {
   #killed: Answer = MOVING
   #departure: (Departure & PromiseWithResolvers<void>) | undefined
   #serving: PromiseWithResolvers<void> | undefined
-  #copying: (PromiseWithResolvers<void> & { tests: ((link: Link) => boolean)[] }) | undefined
+  #copying: Copy | undefined
+  /** Aborted when the actor leaves, during a conversion. */
+  #converting: AbortController | undefined
 
   constructor(entry: ActorEntry, init: ActivationInit) {
     const { info, services, find } = init
@@ -94,7 +101,9 @@ export class Activation {
     this.info = info
     this.#init = init
     this.log = new ActivationLog(entry, { services, find, jobs, owner: this, staysAwake: info.staysAwake })
-    this.#activator = new Activator({ info, services, log: this.log, jobs, delegate: this })
+    const converter = new Converter(info, services, this.log)
+    this.#converter = converter
+    this.#activator = new Activator({ info, services, log: this.log, jobs, converter, delegate: this })
   }
 
   get entry(): ActorEntry {
@@ -209,9 +218,20 @@ export class Activation {
   }
 
   /** Resolves when the state or the tombstone needs none of the links that go. Rejects if the actor leaves. */
-  vacate(goes: (link: Link) => boolean): Promise<void> {
-    this.#copying ??= { ...Promise.withResolvers(), tests: [] }
-    this.#copying.tests.push(goes)
+  vacate(goes: (link: Link) => boolean): Promise<unknown> {
+    return this.#wantCopy((copy) => copy.tests.push(goes))
+  }
+
+  /** Resolves when the state has the shape of its class and is acknowledged, or is unfit. Rejects if the actor leaves. */
+  async convert(): Promise<Conversion> {
+    const converted = this.#wantCopy((copy) => Object.assign(copy, { converts: true }))
+    const error = await Promise.race([converted.then(() => {}), this.log.unreadable()])
+    return error === undefined ? converted : this.#converter.unreadable(error)
+  }
+
+  #wantCopy(add: (copy: Copy) => void): Promise<Conversion> {
+    this.#copying ??= { ...Promise.withResolvers(), tests: [], converts: false }
+    add(this.#copying)
     const { promise } = this.#copying
     this.#send('copy')
     return promise
@@ -345,6 +365,7 @@ export class Activation {
         for (const job of this.jobs.takeAll()) this.jobs.answer(job, MOVING)
         this.#copying?.reject(new MeshUnavailableError(`${this.entry.key} is moving`))
         this.#copying = undefined
+        this.#converting?.abort(new MeshUnavailableError(`${this.entry.key} is moving`))
         return this.#tellWakers()
     }
   }
@@ -528,6 +549,7 @@ export class Activation {
   async #save(): Promise<undefined> {
     const log = this.log.now
     if (log === undefined || this.log.isSaved) return
+    this.#converter.downgrade() // [sleeps-downgraded]
     const { log: stored } = this.#situation()
     // The creating call was not retried, so discard the provisional actor.
     if (stored === 'provisional') return void log.commit(undefined, undefined, endOf(log))
@@ -539,7 +561,7 @@ export class Activation {
   }
 
   async #copy(): Promise<void> {
-    const { tests, resolve, reject } = this.#copying!
+    const { tests, converts, resolve, reject } = this.#copying!
     const log = this.log.now
     this.#copying = undefined
     const beforeWriting = (): void => {
@@ -549,8 +571,9 @@ export class Activation {
       if (eraseAnswers(log, isTombstone(log) ? log.sequence : 0)) tests.push(() => true)
     }
     try {
+      const conversion = converts ? await this.#convert() : 'unchanged'
       await this.log.vacate((link) => tests.some((goes) => goes(link)), beforeWriting)
-      resolve()
+      resolve(conversion)
     } catch (error) {
       reject(error)
     }
@@ -558,27 +581,20 @@ export class Activation {
     else void this.#copy()
   }
 
-  async #release(): Promise<undefined> {
-    const { isRelease, version } = this.#departure!
-    if (version !== undefined) await this.#downgrade(version)
-    await this.log.written()
-    // The next owner starts such an actor at once, and must not take the move for a crash.
-    if (isRelease && this.log.living?.saysWhenDue === false) await this.log.living.release()
+  async #convert(): Promise<Conversion> {
+    const object = () => (this.#live ? 'live' : this.#life.phase === 'starting' ? 'starting' : 'none')
+    this.#converting = new AbortController()
+    try {
+      return await this.#converter.sleeping(object, this.#converting.signal)
+    } finally {
+      this.#converting = undefined
+    }
   }
 
-  async #downgrade(version: number): Promise<void> {
-    const { info, services } = this.#init
-    try {
-      await this.log.loadIfReadable()
-      const log = this.log.living
-      if (log?.version === info.version)
-        log.migrate(besideCalls(() => inOlderVersion(info, log, version, services.makeRef)))
-    } catch (error) {
-      services.warn(
-        this.entry,
-        `downgrade to version ${version} failed: the actor waits for the newer class`,
-        error,
-      )
-    }
+  async #release(): Promise<undefined> {
+    this.#converter.downgrade() // [sleeps-downgraded]
+    await this.log.written()
+    // The next owner starts such an actor at once, and must not take the move for a crash.
+    if (this.#departure!.isRelease && this.log.living?.saysWhenDue === false) await this.log.living.release()
   }
 }

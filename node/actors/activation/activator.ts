@@ -5,26 +5,26 @@
 //   does not prove that: it begins as soon as the hook calls another actor.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
+import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import { isEnding } from '../../../checkpoint/records/records.ts'
 import type { Health } from '../../../checkpoint/records/task-queue.ts'
-import { versionAt } from '../../../mesh/capabilities.ts'
+import { awaitsOlderClass } from '../../../mesh/registry/migrations.ts'
 import { actorActivated } from '../../api/channels.ts'
 import { Backoff, sleep } from '../../ports/timing.ts'
 import { notCreated } from '../call/call-errors.ts'
-import { besideCalls } from '../call/scope.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
 import { type Executor, type ExecutorInit, ExecutorLost, versionOf } from '../execute/executor.ts'
-import { inCurrentVersion, UnfitState } from '../execute/migration.ts'
-import { additions, type Fields, fieldsOf, withNewFields } from '../execute/new-fields.ts'
+import { adviceForArguments, UnfitState } from '../execute/migration.ts'
+import { fieldsOf } from '../execute/new-fields.ts'
 import { refusal } from '../messages/frames.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { isA } from '../messages/thrown.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { ActivationLog } from './activation-log.ts'
-import { afterFailure, forgiven, STEADY_MS } from './health.ts'
+import type { Converter } from './converter.ts'
+import { afterFailure, clipped, forgiven, STEADY_MS } from './health.ts'
 import type { Job, Jobs } from './jobs.ts'
 import { LiveActor } from './live-actor.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
@@ -42,14 +42,13 @@ const FREE_CRASHES = 3
 const CRASH_PAUSE_MS = 500
 /** How often to look whether a start that was quarantined may be retried. */
 const QUARANTINE_POLL_MS = 1000
-/** Characters of a cause, which every peer has in memory and on disk. */
-const CAUSE_LENGTH = 1000
 
 export interface ActivatorInit {
   readonly info: TypeInfo
   readonly services: HostServices
   readonly log: ActivationLog
   readonly jobs: Jobs
+  readonly converter: Converter
   readonly delegate: LiveActorInit['delegate'] & {
     readonly live: LiveActor | undefined
     lost(cause: string): void
@@ -108,6 +107,8 @@ export class Activator {
       // The new object takes all earlier records as acknowledged [send-open-until-removed].
       await (living ? living.whenDurable(living.changed) : services.reports.reserve(entry, signal))
       if (!living) await log.written() // [tombstone-before-next-life]: a roll may have written it again
+      if (services.mesh.registry!.shards.types.get(this.#init.info.name)?.downgradeTo !== undefined)
+        await this.#awaitOwnClass(entry, signal)
       endPoisonCheck = await this.#clearance(entry, () => signal.throwIfAborted())
       // Hundreds of actors may have waited for the same block, and their code must not all run at once.
       live = await services.turns.take(() => this.#make(entry, init, signal))
@@ -120,7 +121,10 @@ export class Activator {
     } catch (error) {
       live?.end()
       signal.throwIfAborted()
-      this.#failure = { ...failureOf(what, error), creator }
+      const failure = failureOf(what, error)
+      const advice =
+        living && failure.what === 'its constructor' && !failure.isUnfit ? adviceForArguments(living) : ''
+      this.#failure = { ...failure, cause: failure.cause + advice, creator }
       services.warn(entry, 'an actor failed to start', error)
       return 'failed'
     } finally {
@@ -160,7 +164,9 @@ export class Activator {
     const shown = isSecret ? `${what} failed. The log of its host says why` : clipped(cause)
     if (living !== undefined && !isEnding(living) && !isUnfit)
       this.#record(afterFailure(living.taskQueue.health, entry.key, info, shown))
-    const told = services.reports.status(entry, living, shown)
+    const isListed = isUnfit && living !== undefined
+    if (isListed) services.reports.unfit(entry, cause)
+    const told = isListed ? undefined : services.reports.status(entry, living, shown)
     await (living?.taskQueue.health.haltedBy ? told : sleep(services.clock, this.#streak.pause.next()))
   }
 
@@ -200,41 +206,53 @@ export class Activator {
     return undefined
   }
 
+  /** [downgrade-is-final]. The shard moves as soon as a host has the older class. */
+  async #awaitOwnClass({ key }: ActorEntry, signal: AbortSignal): Promise<void> {
+    const { info, services, jobs } = this.#init
+    for (; ; await sleep(services.clock, QUARANTINE_POLL_MS)) {
+      signal.throwIfAborted()
+      const { registry } = services.mesh
+      const shard = registry!.shards.of(key)
+      if (shard === undefined || !awaitsOlderClass(registry!, shard, info.version)) return
+      jobs.report(
+        `the states of ${info.name} were taken back to an older version. Start a host with that release, or undo it with "mesh migrate ${info.name} --to ${info.version}"`,
+      )
+    }
+  }
+
   /** Makes an object from the stored state, or from what its constructor sets. It does not serve yet. */
-  async #make(entry: ActorEntry, init: Uint8Array, signal: AbortSignal): Promise<LiveActor> {
-    const { info, services, log: stored } = this.#init
+  async #make(entry: ActorEntry, first: Uint8Array, signal: AbortSignal): Promise<LiveActor> {
+    const { info, services, log: stored, converter } = this.#init
     signal.throwIfAborted()
-    checkInit(init, services.makeRef)
+    checkInit(first, services.makeRef)
     const { living } = stored
     const needsSetUp = info.hooks.has('onActivate') && !living?.taskQueue.health.isSetUp // [new-until-activated]
     const restored = living !== undefined && !(living.absence === 'provisional' && needsSetUp)
     const restarts = entry.restarts + (living?.taskQueue.health.kills ?? 0)
     const { lost, strayed } = this.#handlers(entry)
-    const executor = await services.openExecutor({
-      info,
-      context: services.context({ ...entry, restarts }, restored),
-      init,
-      signal,
-      lost,
-      strayed,
-    })
-    try {
+    const context = services.context({ ...entry, restarts }, restored)
+    let executor: Executor | undefined
+    const construct = async (init: Uint8Array = NO_ARGUMENTS): Promise<object> => {
+      executor = await services.openExecutor({ info, context, init, signal, lost, strayed })
       signal.throwIfAborted()
       const initial = decodeUser(executor.initial, services.makeRef) as object
-      const log =
-        living ??
-        stored.fresh(
-          entry,
-          { state: initial, version: info.version, fields: fieldsOf(initial), init },
-          executor.initial.length,
-        )
-      await this.#upgrade(log, initial, signal)
-      const live = this.#liveActor(entry, executor, log, restored)
-      await executor.begin(versionOf(log), living === undefined)
+      if (services.shapes.digestOf(info) === undefined) services.shapes.learn(info, initial)
+      return initial
+    }
+    const fresh = async (): Promise<ActorLog> => {
+      const state = await construct(first)
+      await services.reports.announce(entry, info.version, signal) // [owner-can-read-state]
+      const contents = { state, version: info.version, fields: fieldsOf(state), init: first }
+      return stored.fresh(entry, contents, executor!.initial.length)
+    }
+    try {
+      const log = await (living ? converter.starting(living, construct, signal) : fresh())
+      const live = this.#liveActor(entry, executor!, log, restored)
+      await executor!.begin(versionOf(log), living === undefined)
       signal.throwIfAborted()
       return live
     } catch (error) {
-      executor.end()
+      executor?.end()
       throw error
     }
   }
@@ -266,31 +284,6 @@ export class Activator {
     return live
   }
 
-  /**
-   * Gives the state the version and the fields of its class [start-is-a-change]. Throws UnfitState. The registry learns
-   * the version first. Otherwise the shard could get an owner that cannot read its newest record [owner-can-read-state].
-   */
-  async #upgrade(log: ActorLog, initial: object, signal: AbortSignal): Promise<void> {
-    const { info, services, log: stored } = this.#init
-    const { entry } = stored
-    const { peers } = services.mesh.registry!
-    // One state that no peer can read must not leave its whole shard without an owner.
-    if (
-      log.version > info.version &&
-      peers.values().some((peer) => !peer.leaving && versionAt(peer, info.name) >= log.version)
-    )
-      await services.reports.announce(entry, log.version, signal)
-    const current = besideCalls(() => withNewFields(inCurrentVersion(info, log, services.makeRef), initial), {
-      strayed: (error) => services.strayed(entry, error),
-      origin: { actor: entry.key, method: START.method },
-    })
-    await services.reports.announce(entry, info.version, signal)
-    signal.throwIfAborted()
-    if (current === log) return
-    const patch = current.version === log.version && additions(log.state as Fields, current.state as Fields)
-    log.migrate({ ...current, init: log.init }, patch ? encode(patch) : undefined)
-  }
-
   /** Runs onActivate. A new actor's first record is written before the hook's first outgoing call. */
   #activate(live: LiveActor, signal: AbortSignal): Promise<void> {
     const leaves = (): void => {
@@ -315,6 +308,7 @@ export class Activator {
     const { restored } = live
     this.#servedAt = services.clock.now()
     jobs.report('')
+    void services.reports.fit(entry)
     void services.reports.status(entry, live.log)
     if (live.log.taskQueue.health.failures > 0)
       services.clock.setTimer(STEADY_MS, () => {
@@ -370,6 +364,3 @@ function failureOf(what: Failure['what'], error: unknown): Failure {
   if (isA(error, UnfitState)) return { what, cause: error.message, isUnfit: true }
   return { what, cause: isA(error, UnreadableArguments) ? error.message : `${what} failed: ${textOf(error)}` }
 }
-
-const clipped = (cause: string): string =>
-  cause.length <= CAUSE_LENGTH ? cause : `${cause.slice(0, CAUSE_LENGTH).toWellFormed()}…`

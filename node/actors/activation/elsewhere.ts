@@ -1,8 +1,11 @@
 // During an upgrade, another peer may have a method that the class here lacks. Then the actor moves there, and the
 // caller tries again. If each of two peers has a method that the other lacks, the callers of both take turns.
+// Indexes and feeds that need the newer class move shards in the same way.
 
-import type { ActorKey } from '../../../mesh/ids.ts'
+import { hasMethod } from '../../../mesh/capabilities.ts'
+import type { ActorKey, PeerId } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
+import type { HostCandidate } from '../../../mesh/placement/fit.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { sleep } from '../../ports/timing.ts'
@@ -34,14 +37,23 @@ export class Elsewhere {
     method: string,
   ): string | undefined {
     if (info.allMethods.has(method) || SYSTEM_CALLS.has(method)) return undefined
-    const shard = this.#mesh.registry!.shards.keyOf(key)
-    const to = this.#mesh.ownerWith(shard, method)
+    const to = this.move({ key, epoch }, (host) => hasMethod(host, info.name, method))
     if (to === undefined) return undefined
-    if (!this.#asked.has(shard)) {
+    return `${info.name} has no method ${method} on this peer: the actor moves to ${knownNames(this.#mesh)(to)}, whose class has it`
+  }
+
+  /** Asks for a move of the name's shard to a host that passes the test. Returns that host; undefined if there is none. */
+  move(
+    { key, epoch }: Pick<ActorEntry, 'key' | 'epoch'>,
+    isAble: (host: HostCandidate) => boolean,
+  ): PeerId | undefined {
+    const shard = this.#mesh.registry!.shards.keyOf(key)
+    const to = this.#mesh.ownerWith(shard, isAble)
+    if (to !== undefined && !this.#asked.has(shard)) {
       this.#asked.add(shard)
-      this.#mesh.command({ kind: 'move', shard, epoch, to }).catch(() => {}) // a later call asks again
+      this.#mesh.command({ kind: 'move', shard, epoch, to }).catch(() => {}) // whoever needs it asks again
       void sleep(this.#clock, AGAIN_MS).then(() => this.#asked.delete(shard))
     }
-    return `${info.name} has no method ${method} on this peer: the actor moves to ${knownNames(this.#mesh)(to)}, whose class has it`
+    return to
   }
 }

@@ -1,7 +1,7 @@
 // When an actor is halted. Its log counts failed starts, kills, and crashes of its host while it was awake.
 
 import type { Health } from '../../../checkpoint/records/task-queue.ts'
-import type { ActorKey } from '../../../mesh/ids.ts'
+import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 
 /** A start that has run for this long was successful: an actor that crashes its host usually does so at once. */
@@ -24,6 +24,15 @@ export function afterFailure(
 
 export const adviceForHalted = (key: ActorKey): string =>
   `Its state is kept: "mesh restart ${key}" or node.restartActor starts it again, and "mesh delete ${key}" or node.deleteActor discards it`
+
+export const adviceForUnfit = (key: ActorKey): string =>
+  `Its state is kept. Deploy a class that can convert it, or repair it: "mesh export ${key} > state.jsonl", edit that file, and "mesh import --replace ${typeOfActor(key)} state.jsonl"`
+
+/** Characters of a cause, which every peer has in memory and on disk. */
+const CAUSE_LENGTH = 1000
+
+export const clipped = (cause: string): string =>
+  cause.length <= CAUSE_LENGTH ? cause : `${cause.slice(0, CAUSE_LENGTH).toWellFormed()}…`
 
 export const forgiven = (health: Health): Health => ({ ...health, failures: 0, haltedBy: '' })
 

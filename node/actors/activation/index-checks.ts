@@ -6,7 +6,6 @@
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { decodePatch } from '../../../checkpoint/records/codec.ts'
-import type { Replayed, StoredState } from '../../../checkpoint/records/replay.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { nameOfActor } from '../../../mesh/ids.ts'
 import type { Origin } from '../../api/running-call.ts'
@@ -41,18 +40,17 @@ export function checkChange(parts: ActorParts, change: ProposedChange): Claiming
   return check(parts, creates ? undefined : log.state, after, change, by === 'hook', change.work)
 }
 
-/** The same for the restore of an actor without an object, whose states may both be from an older release. */
-export async function checkRestore(
+/** The same for the restore of an actor without an object. `restored` has the shape of its class, but the log may not. */
+export function checkRestore(
   parts: Parts,
   log: ActorLog | undefined,
-  restored: StoredState & Pick<Replayed, 'init'>,
+  restored: object,
   claimant: Claimant,
-): Promise<EndClaim | undefined> {
-  const { info, entry, services } = parts
+): Claiming {
+  const { info } = parts
   if (info.indexes.length === 0) return undefined
-  const present = (stored: typeof restored) => services.indexing.stateOf(info, entry.key, stored)
-  const before = log && !log.absence ? await present(log).catch(() => 'unreadable' as const) : undefined
-  return check(parts, before, await present(restored), claimant, false)
+  const before = log?.version === info.version ? log.state : 'unreadable'
+  return check(parts, log && !log.absence ? before : undefined, restored, claimant, false)
 }
 
 function check(
@@ -80,7 +78,7 @@ function check(
     if (has instanceof Error && !(wasUnfit && isLenient)) throw has // [change-fits-indexes]
     if (has instanceof Error || !index.isUnique) return []
     const keys = [...has.keys()].filter((key) => !(had instanceof Map && had.has(key))) // [claim-added-keys]
-    return keys.length === 0 ? [] : { index, keys, isRepair: wasUnfit }
+    return keys.length === 0 ? [] : { index, keys }
   })
   return added.length === 0 ? undefined : services.indexing.claim(entry.key, added, claimant)
 }

@@ -11,6 +11,7 @@ import { isEnding, isTaken } from '../../../checkpoint/records/records.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { BadInputError, MeshError } from '../../api/errors.ts'
 import { noSuchActor, wasStopped } from '../call/call-errors.ts'
+import type { Stored } from '../execute/migration.ts'
 import { type Answer, refusal } from '../messages/frames.ts'
 import { DELETE, IMPORT, RESTART } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
@@ -91,16 +92,17 @@ async function restore(job: Job, parts: Parts, signal: AbortSignal): Promise<voi
   const { entry } = log
   if (services.mesh.quota.isFull) throw services.mesh.quota.error()
   const replacement = await replacementIn(job.frame, { ...parts, entry })
-  const { stored, mayReplace } = replacement
+  const { mayReplace } = replacement
   if (mayReplace === false && isTaken(log.now))
     throw new MeshError(EXISTS, `${entry.key} exists already`, { executed: 'no' })
-  const init = log.living && job.frame.method !== IMPORT ? log.living.init : replacement.init
+  // An actor keeps its own arguments, unless they are for another version of its constructor.
+  const keepsInit = log.living?.version === parts.info.version && job.frame.method !== IMPORT
+  const stored = keepsInit ? { ...replacement.stored, init: log.living.init } : replacement.stored
   const patches = encodeWithin(services, replacing(stored.state))
   // First, so that no older class becomes the owner of this state [owner-can-read-state].
   await services.reports.announce(entry, stored.version, signal)
   const isWanted = (): boolean => !signal.aborted && job.isQueued && services.clock.now() < job.deadline
-  const restored = { ...stored, init }
-  const endClaim = await checkRestore({ ...parts, entry }, log.living, restored, {
+  const endClaim = await checkRestore({ ...parts, entry }, log.living, stored.state, {
     isWanted,
     isPatient: false,
   })
@@ -110,7 +112,7 @@ async function restore(job: Job, parts: Parts, signal: AbortSignal): Promise<voi
       await log.written() // [tombstone-before-next-life]
     }
     signal.throwIfAborted()
-    if (job.isQueued) replace(job, parts, { ...replacement, init }, patches) // Otherwise it was cancelled.
+    if (job.isQueued) replace(job, parts, { ...replacement, stored }, patches) // Otherwise it was cancelled.
   } finally {
     endClaim?.(log.now)
   }
@@ -118,19 +120,18 @@ async function restore(job: Job, parts: Parts, signal: AbortSignal): Promise<voi
 
 function replace(job: Job, { log, services }: Parts, replacement: Replacement, patches: Uint8Array): void {
   const { entry } = log
-  const { stored, did, init } = replacement
-  const target = log.living ?? log.begin(log.fresh(log.nextEntry(), { ...stored, init }, patches.length))
+  const { stored, did } = replacement
+  const target = log.living ?? log.begin(log.fresh(log.nextEntry(), stored, patches.length))
   // Only a snapshot has a version, fields and arguments. It is written together with the call, as one record.
-  const isAlike =
-    stored.version === target.version &&
-    isDeepStrictEqual([stored.fields, init], [target.fields, target.init])
-  if (!isAlike) target.migrate({ ...stored, init })
+  const shapeOf = ({ version, fields, init }: Stored) => [version, fields, init]
+  if (!isDeepStrictEqual(shapeOf(stored), shapeOf(target))) target.migrate(stored)
   if (target.absence === 'provisional') target.create()
   const changes = [
     ...withAlarms(target.taskQueue, replacement),
     ['health', forgiven(target.taskQueue.health)] as const,
   ]
   commit(job, target, changes, did, target.state === stored.state ? undefined : patches)
+  void services.reports.fit(entry)
   const watches = services.watches.of(entry.key)
   if (watches?.check()) watches.changed() // The check ends the watches on a stand-in.
 }

@@ -3,7 +3,6 @@
 import type { ActorLog, OnChange, Slicing } from '../../../checkpoint/records/actor-log.ts'
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import type { Replayed, StoredState } from '../../../checkpoint/records/replay.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { RuntimeLimits } from '../../limits/runtime-limits.ts'
@@ -12,6 +11,7 @@ import type { RuntimeEvents } from '../../ports/runtime-events.ts'
 import type { Waits } from '../call/waits.ts'
 import type { Context } from '../execute/context.ts'
 import type { OpenExecutor } from '../execute/executor.ts'
+import type { Shapes } from '../execute/shapes.ts'
 import type { HistoryReader } from '../storage/read/history-reader.ts'
 import type { JournalReader } from '../storage/read/journal-reader.ts'
 import type { RestoredFrom } from '../storage/read/restore.ts'
@@ -19,7 +19,6 @@ import type { JournalWriter } from '../storage/write/journal-writer.ts'
 import type { TaskQueueServices } from '../task-queue/services.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import type { IndexInfo } from '../type/indexes.ts'
-import type { TypeInfo } from '../type/type-info.ts'
 import type { HostedWatches } from '../watch/hosted-watches.ts'
 import type { Backlog } from './backlog.ts'
 import type { Drain } from './drain.ts'
@@ -32,8 +31,6 @@ import type { ActorTurns } from './turns.ts'
 export interface AddedKeys {
   readonly index: IndexInfo
   readonly keys: readonly string[]
-  /** The index's function has failed on the state before. */
-  readonly isRepair: boolean
 }
 
 export interface Claimant {
@@ -49,8 +46,6 @@ export type EndClaim = (log: ActorLog | undefined) => void
 export interface Indexing {
   /** Resolves when no other actor has the keys, or can get them before the claim ends. */
   claim(actor: ActorKey, added: readonly AddedKeys[], claimant: Claimant): Promise<EndClaim>
-  /** A stored state as index functions see it. Rejects with UnfitState. */
-  stateOf(info: TypeInfo, actor: ActorKey, stored: StoredState & Pick<Replayed, 'init'>): Promise<object>
 }
 
 export interface HostServices {
@@ -77,6 +72,7 @@ export interface HostServices {
   readonly isGone: (caller: CallerId) => boolean
   readonly taskQueue: TaskQueueServices
   readonly indexing: Indexing
+  readonly shapes: Shapes
   readonly turns: ActorTurns
   /** By `tenureKey`, while a shard is being released. */
   readonly drains: Map<string, Drain>

@@ -2,9 +2,11 @@
 // and the version of its state to run. All else is for operators, or saves memory, so nothing waits long for it.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
+import { isTombstone } from '../../../checkpoint/records/records.ts'
 import { numbersFrom } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, actorCaller, type BootId, isBoot, isHashed, peerOfBoot } from '../../../mesh/ids.ts'
 import { digestOfSender } from '../../../mesh/registry/ended-senders.ts'
+import { MAX_NOTICES } from '../../../mesh/registry/shards.ts'
 import type {
   AuditedOrder,
   Command,
@@ -22,6 +24,7 @@ import { wasStopped } from '../call/call-errors.ts'
 import { unlessAborted } from '../call/cancellation.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
+import { adviceForUnfit, clipped } from './health.ts'
 
 /** Counts of smaller shards are reported at once, because a lag would be noticed. Others go once a second. */
 const FEW_ACTORS = 8
@@ -128,10 +131,40 @@ export class ShardReports {
     failure = '',
     haltedBy = log?.taskQueue.health.haltedBy,
   ): Promise<void> | undefined {
-    const { key, epoch } = actor
     const status = haltedBy ? 'halted' : log?.absence === 'stopped' ? 'stopped' : 'failing'
-    const text = haltedBy || (status === 'stopped' ? wasStopped(key).message : failure)
-    const shown = this.#noticing.get(key) ?? this.#shardOf(actor)?.notices?.find((each) => each.actor === key)
+    const text = haltedBy || (status === 'stopped' ? wasStopped(actor.key).message : failure)
+    const exists = log !== undefined && !isTombstone(log)
+    if (text === '' && exists && this.#noticeOf(actor)?.status === 'unfit') return undefined // Only a conversion can tell.
+    return this.#notice(actor, status, text)
+  }
+
+  /** Lets every peer show that the state cannot be converted. False if that is known, or the shard has many such notices. */
+  unfit(actor: ActorEntry, why: string): boolean {
+    const others = this.#shardOf(actor)?.notices?.filter((each) => each.actor !== actor.key) ?? []
+    if (others.filter(({ status }) => status === 'unfit').length >= MAX_NOTICES) return false
+    // The registry is on every disk, and a message can contain parts of an encrypted state.
+    const isSecret = actor.options.keyId !== undefined
+    const text = isSecret ? 'its state cannot be converted. The log of its host says why' : clipped(why)
+    return this.#notice(actor, 'unfit', `${text}. ${adviceForUnfit(actor.key)}`) !== undefined
+  }
+
+  isUnfit(actor: Place): boolean {
+    const notice = this.#noticeOf(actor)
+    return notice?.status === 'unfit' && notice.text !== ''
+  }
+
+  fit(actor: Place): Promise<void> | undefined {
+    return this.isUnfit(actor) ? this.#notice(actor, 'unfit', '') : undefined
+  }
+
+  #noticeOf(actor: Place): Notice | undefined {
+    return (
+      this.#noticing.get(actor.key) ?? this.#shardOf(actor)?.notices?.find((each) => each.actor === actor.key)
+    )
+  }
+
+  #notice({ key, epoch }: Place, status: Notice['status'], text: string): Promise<void> | undefined {
+    const shown = this.#noticeOf({ key, epoch })
     // A `running` notice comes from the actor itself, and is not cleared here.
     if (this.#stopped || text === (shown?.status === 'running' ? '' : (shown?.text ?? ''))) return undefined
     const notice = { actor: key, epoch, status, text } as const

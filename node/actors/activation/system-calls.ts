@@ -17,9 +17,8 @@ import {
 import { bytes, count, flag, list, object, optional, text, tryRead } from '../../../checkpoint/shapes.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { BadInputError } from '../../api/errors.ts'
-import { besideCalls } from '../call/scope.ts'
 import { tooLarge } from '../execute/method-errors.ts'
-import { inCurrentVersion, UnfitState } from '../execute/migration.ts'
+import { UnfitState } from '../execute/migration.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
@@ -116,39 +115,39 @@ interface Actor {
 }
 
 /** What `#restore` or `#import` gives an actor. */
-export interface Replacement extends Pick<SentState, 'init' | 'mayReplace'> {
+export interface Replacement extends Pick<SentState, 'mayReplace'> {
   /** For the history. */
   readonly did: string
-  readonly stored: StoredState
+  /** In the shape of the class. */
+  readonly stored: Stored
   readonly alarms: readonly TaskQueueChange[]
 }
 
 /** Reads the state that the call names or brings. The current state plays no part. */
-export async function replacementIn(
-  frame: CallFrame,
-  { entry, info, services }: Actor,
-): Promise<Replacement> {
+export async function replacementIn(frame: CallFrame, actor: Actor): Promise<Replacement> {
+  const { entry, services } = actor
   const { history, makeRef, cipher } = services
   const [source] = decodeUser(frame.args, makeRef) as readonly unknown[]
   if (typeof source === 'number') {
     const earlier = await history.stateAt(entry, source, makeRef)
-    return { did: `#rewind ${source}`, stored: currentOf(info, earlier, makeRef), alarms: [] }
+    return { did: `#rewind ${source}`, stored: await currentOf(actor, earlier), alarms: [] }
   }
   const sent = unwrapped(entry.key, source, cipher)
   if (sent === undefined) throw new BadInputError(`restoring ${entry.key} needs the number of a record`)
   const { version, fields, init, alarms = [], mayReplace } = sent
   const state = decodeUser(sent.state, makeRef) as object
-  const stored = currentOf(info, { state, version, fields, init }, makeRef)
+  const stored = await currentOf(actor, { state, version, fields, init })
   const did = frame.method === IMPORT ? '#restore import' : '#restore backup'
-  return { did, stored, alarms, init: stored.init, mayReplace }
+  return { did, stored, alarms, mayReplace }
 }
 
-function currentOf(info: TypeInfo, earlier: Stored, makeRef: MakeRef): Stored {
+async function currentOf({ entry, info, services: { shapes } }: Actor, earlier: Stored): Promise<Stored> {
   try {
-    return besideCalls(() => inCurrentVersion(info, earlier, makeRef))
+    return shapes.fits(info, earlier) ? earlier : await shapes.preview(info, entry.key, earlier)
   } catch (error) {
-    if (error instanceof UnfitState) throw new BadInputError(`restoring it failed: ${error.message}`)
-    throw error
+    if (!(error instanceof UnfitState)) throw error
+    if (earlier.version === info.version) return earlier // Its constructor fails, which a later release may mend.
+    throw new BadInputError(`restoring it failed: ${error.message}`)
   }
 }
 

@@ -130,7 +130,7 @@ describe('versions of a state', () => {
       code: 'ACTOR_UNAVAILABLE',
       why: expect.stringMatching(why),
     })
-    expect(entry(mesh).notices).toMatchObject([{ status: 'failing', text: expect.stringMatching(why) }])
+    expect(entry(mesh).notices).toMatchObject([{ status: 'unfit', text: expect.stringMatching(why) }])
     expect(entry(mesh)).toMatchObject({ status: { kind: 'running' }, version: 3 })
     mesh.crash('a') // the next head writes its table into a new log. The old log still has the version
     await mesh.restart('a')

@@ -1,6 +1,7 @@
 // The reference to an index that an app gets. It checks each query, and turns it into a range of sortable texts.
 
-import { decode } from '../../../checkpoint/records/codec.ts'
+import { decode, encode } from '../../../checkpoint/records/codec.ts'
+import { count, text, tuple } from '../../../checkpoint/shapes.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { BadInputError } from '../../api/errors.ts'
 import type {
@@ -133,23 +134,26 @@ function pageOf(query: IndexQuery): Selection {
     )
   if (typeof reverse !== 'boolean') throw new BadInputError('query.reverse must be true or false')
   if (after === undefined || after === null) return { ...range, reverse, limit }
-  const last = lastRowOf(after)
+  const [last, since] = lastRowOf(after) ?? []
   if (last === undefined)
     throw new BadInputError('query.after must be the "next" of a page. Leave it out for the first page')
   const rest = reverse ? { to: earlier(range.to, last) } : { from: later(range.from, last + END) }
-  return { ...range, ...rest, reverse, limit }
+  return { ...range, ...rest, since, reverse, limit }
 }
 
-/** Undefined unless it is the `next` of a page. */
-export function lastRowOf(after: unknown): string | undefined {
+/** The `next` of a page, from the sortable text of its last row and the time when it was read. */
+export const pageCursor = (last: string, at: number): string =>
+  Buffer.from(encode([last, at])).toString('base64url')
+
+const cursorFields = tuple<[string, number]>(text(AFTER_CHARACTERS), count)
+
+/** The reverse. Undefined unless it is the `next` of a page. */
+export function lastRowOf(after: unknown): readonly [last: string, at: number] | undefined {
   try {
-    const last =
-      typeof after === 'string' &&
-      after.length <= 4 * AFTER_CHARACTERS &&
-      decode(Buffer.from(after, 'base64url'))
-    if (typeof last === 'string' && last.length <= AFTER_CHARACTERS && last.includes(END)) return last
+    if (typeof after !== 'string' || after.length > 4 * AFTER_CHARACTERS) return undefined
+    const fields = cursorFields(decode(Buffer.from(after, 'base64url')))
+    return fields[0].includes(END) ? fields : undefined
   } catch {
-    // It is no CBOR.
+    return undefined // It is no CBOR, or has another shape.
   }
-  return undefined
 }

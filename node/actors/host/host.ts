@@ -7,6 +7,7 @@ import { isEnding, isTaken, isTombstone } from '../../../checkpoint/records/reco
 import { tryRead } from '../../../checkpoint/shapes.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { type ActorKey, isBoot, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
+import { MOST_LOST } from '../../../mesh/registry/poison-checks.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
@@ -18,8 +19,9 @@ import { Activation } from '../activation/activation.ts'
 import type { Saved } from '../activation/activation-log.ts'
 import { type Activity, type ActivityDetails, IDLE, type Unfinished } from '../activation/activity.ts'
 import { standingOf } from '../activation/callers.ts'
+import type { Conversion } from '../activation/converter.ts'
 import type { Jobs } from '../activation/jobs.ts'
-import { workOf } from '../activation/poison-checks.ts'
+import { START, workOf } from '../activation/poison-checks.ts'
 import {
   callerGone,
   inCycle,
@@ -48,7 +50,7 @@ import { EarlyCalls } from './early-calls.ts'
 import { evacuate } from './evacuation.ts'
 import { Passivator } from './passivator.ts'
 import { Releaser } from './releaser.ts'
-import { type HostInit, type HostParts, Residents } from './residents.ts'
+import { type HostInit, type HostParts, type Resident, Residents } from './residents.ts'
 import { Revisits } from './revisits.ts'
 import { SeenCalls } from './seen-calls.ts'
 import { ShardChecks } from './shard-checks.ts'
@@ -82,6 +84,7 @@ export class Host {
   readonly #compactor: Compactor
   readonly #inspector: Inspector
   readonly #waker: Waker
+  readonly #revisits: Revisits
   readonly #passivator: Passivator
   readonly #releaser: Releaser
   readonly #checks: ShardChecks
@@ -104,6 +107,7 @@ export class Host {
     const revisits = new Revisits(init)
     const compactionWriter = new CompactionWriter(init, (name) => revisits.addActor(name))
     this.#init = init
+    this.#revisits = revisits
     this.#residents = residents
     this.#activations = residents.awake
     this.#standIns = new StandIns(init)
@@ -276,6 +280,23 @@ export class Host {
 
   /** See {@link Residents.with}. */
   readonly withResident: Residents['with'] = (key, work) => this.#residents.with(key, work)
+
+  /** Stores the state in the shape of its class. Rejects if its shard is not here, or moves meanwhile. */
+  async convert(resident: Resident): Promise<{ readonly conversion: Conversion; readonly bytes: number }> {
+    const { key, shard } = resident
+    if (this.#openShard(key, shard.epoch) === undefined) throw new MeshUnavailableError(`${key} is moving`)
+    const activation = this.#residents.activationOf(resident)
+    const conversion = await activation.convert()
+    if (conversion === 'converted') this.#revisits.addActor(resident)
+    return { conversion, bytes: activation.log.now?.bytes ?? 0 }
+  }
+
+  /** Whether the code that meets this state has ended hosts, so that nothing may run it in the background. */
+  isQuarantined(key: ActorKey): boolean {
+    const shard = this.#init.mesh.registry!.shards.of(key)
+    const entry = shard && entryIn(shard, key, NO_INCARNATION)
+    return entry !== undefined && this.#init.poisonChecks.lostWith(entry, () => START) >= MOST_LOST
+  }
 
   member({ actor, epoch }: Name): Promise<Member | null> {
     return this.#residents.with(actor, async ({ shard, last, activation }) => {

@@ -15,6 +15,7 @@ import { ActorTurns } from '../activation/turns.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
 import { type LookForCycle, Waits } from '../call/waits.ts'
 import { Context, type Reachable } from '../execute/context.ts'
+import type { Construct } from '../execute/shapes.ts'
 import type { ReportUse } from '../messages/limit-reports.ts'
 import { plainError, toFrame } from '../messages/remote-error.ts'
 import { JournalWriter } from '../storage/write/journal-writer.ts'
@@ -23,7 +24,6 @@ import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
 import { StepPlaces } from '../task-queue/places.ts'
 import type { TaskQueueServices } from '../task-queue/services.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
-import type { TypeInfo } from '../type/type-info.ts'
 import { HostedWatches } from '../watch/hosted-watches.ts'
 import { Host } from './host.ts'
 import type { HostInit } from './residents.ts'
@@ -42,6 +42,7 @@ export interface PeerParts
     | 'makeRef'
     | 'cipher'
     | 'heapUsed'
+    | 'shapes'
   > {
   /** Lets other work run between two slices of long work. */
   readonly pause: () => Promise<void>
@@ -63,8 +64,7 @@ export interface Hosting {
   readonly host: Host
   readonly journals: JournalWriter
   readonly watches: HostedWatches
-  /** Runs the constructor with these encoded arguments, as for a stand-in, and resolves with the state that it has set. */
-  readonly initialState: (info: TypeInfo, actor: ActorKey, args: Uint8Array) => Promise<object>
+  readonly initialState: Construct
 }
 
 export function makeHosting(init: HostingInit): Hosting {

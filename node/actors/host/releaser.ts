@@ -8,15 +8,14 @@
 // - [few-shards-at-a-time] Shards with many awake actors take turns, and serve until theirs has come. By then, the replicas
 //   have indexed the open journal, so the next owner finds each actor at once.
 
-import { type ActorKey, actorKey, isHashed, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
+import { isHashed, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import { sameClass } from '../../../mesh/registry/class.ts'
+import { awaitsOlderClass, downgradeTarget } from '../../../mesh/registry/migrations.ts'
 import type { ShardEntry, ShardEpoch } from '../../../mesh/registry/types.ts'
 import { Backoff, Signal, sleep, within } from '../../ports/timing.ts'
 import { Batches } from '../../scheduling/command-batches.ts'
 import type { Departure } from '../activation/activation.ts'
-import { isLasting } from '../activation/activation-log.ts'
 import { Drain, LONG_CALL_MS, tenureKey } from '../activation/drain.ts'
-import { pagesOfNames } from '../storage/compaction/compactor.ts'
 import { FIRST_DUE } from '../storage/index/cold-segment-index.ts'
 import { DUE } from '../storage/index/journal-requests.ts'
 import type { HostParts } from './residents.ts'
@@ -25,7 +24,7 @@ import type { HostParts } from './residents.ts'
 const PATIENCE_MS = 10_000
 /** For calls that still run when the whole shard stops. All its callers wait meanwhile. */
 const LAST_CALLS_MS = 1000
-/** A release fails if the head does not answer, or a segment with actors to convert is out of reach. */
+/** A release fails if the head does not answer. */
 const AGAIN_MS = 1000
 const LOOK_MS = 20
 /** Ending this many actors takes some tens of milliseconds. */
@@ -148,11 +147,11 @@ export class Releaser {
   }
 
   async #release(shard: ShardEntry): Promise<void> {
-    const { residents, watches, types, mesh, clock } = this.#init
+    const { residents, watches, mesh, clock } = this.#init
+    const older = this.#downgradeOf(shard)
     const departure: Departure = {
       reason: mesh.registry!.peers.get(mesh.self)?.leaving ? 'leaving' : 'moving',
       isRelease: true,
-      version: types.find(typeOfActor(shard.key))?.type.downgrade && mesh.olderOwner(shard.key),
     }
     await Promise.all(residents.awakeIn(shard).map(({ live }) => live?.workflows?.finishSteps()))
     const isLate = await (isHashed(shard.key) ? this.#drain(shard) : this.#awaitOnlyActor(shard, departure))
@@ -166,7 +165,7 @@ export class Releaser {
     for (const each of awake) each.hurry()
     await left
     await residents.unlocked(shard) // [nothing-after-release]
-    await this.#handOver(shard, await this.#convert(shard, departure))
+    await this.#handOver(shard, older === this.#downgradeOf(shard) ? older : undefined)
   }
 
   /** [bounded-drain]. Resolves with true if the time is over. */
@@ -210,40 +209,13 @@ export class Releaser {
     return actor.live !== undefined
   }
 
-  /**
-   * Downgrades the passivated actors if the next owner has an older class, because only the newer class has `downgrade`.
-   * Resolves with the version that the shard needs from now on.
-   */
-  async #convert(shard: ShardEntry, departure: Departure): Promise<number | undefined> {
-    const { residents, reader, clock, warn } = this.#init
-    const { version } = departure
-    if (version === undefined) return undefined
-    const convert = (names: readonly ActorKey[]): Promise<unknown> =>
-      Promise.all(
-        names
-          .filter((key) => this.#isPending(shard) && residents.shardOf(key)?.key === shard.key)
-          .map((key) => residents.activationOf({ key, shard }).leave(departure)),
-      )
-    await convert(residents.namesIn(shard))
-    const prefix = isHashed(shard.key) ? actorKey(typeOfActor(shard.key), '') : shard.key
-    const since = clock.now()
-    for (const segment of residents.shardOf(shard.key)?.segments ?? [])
-      for (; this.#isPending(shard); await sleep(clock, AGAIN_MS))
-        try {
-          for await (const names of pagesOfNames(reader, segment, prefix)) await convert(names)
-          break
-        } catch (error) {
-          if (!isLasting(error, clock.now() - since)) continue
-          warn(
-            shard,
-            'a journal cannot be read for a downgrade: its sleeping actors wait for the newer class',
-            error,
-          )
-          break
-        }
-    // An actor that could not be converted waits for the newer class, but the others do not wait with it.
-    const logs = residents.awakeIn(shard).flatMap(({ log }) => log.living ?? [])
-    return logs.length === 0 || logs.some((log) => log.version <= version) ? version : undefined
+  /** [downgrade-is-final]. The version that the shard needs once its actors have left, if that is an older one. */
+  #downgradeOf({ key }: ShardEntry): number | undefined {
+    const { mesh, types } = this.#init
+    const { name, version } = types.find(typeOfActor(key))!
+    const shard = mesh.registry!.shards.get(key)
+    const isOver = shard !== undefined && awaitsOlderClass(mesh.registry!, shard, version)
+    return isOver ? downgradeTarget(mesh.registry!, name, version) : undefined
   }
 
   async #handOver(shard: ShardEntry, version: number | undefined): Promise<void> {

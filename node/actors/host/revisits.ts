@@ -35,7 +35,7 @@ export class Revisits {
     return this.#visits.size > 0
   }
 
-  /** For an actor that compaction has copied, whose new record no longer shows that it came from a former owner. */
+  /** For an actor that was copied or converted, whose new record no longer shows that it came from a former owner. */
   addActor(name: Pick<Resident, 'key' | 'newest' | 'shard'>): void {
     if (needsRevisit(name)) this.#add(() => this.#start(name.key, () => true))
   }

@@ -7,10 +7,12 @@ import {
   count,
   flag,
   list,
+  nullable,
   object,
   optional,
   text,
   tuple,
+  variants,
 } from '../../../checkpoint/shapes.ts'
 import type { ActorKey, BootId, LogKey } from '../../../mesh/ids.ts'
 import type { IndexStatus } from '../../api/indexes.ts'
@@ -89,18 +91,37 @@ export const SCAN = requestType(
 export type Cut = readonly [next: number, partial: readonly (readonly [order: number, offset: number])[]]
 export const cut = tuple<Cut>(count, list(place))
 
-/** The indexes of a reader. If the owner has them too, it may send their rows instead of a state. */
-export interface RowsWanted {
-  readonly version: number
-  readonly definitions: readonly string[]
-}
+/**
+ * What a reader wants of each actor. For all but `stored`, the owner first brings the state to the shape of its own class.
+ *
+ * - `stored`: the state as it is.
+ * - `converted`: nothing more.
+ * - `states`: the state. `version` is that of the reader's class, if it has named one.
+ * - `rows`: the rows in these indexes, and the state if the reader's class could make better ones.
+ */
+export type Wanted =
+  | { readonly kind: 'stored' }
+  | { readonly kind: 'converted' }
+  | { readonly kind: 'states'; readonly version?: number | undefined }
+  | {
+      readonly kind: 'rows'
+      readonly version: number
+      readonly indexes: readonly (readonly [name: string, definition: string])[]
+    }
+
+const wanted = variants<Wanted, 'kind'>('kind', {
+  stored: {},
+  converted: {},
+  states: { version: optional(count) },
+  rows: { version: count, indexes: list(tuple(name, name)) },
+})
 
 export interface StatesRequest {
   /** With the epochs of their shards. */
   readonly actors: readonly (readonly [actor: ActorKey, epoch: number])[]
   /** Leaves out the names whose newest record is in `cut`, but in another journal or from the block `at` on. */
   readonly unless?: { readonly cut: Cut; readonly at: Place } | undefined
-  readonly rows?: RowsWanted | undefined
+  readonly want: Wanted
   readonly isBackground: boolean
 }
 
@@ -110,11 +131,14 @@ export const STATES = requestType(
   object<StatesRequest>({
     actors: list(tuple(singleActor, count), NAMES_PER_BATCH),
     unless: optional(object<NonNullable<StatesRequest['unless']>>({ cut, at: place })),
-    rows: optional(object<RowsWanted>({ version: count, definitions: list(name) })),
+    want: wanted,
     isBackground: flag,
   }),
   bytes,
 )
+
+/** To an owner of the type's shards: a digest of the fields of its class. */
+export const SHAPE = requestType('shape', object<{ readonly type: string }>({ type: name }), name)
 
 /** Sortable texts, with `from` ≤ row < `to`. Both begin with `prefix`. */
 export interface Selection {
@@ -124,6 +148,8 @@ export interface Selection {
   /** Only for bounds with several parts: of the rows in between, those count whose parts after `prefix` have these types. */
   readonly types?: readonly string[] | undefined
   readonly reverse: boolean
+  /** For a page that follows another one: when that was read, in wall-clock milliseconds. */
+  readonly since?: number | undefined
   /** 0: the rows are counted. */
   readonly limit: number
 }
@@ -133,7 +159,11 @@ export interface QueryRequest {
   readonly index: string
   /** Sortable keys of a unique index, whose holders are wanted. */
   readonly keys?: readonly string[] | undefined
-  /** Without it and without keys, only the status is wanted. */
+  /** The definition that has made those keys. */
+  readonly definition?: string | undefined
+  /** Names of actors whose last rows are wanted, because none can be made any more. */
+  readonly kept?: readonly string[] | undefined
+  /** Without it, and without keys or names, only the status is wanted. */
   readonly selection?: Selection | undefined
   /** The answer waits until its result has another digest than `seen`, or the same watch asks again. */
   readonly watch?: { readonly id: string; readonly seen: string } | undefined
@@ -143,8 +173,14 @@ export interface QueryRequest {
 export type NamesByKey = readonly (readonly [key: string, names: readonly string[]])[]
 
 export interface QueryAnswer extends IndexStatus {
-  /** For `keys`, if the index has caught up. It may still lack actors for which its function fails. */
+  /** For `keys`, if all rows are from that definition. */
   readonly holders?: NamesByKey
+  /** For `kept`: the encoded entries of each, or null. */
+  readonly kept?: readonly (Uint8Array | null)[]
+  /** With a page: the time for its cursor. */
+  readonly at?: number
+  /** A release has changed keys since the page before. */
+  readonly isReordered?: boolean
   /** An encoded page or count, if the index is ready. */
   readonly result?: Uint8Array
   /** About how long the replica has worked for it. */
@@ -163,6 +199,8 @@ export const QUERY = requestType(
     type: name,
     index: name,
     keys: optional(keys),
+    definition: optional(name),
+    kept: optional(list(text(), NAMES_PER_BATCH)),
     selection: optional(
       object<Selection>({
         prefix: bound,
@@ -170,6 +208,7 @@ export const QUERY = requestType(
         to: bound,
         types: optional(list(name, MOST_PARTS)),
         reverse: flag,
+        since: optional(count),
         limit: count,
       }),
     ),
@@ -181,7 +220,13 @@ export const QUERY = requestType(
     rows: count,
     why: text(),
     duplicates: optional(list(list(text()))),
+    outdated: optional(count),
+    failed: optional(count),
+    failures: optional(list(object({ name: text(), why: text() }))),
     holders: optional(namesByKey),
+    kept: optional(list(nullable(bytes))),
+    at: optional(count),
+    isReordered: optional(flag),
     result: optional(bytes),
     costMs: optional(amount()),
   }),

@@ -16,13 +16,13 @@ import {
   type Cut,
   type Mention,
   NAMES_PER_BATCH,
-  type RowsWanted,
   SCAN,
   STATES,
   type StatesRequest,
   TAIL,
   TAIL_WAIT_MS,
   type Tail,
+  type Wanted,
 } from '../messages/query-requests.ts'
 import { openSegments } from '../storage/read/restore.ts'
 import {
@@ -61,7 +61,7 @@ export interface FeedBatch {
 }
 
 export interface PassOptions {
-  readonly rows?: RowsWanted
+  readonly want: Wanted
   /** Also reads changes that a relaxed checkpoint has answered, but not written. */
   readonly flush?: boolean
 }
@@ -73,7 +73,7 @@ interface Goal {
   readonly journals: readonly (readonly [JournalEntry, end: number])[]
 }
 
-export const exists = ([, , state, rows]: Latest): boolean => (state ?? rows) !== undefined
+export const exists = ([, , content]: Latest): boolean => content !== undefined
 
 export class ChangeFeed {
   /** After all batches whose reader has asked for more. */
@@ -107,7 +107,7 @@ export class ChangeFeed {
   }
 
   /** One at a time. Throws CursorExpiredError, or another error after which the next pass goes on. */
-  async *pass({ rows, flush = false }: PassOptions = {}): AsyncGenerator<FeedBatch> {
+  async *pass({ want, flush = false }: PassOptions): AsyncGenerator<FeedBatch> {
     const { mesh, reader } = this.#parts
     const { id, ...goal } = await this.#goal(flush)
     for (const [{ key: journal, order }, to] of goal.journals)
@@ -120,7 +120,7 @@ export class ChangeFeed {
         )
         if (!this.hasAllStates) await mesh.background.spend('backfill', (scanned.to - from) / 2)
         const mentions = scanned.mentions.filter((mention) => this.#isNew(order, mention))
-        yield* this.#batches(mentions, { cut: goal.cut, at: [order, scanned.to] }, rows)
+        yield* this.#batches(mentions, { cut: goal.cut, at: [order, scanned.to] }, want)
         from = scanned.to
         this.cursor = { ...this.cursor!, read: advanced(this.cursor!.read, goal.cut, order, offsetOf(from)) }
         this.progress = progressOf(this.cursor.read, goal)
@@ -279,7 +279,7 @@ export class ChangeFeed {
   async *#batches(
     mentions: readonly Mention[],
     unless: { readonly cut: Cut; readonly at: Place },
-    rows: RowsWanted | undefined,
+    want: Wanted,
   ): AsyncGenerator<FeedBatch> {
     const { mesh } = this.#parts
     const [order] = unless.at
@@ -294,7 +294,7 @@ export class ChangeFeed {
     for (let from = 0; from < mentions.length; from += NAMES_PER_BATCH) {
       const left = mentions.slice(from, from + NAMES_PER_BATCH)
       const actors = left.map(([actor]) => actor)
-      for await (const found of this.latest(actors, { unless, rows, isBackground: !this.hasAllStates })) {
+      for await (const found of this.latest(actors, { unless, want, isBackground: !this.hasAllStates })) {
         const some = left.splice(0, found.length)
         const items = some.flatMap((mention, n): readonly FeedItem[] => {
           const [actor, , incarnation, sequence, block, , changedAt] = mention

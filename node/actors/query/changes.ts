@@ -1,6 +1,8 @@
 // The change feed as an app reads it: one change at a time, through all faults.
+//
+// - [feed-fits-class] A reader that has named a class gets only stored states that this class can use. It waits for one that
+//   is still at an older host, and has its shard moved. It passes over one that cannot be converted, until that is repaired.
 
-import type { Stored } from '../../../checkpoint/records/replay.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { type ActorKey, nameOfActor } from '../../../mesh/ids.ts'
 import {
@@ -13,16 +15,13 @@ import type { Change, ChangesOptions } from '../../api/indexes.ts'
 import { checkHost } from '../../driver/rights.ts'
 import { Backoff, sleep } from '../../ports/timing.ts'
 import { feedLoops } from '../call/feed-loops.ts'
-import { besideCalls } from '../call/scope.ts'
 import { argumentsIn } from '../call/target.ts'
-import { inCurrentVersion } from '../execute/migration.ts'
-import { NAMES_PER_BATCH } from '../messages/query-requests.ts'
+import { NAMES_PER_BATCH, type Wanted } from '../messages/query-requests.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { ChangeFeed, type FeedItem } from './change-feed.ts'
 import { type Cursor, cursorOf, textOfCursor } from './cursor.ts'
 import { decodeState } from './feed-service.ts'
 import { ANSWER_MS, type QueryParts, RETRY_MS } from './parts.ts'
-import type { PresentClasses } from './present-classes.ts'
 
 /** Without progress for this long, a feed that follows warns, and any other gives up. */
 const PATIENCE_MS = 30_000
@@ -31,9 +30,8 @@ export const PACE_MS = 20
 
 export interface Followed {
   readonly type: string
-  /** Without a class, states come as they are stored. */
   readonly info: TypeInfo | undefined
-  /** The reader has named no class, so it also takes states of a newer one. */
+  /** The reader has named no class, so it takes every state as it is stored. */
   readonly isUntyped: boolean
 }
 
@@ -65,7 +63,6 @@ export interface ChangeReader {
 /** Throws BadInputError. */
 export function changesOf(
   parts: QueryParts,
-  classes: PresentClasses,
   followed: Followed,
   options: ChangesOptions,
 ): AsyncIterable<Change> {
@@ -74,7 +71,7 @@ export function changesOf(
   const start = after === undefined || after === null ? undefined : cursorOf(after)
 
   async function* read(signal: AbortSignal): AsyncGenerator<Change, undefined> {
-    const reader = readerOf(parts, classes, followed, start)
+    const reader = readerOf(parts, followed, start)
     for (let flush = true; !signal.aborted; flush = false) {
       for await (const { change, cursor } of reader.pass({ follow, flush, signal }))
         yield { ...change, cursor }
@@ -93,24 +90,51 @@ export function changesOf(
 
 export function readerOf(
   parts: QueryParts,
-  classes: PresentClasses,
   { type, info, isUntyped }: Followed,
   start: Cursor | undefined,
 ): ChangeReader {
   const feed = new ChangeFeed(parts, type, start)
 
-  async function changeOf({ actor, latest: [, , encoded] }: Omit<FeedItem, 'cursor'>): Promise<SizedChange> {
-    const stored = encoded && decodeState(parts, actor, encoded)
-    const unfit = (cause: unknown): never => {
-      throw new BadInputError(`the feed cannot go on with ${actor}: ${reasonOf(cause)}`, { cause })
+  const own = isUntyped ? undefined : info
+  const want: Wanted = { kind: 'states', version: own?.version }
+
+  /** [feed-fits-class]. Rejects if the state has yet to be converted. */
+  async function isUsable({ actor, latest: [, , content] }: Omit<FeedItem, 'cursor'>): Promise<boolean> {
+    const { mesh, shapes, types, elsewhere } = parts
+    if (own === undefined || content === undefined) return true
+    if (content.unfit !== undefined) return false
+    const [{ version }, [bytes, fields]] = [content, content.state!]
+    // `changeOf` throws for those.
+    if (version > own.version || bytes.length === 0 || shapes.fits(own, { version, fields })) return true
+    const shard = mesh.registry!.shards.of(actor)!
+    const isHosted = types.find(type)?.type === own.type
+    if (isHosted && shard.owner === mesh.boot && version === own.version) return true
+    if (await shapes.canUse(own, actor, decodeState(parts, actor, content))) return true
+    if (isHosted && mesh.registry!.shards.types.get(type)?.downgradeTo === undefined)
+      elsewhere.move(shard, ({ peer }) => peer === mesh.self)
+    throw new Error(`${actor} is at a host with an older class, which cannot convert its state`)
+  }
+
+  async function* usableItems(flush: boolean): AsyncGenerator<readonly FeedItem[]> {
+    for await (const { items } of feed.pass({ want, flush })) {
+      const usable: FeedItem[] = []
+      for (const item of items) if (await isUsable(item)) usable.push(item)
+      const skipped = items.find((item) => item.latest[2]?.unfit !== undefined && own !== undefined)
+      if (skipped !== undefined)
+        parts.logger.warn(
+          { actor: skipped.actor, skipped: items.length - usable.length },
+          `the changes of ${type} go on without states that cannot be converted. Each comes when it is repaired: "mesh migrate ${type}" lists them`,
+        )
+      yield usable
     }
-    const isConverted = stored && info && !(isUntyped && stored.version > info.version)
-    const convert = async (info: TypeInfo, stored: Stored): Promise<Stored> => {
-      const migrated = besideCalls(() => inCurrentVersion(info, stored, parts.makeRef))
-      return { ...migrated, state: await classes.stateOf(info, actor, migrated) }
-    }
-    const shown = isConverted ? await convert(info, stored).catch(unfit) : stored
-    const { state, version, init, fields = [] } = shown ?? {}
+  }
+
+  function changeOf({ actor, latest: [, , content] }: Omit<FeedItem, 'cursor'>): SizedChange {
+    if (own && content && content.version > own.version)
+      throw new BadInputError(
+        `the feed cannot go on with ${actor}: its state has version ${content.version} of ${type}, but the reader has version ${own.version}. Read it with the newer class`,
+      )
+    const { state, version, init, fields = [] } = content ? decodeState(parts, actor, content) : {}
     const change = {
       name: nameOfActor(actor),
       state,
@@ -118,7 +142,7 @@ export function readerOf(
       args: argumentsIn(init, parts.makeRef),
       fields,
     }
-    return { change, bytes: encoded?.[0].length ?? 0 }
+    return { change, bytes: content?.state?.[0].length ?? 0 }
   }
 
   return {
@@ -130,19 +154,25 @@ export function readerOf(
     async *pass(how) {
       // The last item of a pass gets its final cursor, with which compaction causes no repeats.
       let held: FeedItem | undefined
-      for await (const item of wholePass(parts, feed, type, how)) {
-        if (held) yield { ...(await changeOf(held)), cursor: textOfCursor(held.cursor()) }
+      for await (const item of wholePass(parts, type, how, usableItems)) {
+        if (held) yield { ...changeOf(held), cursor: textOfCursor(held.cursor()) }
         held = item
       }
-      if (held) yield { ...(await changeOf(held)), cursor: this.cursor }
+      if (held) yield { ...changeOf(held), cursor: this.cursor }
     },
     async *present(actors) {
       await parts.mesh.catchUp(ANSWER_MS) // [feed-never-goes-back]
       for (let from = 0; from < actors.length; )
         for await (const portion of feed.latest(actors.slice(from, from + NAMES_PER_BATCH), {
+          want,
           isBackground: false,
         }))
-          for (const latest of portion) yield await changeOf({ actor: actors[from++]!, latest: latest! })
+          for (const latest of portion) {
+            const item = { actor: actors[from++]!, latest: latest! }
+            if (!(await isUsable(item)))
+              throw new Error(`${item.actor} cannot be converted: ${latest![2]!.unfit}`)
+            yield changeOf(item)
+          }
     },
   }
 }
@@ -150,9 +180,9 @@ export function readerOf(
 /** Makes passes until one is complete. */
 async function* wholePass(
   { mesh, clock, cipher, logger, checkOpen }: QueryParts,
-  feed: ChangeFeed,
   type: string,
   { follow, flush, signal }: Reading,
+  pass: (flush: boolean) => AsyncIterable<readonly FeedItem[]>,
 ): AsyncGenerator<FeedItem> {
   const pause = new Backoff(...RETRY_MS)
   for (let failedAt: number | undefined; ; await sleep(clock, pause.next())) {
@@ -164,7 +194,7 @@ async function* wholePass(
         `the states of ${type} are encrypted. Read their changes at a peer with the key`,
       )
     try {
-      for await (const { items } of feed.pass({ flush })) {
+      for await (const items of pass(flush)) {
         yield* items
         failedAt = undefined
         pause.reset()

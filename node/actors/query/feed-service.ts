@@ -1,21 +1,25 @@
 // Answers the requests of the change feed (change-feed.ts): as the writer of a journal, as its replica, and as the owner of
-// a name. None of them starts an actor.
+// a name. None of them starts an actor. But an owner converts an old state before it shows it, so that all readers see the same one.
 
 import { decode, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
-import { readHeader } from '../../../checkpoint/records/records.ts'
-import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
+import { isTombstone, readHeader } from '../../../checkpoint/records/records.ts'
+import type { Stored } from '../../../checkpoint/records/replay.ts'
 import {
   bytes,
   count,
+  flag,
   list,
   nullable,
+  object,
   optional,
   type Reader,
   text,
   tuple,
 } from '../../../checkpoint/shapes.ts'
-import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
+import { type ActorKey, isHashed, typeOfActor } from '../../../mesh/ids.ts'
+import { downgradeTarget } from '../../../mesh/registry/migrations.ts'
 import { TooLargeError } from '../../api/errors.ts'
+import type { Conversion } from '../activation/converter.ts'
 import type { Resident } from '../host/residents.ts'
 import { cipherFor } from '../messages/encryption.ts'
 import {
@@ -29,11 +33,13 @@ import {
   TAIL_WAIT_MS,
   type Tail,
   type TailRequest,
+  type Wanted,
 } from '../messages/query-requests.ts'
 import { newestOf, restore } from '../storage/read/restore.ts'
+import type { TypeInfo } from '../type/type-info.ts'
 import { covers } from './cursor.ts'
 import type { QueryParts } from './parts.ts'
-import type { ActorRows, PresentClasses, Stored } from './present-classes.ts'
+import { type ActorRows, rowsOf } from './rows.ts'
 
 /** Decoding the headers in this many bytes or blocks takes a few milliseconds. */
 const SCAN_BYTES = 512 * 1024
@@ -42,28 +48,41 @@ const SCAN_BLOCKS = 256
 const LOADS_AT_A_TIME = 32
 /** An answer ends at this size, and the reader asks again for the other names. */
 const ANSWER_BYTES = 4 * 1024 * 1024
-/** For an index, a larger state stays at its owner. A smaller one travels, so that the reader's own code makes the rows. */
-const TRAVELLING_BYTES = 16 * 1024
+/** In the background, fewer are, because calls wait behind them. */
+const BACKGROUND_LOADS = 8
+/** Loading a state costs as much as indexing this many actors. Converting and writing it costs more. */
+const [LOAD_COST, CONVERSION_COST] = [3, 10]
 
-/** `state` is empty if no frame can carry it. */
-export type EncodedState = readonly [
-  state: Uint8Array,
-  version: number,
-  fields: readonly string[],
-  init?: Uint8Array | undefined,
-]
+/** What an owner says about an actor that exists. */
+export interface Content {
+  /** That of the state. */
+  readonly version: number
+  /** Its bytes are empty if no frame can carry them. */
+  readonly state?:
+    | readonly [state: Uint8Array, fields: readonly string[], init?: Uint8Array | undefined]
+    | undefined
+  /** For each index that was asked for. Null if the owner's class lacks it. */
+  readonly rows?: readonly (ActorRows | null)[] | undefined
+  /** Why the state does not have the shape of the owner's class. */
+  readonly unfit?: string | undefined
+  readonly wasConverted?: boolean | undefined
+}
 
-/** A name's newest record. With neither a state nor rows, it has no actor. */
-export type Latest = readonly [
-  incarnation: number,
-  sequence: number,
-  state?: EncodedState | undefined,
-  rows?: readonly ActorRows[],
-]
+/** A name's newest record. Without content, it has no actor. */
+export type Latest = readonly [incarnation: number, sequence: number, content?: Content]
 
-const actorRows: Reader<ActorRows> = (value) => (typeof value === 'string' ? value : bytes(value))
-const encodedState = tuple<EncodedState>(bytes, count, list(text()), optional(bytes))
-const answers = list(nullable(tuple<Latest>(count, count, optional(encodedState), optional(list(actorRows)))))
+const entries: Reader<ActorRows[1]> = (value) => (typeof value === 'string' ? value : bytes(value))
+const content = object<Content>({
+  version: count,
+  state: optional(tuple<NonNullable<Content['state']>>(bytes, list(text()), optional(bytes))),
+  rows: optional(list(nullable(tuple<ActorRows>(text(), entries)))),
+  unfit: optional(text()),
+  wasConverted: optional(flag),
+})
+const answers = list(nullable(tuple<Latest>(count, count, optional(content))))
+
+const sizeOf = ({ state, rows }: Content): number =>
+  (state?.[0].length ?? 0) + (rows?.reduce((sum, its) => sum + (its?.[1].length ?? 0), 0) ?? 0)
 
 const placeOf = ({ actors }: StatesRequest) => ({ what: 'sent', actor: actors[0]![0] }) as const
 
@@ -71,13 +90,11 @@ const placeOf = ({ actors }: StatesRequest) => ({ what: 'sent', actor: actors[0]
 export const openStates = ({ cipher }: QueryParts, asked: StatesRequest, answer: Uint8Array) =>
   answers(decode(cipher?.decrypt(placeOf(asked), answer) ?? answer))
 
-/** Throws TooLargeError. */
-export function decodeState(
-  { makeRef, limits }: QueryParts,
-  actor: ActorKey,
-  [state, version, fields, init]: EncodedState,
-): Stored {
-  if (state.length > 0) return { state: decodeUser(state, makeRef) as object, version, fields, init }
+/** For a content with a state. Throws TooLargeError. */
+export function decodeState({ makeRef, limits }: QueryParts, actor: ActorKey, content: Content): Stored {
+  const [state, fields, init] = content.state!
+  if (state.length > 0)
+    return { state: decodeUser(state, makeRef) as object, version: content.version, fields, init }
   throw new TooLargeError(
     `the state of ${actor} has more than the ${limits.maxBytes} bytes that a feed can carry. Split it over several actors`,
   )
@@ -113,12 +130,10 @@ export class FeedService {
   /** By type: the bytes that its next state may have. It halves with each wave of smaller ones. */
   readonly #expected = new Map<string, number>()
   readonly #parts: QueryParts
-  readonly #classes: PresentClasses
 
-  constructor(parts: QueryParts, classes: PresentClasses) {
+  constructor(parts: QueryParts) {
     const { mesh } = parts
     this.#parts = parts
-    this.#classes = classes
     mesh.answer(TAIL, (asked) => this.#tail(asked))
     mesh.answer(SCAN, async (asked) => (await scan(parts, asked)) ?? refuse('does not hold these blocks'))
     mesh.answer(STATES, (asked) => this.#states(asked))
@@ -145,15 +160,23 @@ export class FeedService {
     while (found.length < asked.actors.length) {
       const type = typeOfActor(asked.actors[0]![0])
       const expected = this.#expected.get(type) ?? ANSWER_BYTES
-      const fitting = Math.min(LOADS_AT_A_TIME, Math.floor((ANSWER_BYTES - total) / expected))
+      const fitting = Math.min(
+        asked.isBackground ? BACKGROUND_LOADS : LOADS_AT_A_TIME,
+        Math.floor((ANSWER_BYTES - total) / expected),
+      )
       if (fitting < 1 && found.length > 0) break
       const actors = asked.actors.slice(found.length, found.length + Math.max(1, fitting))
       const wave: Wave = { ...asked, actors, largest: 1 }
-      if (asked.isBackground) await mesh.background.spend('backfill', actors.length)
+      if (asked.isBackground)
+        await mesh.background.spend(
+          'backfill',
+          actors.length * LOAD_COST,
+          actors.length * (this.#expected.get(type) ?? 0),
+        )
       const loaded = await Promise.all(actors.map(([actor, epoch]) => this.#lookUp(actor, epoch, wave)))
       this.#expected.set(type, Math.max(wave.largest, expected / 2))
       for (const newest of loaded) {
-        total += newest?.[2]?.[0].length ?? newest?.[3]?.reduce((sum, { length }) => sum + length, 0) ?? 0
+        total += newest?.[2] ? sizeOf(newest[2]) : 0
         if (total > ANSWER_BYTES && found.length > 0) return answer()
         found.push(newest)
       }
@@ -176,24 +199,62 @@ export class FeedService {
     )
   }
 
-  async #read(resident: Resident, asked: Wave): Promise<Latest | null> {
+  async #read(resident: Resident, asked: Wave, conversion?: Conversion): Promise<Latest | null> {
     const { key, shard, last, written, activation } = resident
     const cipher = cipherFor(shard, this.#parts.cipher)
     const log = activation?.log.now
     if (last === undefined) return [0, 0]
-    if (log?.durable === log?.sequence && this.#comesAnyway(resident, asked)) return null
+    if (conversion === undefined && log?.durable === log?.sequence && this.#comesAnyway(resident, asked))
+      return null
     const { incarnation, sequence, absence } = last
-    if (log !== undefined) {
-      // The state is taken first, because a busy actor always has a record that is not acknowledged yet.
-      const content = absence ? ([] as const) : this.#contentOf(key, log, asked, log.copy)
-      const [taken] = await Promise.all([content, log.whenDurable(sequence)]) // [durable-before-output]
-      return [incarnation, sequence, ...taken]
-    }
-    if (absence) return [incarnation, sequence]
+    if (asked.want.kind === 'converted' && !isTombstone(last)) return this.#convert(resident, last, asked)
     const { reader, makeRef } = this.#parts
     const services = { reader, makeRef, slicing: this.#parts }
-    const stored = await restore(services, key, { ...written!, incarnation }, cipher)
-    return [incarnation, sequence, ...(await this.#contentOf(key, stored, asked))]
+    const stored = absence
+      ? undefined
+      : (log ?? (await restore(services, key, { ...written!, incarnation }, cipher)))
+    if (stored !== undefined && conversion === undefined && this.#needsConversion(resident, stored, asked)) {
+      const { host } = this.#parts.hosting()
+      const { conversion: made } = await host.withResident(key, (now) => host.convert(now))
+      return host.withResident(key, (now) => this.#read(now, asked, made))
+    }
+    const unfit = typeof conversion === 'object' ? conversion.why : undefined
+    // The state is taken first, because a busy actor always has a record that is not acknowledged yet.
+    const taken = stored && this.#contentOf(resident, stored, asked, unfit)
+    const [content] = await Promise.all([taken, log?.whenDurable(sequence)]) // [durable-before-output]
+    return content ? [incarnation, sequence, content] : [incarnation, sequence]
+  }
+
+  /** [converted-once]. During a downgrade, only the pass converts. */
+  #needsConversion({ key, shard, activation }: Resident, stored: Stored, { want }: Wave): boolean {
+    const { types, shapes, mesh } = this.#parts
+    if (want.kind === 'stored' || shard.owner === null || activation?.live) return false
+    const info = types.find(typeOfActor(key))!
+    const isTakenBack = downgradeTarget(mesh.registry!, info.name, info.version) !== undefined
+    return !isTakenBack && !shapes.fits(info, stored)
+  }
+
+  async #convert(
+    resident: Resident,
+    { incarnation, sequence, absence }: NonNullable<Resident['last']>,
+    asked: Wave,
+  ): Promise<Latest> {
+    const { hosting, types, mesh } = this.#parts
+    const { key, shard } = resident
+    // It may have no host for a long time, as a daemon whose peer is away. The other actors must not wait for that.
+    if (shard.owner === null && !isHashed(shard.key))
+      return [incarnation, sequence, { version: shard.version ?? 0, unfit: 'it has no host' }]
+    if (shard.owner === null) return refuse(`does not have the shard of ${key} at present`)
+    const { conversion, bytes } = await hosting().host.convert(resident)
+    asked.largest = Math.max(asked.largest, bytes)
+    if (conversion === 'converted') void mesh.background.spend('backfill', CONVERSION_COST, bytes) // The next wave waits for it.
+    if (absence) return [incarnation, sequence]
+    const { version } = types.find(typeOfActor(key))!
+    const outcome =
+      typeof conversion === 'object'
+        ? { unfit: conversion.why }
+        : { wasConverted: conversion === 'converted' }
+    return [incarnation, sequence, { version, ...outcome }]
   }
 
   /** Whether the reader meets the name's newest record elsewhere in its pass. */
@@ -204,33 +265,58 @@ export class FeedService {
     return covers(unless.cut, [order, block]) && (order !== unless.at[0] || block >= unless.at[1])
   }
 
-  async #contentOf(
-    key: ActorKey,
-    { state, version, fields, init, bytes: size }: Stored & { readonly bytes: number },
+  /** Reads the state at once, before its next change. */
+  #contentOf(
+    resident: Resident,
+    stored: Stored & { readonly bytes: number },
     asked: Wave,
-    copy?: StateCopy,
-  ): Promise<readonly [EncodedState] | readonly [undefined, readonly ActorRows[]]> {
-    const { types, limits } = this.#parts
-    const info = types.find(typeOfActor(key))
-    const wanted = asked.rows
-    asked.largest = Math.max(asked.largest, size)
-    // A reader with an older class could not use the state.
-    if (
-      info &&
-      wanted &&
-      (version > wanted.version || (size > TRAVELLING_BYTES && info.version >= wanted.version))
-    ) {
-      const own = wanted.definitions.flatMap(
-        (each) => info.indexes.find(({ definition }) => definition === each) ?? [],
-      )
-      if (own.length === wanted.definitions.length) {
-        copy?.hold()
-        const rows = this.#classes.rowsOf(info, own, key, () => ({ state, version, fields, init }))
-        return [undefined, await rows.finally(() => copy?.release())]
-      }
+    unfit: string | undefined,
+  ): Content | Promise<Content> {
+    const { types, shapes, mesh } = this.#parts
+    const { key, shard } = resident
+    const { want } = asked
+    const info = shard.owner === null ? undefined : types.find(typeOfActor(key))
+    asked.largest = Math.max(asked.largest, stored.bytes)
+    // Until the older release has replaced this one, its indexes and feeds go on with the states that were taken back.
+    const isTakenBack =
+      info !== undefined &&
+      stored.version < info.version &&
+      downgradeTarget(mesh.registry!, info.name, info.version) !== undefined
+    if (!isTakenBack || !(want.kind === 'rows' || (want.kind === 'states' && want.version === info.version)))
+      return this.#describe(key, info, stored, want, unfit)
+    const asStored = this.#describe(key, undefined, stored, want, undefined)
+    return shapes.preview(info, key, stored).then(
+      (newer) => ({
+        ...this.#describe(key, info, newer, want, undefined),
+        ...(want.kind === 'rows' && asStored.state && { version: asStored.version, state: asStored.state }),
+      }),
+      (error: Error) => ({ version: asStored.version, unfit: error.message }),
+    )
+  }
+
+  /** `info`: the class that makes the rows. */
+  #describe(
+    key: ActorKey,
+    info: TypeInfo | undefined,
+    stored: Stored,
+    want: Wanted,
+    unfit: string | undefined,
+  ): Content {
+    const { limits, hosting } = this.#parts
+    const { version } = stored
+    const encoded = (): Content['state'] => {
+      const state = encode(stored.state)
+      return [state.length > limits.maxBytes ? new Uint8Array() : state, stored.fields, stored.init]
     }
-    const encoded = encode(state)
-    return [[encoded.length > limits.maxBytes ? new Uint8Array() : encoded, version, fields, init]]
+    if (want.kind !== 'rows') return { version, state: encoded(), unfit }
+    if (unfit !== undefined) return { version, unfit }
+    if (hosting().host.isQuarantined(key)) return { version, unfit: 'its start is quarantined' }
+    const rows = want.indexes.map(([name]) => {
+      const index = info?.indexes.find((each) => each.name === name)
+      return index === undefined ? null : rowsOf(index, key, stored.state)
+    })
+    const areAlike = want.indexes.every(([, definition], n) => rows[n]?.[0] === definition)
+    return areAlike || version !== want.version ? { version, rows } : { version, rows, state: encoded() }
   }
 }
 

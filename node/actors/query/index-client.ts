@@ -3,10 +3,15 @@
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { VALUE } from '../../../checkpoint/records/patches.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
-import { capabilityAt, versionAt } from '../../../mesh/capabilities.ts'
+import { capabilityAt } from '../../../mesh/capabilities.ts'
 import { type BootId, parseActorKey } from '../../../mesh/ids.ts'
 import type { PeerEntry } from '../../../mesh/registry/types.ts'
-import { CallCancelledError, IndexNotReadyError, MeshUnavailableError } from '../../api/errors.ts'
+import {
+  CallCancelledError,
+  CursorExpiredError,
+  IndexNotReadyError,
+  MeshUnavailableError,
+} from '../../api/errors.ts'
 import type { IndexStatus, QueryOptions } from '../../api/indexes.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Watch, WatchState } from '../../api/watch.ts'
@@ -14,7 +19,7 @@ import { Backoff, Debounce, Signal, sleep, within } from '../../ports/timing.ts'
 import { about } from '../call/call-errors.ts'
 import { anySignal, unlessAborted } from '../call/cancellation.ts'
 import { timeoutOf } from '../call/client.ts'
-import { type IndexName, type InvokeIndex, noSuchIndex } from '../call/index-ref.ts'
+import { type IndexName, type InvokeIndex, noSuchIndex, pageCursor } from '../call/index-ref.ts'
 import { currentScope } from '../call/scope.ts'
 import {
   QUERY,
@@ -28,6 +33,7 @@ import { NOT_BEGUN } from '../watch/subscription.ts'
 import { followingValue } from '../watch/values.ts'
 import { definitionAt, isLive, rankedHosts } from './index-hosts.ts'
 import { digestOfResult } from './index-service.ts'
+import type { StoredPage } from './index-table.ts'
 import { ANSWER_MS, type QueryParts, RETRY_MS } from './parts.ts'
 
 /** Enough to build an index of some thousand actors, so a small app never sees that it is not ready. */
@@ -57,17 +63,26 @@ export class IndexClient implements InvokeIndex {
   }
 
   async select(selection: Selection, options: QueryOptions): Promise<unknown> {
-    return decodeUser((await this.#query(selection, options)).result!, this.#parts.makeRef)
+    return this.#resultOf(await this.#query(selection, options))
+  }
+
+  /** The time is no part of the encoded result, or a watch would take each answer for a change. */
+  #resultOf({ result, at = 0, isReordered }: QueryAnswer): unknown {
+    if (isReordered)
+      throw new CursorExpiredError(
+        `a release has changed keys of ${this.#title} since the page before. Begin again with the first page, without "after"`,
+      )
+    const found = decodeUser(result!, this.#parts.makeRef) as StoredPage | number
+    return typeof found === 'number' ? found : { ...found, next: found.next && pageCursor(found.next, at) }
   }
 
   async status(options: QueryOptions): Promise<IndexStatus> {
-    const { ready, progress, rows, why, duplicates } = await this.#query(undefined, options)
-    return { ready, progress, rows, why, ...(duplicates && { duplicates }) }
+    return this.#query(undefined, options)
   }
 
   /** One attempt, for sortable keys of a unique index. Rejects if no replica answers. */
-  async holdersOf(keys: readonly string[]): Promise<QueryAnswer> {
-    const attempt = await this.#attempt({ keys })
+  async holdersOf(keys: readonly string[], definition: string): Promise<QueryAnswer> {
+    const attempt = await this.#attempt({ keys, definition })
     if (typeof attempt === 'string') throw new Error(attempt)
     return attempt
   }
@@ -122,7 +137,7 @@ export class IndexClient implements InvokeIndex {
 
   /** Rejects only if no later attempt can succeed. */
   async #attempt(
-    asked: Pick<QueryRequest, 'selection' | 'watch' | 'keys'>,
+    asked: Pick<QueryRequest, 'selection' | 'watch' | 'keys' | 'definition'>,
     payer?: Partial<Relay>,
   ): Promise<Attempt> {
     const { requests, checkOpen } = this.#parts
@@ -145,10 +160,7 @@ export class IndexClient implements InvokeIndex {
     return best ?? refusals.join('; ')
   }
 
-  /**
-   * During a deployment, an asker gets the rows of its own definition. It gets another only if no host has its own, or if a
-   * newer class writes states that its own cannot read.
-   */
+  /** During a deployment, an asker prefers the rows of its own definition. */
   #hosts(): readonly BootId[] {
     const { registry, self } = this.#parts.mesh
     const { type, index, info } = this.#name
@@ -156,11 +168,7 @@ export class IndexClient implements InvokeIndex {
     const all = live.sort((a, b) => Number(b.peer === self) - Number(a.peer === self))
     const own = info?.indexes.find(({ name }) => name === index)?.definition
     const isAlike = (peer: PeerEntry): boolean => definitionAt(peer, type, index) === own
-    const alike = all.filter(isAlike)
-    const others = all.filter(
-      (peer) => !isAlike(peer) && (alike.length === 0 || versionAt(peer, type) > info!.version),
-    )
-    return [...alike, ...others].map(({ boot }) => boot)
+    return [...all.filter(isAlike), ...all.filter((peer) => !isAlike(peer))].map(({ boot }) => boot)
   }
 
   async #whyNoHost(): Promise<string> {
@@ -178,7 +186,7 @@ export class IndexClient implements InvokeIndex {
 
   /** Each request waits at its replica for another result than the last. */
   #follow(selection: Selection, listener: (state: WatchState<unknown>) => void, relay?: Relay): Following {
-    const { clock, makeRef, readers } = this.#parts
+    const { clock, readers } = this.#parts
     const id = this.#nextId()
     const interrupt = new Signal(clock)
     const pause = new Backoff(...RETRY_MS)
@@ -199,18 +207,18 @@ export class IndexClient implements InvokeIndex {
       const asking = this.#attempt({ selection, watch: { id, seen } }, relay)
       const attempt = await (seen === '' ? asking : readers.waiting(interrupt.unless(asking)))
       if (attempt === undefined || isStopped) return
-      if (typeof attempt === 'string' || attempt.result === undefined) {
+      if (typeof attempt === 'string' || !attempt.ready) {
         failed = attempt
         stale.ask()
         return sleep(clock, pause.next())
       }
       const { result, costMs = 0 } = attempt
-      const position = digestOfResult(result)
+      const position = result && digestOfResult(result)
       failed = ''
       stale.stop()
       pause.reset()
-      if (position !== state.position || !state.live) {
-        const value = followingValue(state.value, [VALUE, decodeUser(result, makeRef)])
+      if (position === undefined || position !== state.position || !state.live) {
+        const value = followingValue(state.value, [VALUE, this.#resultOf(attempt)])
         tell({ value, position, hasValue: true, live: true })
       }
       for (const resolve of awaitingFresh.splice(0, awaited)) resolve()

@@ -1,15 +1,25 @@
 // Which hosts have a replica of an index. Every peer derives that from the registry, so nothing has to be agreed or stored.
 
-import { capabilityAt } from '../../../mesh/capabilities.ts'
+import { type Able, capabilityAt } from '../../../mesh/capabilities.ts'
 import { hash53 } from '../../../mesh/placement/hash.ts'
 import type { PeerEntry, RegistryState } from '../../../mesh/registry/types.ts'
+import { isUniqueDefinition, rankOf } from '../type/indexes.ts'
 
 const REPLICAS = 3
 
 /** Undefined if the peer's class lacks the index. */
-export function definitionAt(peer: PeerEntry, type: string, index: string): string | undefined {
+export function definitionAt(peer: Able, type: string, index: string): string | undefined {
   const { indexes = {} } = capabilityAt(peer, type) ?? {}
   return Object.hasOwn(indexes, index) ? indexes[index] : undefined
+}
+
+/** Above 0 if `one` has a later definition of a unique index than `other`, and no earlier one. */
+export function compareUnique(one: Able, other: Able, type: string): number {
+  const signs = Object.entries(capabilityAt(one, type)?.indexes ?? {}).map(([index, own]) => {
+    const its = definitionAt(other, type, index) ?? own
+    return [own, its].some(isUniqueDefinition) ? Math.sign(rankOf(own) - rankOf(its)) : 0
+  })
+  return Number(signs.includes(1)) - Number(signs.includes(-1))
 }
 
 export const isLive = ({ boots }: RegistryState, { boot }: PeerEntry): boolean =>
@@ -21,11 +31,11 @@ export function rankedHosts(
   type: string,
   index: string,
 ): readonly PeerEntry[] {
-  const rankOf = ({ peer }: PeerEntry): number => hash53(`${type} ${peer}`)
+  const placeOf = ({ peer }: PeerEntry): number => hash53(`${type} ${peer}`)
   return [...peers.values()]
     .filter((peer) => peer.canHost && (keyId === undefined || peer.keyId !== undefined))
     .filter((peer) => definitionAt(peer, type, index) !== undefined)
-    .sort((a, b) => rankOf(a) - rankOf(b))
+    .sort((a, b) => placeOf(a) - placeOf(b))
 }
 
 /** Those that should have it. While only one of them is away, as in a deployment, no other begins to build it. */

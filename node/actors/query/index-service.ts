@@ -1,7 +1,10 @@
 // The index replicas of this peer: builds those that it should have, drops the others, and answers queries.
 //
 // - [query-catches-up] A query is answered after a pass of the change feed that began after it had arrived.
-// - [index-is-whole] An index does not answer while it lacks the entries of any actor.
+// - [index-is-whole] An index does not answer while it lacks the entries of a sound actor, or its function has never worked
+//   for most. A few unfit states stop nobody else.
+// - [one-function-per-claim] A unique key is free only if all rows are from the definition that has made the key.
+// - [reordered-cursor-is-refused] A page does not continue from one that was read before a release changed keys.
 // - [duplicates-are-shown] Actors that share a key of a unique index are named in its status and in the log.
 // - [drop-after-successors] A host that is no longer chosen keeps its replicas until the chosen ones are ready.
 
@@ -10,7 +13,10 @@ import { isDeepStrictEqual } from 'node:util'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import type { SortedTable } from '../../../checkpoint/store/sorted-table.ts'
-import type { IndexPage, IndexStatus } from '../../api/indexes.ts'
+import type { Able } from '../../../mesh/capabilities.ts'
+import { peerOfBoot } from '../../../mesh/ids.ts'
+import { failsBroadly, shardsOfType } from '../../../mesh/registry/migrations.ts'
+import type { IndexStatus } from '../../api/indexes.ts'
 import { Debounce, NO_LIMIT_MS, pollUntil, Signal } from '../../ports/timing.ts'
 import {
   MOST_ROWS,
@@ -23,11 +29,18 @@ import {
 import { BEYOND } from '../type/index-keys.ts'
 import type { IndexInfo } from '../type/indexes.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import { chosenHosts } from './index-hosts.ts'
-import { IndexTable, type StoredIndex } from './index-table.ts'
+import { chosenHosts, definitionAt } from './index-hosts.ts'
+import {
+  actorsIn,
+  failedIn,
+  IndexTable,
+  outdatedIn,
+  type StoredIndex,
+  type StoredPage,
+  UNKNOWN,
+} from './index-table.ts'
 import { Indexer, type IndexReplica } from './indexer.ts'
 import { ANSWER_MS, type QueryParts } from './parts.ts'
-import type { PresentClasses } from './present-classes.ts'
 import { RangeWaiters } from './range-waiters.ts'
 
 /** After the table has failed. */
@@ -40,22 +53,47 @@ const MOST_WATCHES = 100_000
 const DELETION = 0.1
 /** A status shows this many duplicates, each with this many names. */
 const [SHOWN_KEYS, SHOWN_NAMES] = [100, 10]
+const SHOWN_FAILURES = 100
 const REPORT_MS = 1000
 
 /** A query's cost is estimated. The clock would count all that a busy peer does while it waits for the table. */
 const COST_MS = { query: 0.1, row: 0.001, byte: 0.00002 }
 
 /** A replica on this peer. One that is neither ready nor building needs a change of the code, or an operator. */
-export interface ReplicaStatus extends Omit<IndexStatus, 'why'> {
+export interface ReplicaStatus extends Pick<IndexStatus, 'ready' | 'progress' | 'rows'> {
+  readonly type: string
   readonly title: string
   readonly isBuilding: boolean
+  /** Its actors, those among them whose rows cannot be made, and those whose rows are from another definition. */
+  readonly actors: number
+  readonly failed: number
+  readonly outdated: number
+  /** So many fail that the release is to blame, and not the states. */
+  readonly failsBroadly: boolean
+  /** Its rows are being compared with their states. It serves meanwhile. */
+  readonly isVerifying: boolean
 }
+
+const UNOPENED = {
+  ready: false,
+  isBuilding: true,
+  progress: 0,
+  rows: 0,
+  actors: 0,
+  failed: 0,
+  outdated: 0,
+  failsBroadly: false,
+  isVerifying: false,
+}
+
+/** [index-is-whole] */
+const isWhole = (stored: StoredIndex): boolean =>
+  stored.makers[UNKNOWN] === undefined && stored.lacking <= actorsIn(stored) / 2
 
 export const digestOfResult = (result: Uint8Array): string => hash('sha256', result, 'base64url')
 
 export class IndexService {
   readonly #parts: QueryParts
-  readonly #classes: PresentClasses
   readonly #sorted: SortedTable
   readonly #types: readonly TypeInfo[]
   /** By type, and by name. A host has all indexes of a type, or none. */
@@ -70,9 +108,8 @@ export class IndexService {
   #isLoaded = false
   #wasStopped = false
 
-  constructor(parts: QueryParts, classes: PresentClasses, sorted: SortedTable) {
+  constructor(parts: QueryParts, sorted: SortedTable) {
     this.#parts = parts
-    this.#classes = classes
     this.#sorted = sorted
     this.#types = parts.types.all.filter(({ indexes }) => indexes.length > 0)
     this.#again = new Debounce(parts.clock, AGAIN_MS, () => void this.#load())
@@ -84,25 +121,55 @@ export class IndexService {
   get statuses(): readonly ReplicaStatus[] {
     // Until the table is open, any index may be in it.
     if (!this.#isLoaded && !this.#wasStopped)
-      return this.#types.flatMap(({ indexes }) =>
-        indexes.map(({ title }) => ({ title, ready: false, isBuilding: true, progress: 0, rows: 0 })),
+      return this.#types.flatMap(({ name: type, indexes }) =>
+        indexes.map(({ title }) => ({ ...UNOPENED, type, title })),
       )
-    return this.#all.map(({ info: { title }, stored: { rows, failed }, indexer }) => {
-      const { isServing, isStuck, progress } = indexer!
-      const isWhole = failed === 0
-      return {
-        title,
-        ready: isWhole && isServing,
-        isBuilding: isWhole && !isServing && !isStuck,
-        progress,
-        rows,
-      }
-    })
+    return [...this.#replicas].flatMap(([type, its]) =>
+      Array.from(its.values(), ({ info: { title, definition }, stored, indexer }) => {
+        const { isServing, isStuck, progress, isVerifying } = indexer!
+        const [actors, failed] = [actorsIn(stored), failedIn(stored)]
+        return {
+          type,
+          title,
+          ready: isWhole(stored) && isServing,
+          isBuilding: isWhole(stored) && !isServing && !isStuck,
+          progress,
+          rows: stored.rows,
+          actors,
+          failed,
+          outdated: outdatedIn(stored, definition),
+          failsBroadly: failsBroadly(failed, actors),
+          isVerifying,
+        }
+      }),
+    )
   }
 
   /** Whether a watch waits at a replica that may lack a change. */
   get isBehind(): boolean {
     return this.#all.some(({ waiters, indexer }) => !waiters.isEmpty && !indexer!.isIdle)
+  }
+
+  /** Whether rows are being built or verified, and that waits for no peer. */
+  get isBusy(): boolean {
+    return this.#all.some(
+      ({ indexer }) => indexer!.isVerifying || (!indexer!.isServing && indexer!.problem === ''),
+    )
+  }
+
+  /** Some actors of the type whose rows cannot be made. */
+  async failedNames(type: string): Promise<readonly string[]> {
+    const replicas = [...(this.#replicas.get(type)?.values() ?? [])]
+    const failures = await Promise.all(
+      replicas.map(({ stored }) => this.#table!.failures(stored, SHOWN_FAILURES)),
+    )
+    return failures.flat().map(([name]) => name)
+  }
+
+  /** Resolves when the replicas that serve have all answered calls, or cannot get them. */
+  async catchUp(): Promise<void> {
+    const serving = this.#all.map(({ indexer }) => indexer!).filter(({ isServing }) => isServing)
+    await Promise.allSettled([...new Set(serving)].map((indexer) => indexer.catchUp()))
   }
 
   get #all(): readonly IndexReplica[] {
@@ -118,6 +185,7 @@ export class IndexService {
       if (isChosen && !this.#replicas.has(type.name)) this.#begin(type, type.indexes)
       if (!isChosen && this.#replicas.has(type.name)) this.#spare.ask()
     }
+    for (const indexer of new Set(this.#all.map((each) => each.indexer!))) indexer.registryChanged()
   }
 
   /** Resolves when the files have no rows of actors that were deleted before. */
@@ -168,13 +236,12 @@ export class IndexService {
     }
     const found = isUseless ? [] : await table.load().catch(() => undefined)
     if (found === undefined || closed()) return
-    // Of two with one definition, the older was about to be dropped.
-    const newest = new Map(found.toSorted((a, b) => a.n - b.n).map((stored) => [stored.definition, stored]))
-    const kept = this.#types.flatMap(({ indexes }) => indexes.map(({ definition }) => newest.get(definition)))
+    // Of two with one title, the older was about to be dropped.
+    const newest = new Map(found.toSorted((a, b) => a.n - b.n).map((stored) => [stored.title, stored]))
+    const kept = this.#types.flatMap(({ indexes }) => indexes.map(({ title }) => newest.get(title)))
     for (const stored of found) if (!kept.includes(stored)) this.#drop(stored)
     for (const type of this.#types)
-      if (type.indexes.some(({ definition }) => newest.has(definition)))
-        this.#begin(type, type.indexes, newest)
+      if (type.indexes.some(({ title }) => newest.has(title))) this.#begin(type, type.indexes, newest)
     this.#isLoaded = true
     this.registryChanged()
   }
@@ -183,7 +250,7 @@ export class IndexService {
     const table = this.#table!
     const all = this.#replicas.get(type.name) ?? new Map<string, IndexReplica>()
     const added = indexes.map((info): IndexReplica => {
-      const stored = found?.get(info.definition) ?? table.create(info)
+      const stored = found?.get(info.title) ?? table.create(info)
       return { info, stored, waiters: new RangeWaiters() }
     })
     this.#replicas.set(type.name, all)
@@ -201,7 +268,7 @@ export class IndexService {
       )
     }
     for (const alike of Map.groupBy(added, ({ stored }) => JSON.stringify(stored.cursor)).values())
-      new Indexer({ ...this.#parts, table, classes: this.#classes, type, serving, doubled, rebuild }, alike)
+      new Indexer({ ...this.#parts, table, type, serving, doubled, rebuild }, alike)
   }
 
   #drop(stored: StoredIndex, after?: Promise<unknown>): void {
@@ -240,36 +307,76 @@ export class IndexService {
 
   // Queries
 
-  async #answer({ type, index, keys, selection, watch }: QueryRequest): Promise<QueryAnswer> {
+  async #answer({
+    type,
+    index,
+    keys,
+    definition,
+    kept,
+    selection,
+    watch,
+  }: QueryRequest): Promise<QueryAnswer> {
     const replica = this.#replicas.get(type)?.get(index)
     if (replica === undefined) throw new Error('has no replica of it')
-    if (keys !== undefined) return this.#holders(replica, keys)
-    if (selection === undefined) {
-      const status = await this.#statusOf(replica)
-      const duplicates = await this.#duplicatesIn(replica)
-      return duplicates.length === 0 ? status : { ...status, duplicates }
+    if (kept !== undefined) {
+      const entries = await this.#table!.entries(replica.stored, kept)
+      return { ...(await this.#statusOf(replica)), kept: entries.map((its) => its ?? null) }
     }
+    if (keys === undefined && selection === undefined) return this.#fullStatusOf(replica)
+    if (replica.stored.makers[UNKNOWN] !== undefined) this.#fetchShards(type, index)
+    if (selection === undefined) return this.#holders(replica, keys!, definition)
     if (selection.limit > MOST_ROWS) throw new Error(`answers with ${MOST_ROWS} rows at most`)
     return watch === undefined ? this.#read(replica, selection) : this.#hold(replica, selection, watch)
   }
 
-  /** [index-is-whole] */
+  /** Somebody needs rows that only the newer class can make, of states that only it can convert. Like a new method, that moves shards. */
+  #fetchShards(type: string, index: string): void {
+    const { mesh, elsewhere } = this.#parts
+    const registry = mesh.registry!
+    const hasIndex = (host: Able | undefined): boolean =>
+      !!host && definitionAt(host, type, index) !== undefined
+    if (registry.shards.types.get(type)?.downgradeTo !== undefined) return
+    for (const shard of shardsOfType(registry, type))
+      if (
+        shard.owner &&
+        shard.status.kind === 'running' &&
+        !hasIndex(registry.peers.get(peerOfBoot(shard.owner)))
+      )
+        elsewhere.move(shard, hasIndex)
+  }
+
   async #statusOf({ indexer, stored }: IndexReplica): Promise<IndexStatus> {
     const { isServing, progress, problem } = indexer!
-    const { rows, failed } = stored
-    if (isServing && failed === 0) return { ready: true, progress, rows, why: '' }
-    if (failed > 0) {
+    const { rows, lacking, makers } = stored
+    const notReady = (why: string): IndexStatus => ({ ready: false, progress, rows, why })
+    if (isServing && isWhole(stored)) return { ready: true, progress, rows, why: '' }
+    if (makers[UNKNOWN] !== undefined)
+      return notReady(`${makers[UNKNOWN]} states have yet to be converted by a host that has this index`)
+    if (!isWhole(stored)) {
       const [[, first] = []] = await this.#table!.failures(stored, 1)
-      const why = `it lacks ${failed === 1 ? 'an actor' : `${failed} actors`}. Change the class, or else change or delete them: ${first}`
-      return { ready: false, progress, rows, why }
+      return notReady(
+        `it lacks ${lacking} of ${actorsIn(stored)} actors. Change the class, or else change or delete them: ${first}`,
+      )
     }
     const doing =
       progress < 1 ? `it is being built, and has read ${Math.floor(100 * progress)} %` : 'it is catching up'
+    return notReady(problem === '' ? doing : `${doing}. It waits, because ${problem}`)
+  }
+
+  async #fullStatusOf(replica: IndexReplica): Promise<IndexStatus> {
+    const { stored, info, indexer } = replica
+    if (indexer!.isServing && failedIn(stored) > 0) await indexer!.catchUp() // They may have been repaired.
+    const duplicates = await this.#duplicatesIn(replica)
+    const failures = (await this.#table!.failures(stored, SHOWN_FAILURES)).map(([name, why]) => ({
+      name,
+      why,
+    }))
+    const [failed, outdated] = [failedIn(stored), outdatedIn(stored, info.definition)]
     return {
-      ready: false,
-      progress,
-      rows,
-      why: problem === '' ? doing : `${doing}. It waits, because ${problem}`,
+      ...(await this.#statusOf(replica)),
+      ...(duplicates.length > 0 && { duplicates }),
+      ...(failed > 0 && { failed, failures }),
+      ...(outdated > 0 && { outdated }),
     }
   }
 
@@ -277,41 +384,50 @@ export class IndexService {
   async #read(replica: IndexReplica, selection: Selection, isFresh = false): Promise<QueryAnswer> {
     const { stored, info } = replica
     const [indexer, table] = [replica.indexer!, this.#table!]
-    for (let before: IndexPage | number | undefined, tries = 0; ; tries++) {
+    for (let before: StoredPage | number | undefined, tries = 0; ; tries++) {
       if (!indexer.isServing) return { ...(await this.#statusOf(replica)), ready: false }
       if (!isFresh || tries > 0 || indexer.problem !== '')
         await indexer
           .catchUp()
           .catch((error) => Promise.reject(new Error(`cannot catch up: ${reasonOf(error)}`))) // [query-catches-up]
-      const wasWhole = stored.failed === 0
+      const wasWhole = isWhole(stored)
+      const at = Math.max(Math.floor(this.#parts.clock.wall()), stored.reorderedAt)
       const found = await (selection.limit === 0
         ? table.count(stored, selection)
         : table.page(stored, selection))
       const status = await this.#statusOf(replica)
       if (!status.ready) return status
+      // [reordered-cursor-is-refused]
+      if ((selection.since ?? Number.POSITIVE_INFINITY) < stored.reorderedAt)
+        return { ...status, isReordered: true }
       // A value may have passed from one actor to another after the cut, and only the second state was that new.
       const isTorn = info.isUnique && hasDoubles(found) && !isDeepStrictEqual(found, before) && tries < 3
-      if (wasWhole && !isTorn) return { ...status, ...resultOf(selection, found) }
+      if (wasWhole && !isTorn) return { ...status, ...resultOf(selection, found), at }
       before = found
     }
   }
 
-  async #holders(replica: IndexReplica, keys: readonly string[]): Promise<QueryAnswer> {
+  async #holders(replica: IndexReplica, keys: readonly string[], definition = ''): Promise<QueryAnswer> {
     const [indexer, table] = [replica.indexer!, this.#table!]
     if (!indexer.isServing) return { ...(await this.#statusOf(replica)), ready: false }
     await indexer.catchUp() // [query-catches-up]
-    const { failed } = replica.stored
+    const before = outdatedIn(replica.stored, definition)
     const found = await Promise.all(
       keys.map(async (key) => [key, await table.holders(replica.stored, key, 2)] as const),
     )
-    if (!indexer.isServing || replica.stored.failed !== failed)
-      throw new Error('has just changed its replica') // [index-is-whole]
-    return { ...(await this.#statusOf(replica)), holders: found.filter(([, names]) => names.length > 0) }
+    if (!indexer.isServing) throw new Error('has just changed its replica')
+    const status = await this.#statusOf(replica)
+    const outdated = Math.max(before, outdatedIn(replica.stored, definition)) // [one-function-per-claim]
+    // Also if most actors have failed: their repair takes values, too.
+    if (outdated === 0)
+      return { ...status, ready: true, holders: found.filter(([, names]) => names.length > 0) }
+    const why = status.why || `its version has changed, and ${outdated} actors have yet to get their new rows`
+    return { ...status, ready: false, why }
   }
 
   /** [duplicates-are-shown]. A value that has just changed hands has two rows, too, but only until the next pass. */
-  async #duplicatesIn({ stored, indexer }: IndexReplica): Promise<readonly (readonly string[])[]> {
-    if (!stored.doubled || !indexer!.isServing) return []
+  async #duplicatesIn({ stored, indexer, info }: IndexReplica): Promise<readonly (readonly string[])[]> {
+    if (!info.isUnique || !stored.doubled || !indexer!.isServing) return []
     const table = this.#table!
     const keys = await table.doubled(stored, SHOWN_KEYS)
     const read = () => Promise.all(keys.map((key) => table.holders(stored, key, SHOWN_NAMES)))
@@ -371,13 +487,13 @@ export class IndexService {
 
 function resultOf(
   { from, to }: Selection,
-  found: IndexPage | number,
+  found: StoredPage | number,
 ): Pick<QueryAnswer, 'result' | 'costMs'> {
   const result = encode(found)
-  const isWhole = from === '' && to === BEYOND // That count is stored.
-  const rows = typeof found !== 'number' ? found.rows.length : isWhole ? 0 : found
+  const isAll = from === '' && to === BEYOND // That count is stored.
+  const rows = typeof found !== 'number' ? found.rows.length : isAll ? 0 : found
   return { result, costMs: COST_MS.query + rows * COST_MS.row + result.length * COST_MS.byte }
 }
 
-const hasDoubles = (found: IndexPage | number): boolean =>
+const hasDoubles = (found: StoredPage | number): boolean =>
   typeof found !== 'number' && found.rows.some(({ key }, n) => isDeepStrictEqual(key, found.rows[n + 1]?.key))

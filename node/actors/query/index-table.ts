@@ -1,22 +1,22 @@
 // The index replicas of this peer in one sorted table. Each has a number, and keys that begin with it:
 //
 //     <n> r <key> <name>    a row: its name, key and value
-//     <n> a <name>          all entries of that actor, by which its next change finds the old rows
-//     <n> x <name>          why the actor has none
+//     <n> a <name>          all entries of that actor, by which its next change finds the old rows, and who has made them
+//     <n> x <name>          why the actor has no newer ones
 //     <n> d <key>           the number of rows with that key, if the index is unique and has several
-//     ! <n>                 the replica's definition, cursor and counts
+//     ! <n>                 the replica's title, cursor and counts
 //
 // - [rows-with-cursor] Rows are written together with the cursor after them. So after a crash, the feed brings what is missing.
+// - [unfit-keeps-rows] An actor whose rows cannot be made keeps those that it had, and so its unique values.
 
 import { decode, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { Change, SortedTable } from '../../../checkpoint/store/sorted-table.ts'
-import type { IndexKey, IndexPage, IndexRow } from '../../api/indexes.ts'
+import type { IndexKey, IndexRow } from '../../api/indexes.ts'
 import type { Selection } from '../messages/query-requests.ts'
 import { BEYOND, END, sortable } from '../type/index-keys.ts'
-import type { IndexInfo } from '../type/indexes.ts'
+import { type IndexInfo, isUniqueDefinition } from '../type/indexes.ts'
 import type { Cursor } from './cursor.ts'
-import type { ActorRows } from './present-classes.ts'
 import { countSelected, selectedRows } from './selected-rows.ts'
 
 /** Rows that are deleted in one write. */
@@ -25,24 +25,57 @@ const SWEEP_ROWS = 512
 export interface StoredIndex {
   readonly n: number
   /** Empty once it is dropped. */
-  definition: string
+  title: string
   cursor: Cursor | undefined
   rows: number
-  /** The actors whose entries could not be made. */
-  failed: number
-  /** The keys with several rows. Undefined unless it is unique. */
+  /** The number of actors by the maker of their rows: a definition of the index, {@link FAILED} or {@link UNKNOWN}. */
+  makers: Readonly<Record<string, number>>
+  /** Those that have failed, and have never had rows. */
+  lacking: number
+  /** The keys with several rows. Undefined unless it has been unique. */
   doubled: number | undefined
   /** The last name that was compared with its state. */
-  scrubbed: string
+  verified: string
+  /** When a release has last changed a key, in wall-clock milliseconds. */
+  reorderedAt: number
+}
+
+/** Its state is unfit, or the function throws for it. */
+export const FAILED = '!'
+/** Its owner's class lacks the index, and no other can use its state yet. */
+export const UNKNOWN = '?'
+
+/** `entries`: an encoded list of keys with their values. Left out if the old ones stay [unfit-keeps-rows]. */
+export interface Made {
+  readonly maker: string
+  /** That of the state. */
+  readonly version: number
+  readonly entries?: Uint8Array | undefined
+  /** With {@link FAILED}. */
+  readonly why?: string | undefined
 }
 
 /** What an actor has in each of some indexes; undefined if it does not exist. */
-export type ActorUpdate = readonly [name: string, rows: readonly ActorRows[] | undefined]
+export type ActorUpdate = readonly [name: string, made: readonly Made[] | undefined]
+
+/** `next`: the sortable text of the last row, unless that is the last of the range. */
+export interface StoredPage {
+  readonly rows: readonly IndexRow[]
+  readonly next: string | undefined
+}
+
+export const actorsIn = ({ makers }: StoredIndex): number =>
+  Object.values(makers).reduce((sum, count) => sum + count, 0)
+
+export const failedIn = ({ makers }: StoredIndex): number => makers[FAILED] ?? 0
+
+/** The actors whose rows are from another definition, or are unknown. */
+export const outdatedIn = (index: StoredIndex, definition: string): number =>
+  actorsIn(index) - failedIn(index) - (index.makers[definition] ?? 0)
 
 /** The sortable text of a row that was added, changed or removed, its key, and what that adds to the number of rows. */
 export type ChangedRow = readonly [row: string, key: IndexKey, growth: -1 | 0 | 1]
 
-const UNFIT = encode(null)
 const isSame = (a: Uint8Array | undefined, b: Uint8Array | undefined): boolean =>
   a && b ? Buffer.compare(a, b) === 0 : a === b
 
@@ -70,14 +103,14 @@ export class IndexTable {
     })
   }
 
-  create({ definition, isUnique }: IndexInfo): StoredIndex {
-    const doubled = isUnique ? 0 : undefined
-    return { n: ++this.#last, definition, cursor: undefined, rows: 0, failed: 0, doubled, scrubbed: '' }
+  create({ title }: IndexInfo): StoredIndex {
+    const counts = { rows: 0, makers: {}, lacking: 0, doubled: undefined }
+    return { n: ++this.#last, title, cursor: undefined, ...counts, verified: '', reorderedAt: 0 }
   }
 
   /** `rest` is awaited between two writes. */
   async drop(index: StoredIndex, rest: (rows: number) => unknown): Promise<void> {
-    index.definition = ''
+    index.title = ''
     for (let from = `${index.n} `; ; ) {
       const rows = await this.#use((table) => table.range(from, `${index.n} ${BEYOND}`, SWEEP_ROWS))
       const own: Change = rows.length === 0 ? [`!${index.n}`] : [`!${index.n}`, encode(index)]
@@ -88,44 +121,62 @@ export class IndexTable {
     }
   }
 
-  /** [rows-with-cursor]. Resolves with what has changed in each index. One at a time for an index, with each name once. */
+  /**
+   * [rows-with-cursor]. Resolves with what has changed in each index. One at a time for an index, with each name once.
+   * `isByCode`: the states are those from which the old rows were made.
+   */
   async apply(
     indexes: readonly StoredIndex[],
     updates: readonly ActorUpdate[],
     cursor: Cursor,
+    { now, isByCode }: { readonly now: number; readonly isByCode: boolean },
   ): Promise<readonly (readonly ChangedRow[])[]> {
     const changes: Change[] = []
     const before = await this.#entriesOf(indexes, updates)
     return this.#use(async (table) => {
-      const next = indexes.map((index) => ({ ...index, cursor }))
-      const applied = next.map((index, i) => {
+      const after = indexes.map((index) => ({ ...index, cursor }))
+      const applied = after.map((index, i) => {
         const its: ChangedRow[] = []
-        for (const [u, [name, rows]] of updates.entries())
-          this.#replace(index, name, before[i * updates.length + u], rows?.[i], changes, its)
+        for (const [u, [name, made]] of updates.entries()) {
+          const [old, known] = [before[i * updates.length + u], its.length]
+          const next = made && keeping(old, made[i]!)
+          this.#replace(index, name, old, next, changes, its)
+          const isRemade =
+            old && next && (isByCode || old.version !== next.version || old.maker !== next.maker)
+          if (isRemade && its.slice(known).some(([, , growth]) => growth < 0)) index.reorderedAt = now + 1
+        }
         return its
       })
-      for (const [i, index] of next.entries()) {
+      for (const [i, index] of after.entries()) {
         if (index.doubled !== undefined)
           index.doubled += await countDoubles(table, index, applied[i]!, changes)
         changes.push([`!${index.n}`, encode(index)])
       }
       await table.write(changes)
-      for (const [i, index] of indexes.entries()) Object.assign(index, next[i])
+      for (const [i, index] of indexes.entries()) Object.assign(index, after[i], { verified: index.verified })
       return applied
     })
   }
 
-  /** For each index, the names that {@link apply} would change. */
-  async differences(indexes: readonly StoredIndex[], updates: readonly ActorUpdate[]): Promise<string[][]> {
+  /** Whether {@link apply} would change anything. */
+  async differs(indexes: readonly StoredIndex[], updates: readonly ActorUpdate[]): Promise<boolean> {
     const before = await this.#entriesOf(indexes, updates)
-    return indexes.map((_, i) =>
-      updates.flatMap(([name, rows], u) =>
-        isSame(before[i * updates.length + u], bytesOf(rows?.[i])) ? [] : name,
-      ),
-    )
+    return before.some((old, at) => {
+      const made = updates[at % updates.length]![1]?.[Math.floor(at / updates.length)]
+      return !isAlike(old, made && keeping(old, made))
+    })
   }
 
-  async page({ n }: StoredIndex, selection: Selection): Promise<IndexPage> {
+  /** The encoded entries of these actors, as far as they have any. */
+  async entries(index: StoredIndex, names: readonly string[]): Promise<readonly (Uint8Array | undefined)[]> {
+    const found = await this.#entriesOf(
+      [index],
+      names.map((name) => [name, undefined]),
+    )
+    return found.map((made) => made?.entries)
+  }
+
+  async page({ n }: StoredIndex, selection: Selection): Promise<StoredPage> {
     const { limit } = selection
     const start = `${n} r`
     const found = await this.#use((table) => selectedRows(table, start, selection, limit + 1))
@@ -134,7 +185,7 @@ export class IndexTable {
       return { name, key, value }
     })
     const last = found.length > limit ? found[limit - 1]![0].slice(start.length) : undefined
-    return { rows, next: last && Buffer.from(encode(last)).toString('base64url') }
+    return { rows, next: last }
   }
 
   async count({ n, rows }: StoredIndex, selection: Selection): Promise<number> {
@@ -156,11 +207,18 @@ export class IndexTable {
     )
   }
 
-  /** The names of the actors after that one. */
-  async names({ n }: StoredIndex, after: string, limit: number, reverse = false): Promise<readonly string[]> {
+  /** The actors after that name, with the makers of their rows. Undefined for those that have failed. */
+  async makers(
+    { n }: StoredIndex,
+    after: string,
+    limit: number,
+  ): Promise<readonly (readonly [name: string, maker: string | undefined])[]> {
     const start = `${n} a`
-    const rows = await this.#use((table) => table.range(start + after + END, `${n} b`, limit, reverse))
-    return rows.map(([key]) => key.slice(start.length))
+    const rows = await this.#use((table) => table.range(start + after + END, `${n} b`, limit))
+    return rows.map(([key, bytes]) => {
+      const { maker } = madeOf(bytes)
+      return [key.slice(start.length), maker === FAILED ? undefined : maker]
+    })
   }
 
   async failures(
@@ -182,33 +240,37 @@ export class IndexTable {
 
   async #entriesOf(indexes: readonly StoredIndex[], updates: readonly ActorUpdate[]) {
     const keys = indexes.flatMap(({ n }) => updates.map(([name]) => `${n} a${name}`))
-    return keys.length === 0 ? [] : this.#use((table) => table.get(keys))
+    const found = keys.length === 0 ? [] : await this.#use((table) => table.get(keys))
+    return found.map((bytes) => bytes && madeOf(bytes))
   }
 
   #replace(
     index: StoredIndex,
     name: string,
-    before: Uint8Array | undefined,
-    rows: ActorRows | undefined,
+    before: Made | undefined,
+    after: Made | undefined,
     changes: Change[],
     applied: ChangedRow[],
   ): void {
     const { n } = index
-    const after = bytesOf(rows)
-    if (isSame(before, after)) return
-    changes.push(after ? [`${n} a${name}`, after] : [`${n} a${name}`])
-    if (after === UNFIT || isSame(before, UNFIT)) {
-      changes.push(after === UNFIT ? [`${n} x${name}`, encode(rows)] : [`${n} x${name}`])
-      index.failed += after === UNFIT ? 1 : -1
-    }
-    const [old, added] = [this.#rowsIn(before, name), this.#rowsIn(after, name)]
+    if (isAlike(before, after)) return
+    changes.push(after ? [`${n} a${name}`, bytesOf(after)] : [`${n} a${name}`])
+    if (after?.why !== undefined) changes.push([`${n} x${name}`, encode(after.why)])
+    else if (before?.why !== undefined) changes.push([`${n} x${name}`])
+    tally(index, before, -1)
+    tally(index, after, 1)
+    // Equal keys were not counted while the index was not unique.
+    const turnsUnique =
+      after !== undefined && isUniqueDefinition(after.maker) && !isUniqueDefinition(before?.maker ?? '')
+    if (turnsUnique) index.doubled ??= 0
+    const [old, added] = [this.#rowsIn(before?.entries, name), this.#rowsIn(after?.entries, name)]
     index.rows += added.size - old.size
     for (const [row, entry] of added) {
       const [bytes, was] = [encode([name, ...entry]), old.get(row)]
+      const isOld = was !== undefined && isSame(bytes, encode([name, ...was]))
       old.delete(row)
-      if (was && isSame(bytes, encode([name, ...was]))) continue
-      changes.push([`${n} r${row}`, bytes])
-      applied.push([row, entry[0], was ? 0 : 1])
+      if (!isOld) changes.push([`${n} r${row}`, bytes])
+      if (!isOld || turnsUnique) applied.push([row, entry[0], was ? 0 : 1])
     }
     for (const [row, [key]] of old) {
       changes.push([`${n} r${row}`])
@@ -234,8 +296,35 @@ export class IndexTable {
   }
 }
 
-const bytesOf = (rows: ActorRows | undefined): Uint8Array | undefined =>
-  typeof rows === 'string' ? UNFIT : rows
+type MadeLine = readonly [
+  maker: string,
+  version: number,
+  entries: Uint8Array | undefined,
+  why: string | undefined,
+]
+
+const bytesOf = ({ maker, version, entries, why }: Made): Uint8Array => encode([maker, version, entries, why])
+
+function madeOf(bytes: Uint8Array): Made {
+  const [maker, version, entries, why] = decode(bytes) as MadeLine
+  return { maker, version, entries, why }
+}
+
+const isAlike = (a: Made | undefined, b: Made | undefined): boolean =>
+  a?.maker === b?.maker && a?.version === b?.version && a?.why === b?.why && isSame(a?.entries, b?.entries)
+
+/** [unfit-keeps-rows] */
+const keeping = (old: Made | undefined, made: Made): Made =>
+  old?.entries !== undefined && (made.maker === FAILED || made.maker === UNKNOWN)
+    ? { ...made, version: old.version, entries: old.entries }
+    : made
+
+function tally(index: StoredIndex, made: Made | undefined, by: 1 | -1): void {
+  if (made === undefined) return
+  const { [made.maker]: count = 0, ...others } = index.makers
+  index.makers = count + by === 0 ? others : { ...others, [made.maker]: count + by }
+  if (made.maker === FAILED && made.entries === undefined) index.lacking += by
+}
 
 const rowsWith = (n: number, key: string) => [`${n} r${key}${END}`, `${n} r${key}\x01`] as const
 
@@ -252,8 +341,8 @@ async function countDoubles(
     const before = known[at] ? (decode(known[at]) as number) : await table.count(...rowsWith(n, key))
     const after = its.reduce((sum, [, , growth]) => sum + growth, before)
     if (after > 1) changes.push([`${n} d${key}`, encode(after)])
-    else if (before > 1) changes.push([`${n} d${key}`])
-    return Number(after > 1) - Number(before > 1)
+    else if (known[at]) changes.push([`${n} d${key}`])
+    return Number(after > 1) - Number(known[at] !== undefined)
   })
   return (await Promise.all(counted)).reduce((sum, more) => sum + more, 0)
 }

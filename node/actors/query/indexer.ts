@@ -1,43 +1,48 @@
 // Keeps some index replicas of one type current, from one change feed. New ones have an indexer of their own, so that the
 // others serve meanwhile. When it has caught up, the one that serves adopts them.
 //
-// - [rows-follow-code] After each start, the rows are compared with what this release makes of the states: a helper or a
-//   migration may have changed. If a sample differs, the index is built anew before it serves. The rest is scrubbed slowly.
-//   If owners have made some rows, or could not, the scrub is repeated whenever a host of the type has come or gone.
+// The owner of an actor makes its rows, because its class fits the state. A replica runs its own function only if the owner has
+// another definition of the index, or none.
 
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { SharedRun } from '../../../checkpoint/store/shared-run.ts'
-import { capabilityAt } from '../../../mesh/capabilities.ts'
 import { type ActorKey, actorKey, nameOfActor } from '../../../mesh/ids.ts'
 import { CursorExpiredError } from '../../api/errors.ts'
-import { Backoff, Signal, sleep } from '../../ports/timing.ts'
-import { NAMES_PER_BATCH, type RowsWanted } from '../messages/query-requests.ts'
+import { Backoff, Signal, sleep, within } from '../../ports/timing.ts'
+import { NAMES_PER_BATCH, QUERY, type Wanted } from '../messages/query-requests.ts'
 import type { IndexInfo } from '../type/indexes.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { ChangeFeed } from './change-feed.ts'
-import { decodeState, type Latest } from './feed-service.ts'
-import { isLive } from './index-hosts.ts'
-import type { ActorUpdate, IndexTable, StoredIndex } from './index-table.ts'
+import { type Content, decodeState, type Latest } from './feed-service.ts'
+import { isLive, rankedHosts } from './index-hosts.ts'
+import {
+  type ActorUpdate,
+  actorsIn,
+  FAILED,
+  failedIn,
+  type IndexTable,
+  type Made,
+  UNKNOWN,
+} from './index-table.ts'
 import { ANSWER_MS, type QueryParts, RETRY_MS } from './parts.ts'
-import type { PresentClasses } from './present-classes.ts'
 import type { RangeWaiters } from './range-waiters.ts'
+import { rowsOf } from './rows.ts'
+import { makersOf, type Verified, Verifier } from './verifier.ts'
 
 /** The least time between two passes that no query asks for, with and without watches. Longer batches cost less. */
 const WATCHED_PACE_MS = 50
 const PACE_MS = 500
 /** How often a cursor is written without rows. */
 const SAVE_MS = 10_000
-/** Some percent of a processor, and 400,000 actors in an hour. */
-const SCRUB_NAMES = 32
-const SCRUB_PAUSE_MS = 250
+/** A replica with so few actors verifies them before it serves, for at most that long. So a small app never sees old rows. */
+const [FEW_ACTORS, FIRST_LOOK_MS] = [1000, 2000]
 /** Passes that a new indexer makes at most to get close to the end, where it holds up the one that adopts it. */
 const APPROACHES = 5
 /** Failures without progress for this long are no failover. */
 const STUCK_MS = 60_000
 
-export interface IndexReplica {
+export interface IndexReplica extends Verified {
   readonly info: IndexInfo
-  readonly stored: StoredIndex
   readonly waiters: RangeWaiters
   indexer?: Indexer
   /** The log has been told of this many duplicates. */
@@ -46,7 +51,6 @@ export interface IndexReplica {
 
 export interface IndexerInit extends QueryParts {
   readonly table: IndexTable
-  readonly classes: PresentClasses
   readonly type: TypeInfo
   /** The indexer of the type that serves, if there is one. */
   readonly serving: () => Indexer | undefined
@@ -67,15 +71,16 @@ export class Indexer {
   readonly #catchUps = new SharedRun(() => this.#inTurn(() => this.#pass()))
   readonly #hurry: Signal
   #replicas: readonly IndexReplica[] = []
-  /** The actors whose rows were not those of their states at the start. The next pass clears those that have just changed. */
-  readonly #suspects = new Map<IndexReplica, Set<string>>()
+  readonly #verifier: Verifier
+  /** Undefined while there is nothing to verify. */
+  #verifying: Promise<void> | undefined
+  /** Why its last step has failed; empty if it has not. */
+  #unverified = ''
+  /** While rows are made again: the names that the feed has brought meanwhile. */
+  #overtaken: Set<string> | undefined
   #turn: Promise<unknown> = Promise.resolve()
   #mustFlush = false
   #savedAt: number
-  /** Counts the scrubs. Each ends the one before it. */
-  #scrubs = 0
-  /** Whether an owner's code has decided some rows, or might make those that are missing. */
-  #dependsOnOwners = false
   #stopped = false
 
   /** The replicas have the same cursor. */
@@ -84,6 +89,12 @@ export class Indexer {
     this.#savedAt = init.clock.now()
     this.#feed = new ChangeFeed(init, init.type.name, replicas[0]!.stored.cursor)
     this.#hurry = new Signal(init.clock)
+    this.#verifier = new Verifier({
+      ...init,
+      replicas: () => this.#replicas,
+      remake: (names) => this.#remake(names),
+    })
+    if (this.#feed.cursor === undefined) for (const replica of replicas) replica.verifiedBy = makersOf(init)
     this.#take(replicas)
     void this.#run()
   }
@@ -95,6 +106,16 @@ export class Indexer {
 
   get isStuck(): boolean {
     return this.problem !== '' && this.#init.clock.now() - this.#savedAt > STUCK_MS
+  }
+
+  /** Whether rows are being compared with their states, and that waits for no peer. */
+  get isVerifying(): boolean {
+    return this.#verifying !== undefined && this.#unverified === ''
+  }
+
+  /** The owners of the type may have changed, or its migration may have ended. */
+  registryChanged(): void {
+    if (this.isServing) void this.#verify()
   }
 
   /** Resolves when the rows have every call that was answered before. Rejects if that cannot be known at present. */
@@ -118,46 +139,31 @@ export class Indexer {
   }
 
   async #run(): Promise<void> {
-    let hosts = this.#hosts()
-    let isVerified = this.#feed.cursor === undefined
-    if (!isVerified)
-      await this.#retry(async () => {
-        isVerified = await this.#compareSample()
-      })
     for (let n = 0, left = Number.POSITIVE_INFINITY; n < APPROACHES && left > NAMES_PER_BATCH; n++)
       left = (await this.#retry(() => this.#catchUps.request())) ?? 0
-    const stale = this.#replicas.filter((replica) => this.#suspects.get(replica)?.size)
-    this.#suspects.clear()
-    this.#giveUp(stale, 'this release makes other rows of the same states')
-    await this.#retry(() => this.#serve(isVerified))
+    if (!this.#stopped && actorsIn(this.#replicas[0]!.stored) <= FEW_ACTORS)
+      await within(this.#init.clock, this.#firstLook(), FIRST_LOOK_MS, undefined)
+    await this.#retry(() => this.#serve())
     while (!this.#stopped) {
+      void this.#verify()
       const isWatched = this.#replicas.some(({ waiters }) => !waiters.isEmpty)
       await this.#hurry.wait(isWatched ? WATCHED_PACE_MS : PACE_MS)
       this.isIdle = true
       if (!this.#stopped) await this.#feed.changed()
       this.isIdle = false
       await this.#retry(() => this.#catchUps.request())
-      const before = hosts
-      hosts = this.#hosts()
-      if (this.#dependsOnOwners && hosts !== before) void this.#scrub() // [rows-follow-code]
     }
   }
 
-  /** The live boots that have a class of the type. */
-  #hosts(): string {
-    const {
-      mesh: { registry },
-      type,
-    } = this.#init
-    const peers = [...(registry?.peers.values() ?? [])]
-    return peers
-      .flatMap((peer) =>
-        peer.canHost && capabilityAt(peer, type.name) && isLive(registry!, peer) ? peer.boot : [],
-      )
-      .join()
+  /** If this peer's migration is about to end, that comes first. */
+  async #firstLook(): Promise<void> {
+    const { requests } = this.#init
+    while (!this.#stopped && !this.isServing && this.#verifier.awaitsMigration)
+      await requests.changed.wait(FIRST_LOOK_MS)
+    await this.#verify()
   }
 
-  async #serve(isVerified: boolean): Promise<void> {
+  async #serve(): Promise<void> {
     const serving = this.#init.serving() ?? this
     if (serving === this) this.isServing = true
     else
@@ -167,10 +173,25 @@ export class Indexer {
         if (serving.#stopped) throw new Error('is building its other indexes anew')
         serving.#take(this.#replicas)
         void this.stop()
+        serving.registryChanged()
       })
-    serving.#dependsOnOwners ||= this.#dependsOnOwners
-    // The one that adopts may have seen a change of hosts before it had these rows.
-    if (!isVerified || (serving !== this && this.#dependsOnOwners)) void serving.#scrub()
+  }
+
+  /** Resolves when there is nothing more to verify. */
+  #verify(): Promise<void> | undefined {
+    if (this.#verifying === undefined && !this.#stopped && this.#verifier.next() !== undefined)
+      this.#verifying = this.#verifyAll()
+    return this.#verifying
+  }
+
+  async #verifyAll(): Promise<void> {
+    const pause = new Backoff(...RETRY_MS)
+    for (let step = this.#verifier.next(); step && !this.#stopped; step = this.#verifier.next()) {
+      this.#unverified = await step().then(() => '', reasonOf)
+      if (this.#unverified === '') pause.reset()
+      else await sleep(this.#init.clock, pause.next())
+    }
+    this.#verifying = undefined
   }
 
   #take(replicas: readonly IndexReplica[]): void {
@@ -218,11 +239,9 @@ export class Indexer {
     if (this.#stopped) throw new Error('does not keep that index any more')
   }
 
-  get #wanted(): RowsWanted {
-    return {
-      version: this.#init.type.version,
-      definitions: this.#replicas.map(({ info }) => info.definition),
-    }
+  get #wanted(): Wanted {
+    const indexes = this.#replicas.map(({ info }) => [info.name, info.definition] as const)
+    return { kind: 'rows', version: this.#init.type.version, indexes }
   }
 
   /** Resolves with the number of changes. */
@@ -232,9 +251,10 @@ export class Indexer {
     let changes = 0
     this.#mustFlush = false
     try {
-      for await (const { items, cursor } of this.#feed.pass({ rows: this.#wanted, flush })) {
+      for await (const { items, cursor } of this.#feed.pass({ want: this.#wanted, flush })) {
         if (isFilling) await mesh.background.spend('backfill', items.length)
-        await this.#apply(await this.#updatesOf(items), cursor)
+        await this.#apply(await this.#updatesOf(this.#replicas, items), cursor)
+        for (const { actor } of items) this.#overtaken?.add(nameOfActor(actor))
         changes += items.length
       }
     } catch (error) {
@@ -247,87 +267,125 @@ export class Indexer {
     return changes
   }
 
-  async #updatesOf(items: readonly { actor: ActorKey; latest: Latest }[]): Promise<readonly ActorUpdate[]> {
-    const { classes, type } = this.#init
-    const indexes = this.#replicas.map(({ info }) => info)
-    const updates: ActorUpdate[] = []
+  async #updatesOf(
+    replicas: readonly IndexReplica[],
+    items: readonly { actor: ActorKey; latest: Latest }[],
+  ): Promise<readonly ActorUpdate[]> {
+    const updates: (readonly [string, Made[] | undefined])[] = []
     for (const {
       actor,
-      latest: [, , state, rows],
-    } of items) {
-      const own =
-        state && (await classes.rowsOf(type, indexes, actor, () => decodeState(this.#init, actor, state)))
-      if (rows || own?.some((its) => typeof its === 'string')) this.#dependsOnOwners = true
-      updates.push([nameOfActor(actor), own ?? rows])
+      latest: [, , content],
+    } of items)
+      updates.push([nameOfActor(actor), content && (await this.#madeOf(replicas, actor, content))])
+    for (const [i, replica] of replicas.entries()) {
+      const failed = updates.filter(([, made]) => made?.[i]?.maker === FAILED)
+      const kept = await this.#keptElsewhere(
+        replica,
+        failed.map(([name]) => name),
+      )
+      for (const [name, made] of failed) made![i] = { ...made![i]!, entries: kept.get(name) }
     }
     return updates
   }
 
-  async #apply(updates: readonly ActorUpdate[], cursor = this.#feed.cursor!): Promise<void> {
+  async #madeOf(replicas: readonly IndexReplica[], actor: ActorKey, content: Content): Promise<Made[]> {
+    const { shapes, type } = this.#init
+    const { version, unfit, state } = content
+    const why =
+      unfit ?? (state?.[0].length === 0 ? 'its state is too large to be sent to another host' : undefined)
+    const stored = state && !why ? decodeState(this.#init, actor, content) : undefined
+    const own = stored && (await shapes.canUse(type, actor, stored)) ? stored.state : undefined
+    return replicas.map(({ info }, n) => {
+      const given = content.rows?.[n]
+      const [maker, entries] = (own && given?.[0] !== info.definition ? rowsOf(info, actor, own) : given) ?? [
+        UNKNOWN,
+        why,
+      ]
+      return typeof entries === 'string'
+        ? { maker: FAILED, version, why: entries }
+        : { maker, version, entries }
+    })
+  }
+
+  /** [unfit-keeps-rows]. A replica that is new has never seen the rows of such an actor, but another one may have. */
+  async #keptElsewhere(
+    { info, stored }: IndexReplica,
+    failed: readonly string[],
+  ): Promise<ReadonlyMap<string, Uint8Array>> {
+    const { table, mesh, requests, type } = this.#init
+    const found = new Map<string, Uint8Array>()
+    const own = await table.entries(stored, failed)
+    const names = failed.filter((_, n) => own[n] === undefined)
+    if (names.length === 0) return found
+    const others = rankedHosts(mesh.registry!, type.name, info.name).filter(
+      (host) => host.peer !== mesh.self && isLive(mesh.registry!, host),
+    )
+    const asked = { type: type.name, index: info.name, kept: names }
+    const answers = await Promise.all(
+      others.map(({ boot }) => requests.ask(boot, QUERY, asked, ANSWER_MS).catch(() => undefined)),
+    )
+    for (const answer of answers)
+      for (const [n, entries] of answer?.kept?.entries() ?? []) if (entries) found.set(names[n]!, entries)
+    return found
+  }
+
+  async #apply(
+    updates: readonly ActorUpdate[],
+    cursor = this.#feed.cursor!,
+    isByCode = false,
+  ): Promise<void> {
     const { table, clock, logger } = this.#init
     const stored = this.#replicas.map((replica) => replica.stored)
-    const failed = stored.map((index) => index.failed)
+    const failed = stored.map(failedIn)
     this.#check()
-    const applied = await table.apply(stored, updates, cursor)
+    const applied = await table.apply(stored, updates, cursor, { now: Math.floor(clock.wall()), isByCode })
     this.#savedAt = clock.now()
     if (this.#replicas.some((each) => each.stored.doubled || each.reported)) this.#init.doubled()
-    for (const suspects of this.#suspects.values()) for (const [name] of updates) suspects.delete(name)
     for (const [i, { waiters, info }] of this.#replicas.entries()) {
       waiters.changed(applied[i]!)
-      if (failed[i]! > 0 || stored[i]!.failed === 0) continue
-      waiters.wakeAll()
-      const why = updates.map(([, rows]) => rows?.[i]).find((rows) => typeof rows === 'string')
-      logger.warn(
-        {},
-        `${info.title} cannot answer on this peer until that actor or its class changes: ${why}`,
-      )
+      if (updates.some(([, made]) => made?.[i]?.maker === UNKNOWN)) waiters.wakeAll()
+      const [name, made] = updates.find(([, made]) => made?.[i]?.maker === FAILED) ?? []
+      if (failed[i] === 0 && made !== undefined)
+        logger.warn(
+          {},
+          `${info.title} keeps the last rows of ${JSON.stringify(name)} until that actor or its class changes: ${made[i]!.why}`,
+        )
     }
   }
 
-  /** The present rows of these actors. */
-  async #look(names: readonly string[]): Promise<readonly ActorUpdate[]> {
-    const actors = names.map((name) => actorKey(this.#init.type.name, name))
+  /**
+   * Makes the rows of these actors again. Queries do not wait for that, so the feed may bring a newer state meanwhile. If rows
+   * differ, it is asked for all changes so far: what differs without one is due to the code.
+   */
+  async #remake(names: readonly string[]): Promise<void> {
+    const { table, type } = this.#init
+    const [replicas, want, overtaken] = [this.#replicas, this.#wanted, new Set<string>()]
+    const actors = names.map((name) => actorKey(type.name, name))
     const updates: ActorUpdate[] = []
-    for await (const found of this.#feed.latest(actors, { rows: this.#wanted, isBackground: false })) {
-      const items = found.map((latest, n) => ({ actor: actors[updates.length + n]!, latest: latest! }))
-      updates.push(...(await this.#updatesOf(items)))
-    }
-    return updates
-  }
-
-  /** [rows-follow-code]. Resolves with whether the sample had all actors. */
-  async #compareSample(): Promise<boolean> {
-    const { table, mesh } = this.#init
-    const stored = this.#replicas.map((replica) => replica.stored)
-    await mesh.catchUp(ANSWER_MS)
-    const first = await table.names(stored[0]!, '', NAMES_PER_BATCH)
-    const last = await table.names(stored[0]!, first.at(-1) ?? '', NAMES_PER_BATCH, true)
-    const failures = await Promise.all(stored.map((index) => table.failures(index, NAMES_PER_BATCH)))
-    for (const replica of this.#replicas) this.#suspects.set(replica, new Set())
-    for (const names of [first, last, ...failures.map((some) => some.map(([name]) => name))])
-      for (const [i, different] of (await table.differences(stored, await this.#look(names))).entries())
-        for (const name of different) this.#suspects.get(this.#replicas[i]!)!.add(name)
-    return last.length < NAMES_PER_BATCH
-  }
-
-  /** [rows-follow-code]. Goes once through all actors, from where the last scrub has left off. */
-  async #scrub(): Promise<void> {
-    const { table, mesh, clock } = this.#init
-    if (this.#stopped) return
-    const { stored } = this.#replicas[0]!
-    const start = stored.scrubbed
-    const own = ++this.#scrubs
-    const isOn = (): boolean => !this.#stopped && own === this.#scrubs
-    for (let turns = 0; isOn() && (turns === 0 || (turns === 1 && stored.scrubbed < start)); ) {
-      await sleep(clock, SCRUB_PAUSE_MS)
-      await mesh.background.spend('backfill', SCRUB_NAMES)
+    this.#overtaken = overtaken
+    try {
+      for await (const found of this.#feed.latest(actors, { want, isBackground: this.isServing })) {
+        const items = found.map((latest, n) => ({ actor: actors[updates.length + n]!, latest: latest! }))
+        updates.push(...(await this.#updatesOf(replicas, items)))
+      }
+      if (
+        !(await table.differs(
+          replicas.map(({ stored }) => stored),
+          updates,
+        ))
+      )
+        return
       await this.#inTurn(async () => {
-        const names = await table.names(stored, stored.scrubbed, SCRUB_NAMES)
-        await this.#apply(await this.#look(names))
-        if (!isOn()) return
-        stored.scrubbed = names.at(-1) ?? ''
-        if (names.length === 0) turns++
-      }).catch(() => {}) // The same names are tried again.
+        await this.#pass()
+        if (replicas !== this.#replicas) throw new Error('has got another index meanwhile')
+        await this.#apply(
+          updates.filter(([name]) => !overtaken.has(name)),
+          undefined,
+          true,
+        )
+      })
+    } finally {
+      this.#overtaken = undefined
     }
   }
 }

@@ -1,6 +1,8 @@
 // What the feeds and indexes of one peer share.
 
 import type { LogStore } from '../../../checkpoint/store/port.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import type { Elsewhere } from '../activation/elsewhere.ts'
 import type { CallServices } from '../call/call-services.ts'
 import type { Hosting, PeerParts } from '../host/hosting.ts'
 import type { BootRequests } from './boot-requests.ts'
@@ -11,6 +13,9 @@ export interface QueryParts extends PeerParts, Pick<CallServices, 'closed' | 'ch
   readonly hosting: () => Hosting
   readonly requests: BootRequests
   readonly readers: Readers
+  readonly elsewhere: Elsewhere
+  /** The actors of the type with the lowest names. */
+  readonly firstActors: (type: string, limit: number) => Promise<readonly ActorKey[]>
 }
 
 /** Pauses between attempts: a registry lags by milliseconds, and a failover takes about a second. */

@@ -1,4 +1,4 @@
-// Indexes and change feeds on one peer (ADR 0061).
+// Indexes, change feeds and migrations on one peer (ADRs 0061 and 0070).
 
 import { EncryptedTable } from '../../../checkpoint/records/encrypted-table.ts'
 import type { SortedTable } from '../../../checkpoint/store/sorted-table.ts'
@@ -7,6 +7,8 @@ import type { ActorClass } from '../../api/actor.ts'
 import type { Change, ChangesOptions } from '../../api/indexes.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Way } from '../../driver/mesh-handle.ts'
+import { pollUntil, within } from '../../ports/timing.ts'
+import { Elsewhere } from '../activation/elsewhere.ts'
 import type { Indexing } from '../activation/services.ts'
 import { queriedIndex, queriedType } from '../call/index-ref.ts'
 import type { TypeInfo } from '../type/type-info.ts'
@@ -15,34 +17,44 @@ import { type ChangeReader, changesOf, readerOf } from './changes.ts'
 import { cursorOf } from './cursor.ts'
 import { FeedService } from './feed-service.ts'
 import { IndexClient } from './index-client.ts'
+import { isLive } from './index-hosts.ts'
 import { IndexService } from './index-service.ts'
+import { Migrator } from './migrator.ts'
 import type { QueryParts } from './parts.ts'
-import { PresentClasses } from './present-classes.ts'
 import { Readers } from './readers.ts'
+import { Trials } from './trials.ts'
 import { UniqueValues } from './unique-values.ts'
 
 /** Encrypting a partition again costs as much as indexing this many actors. */
 const PARTITION_COST = 5
+/** Enough for some thousand states. */
+const FINISH_MS = 1500
 
 export class Queries {
   readonly replicas: IndexService
   readonly indexing: Indexing
+  readonly migrator: Migrator
+  readonly trials: Trials
   readonly #parts: QueryParts
-  readonly #classes: PresentClasses
   #watches = 0
 
-  constructor(init: Omit<QueryParts, 'requests' | 'readers'>, table: SortedTable) {
-    const parts = { ...init, readers: new Readers(), requests: new BootRequests(init.mesh, init.clock) }
+  constructor(init: Omit<QueryParts, 'requests' | 'readers' | 'elsewhere'>, table: SortedTable) {
+    const parts = {
+      ...init,
+      elsewhere: new Elsewhere(init),
+      readers: new Readers(),
+      requests: new BootRequests(init.mesh, init.clock),
+    }
     this.#parts = parts
-    this.#classes = new PresentClasses(parts)
     const rest = (partitions: number) => init.mesh.background.spend('backfill', partitions * PARTITION_COST)
     const rows = init.cipher ? new EncryptedTable(table, init.cipher, rest) : table
-    this.replicas = new IndexService(parts, this.#classes, rows)
-    new FeedService(parts, this.#classes)
+    this.replicas = new IndexService(parts, rows)
+    new FeedService(parts)
+    this.migrator = new Migrator(parts)
+    this.trials = new Trials(parts, this.replicas)
     const unique = new UniqueValues(parts, (type, index) => this.index(type, index))
     this.indexing = {
       claim: (...claim) => outside(() => unique.claim(...claim)),
-      stateOf: (...stored) => this.#classes.stateOf(...stored),
     }
   }
 
@@ -55,13 +67,13 @@ export class Queries {
   /** Throws BadInputError. */
   changes(given: string | ActorClass, options: ChangesOptions = {}): AsyncIterable<Change> {
     const followed = { ...queriedType(this.#parts.types, given), isUntyped: typeof given === 'string' }
-    return changesOf(this.#parts, this.#classes, followed, options)
+    return changesOf(this.#parts, followed, options)
   }
 
   /** For a declared consumer. */
   reader(info: TypeInfo, after: string | undefined): ChangeReader {
     const start = after === undefined ? undefined : cursorOf(after)
-    return readerOf(this.#parts, this.#classes, { type: info.name, info, isUntyped: false }, start)
+    return readerOf(this.#parts, { type: info.name, info, isUntyped: false }, start)
   }
 
   /** Whether a watch or a feed may lack a change, although no message is on its way. */
@@ -69,9 +81,29 @@ export class Queries {
     return this.#parts.readers.behind > 0 || this.replicas.isBehind
   }
 
+  /** Whether states are being converted, or rows built or verified, and that waits for no peer. */
+  get isUpgrading(): boolean {
+    return this.migrator.isBusy || this.replicas.isBusy
+  }
+
+  /**
+   * Before a planned stop. The next release may be unable to make the rows of a state. And on the only host, it may raise a
+   * version before the last one has given its fields to all states.
+   */
+  async finish(): Promise<void> {
+    const { mesh, clock, closed } = this.#parts
+    const hosts = [...(mesh.registry?.peers.values() ?? [])].filter(
+      (peer) => peer.canHost && isLive(mesh.registry!, peer),
+    )
+    if (hosts.length !== 1) return
+    await pollUntil(clock, () => !this.migrator.isBusy, FINISH_MS, closed)
+    await within(clock, this.replicas.catchUp(), FINISH_MS, undefined)
+  }
+
   registryChanged(): void {
     this.#parts.requests.registryChanged()
     this.replicas.registryChanged()
+    this.migrator.registryChanged()
   }
 
   wayChanged(peer: PeerId, way: Way): void {
@@ -80,6 +112,7 @@ export class Queries {
 
   stop(): void {
     this.replicas.stop()
+    this.migrator.stop()
     this.#parts.requests.stop()
   }
 }

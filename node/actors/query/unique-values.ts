@@ -10,13 +10,16 @@
 
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { SharedRun } from '../../../checkpoint/store/shared-run.ts'
-import { type ActorKey, type BootId, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
+import type { Able } from '../../../mesh/capabilities.ts'
+import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
+import { ownersOf, shardsOfType } from '../../../mesh/registry/migrations.ts'
 import { IndexNotReadyError, MeshUnavailableError, TakenError } from '../../api/errors.ts'
 import { Backoff, sleep, within } from '../../ports/timing.ts'
 import type { AddedKeys, Claimant, EndClaim } from '../activation/services.ts'
 import { INTENTS, type IntentsRequest, MOST_ROWS, type NamesByKey } from '../messages/query-requests.ts'
-import type { IndexInfo } from '../type/indexes.ts'
+import { type IndexInfo, rankOf } from '../type/indexes.ts'
 import { BUILDING_MS, type IndexClient } from './index-client.ts'
+import { definitionAt } from './index-hosts.ts'
 import { ANSWER_MS, type QueryParts, RETRY_MS } from './parts.ts'
 
 /** How soon a claim that waits for an answer notices that nobody wants it any more. */
@@ -79,7 +82,7 @@ export class UniqueValues {
           return (log) => (log ? log.onceDurable(log.sequence, end, end) : end()) // [intent-outlasts-write]
         if (obstacle === undefined) pause.reset()
         if (obstacle === undefined || obstacle.kind === 'higher rival') continue
-        withdraw?.() // [lowest-name-goes-first]. One that waits for an index must not hold up its repair, either.
+        withdraw?.() // [lowest-name-goes-first]
         withdraw = undefined
         if (obstacle.kind !== 'not ready' || hasWarned || clock.now() - since < BUILDING_MS) continue
         const text = `${actor} cannot take a unique value yet, because ${obstacle.why}`
@@ -132,7 +135,7 @@ export class UniqueValues {
   }
 
   /** Undefined if the keys were free in a round that began after this call. Rejects with TakenError. */
-  async #look(actor: ActorKey, { index, keys, isRepair }: AddedKeys): Promise<Obstacle | undefined> {
+  async #look(actor: ActorKey, { index, keys }: AddedKeys): Promise<Obstacle | undefined> {
     const name = nameOfActor(actor)
     const rounds = this.#roundsOf(typeOfActor(actor), index)
     for (const key of keys) rounds.keys.add(key)
@@ -146,8 +149,7 @@ export class UniqueValues {
         `another ${typeOfActor(actor)} has that value in ${index.title}, so ${actor} was not changed. Choose another value`,
         index.name,
       )
-    // An index that lacks some actors becomes ready only by their repair.
-    if (round.holders === undefined || (round.why !== '' && !isRepair))
+    if (round.holders === undefined)
       return { kind: 'not ready', why: `${index.title} is not ready: ${round.why}` }
     const rivals = others(round.rivals)
     if (rivals.length === 0) return undefined
@@ -167,24 +169,29 @@ export class UniqueValues {
   }
 
   /** [intents-before-rows] */
-  async #round(type: string, { name, title }: IndexInfo, all: string[]): Promise<Round> {
+  async #round(type: string, { name, title, definition }: IndexInfo, all: string[]): Promise<Round> {
     const { mesh, requests } = this.#parts
     await mesh.catchUp(ANSWER_MS)
-    const owners = new Set<BootId>()
-    for (const { key, owner } of mesh.registry!.shards.values())
-      if (owner !== null && typeOfActor(key) === type) owners.add(owner)
+    const owners = new Set(shardsOfType(mesh.registry!, type).flatMap(({ owner }) => owner ?? []))
     const [rivals, holders] = [new Map<string, readonly string[]>(), new Map<string, readonly string[]>()]
-    let why = ''
+    // [one-function-per-claim]. Such an owner would not see that its key is the same as this one.
+    const isEarlier = (host: Able): boolean =>
+      rankOf(definitionAt(host, type, name) ?? definition) < rankOf(definition)
+    if (ownersOf(mesh.registry!, type).some(isEarlier))
+      return {
+        rivals,
+        holders: undefined,
+        why: 'a host with an earlier version of it still has actors of the type',
+      }
     while (all.length > 0) {
       const keys = all.splice(0, MOST_ROWS)
       const asked = [...owners].map((boot) => requests.ask(boot, INTENTS, { boot, title, keys }, ANSWER_MS))
       for (const [key, names] of (await Promise.all(asked)).flat())
         rivals.set(key, names.concat(rivals.get(key) ?? []))
-      const answer = await this.#clientOf(type, name).holdersOf(keys)
-      why ||= answer.why
-      if (answer.holders === undefined) return { rivals, holders: undefined, why }
+      const answer = await this.#clientOf(type, name).holdersOf(keys, definition)
+      if (answer.holders === undefined) return { rivals, holders: undefined, why: answer.why }
       for (const [key, names] of answer.holders) holders.set(key, names)
     }
-    return { rivals, holders, why }
+    return { rivals, holders, why: '' }
   }
 }

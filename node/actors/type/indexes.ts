@@ -1,6 +1,5 @@
 // The indexes that a class declares, and the entries that they make of a state.
 
-import { hash } from 'node:crypto'
 import { inspect, types } from 'node:util'
 import { checkUser } from '../../../checkpoint/records/codec.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
@@ -19,7 +18,7 @@ export interface IndexInfo extends Pick<Index, 'of' | 'isUnique'> {
   readonly name: string
   /** As messages name it: `Ticket.indexes.mine`. */
   readonly title: string
-  /** A hash of all that is known to decide its rows. */
+  /** What the class declares of it, as in `2` or `2 unique`. Its function may change without that. */
   readonly definition: string
 }
 
@@ -33,10 +32,20 @@ export function indexesOf(type: string, { indexes = {} }: ActorClass): readonly 
       )
     const { of, isUnique, options } = declared
     checkNames(options, { version: true }, title)
-    const text = JSON.stringify([title, isUnique, options.version ?? 0, String(of).replace(/\n\s+/g, '\n')])
-    return { name, title, of, isUnique, definition: hash('sha256', text, 'base64url').slice(0, 12) }
+    const { version = 0 } = options
+    if (!Number.isSafeInteger(version) || version < 0)
+      throw new BadInputError(
+        `the version of ${title} is ${version}, but must be a whole number of at least 0`,
+      )
+    return { name, title, of, isUnique, definition: isUnique ? `${version} unique` : `${version}` }
   })
 }
+
+export const isUniqueDefinition = (definition: string): boolean => definition.endsWith('unique')
+
+/** Higher for the later of two definitions. An index can become unique without another version. */
+export const rankOf = (definition: string): number =>
+  2 * Number.parseInt(definition, 10) + Number(isUniqueDefinition(definition))
 
 /** By their sortable keys. Of two entries with one key, the last counts. */
 export type Entries = ReadonlyMap<string, readonly [key: IndexKey, value: unknown]>

@@ -132,6 +132,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
 
 /** What other peers learn of the class. */
 export const capabilityOf = ({
+  type,
   version,
   allMethods,
   creates,
@@ -141,6 +142,7 @@ export const capabilityOf = ({
   history,
 }: TypeInfo): Capability => ({
   version,
+  ...(type.downgrade && { canDowngrade: true }),
   methods: [...allMethods],
   creates: [...creates],
   ...(indexes.length > 0 && {

@@ -181,6 +181,7 @@ export const commands: Variants<Command, 'kind'> = {
         record(
           name,
           object<Capability>({
+            canDowngrade: optional(oneOf(true)),
             version: count,
             methods: types,
             creates: types,

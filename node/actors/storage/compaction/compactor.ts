@@ -432,10 +432,9 @@ export class Compactor {
 export async function* pagesOfNames(
   reader: JournalReader,
   extent: Extent,
-  prefix = '',
 ): AsyncGenerator<readonly ActorKey[]> {
   for (let after = ''; ; ) {
-    const page = await reader.names(extent, { prefix, after, limit: NAMES_AT_A_TIME })
+    const page = await reader.names(extent, { prefix: '', after, limit: NAMES_AT_A_TIME })
     const names = page.map(([name]) => name)
     yield names
     if (names.length < NAMES_AT_A_TIME) return

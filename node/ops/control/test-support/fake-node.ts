@@ -272,6 +272,9 @@ export class FakeNode implements MeshNode {
   ): Promise<void> {
     this.asked.push(`create ${String(type)}/${name} ${JSON.stringify(init)}`)
   }
+  migrate(): never {
+    throw new Error('the fake has no migrations')
+  }
   async deleteType(type: string): Promise<void> {
     this.asked.push(`delete all ${type}`)
   }

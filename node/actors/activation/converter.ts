@@ -1,0 +1,162 @@
+// Stores the state of one actor in the shape of its class (ADR 0070).
+//
+// Say that a release adds `token: randomUUID()`. The pass, an index, the feed and a call may all meet the old state at the
+// same moment. If each converted it for itself, the actor would have four tokens. So they all come here, the first one writes
+// a record, and the others find nothing left to do.
+//
+// - [converted-once] Nobody sees a converted state before it is in the log. A conversion that another change has overtaken
+//   is discarded.
+// - [unfit-state-stays] A state that cannot be converted stays as it is, and gets a notice. Only its own actor waits.
+// - [sleeps-downgraded] While a type is being downgraded, its actors still run in the newer version. Each is converted
+//   back whenever it leaves memory, so a state that the pass has seen asleep stays in the older one.
+
+import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
+import { encode } from '../../../checkpoint/records/codec.ts'
+import { isEnding } from '../../../checkpoint/records/records.ts'
+import { reasonOf } from '../../../checkpoint/store/errors.ts'
+import { versionAt } from '../../../mesh/capabilities.ts'
+import { downgradeTarget } from '../../../mesh/registry/migrations.ts'
+import { besideCalls } from '../call/scope.ts'
+import { completed, inCurrentVersion, inOlderVersion, type Stored, UnfitState } from '../execute/migration.ts'
+import { additions, type Fields } from '../execute/new-fields.ts'
+import { isA } from '../messages/thrown.ts'
+import type { TypeInfo } from '../type/type-info.ts'
+import type { ActivationLog } from './activation-log.ts'
+import { quarantineReason, START } from './poison-checks.ts'
+import type { HostServices } from './services.ts'
+
+/** `why`: the state is unfit, for that reason. */
+export type Conversion = 'unchanged' | 'converted' | { readonly why: string }
+
+/** Makes the object of a start with these encoded arguments, and resolves with its initial state. */
+type Construct = (init: Uint8Array | undefined) => Promise<object>
+
+export class Converter {
+  readonly #info: TypeInfo
+  readonly #services: HostServices
+  readonly #log: ActivationLog
+  /** A start is between its first look at the state and its record. */
+  #start: Promise<unknown> | undefined
+
+  constructor(info: TypeInfo, services: HostServices, log: ActivationLog) {
+    this.#info = info
+    this.#services = services
+    this.#log = log
+  }
+
+  /** For a start [start-is-a-change]. Rejects with UnfitState, or like `construct`. */
+  starting(log: ActorLog, construct: Construct, signal: AbortSignal): Promise<ActorLog> {
+    const start = this.#convertForStart(log, construct, signal)
+    const ended = start.catch(() => {})
+    this.#start = ended
+    return start.finally(() => {
+      if (this.#start === ended) this.#start = undefined
+    })
+  }
+
+  async #convertForStart(log: ActorLog, construct: Construct, signal: AbortSignal): Promise<ActorLog> {
+    const [info, { mesh, reports, makeRef }, { entry }] = [this.#info, this.#services, this.#log]
+    const { peers, shards } = mesh.registry!
+    // One state that no peer can read must not leave its whole shard without an owner, or undo a downgrade.
+    if (
+      log.version > info.version &&
+      shards.types.get(info.name)?.downgradeTo === undefined &&
+      peers.values().some((peer) => !peer.leaving && versionAt(peer, info.name) >= log.version)
+    )
+      await reports.announce(entry, log.version, signal)
+    const migrated = this.#asStart(() => inCurrentVersion(info, log, makeRef))
+    const initial = await construct(migrated.init)
+    const next = this.#asStart(() => completed(info, log, migrated, initial))
+    // The registry learns the version first. Otherwise the shard could get an owner that cannot read its newest record
+    // [owner-can-read-state].
+    await reports.announce(entry, info.version, signal)
+    if (next !== log) store(log, next)
+    return log
+  }
+
+  /**
+   * For an actor without an object: no hook runs, and nothing becomes due. `signal` is aborted when nothing may be written any more.
+   */
+  async sleeping(object: () => 'none' | 'starting' | 'live', signal: AbortSignal): Promise<Conversion> {
+    const [info, { shapes, reports, poisonChecks }] = [this.#info, this.#services]
+    for (;;) {
+      while (this.#start !== undefined) await this.#start
+      signal.throwIfAborted()
+      const { living: log, entry } = this.#log
+      if (log === undefined || isEnding(log) || object() === 'live') return 'unchanged'
+      if (this.#downgradeTo !== undefined) return object() === 'starting' ? 'unchanged' : this.downgrade()
+      // Arguments may bring fields that other actors do not have.
+      if (log.init === undefined && shapes.fits(info, log)) return this.#fit('unchanged')
+      const { changed } = log
+      const isSuspect = poisonChecks.isSuspectStart(entry, false)
+      const endPoisonCheck = isSuspect ? await poisonChecks.begin(entry, START) : undefined
+      if (isSuspect && endPoisonCheck === undefined)
+        return this.#unfit(new UnfitState(quarantineReason(entry, START)))
+      const next = await shapes
+        .preview(info, entry.key, log)
+        .catch((error: unknown) => this.#unfit(error))
+        .finally(() => endPoisonCheck?.())
+      if ('why' in next) return next
+      if (next === log) return this.#fit('unchanged')
+      await reports.announce(entry, info.version, signal) // [owner-can-read-state]
+      const isOvertaken = log !== this.#log.living || log.changed !== changed || this.#start !== undefined
+      if (isOvertaken || object() === 'live' || this.#downgradeTo !== undefined) continue // [converted-once]
+      const { wakeAt } = log
+      store(log, next)
+      log.wakeAt = wakeAt // So it needs no second record to fall asleep.
+      return this.#fit('converted')
+    }
+  }
+
+  /** [sleeps-downgraded]. Only for an actor without an object. */
+  downgrade(): Conversion {
+    const [to, log] = [this.#downgradeTo, this.#log.living]
+    if (to === undefined || log === undefined || isEnding(log)) return 'unchanged'
+    if (log.version <= to) return this.#fit('unchanged')
+    let older: Stored
+    try {
+      older = this.#asStart(() => inOlderVersion(this.#info, log, to, this.#services.makeRef))
+    } catch (error) {
+      return this.#unfit(error)
+    }
+    store(log, older)
+    return this.#fit('converted')
+  }
+
+  /** The other states of its type must not wait for that one. */
+  unreadable(error: unknown): Conversion {
+    return this.#unfit(new UnfitState(`its records cannot be read: ${reasonOf(error)}`))
+  }
+
+  get #downgradeTo(): number | undefined {
+    return downgradeTarget(this.#services.mesh.registry!, this.#info.name, this.#info.version)
+  }
+
+  #asStart<Result>(work: () => Result): Result {
+    const { entry } = this.#log
+    return besideCalls(work, {
+      strayed: (error) => this.#services.strayed(entry, error),
+      origin: { actor: entry.key, method: START.method },
+    })
+  }
+
+  #fit(conversion: Conversion): Conversion {
+    void this.#services.reports.fit(this.#log.entry)
+    return conversion
+  }
+
+  /** [unfit-state-stays] */
+  #unfit(error: unknown): { readonly why: string } {
+    if (!isA(error, UnfitState)) throw error
+    const { reports, warn } = this.#services
+    if (reports.unfit(this.#log.entry, error.message))
+      warn(this.#log.entry, 'a state cannot be converted', error)
+    return { why: error.message }
+  }
+}
+
+/** New fields are a small write, however large the state is. */
+function store(log: ActorLog, next: Stored): void {
+  const patch = next.version === log.version && additions(log.state as Fields, next.state as Fields)
+  log.migrate(next, patch ? encode(patch) : undefined)
+}

@@ -1,0 +1,137 @@
+// Compares the rows of some index replicas with what the present code makes of the states, and replaces those that differ.
+//
+// A release can change the rows of an index without touching it, through a helper. Nothing but running the function shows that.
+// So after each start, and whenever the type has other owners, all actors are looked at in the background. The old rows serve
+// meanwhile. Those of an earlier definition come first, because unique values wait for them.
+//
+// - [rows-follow-code] Once the owners of a type have stayed the same for a whole round, each row is that of their code.
+// - [verify-after-migration] Nothing is verified while the states are in another version than the class, or are being
+//   converted. The feed brings each converted state anyway.
+
+import { agreedVersion, hasEnded, ownersOf, shardsOfType } from '../../../mesh/registry/migrations.ts'
+import type { TypeInfo } from '../type/type-info.ts'
+import { actorsIn, type IndexTable, outdatedIn, type StoredIndex } from './index-table.ts'
+import type { QueryParts } from './parts.ts'
+
+/** Names in one step. */
+const STEP_NAMES = 32
+/** Entries that one step reads to find the outdated ones among them. */
+const SCANNED_NAMES = 512
+/** Reading an entry costs this share of indexing an actor. */
+const SCAN_COST = 0.1
+
+export interface Verified {
+  readonly stored: StoredIndex
+  readonly info: { readonly definition: string }
+  /** The boots of the owners whose code has made all its rows. */
+  verifiedBy?: string | undefined
+  /** The shards' epochs and the outdated actors after the last search for those. It is worth another one if either changes. */
+  searched?: string
+}
+
+export interface VerifierInit extends Pick<QueryParts, 'mesh'> {
+  readonly table: IndexTable
+  readonly type: TypeInfo
+  readonly replicas: () => readonly Verified[]
+  /** Makes the rows of these actors again. */
+  readonly remake: (names: readonly string[]) => Promise<void>
+}
+
+/** The boots whose code makes the rows of the type. */
+export const makersOf = ({ mesh, type }: Pick<VerifierInit, 'mesh' | 'type'>): string =>
+  mesh.registry ? `${ownersOf(mesh.registry, type.name).map(({ boot }) => boot)}` : ''
+
+export class Verifier {
+  readonly #init: VerifierInit
+  /** It goes once through all names, from where the last one has left off. So frequent deployments still reach all. */
+  #round:
+    | { readonly makers: string; readonly of: readonly Verified[]; readonly end: string; hasWrapped: boolean }
+    | undefined
+  #search: { readonly of: Verified; readonly epochs: number; after: string } | undefined
+
+  constructor(init: VerifierInit) {
+    this.#init = init
+  }
+
+  /** The next step; undefined if there is nothing to do at present. A step that rejects can be asked for again. */
+  next(): (() => Promise<void>) | undefined {
+    const { mesh, type, replicas } = this.#init
+    if (mesh.registry === undefined) return undefined
+    const makers = makersOf(this.#init)
+    if (this.#round?.makers !== makers) this.#round = undefined
+    for (const replica of replicas())
+      if (actorsIn(replica.stored) === 0) replica.verifiedBy = makers
+      else if (replica.verifiedBy !== makers) replica.verifiedBy = undefined
+    if (!this.#isMigrated) return undefined
+    const epochs = shardsOfType(mesh.registry, type.name).reduce((sum, { epoch }) => sum + epoch, 0)
+    const outdated = replicas().find(
+      (each) => outdatedOf(each) > 0 && each.searched !== `${epochs} ${outdatedOf(each)}`,
+    )
+    if (outdated !== undefined) return () => this.#searchOn(outdated, epochs)
+    return replicas().some(({ verifiedBy }) => verifiedBy === undefined)
+      ? () => this.#goRound(makers)
+      : undefined
+  }
+
+  /** All owners have this version, so their pass is the only thing that is missing. */
+  get awaitsMigration(): boolean {
+    const { mesh, type, replicas } = this.#init
+    const hasActors = replicas().some(
+      ({ stored, verifiedBy }) => actorsIn(stored) > 0 && verifiedBy === undefined,
+    )
+    const isForward = mesh.registry!.shards.types.get(type.name)?.downgradeTo === undefined
+    return hasActors && isForward && this.#isAgreed && !this.#isMigrated
+  }
+
+  get #isAgreed(): boolean {
+    const { mesh, type } = this.#init
+    return agreedVersion(ownersOf(mesh.registry!, type.name), type.name) === type.version
+  }
+
+  /** [verify-after-migration] */
+  get #isMigrated(): boolean {
+    const { mesh, type } = this.#init
+    const { migration, downgradeTo } = mesh.registry!.shards.types.get(type.name) ?? {}
+    const isDone =
+      downgradeTo === undefined
+        ? hasEnded(migration) && migration.version === type.version
+        : downgradeTo === type.version
+    return this.#isAgreed && isDone
+  }
+
+  async #searchOn(replica: Verified, epochs: number): Promise<void> {
+    const { table, remake, mesh } = this.#init
+    if (this.#search?.of !== replica) this.#search = { of: replica, epochs, after: '' }
+    const search = this.#search
+    const found = await table.makers(replica.stored, search.after, SCANNED_NAMES)
+    await mesh.background.spend('backfill', found.length * SCAN_COST)
+    const names = found.flatMap(([name, maker]) =>
+      maker === undefined || maker === replica.info.definition ? [] : [name],
+    )
+    for (let from = 0; from < names.length; from += STEP_NAMES)
+      await remake(names.slice(from, from + STEP_NAMES))
+    search.after = found.at(-1)?.[0] ?? ''
+    if (found.length === SCANNED_NAMES) return
+    replica.searched = `${search.epochs} ${outdatedOf(replica)}`
+    this.#search = undefined
+  }
+
+  /** [rows-follow-code] */
+  async #goRound(makers: string): Promise<void> {
+    const { table, remake, replicas } = this.#init
+    const { stored } = replicas()[0]!
+    this.#round ??= { makers, of: replicas(), end: stored.verified, hasWrapped: false }
+    const round = this.#round
+    const names = (await table.makers(stored, stored.verified, STEP_NAMES)).map(([name]) => name)
+    await remake(names)
+    const isAtEnd = names.length < STEP_NAMES
+    const isOver = round.hasWrapped ? isAtEnd || names.at(-1)! >= round.end : isAtEnd && round.end === ''
+    round.hasWrapped ||= isAtEnd
+    stored.verified = isAtEnd || isOver ? '' : names.at(-1)!
+    if (!isOver || round !== this.#round) return
+    for (const replica of round.of) replica.verifiedBy = makers
+    this.#round = undefined
+  }
+}
+
+const outdatedOf = ({ stored, info }: Verified): number => outdatedIn(stored, info.definition)
