@@ -8,6 +8,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Comm
     dev: async () => (await import('./dev.ts')).devCommand,
     leave: async () => (await import('./leave.ts')).leaveCommand,
     doctor: async () => (await import('./doctor.ts')).doctorCommand,
+    check: async () => (await import('./check.ts')).checkCommand,
   },
   'Look at the mesh': {
     status: async () => (await import('./status.ts')).statusCommand,

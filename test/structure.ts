@@ -66,6 +66,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     consumer: ['query', 'system'],
     admin: ['system'],
     backup: ['admin'],
+    check: ['backup', 'consumer', 'kv'],
   },
   'node/actors/storage': {
     index: [],

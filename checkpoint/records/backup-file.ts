@@ -60,8 +60,12 @@ export interface BackupPiece {
 /** The file is no backup, or is damaged, cut off or forged, or needs another key. */
 export class BackupUnreadable extends Error {
   override name = 'BackupUnreadable'
+  readonly why: string
+  readonly advice: string
   constructor(file: string, why: string, cause?: unknown, advice = 'Use another backup') {
     super(`${file} can't be restored: ${why}. Nothing was changed. ${advice}.`, { cause })
+    this.why = why
+    this.advice = advice
   }
 }
 

@@ -494,7 +494,8 @@ export function carriedIn(
     .map(({ bytes }) => bytes)
 }
 
-function blockOf(block: Uint8Array, own: readonly BlockEntry[]): Uint8Array {
+/** A block with only these records of another. */
+export function blockOf(block: Uint8Array, own: readonly BlockEntry[]): Uint8Array {
   const parts = own.map(
     ({ offset, length, at: _at, ...head }): RecordPart => ({
       ...head,

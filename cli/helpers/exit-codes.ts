@@ -30,6 +30,8 @@ export const EXIT = {
   cursorExpired: 13,
   /** Another actor has that unique value. Nothing was changed. */
   taken: 14,
+  /** `mesh check` has found problems. */
+  unfit: 15,
   /** A second Ctrl-C, or the first one before an export is whole. */
   interrupted: 130,
 } as const
@@ -99,5 +101,6 @@ export const EXIT_CODE_TABLE: readonly (readonly [ExitCode, string])[] = [
   [EXIT.notFound, 'the actor does not exist, and this command does not create it'],
   [EXIT.cursorExpired, 'the cursor has expired: export again without --after'],
   [EXIT.taken, 'another actor has that unique value'],
+  [EXIT.unfit, 'the check has found problems with the release'],
   [EXIT.interrupted, 'interrupted'],
 ]

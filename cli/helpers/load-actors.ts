@@ -7,17 +7,17 @@ import { type App, importApp, whyNotImported } from '../../node/actors/type/acto
 import { BadInputError } from '../../node/api/errors.ts'
 import { ActorsModuleError } from './errors.ts'
 
-/** Resolves with an app that has at least one class. Rejects with ActorsModuleError. */
-export async function loadActors(path: string, cwd: string): Promise<App> {
+/** Resolves with an app that has at least one class. Rejects with ActorsModuleError, which begins with `flag`. */
+export async function loadActors(path: string, cwd: string, flag = '--actors'): Promise<App> {
   const file = resolve(cwd, path)
-  if (!existsSync(file)) throw new ActorsModuleError(`--actors: there is no file ${file}`)
+  if (!existsSync(file)) throw new ActorsModuleError(`${flag}: there is no file ${file}`)
   const app = await importApp(pathToFileURL(file).href).catch((error: unknown) => {
     if (error instanceof BadInputError) throw error
-    throw new ActorsModuleError(`--actors: ${path} fails to load: ${whyNotImported(error)}`, { cause: error })
+    throw new ActorsModuleError(`${flag}: ${path} fails to load: ${whyNotImported(error)}`, { cause: error })
   })
   if (Object.keys(app.actors).length === 0)
     throw new ActorsModuleError(
-      `--actors: ${path} exports no class that extends Actor; write: export class Counter extends Actor { … }`,
+      `${flag}: ${path} exports no class that extends Actor; write: export class Counter extends Actor { … }`,
     )
   return app
 }

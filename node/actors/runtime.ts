@@ -50,6 +50,7 @@ import { checkedOptions, type Invoke, makeRef } from './call/ref.ts'
 import { Repeats } from './call/repeats.ts'
 import type { Target } from './call/target.ts'
 import { argumentsIn, checkType, makeTarget } from './call/target.ts'
+import { runningRows } from './check/rows.ts'
 import { checkConsumers, withConsumers } from './consumer/declaration.ts'
 import { DeclaredConsumers, type OnConsume } from './consumer/declared-consumers.ts'
 import { leasesOn } from './consumer/leases.ts'
@@ -374,6 +375,10 @@ export class Runtime {
     const invoke = this.queries.index(type, name)
     return makeIndexRef(this.#harness?.invokeIndex(invoke) ?? invoke)
   }) as IndexOf
+
+  /** The index rows that the classes here make of the states in a backup. */
+  readonly rowsIn = (file: string, types: readonly string[], signal: AbortSignal) =>
+    runningRows(this.#parts, file, types, signal)
 
   /** The name under which actors of the class are stored. */
   nameOf(type: string | ActorClass): string {

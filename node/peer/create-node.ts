@@ -381,7 +381,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     for (const [code, text] of early) logger.warn({ code }, text)
     if (options.control === true || options.dashboard === true) {
       const { startControlServer } = await import('../ops/control/server.ts')
-      const control = await startControlServer(node, fileOf(options.actors ?? {}))
+      const control = await startControlServer(node, fileOf(options.actors ?? {}), runtime.rowsIn)
       undo.push(() => control.close())
       node.controlledBy(control)
     }

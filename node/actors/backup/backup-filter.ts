@@ -19,17 +19,12 @@ import {
 } from '../../../checkpoint/records/records.ts'
 import { replay } from '../../../checkpoint/records/replay.ts'
 import { tryRead } from '../../../checkpoint/shapes.ts'
-import { type ActorKey, isBoot, type LogKey } from '../../../mesh/ids.ts'
+import { type ActorKey, isBoot } from '../../../mesh/ids.ts'
 import { counted } from '../../../mesh/registry/shards.ts'
 import type { RegistryTable } from '../../../mesh/registry/state.ts'
 import { isExpired } from '../storage/read/passive.ts'
 import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
-
-export interface PlacedBlock {
-  readonly log: LogKey
-  readonly index: number
-  readonly block: Uint8Array
-}
+import type { PlacedBlock } from './backed-up-actors.ts'
 
 type Version = Pick<AnyEntry, 'incarnation' | 'epoch' | 'sequence'>
 

@@ -2,20 +2,16 @@
 // that cut while calls continue, without the deleted actors (backup-filter.ts).
 
 import type { BackupHead, BackupPiece } from '../../../checkpoint/records/backup-file.ts'
-import { BackupUnreadable, readBackup, writeBackup } from '../../../checkpoint/records/backup-file.ts'
+import { BackupUnreadable, writeBackup } from '../../../checkpoint/records/backup-file.ts'
 import type { Cipher } from '../../../checkpoint/records/cipher.ts'
-import { readEntries } from '../../../checkpoint/records/records.ts'
-import { type Replayed, replaying } from '../../../checkpoint/records/replay.ts'
-import { inSlices } from '../../../checkpoint/records/slices.ts'
+import { headerOf } from '../../../checkpoint/records/journal-index.ts'
+import type { Replayed } from '../../../checkpoint/records/replay.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
-import type { VerifiedBlock } from '../../../checkpoint/store/port.ts'
 import type { ActorKey, LogKey } from '../../../mesh/ids.ts'
 import { isNeeded } from '../../../mesh/registry/apply.ts'
-import { keysInUse } from '../../../mesh/registry/keys.ts'
 import { cutRegistry } from '../../../mesh/registry/restored.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import { decodeRegistry, encodeRegistry, type RegistryTable } from '../../../mesh/registry/state.ts'
-import type { RegistryState } from '../../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
 import type { BackupOutcome } from '../../api/node.ts'
 import { checkHost } from '../../driver/rights.ts'
@@ -23,13 +19,11 @@ import { toSend, wrapped } from '../activation/system-calls.ts'
 import type { Directory } from '../admin/directory.ts'
 import type { Target } from '../call/target.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
-import { cipherFor } from '../messages/encryption.ts'
 import { textOf } from '../messages/remote-error.ts'
-import { brokenChain, newestFirst } from '../storage/read/restore.ts'
 import { setTo } from '../task-queue/alarms.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
-import { entryIn } from '../type/actor-entry.ts'
 import { RESTORE } from '../type/reserved.ts'
+import { newestIn, type PlacedBlock, readBlocks } from './backed-up-actors.ts'
 import { BackupFilter } from './backup-filter.ts'
 import { ConsistentCuts, KEEP_MS } from './consistent-cut.ts'
 
@@ -126,77 +120,32 @@ export class Backups {
   }
 
   async #stateIn(file: string, actor: ActorKey): Promise<Replayed & { readonly entry: ActorEntry }> {
-    const { mesh, makeRef, cipher } = this.#init
+    const { mesh, cipher } = this.#init
     if (mesh.registry?.keyId !== undefined && cipher === undefined)
       throw new BadInputError(
         'this mesh is encrypted, and only its key shows that a backup is genuine. Restore the actor on a peer that has the key',
       )
-    let backedUp: RegistryState | undefined
-    const blocks = new Map<LogKey, VerifiedBlock[]>()
-    const lengths = new Map<LogKey, number>()
-    await readBackup(
+    const blocks: PlacedBlock[] = []
+    let journals: ReadonlySet<LogKey> | undefined
+    const backedUp = await readBlocks(
       file,
-      {
-        peer: () => {
-          throw new BackupUnreadable(file, 'it is the backup of one peer and has no actors')
-        },
-        head: ({ registry }) => {
-          backedUp = decodeRegistry(registry)
-          for (const { journal } of backedUp.shards.of(actor)?.segments ?? []) blocks.set(journal, [])
-        },
-        piece: ({ log, blocks: next }) => {
-          const from = lengths.get(log) ?? 0
-          lengths.set(log, from + next.length)
-          for (const [n, block] of blocks.has(log) ? next.entries() : [])
-            if (readEntries(block).some((each) => each.actor === actor))
-              blocks.get(log)!.push({ index: from + n, block })
-        },
+      cipher,
+      ({ shards }) => {
+        journals = new Set(shards.of(actor)?.segments.map(({ journal }) => journal))
       },
-      cipher?.ciphers,
+      (placed) => journals?.has(placed.log) && headerOf(placed.block).has(actor) && blocks.push(placed),
     ).catch((cause: unknown) => {
       throw new BadInputError(cause instanceof BackupUnreadable ? cause.message : textOf(cause), { cause })
     })
-    const shard = backedUp?.shards.of(actor)
-    const absent = new BadInputError(`${file} has no actor ${actor}`)
-    if (shard === undefined) throw absent
-    const missing = keysInUse(backedUp!).find((id) => cipher?.has(id) !== true)
-    if (missing !== undefined)
-      throw new BadInputError(
-        `${file} is encrypted with a key that this peer lacks (id ${missing}). Start the peer with that key as a previous one`,
-      )
-    try {
-      const segments = newestFirst(shard.segments).map(({ journal, epoch, length }) => ({
-        epoch,
-        own: blocks.get(journal)!.flatMap(({ index, block }) => (index < length ? [block] : [])),
-      }))
-      for (const [n, { epoch, own }] of segments.entries()) {
-        const last = own
-          .flatMap(readEntries)
-          .findLast(
-            (each) =>
-              each.actor === actor &&
-              each.epoch >= epoch &&
-              each.kind !== 'carried' &&
-              each.part === each.parts - 1,
-          )
-        if (last === undefined) continue
-        if (last.tags?.absence !== undefined) break
-        const entry = entryIn(shard, actor, last.incarnation)
-        const oldestFirst = segments
-          .slice(n)
-          .reverse()
-          .flatMap((each) => each.own)
-        const work = replaying(last, oldestFirst, makeRef, cipherFor(entry, cipher))
-        const restored = await inSlices(work, this.#init.pause)
-        if (restored !== undefined) return { ...restored, entry }
-        if (!shard.losses) throw brokenChain(actor, last.sequence) // [broken-chain-needs-loss]
-      }
-    } catch (cause) {
+    const shard = backedUp.shards.of(actor)
+    const found = await (shard && newestIn(blocks, actor, shard, this.#init))?.catch((cause: unknown) => {
       throw new BadInputError(`the state of ${actor} in ${file} cannot be read: ${reasonOf(cause)}`, {
         cause,
       })
-    }
-    throw absent
+    })
+    if (found === undefined || found.absence !== undefined)
+      throw new BadInputError(`${file} has no actor ${actor}`)
+    return found
   }
 
   async *#filtered(logs: BackupHead['logs'], filter: BackupFilter): AsyncGenerator<BackupPiece> {

@@ -100,6 +100,9 @@ interface Surroundings {
   newest?: DeadLetterStore
 }
 
+/** The letters in a stored state of their actor. */
+export const lettersIn = (state: object): Iterable<Letter> => (state as State).letters.values()
+
 const sizeOf = ({ args, init }: FailedWork): number => args.length + init.length
 
 class DeadLetterStore extends Actor<State> implements BuiltInActor {

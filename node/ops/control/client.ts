@@ -1,5 +1,6 @@
 // Requests to a running node over its control socket. Errors are ControlErrors with the node's code.
 
+import type { RunningRows } from '../../actors/check/rows.ts'
 import type { KvChange } from '../../api/kv.ts'
 import { type AnswerOf, OPERATIONS, type RequestOf, type Route } from './routes.ts'
 import { ControlSocket } from './socket.ts'
@@ -9,6 +10,8 @@ import {
   errorFromWire,
   KV_WATCH_ROUTE,
   type KvWatchRequest,
+  ROWS_ROUTE,
+  type RowsRequest,
   type WatchLine,
 } from './wire.ts'
 
@@ -50,6 +53,11 @@ export class ControlClient {
     signal: AbortSignal,
   ): Promise<void> {
     return this.#follow(CHANGES_ROUTE, asked, onChange, signal)
+  }
+
+  /** Resolves after the last line. */
+  rows(asked: RowsRequest, onLine: (line: RunningRows) => void): Promise<void> {
+    return this.#follow(ROWS_ROUTE, asked, onLine, new AbortController().signal)
   }
 
   #follow<Change>(

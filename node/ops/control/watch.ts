@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
-import { count, flag, object, optional, text } from '../../../checkpoint/shapes.ts'
+import { count, flag, list, object, optional, text } from '../../../checkpoint/shapes.ts'
 import type { KeyValueStore } from '../../api/kv.ts'
 import type { ActorName } from '../../api/status.ts'
 import { RECORD } from '../../api/watch.ts'
@@ -10,7 +10,7 @@ import { toLine } from './lines.ts'
 import { toReadable } from './readable.ts'
 import type { ControlledNode } from './routes.ts'
 import { bodyOf } from './serve.ts'
-import { type ChangesRequest, errorToWire } from './wire.ts'
+import { type ChangesRequest, errorToWire, type RowsRequest } from './wire.ts'
 
 const watch = object<{ readonly key?: string; readonly prefix?: string; readonly after?: number }>({
   key: optional(text()),
@@ -21,6 +21,10 @@ const watch = object<{ readonly key?: string; readonly prefix?: string; readonly
 const actor = object<ActorName>({ type: text(), name: text() })
 
 const feed = object<ChangesRequest>({ type: text(), after: optional(text()), follow: flag })
+
+const rows = object<RowsRequest>({ file: text(), types: list(text()) })
+
+export type RowsIn = (file: string, types: readonly string[], signal: AbortSignal) => AsyncIterable<unknown>
 
 export function watchKv(kv: KeyValueStore, body: unknown, response: ServerResponse): Promise<void> {
   const { key = '', prefix, ...from } = bodyOf(watch, body)
@@ -42,6 +46,15 @@ export function watchChanges(node: ControlledNode, body: unknown, response: Serv
     response,
     (signal) => node.changes(type, { ...options, signal }),
     (change) => ({ ...toLine(change), cursor: change.cursor }),
+  )
+}
+
+export function streamRows(rowsIn: RowsIn, body: unknown, response: ServerResponse): Promise<void> {
+  const { file, types } = bodyOf(rows, body)
+  return stream(
+    response,
+    (signal) => rowsIn(file, types, signal),
+    (line) => line,
   )
 }
 

@@ -18,6 +18,15 @@ export interface ChangesRequest {
   readonly follow: boolean
 }
 
+/** The same with the digests of the index rows that the node makes of the states in a backup, for `mesh check`. */
+export const ROWS_ROUTE = 'POST /v1/rows'
+
+export interface RowsRequest {
+  /** An absolute path on the node's machine. */
+  readonly file: string
+  readonly types: readonly string[]
+}
+
 export const KV_WATCH_ROUTE = 'POST /v1/kv/watch'
 
 /** The request of a watch. */

@@ -1,0 +1,149 @@
+// `mesh check`: tries a release on all states, and changes nothing. The states always come from a backup: a running mesh
+// writes a temporary one. Then the old release says which rows it makes of them, and the new one is tried.
+
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { typeOfActor } from '../mesh/ids.ts'
+import { Findings } from '../node/actors/check/findings.ts'
+import type { Outline } from '../node/actors/check/rows.ts'
+import { readKeys } from '../node/adapters/secret-files.ts'
+import { checkText } from './helpers/check-text.ts'
+import { ReleaseThread, type StatesToTry } from './helpers/check-thread.ts'
+import { argument, type CommandSpec, type CommonOptions, collect, type Run } from './helpers/command.ts'
+import { ActorsModuleError, UsageError } from './helpers/errors.ts'
+import { EXIT, type ExitCode } from './helpers/exit-codes.ts'
+import { parseDuration } from './helpers/parse.ts'
+
+/** Enough to load a large app on a busy machine. A peer would have given up on such a start long before. */
+const TIMEOUT_MS = 30_000
+
+interface Options extends CommonOptions {
+  readonly backup?: string
+  readonly old?: string
+  readonly type?: readonly string[]
+  readonly encryptionKeyFile?: string
+  readonly timeout?: number
+}
+
+export const checkCommand: CommandSpec = {
+  usage: 'check <module>',
+  summary: 'Try a new release on all states, and change nothing.',
+  details: `<module> is as for "mesh node --actors". The states are those of the running mesh, or of --backup.
+
+It names the states that would fail, duplicates of unique values, and stored work without a method, and says which indexes would change. It runs migrate, the constructor, loadState, the schema and the index functions, but no hook and no method.
+
+It exits with ${EXIT.unfit} if it has found problems. Any other code but 0 means that it could not check.`,
+  options: (command) => {
+    command
+      .option('--backup <file>', 'take the states from this backup; no node needs to run')
+      .option('--old <module>', 'the release to compare index rows with (default: that of the running node)')
+      .option('--type <type>', 'check only this type; repeatable', collect)
+      .option('--encryption-key-file <file>', 'the key of an encrypted mesh or backup, as for "mesh node"')
+      .option(
+        '--timeout <duration>',
+        'how long the release may take to load, or for one actor (default: 30s)',
+        (text) => parseDuration(text, '--timeout'),
+      )
+  },
+  async run(run) {
+    const directory = mkdtempSync(join(tmpdir(), 'mesh-check-'))
+    const threads: ReleaseThread[] = []
+    const cleanUp = (): void => {
+      for (const thread of threads) thread.end()
+      rmSync(directory, { recursive: true, force: true })
+    }
+    const unlisten = run.io.onSignal(() => {
+      cleanUp()
+      run.io.exit(EXIT.interrupted)
+    })
+    try {
+      return await check(run, directory, (...module) => threads[threads.push(threadFor(run, ...module)) - 1]!)
+    } finally {
+      unlisten()
+      cleanUp()
+    }
+  },
+}
+
+type StartRelease = (module: string, flag: string, only: readonly string[]) => ReleaseThread
+
+function threadFor({ io, options }: Run, ...[module, flag, only]: Parameters<StartRelease>): ReleaseThread {
+  const { encryptionKeyFile: keyFile, timeout = TIMEOUT_MS } = options<Options>()
+  const encryption =
+    keyFile === undefined ? undefined : readKeys('--encryption-key-file', resolve(io.cwd, keyFile))
+  return new ReleaseThread(
+    { module, flag, cwd: io.cwd, only, ...(encryption && { encryption }) },
+    timeout,
+    io.err,
+  )
+}
+
+async function check(run: Run, directory: string, start: StartRelease): Promise<ExitCode> {
+  const { backup, old, type: only = [] } = run.options<Options>()
+  const module = argument(run, 0)
+  const release = start(module, 'the release', only)
+  const outline = await release.load()
+  const unknown = only.find((wanted) => !outline.some(({ type }) => type === wanted))
+  if (unknown !== undefined) throw new UsageError(`--type: ${module} has no class ${unknown}`)
+
+  const file = backup === undefined ? join(directory, 'states.mesh') : resolve(run.io.cwd, backup)
+  if (backup === undefined) await backUp(run, file)
+  const findings = new Findings(outline)
+  const types = outline.map(({ type }) => type)
+  if (old !== undefined) await tryOldRelease(start(old, '--old', types), { file, directory }, findings)
+  if (backup === undefined) await askRunningNode(run, file, old === undefined ? outline : undefined, findings)
+
+  let at: number | undefined
+  const crash = await release.try({ file, directory }, (message) => {
+    if (message.t === 'tried') findings.addTrial(message.trial)
+    if (message.t !== 'head') return
+    at = message.at
+    for (const problem of message.problems) findings.add(problem)
+  })
+  if (crash !== undefined) {
+    const { actor, why } = crash
+    findings.add(
+      { kind: 'crash', subject: actor ? typeOfActor(actor) : module, why: `the release ${why}` },
+      actor,
+    )
+  }
+  const report = findings.report()
+  run.print({ ...report, at }, () => checkText(report, at))
+  return report.ok ? EXIT.ok : EXIT.unfit
+}
+
+async function backUp(run: Run, file: string): Promise<void> {
+  const { dataDir, encryptionKeyFile } = run.options<Options>()
+  const node = run.services.control(dataDir)
+  const { encryption } = await node.send('GET /v1/status')
+  if (encryption && encryptionKeyFile === undefined)
+    throw new UsageError('this mesh is encrypted, and a check reads its states. Give --encryption-key-file')
+  await node.send('POST /v1/backup', { file })
+}
+
+async function tryOldRelease(old: ReleaseThread, states: StatesToTry, findings: Findings): Promise<void> {
+  findings.addOldRelease(await old.load())
+  const crash = await old.try(states, (message) => {
+    if (message.t !== 'tried' || !message.trial.rows?.length) return
+    const { actor, rows } = message.trial
+    findings.addOldRows(
+      actor,
+      rows.map(({ digests }) => digests),
+    )
+  })
+  if (crash !== undefined)
+    throw new ActorsModuleError(
+      `--old: ${crash.actor ? `for ${crash.actor}, ` : ''}that release ${crash.why}`,
+    )
+}
+
+/** For the migrations that it knows of, and for its rows of the indexes in `compared`. */
+function askRunningNode(run: Run, file: string, compared: Outline | undefined, findings: Findings) {
+  const types = compared?.flatMap(({ type, indexes }) => (indexes.length > 0 ? type : [])) ?? []
+  return run.services.control(run.options().dataDir).rows({ file, types }, (line) => {
+    if ('actor' in line) return findings.addOldRows(line.actor, line.rows)
+    if (compared !== undefined) findings.addOldRelease(line.outline)
+    for (const { type, version } of line.migrating) findings.addMigration(type, version)
+  })
+}

@@ -1,0 +1,207 @@
+// Reads actors out of a backup, without a mesh.
+//
+// A backup has the journals as they were written, so the records of one actor are scattered over the whole file. To replay
+// all actors of gigabytes, they are first sorted into partitions by a hash of their names, as a database does for a hash
+// join. The partitions wait in a temporary file, still encrypted, and only one at a time is in memory.
+
+import { randomBytes } from 'node:crypto'
+import { type FileHandle, open, rm, stat } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { crc32 } from 'node:zlib'
+import { type BackupHead, BackupUnreadable, readBackup } from '../../../checkpoint/records/backup-file.ts'
+import { decode, encode } from '../../../checkpoint/records/codec.ts'
+import { headerOf } from '../../../checkpoint/records/journal-index.ts'
+import type { Keyring } from '../../../checkpoint/records/keyring.ts'
+import { blockOf, isTombstone, readHeader } from '../../../checkpoint/records/records.ts'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import { type Replayed, replaying } from '../../../checkpoint/records/replay.ts'
+import { inSlices } from '../../../checkpoint/records/slices.ts'
+import { type ActorKey, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
+import { keysInUse } from '../../../mesh/registry/keys.ts'
+import { decodeRegistry } from '../../../mesh/registry/state.ts'
+import type { RegistryState, ShardEntry } from '../../../mesh/registry/types.ts'
+import { cipherFor } from '../messages/encryption.ts'
+import { brokenChain, newestFirst } from '../storage/read/restore.ts'
+import { type ActorEntry, entryIn } from '../type/actor-entry.ts'
+
+/** The decoded headers of small records take some times as much memory. */
+const PARTITION_BYTES = 16 * 1024 * 1024
+/** What each partition collects before it is written: 4 MiB for each GiB of the backup. */
+const CHUNK_BYTES = 64 * 1024
+
+export interface PlacedBlock {
+  readonly log: LogKey
+  readonly index: number
+  readonly block: Uint8Array
+}
+
+export interface Replayer {
+  readonly makeRef: MakeRef
+  readonly cipher: Keyring | undefined
+  readonly pause: () => Promise<void>
+}
+
+/** Calls back with the registry, and then with each block. Rejects with BackupUnreadable, maybe after some blocks. */
+export async function readBlocks(
+  file: string,
+  cipher: Keyring | undefined,
+  onHead: (registry: RegistryState, at: BackupHead['at']) => unknown,
+  onBlock: (block: PlacedBlock) => unknown,
+): Promise<RegistryState> {
+  let registry: RegistryState | undefined
+  const lengths = new Map<LogKey, number>()
+  await readBackup(
+    file,
+    {
+      peer: () => {
+        throw new BackupUnreadable(file, 'it is the backup of one peer and has no actors')
+      },
+      head: (head) => {
+        registry = decodeRegistry(head.registry)
+        const missing = keysInUse(registry).find((id) => cipher?.has(id) !== true)
+        if (missing === undefined) return onHead(registry, head.at)
+        const why = `it also needs another encryption key (id ${missing})`
+        throw new BackupUnreadable(file, why, undefined, 'Give that key as a previous one')
+      },
+      piece: async ({ log, blocks }) => {
+        const from = lengths.get(log) ?? 0
+        lengths.set(log, from + blocks.length)
+        for (const [n, block] of blocks.entries()) await onBlock({ log, index: from + n, block })
+      },
+    },
+    cipher?.ciphers,
+  )
+  if (registry === undefined) throw new BackupUnreadable(file, 'a part of it is missing')
+  return registry
+}
+
+/**
+ * The newest state in the blocks with records of the actor, which are in the order of the backup. Undefined if it has none,
+ * or has ended. Rejects if it cannot be read.
+ */
+export async function newestIn(
+  blocks: readonly PlacedBlock[],
+  actor: ActorKey,
+  shard: ShardEntry,
+  { makeRef, cipher, pause }: Replayer,
+): Promise<(Replayed & { readonly entry: ActorEntry }) | undefined> {
+  const byLog = Map.groupBy(blocks, ({ log }) => log)
+  const segments = newestFirst(shard.segments.filter(({ journal }) => byLog.has(journal))).map(
+    ({ journal, epoch, length }) => ({
+      epoch,
+      own: byLog.get(journal)!.flatMap(({ index, block }) => (index < length ? [block] : [])),
+    }),
+  )
+  for (const [n, { epoch, own }] of segments.entries()) {
+    const last = own
+      .flatMap((block) => headerOf(block).get(actor) ?? [])
+      .findLast((each) => each.epoch >= epoch && each.part === each.parts - 1)
+    if (last === undefined) continue
+    if (isTombstone(last.tags)) return undefined
+    const entry = entryIn(shard, actor, last.incarnation)
+    const oldestFirst = segments
+      .slice(n)
+      .reverse()
+      .flatMap((each) => each.own)
+    const restored = await inSlices(replaying(last, oldestFirst, makeRef, cipherFor(entry, cipher)), pause)
+    if (restored !== undefined) return { ...restored, entry }
+    if (!shard.losses) throw brokenChain(actor, last.sequence) // [broken-chain-needs-loss]
+  }
+  return undefined
+}
+
+export interface ActorsWanted extends Replayer {
+  readonly isWanted: (type: string) => boolean
+  readonly onHead?: (registry: RegistryState, at: BackupHead['at']) => void
+  /** Is awaited after each piece of work. */
+  readonly spend: (records: number, bytes: number) => unknown
+  /** Where the partitions wait. Default: beside the backup. */
+  readonly directory?: string
+  readonly partitionBytes?: number
+}
+
+/** Each actor once, in no particular order, with its state or the reason why that cannot be read. */
+export async function* actorsIn(
+  file: string,
+  wanted: ActorsWanted,
+): AsyncGenerator<readonly [ActorKey, Replayed | Error]> {
+  const { isWanted, onHead = () => {}, spend, directory = dirname(file) } = wanted
+  const { size } = await stat(file).catch(() => ({ size: 0 })) // The reader says what is wrong.
+  const count = Math.ceil(size / (wanted.partitionBytes ?? PARTITION_BYTES))
+  const partitions = await Partitions.open(directory, count)
+  try {
+    const registry = await readBlocks(file, wanted.cipher, onHead, async ({ log, index, block }) => {
+      const records = readHeader(block).filter(({ actor }) => isWanted(typeOfActor(actor)))
+      for (const [partition, its] of Map.groupBy(records, ({ actor }) => crc32(actor) % count))
+        await partitions.add(partition, { log, index, block: blockOf(block, its) })
+      await spend(records.length, block.length)
+    })
+    for (let partition = 0; partition < count; partition++) {
+      const byActor = new Map<ActorKey, PlacedBlock[]>()
+      for await (const placed of partitions.take(partition)) {
+        const actors = headerOf(placed.block)
+        for (const actor of actors.keys()) if (!byActor.get(actor)?.push(placed)) byActor.set(actor, [placed])
+        await spend(actors.size, placed.block.length)
+      }
+      for (const [actor, blocks] of byActor) {
+        const shard = registry.shards.of(actor)
+        const found = shard && (await newestIn(blocks, actor, shard, wanted).catch((error: Error) => error))
+        if (found !== undefined) yield [actor, found]
+      }
+    }
+  } finally {
+    await partitions.close()
+  }
+}
+
+interface Partition {
+  readonly written: (readonly [position: number, length: number])[]
+  waiting: PlacedBlock[]
+  bytes: number
+}
+
+/** Lists of blocks that keep their order, in one file. */
+class Partitions {
+  readonly #file: FileHandle
+  readonly #all: readonly Partition[]
+  #size = 0
+
+  /** The file loses its name at once, so that nothing is left of it however the process ends. */
+  static async open(directory: string, count: number): Promise<Partitions> {
+    const path = join(directory, `partitions-${randomBytes(4).toString('hex')}`)
+    const file = await open(path, 'wx+', 0o600)
+    await rm(path)
+    return new Partitions(file, count)
+  }
+
+  private constructor(file: FileHandle, count: number) {
+    this.#file = file
+    this.#all = Array.from({ length: count }, () => ({ written: [], waiting: [], bytes: 0 }))
+  }
+
+  async add(n: number, placed: PlacedBlock): Promise<void> {
+    const partition = this.#all[n]!
+    partition.waiting.push(placed)
+    partition.bytes += placed.block.length
+    if (partition.bytes < CHUNK_BYTES) return
+    const chunk = encode(partition.waiting)
+    await this.#file.writeFile(chunk)
+    partition.written.push([this.#size, chunk.length])
+    this.#size += chunk.length
+    partition.waiting = []
+    partition.bytes = 0
+  }
+
+  async *take(n: number): AsyncGenerator<PlacedBlock> {
+    const { written, waiting } = this.#all[n]!
+    for (const [position, length] of written) {
+      const { buffer, bytesRead } = await this.#file.read(Buffer.alloc(length), 0, length, position)
+      yield* decode(buffer.subarray(0, bytesRead)) as PlacedBlock[]
+    }
+    yield* waiting.splice(0)
+  }
+
+  close(): Promise<void> {
+    return this.#file.close()
+  }
+}
