@@ -133,7 +133,7 @@ export interface MigrationStatus {
   readonly phase: 'waiting' | 'running' | 'done' | 'failed'
   /** About how much of the logs was read, from 0 to 1. */
   readonly progress: number
-  /** The states that the pass has looked at, those that it has changed, and those that it could not. */
+  /** About how many states the pass has looked at, those that it has changed, and those that it could not. */
   readonly read: number
   readonly converted: number
   readonly failed: number

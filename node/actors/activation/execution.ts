@@ -240,6 +240,7 @@ export class Execution {
       taskQueue,
       isWanted,
       isPatient,
+      awaitMove: () => Object.assign(job, { awaitsMove: true }),
     })?.then((end) => {
       job.endClaim = end
     })

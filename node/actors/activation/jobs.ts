@@ -65,6 +65,8 @@ export interface Job {
   endPoisonCheck?: EndPoisonCheck
   /** Set once its change has claimed unique values. */
   endClaim?: EndClaim
+  /** Its claim waits for another owner, so a move interrupts it at once. */
+  awaitsMove?: boolean
   /** The calls for which its run waits, once it has begun. */
   waits?: Waits
   /** Set once it has begun. */

@@ -37,6 +37,8 @@ export interface Claimant {
   readonly isWanted: () => boolean
   /** No caller could try again, so it waits until the index is ready. */
   readonly isPatient: boolean
+  /** Called if only the shard's next owner can make the claim. The move must not wait for it. */
+  readonly awaitMove?: () => void
 }
 
 /** Call it when the change is in that log, or never will be. The claim lasts until all of the log so far is durable. */

@@ -161,6 +161,7 @@ export class Releaser {
     const awake = residents.awakeIn(shard)
     const left = Promise.all(awake.map((each) => each.leave(departure)))
     if (isLate) for (const each of awake) if (each.live?.isBusy) each.hurry()
+    for (const each of awake) if (each.jobs.running().some(({ awaitsMove }) => awaitsMove)) each.hurry()
     await within(clock, left, LAST_CALLS_MS, undefined)
     for (const each of awake) each.hurry()
     await left
@@ -180,6 +181,7 @@ export class Releaser {
       const runs = awake.flatMap(({ jobs, info }) =>
         jobs
           .running()
+          .filter(({ awaitsMove }) => !awaitsMove)
           .filter(
             ({ frame, runsSince }) => !info.readOnly.has(frame.method) || drain.leftForRead(runsSince!) > 0,
           )

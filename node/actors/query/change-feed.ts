@@ -296,24 +296,22 @@ export class ChangeFeed {
       const actors = left.map(([actor]) => actor)
       for await (const found of this.latest(actors, { unless, want, isBackground: !this.hasAllStates })) {
         const some = left.splice(0, found.length)
+        const ahead: (readonly [ActorKey, Latest])[] = []
         const items = some.flatMap((mention, n): readonly FeedItem[] => {
           const [actor, , incarnation, sequence, block, , changedAt] = mention
           const latest = found[n]
           const isEarlier = before.first !== undefined && covers(before.first, changedAt ?? [order, block])
           if (!latest || (isEarlier && !exists(latest))) return []
           // A deletion comes once more with its own record, because only a cursor after that outlasts the tombstone.
-          if (
-            exists(latest) &&
-            latest[0] === incarnation &&
-            latest[1] > sequence &&
-            this.#ahead.size < MOST_AHEAD
-          )
-            this.#ahead.set(actor, [incarnation, latest[1]])
+          if (exists(latest) && latest[0] === incarnation && latest[1] > sequence) ahead.push([actor, latest])
           return [{ actor, latest, cursor: () => after(mention) }]
         })
         const cursor = after(some.at(-1)!)
         yield { items, cursor }
+        // Only now, because a reader that has failed in this batch gets it again [feed-misses-nothing].
         this.cursor = cursor
+        for (const [actor, [incarnation, sequence]] of ahead)
+          if (this.#ahead.size < MOST_AHEAD) this.#ahead.set(actor, [incarnation, sequence])
       }
     }
   }

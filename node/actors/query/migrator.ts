@@ -287,6 +287,8 @@ export class Migrator {
       if (await isWanted()) await mesh.command({ kind: 'passed', type, migration })
     }
     const feed = new ChangeFeed(this.#parts, type, start ? cursorOf(start) : undefined)
+    // The feed may give an actor twice.
+    const [unfit, failedBefore] = [new Set<ActorKey>(), counts.failed]
     if (!goesOn) await save(fresh)
     let [savedAt, at] = [clock.now(), start ?? '']
     try {
@@ -299,7 +301,8 @@ export class Migrator {
           throw new Error('a state was not converted')
         counts.read += contents.length
         counts.converted += contents.filter(({ wasConverted }) => wasConverted).length
-        counts.failed += contents.filter(({ unfit }) => unfit !== undefined).length
+        for (const { actor, latest } of items) if (latest[2]?.unfit !== undefined) unfit.add(actor)
+        counts.failed = failedBefore + unfit.size
         counts.progress = Math.max(counts.progress, feed.progress)
         at = textOfCursor(cursor)
         progressed()

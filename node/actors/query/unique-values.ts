@@ -12,14 +12,14 @@ import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { SharedRun } from '../../../checkpoint/store/shared-run.ts'
 import type { Able } from '../../../mesh/capabilities.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
-import { ownersOf, shardsOfType } from '../../../mesh/registry/migrations.ts'
+import { liveHostsOf, ownersOf, shardsOfType } from '../../../mesh/registry/migrations.ts'
 import { IndexNotReadyError, MeshUnavailableError, TakenError } from '../../api/errors.ts'
 import { Backoff, sleep, within } from '../../ports/timing.ts'
 import type { AddedKeys, Claimant, EndClaim } from '../activation/services.ts'
 import { INTENTS, type IntentsRequest, MOST_ROWS, type NamesByKey } from '../messages/query-requests.ts'
 import { type IndexInfo, rankOf } from '../type/indexes.ts'
 import { BUILDING_MS, type IndexClient } from './index-client.ts'
-import { definitionAt } from './index-hosts.ts'
+import { compareUnique, definitionAt } from './index-hosts.ts'
 import { ANSWER_MS, type QueryParts, RETRY_MS } from './parts.ts'
 
 /** How soon a claim that waits for an answer notices that nobody wants it any more. */
@@ -74,7 +74,7 @@ export class UniqueValues {
     try {
       for (const pause = new Backoff(...RETRY_MS); ; await sleep(clock, pause.next())) {
         if (obstacle === undefined || obstacle.kind === 'higher rival') withdraw ??= this.#note(actor, added)
-        const looks = Promise.all(added.map((each) => this.#look(actor, each)))
+        const looks = Promise.all(added.map((each) => this.#look(actor, each, claimant)))
         const found = await this.#whileWanted(looks, claimant, actor, obstacle)
         obstacle = found.find((each) => each && each.kind !== 'higher rival') ?? found.find(Boolean)
         const end = withdraw
@@ -135,7 +135,11 @@ export class UniqueValues {
   }
 
   /** Undefined if the keys were free in a round that began after this call. Rejects with TakenError. */
-  async #look(actor: ActorKey, { index, keys }: AddedKeys): Promise<Obstacle | undefined> {
+  async #look(
+    actor: ActorKey,
+    { index, keys }: AddedKeys,
+    claimant: Claimant,
+  ): Promise<Obstacle | undefined> {
     const name = nameOfActor(actor)
     const rounds = this.#roundsOf(typeOfActor(actor), index)
     for (const key of keys) rounds.keys.add(key)
@@ -149,12 +153,32 @@ export class UniqueValues {
         `another ${typeOfActor(actor)} has that value in ${index.title}, so ${actor} was not changed. Choose another value`,
         index.name,
       )
+    if (this.#hasLaterHost(actor)) {
+      claimant.awaitMove?.()
+      return {
+        kind: 'not ready',
+        why: 'its shard has yet to move to a host with the new version of a unique index',
+      }
+    }
     if (round.holders === undefined)
       return { kind: 'not ready', why: `${index.title} is not ready: ${round.why}` }
     const rivals = others(round.rivals)
     if (rivals.length === 0) return undefined
     const kind = rivals.some((rival) => rival < name) ? 'lower rival' : 'higher rival'
     return { kind, why: 'another actor is about to take it' }
+  }
+
+  /** [shards-follow-unique-index]. That host's function may find the value taken. */
+  #hasLaterHost(actor: ActorKey): boolean {
+    const { mesh } = this.#parts
+    const [registry, type] = [mesh.registry!, typeOfActor(actor)]
+    const isLater = (host: Able): boolean =>
+      compareUnique(host, registry.peers.get(mesh.self) ?? host, type) > 0
+    if (!liveHostsOf(registry, type).some(isLater)) return false
+    return (
+      registry.shards.types.get(type)?.downgradeTo === undefined &&
+      mesh.ownerWith(actor, isLater) !== undefined
+    )
   }
 
   #roundsOf(type: string, index: IndexInfo): Rounds {
