@@ -19,6 +19,7 @@ import { strangers } from './cases/strangers.ts'
 import { watchers } from './cases/watchers.ts'
 import { workflows } from './cases/workflows.ts'
 import { gigabytes, replacement } from './data/gigabytes.ts'
+import { migration } from './data/migration.ts'
 import { rooms } from './data/rooms.ts'
 import type { Case } from './harness/case.ts'
 import { program } from './harness/program.ts'
@@ -58,6 +59,7 @@ export const allCases = (dayOptions: DayOptions, storedBytes: number): readonly 
   peersRecovery,
   far,
   day(dayOptions),
+  migration(dayOptions.size),
   rooms,
   replacement(storedBytes, dayOptions.hostFlags),
   gigabytes(dayOptions, storedBytes),

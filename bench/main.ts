@@ -9,7 +9,7 @@
 // --for-ms <ms> (700)      duration of one measurement of calls in a loop
 // --warm-up-ms <ms> (3000) duration of the calls before a subject is measured
 // --metrics                `calls` and `durable` compare calls with metrics on all peers, and without a listener
-// --size <n> (100000)      actors of `indexes`; with 1000 it leaves out the backfill and the memory, and takes a minute
+// --size <n> (100000)      actors of `indexes` and `migration`; with 1000 the former leaves out the backfill and the memory, and takes a minute
 // --stored-mb <n> (10000)  the data of `gigabytes` and `replacement`, which need four times as much free disk
 // --beside <checkout>      `start` also measures another checkout, which must be built
 //

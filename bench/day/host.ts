@@ -28,6 +28,7 @@ export async function start(options: HostOptions, more: Record<string, ActorClas
 }
 export const invite = () => node.invite({ uses: 3, role: 'admin' })
 export const leave = () => node.leave()
+export const migrate = (type: string) => node.migrate(type)
 export const backup = (file: string) => node.backup(file)
 
 export async function sample() {

@@ -15,7 +15,9 @@ type Host = Worker<typeof import('./host.ts')>
 export interface MeshSystem extends System {
   /** The peer that only calls. */
   readonly node: MeshNode
-  readonly servers: NonNullable<System['servers']>
+  readonly servers: NonNullable<System['servers']> & {
+    start(server: number, options: Partial<HostOptions>): Promise<void>
+  }
   processes(): readonly Host[]
   failedHandOvers(): number
   /** Kills a host other than the first, and starts a new one with an empty disk. */
@@ -83,7 +85,7 @@ export async function meshSystem(
         await hosts[n]!.close()
       },
       kill: (n) => hosts[n]!.kill(),
-      start: (n) => start(n).then(() => ready(n)),
+      start: (n: number, options?: Partial<HostOptions>) => start(n, options).then(() => ready(n)),
     },
     backup: () => hosts[0]!.run('backup', join(directory, 'backup')),
   }
