@@ -28,6 +28,7 @@ const DOCUMENTS: readonly { readonly path: string; readonly complete: boolean }[
     'login',
     'yjs',
     'indexes',
+    'consumers',
   ].map((page) => ({
     path: `docs/guide/${page}.md`,
     complete: true,

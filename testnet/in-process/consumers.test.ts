@@ -228,7 +228,9 @@ describe('through releases', () => {
     await Promise.all(numbers(250).map((name) => write(name, 'x')))
     await mesh.deploy(app)
     await mesh.settle()
-    expect(outside.batches.splice(0).map(({ length }) => length)).toEqual([100, 100, 50])
+    expect(Object.keys(outside.copy)).toEqual(numbers(250))
+    // A state that moves during the first copy may come twice.
+    expect(outside.batches.splice(0).map(({ length }) => length)).toEqual([100, 100, expect.any(Number)])
     await mesh.deploy(release())
     await write('0', 'new')
     await mesh.settle()
@@ -415,6 +417,26 @@ describe('a handler that throws', () => {
     await mesh.deploy(app)
     await mesh.settle()
     expect([outside.copy, await letters()]).toEqual([{ good: 'x', a: 'bad 2' }, []])
+  })
+
+  test('a retry for a state whose migration fails holds up nothing, and ends when that is mended', async () => {
+    const { mesh, outside, write, letters, retry } = await withLetter()
+    const migrating = (isMended: boolean) =>
+      class extends Note {
+        static readonly version = 1
+        static migrate({ text }: Note['state']) {
+          if (text.startsWith('bad') && !isMended) throw new Error('no such text')
+          return { text: text.toUpperCase() }
+        }
+      }
+    await mesh.deploy({ actors: { Note: migrating(false) } })
+    await retry()
+    await write('b', 'new')
+    await mesh.advance('1 m')
+    expect(outside.copy).toEqual({ good: 'X', b: 'new' })
+    await mesh.deploy({ actors: { Note: migrating(true) } })
+    await mesh.advance('1 m')
+    expect([outside.copy, await letters()]).toEqual([{ good: 'X', a: 'BAD 1', b: 'new' }, []])
   })
 
   test('a letter goes when a later change succeeds, and with its actor', async () => {

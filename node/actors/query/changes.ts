@@ -54,7 +54,7 @@ export interface ChangeReader {
   readonly cursor: string
   /** All changes from before it began, each with the cursor after it. */
   pass(how: Reading): AsyncGenerator<SizedChange & Pick<Change, 'cursor'>>
-  /** The present states of these actors, whether they have changed or not. Makes one attempt. */
+  /** The present states of these actors, whether they have changed or not, without those that cannot be converted. Makes one attempt. */
   present(actors: readonly ActorKey[]): AsyncGenerator<SizedChange>
   /** Resolves when another pass may bring something. */
   changed(): Promise<void>
@@ -169,9 +169,7 @@ export function readerOf(
         }))
           for (const latest of portion) {
             const item = { actor: actors[from++]!, latest: latest! }
-            if (!(await isUsable(item)))
-              throw new Error(`${item.actor} cannot be converted: ${latest![2]!.unfit}`)
-            yield changeOf(item)
+            if (await isUsable(item)) yield changeOf(item)
           }
     },
   }
