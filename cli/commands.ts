@@ -31,6 +31,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Comm
     call: async () => (await import('./call.ts')).callCommand,
     create: async () => (await import('./create.ts')).createCommand,
     import: async () => (await import('./import.ts')).importCommand,
+    migrate: async () => (await import('./migrate.ts')).migrateCommand,
     restart: async () => (await import('./restart.ts')).restartCommand,
     rewind: async () => (await import('./rewind.ts')).rewindCommand,
     delete: async () => (await import('./delete.ts')).deleteCommand,

@@ -1,11 +1,12 @@
 // `mesh find`: lists or counts the rows of an index.
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { IndexStatus } from '../node/api/indexes.ts'
 import type { AnswerOf } from '../node/ops/control/routes.ts'
 import { ControlError } from '../node/ops/control/wire.ts'
 import { printable } from '../node/ops/observe/printable.ts'
 import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
-import { count, table } from './helpers/output.ts'
+import { count, table, wrap } from './helpers/output.ts'
 import { parseArgument, parseCount, parseDuration } from './helpers/parse.ts'
 
 interface Options extends CommonOptions, Readonly<Partial<Record<(typeof BOUNDS)[number], string>>> {
@@ -67,8 +68,9 @@ async function untilReady(run: Run, asked: { readonly type: string; readonly ind
   const { dataDir, json, timeout = WAIT_MS } = run.options<Options>()
   const deadline = performance.now() + timeout
   for (let said = ''; ; ) {
-    const { ready, rows, why } = await run.services.control(dataDir).send('POST /v1/index/status', asked)
-    if (ready) return
+    const status = await run.services.control(dataDir).send('POST /v1/index/status', asked)
+    const { ready, rows, why } = status
+    if (ready) return run.io.err(caveats(asked.type, status))
     const message = `${asked.type}.indexes.${asked.index} is not ready, with ${count(rows, 'row')} so far: ${why}`
     const leftMs = deadline - performance.now()
     if (leftMs <= 0)
@@ -77,6 +79,16 @@ async function untilReady(run: Run, asked: { readonly type: string; readonly ind
     said = message
     await sleep(Math.min(LOOK_MS, leftMs))
   }
+}
+
+/** Rows that are not what the present code makes of their states. */
+function caveats(type: string, { failed, failures: [first] = [], outdated }: IndexStatus): string {
+  const notes = [
+    failed &&
+      `the index fails for ${count(failed, 'actor')}, whose rows are old or missing. "mesh migrate ${type}" has the list${first ? `. ${type}/${first.name}: ${first.why}` : ''}`,
+    outdated && `${count(outdated, 'actor still has', 'actors still have')} the rows of another version`,
+  ]
+  return notes.map((note) => (note ? wrap(`note: ${note}`, '  ', '') : '')).join('')
 }
 
 function textOf(

@@ -6,6 +6,7 @@ import type { NodeStatus } from '../node/api/node.ts'
 import { measuredPeers } from '../node/ops/observe/summary.ts'
 import type { CommandSpec } from './helpers/command.ts'
 import { consumerLine } from './helpers/consumer-line.ts'
+import { migrationText } from './helpers/migration-text.ts'
 import { copyProgress, count, duration, facts, megabytes, usage, wrap } from './helpers/output.ts'
 import { type NameOf, peerNames } from './helpers/peers.ts'
 
@@ -19,11 +20,11 @@ export const statusCommand: CommandSpec = {
       client.send('GET /v1/metrics').catch(() => []),
       client.send('POST /v1/consumers').catch(() => []),
     ])
-    // A stuck actor is known to its host only.
-    const warnings = measuredPeers(metrics).flatMap(({ peer, warnings }) =>
-      peer.peerId === own.peerId ? [] : warnings,
-    )
-    const status: NodeStatus = { ...own, warnings: [...new Set([...own.warnings, ...warnings])] }
+    // A stuck actor or an index replica is known to its host only.
+    const all = [own, ...measuredPeers(metrics).filter(({ peer }) => peer.peerId !== own.peerId)]
+    const warnings = [...new Set(all.flatMap((each) => each.warnings))]
+    const indexes = all.flatMap((each) => each.indexes ?? [])
+    const status: NodeStatus = { ...own, warnings, ...(indexes.length > 0 && { indexes }) }
     const nameOf = await peerNames(run, status.head ? [status.head] : [])
     run.print({ ...status, ...(consumers.length > 0 && { consumers }) }, () =>
       describe(status, consumers, nameOf),
@@ -49,6 +50,15 @@ function describe(status: NodeStatus, consumers: readonly ConsumerStatus[], name
     ],
     ['members', status.members],
     ...(status.rollOut ? ([['roll-out', status.rollOut]] as const) : []),
+    ...(status.migrations ?? []).map((each) => ['migration', migrationText(each)] as const),
+    ...Array.from(
+      Map.groupBy(status.indexes ?? [], ({ title, text }) => `${title} ${text}`).values(),
+      (alike) =>
+        [
+          'index',
+          `${alike[0]!.title} on ${alike.map(({ peer }) => peer.name).join(', ')}: ${alike[0]!.text}`,
+        ] as const,
+    ),
     [
       'actors',
       `${status.actorsHere} here, ${status.actorsTotal} in the mesh${status.countsComplete ? '' : ' (not all are counted yet)'}`,

@@ -133,3 +133,16 @@ test('a peer that is fetching its copies shows how far it is', async () => {
     progress,
   )
 })
+
+test('a host whose class fails for many states stops a roll-out, but one unfit actor does not', async () => {
+  const node = await healthy()
+  node.currentActors = node.currentActors.map((actor) =>
+    actor.status === 'running' ? { ...actor, status: 'waiting', unfit: true } : actor,
+  )
+  expect((await cli(['wait', '--for', 'replicas-ok', ...SOON], { node })).code).toBe(0)
+  node.readiness.whyUnproven = 'its class Counter fails'
+  expect(await cli(['wait', '--for', 'replicas-ok', ...SOON], { node })).toMatchObject({
+    code: 10,
+    err: 'mesh: not after 150 ms: replicas-ok: its class Counter fails\n',
+  })
+})

@@ -5,16 +5,19 @@ import { shardKey } from '../mesh/ids.ts'
 import { actorsIn } from '../mesh/registry/reports.ts'
 import type { MemberStatus, NodeStatus } from '../node/api/node.ts'
 import type { GroupStatus } from '../node/api/status.ts'
+import type { ControlClient } from '../node/ops/control/client.ts'
 import { ControlError } from '../node/ops/control/wire.ts'
 import { printable } from '../node/ops/observe/printable.ts'
 import { copiesOf, notWhole } from '../testnet/view.ts'
 import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
+import { migrationText } from './helpers/migration-text.ts'
 import { copyProgress, count, duration } from './helpers/output.ts'
 import { parseCount, parseDuration } from './helpers/parse.ts'
 
 const POLL_MS = 100
+const CONFIRM_MS = 1000
 /** At most this many actors are named for an unfulfilled condition. */
 const MAX_LISTED = 3
 
@@ -29,7 +32,10 @@ export interface Condition {
   /** The condition as the user wrote it. */
   readonly name: string
   /** The current value, or undefined if the condition holds. */
-  readonly lacks: (seen: MeshAnswers) => string | undefined
+  readonly lacks: (
+    seen: MeshAnswers,
+    control: ControlClient,
+  ) => string | undefined | Promise<string | undefined>
 }
 
 interface Options extends CommonOptions {
@@ -44,7 +50,9 @@ export const waitCommand: CommandSpec = {
   members=<n>  the node sees exactly n live peers, itself included
   head         there is a head, and it is alive
   replicas-ok  every actor runs, and as many live peers keep it as it asks for (or as there are);
-               the registry is kept by as many as it can be; no copy is behind or damaged
+               the registry is kept by as many as it can be; no copy is behind or damaged;
+               the node's classes do not fail for many stored states (a few unfit ones do not count)
+  migrated     every state has the version and the fields of its class
 
 A node that is not running yet is waited for, too. Exits 10 when the time is over, and says what does not hold.`,
   options: (command) => {
@@ -98,10 +106,11 @@ async function lackingNow(run: Run, conditions: readonly Condition[]): Promise<r
       await control.send('GET /v1/members'),
       await control.send('GET /v1/groups'),
     ]
-    return conditions.flatMap(({ name, lacks }) => {
-      const instead = lacks({ status, members, groups })
+    const all = conditions.map(async ({ name, lacks }) => {
+      const instead = await lacks({ status, members, groups }, control)
       return instead === undefined ? [] : [{ name, lacks: instead }]
     })
+    return (await Promise.all(all)).flat()
   } catch (error) {
     const isAbsent = error instanceof ControlError && ['NOT_RUNNING', 'NO_ANSWER'].includes(error.code)
     if (!isAbsent) throw error
@@ -115,7 +124,8 @@ function parseConditions(text: string): readonly Condition[] {
     if (name === 'members' && value !== undefined)
       return members(parseCount(value, '--for members=', 1, 10_000))
     if (name === 'head' && value === undefined) return { name, lacks: headless }
-    if (name === 'replicas-ok' && value === undefined) return { name, lacks: lackingCopies }
+    if (name === 'replicas-ok' && value === undefined) return { name, lacks: notReady }
+    if (name === 'migrated' && value === undefined) return { name, lacks: unmigrated }
     throw new UsageError(
       `--for: "${each.trim()}" is no condition; write for example members=5,head,replicas-ok`,
     )
@@ -138,6 +148,28 @@ function headless({ status, members }: MeshAnswers): string | undefined {
   if (head === null) return 'no peer is known as the head'
   const liveness = members.find(({ peerId }) => peerId === head.peerId)?.liveness ?? 'unknown'
   return liveness === 'alive' ? undefined : `the head ${head.name} is ${liveness}`
+}
+
+/** As with `/readyz`, a roll-out stops at the first host with a broken release. */
+async function notReady(seen: MeshAnswers, control: ControlClient): Promise<string | undefined> {
+  const { why } = await control.send('POST /v1/trials')
+  return why ?? lackingCopies(seen)
+}
+
+async function unmigrated({ status }: MeshAnswers, control: ControlClient): Promise<string | undefined> {
+  if (!status.admitted) return 'the mesh has not admitted the node yet'
+  const all = await control.send('GET /v1/migrations')
+  const open = all.filter(({ phase }) => phase !== 'done')
+  if (open.length > 0) return some(open.map(migrationText), '; ')
+  // A release that only adds fields shows once its pass has begun. Only a wait asks the hosts whether one is due.
+  for (const { type } of all) {
+    const answer = await control.send('POST /v1/migrate', { type, waitMs: CONFIRM_MS }).catch((error) => {
+      if (error.code !== 'MESH_UNAVAILABLE') throw error
+    })
+    if (!answer?.hasEnded || answer.status?.phase !== 'done')
+      return `the hosts of ${type} have not confirmed that its states are converted`
+  }
+  return undefined
 }
 
 function lackingCopies({ status, members, groups }: MeshAnswers): string | undefined {

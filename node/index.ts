@@ -200,7 +200,15 @@ export type {
 export type { CronOptions, Schedule, ScheduledCall, ScheduleOptions } from './api/schedule-types.ts'
 export type { Services, ServicesOption } from './api/services.ts'
 export { snapshot } from './api/snapshot.ts'
-export type { ActorName, ActorStatus, CopyStatus, GroupStatus, PeerRef, Risk } from './api/status.ts'
+export type {
+  ActorName,
+  ActorStatus,
+  CopyStatus,
+  GroupStatus,
+  IndexNotice,
+  PeerRef,
+  Risk,
+} from './api/status.ts'
 export { type Waited, type WaitOptions, wait } from './api/wait.ts'
 export type { Presence, PresenceIdentity, Watch, WatchState } from './api/watch.ts'
 export type {

@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import type { ReplicaStatus } from '../node/actors/query/index-service.ts'
+import type { Verdict } from '../node/actors/query/trials.ts'
 import { Readiness } from '../node/ops/observe/readiness.ts'
 import { risksOf } from '../node/ops/observe/risks.ts'
 import { meshOf } from './actor-stage.ts'
@@ -14,6 +15,7 @@ async function readyMesh(size: number, maxCopies = 5) {
   await at.place('a', ids[0], 'first')
   await at.settled('a')
   const indexes = new Map<PeerId, ReplicaStatus[]>()
+  const verdicts = new Map<PeerId, Verdict[]>()
   const all = new Map(
     at.live.map(({ id, driver, clock }) => [
       id,
@@ -22,6 +24,7 @@ async function readyMesh(size: number, maxCopies = 5) {
         clock,
         () => false,
         () => indexes.get(id) ?? [],
+        () => verdicts.get(id) ?? [],
       ),
     ]),
   )
@@ -34,7 +37,7 @@ async function readyMesh(size: number, maxCopies = 5) {
     }
   }
   await ready()
-  return { at, ids, indexes, whyNotReady, whyNotServing, ready }
+  return { at, ids, indexes, verdicts, whyNotReady, whyNotServing, ready }
 }
 
 test('[readiness-is-fresh]: a kill counts before anybody has noticed it, also where copies are to spare', async () => {
@@ -144,6 +147,8 @@ test('[last-index-replica-stays]: the only ready replica of an index waits for a
           ready: state === 'ready',
           isBuilding: state === 'building',
           type: 'A',
+          why: '',
+          failure: '',
           actors: 0,
           failed: 0,
           outdated: 0,
@@ -161,4 +166,19 @@ test('[last-index-replica-stays]: the only ready replica of an index waits for a
   expect(await given('building', 'ready', 'ready')).toBeUndefined()
   expect(await given('building', 'building', 'building')).toBeUndefined()
   expect(await given('failed', 'failed', 'ready')).toBeUndefined()
+})
+
+test('[broken-release-is-not-ready]: a host waits briefly for its trial, and a bad verdict stops only a roll-out', async () => {
+  const { at, ids, verdicts, whyNotReady, whyNotServing } = await readyMesh(3)
+  verdicts.set(ids[0], [{ type: 'A', why: '' }])
+  expect(await whyNotReady()).toMatch(/still trying its class A/)
+  at.live[0]!.clock.setTimer(500, () => verdicts.delete(ids[0]))
+  expect(await whyNotReady()).toBeUndefined()
+
+  verdicts.set(ids[0], [
+    { type: 'A', why: '' },
+    { type: 'B', why: 'its class B fails' },
+  ])
+  expect(await whyNotReady()).toBe('its class B fails')
+  expect([await whyNotServing(), await whyNotReady(ids[1])]).toEqual([undefined, undefined])
 })

@@ -5,6 +5,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { ControlClient } from '../node/ops/control/client.ts'
 import type { Ack } from './ipc.ts'
 import { createTestnet } from './testnet.ts'
 import { isWhole, type PeerView } from './view.ts'
@@ -66,6 +67,7 @@ test('an upgrade under load, half-way and back: no call fails, is lost, or takes
   const peer = (index: number) => ({
     actors: module(newer.has(index) ? 'register-v2' : 'register-v1').href,
     host: index < 3,
+    control: true,
   })
   const net = await createTestnet(4, {
     teardown: onTestFinished,
@@ -91,6 +93,11 @@ test('an upgrade under load, half-way and back: no call fails, is lost, or takes
   }
   for (const index of [0, 1]) await change(index, true)
   expect(await net.call(3, 'Register', names[0]!, 'count')).toBeGreaterThan(0) // some actors are migrated by now
+  const back = () =>
+    new ControlClient(net.peer(0).dir).send('POST /v1/migrate', { type: 'Register', to: 0, waitMs: 1000 })
+  await expect
+    .poll(back, { timeout: 60_000 })
+    .toMatchObject({ hasEnded: true, status: { version: 0, phase: 'done' } })
   for (const index of [0, 1]) await change(index, false)
   await net.unload(3)
 

@@ -95,7 +95,12 @@ export function notWhole({ members, groups }: SeenMesh): readonly GroupStatus[] 
       group.count > 0 &&
       group.status !== 'stopped' &&
       !(group.daemonOf !== undefined && !alive.has(group.daemonOf)) &&
-      !(group.status === 'running' && group.peer !== null && alive.has(group.peer.peerId) && isKept(group)),
+      !(
+        (group.status === 'running' || group.unfit) &&
+        group.peer !== null &&
+        alive.has(group.peer.peerId) &&
+        isKept(group)
+      ),
   )
 }
 /** No copy of an actor or the registry is missing, behind or damaged, so the mesh can recover from the loss of another peer. */

@@ -137,14 +137,17 @@ export interface MigrationStatus {
   readonly read: number
   readonly converted: number
   readonly failed: number
-  /** The latter with their reasons: up to 16 of each shard. */
+  /** So many have failed that the release is to blame, and not the states. */
+  readonly failsBroadly: boolean
+  /** Those that have failed, with their reasons: up to 16 of each shard. */
   readonly unfit: readonly { readonly actor: string; readonly why: string }[]
 }
 
-/** Undefined for a type without shards, or without a running host. A release that only adds fields shows once its pass has begun. */
+/** Undefined for a type without a running host. A release that only adds fields shows once its pass has begun. */
 export function migrationOf(state: RegistryState, type: string): MigrationStatus | undefined {
   const { migration: last, downgradeTo } = state.shards.types.get(type) ?? {}
-  const owners = ownersOf(state, type)
+  const shards = shardsOfType(state, type)
+  const owners = shards.length > 0 ? ownersOf(state, type) : liveHostsOf(state, type)
   if (owners.length === 0) return undefined
   const isDowngrade = downgradeTo !== undefined
   const version = downgradeTo ?? Math.max(...owners.map((owner) => versionAt(owner, type)))
@@ -152,10 +155,10 @@ export function migrationOf(state: RegistryState, type: string): MigrationStatus
   const { progress = 0, read = 0, converted = 0, failed: counted = 0, listed = 0 } = migration ?? {}
   const unfit = unfitActors(state, type)
   const failed = hasEnded(migration) ? counted - listed + unfit.length : Math.max(counted, unfit.length)
-  const isEmpty = livingIn(shardsOfType(state, type)) === 0
-  const isOver = isDowngrade ? isDowngraded(state, type, version) : hasEnded(migration) || isEmpty
+  const living = livingIn(shards)
+  const isOver = isDowngrade ? isDowngraded(state, type, version) : hasEnded(migration) || living === 0
   let phase: MigrationStatus['phase'] = 'running'
-  if (!isDowngrade && agreedVersion(owners, type) === undefined) phase = 'waiting'
+  if (!isDowngrade && shards.length > 0 && agreedVersion(owners, type) === undefined) phase = 'waiting'
   else if (isOver) phase = failed > 0 ? 'failed' : 'done'
   return {
     type,
@@ -166,6 +169,8 @@ export function migrationOf(state: RegistryState, type: string): MigrationStatus
     read,
     converted,
     failed,
+    // Calls find unfit states, too, and the pass may not have read any yet.
+    failsBroadly: failsBroadly(Math.min(failed, counted), read) || failsBroadly(failed, living),
     unfit,
   }
 }

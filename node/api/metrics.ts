@@ -1,6 +1,6 @@
 // The public types of what peers measure. Only types and the bounds of the histogram are here.
 
-import type { ActorName, PeerRef } from './status.ts'
+import type { ActorName, IndexNotice, PeerRef } from './status.ts'
 
 /** Upper bounds of the buckets in {@link MethodMetrics.times}, in milliseconds. Longer runs are in one more bucket. */
 export const TIME_BOUNDS_MS: readonly number[] = [
@@ -30,6 +30,8 @@ export interface MeasuredPeer {
   readonly actors: readonly BusyActor[]
   /** Sentences for people, as in `status()`, but without the errors of apps. */
   readonly warnings: readonly string[]
+  /** As in its `status()`. */
+  readonly indexes?: readonly IndexNotice[]
   /** How late the peer's timers were in the last seconds. If that is long, the process was busy or stopped. */
   readonly eventLoop: { readonly p50Ms: number; readonly p99Ms: number; readonly maxMs: number }
   /** The work that no call waits for. */

@@ -29,7 +29,7 @@ import type {
 import type { PeerMetrics } from './metrics.ts'
 import type { MigrateOptions } from './migrations.ts'
 import type { Services } from './services.ts'
-import type { ActorName, CopyStatus, GroupStatus, PeerRef, Risk } from './status.ts'
+import type { ActorName, CopyStatus, GroupStatus, IndexNotice, PeerRef, Risk } from './status.ts'
 import type { WorkflowPage, WorkflowQuery } from './workflow-types.ts'
 
 /** Time-outs and limits of the protocol, explained in mesh/settings.ts. Omitted ones keep their defaults. */
@@ -206,6 +206,10 @@ export interface NodeStatus {
   readonly deadLetters: number
   /** While live peers with the same classes run different releases, such as `1 of 3 on v2, 2 on v1`; left out otherwise. */
   readonly rollOut?: string
+  /** The migrations that wait, run or have failed, and downgrades until their rollback is over. Left out if there is none. */
+  readonly migrations?: readonly MigrationStatus[]
+  /** Of the index replicas on this peer; left out if all is well. `metrics()` has those of all peers. */
+  readonly indexes?: readonly IndexNotice[]
   /** Sentences for people about what is wrong, including the risks that are not intended. */
   readonly warnings: readonly string[]
   readonly uptimeMs: number
@@ -660,6 +664,8 @@ export interface MeshNode {
    * with MESH_UNAVAILABLE if no running host has the class.
    */
   migrate(type: string | ActorClass, options?: MigrateOptions): Promise<MigrationStatus>
+  /** How far that is for each type with a running host, in this peer's copy of the registry. */
+  migrations(): readonly MigrationStatus[]
   /**
    * Removes the data of deleted actors from the files of all peers now, instead of within a week. It rewrites the segments
    * with such data while calls go on, and resolves when the running peers have finished. A repeat of a call to such an actor

@@ -26,6 +26,8 @@ export interface ActorStatus {
   readonly restarts: number
   /** Why it is waiting. */
   readonly cause?: string
+  /** Its state cannot be converted. That stops no other actor, and no roll-out. */
+  readonly unfit?: true
   /**
    * Peers with a complete copy; fewer for a moment after a change of host or replicas. If its shard has older journals,
    * which have replicas of their own: those of the part with the fewest live copies.
@@ -60,6 +62,21 @@ export interface CopyStatus {
   readonly totalBytes: number
   /** Milliseconds until it has all, at its recent speed. Null until this peer has seen it make progress. */
   readonly leftMs: number | null
+}
+
+/** A replica of an index that is not ready, or has actors with failed or outdated rows. */
+export interface IndexNotice {
+  /** Such as `Account.indexes.email`. */
+  readonly title: string
+  readonly peer: PeerRef
+  readonly ready: boolean
+  /** About how much of it is built, from 0 to 1. */
+  readonly progress: number
+  /** Actors whose rows cannot be made, and those that still have the rows of another `version`. */
+  readonly failed: number
+  readonly outdated: number
+  /** The same for people, with the reasons. */
+  readonly text: string
 }
 
 /** Something that one more lost peer would stop or lose. */

@@ -1,7 +1,7 @@
 // The part of a node that needs neither files nor sockets. A real peer and a peer of a test mesh share it.
 
 import { peerId } from '../../mesh/ids.ts'
-import type { MigrationStatus } from '../../mesh/registry/migrations.ts'
+import { type MigrationStatus, migrationsIn } from '../../mesh/registry/migrations.ts'
 import type { Report } from '../../mesh/registry/types.ts'
 import { deleteType } from '../actors/admin/lifecycle.ts'
 import { refuseReserved } from '../actors/type/reserved.ts'
@@ -224,6 +224,10 @@ export abstract class BaseNode {
     const name = this.#parts.runtime.typeName(type)
     refuseReserved(name)
     return this.#parts.runtime.queries.migrator.finish(name, options)
+  }
+  migrations(): readonly MigrationStatus[] {
+    const { registry } = this.#parts.driver
+    return registry ? migrationsIn(registry) : []
   }
   erase(options?: EraseOptions): Promise<EraseOutcome> {
     return this.#parts.runtime.eraser.erase(options)

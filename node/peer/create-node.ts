@@ -33,6 +33,7 @@ import { diskUse, inTime, keptLogs } from '../ops/observe/disk-use.ts'
 import { HeadChanges } from '../ops/observe/head-changes.ts'
 import { meshWarnings } from '../ops/observe/mesh-warnings.ts'
 import { Metrics } from '../ops/observe/metrics.ts'
+import { classWarnings } from '../ops/observe/migration-warnings.ts'
 import { actorStatusOf, missingLinksOf, peerRef } from '../ops/observe/node-status.ts'
 import { relayWarnings } from '../ops/observe/relayed-links.ts'
 import { releaseOf } from '../ops/observe/releases.ts'
@@ -288,6 +289,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       ofMesh: () => [
         ...relayWarnings(driver.members(), missingLinksOf({ driver, network })),
         ...meshWarnings(driver, performance.now() - startedAt),
+        ...classWarnings(runtime.queries, name),
         ...headChanges.warnings(performance.now()),
         ...consumerWarnings(runtime.consumers.standings),
       ],

@@ -77,6 +77,7 @@ export class Node extends BaseNode implements MeshNode {
       realClock,
       () => this.isEnding,
       () => parts.runtime.queries.replicas.statuses,
+      () => parts.runtime.queries.trials.verdicts(),
     )
     this.#addresses = parts.description.addresses.join()
     this.#looking = setInterval(() => this.#look(), LOOK_EVERY_MS)

@@ -14,6 +14,7 @@ import { ActorView } from '../../node/ops/observe/actor-view.ts'
 import { consumerWarnings } from '../../node/ops/observe/consumer-warnings.ts'
 import { inFull } from '../../node/ops/observe/lasting-warnings.ts'
 import { meshWarnings } from '../../node/ops/observe/mesh-warnings.ts'
+import { classWarnings } from '../../node/ops/observe/migration-warnings.ts'
 import { actorStatusOf, peerRef } from '../../node/ops/observe/node-status.ts'
 import type { LogLine } from '../../node/ops/observe/printable.ts'
 import { BaseNode } from '../../node/peer/base-node.ts'
@@ -121,8 +122,11 @@ export class PeerNode extends BaseNode implements MeshNode {
       network: { missing: () => new Map() },
       warnings: {
         get full() {
-          const ofConsumers = consumerWarnings(runtime.consumers.standings)
-          return [...meshWarnings(driver, clock.now() - startedAt), ...ofConsumers].map(inFull)
+          return [
+            ...meshWarnings(driver, clock.now() - startedAt),
+            ...consumerWarnings(runtime.consumers.standings),
+            ...classWarnings(runtime.queries, name),
+          ].map(inFull)
         },
       },
       actorView: new ActorView({ driver, runtime, clock: time.clock }),

@@ -42,6 +42,46 @@ groups:
           summary: "{{ $labels.instance }} does not take part in its mesh."
           description: /readyz of the peer says why.
 
+      - alert: ActorMeshReleaseFails
+        expr: max by (job, actor_mesh_actor_type) (actor_mesh_release_failing) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The class {{ $labels.actor_mesh_actor_type }} fails for many stored states of {{ $labels.job }}.
+          description: Stop the roll-out, and deploy a repaired release. "mesh status" says what fails, and why.
+
+      - alert: ActorMeshUnfitStates
+        expr: max by (job, actor_mesh_actor_type) (actor_mesh_migration_failed) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} states of {{ $labels.actor_mesh_actor_type }} cannot be converted."
+          description: Only their own actors wait. "mesh migrate {{ $labels.actor_mesh_actor_type }}" lists them.
+
+      - alert: ActorMeshMigrationStands
+        expr: actor_mesh_migration_progress < 1 and changes(actor_mesh_migration_progress[30m]) == 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: The migration of {{ $labels.actor_mesh_actor_type }} makes no progress.
+          description: A roll-out may have stopped half-way. "mesh status" says what is missing.
+
+      - alert: ActorMeshIndexFails
+        expr: max by (job, actor_mesh_index) (actor_mesh_index_failed) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.actor_mesh_index }} cannot make the rows of {{ $value }} actors."
+          description: Their rows are old or missing. "mesh status" has the first reason.
+
+      - alert: ActorMeshIndexNotReady
+        expr: max by (job, actor_mesh_index) (actor_mesh_index_ready) == 0
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.actor_mesh_index }} is ready on no peer."
+          description: Its queries fail. "mesh status" says why.
+
       - alert: ActorMeshMethodStuck
         expr: actor_mesh_longest_run_seconds > 60
         for: 1m

@@ -60,7 +60,7 @@ const REPORT_MS = 1000
 const COST_MS = { query: 0.1, row: 0.001, byte: 0.00002 }
 
 /** A replica on this peer. One that is neither ready nor building needs a change of the code, or an operator. */
-export interface ReplicaStatus extends Pick<IndexStatus, 'ready' | 'progress' | 'rows'> {
+export interface ReplicaStatus extends Pick<IndexStatus, 'ready' | 'progress' | 'rows' | 'why'> {
   readonly type: string
   readonly title: string
   readonly isBuilding: boolean
@@ -68,6 +68,8 @@ export interface ReplicaStatus extends Pick<IndexStatus, 'ready' | 'progress' | 
   readonly actors: number
   readonly failed: number
   readonly outdated: number
+  /** The first that has failed, with the reason. Empty if there is none, or the states are encrypted. */
+  readonly failure: string
   /** So many fail that the release is to blame, and not the states. */
   readonly failsBroadly: boolean
   /** Its rows are being compared with their states. It serves meanwhile. */
@@ -76,6 +78,8 @@ export interface ReplicaStatus extends Pick<IndexStatus, 'ready' | 'progress' | 
 
 const UNOPENED = {
   ready: false,
+  why: 'its table is being opened',
+  failure: '',
   isBuilding: true,
   progress: 0,
   rows: 0,
@@ -89,6 +93,18 @@ const UNOPENED = {
 /** [index-is-whole] */
 const isWhole = (stored: StoredIndex): boolean =>
   stored.makers[UNKNOWN] === undefined && stored.lacking <= actorsIn(stored) / 2
+
+/** Empty if it is ready. */
+function whyNotReady({ indexer, stored }: IndexReplica): string {
+  const { isServing, progress, problem } = indexer!
+  const unknown = stored.makers[UNKNOWN]
+  if (unknown !== undefined) return `${unknown} states have yet to be converted by a host that has this index`
+  if (!isWhole(stored)) return `it lacks ${stored.lacking} of ${actorsIn(stored)} actors`
+  if (isServing) return ''
+  const doing =
+    progress < 1 ? `it is being built, and has read ${Math.floor(100 * progress)} %` : 'it is catching up'
+  return problem === '' ? doing : `${doing}. It waits, because ${problem}`
+}
 
 export const digestOfResult = (result: Uint8Array): string => hash('sha256', result, 'base64url')
 
@@ -125,13 +141,22 @@ export class IndexService {
         indexes.map(({ title }) => ({ ...UNOPENED, type, title })),
       )
     return [...this.#replicas].flatMap(([type, its]) =>
-      Array.from(its.values(), ({ info: { title, definition }, stored, indexer }) => {
+      Array.from(its.values(), (replica) => {
+        const {
+          info: { title, definition },
+          stored,
+          indexer,
+        } = replica
+        // A message can contain parts of an encrypted state, and whoever asks for a status needs no key.
+        const failure = this.#parts.cipher === undefined ? replica.failure : undefined
         const { isServing, isStuck, progress, isVerifying } = indexer!
         const [actors, failed] = [actorsIn(stored), failedIn(stored)]
         return {
           type,
           title,
           ready: isWhole(stored) && isServing,
+          why: whyNotReady(replica),
+          failure: failure ? `${type}/${failure[0]}: ${failure[1]}` : '',
           isBuilding: isWhole(stored) && !isServing && !isStuck,
           progress,
           rows: stored.rows,
@@ -345,22 +370,13 @@ export class IndexService {
         elsewhere.move(shard, hasIndex)
   }
 
-  async #statusOf({ indexer, stored }: IndexReplica): Promise<IndexStatus> {
-    const { isServing, progress, problem } = indexer!
-    const { rows, lacking, makers } = stored
-    const notReady = (why: string): IndexStatus => ({ ready: false, progress, rows, why })
-    if (isServing && isWhole(stored)) return { ready: true, progress, rows, why: '' }
-    if (makers[UNKNOWN] !== undefined)
-      return notReady(`${makers[UNKNOWN]} states have yet to be converted by a host that has this index`)
-    if (!isWhole(stored)) {
-      const [[, first] = []] = await this.#table!.failures(stored, 1)
-      return notReady(
-        `it lacks ${lacking} of ${actorsIn(stored)} actors. Change the class, or else change or delete them: ${first}`,
-      )
-    }
-    const doing =
-      progress < 1 ? `it is being built, and has read ${Math.floor(100 * progress)} %` : 'it is catching up'
-    return notReady(problem === '' ? doing : `${doing}. It waits, because ${problem}`)
+  async #statusOf(replica: IndexReplica): Promise<IndexStatus> {
+    const { indexer, stored } = replica
+    const why = whyNotReady(replica)
+    const status = { ready: why === '', progress: indexer!.progress, rows: stored.rows, why }
+    if (isWhole(stored) || stored.makers[UNKNOWN] !== undefined) return status
+    const [[, first] = []] = await this.#table!.failures(stored, 1)
+    return { ...status, why: `${why}. Change the class, or else change or delete them: ${first}` }
   }
 
   async #fullStatusOf(replica: IndexReplica): Promise<IndexStatus> {

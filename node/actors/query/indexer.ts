@@ -47,6 +47,8 @@ export interface IndexReplica extends Verified {
   indexer?: Indexer
   /** The log has been told of this many duplicates. */
   reported?: number
+  /** The first actor whose rows cannot be made, with the reason. */
+  failure?: readonly [name: string, why: string] | undefined
 }
 
 export interface IndexerInit extends QueryParts {
@@ -139,6 +141,8 @@ export class Indexer {
   }
 
   async #run(): Promise<void> {
+    for (const replica of this.#replicas)
+      if (failedIn(replica.stored) > 0) await this.#retry(() => this.#findFailure(replica))
     for (let n = 0, left = Number.POSITIVE_INFINITY; n < APPROACHES && left > NAMES_PER_BATCH; n++)
       left = (await this.#retry(() => this.#catchUps.request())) ?? 0
     if (!this.#stopped && actorsIn(this.#replicas[0]!.stored) <= FEW_ACTORS)
@@ -351,6 +355,12 @@ export class Indexer {
           `${info.title} keeps the last rows of ${JSON.stringify(name)} until that actor or its class changes: ${made[i]!.why}`,
         )
     }
+    for (const replica of this.#replicas)
+      if (replica.failure || failedIn(replica.stored) > 0) await this.#findFailure(replica)
+  }
+
+  async #findFailure(replica: IndexReplica): Promise<void> {
+    replica.failure = (await this.#init.table.failures(replica.stored, 1))[0]
   }
 
   /**

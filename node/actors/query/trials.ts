@@ -55,9 +55,18 @@ export class Trials {
 
   /** As far as they are known. Asking begins the trials that are due. */
   verdicts(): readonly Verdict[] {
+    return this.#verdictsOf([...this.#trials])
+  }
+
+  /** The bad ones. Asking renews them, but begins no first trial. */
+  failures(): readonly Verdict[] {
+    return this.#verdictsOf([...this.#trials].filter(([, { why }]) => why))
+  }
+
+  #verdictsOf(trials: readonly (readonly [TypeInfo, Trial])[]): readonly Verdict[] {
     const { mesh, clock } = this.#parts
     if (!mesh.admitted || !mesh.registry!.peers.get(mesh.self)?.canHost) return []
-    return [...this.#trials].flatMap(([info, trial]) => {
+    return trials.flatMap(([info, trial]) => {
       trial.hasPassed ||= !this.#meetsOldStates(info)
       if (trial.hasPassed && !this.#failsInMesh(info)) trial.why = ''
       else if (!trial.isRunning && (trial.why === undefined || clock.now() - trial.at >= AGAIN_MS))
@@ -76,8 +85,7 @@ export class Trials {
 
   #failsInMesh({ name }: TypeInfo): boolean {
     const migration = migrationOf(this.#parts.mesh.registry!, name)
-    const isBroken =
-      migration !== undefined && !migration.isDowngrade && failsBroadly(migration.failed, migration.read)
+    const isBroken = migration?.failsBroadly && !migration.isDowngrade
     return isBroken || this.#indexes.statuses.some((index) => index.type === name && index.failsBroadly)
   }
 

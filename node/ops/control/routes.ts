@@ -16,6 +16,7 @@ import {
   text,
   where,
 } from '../../../checkpoint/shapes.ts'
+import { CallCancelledError } from '../../api/errors.ts'
 import type { IndexRange } from '../../api/indexes.ts'
 import type { KvEntry } from '../../api/kv.ts'
 import type { MeshNode } from '../../api/node.ts'
@@ -64,6 +65,8 @@ export type ControlledNode = Pick<
   | 'restartActor'
   | 'deleteActor'
   | 'deleteType'
+  | 'migrate'
+  | 'migrations'
   | 'erase'
   | 'backup'
   | 'backupPeer'
@@ -75,7 +78,7 @@ export type ControlledNode = Pick<
   | 'leave'
   | 'on'
   | 'close'
->
+> & { readonly readiness: { readonly whyUnproven: string | undefined } }
 
 type Readers = Readonly<Record<string, (value: unknown) => unknown>>
 type OptionalIn<R extends Readers> = {
@@ -120,6 +123,10 @@ const COPY_MS = 6 * 3600_000
 
 const filled = text(Number.POSITIVE_INFINITY, 1)
 const positive = where<number>((value) => typeof value === 'number' && value > 0, 'a positive number')
+const shortWait = where<number>(
+  (value) => Number.isInteger(value) && Number(value) > 0 && Number(value) <= ANSWER_MS,
+  `a whole number from 1 to ${ANSWER_MS}`,
+)
 const actor = { type: filled, name: filled }
 /** An absolute path on the node's machine. */
 const file = filled
@@ -277,6 +284,26 @@ export const ROUTES = {
   'POST /v1/terminate': operation({ ...actor, id: filled }, ORDER_MS, (node, { type, name, id }) =>
     node.terminateWorkflow(type, name, id),
   ),
+
+  'GET /v1/migrations': operation({}, ANSWER_MS, (node) => node.migrations()),
+  /** A migration can take hours, so this answers after `waitMs` at the latest. `status` is left out while no host has the type. */
+  'POST /v1/migrate': operation(
+    { type: filled, to: optional(count), waitMs: shortWait },
+    ORDER_MS,
+    async (node, { type, to, waitMs }) => {
+      try {
+        return {
+          hasEnded: true,
+          status: await node.migrate(type, { to, signal: AbortSignal.timeout(waitMs) }),
+        }
+      } catch (error) {
+        if (!(error instanceof CallCancelledError)) throw error
+        return { hasEnded: false, status: node.migrations().find((each) => each.type === type) }
+      }
+    },
+  ),
+  /** Has the host try its classes on stored states. `why` is left out once they have passed. */
+  'POST /v1/trials': operation({}, ANSWER_MS, ({ readiness }) => ({ why: readiness.whyUnproven })),
 
   'POST /v1/erase': operation(
     { check: optional(flag), all: optional(flag) },

@@ -309,6 +309,26 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     expect(wrong).toEqual([])
   })
 
+  test('a migration shows its progress, and one that fails broadly is red', PATIENCE, async () => {
+    const migration = { type: 'Note', version: 2, phase: 'running', progress: 0.4, converted: 7, failed: 3 }
+    const index = { title: 'Note.indexes.byText', peer: { name: 'paris' }, text: 'it fails for 3 actors' }
+    await open('Overview')
+    expect(await page.getByText('Migrations and indexes').count()).toBe(0)
+    await page.route('**/v1/status', (route) =>
+      route.fulfill({ json: { ...node.status(), migrations: [{ ...migration, failsBroadly: true }] } }),
+    )
+    await page.route('**/v1/metrics', async (route) =>
+      route.fulfill({ json: (await node.metrics()).map((peer) => ({ ...peer, indexes: [index] })) }),
+    )
+    await page.locator('.verdict.bad').getByText('A migration fails for many states').waitFor()
+    expect(await page.getByLabel('Migration of Note').getAttribute('value')).toBe('0.4')
+    await see('7 states converted, 3 failed.')
+    await see('Note.indexes.byText on paris')
+    for (const route of ['status', 'metrics']) await page.unroute(`**/v1/${route}`)
+    await page.locator('.verdict.bad').waitFor({ state: 'detached' })
+    expect(wrong).toEqual([])
+  })
+
   test('a halted actor makes the banner red, until it is deleted', PATIENCE, async () => {
     await node.actor(Brittle, 'a').touch()
     Brittle.isBroken = true

@@ -28,7 +28,7 @@ const ofTypes = (state: PeerState, value: (calls: TypeCalls) => number): readonl
   [...state.calls].map(([type, calls]) => [value(calls), { 'actor_mesh.actor.type': type }])
 
 const ofIndexes =
-  (field: 'ready' | 'progress' | 'rows'): Observed['values'] =>
+  (field: 'ready' | 'progress' | 'rows' | 'failed' | 'outdated'): Observed['values'] =>
   ({ indexes }) =>
     indexes.map((index) => [Number(index[field]), { 'actor_mesh.index': index.title }])
 
@@ -36,6 +36,11 @@ const ofConsumers =
   (value: (standing: Standing) => number): Observed['values'] =>
   ({ consumers }) =>
     Array.from(consumers, ([name, standing]) => [value(standing), { 'actor_mesh.consumer': name }])
+
+const ofMigrations =
+  (field: 'progress' | 'failed'): Observed['values'] =>
+  ({ migrations }) =>
+    migrations.map((migration) => [migration[field], { 'actor_mesh.actor.type': migration.type }])
 
 const OBSERVED: readonly Observed[] = [
   {
@@ -192,6 +197,43 @@ const OBSERVED: readonly Observed[] = [
     unit: '{consumer}',
     description: '1 if that consumer throws, or has changes that wait for another attempt, else 0.',
     values: ofConsumers(({ phase }) => Number(phase === 'failing')),
+  },
+  {
+    name: 'actor_mesh.index.failed',
+    unit: '{actor}',
+    description: 'Actors whose rows that replica cannot make. Each keeps those that it had.',
+    values: ofIndexes('failed'),
+  },
+  {
+    name: 'actor_mesh.index.outdated',
+    unit: '{actor}',
+    description: 'Actors that still have the rows of another version of the index.',
+    values: ofIndexes('outdated'),
+  },
+  {
+    name: 'actor_mesh.migration.progress',
+    unit: '{migration}',
+    description: "About how far the type's states have been brought to the shape of its class, from 0 to 1.",
+    values: ofMigrations('progress'),
+  },
+  {
+    name: 'actor_mesh.migration.failed',
+    unit: '{actor}',
+    description: 'Actors of the type whose states cannot be converted. "mesh migrate" lists them.',
+    values: ofMigrations('failed'),
+  },
+  {
+    name: 'actor_mesh.release.failing',
+    unit: '{type}',
+    description:
+      "1 if the type's migration or one of its indexes fails for more than a tenth of the states, else 0.",
+    values: ({ migrations, indexes, verdicts }) => {
+      const failing = [
+        ...[...migrations, ...indexes].filter(({ failsBroadly }) => failsBroadly),
+        ...verdicts.filter(({ why }) => why !== ''),
+      ].map(({ type }) => type)
+      return migrations.map(({ type }) => [Number(failing.includes(type)), { 'actor_mesh.actor.type': type }])
+    },
   },
   {
     name: 'actor_mesh.watches',

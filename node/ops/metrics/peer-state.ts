@@ -2,14 +2,16 @@
 
 import { type PeerId, typeOfActor } from '../../../mesh/ids.ts'
 import type { Member } from '../../../mesh/membership/types.ts'
+import { type MigrationStatus, migrationsIn } from '../../../mesh/registry/migrations.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import type { ReplicaStatus } from '../../actors/query/index-service.ts'
+import type { Verdict } from '../../actors/query/trials.ts'
 import type { Runtime } from '../../actors/runtime.ts'
 import type { BackgroundMetrics, DiskMetrics } from '../../api/metrics.ts'
 import type { Risk } from '../../api/status.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
-import { type PlacedActor, partsOf, stateOf } from '../observe/placed-actor.ts'
+import { isUnfit, type PlacedActor, partsOf, stateOf } from '../observe/placed-actor.ts'
 import type { Readiness } from '../observe/readiness.ts'
 
 /** The calls of all actors of one type here. */
@@ -48,6 +50,9 @@ export interface PeerState {
   readonly indexes: readonly ReplicaStatus[]
   /** Those that run here, by name. */
   readonly consumers: Runtime['consumers']['standings']
+  readonly migrations: readonly MigrationStatus[]
+  /** Of the trials of this host's classes. */
+  readonly verdicts: readonly Verdict[]
   /** The budget. */
   readonly memoryBytes: number
   readonly diskReserveBytes: number
@@ -100,6 +105,8 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
     watches: runtime.watches,
     indexes: runtime.queries.replicas.statuses,
     consumers: runtime.consumers.standings,
+    migrations: driver.registry ? migrationsIn(driver.registry) : [],
+    verdicts: runtime.queries.trials.verdicts(),
     memoryBytes: parts.memoryBytes,
     diskReserveBytes: parts.diskReserveBytes,
     isDiskFull: driver.quota.isFull,
@@ -108,8 +115,10 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
 }
 
 /** A daemon without an owner only waits for its own peer. */
-const standingOf = (actor: PlacedActor): string =>
-  actor.owner === null && actor.options.placement?.peer !== undefined ? actor.status.kind : stateOf(actor)
+function standingOf(actor: PlacedActor): string {
+  if (actor.owner === null && actor.options.placement?.peer !== undefined) return actor.status.kind
+  return isUnfit(actor) ? 'unfit' : stateOf(actor)
+}
 
 function byStanding(shards: readonly ShardEntry[]): ReadonlyMap<string, number> {
   const counts = new Map([['waiting', 0]])

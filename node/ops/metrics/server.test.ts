@@ -8,10 +8,11 @@ import { join } from 'node:path'
 import { type Logger, pino } from 'pino'
 import { afterEach, expect, test } from 'vitest'
 import { callEnded } from '../../api/channels.ts'
-import { Actor, createNode, type MeshNode, type NodeOptions } from '../../index.ts'
+import { Actor, createNode, index, type MeshNode, type NodeOptions } from '../../index.ts'
 import { readExposition, type Sample } from './test-support/exposition.ts'
 
 class Counter extends Actor<{ count: number }> {
+  static readonly indexes = { byCount: index((s) => ({ key: s.count })) }
   override state = { count: 0 }
   increment(): number {
     return ++this.state.count

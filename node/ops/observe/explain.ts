@@ -123,6 +123,11 @@ function answering(seen: SeenActor, { isLive }: Known): Answering {
           `${key} answers no calls, because it has no owner: ${ended(cause || 'it gets one in a moment')}`,
           cause ? 'Start a peer that has what is missing. The actor gets its owner by itself.' : undefined,
         )
+      if (notice?.status === 'unfit')
+        return no(
+          `${key} has a state that cannot be converted: ${ended(cause)}`,
+          `"mesh migrate ${status.type}" lists all such actors. They stop no others.`,
+        )
       if (notice === undefined) return no(`${key} answers no calls: ${ended(cause)}`)
       return no(
         `${key} answers no calls, because it does not start: ${ended(cause)} It is tried again within ${roughly(START_MOST_MS)}.`,

@@ -15,7 +15,8 @@ import type { MeshDriver } from '../../driver/driver.ts'
 import { live, missingRegistryReplicas } from '../../driver/presence.ts'
 import { count } from './explain.ts'
 import { roughly, type Warning } from './lasting-warnings.ts'
-import { type PlacedActor, partsOf } from './placed-actor.ts'
+import { migrationWarnings } from './migration-warnings.ts'
+import { isUnfit, type PlacedActor, partsOf } from './placed-actor.ts'
 import { risksOf } from './risks.ts'
 
 /** The first peer that returns has to reach the others. After this long it shows which ones are missing. */
@@ -86,6 +87,7 @@ export function meshWarnings(driver: MeshDriver, uptimeMs: number): readonly War
     ...shortDisks(driver),
     ...damagedCopies(driver),
     ...waitingActors(driver),
+    ...migrationWarnings(registry),
     ...emptiedTypes(driver),
     ...unintendedRisks(driver),
   ].map((warning) => ({
@@ -216,10 +218,10 @@ function waitingActors(driver: MeshDriver): readonly Warning[] {
   return listed.map((text) => ({ ...warning, text }))
 }
 
-/** Empty if the actor does not wait, or is about to get an owner. */
+/** Empty if the actor does not wait, is about to get an owner, or is in the warning about unfit states. */
 function whyItWaits(actor: PlacedActor, driver: MeshDriver): string {
   const { key, shard, owner, poisonChecks, notice } = actor
-  if (notice?.status === 'stopped') return ''
+  if (notice?.status === 'stopped' || isUnfit(actor)) return ''
   if (owner === null) return isBound(actor) ? '' : driver.whyNoOwner(shard)
   if (notice?.status === 'halted') return `${key} waits: ${notice.text}`
   const quarantined = poisonChecks.find(isQuarantined)

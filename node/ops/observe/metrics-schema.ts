@@ -1,7 +1,18 @@
 // The request for a peer's metrics, with their shape, which is checked before anybody shows them.
 
-import { amount, anything, list, object, oneOf, optional, record, text } from '../../../checkpoint/shapes.ts'
+import {
+  amount,
+  anything,
+  flag,
+  list,
+  object,
+  oneOf,
+  optional,
+  record,
+  text,
+} from '../../../checkpoint/shapes.ts'
 import type { BusyActor, MeasuredPeer, MethodMetrics } from '../../api/metrics.ts'
+import type { IndexNotice } from '../../api/status.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 
 const name = text(1024)
@@ -30,13 +41,24 @@ const actor = object<BusyActor>({
   running: optional(run),
   isStarting: optional(oneOf(true)),
 })
+const peer = object<MeasuredPeer['peer']>({ peerId: name, name })
+const index = object<IndexNotice>({
+  title: name,
+  peer,
+  ready: flag,
+  progress: number,
+  failed: number,
+  outdated: number,
+  text: text(10_000),
+})
 const metrics = object<Omit<MeasuredPeer, 'missing'>>({
-  peer: object({ peerId: name, name }),
+  peer,
   sinceMs: number,
   methods: list(method, 10_000),
   trend: list(object({ agoMs: number, calls: number, errors: number, sumMs: number }), 1000),
   actors: list(actor, 1000),
   warnings: list(text(10_000), 1000),
+  indexes: optional(list(index, 10_000)),
   background: object({
     spentMs: object({
       compaction: number,

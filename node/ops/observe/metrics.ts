@@ -6,6 +6,7 @@ import { isReserved } from '../../actors/type/reserved.ts'
 import type { BusyActor, DiskMetrics, MeasuredPeer, PeerMetrics } from '../../api/metrics.ts'
 import type { PeerRef } from '../../api/status.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import { indexNotices } from './index-notices.ts'
 import { MethodTable } from './method-table.ts'
 import { ANSWER_MS, METRICS } from './metrics-schema.ts'
 import { Vitals } from './vitals.ts'
@@ -13,7 +14,7 @@ import type { Warnings } from './warnings.ts'
 
 export interface MetricsInit {
   readonly mesh: Pick<MeshHandle, 'background' | 'self' | 'members' | 'answer' | 'ask'>
-  readonly runtime: Pick<Runtime, 'activity'>
+  readonly runtime: Pick<Runtime, 'activity' | 'queries'>
   readonly refOf: (peer: PeerId) => PeerRef
   readonly disk: () => Promise<DiskMetrics>
   readonly warnings: Pick<Warnings, 'texts'>
@@ -85,6 +86,7 @@ export class Metrics {
       trend: table.trend(this.#askedAt),
       actors: busiest(actors),
       warnings: warnings.texts,
+      ...indexNotices(runtime.queries.replicas.statuses, refOf(mesh.self)),
       ...this.#vitals.read(),
       background: mesh.background.metrics,
       memory: { rss, heapUsed },

@@ -17,6 +17,7 @@ import { knownNames, withNames } from '../../../mesh/peer-names.ts'
 import { isExpelled, memberOf } from '../../../mesh/registry/access.ts'
 import { sameClass } from '../../../mesh/registry/class.ts'
 import { wholeReplicas } from '../../../mesh/registry/cold-segments.ts'
+import { migrationsIn } from '../../../mesh/registry/migrations.ts'
 import { isQuarantined } from '../../../mesh/registry/poison-checks.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { PeerEntry } from '../../../mesh/registry/types.ts'
@@ -31,8 +32,9 @@ import type { MeshDriver } from '../../driver/driver.ts'
 import { live, missingRegistryReplicas } from '../../driver/presence.ts'
 import type { LibP2pNetwork } from '../../net/transport/index.ts'
 import { encryptionStatus } from '../../net/trust/encryption-key.ts'
+import { indexNotices } from './index-notices.ts'
 import { missingLinks } from './missing-links.ts'
-import { type PlacedActor, partsOf, placedActor, stateOf } from './placed-actor.ts'
+import { isUnfit, type PlacedActor, partsOf, placedActor, stateOf } from './placed-actor.ts'
 import { relayedLinks } from './relayed-links.ts'
 import { rollOutOf } from './releases.ts'
 import { risksOf, unsoundCopiesOf } from './risks.ts'
@@ -56,13 +58,16 @@ export function peerRef(driver: MeshDriver, peer: PeerId): PeerRef {
 }
 
 export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): NodeStatus {
-  const { name, startedAt, driver, warnings } = parts
+  const { name, startedAt, driver, runtime, warnings } = parts
   const { registry, pointer } = driver
   const head = driver.head()
   const { rss, heapUsed } = process.memoryUsage()
   const shards = [...(registry?.shards.values() ?? [])]
   const encryption = registry && encryptionStatus(registry)
   const rollOut = rollOutOf(live(driver))
+  const migrations = (registry ? migrationsIn(registry) : []).filter(
+    ({ phase, isDowngrade }) => phase !== 'done' || isDowngrade,
+  )
   return {
     peerId: driver.self,
     name,
@@ -88,6 +93,8 @@ export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): 
     risks: risksOf(driver),
     deadLetters: countLetters(driver),
     ...(rollOut !== undefined && { rollOut }),
+    ...(migrations.length > 0 && { migrations }),
+    ...indexNotices(runtime.queries.replicas.statuses, { peerId: driver.self, name }),
     warnings: warnings.full,
     uptimeMs: Math.round(driver.now - startedAt),
     memory: { rss, heapUsed },
@@ -243,6 +250,7 @@ export function actorStatus(actor: PlacedActor, driver: MeshDriver, runtime: Run
     epoch: actor.epoch,
     restarts: actor.restarts,
     ...(cause ? { cause } : {}),
+    ...(isUnfit(actor) && { unfit: true }),
     replicas: replicasOf(driver, actor).map(({ peer }) => peerRef(driver, peer)),
     replicasWanted: actor.options.class.replicas,
     ...(actor.options.placement?.peer && { daemonOf: actor.options.placement.peer }),

@@ -33,7 +33,7 @@ export function placedActor(registry: RegistryState | undefined, key: ActorKey):
   return shard && placedIn(shard, key)
 }
 
-/** The shard's actors that are halted, failing or stopped, or have quarantined work. */
+/** The shard's actors that are halted, failing, unfit or stopped, or have quarantined work. */
 function remarkableIn(shard: ShardEntry): readonly PlacedActor[] {
   const { notices = [], poisonChecks = [] } = shard
   const named = [
@@ -42,6 +42,10 @@ function remarkableIn(shard: ShardEntry): readonly PlacedActor[] {
   ]
   return Array.from(new Set(named.map(({ actor }) => actor)), (actor) => placedIn(shard, actor))
 }
+
+/** It waits only for a repair of its state. */
+export const isUnfit = ({ notice, owner }: PlacedActor): boolean =>
+  notice?.status === 'unfit' && owner !== null
 
 export function stateOf({ notice, owner, poisonChecks, status }: PlacedActor): ActorStatus['status'] {
   if (notice !== undefined) return notice.status === 'stopped' ? 'stopped' : 'waiting'

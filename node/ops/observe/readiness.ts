@@ -7,6 +7,8 @@
 //   request.
 // - [last-index-replica-stays] The only ready replica of an index must stay while another one is being built. An index
 //   that is ready nowhere, or whose build fails, delays nothing.
+// - [broken-release-is-not-ready] A host is not ready until its classes have been tried on stored states, nor if they
+//   fail for many. So a roll-out stops at its first host. That host still serves: the other types and states work.
 // - [risk-stops-no-serving] A peer that has begun to serve does not stop for a mere risk. Before that, it waits for
 //   what the mesh repairs by itself.
 // - [serving-needs-head] A peer serves only while a head with a majority answers it, and most actors have the replicas
@@ -20,14 +22,17 @@ import { majorityLength } from '../../../mesh/quorum.ts'
 import { isOnDisks } from '../../../mesh/registry/cold-segments.ts'
 import type { PeerEntry } from '../../../mesh/registry/types.ts'
 import type { ReplicaStatus } from '../../actors/query/index-service.ts'
+import type { Verdict } from '../../actors/query/trials.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports/ports.ts'
-import { sleep } from '../../ports/timing.ts'
+import { pollUntil, sleep } from '../../ports/timing.ts'
 import { type Obstacle, obstaclesOf, outageOf } from './risks.ts'
 
 /** For all steps of a check together, so that it ends within the five seconds of a usual probe. */
 const CHECK_MS = 4000
+/** The rest of those five seconds. */
+const TRIAL_MS = 900
 /** Under load, the last replica always lacks the newest blocks. It has this long to get them. */
 const LAG_MS = 200
 
@@ -57,6 +62,7 @@ export class Readiness {
   readonly #driver: MeshDriver
   readonly #clock: Clock
   readonly #isEnding: () => boolean
+  readonly #verdicts: () => readonly Verdict[]
   readonly #checks = new SharedRun(() => this.#check()) // [readiness-is-fresh]
   #hasServed = false
 
@@ -65,10 +71,12 @@ export class Readiness {
     clock: Clock,
     isEnding: () => boolean,
     indexes: () => readonly ReplicaStatus[] = () => [],
+    verdicts: () => readonly Verdict[] = () => [],
   ) {
     this.#driver = driver
     this.#clock = clock
     this.#isEnding = isEnding
+    this.#verdicts = verdicts
     driver.answer(COPIES, () => ({
       boot: driver.boot,
       // There can be thousands of cold segments, and the registry knows their replicas.
@@ -90,9 +98,22 @@ export class Readiness {
       : 'the mesh has not admitted this peer yet. Its log says what it waits for'
   }
 
+  /** Why the release of this host must not replace another one yet [broken-release-is-not-ready]. Asking begins its trials. */
+  get whyUnproven(): string | undefined {
+    if (this.whyAbsent !== undefined) return this.whyAbsent
+    const verdicts = this.#verdicts()
+    const failed = verdicts.find(({ why }) => why !== '')
+    if (failed !== undefined) return failed.why
+    return verdicts[0] && `it is still trying its class ${verdicts[0].type} on stored states`
+  }
+
   /** Why the mesh could not bear the loss of some other peer now. */
   async whyNotReady(): Promise<string | undefined> {
-    return (await this.#checks.request())[0]?.text
+    // The next probe may come only in ten seconds, and a trial takes about one. It comes first [readiness-is-fresh].
+    const hasVerdict = (): boolean => this.#verdicts().every(({ why }) => why !== '')
+    if (!hasVerdict()) await pollUntil(this.#clock, hasVerdict, TRIAL_MS, this.#isEnding)
+    const [obstacle] = await this.#checks.request()
+    return obstacle?.text ?? this.whyUnproven
   }
 
   /** Why this peer should get no requests. A rolling deployment that knows only this answer waits for the copies, too. */

@@ -213,6 +213,8 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
     headChanges: 0,
     indexes: [],
     consumers: new Map(),
+    migrations: [],
+    verdicts: [],
     wrongClocks: 0,
     memoryBytes: 0,
     diskReserveBytes: 0,
@@ -232,7 +234,7 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
   })
   const logger = pino({ enabled: false })
   const none = async () => undefined
-  const readiness = { whyAbsent: undefined, whyNotReady: none, whyNotServing: none }
+  const readiness = { whyAbsent: undefined, whyUnproven: undefined, whyNotReady: none, whyNotServing: none }
   const node = { peer: peer.self, name: 'a', readiness, state }
   const endOffer = await offerMetrics(node, undefined, logger)
   const call = () => mesh.await(runtime.ref(Counter, 'x').increment())

@@ -1,12 +1,15 @@
 // A node without a mesh, for tests of what sits on top of one: it answers from what the test set, and records what it
 // was asked.
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import { actorKey } from '../../../../mesh/ids.ts'
+import type { MigrationStatus } from '../../../../mesh/registry/migrations.ts'
 import { groupLetters } from '../../../actors/system/letter-groups.ts'
 import type { ActorClass } from '../../../api/actor.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../../../api/actor-options.ts'
 import type { ConsumerStatus } from '../../../api/consumers.ts'
 import type { DeadLetter } from '../../../api/dead-letters.ts'
+import { CallCancelledError } from '../../../api/errors.ts'
 import type { ActorHistory, RewindOptions } from '../../../api/history.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../../../api/inspection.ts'
 import type { KeyValueStore } from '../../../api/kv.ts'
@@ -272,8 +275,17 @@ export class FakeNode implements MeshNode {
   ): Promise<void> {
     this.asked.push(`create ${String(type)}/${name} ${JSON.stringify(init)}`)
   }
-  migrate(): never {
-    throw new Error('the fake has no migrations')
+  readonly readiness: { whyUnproven: string | undefined } = { whyUnproven: undefined }
+  currentMigrations: readonly MigrationStatus[] = []
+  migrations = (): readonly MigrationStatus[] => this.currentMigrations
+  /** Waits until the test has ended it. */
+  migrate: MeshNode['migrate'] = async (type, { to, signal } = {}) => {
+    if (to !== undefined) this.asked.push(`migrate ${type} ${to}`)
+    for (; !signal?.aborted; await sleep(10)) {
+      const status = this.currentMigrations.find((each) => each.type === type)
+      if (status?.phase === 'done' || status?.phase === 'failed') return status
+    }
+    throw new CallCancelledError('the wait was cancelled')
   }
   async deleteType(type: string): Promise<void> {
     this.asked.push(`delete all ${type}`)

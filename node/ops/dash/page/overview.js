@@ -5,6 +5,7 @@ import { Consumers } from './consumers.js'
 import { DeadLetters, useLetters } from './dead-letters.js'
 import { actorLink, badge, html } from './html.js'
 import { actorsIn, hasUnnamed, isThere, liveReplicas, ratesOf, recentMethods, warningsOf } from './mesh.js'
+import { Migrations } from './migrations.js'
 import { PeerCard } from './peers.js'
 import { duration, plural, rate, sentence } from './words.js'
 
@@ -19,6 +20,7 @@ export function Overview({ mesh }) {
   const letters = useLetters(mesh)
   return html`<${Verdict} mesh=${mesh} showsLetters=${letters[0].length > 0} />
     <${ActorLines} title="Actors that do not answer" actors=${down} />
+    <${Migrations} mesh=${mesh} />
     <${DeadLetters} letters=${letters} />
     <div class="cards">${members.map((member) => html`<${PeerCard} key=${member.peerId} ...${{ mesh, member }} />`)}</div>
     <div class="columns">
@@ -33,13 +35,14 @@ export function Overview({ mesh }) {
 
 /** All that is wrong, the worst first, and then how safe the copies are. Only the last one can be good. */
 function findingsOf(mesh, copies) {
-  const { head, deadLetters } = mesh.status
+  const { head, deadLetters, migrations = [] } = mesh.status
   const waiting = actorsIn(mesh.groups.filter(({ status }) => status === 'waiting'))
   const safety = safetyOf(mesh.status, copies)
   const troubled = mesh.actors.filter(({ status, cause }) => status !== 'waiting' && cause).length
   const problems = [
     mesh.error && ['soft', 'This is the last known state'],
     head === null && ['bad', 'The mesh has no head'],
+    migrations.some(({ failsBroadly }) => failsBroadly) && ['bad', 'A migration fails for many states'],
     waiting > 0 && ['bad', `${plural(waiting, 'actor does', 'actors do')} not answer`],
     safety[0] === 'warn' && safety,
     troubled > 0 && ['warn', `${plural(troubled, 'actor needs', 'actors need')} attention`],
