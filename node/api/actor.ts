@@ -231,7 +231,7 @@ export interface ActorClass<A extends AnyActor = AnyActor> {
   downgrade?(state: any, toVersion: number, args: any[]): object
   /**
    * A synchronous [Standard Schema](https://standardschema.dev) of the state, as from zod. A migration whose result it refuses
-   * has failed, and `mesh check` tries it on every state. Calls are not checked.
+   * has failed, and so has an import. `mesh check` tries it on every state. Calls are not checked.
    */
   readonly schema?: StandardSchemaV1
   readonly name: string

@@ -288,3 +288,29 @@ test('[feed-fits-class]: a reader on the first new host gets stored states, whic
   }
   expect(names.size).toBe(10)
 })
+
+test('[skipped-state-returns]: a state that a feed has passed over comes after a rollback, which converts nothing', async () => {
+  const { mesh, call, deploy } = await stage(1, 0)
+  await call('odd', 'open', 'odd@x', 'ten')
+  await call('even', 'open', 'even@x', 2)
+  const Second = second()
+  await deploy(Second)
+  const { states, cursor } = await fed(mesh, Second)
+  expect([...states.keys()]).toEqual(['even'])
+  const { cursor: after } = await fed(mesh, Second, cursor)
+  await mesh.node.migrate('Account', { to: 0 })
+  await deploy(First)
+  expect((await fed(mesh, First, after)).states.get('odd')).toEqual({ email: 'odd@x', euros: 'ten' })
+})
+
+test('[stuck-rows-are-retried]: after a rollback without the command, only the migrated shards wait', async () => {
+  const { mesh, call, deploy, emails } = await stage(1, 10)
+  await deploy(second())
+  await call(3, 'open', 'three@x', 3)
+  await mesh.crash(0)
+  await mesh.restart(0, { actors: { Account: First } })
+  expect(await emails().get('4@x')).toMatchObject({ name: '4' })
+  await deploy(second())
+  expect(await emails().get('three@x')).toMatchObject({ name: '3' })
+  expect(await emails().status()).not.toHaveProperty('failed')
+})

@@ -67,6 +67,8 @@ interface Copy extends PromiseWithResolvers<Conversion> {
   /** For the links that have to go. */
   readonly tests: ((link: Link) => boolean)[]
   converts: boolean
+  /** [skipped-state-returns] */
+  isSkippedIfUnfit?: boolean
 }
 
 export class Activation {
@@ -223,8 +225,10 @@ export class Activation {
   }
 
   /** Resolves when the state has the shape of its class and is acknowledged, or is unfit. Rejects if the actor leaves. */
-  async convert(): Promise<Conversion> {
-    const converted = this.#wantCopy((copy) => Object.assign(copy, { converts: true }))
+  async convert(isSkippedIfUnfit: boolean): Promise<Conversion> {
+    const converted = this.#wantCopy((copy) =>
+      Object.assign(copy, { converts: true }, isSkippedIfUnfit && { isSkippedIfUnfit }),
+    )
     const error = await Promise.race([converted.then(() => {}), this.log.unreadable()])
     return error === undefined ? converted : this.#converter.unreadable(error)
   }
@@ -561,7 +565,7 @@ export class Activation {
   }
 
   async #copy(): Promise<void> {
-    const { tests, converts, resolve, reject } = this.#copying!
+    const { tests, converts, isSkippedIfUnfit, resolve, reject } = this.#copying!
     const log = this.log.now
     this.#copying = undefined
     const beforeWriting = (): void => {
@@ -571,7 +575,7 @@ export class Activation {
       if (eraseAnswers(log, isTombstone(log) ? log.sequence : 0)) tests.push(() => true)
     }
     try {
-      const conversion = converts ? await this.#convert() : 'unchanged'
+      const conversion = converts ? await this.#convert(isSkippedIfUnfit) : 'unchanged'
       await this.log.vacate((link) => tests.some((goes) => goes(link)), beforeWriting)
       resolve(conversion)
     } catch (error) {
@@ -581,11 +585,15 @@ export class Activation {
     else void this.#copy()
   }
 
-  async #convert(): Promise<Conversion> {
+  async #convert(isSkippedIfUnfit = false): Promise<Conversion> {
     const object = () => (this.#live ? 'live' : this.#life.phase === 'starting' ? 'starting' : 'none')
     this.#converting = new AbortController()
     try {
-      return await this.#converter.sleeping(object, this.#converting.signal)
+      const conversion = await this.#converter.sleeping(object, this.#converting.signal)
+      this.#converting.signal.throwIfAborted()
+      if (isSkippedIfUnfit && typeof conversion === 'object' && object() !== 'live')
+        this.#converter.markSkipped()
+      return conversion
     } finally {
       this.#converting = undefined
     }

@@ -7,6 +7,8 @@
 // - [converted-once] Nobody sees a converted state before it is in the log. A conversion that another change has overtaken
 //   is discarded.
 // - [unfit-state-stays] A state that cannot be converted stays as it is, and gets a notice. Only its own actor waits.
+// - [skipped-state-returns] A feed passes over such a state, and only a change would bring it again. But after a rollback, it
+//   may fit without one. So it is marked, and removing that mark is a change.
 // - [sleeps-downgraded] While a type is being downgraded, its actors still run in the newer version. Each is converted
 //   back whenever it leaves memory, so a state that the pass has seen asleep stays in the older one.
 
@@ -17,7 +19,14 @@ import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { versionAt } from '../../../mesh/capabilities.ts'
 import { downgradeTarget } from '../../../mesh/registry/migrations.ts'
 import { besideCalls } from '../call/scope.ts'
-import { completed, inCurrentVersion, inOlderVersion, type Stored, UnfitState } from '../execute/migration.ts'
+import {
+  completed,
+  inCurrentVersion,
+  inOlderVersion,
+  SKIPPED,
+  type Stored,
+  UnfitState,
+} from '../execute/migration.ts'
 import { additions, type Fields } from '../execute/new-fields.ts'
 import { isA } from '../messages/thrown.ts'
 import type { TypeInfo } from '../type/type-info.ts'
@@ -121,6 +130,14 @@ export class Converter {
     }
     store(log, older)
     return this.#fit('converted')
+  }
+
+  /** [skipped-state-returns] */
+  markSkipped(): void {
+    const log = this.#log.living
+    if (log === undefined || isEnding(log) || log.fields.includes(SKIPPED)) return
+    const { state, version, fields, init } = log
+    store(log, { state, version, fields: [...fields, SKIPPED], init })
   }
 
   /** The other states of its type must not wait for that one. */

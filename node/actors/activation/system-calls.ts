@@ -18,7 +18,7 @@ import { bytes, count, flag, list, object, optional, text, tryRead } from '../..
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { tooLarge } from '../execute/method-errors.ts'
-import { UnfitState } from '../execute/migration.ts'
+import { UnfitState, whySchemaRefuses } from '../execute/migration.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
@@ -137,6 +137,8 @@ export async function replacementIn(frame: CallFrame, actor: Actor): Promise<Rep
   const { version, fields, init, alarms = [], mayReplace } = sent
   const state = decodeUser(sent.state, makeRef) as object
   const stored = await currentOf(actor, { state, version, fields, init })
+  const refusal = frame.method === IMPORT ? whySchemaRefuses(actor.info, stored.state) : undefined
+  if (refusal !== undefined) throw new BadInputError(refusal)
   const did = frame.method === IMPORT ? '#restore import' : '#restore backup'
   return { did, stored, alarms, mayReplace }
 }

@@ -25,6 +25,9 @@ export class UnfitState extends Error {
   override name = 'UnfitState'
 }
 
+/** Among the fields of a state that a feed has passed over [skipped-state-returns]. No path looks like it. */
+export const SKIPPED = '!'
+
 /** All steps of a conversion. `construct` resolves with the initial state for these arguments. Rejects with UnfitState. */
 export async function inPresentShape(
   info: TypeInfo,
@@ -45,13 +48,16 @@ export const adviceForArguments = ({ init }: Pick<Stored, 'init'>): string =>
     ? '. It has got the stored arguments. If it takes others now, raise the version, and change them in static migrate(state, fromVersion, args)'
     : ''
 
-/** The step before the constructor. Returns `stored` itself if it has the version of the class. Throws UnfitState. */
+/** The step before the constructor. Returns the same object if nothing changes. Throws UnfitState. */
 export function inCurrentVersion(
   { name, version, type }: TypeInfo,
-  stored: Stored,
+  marked: Stored,
   makeRef: MakeRef,
 ): Stored {
-  const from = stored.version
+  const { state, version: from, fields, init } = marked
+  const stored = fields.includes(SKIPPED)
+    ? { state, version: from, fields: fields.filter((path) => path !== SKIPPED), init }
+    : marked
   if (from === version) return stored
   if (from > version)
     throw new UnfitState(

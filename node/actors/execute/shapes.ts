@@ -8,7 +8,7 @@ import type { ActorClass } from '../../api/actor.ts'
 import { outside } from '../../api/running-call.ts'
 import { besideCalls } from '../call/scope.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import { inPresentShape, type Stored } from './migration.ts'
+import { inPresentShape, SKIPPED, type Stored } from './migration.ts'
 import { fieldsOf } from './new-fields.ts'
 
 /** Runs the constructor with these encoded arguments, as for a stand-in, and resolves with the state that it has set. */
@@ -54,6 +54,7 @@ export class Shapes {
   /** True if the state is known to need no conversion. Otherwise only {@link preview} can tell. */
   fits({ type, version }: TypeInfo, stored: Pick<Stored, 'version' | 'fields'>): boolean {
     const given = new Set(stored.fields)
+    if (given.has(SKIPPED)) return false
     return (
       stored.version === version && this.#known.get(type)?.common.every((path) => given.has(path)) === true
     )
@@ -71,7 +72,9 @@ export class Shapes {
     const next = await besideCalls(() => inPresentShape(info, stored, this.#makeRef, construct), { origin })
     const [had, has] = [new Set(stored.fields), new Set(next.fields)]
     const isOther =
-      next.version !== stored.version || declared.some((path) => has.has(path) && !had.has(path))
+      next.version !== stored.version ||
+      had.has(SKIPPED) ||
+      declared.some((path) => has.has(path) && !had.has(path))
     return isOther ? next : stored
   }
 

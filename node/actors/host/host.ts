@@ -282,11 +282,14 @@ export class Host {
   readonly withResident: Residents['with'] = (key, work) => this.#residents.with(key, work)
 
   /** Stores the state in the shape of its class. Rejects if its shard is not here, or moves meanwhile. */
-  async convert(resident: Resident): Promise<{ readonly conversion: Conversion; readonly bytes: number }> {
+  async convert(
+    resident: Resident,
+    isSkippedIfUnfit: boolean,
+  ): Promise<{ readonly conversion: Conversion; readonly bytes: number }> {
     const { key, shard } = resident
     if (this.#openShard(key, shard.epoch) === undefined) throw new MeshUnavailableError(`${key} is moving`)
     const activation = this.#residents.activationOf(resident)
-    const conversion = await activation.convert()
+    const conversion = await activation.convert(isSkippedIfUnfit)
     if (conversion === 'converted') this.#revisits.addActor(resident)
     return { conversion, bytes: activation.log.now?.bytes ?? 0 }
   }

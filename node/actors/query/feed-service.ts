@@ -16,8 +16,9 @@ import {
   text,
   tuple,
 } from '../../../checkpoint/shapes.ts'
+import { type Able, versionAt } from '../../../mesh/capabilities.ts'
 import { type ActorKey, isHashed, typeOfActor } from '../../../mesh/ids.ts'
-import { downgradeTarget } from '../../../mesh/registry/migrations.ts'
+import { downgradeTarget, liveHostsOf } from '../../../mesh/registry/migrations.ts'
 import { TooLargeError } from '../../api/errors.ts'
 import type { Conversion } from '../activation/converter.ts'
 import type { Resident } from '../host/residents.ts'
@@ -215,7 +216,9 @@ export class FeedService {
       : (log ?? (await restore(services, key, { ...written!, incarnation }, cipher)))
     if (stored !== undefined && conversion === undefined && this.#needsConversion(resident, stored, asked)) {
       const { host } = this.#parts.hosting()
-      const { conversion: made } = await host.withResident(key, (now) => host.convert(now))
+      const { conversion: made } = await host.withResident(key, (now) =>
+        host.convert(now, asked.want.kind === 'states' && asked.want.version !== undefined),
+      )
       return host.withResident(key, (now) => this.#read(now, asked, made))
     }
     const unfit = typeof conversion === 'object' ? conversion.why : undefined
@@ -245,7 +248,7 @@ export class FeedService {
     if (shard.owner === null && !isHashed(shard.key))
       return [incarnation, sequence, { version: shard.version ?? 0, unfit: 'it has no host' }]
     if (shard.owner === null) return refuse(`does not have the shard of ${key} at present`)
-    const { conversion, bytes } = await hosting().host.convert(resident)
+    const { conversion, bytes } = await hosting().host.convert(resident, false)
     asked.largest = Math.max(asked.largest, bytes)
     if (conversion === 'converted') void mesh.background.spend('backfill', CONVERSION_COST, bytes) // The next wave waits for it.
     if (absence) return [incarnation, sequence]
@@ -275,6 +278,15 @@ export class FeedService {
     const { types, shapes, mesh } = this.#parts
     const { key, shard } = resident
     const { want } = asked
+    const { version } = stored
+    const isReadable = (host: Able): boolean => versionAt(host, typeOfActor(key)) >= version
+    // As after a rollback without a downgrade. The index must not wait for that.
+    if (
+      want.kind === 'rows' &&
+      shard.owner === null &&
+      !liveHostsOf(mesh.registry!, typeOfActor(key)).some(isReadable)
+    )
+      return { version, unfit: `no running host has a class for its version, ${version}` }
     const info = shard.owner === null ? undefined : types.find(typeOfActor(key))
     asked.largest = Math.max(asked.largest, stored.bytes)
     // Until the older release has replaced this one, its indexes and feeds go on with the states that were taken back.

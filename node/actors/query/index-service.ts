@@ -186,7 +186,7 @@ export class IndexService {
   async failedNames(type: string): Promise<readonly string[]> {
     const replicas = [...(this.#replicas.get(type)?.values() ?? [])]
     const failures = await Promise.all(
-      replicas.map(({ stored }) => this.#table!.failures(stored, SHOWN_FAILURES)),
+      replicas.map(({ stored }) => this.#table!.stuck(stored, '', SHOWN_FAILURES)),
     )
     return failures.flat().map(([name]) => name)
   }
@@ -375,7 +375,7 @@ export class IndexService {
     const why = whyNotReady(replica)
     const status = { ready: why === '', progress: indexer!.progress, rows: stored.rows, why }
     if (isWhole(stored) || stored.makers[UNKNOWN] !== undefined) return status
-    const [[, first] = []] = await this.#table!.failures(stored, 1)
+    const [[, first] = []] = await this.#table!.stuck(stored, '', 1)
     return { ...status, why: `${why}. Change the class, or else change or delete them: ${first}` }
   }
 
@@ -383,7 +383,7 @@ export class IndexService {
     const { stored, info, indexer } = replica
     if (indexer!.isServing && failedIn(stored) > 0) await indexer!.catchUp() // They may have been repaired.
     const duplicates = await this.#duplicatesIn(replica)
-    const failures = (await this.#table!.failures(stored, SHOWN_FAILURES)).map(([name, why]) => ({
+    const failures = (await this.#table!.stuck(stored, '', SHOWN_FAILURES)).map(([name, why]) => ({
       name,
       why,
     }))

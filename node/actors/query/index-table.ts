@@ -51,7 +51,7 @@ export interface Made {
   /** That of the state. */
   readonly version: number
   readonly entries?: Uint8Array | undefined
-  /** With {@link FAILED}. */
+  /** With {@link FAILED} and {@link UNKNOWN}. */
   readonly why?: string | undefined
 }
 
@@ -68,6 +68,8 @@ export const actorsIn = ({ makers }: StoredIndex): number =>
   Object.values(makers).reduce((sum, count) => sum + count, 0)
 
 export const failedIn = ({ makers }: StoredIndex): number => makers[FAILED] ?? 0
+
+export const unknownIn = ({ makers }: StoredIndex): number => makers[UNKNOWN] ?? 0
 
 /** The actors whose rows are from another definition, or are unknown. */
 export const outdatedIn = (index: StoredIndex, definition: string): number =>
@@ -221,12 +223,14 @@ export class IndexTable {
     })
   }
 
-  async failures(
+  /** The actors after that name that have failed or are unknown, with the reasons. */
+  async stuck(
     { n }: StoredIndex,
+    after: string,
     limit: number,
   ): Promise<readonly (readonly [name: string, why: string])[]> {
     const start = `${n} x`
-    const rows = await this.#use((table) => table.range(start, `${n} y`, limit))
+    const rows = await this.#use((table) => table.range(start + after + END, `${n} y`, limit))
     return rows.map(([key, why]) => [key.slice(start.length), decode(why) as string])
   }
 

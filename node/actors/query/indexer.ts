@@ -301,10 +301,14 @@ export class Indexer {
     const own = stored && (await shapes.canUse(type, actor, stored)) ? stored.state : undefined
     return replicas.map(({ info }, n) => {
       const given = content.rows?.[n]
-      const [maker, entries] = (own && given?.[0] !== info.definition ? rowsOf(info, actor, own) : given) ?? [
-        UNKNOWN,
-        why,
-      ]
+      const rows = own && given?.[0] !== info.definition ? rowsOf(info, actor, own) : given
+      if (!rows)
+        return {
+          maker: why ? FAILED : UNKNOWN,
+          version,
+          why: why ?? 'no host with this index has converted its state yet',
+        }
+      const [maker, entries] = rows
       return typeof entries === 'string'
         ? { maker: FAILED, version, why: entries }
         : { maker, version, entries }

@@ -126,9 +126,10 @@ export class Migrator {
         (goal) => goal === undefined || !this.#needsPass(type, goal),
         () => false,
       )
-      const status = migrationOf(mesh.registry!, type)
-      if (status === undefined)
+      if (liveHostsOf(mesh.registry!, type).length === 0)
         throw new MeshUnavailableError(`no running host has the class ${type}. Start one`)
+      const status = migrationOf(mesh.registry!, type)
+      if (status === undefined) continue // Its shards wait for an owner.
       if (options.to !== undefined && status.version > options.to && status.phase !== 'waiting')
         throw new BadInputError(
           `the downgrade of ${type} was undone, and its states get version ${status.version}`,

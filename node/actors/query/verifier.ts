@@ -5,12 +5,20 @@
 // meanwhile. Those of an earlier definition come first, because unique values wait for them.
 //
 // - [rows-follow-code] Once the owners of a type have stayed the same for a whole round, each row is that of their code.
-// - [verify-after-migration] Nothing is verified while the states are in another version than the class, or are being
+// - [stuck-rows-are-retried] An actor without current rows is tried again whenever a shard has another owner.
+// - [verify-after-migration] Nothing else is verified while the states are in another version than the class, or are being
 //   converted. The feed brings each converted state anyway.
 
 import { agreedVersion, hasEnded, ownersOf, shardsOfType } from '../../../mesh/registry/migrations.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import { actorsIn, type IndexTable, outdatedIn, type StoredIndex } from './index-table.ts'
+import {
+  actorsIn,
+  failedIn,
+  type IndexTable,
+  outdatedIn,
+  type StoredIndex,
+  unknownIn,
+} from './index-table.ts'
 import type { QueryParts } from './parts.ts'
 
 /** Names in one step. */
@@ -25,8 +33,10 @@ export interface Verified {
   readonly info: { readonly definition: string }
   /** The boots of the owners whose code has made all its rows. */
   verifiedBy?: string | undefined
-  /** The shards' epochs and the outdated actors after the last search for those. It is worth another one if either changes. */
+  /** The shards' tenures and the outdated actors after the last search for those. It is worth another one if either changes. */
   searched?: string
+  /** The same for the last attempt with those that have failed, or are unknown. */
+  retried?: string
 }
 
 export interface VerifierInit extends Pick<QueryParts, 'mesh'> {
@@ -35,6 +45,14 @@ export interface VerifierInit extends Pick<QueryParts, 'mesh'> {
   readonly replicas: () => readonly Verified[]
   /** Makes the rows of these actors again. */
   readonly remake: (names: readonly string[]) => Promise<void>
+}
+
+/** One way through the entries of a replica. */
+interface Search {
+  readonly of: Verified
+  /** The tenures of the shards when it began. */
+  readonly tenures: string
+  after: string
 }
 
 /** The boots whose code makes the rows of the type. */
@@ -47,7 +65,8 @@ export class Verifier {
   #round:
     | { readonly makers: string; readonly of: readonly Verified[]; readonly end: string; hasWrapped: boolean }
     | undefined
-  #search: { readonly of: Verified; readonly epochs: number; after: string } | undefined
+  #search: Search | undefined
+  #retry: Search | undefined
 
   constructor(init: VerifierInit) {
     this.#init = init
@@ -62,12 +81,18 @@ export class Verifier {
     for (const replica of replicas())
       if (actorsIn(replica.stored) === 0) replica.verifiedBy = makers
       else if (replica.verifiedBy !== makers) replica.verifiedBy = undefined
-    if (!this.#isMigrated) return undefined
-    const epochs = shardsOfType(mesh.registry, type.name).reduce((sum, { epoch }) => sum + epoch, 0)
-    const outdated = replicas().find(
-      (each) => outdatedOf(each) > 0 && each.searched !== `${epochs} ${outdatedOf(each)}`,
+    // An epoch rises when an owner goes, but not when the next one comes.
+    const tenures = `${shardsOfType(mesh.registry, type.name).reduce((sum, { epoch, owner }) => sum + 2 * epoch + Number(owner !== null), 0)}`
+    const stuck = replicas().find(
+      ({ stored, retried }) =>
+        failedIn(stored) + unknownIn(stored) > 0 && retried !== `${tenures} ${unknownIn(stored)}`,
     )
-    if (outdated !== undefined) return () => this.#searchOn(outdated, epochs)
+    if (stuck !== undefined) return () => this.#retryOn(stuck, tenures)
+    if (!this.#isMigrated) return undefined
+    const outdated = replicas().find(
+      (each) => outdatedOf(each) > 0 && each.searched !== `${tenures} ${outdatedOf(each)}`,
+    )
+    if (outdated !== undefined) return () => this.#searchOn(outdated, tenures)
     return replicas().some(({ verifiedBy }) => verifiedBy === undefined)
       ? () => this.#goRound(makers)
       : undefined
@@ -99,9 +124,21 @@ export class Verifier {
     return this.#isAgreed && isDone
   }
 
-  async #searchOn(replica: Verified, epochs: number): Promise<void> {
+  /** [stuck-rows-are-retried] */
+  async #retryOn(replica: Verified, tenures: string): Promise<void> {
+    if (this.#retry?.of !== replica) this.#retry = { of: replica, tenures, after: '' }
+    const retry = this.#retry
+    const found = await this.#init.table.stuck(replica.stored, retry.after, STEP_NAMES)
+    await this.#init.remake(found.map(([name]) => name))
+    retry.after = found.at(-1)?.[0] ?? ''
+    if (found.length === STEP_NAMES) return
+    replica.retried = `${retry.tenures} ${unknownIn(replica.stored)}`
+    this.#retry = undefined
+  }
+
+  async #searchOn(replica: Verified, tenures: string): Promise<void> {
     const { table, remake, mesh } = this.#init
-    if (this.#search?.of !== replica) this.#search = { of: replica, epochs, after: '' }
+    if (this.#search?.of !== replica) this.#search = { of: replica, tenures, after: '' }
     const search = this.#search
     const found = await table.makers(replica.stored, search.after, SCANNED_NAMES)
     await mesh.background.spend('backfill', found.length * SCAN_COST)
@@ -112,7 +149,7 @@ export class Verifier {
       await remake(names.slice(from, from + STEP_NAMES))
     search.after = found.at(-1)?.[0] ?? ''
     if (found.length === SCANNED_NAMES) return
-    replica.searched = `${search.epochs} ${outdatedOf(replica)}`
+    replica.searched = `${search.tenures} ${outdatedOf(replica)}`
     this.#search = undefined
   }
 
