@@ -364,7 +364,7 @@ export class Indexer {
   }
 
   async #findFailure(replica: IndexReplica): Promise<void> {
-    replica.failure = (await this.#init.table.failures(replica.stored, 1))[0]
+    replica.failure = (await this.#init.table.stuck(replica.stored, '', 1))[0]
   }
 
   /**
