@@ -133,6 +133,8 @@ class Writer {
     if (list.includes(undefined) && this.#own(list)) return
     const { length } = list
     this.#head(LIST, length)
+    // A run of blocks gets its room at once, or the buffer would be copied again and again while it grows.
+    if (length > 1 && list[0] instanceof Uint8Array) this.#room(list.reduce(withBytes, 0))
     for (let index = 0; index < length; index++) this.#value(list[index])
   }
 
@@ -318,6 +320,9 @@ class Writer {
     this.#at = written
   }
 }
+
+const withBytes = (sum: number, item: unknown): number =>
+  item instanceof Uint8Array ? sum + 2 * LONGEST_HEAD + item.length : sum
 
 /** Whether a number is whole, and fits into four bytes without a sign. */
 const isCount = (value: number): boolean => value >>> 0 === value

@@ -699,6 +699,25 @@ test.each([150, 900])(
   },
 )
 
+test('[copies-before-load]: a peer with a new disk gets its share of the shards only when it has its copies', async () => {
+  const { at, two } = await stage({ settings: { shards: 32 } }, 3)
+  await fill(at, 's', 300)
+  const { network, clock, disks } = at.mesh
+  const shardsThere = () => [...at.registry().shards.values()].filter(({ owner }) => owner === at.boot(two))
+  at.mesh.kill(two)
+  disks.get(two)!.wipe()
+  await clock.run(5000)
+  network.fate = (_from, to, message) =>
+    to === two && message.kind === 'fetched' && coldSegments(at).some(({ key }) => key === message.log)
+      ? 'lost'
+      : 0
+  await at.mesh.start(two)
+  await clock.run(30_000)
+  expect(shardsThere()).toEqual([])
+  network.fate = undefined
+  await at.mesh.until('it has shards', () => shardsThere().length > 4)
+})
+
 test('another peer sees how far a new replica is, and how long the rest takes', async () => {
   const { at, progress, ended } = await replacement(300)
   await at.mesh.until(

@@ -21,6 +21,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { crc32 } from 'node:zlib'
 import type { LogKey } from '../mesh-types.ts'
+import { release } from '../release.ts'
 import { codeOf, DamagedCopyError } from './errors.ts'
 import { openFile, syncDirectory, syncFile, writeAll } from './files.ts'
 import {
@@ -244,9 +245,9 @@ export class SegmentFile {
     return this.#use('r', async (file) => {
       const blocks: Buffer[] = []
       const wanted = this.#signed(file, from, Math.min(to, this.#length), (entry) => !isLast(entry) || 'last')
-      for await (const { index, stored } of wanted) blocks.push(blockOf(index, stored))
-      // A cache that keeps one block must not keep all that was read with it.
-      return blocks.length === 1 ? blocks : blocks.map((block) => Buffer.from(block))
+      // Copied, also because a cache that keeps one block must not keep all that was read with it.
+      for await (const { index, stored } of wanted) blocks.push(Buffer.from(blockOf(index, stored)))
+      return blocks
     })
   }
 
@@ -275,7 +276,7 @@ export class SegmentFile {
     const length = this.#length
     let signature: Buffer | null = null
     for await (const last of this.#signed(file, Math.max(0, length - 1), length, () => true))
-      signature = last.signature
+      signature = Buffer.from(last.signature)
     return { length, roots: await this.#rootsAt(file, length), signature }
   }
 
@@ -292,7 +293,10 @@ export class SegmentFile {
     return Promise.all(roots)
   }
 
-  /** The blocks, as long as they are wanted. Those before a damaged one come before the error. */
+  /**
+   * The blocks, as long as they are wanted. Those before a damaged one come before the error. The bytes of each are
+   * valid only until the next one is asked for.
+   */
   async *#signed(
     file: FileHandle,
     from: number,
@@ -324,6 +328,7 @@ export class SegmentFile {
           signature: bytes.subarray(-SIGNATURE_BYTES),
         }
       }
+      release(data)
     }
   }
 

@@ -3,14 +3,16 @@
 //
 // - [recover-before-balancing] Nothing moves while a lost boot has to be recovered: its shards come first, and their
 //   new owners change the balance.
+// - [copies-before-load] Nothing moves to even out the load while a new replica fetches cold segments. It would get most of
+//   the shards, read their actors from other peers, and index each segment at once, all at the cost of the missing copies.
 // - [moves-are-suggestions] No caller waits for the sake of a better fit. The head only suggests a move, and the host
 //   carries it out when no long call is running in the shard. Only shards that must follow the head are moved at once.
 
-import { type ActorKey, type BootId, peerOfBoot } from '../ids.ts'
+import { type ActorKey, type BootId, type PeerId, peerOfBoot } from '../ids.ts'
 import type { Parts } from '../parts.ts'
 import type { Places } from '../placement/hosts.ts'
 import { chooseMoves } from '../placement/rebalance.ts'
-import type { MoveCommand, RegistryState, ShardEntry } from '../registry/types.ts'
+import type { JournalEntry, MoveCommand, RegistryState, ShardEntry } from '../registry/types.ts'
 import type { Head } from './head.ts'
 import { hostedShardOf } from './owner-plan.ts'
 import type { RollOut } from './roll-out.ts'
@@ -71,7 +73,7 @@ export class Balancer {
       steady: this.#steady(state),
       most,
       pinnedOnly: rebalanceMoves === 0,
-      ignoresLoad: rollOut.isUnderWay, // [balancer-rests-in-roll-out]
+      ignoresLoad: rollOut.isUnderWay || this.#isCopying(state), // [balancer-rests-in-roll-out]
     })
     return moves.map(({ shard, to }) => {
       const { epoch, options } = state.shards.get(shard)!
@@ -94,6 +96,16 @@ export class Balancer {
       }
     }
     return count
+  }
+
+  /** [copies-before-load]. A store becomes a replica of a cold segment when it has all of it. */
+  #isCopying({ journals }: RegistryState): boolean {
+    const isPresent = (peer: PeerId): boolean => this.#parts.membership.verdict(peer).isStable
+    const isFetched = ({ coldSegment, replicas }: JournalEntry): boolean =>
+      coldSegment!.wanted.some(
+        ({ peer, store }) => isPresent(peer) && !replicas.some((each) => each.store === store),
+      )
+    return journals.coldGroups().some(({ first }) => isFetched(first))
   }
 
   #isToRecover(boot: BootId, state: RegistryState): boolean {

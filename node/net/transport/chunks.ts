@@ -7,6 +7,7 @@
 // - [bounded-lane-buffer] Each lane has a limit for buffered bytes, whatever the headers say.
 // - [violation-stops-reading] After the first violation nothing more is read.
 
+import { release } from '../../../checkpoint/release.ts'
 import { CHUNK_BYTES, MAX_FRAME_BYTES, MAX_HANDSHAKE_BYTES } from './limits.ts'
 
 /** Lanes in order of urgency. Within a lane frames keep their order. */
@@ -66,7 +67,10 @@ export class ChunkReader {
     return this.#sizes.reduce((sum, size) => sum + size, 0)
   }
 
-  /** Returns what was wrong with the bytes, or undefined. Calls `onFrame` for each frame they complete. */
+  /**
+   * Returns what was wrong with the bytes, or undefined. Calls `onFrame` for each frame they complete. The bytes belong to
+   * this reader from now on.
+   */
   push(bytes: Uint8Array): string | undefined {
     let at = 0
     while (at < bytes.length && this.#failed === undefined) {
@@ -108,7 +112,8 @@ export class ChunkReader {
     const size = this.#sizes[lane] as number
     this.#sizes[lane] = 0
     // A frame in one piece needs no copy. It keeps its packet in memory, which has 64 KiB at most.
-    const payload = parts.length === 1 ? parts.pop()! : plainView(Buffer.concat(parts.splice(0)), 0, size)
+    const payload = parts.length === 1 ? parts.pop()! : plainView(Buffer.concat(parts), 0, size)
+    for (const part of parts.splice(0)) release(part)
     this.#onFrame(lane, payload)
   }
 }

@@ -8,6 +8,7 @@
 // Without either, a small message takes at least 1.4 times the processor time.
 
 import type { ConnectionEncrypter, MessageStream, Stream } from '@libp2p/interface'
+import { release } from '../../../../checkpoint/release.ts'
 
 /** Makes an encrypter pass on each encrypted frame in one piece [one-write-per-frame]. */
 export function inOnePiece<Encrypter extends ConnectionEncrypter>(encrypter: Encrypter): Encrypter {
@@ -19,7 +20,12 @@ export function inOnePiece<Encrypter extends ConnectionEncrypter>(encrypter: Enc
 
 function joining(stream: MessageStream): MessageStream {
   const { send } = stream
-  stream.send = (data) => send.call(stream, data.subarray())
+  stream.send = (data) => {
+    const whole = data.subarray()
+    // The encrypter has made these packets for this one write.
+    if (!ArrayBuffer.isView(data)) for (const part of data) if (part.buffer !== whole.buffer) release(part)
+    return send.call(stream, whole)
+  }
   return stream
 }
 

@@ -22,6 +22,21 @@ const KEY_BYTES = 32
 /** libp2p's bytes in several parts. */
 type Parts = Exclude<Parameters<MessageStream['send']>[0], Uint8Array>
 
+/** As large as the largest packet. */
+const scratch = new Uint8Array(2 ** 16)
+
+/** The bytes in one piece, until the next call. Most large packets come in two, and a new buffer for each is garbage. */
+function gathered(bytes: Uint8Array | Parts): Uint8Array {
+  if (ArrayBuffer.isView(bytes)) return bytes
+  let at = 0
+  for (const part of bytes) {
+    if (part.byteLength === bytes.byteLength) return part
+    scratch.set(part, at)
+    at += part.byteLength
+  }
+  return scratch.subarray(0, at)
+}
+
 const crypto: ICryptoInterface = {
   ...defaultCrypto,
 
@@ -40,7 +55,7 @@ const crypto: ICryptoInterface = {
 
   chaCha20Poly1305Encrypt(plaintext, nonce, ad, key) {
     const sealed = Buffer.allocUnsafe(plaintext.byteLength + TAG_BYTES)
-    sodium.crypto_aead_chacha20poly1305_ietf_encrypt(sealed, plaintext.subarray(), ad, null, nonce, key)
+    sodium.crypto_aead_chacha20poly1305_ietf_encrypt(sealed, gathered(plaintext), ad, null, nonce, key)
     return sealed
   },
 
@@ -48,7 +63,7 @@ const crypto: ICryptoInterface = {
   chaCha20Poly1305Decrypt(ciphertext, nonce, ad, key, target) {
     if (ciphertext.byteLength < TAG_BYTES) throw new Error('an encrypted packet without its tag')
     const text = target ?? new Uint8Array(ciphertext.byteLength - TAG_BYTES)
-    sodium.crypto_aead_chacha20poly1305_ietf_decrypt(text, null, ciphertext.subarray(), ad, nonce, key)
+    sodium.crypto_aead_chacha20poly1305_ietf_decrypt(text, null, gathered(ciphertext), ad, nonce, key)
     return text
   },
 }

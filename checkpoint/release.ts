@@ -1,0 +1,11 @@
+// V8 frees a buffer only in a garbage collection, and visits all objects of the process for every 64 MB of buffers that
+// wait for one. A peer that streams gigabytes would spend half of its time on that. So a large buffer that was only a
+// step on the way is freed by its owner.
+
+/** A smaller one counts for little. */
+const LEAST_BYTES = 16 * 1024
+
+/** Frees these bytes if they are large, and a buffer of their own. All views of it are empty afterwards. */
+export function release({ buffer, byteLength }: Uint8Array): void {
+  if (byteLength >= LEAST_BYTES && byteLength === buffer.byteLength) (buffer as ArrayBuffer).transfer(0)
+}
