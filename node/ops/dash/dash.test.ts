@@ -129,7 +129,7 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
   const open = (view: string) => page.getByRole('link', { name: view, exact: true }).click()
 
   test('it shows what fails, live, and each view', PATIENCE, async () => {
-    await see('2 actors with 1 copy')
+    await see('3 actors with 1 copy') // One of them runs the consumer.
     await see('Only berlin keeps copies')
     // The only calls so far were made before the page was opened.
     expect(await page.getByText('peak').first().textContent()).toMatch(/[1-9]/)
