@@ -51,7 +51,7 @@ export interface Migration {
   /** A hash of that shape. Another one needs a new pass. */
   readonly goal: string
   readonly version: number
-  /** A hash of the boots that have run it. Others may have a repaired class. */
+  /** A hash of the boots that have run it, and of the actors that had no host. Other boots may have a repaired class. */
   readonly hosts: string
   /** Where it goes on, as a cursor of the change feed. Left out when it has ended. */
   readonly cursor?: string

@@ -114,6 +114,7 @@ export class Activator {
       live = await services.turns.take(() => this.#make(entry, init, signal))
       signal.addEventListener('abort', () => live?.end())
       signal.throwIfAborted()
+      void services.reports.fit(entry)
       what = 'onActivate'
       await this.#activate(live, signal)
       this.#ready(live, since, signal)
@@ -308,7 +309,6 @@ export class Activator {
     const { restored } = live
     this.#servedAt = services.clock.now()
     jobs.report('')
-    void services.reports.fit(entry)
     void services.reports.status(entry, live.log)
     if (live.log.taskQueue.health.failures > 0)
       services.clock.setTimer(STEADY_MS, () => {

@@ -13,11 +13,12 @@
 //   back whenever it leaves memory, so a state that the pass has seen asleep stays in the older one.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import { encode } from '../../../checkpoint/records/codec.ts'
+import { encode, NO_PATCH } from '../../../checkpoint/records/codec.ts'
 import { isEnding } from '../../../checkpoint/records/records.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { versionAt } from '../../../mesh/capabilities.ts'
 import { downgradeTarget } from '../../../mesh/registry/migrations.ts'
+import { MOST_LOST } from '../../../mesh/registry/poison-checks.ts'
 import { besideCalls } from '../call/scope.ts'
 import {
   completed,
@@ -93,14 +94,28 @@ export class Converter {
       signal.throwIfAborted()
       const { living: log, entry } = this.#log
       if (log === undefined || isEnding(log) || object() === 'live') return 'unchanged'
-      if (this.#downgradeTo !== undefined) return object() === 'starting' ? 'unchanged' : this.downgrade()
+      const [to, { changed }] = [this.#downgradeTo, log]
+      if (to !== undefined && object() === 'starting') return 'unchanged'
       // Arguments may bring fields that other actors do not have.
-      if (log.init === undefined && shapes.fits(info, log)) return this.#fit('unchanged')
-      const { changed } = log
+      if (to === undefined ? log.init === undefined && shapes.fits(info, log) : log.version <= to)
+        return this.#fit('unchanged')
+      // [converted-once]
+      const isOvertaken = (): boolean =>
+        signal.aborted ||
+        log !== this.#log.living ||
+        log.changed !== changed ||
+        this.#start !== undefined ||
+        object() === 'live' ||
+        this.#downgradeTo !== to
       const isSuspect = poisonChecks.isSuspectStart(entry, false)
       const endPoisonCheck = isSuspect ? await poisonChecks.begin(entry, START) : undefined
-      if (isSuspect && endPoisonCheck === undefined)
-        return this.#unfit(new UnfitState(quarantineReason(entry, START)))
+      if (isSuspect && endPoisonCheck === undefined) return this.#quarantined()
+      if (to !== undefined) {
+        const conversion = isOvertaken() || object() === 'starting' ? undefined : this.#takeBack(log, to)
+        endPoisonCheck?.()
+        if (conversion === undefined) continue
+        return conversion
+      }
       const next = await shapes
         .preview(info, entry.key, log)
         .catch((error: unknown) => this.#unfit(error))
@@ -108,8 +123,7 @@ export class Converter {
       if ('why' in next) return next
       if (next === log) return this.#fit('unchanged')
       await reports.announce(entry, info.version, signal) // [owner-can-read-state]
-      const isOvertaken = log !== this.#log.living || log.changed !== changed || this.#start !== undefined
-      if (isOvertaken || object() === 'live' || this.#downgradeTo !== undefined) continue // [converted-once]
+      if (isOvertaken()) continue
       const { wakeAt } = log
       store(log, next)
       log.wakeAt = wakeAt // So it needs no second record to fall asleep.
@@ -117,11 +131,16 @@ export class Converter {
     }
   }
 
-  /** [sleeps-downgraded]. Only for an actor without an object. */
-  downgrade(): Conversion {
-    const [to, log] = [this.#downgradeTo, this.#log.living]
-    if (to === undefined || log === undefined || isEnding(log)) return 'unchanged'
-    if (log.version <= to) return this.#fit('unchanged')
+  /** [sleeps-downgraded]. For an actor that leaves memory. */
+  downgrade(): void {
+    const [to, { living: log, entry }] = [this.#downgradeTo, this.#log]
+    if (to === undefined || log === undefined || isEnding(log)) return
+    if (log.version <= to) this.#fit('unchanged')
+    else if (this.#services.poisonChecks.lostWith(entry, () => START) >= MOST_LOST) this.#quarantined()
+    else this.#takeBack(log, to)
+  }
+
+  #takeBack(log: ActorLog, to: number): Conversion {
     let older: Stored
     try {
       older = this.#asStart(() => inOlderVersion(this.#info, log, to, this.#services.makeRef))
@@ -158,8 +177,14 @@ export class Converter {
   }
 
   #fit(conversion: Conversion): Conversion {
-    void this.#services.reports.fit(this.#log.entry)
+    const [{ reports }, { entry, living }] = [this.#services, this.#log]
+    void reports.fit(entry)
+    if (living?.isHalted) void reports.status(entry, living)
     return conversion
+  }
+
+  #quarantined(): Conversion {
+    return this.#unfit(new UnfitState(quarantineReason(this.#log.entry, START)))
   }
 
   /** [unfit-state-stays] */
@@ -174,6 +199,7 @@ export class Converter {
 
 /** New fields are a small write, however large the state is. */
 function store(log: ActorLog, next: Stored): void {
-  const patch = next.version === log.version && additions(log.state as Fields, next.state as Fields)
-  log.migrate(next, patch ? encode(patch) : undefined)
+  if (next.version !== log.version) log.migrate(next)
+  else if (next.state === log.state) log.migrate(next, NO_PATCH)
+  else log.migrate(next, encode(additions(log.state as Fields, next.state as Fields)))
 }

@@ -124,7 +124,7 @@ export class ShardReports {
     this.#countSoon([...this.#untold.keys()])
   }
 
-  /** Lets every peer show whether the actor is halted or stopped, or why its start fails. */
+  /** Lets every peer show whether the actor is halted or stopped, or why its start fails. Only {@link fit} replaces an unfit state's notice. */
   status(
     actor: Place,
     log: ActorLog | undefined,
@@ -134,7 +134,8 @@ export class ShardReports {
     const status = haltedBy ? 'halted' : log?.absence === 'stopped' ? 'stopped' : 'failing'
     const text = haltedBy || (status === 'stopped' ? wasStopped(actor.key).message : failure)
     const exists = log !== undefined && !isTombstone(log)
-    if (text === '' && exists && this.#noticeOf(actor)?.status === 'unfit') return undefined // Only a conversion can tell.
+    // Otherwise each start that fails would look like a repair, and begin another pass over all states.
+    if (exists && this.isUnfit(actor)) return undefined
     return this.#notice(actor, status, text)
   }
 

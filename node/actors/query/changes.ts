@@ -20,7 +20,7 @@ import { NAMES_PER_BATCH, type Wanted } from '../messages/query-requests.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { ChangeFeed, type FeedItem } from './change-feed.ts'
 import { type Cursor, cursorOf, textOfCursor } from './cursor.ts'
-import { decodeState } from './feed-service.ts'
+import { decodeState, whyStranded } from './feed-service.ts'
 import { ANSWER_MS, type QueryParts, RETRY_MS } from './parts.ts'
 
 /** Without progress for this long, a feed that follows warns, and any other gives up. */
@@ -110,6 +110,7 @@ export function readerOf(
     const isHosted = types.find(type)?.type === own.type
     if (isHosted && shard.owner === mesh.boot && version === own.version) return true
     if (await shapes.canUse(own, actor, decodeState(parts, actor, content))) return true
+    if (whyStranded(parts, shard)) return false
     if (isHosted && mesh.registry!.shards.types.get(type)?.downgradeTo === undefined)
       elsewhere.move(shard, ({ peer }) => peer === mesh.self)
     throw new Error(`${actor} is at a host with an older class, which cannot convert its state`)
@@ -119,7 +120,7 @@ export function readerOf(
     for await (const { items } of feed.pass({ want, flush })) {
       const usable: FeedItem[] = []
       for (const item of items) if (await isUsable(item)) usable.push(item)
-      const skipped = items.find((item) => item.latest[2]?.unfit !== undefined && own !== undefined)
+      const skipped = items.find((item) => !usable.includes(item))
       if (skipped !== undefined)
         parts.logger.warn(
           { actor: skipped.actor, skipped: items.length - usable.length },

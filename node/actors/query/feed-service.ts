@@ -19,6 +19,7 @@ import {
 import { type Able, versionAt } from '../../../mesh/capabilities.ts'
 import { type ActorKey, isHashed, typeOfActor } from '../../../mesh/ids.ts'
 import { downgradeTarget, liveHostsOf } from '../../../mesh/registry/migrations.ts'
+import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { TooLargeError } from '../../api/errors.ts'
 import type { Conversion } from '../activation/converter.ts'
 import type { Resident } from '../host/residents.ts'
@@ -100,6 +101,13 @@ export function decodeState({ makeRef, limits }: QueryParts, actor: ActorKey, co
     `the state of ${actor} has more than the ${limits.maxBytes} bytes that a feed can carry. Split it over several actors`,
   )
 }
+
+/**
+ * Why no host can take that dedicated shard; otherwise empty. That may last for weeks, as with a daemon whose peer is away. So
+ * if its state is old, passes, indexes and feeds treat it as unfit, and do not wait for it.
+ */
+export const whyStranded = ({ mesh }: QueryParts, { key, owner }: ShardEntry): string =>
+  owner === null && !isHashed(key) ? mesh.whyNoOwner(key) : ''
 
 /** Undefined if this store lacks the blocks. */
 export async function scan(
@@ -208,8 +216,10 @@ export class FeedService {
     if (conversion === undefined && log?.durable === log?.sequence && this.#comesAnyway(resident, asked))
       return null
     const { incarnation, sequence, absence } = last
-    if (asked.want.kind === 'converted' && !isTombstone(last)) return this.#convert(resident, last, asked)
-    const { reader, makeRef } = this.#parts
+    const { reader, makeRef, types, shapes } = this.#parts
+    const { kind } = asked.want
+    const whyNoHost = kind === 'converted' || kind === 'rows' ? whyStranded(this.#parts, shard) : ''
+    if (kind === 'converted' && !isTombstone(last) && !whyNoHost) return this.#convert(resident, last, asked)
     const services = { reader, makeRef, slicing: this.#parts }
     const stored = absence
       ? undefined
@@ -221,7 +231,9 @@ export class FeedService {
       )
       return host.withResident(key, (now) => this.#read(now, asked, made))
     }
-    const unfit = typeof conversion === 'object' ? conversion.why : undefined
+    let unfit = typeof conversion === 'object' ? conversion.why : undefined
+    if (stored && whyNoHost && !(await shapes.canUse(types.find(typeOfActor(key))!, key, stored)))
+      unfit = `it has no host that could convert its state: ${whyNoHost}`
     // The state is taken first, because a busy actor always has a record that is not acknowledged yet.
     const taken = stored && this.#contentOf(resident, stored, asked, unfit)
     const [content] = await Promise.all([taken, log?.whenDurable(sequence)]) // [durable-before-output]
@@ -244,9 +256,6 @@ export class FeedService {
   ): Promise<Latest> {
     const { hosting, types, mesh } = this.#parts
     const { key, shard } = resident
-    // It may have no host for a long time, as a daemon whose peer is away. The other actors must not wait for that.
-    if (shard.owner === null && !isHashed(shard.key))
-      return [incarnation, sequence, { version: shard.version ?? 0, unfit: 'it has no host' }]
     if (shard.owner === null) return refuse(`does not have the shard of ${key} at present`)
     const { conversion, bytes } = await hosting().host.convert(resident, false)
     asked.largest = Math.max(asked.largest, bytes)

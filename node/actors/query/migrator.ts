@@ -8,14 +8,14 @@
 // - [pass-has-one-goal] A pass counts for one *goal*: the version and the fields of the owners' classes. If that changes,
 //   as in the middle of a deployment, another pass begins. If it does not, no state is read.
 // - [unfit-states-are-retried] A pass that has left unfit states runs again when a host has restarted, perhaps with a
-//   repaired class, and when all those with a notice were repaired or deleted.
+//   repaired class, when an actor that had no host has got one, and when all those with a notice were repaired or deleted.
 // - [shards-follow-unique-index] A unique value can be judged by only one function. So the shards of a type go to the hosts
 //   with the highest version of a unique index, as soon as there is one.
 
 import { hash } from 'node:crypto'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { capabilityAt, type Migration, versionAt } from '../../../mesh/capabilities.ts'
-import { type ActorKey, type BootId, typeOfActor } from '../../../mesh/ids.ts'
+import { type ActorKey, type BootId, isHashed, typeOfActor } from '../../../mesh/ids.ts'
 import {
   agreedVersion,
   awaitsOlderClass,
@@ -82,7 +82,7 @@ export class Migrator {
     this.#parts = parts
     this.#types = parts.types.all.filter(({ name }) => !isReserved(name))
     this.#look = new Sweep(parts.clock, LOOK_MS, () => this.#lookNow())
-    parts.mesh.answer(SHAPE, ({ type }) => this.#ownShape(type))
+    parts.mesh.answer(SHAPE, ({ type }) => this.#shapeAt(parts.mesh.boot, type))
   }
 
   /** Whether a pass runs here or may be about to, and does not wait for a peer. */
@@ -234,7 +234,10 @@ export class Migrator {
   async #goalOf(type: string): Promise<Goal | undefined> {
     const registry = this.#parts.mesh.registry!
     const owners = ownersOf(registry, type)
-    const hosts = digest(`${owners.map(({ boot }) => boot)}`)
+    const waiting = shardsOfType(registry, type).filter(
+      ({ key, owner, vacancy }) => owner === null && !vacancy && !isHashed(key),
+    )
+    const hosts = digest(`${owners.map(({ boot }) => boot)} ${waiting.map(({ key }) => key).sort()}`)
     const to = registry.shards.types.get(type)?.downgradeTo
     if (to !== undefined)
       return isDowngraded(registry, type, to)
@@ -247,10 +250,14 @@ export class Migrator {
   }
 
   async #shapeAt(boot: BootId, type: string): Promise<string> {
+    const { mesh, requests } = this.#parts
     const known = this.#shapes.get(boot) ?? this.#shapes.set(boot, new Map()).get(boot)!
-    const shape = known.get(type) ?? (await this.#parts.requests.ask(boot, SHAPE, { type }, ANSWER_MS))
-    known.set(type, shape)
-    return shape
+    const shape =
+      known.get(type) ??
+      (await (boot === mesh.boot ? this.#ownShape(type) : requests.ask(boot, SHAPE, { type }, ANSWER_MS)))
+    // The first answer stays, also if a constructor succeeds later. Otherwise two peers would wait for different goals.
+    if (!known.has(type)) known.set(type, shape)
+    return known.get(type)!
   }
 
   /** If no constructor succeeds, the boot stands for the shape. So the pass runs, and names those actors. */

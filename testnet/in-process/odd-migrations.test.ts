@@ -1,0 +1,202 @@
+// Migrations of actors that are not plain sleepers: they fail to start, have no host, or end the hosts that convert them.
+
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { Actor, type ActorClass, unique } from '../../node/index.ts'
+import { createTestMesh, type TestMeshOptions } from './index.ts'
+
+async function stage(Account: ActorClass, peers: TestMeshOptions['peers'] = 1) {
+  const mesh = await createTestMesh({ peers, actors: { Account }, log: () => {} })
+  onTestFinished(() => mesh.close())
+  const call = (name: string, method: string, ...args: unknown[]) =>
+    mesh.node.call('Account', name, method, args, { timeoutMs: 2000 })
+  return { mesh, call, deploy: (type: ActorClass) => mesh.deploy({ actors: { Account: type } }) }
+}
+
+class Owned extends Actor {
+  static readonly options: object = { idleMs: 1000 }
+  override state: object
+  constructor(owner?: string) {
+    super()
+    this.state = { owner }
+  }
+  touch() {}
+}
+
+/** Its constructor refuses the stored argument `odd`. */
+const picky = (made = (_owner?: string) => {}) =>
+  class extends Owned {
+    constructor(owner?: string) {
+      super(owner)
+      made(owner)
+      if (owner === 'odd') throw new Error('no such owner')
+      this.state = { owner, plan: 'free' }
+    }
+  }
+
+test.each([
+  ['tries to start', {}],
+  ['is halted', { maxRestarts: 1 }],
+])('an unfit actor that %s stays listed, and begins no further pass', async (_, options) => {
+  const { mesh, call, deploy } = await stage(Owned)
+  for (const name of ['ada', 'odd']) await mesh.actor(Owned, name, name).touch()
+  const made = vi.fn()
+  await deploy(Object.assign(picky(made), { options: { idleMs: 1000, ...options } }))
+  const failed = { phase: 'failed', unfit: [{ actor: 'Account/odd' }] }
+  expect(await mesh.node.migrate('Account')).toMatchObject(failed)
+  made.mockClear()
+  await expect(call('odd', 'touch')).rejects.toThrow()
+  await mesh.advance('1 minute')
+  expect(made).not.toHaveBeenCalledWith('ada')
+  expect(await mesh.node.migrate('Account')).toMatchObject(failed)
+})
+
+test('every peer sees the end of a migration whose first states were all unfit', async () => {
+  const { mesh, call, deploy } = await stage(Owned, 3)
+  for (const name of 'abcd') await mesh.actor(Owned, name, 'odd').touch()
+  await deploy(picky())
+  await mesh.advance(1000)
+  for (let n = 0; n < 12; n++) await call(`new ${n}`, 'touch')
+  for (const peer of mesh.peers)
+    expect(await mesh.peer(peer).migrate('Account')).toMatchObject({ phase: 'failed', failed: 4 })
+})
+
+test('an old state without a host stops no index and no feed, and is converted when there is room for it', async () => {
+  class Old extends Actor {
+    static readonly options = { resources: { gpu: 1 }, idleMs: 1000 }
+    static readonly indexes = { email: unique((s: { email: string }) => s.email) }
+    override state = { email: '' }
+    open(email: string) {
+      this.state.email = email
+    }
+  }
+  const migrate = vi.fn((state: object) => state)
+  class New extends Old {
+    static readonly version = 1
+    static migrate = migrate
+  }
+  const { mesh, call } = await stage(Old, [{ resources: { gpu: 3 } }])
+  for (const name of 'abc') await call(name, 'open', `${name}@x`)
+  await mesh.advance('1 minute')
+  await mesh.restart(0, { actors: { Account: New }, resources: { gpu: 2 } })
+  expect(await mesh.node.migrate('Account')).toMatchObject({ phase: 'failed', failed: 1 })
+  await mesh.advance(5000)
+  expect(await mesh.node.index(New, 'email').count()).toBe(3)
+  const changes = await Array.fromAsync(mesh.node.changes(New, { follow: false }))
+  expect(changes).toHaveLength(2)
+
+  await mesh.node.deleteActor('Account', changes[0]!.name)
+  await mesh.advance(5000)
+  expect(await mesh.node.migrate('Account')).toMatchObject({ phase: 'done' })
+  expect(migrate).toHaveBeenCalledTimes(3)
+  expect(await mesh.node.index(New, 'email').status()).not.toHaveProperty('failed')
+})
+
+test.each(['migrate', 'downgrade'])('a %s that ends its host costs one actor', async (deadly) => {
+  const { mesh, deploy } = await stage(Owned)
+  for (const name of ['ada', 'odd', 'zoe']) await mesh.actor(Owned, name, name).touch()
+  await mesh.advance('1 minute')
+  let crashed: Promise<void> | undefined
+  const converting = (step: string) => (state: { owner: string }) => {
+    if (step !== deadly || state.owner !== 'odd') return state
+    crashed ??= mesh.crash(0)
+    throw new Error('the process has ended')
+  }
+  await deploy(
+    Object.assign(class extends Owned {}, {
+      version: 1,
+      migrate: converting('migrate'),
+      downgrade: converting('downgrade'),
+    }),
+  ).catch(() => {})
+  if (deadly === 'downgrade') mesh.node.migrate('Account', { to: 0 }).catch(() => {})
+  await mesh.advance(5000)
+  for (let crashes = 1; crashed !== undefined; crashes++) {
+    expect(crashes).toBeLessThan(5)
+    await crashed
+    crashed = undefined
+    await mesh.restart(0).catch(() => {})
+    await mesh.advance(5000)
+  }
+  expect((await mesh.node.migrate('Account')).unfit).toMatchObject([
+    { actor: 'Account/odd', why: expect.stringContaining('quarantined') },
+  ])
+})
+
+test('a large list that a feed passes over keeps its items', async () => {
+  class List extends Actor {
+    override state: string[] = []
+    fill() {
+      this.state.push('x'.repeat(500_000))
+    }
+    size() {
+      return this.state.length
+    }
+  }
+  class Later extends List {
+    static readonly version = 1
+  }
+  const { mesh, call, deploy } = await stage(List)
+  await call('a', 'fill')
+  await deploy(Later)
+  expect(await Array.fromAsync(mesh.node.changes(Later, { follow: false }))).toEqual([])
+  await deploy(List)
+  expect(await call('a', 'size')).toBe(1)
+})
+
+test('a sleeper keeps its alarm and its idempotency keys through a migration and a downgrade', async () => {
+  class Old extends Actor {
+    static readonly options = { idleMs: 1000 }
+    override state = { rung: 0, set: 0, filler: '' }
+    set(bytes: number) {
+      this.schedule.after(3600_000, this.ring)
+      this.state.filler = 'x'.repeat(bytes)
+      return ++this.state.set
+    }
+    ring() {
+      rung(this.context.name)
+    }
+  }
+  class Longer extends Old {
+    override state = { rung: 0, set: 0, filler: '', plan: 'free' }
+  }
+  class New extends Longer {
+    static readonly version = 1
+    static migrate = (state: object) => state
+    static downgrade = (state: object) => state
+  }
+  const rung = vi.fn()
+  const { mesh, deploy } = await stage(Old)
+  const set = (bytes: number) =>
+    mesh.node.call('Account', `${bytes}`, 'set', [bytes], { idempotencyKey: 'once' })
+  for (const bytes of [1, 500_000]) await set(bytes)
+  await mesh.advance('1 minute')
+  for (const type of [Longer, New]) await deploy(type)
+  await mesh.node.migrate('Account', { to: 0 })
+  await deploy(Longer)
+  await mesh.advance('1 hour')
+  expect(rung.mock.calls.flat().sort()).toEqual(['1', '500000'])
+  expect([await set(1), await set(500_000)]).toEqual([1, 1])
+})
+
+test('daemons go to a new version and back', async () => {
+  class Old extends Actor {
+    static readonly options = { daemon: true }
+    override state: object = { euros: 3 }
+    all() {
+      return this.state
+    }
+  }
+  class New extends Old {
+    static readonly version = 1
+    static migrate = ({ euros }: { euros: number }) => ({ cents: 100 * euros })
+    static downgrade = ({ cents }: { cents: number }) => ({ euros: 1 + cents / 100 })
+    override state = { cents: 0 }
+  }
+  const { mesh, call, deploy } = await stage(Old, 3)
+  await mesh.advance(1000)
+  await deploy(New)
+  expect(await mesh.node.migrate('Account')).toMatchObject({ phase: 'done' })
+  expect(await mesh.node.migrate('Account', { to: 0 })).toMatchObject({ phase: 'done' })
+  await deploy(Old)
+  for (const peer of mesh.peers) expect(await call(mesh.peer(peer).peerId, 'all')).toEqual({ euros: 4 })
+})
