@@ -32,7 +32,7 @@ import { compacted, copied, erasable, erase, inspected, lend, purged } from './e
 import { forget, noteWritten } from './forgotten.ts'
 import { dropKey, useKey, whyKeysAreWrong } from './keys.ts'
 import { downgrade, passed } from './migrations.ts'
-import { movedIn, needsOwner } from './owners.ts'
+import { moveIn, needsOwner } from './owners.ts'
 import { refusalOf } from './permissions.ts'
 import { tried, trying } from './poison-checks.ts'
 import { giveUp, settleRecovery } from './recover.ts'
@@ -238,7 +238,7 @@ function admit(
   const leavingStill = known?.boot === entry.boot && known.leaving
   table.peers.set(entry.peer, { ...entry, leaving: leavingStill, ...(known?.removed && { removed: true }) })
   table.boots.set(entry.boot, { ...own, boot: entry.boot, store: entry.store, status: 'live' })
-  followClasses(table, table.peers.get(entry.peer))
+  followClasses(table)
   raiseCopies(table) // A replica may have got its role back before any term began without it.
   return done
 }
@@ -355,7 +355,7 @@ function assign(table: RegistryTable, { shards }: Command & { kind: 'assign' }):
   for (const { shard: key, epoch, owner } of shards) {
     const shard = table.shards.get(key)
     if (shard?.epoch !== epoch || !needsOwner(shard)) continue
-    table.shards.set(key, movedIn(table, shard, owner))
+    moveIn(table, shard, owner)
   }
   return done
 }
@@ -387,7 +387,7 @@ function released(table: RegistryTable, command: Command & { kind: 'released' })
       ...(version !== undefined && { version }),
     }
     table.shards.set(key, next) // Its resources are free first, because it may stay on this boot.
-    table.shards.set(key, movedIn(table, next, owner))
+    moveIn(table, next, owner)
   }
   return done
 }

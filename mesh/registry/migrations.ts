@@ -3,6 +3,8 @@
 //
 // - [downgrade-is-final] Once the pass of a downgrade has ended, the newer class starts no actor of the type. Each shard is
 //   released with the older version, and from then on an older host can take it, also after a crash.
+// - [older-owner-voids-pass] A pass counts only while no shard goes to a host with an older class. Such a host may have run
+//   without a shard all along, and now creates actors in the old version.
 
 import { type Migration, versionAt } from '../capabilities.ts'
 import { type ActorKey, peerOfBoot, typeOfActor } from '../ids.ts'
@@ -19,8 +21,18 @@ export function passed(
   { type, migration }: Command & { kind: 'passed' },
 ): CommandResult {
   const known = table.shards.types.get(type)
-  if (known !== undefined) table.shards.types.set(type, { ...known, migration })
-  return known ? done : unknown
+  if (known === undefined) return unknown
+  table.shards.types.set(type, { ...known, migration })
+  for (const owner of ownersOf(table, type)) followOwner(table, type, owner) // It may have got its shard a moment ago.
+  return done
+}
+
+/** [older-owner-voids-pass] */
+export function followOwner({ shards }: RegistryTable, type: string, owner: PeerEntry): void {
+  const known = shards.types.get(type)
+  if (known?.migration === undefined || known.downgradeTo !== undefined) return
+  const { migration, ...rest } = known
+  if (versionAt(owner, type) < migration.version) shards.types.set(type, rest)
 }
 
 export function downgrade(
@@ -34,17 +46,11 @@ export function downgrade(
   return done
 }
 
-/** A host with an older class can write old states again. With the last newer host, a downgrade is over. */
-export function followVersions(table: RegistryTable, arrived?: PeerEntry): void {
-  for (const [type, { migration, downgradeTo, ...rest }] of table.shards.types) {
-    const isOlder =
-      arrived?.canHost && arrived.types.includes(type) && versionAt(arrived, type) < (migration?.version ?? 0)
-    const isOver =
-      downgradeTo !== undefined &&
-      isDowngraded(table, type, downgradeTo) &&
-      isRolledBack(table, type, downgradeTo)
-    if (isOver || (isOlder && downgradeTo === undefined)) table.shards.types.set(type, rest)
-  }
+/** With the last newer host, a downgrade is over. */
+export function endDowngrades(table: RegistryTable): void {
+  for (const [type, { migration: _, downgradeTo: to, ...rest }] of table.shards.types)
+    if (to !== undefined && isDowngraded(table, type, to) && isRolledBack(table, type, to))
+      table.shards.types.set(type, rest)
 }
 
 function isRolledBack(state: RegistryState, type: string, to: number): boolean {

@@ -4,7 +4,9 @@ import { versionAt } from '../capabilities.ts'
 import { type BootId, typeOfActor } from '../ids.ts'
 import { hasKey } from '../placement/candidates.ts'
 import { hasRoom } from '../placement/fit.ts'
+import { followOwner } from './migrations.ts'
 import { occupantOf } from './shard-table.ts'
+import type { RegistryTable } from './state.ts'
 import type { PeerEntry, RegistryState, ShardEntry } from './types.ts'
 
 /** The peer of that boot, if it is admitted, neither recovered nor replaced nor leaving, and runs actors. */
@@ -38,13 +40,20 @@ export function isMisplaced(state: RegistryState, { key, owner, version = 0 }: S
   return peer !== undefined && versionAt(peer, typeOfActor(key)) < version
 }
 
-/** The shard with that owner, if it may live there; otherwise without one, so that it waits for another. */
-export function movedIn(
-  state: RegistryState,
+/** Enters the shard with that owner, if it may live there; otherwise without one, so that it waits for another. */
+export function moveIn(
+  table: RegistryTable,
   shard: ShardEntry,
   owner: BootId | null | undefined,
 ): ShardEntry {
-  if (!owner || !canMoveIn(state, owner, shard)) return shard
+  const isTaken = owner && canMoveIn(table, owner, shard)
+  const next = isTaken ? ownedBy(table, shard, owner) : shard
+  table.shards.set(shard.key, next)
+  if (isTaken) followOwner(table, typeOfActor(shard.key), ablePeer(table, owner)!)
+  return next
+}
+
+function ownedBy(state: RegistryState, shard: ShardEntry, owner: BootId): ShardEntry {
   // Reuse the boot entry's string, so that each shard does not retain its own copy.
   if (shard.segments.length > 0) return { ...shard, owner: state.boots.get(owner)!.boot }
   // The shard's first record will have the owner's class version [owner-can-read-state].

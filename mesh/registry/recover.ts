@@ -11,7 +11,7 @@
 import { type ActorKey, type BootId, peerOfBoot } from '../ids.ts'
 import { sameClass } from './class.ts'
 import { erasable } from './erasure.ts'
-import { movedIn } from './owners.ts'
+import { moveIn } from './owners.ts'
 import { blamed } from './poison-checks.ts'
 import { addReport, type Outcome } from './reports.ts'
 import { sharing } from './segment-lists.ts'
@@ -172,9 +172,7 @@ function withoutOwner(
   journals: readonly JournalEntry[],
   owner: BootId | undefined,
 ): ShardEntry {
-  const next = movedIn(table, leftBehind(table, shard, journals), owner)
-  table.shards.set(shard.key, next)
-  return next
+  return moveIn(table, leftBehind(table, shard, journals), owner)
 }
 
 /**

@@ -23,8 +23,8 @@ import {
 } from '../ids.ts'
 import { erasable } from './erasure.ts'
 import { forget } from './forgotten.ts'
-import { followVersions, shardsOfType } from './migrations.ts'
-import { canMoveIn, movedIn } from './owners.ts'
+import { endDowngrades, shardsOfType } from './migrations.ts'
+import { canMoveIn, moveIn } from './owners.ts'
 import type { RegistryTable } from './state.ts'
 import type { Command, CommandResult, PeerEntry, RegistryState, ShardEntry, ShardOptions } from './types.ts'
 
@@ -65,8 +65,8 @@ function fitsLayout(
 }
 
 /** Declares the types of the live hosts, and applies [options-follow-class]. Call it when those hosts have changed. */
-export function followClasses(table: RegistryTable, arrived?: PeerEntry): void {
-  followVersions(table, arrived)
+export function followClasses(table: RegistryTable): void {
+  endDowngrades(table)
   const { types } = table.shards
   const hosts = [...table.peers.values()].filter(
     ({ canHost, boot }) => canHost && table.boots.get(boot)?.status === 'live',
@@ -159,7 +159,7 @@ export function useShard(table: RegistryTable, { actor, owner }: Of<'shard'>): C
   const peer = shard.options.placement?.peer
   if (peer !== undefined && !table.peers.has(peer))
     return { ok: false, why: 'unknown-actor', detail: 'its name is not the ID of a peer in this mesh' }
-  table.shards.set(shard.key, movedIn(table, shard, owner))
+  moveIn(table, shard, owner)
   return done
 }
 

@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Actor, type ActorClass, unique } from '../../node/index.ts'
-import { createTestMesh, type TestMeshOptions } from './index.ts'
+import { createTestMesh, type TestMesh, type TestMeshOptions } from './index.ts'
 
 async function stage(Account: ActorClass, peers: TestMeshOptions['peers'] = 1) {
   const mesh = await createTestMesh({ peers, actors: { Account }, log: () => {} })
@@ -10,6 +10,12 @@ async function stage(Account: ActorClass, peers: TestMeshOptions['peers'] = 1) {
   const call = (name: string, method: string, ...args: unknown[]) =>
     mesh.node.call('Account', name, method, args, { timeoutMs: 2000 })
   return { mesh, call, deploy: (type: ActorClass) => mesh.deploy({ actors: { Account: type } }) }
+}
+
+async function fed(mesh: TestMesh, type: ActorClass): Promise<readonly string[]> {
+  const names: string[] = []
+  for await (const { name } of mesh.node.changes(type, { follow: false })) names.push(name)
+  return names
 }
 
 class Owned extends Actor {
@@ -81,10 +87,10 @@ test('an old state without a host stops no index and no feed, and is converted w
   expect(await mesh.node.migrate('Account')).toMatchObject({ phase: 'failed', failed: 1 })
   await mesh.advance(5000)
   expect(await mesh.node.index(New, 'email').count()).toBe(3)
-  const changes = await Array.fromAsync(mesh.node.changes(New, { follow: false }))
-  expect(changes).toHaveLength(2)
+  const names = await fed(mesh, New)
+  expect(names).toHaveLength(2)
 
-  await mesh.node.deleteActor('Account', changes[0]!.name)
+  await mesh.node.deleteActor('Account', names[0]!)
   await mesh.advance(5000)
   expect(await mesh.node.migrate('Account')).toMatchObject({ phase: 'done' })
   expect(migrate).toHaveBeenCalledTimes(3)
@@ -138,7 +144,7 @@ test('a large list that a feed passes over keeps its items', async () => {
   const { mesh, call, deploy } = await stage(List)
   await call('a', 'fill')
   await deploy(Later)
-  expect(await Array.fromAsync(mesh.node.changes(Later, { follow: false }))).toEqual([])
+  expect(await fed(mesh, Later)).toEqual([])
   await deploy(List)
   expect(await call('a', 'size')).toBe(1)
 })
@@ -199,4 +205,23 @@ test('daemons go to a new version and back', async () => {
   expect(await mesh.node.migrate('Account', { to: 0 })).toMatchObject({ phase: 'done' })
   await deploy(Old)
   for (const peer of mesh.peers) expect(await call(mesh.peer(peer).peerId, 'all')).toEqual({ euros: 4 })
+})
+
+test('[older-owner-voids-pass]: actors that an old host creates after the pass are converted, too', async () => {
+  class New extends Owned {
+    static readonly version = 1
+    static migrate = (state: object) => state
+    newer() {}
+  }
+  const { mesh, call } = await stage(Owned, 3)
+  await call('first', 'touch')
+  await mesh.restart(0, { actors: { Account: New } })
+  await mesh.peer(0).call('Account', 'first', 'newer', [])
+  expect(await mesh.node.migrate('Account')).toMatchObject({ version: 1, phase: 'done' })
+  const names = ['a', 'b', 'c', 'd']
+  for (const name of names) await call(name, 'touch')
+  await mesh.advance('1 minute')
+  for (const peer of [1, 2]) await mesh.restart(peer, { actors: { Account: New } })
+  await mesh.node.migrate('Account')
+  for (const name of names) expect(await mesh.node.actorState('Account', name)).toMatchObject({ version: 1 })
 })

@@ -291,8 +291,12 @@ export class Migrator {
     const { cursor: start, ...counts } = goesOn ? last : fresh
     const isWanted = async (): Promise<boolean> =>
       (await this.#goalOf(type))?.goal === goal.goal && this.#leads(type)
+    // [older-owner-voids-pass], also if that owner has come and gone within one batch.
+    const isValid = async (): Promise<boolean> =>
+      (await isWanted()) && migrationIn(mesh.registry!, type)?.goal === goal.goal
     const save = async (migration: Migration): Promise<void> => {
-      if (await isWanted()) await mesh.command({ kind: 'passed', type, migration })
+      if (await (migration === fresh ? isWanted() : isValid()))
+        await mesh.command({ kind: 'passed', type, migration })
     }
     const feed = new ChangeFeed(this.#parts, type, start ? cursorOf(start) : undefined)
     // The feed may give an actor twice.
@@ -303,7 +307,7 @@ export class Migrator {
       if (mesh.quota.isFull) throw mesh.quota.error()
       for await (const { items, cursor } of feed.pass({ want: { kind: 'converted' } })) {
         const contents = items.flatMap(({ latest: [, , content] }) => content ?? [])
-        if (!(await isWanted())) return
+        if (!(await isValid())) return
         // Its shard was at a host with an older class for a moment.
         if (contents.some(({ version, unfit }) => version < goal.version && unfit === undefined))
           throw new Error('a state was not converted')
