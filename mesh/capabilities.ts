@@ -1,5 +1,6 @@
 // What a peer can do with the actors of a type. During an upgrade, peers have different classes of the same name.
 
+import type { PeerId } from './ids.ts'
 import type { JournalClass } from './log-types.ts'
 import type { Placement } from './placement/occupancy.ts'
 
@@ -44,6 +45,8 @@ export interface KnownType extends TypeEntry {
   readonly migration?: Migration
   /** An operator wants its states in this older version. */
   readonly downgradeTo?: number
+  /** The last downgrade has ended while these newer hosts had crashed. It goes on if one of them returns as it was. */
+  readonly suspended?: { readonly to: number; readonly peers: readonly PeerId[] }
 }
 
 /** A pass that brings all states of a type to the shape of its class (registry/migrations.ts). */

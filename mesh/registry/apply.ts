@@ -31,7 +31,7 @@ import { ended } from './ended-senders.ts'
 import { compacted, copied, erasable, erase, inspected, lend, purged } from './erasure.ts'
 import { forget, noteWritten } from './forgotten.ts'
 import { dropKey, useKey, whyKeysAreWrong } from './keys.ts'
-import { downgrade, passed } from './migrations.ts'
+import { awaitsOlderClass, downgrade, passed, resumeDowngrades } from './migrations.ts'
 import { moveIn, needsOwner } from './owners.ts'
 import { refusalOf } from './permissions.ts'
 import { tried, trying } from './poison-checks.ts'
@@ -238,6 +238,7 @@ function admit(
   const leavingStill = known?.boot === entry.boot && known.leaving
   table.peers.set(entry.peer, { ...entry, leaving: leavingStill, ...(known?.removed && { removed: true }) })
   table.boots.set(entry.boot, { ...own, boot: entry.boot, store: entry.store, status: 'live' })
+  resumeDowngrades(table, entry)
   followClasses(table)
   raiseCopies(table) // A replica may have got its role back before any term began without it.
   return done
@@ -346,6 +347,7 @@ function migrating(
   for (const { shard: key, epoch } of shards) {
     const shard = table.shards.servedBy(boot, key, epoch)
     if (!shard || version <= (shard.version ?? 0)) continue
+    if (awaitsOlderClass(table, shard, version)) continue // [downgrade-is-final]
     table.shards.set(shard.key, { ...shard, version })
   }
   return done

@@ -23,6 +23,7 @@ import type { RegistryMessage } from '../messages.ts'
 import { hasSecret } from './access.ts'
 import { applyIssued } from './apply.ts'
 import { BlockReader } from './blocks.ts'
+import { isQuarantined } from './poison-checks.ts'
 import { copyRegistry, type RegistryTable } from './state.ts'
 import type { Command, CommandResult, IssuedCommand, RegistryState } from './types.ts'
 import { validateRegistry } from './validate.ts'
@@ -32,8 +33,16 @@ export interface Applied {
   readonly result: CommandResult
 }
 
-/** These frequent commands emit no `registry` effect, because nothing reacts to them. */
-const UNNOTICED: ReadonlySet<Command['kind']> = new Set(['trying', 'tried', 'counted', 'ended', 'audit'])
+/**
+ * Frequent commands that emit no `registry` effect, because nothing reacts to them. But a migration waits for the first count
+ * of a shard, and an index for the end of a quarantine.
+ */
+function isUnnoticed({ shards }: RegistryState, command: Command): boolean {
+  if (command.kind === 'counted') return command.shards.every(({ shard }) => shards.get(shard)?.census?.count)
+  if (command.kind === 'tried')
+    return !command.works.some(({ actor }) => shards.of(actor)?.poisonChecks?.some(isQuarantined))
+  return command.kind === 'trying' || command.kind === 'ended' || command.kind === 'audit'
+}
 
 const DEEDS: ReadonlySet<Command['kind']> = new Set(['acceptLoss', 'audit', 'remove'])
 
@@ -208,8 +217,9 @@ export class Follower {
     }
     const table = this.#table
     if (!table) return []
+    const isNoticed = !read.commands.every(({ command }) => isUnnoticed(table, command))
     const applied = read.commands.map((issued) => ({ issued, result: this.#applyIssued(table, issued) }))
-    if (!read.commands.every(({ command }) => UNNOTICED.has(command.kind))) this.#changed()
+    if (isNoticed) this.#changed()
     return applied
   }
 

@@ -5,6 +5,8 @@
 //   released with the older version, and from then on an older host can take it, also after a crash.
 // - [older-owner-voids-pass] A pass counts only while no shard goes to a host with an older class. Such a host may have run
 //   without a shard all along, and now creates actors in the old version.
+// - [crash-is-no-roll-forward] A newer host that crashes during a rollback, and is started again as it was, still converts
+//   nothing. A newer class on any other peer is a new deployment.
 
 import { type Migration, versionAt } from '../capabilities.ts'
 import { type ActorKey, peerOfBoot, typeOfActor } from '../ids.ts'
@@ -40,17 +42,40 @@ export function downgrade(
   { type, to }: Command & { kind: 'downgrade' },
 ): CommandResult {
   const known = table.shards.types.get(type)
-  if (known === undefined || known.downgradeTo === to) return known ? done : unknown
-  const { migration: _, downgradeTo: __, ...rest } = known
-  table.shards.types.set(type, to === undefined ? rest : { ...rest, downgradeTo: to })
+  if (known === undefined) return unknown
+  const { suspended: _, ...kept } = known
+  const { migration: __, downgradeTo, ...rest } = kept
+  table.shards.types.set(
+    type,
+    downgradeTo === to ? kept : { ...rest, ...(to !== undefined && { downgradeTo: to }) },
+  )
+  endDowngrades(table)
   return done
 }
 
 /** With the last newer host, a downgrade is over. */
 export function endDowngrades(table: RegistryTable): void {
-  for (const [type, { migration: _, downgradeTo: to, ...rest }] of table.shards.types)
-    if (to !== undefined && isDowngraded(table, type, to) && isRolledBack(table, type, to))
-      table.shards.types.set(type, rest)
+  for (const [type, { migration: _, downgradeTo: to, ...rest }] of table.shards.types) {
+    if (to === undefined || !isDowngraded(table, type, to) || !isRolledBack(table, type, to)) continue
+    const peers = possibleHostsOf(table, type).flatMap((host) =>
+      versionAt(host, type) > to ? host.peer : [],
+    )
+    table.shards.types.set(type, peers.length === 0 ? rest : { ...rest, suspended: { to, peers } })
+  }
+}
+
+/** [crash-is-no-roll-forward]. For a peer that was just admitted. */
+export function resumeDowngrades({ shards }: RegistryTable, host: Omit<PeerEntry, 'leaving'>): void {
+  for (const [type, { suspended, ...known }] of shards.types) {
+    if (suspended === undefined || !host.canHost) continue
+    const { migration: _, ...rest } = known
+    const { to } = suspended
+    const peers = suspended.peers.filter((peer) => peer !== host.peer)
+    const hasCrashed = peers.length < suspended.peers.length
+    if (versionAt(host, type) > to) shards.types.set(type, hasCrashed ? { ...rest, downgradeTo: to } : known)
+    else if (hasCrashed)
+      shards.types.set(type, peers.length === 0 ? known : { ...known, suspended: { to, peers } })
+  }
 }
 
 function isRolledBack(state: RegistryState, type: string, to: number): boolean {
@@ -64,6 +89,13 @@ export const shardsOfType = ({ shards }: RegistryState, type: string): readonly 
 export const liveHostsOf = ({ peers, boots }: RegistryState, type: string): readonly PeerEntry[] =>
   [...peers.values()].filter(
     ({ canHost, types, boot }) => canHost && types.includes(type) && boots.get(boot)?.status === 'live',
+  )
+
+/** The live ones, and those that have crashed, because a process manager starts them again as they were. */
+export const possibleHostsOf = ({ peers, boots }: RegistryState, type: string): readonly PeerEntry[] =>
+  [...peers.values()].filter(
+    ({ canHost, types, boot, leaving }) =>
+      canHost && types.includes(type) && (!leaving || boots.get(boot)?.status === 'live'),
   )
 
 /** The hosts with shards of the type, in the order of their IDs. */

@@ -14,8 +14,17 @@
 //   have been passivated since has that proof only from the lost host, only without `onActivate`, and only
 //   if it starts for new calls.
 
+import { type ActorKey, typeOfActor } from '../ids.ts'
 import type { RegistryTable } from './state.ts'
-import type { ActorWork, Command, CommandResult, PoisonCheck, ShardEntry, Work } from './types.ts'
+import type {
+  ActorWork,
+  Command,
+  CommandResult,
+  PoisonCheck,
+  RegistryState,
+  ShardEntry,
+  Work,
+} from './types.ts'
 
 /** Crashes during a poison check before the work is quarantined. With the crash that began the check, that makes three. */
 export const MOST_LOST = 2
@@ -36,6 +45,15 @@ export const isQuarantined = ({ lost }: Pick<PoisonCheck, 'lost'>): boolean => l
 export const isProven = ({ lost, isCulprit }: Pick<PoisonCheck, 'lost' | 'isCulprit'>): boolean =>
   isCulprit === true || lost >= PROVEN_LOST
 export const isSame = (a: Work, b: Work): boolean => a.method === b.method && a.args === b.args
+
+/** The actors of the type whose start is quarantined. Neither their conversion nor their index functions run meanwhile. */
+export const quarantinedStarts = ({ shards }: RegistryState, type: string): ReadonlySet<ActorKey> =>
+  new Set(
+    shards
+      .unusual()
+      .flatMap(({ key, poisonChecks = [] }) => (typeOfActor(key) === type ? poisonChecks : []))
+      .flatMap((check) => (check.method === '' && isQuarantined(check) ? check.actor : [])),
+  )
 
 const isOf = (poisonCheck: PoisonCheck, work: ActorWork): boolean =>
   poisonCheck.actor === work.actor && isSame(poisonCheck, work)

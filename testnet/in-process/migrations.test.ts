@@ -314,3 +314,69 @@ test('[stuck-rows-are-retried]: after a rollback without the command, only the m
   expect(await emails().get('three@x')).toMatchObject({ name: '3' })
   expect(await emails().status()).not.toHaveProperty('failed')
 })
+
+test('a migration ends for a type whose first actors were all created a moment ago', async () => {
+  const mesh = await createTestMesh({ peers: 1, actors: { Account: First } })
+  onTestFinished(() => mesh.close())
+  await mesh.actor(First, 'ada').open('ada@x', 1)
+  expect(await mesh.node.migrate('Account')).toMatchObject({ phase: 'done', read: 1 })
+})
+
+test('[feed-fits-class]: a copy gets no state in the newer shape once that was taken back, and follows the rollback', async () => {
+  const copy = new Map<string, unknown>()
+  const handle = (changes: readonly { name: string; state: unknown }[]) => {
+    for (const { name, state } of changes) copy.set(name, state)
+  }
+  const consumers = { copy: { actor: 'Account', handle, reset: () => copy.clear() } }
+  const { mesh, deploy } = await stage(1, 3)
+  await mesh.deploy({ actors: { Account: second() }, consumers })
+  await mesh.settle()
+  expect(copy.get('2')).toMatchObject({ cents: 200 })
+  await mesh.node.migrate('Account', { to: 0 })
+  await mesh.advance('10 seconds')
+  await deploy(First)
+  await mesh.advance('10 seconds')
+  expect(copy.get('2')).toEqual({ email: '2@x', euros: 2 })
+})
+
+test('[crash-is-no-roll-forward]: the last newer host crashes during a rollback, and returns as it was', async () => {
+  const { mesh, call } = await stage(3, 6)
+  const Second = second()
+  await mesh.restart(0, { actors: { Account: Second } })
+  await mesh.node.migrate('Account', { to: 0 })
+  await mesh.crash(0)
+  await mesh.advance('10 seconds')
+  await mesh.restart(0)
+  await mesh.advance('1 minute')
+  for (let n = 0; n < 6; n++) expect(await call(n, 'all')).toEqual({ email: `${n}@x`, euros: n })
+  expect(await codeOf(mesh.peer(0).index('Account', 'token').with({ timeoutMs: 3000 }).page())).toBe(
+    'INDEX_NOT_READY',
+  )
+  await mesh.restart(0, { actors: { Account: First } })
+  await mesh.deploy({ actors: { Account: Second } })
+  expect(await mesh.node.migrate('Account')).toMatchObject({ version: 1, phase: 'done' })
+})
+
+describe('[reordered-cursor-is-refused]', () => {
+  const signed = (sign: number, more = {}) =>
+    class extends First {
+      static override readonly indexes = {
+        email: index((s: { euros: number }) => ({ key: sign * s.euros })) as never,
+      }
+      override state = { email: '', euros: 0, ...more }
+    }
+
+  test('a page continues at the other replicas after a crash', async () => {
+    const { mesh, emails } = await stage(3, 5, signed(1))
+    const { next: after } = await mesh.peer(0).index('Account', 'email').page({ limit: 2 })
+    await mesh.crash(0)
+    expect((await emails().page({ after })).rows.map(({ name }) => name)).toEqual(['2', '3', '4'])
+  })
+
+  test('a page does not continue when the new keys have come with a new field', async () => {
+    const { deploy, emails } = await stage(1, 5, signed(1))
+    const { next: after } = await emails().page({ limit: 2 })
+    await deploy(signed(-1, { plan: 'free' }))
+    expect(await codeOf(emails().page({ after }))).toBe('CURSOR_EXPIRED')
+  })
+})

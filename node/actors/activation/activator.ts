@@ -31,6 +31,7 @@ import type { LiveActorInit } from './live-actor-init.ts'
 import { actorHere } from './measured.ts'
 import { type EndPoisonCheck, quarantineReason, START } from './poison-checks.ts'
 import type { HostServices } from './services.ts'
+import { TakenBack } from './shard-reports.ts'
 import { mayBeRetry } from './suspects.ts'
 import { checkInit, endOf, UnreadableArguments } from './system-calls.ts'
 
@@ -122,6 +123,8 @@ export class Activator {
     } catch (error) {
       live?.end()
       signal.throwIfAborted()
+      // A downgrade has overtaken this attempt, which has stored nothing. The next one waits for its end.
+      if (isA(error, TakenBack) && what === 'its constructor') return this.start(signal)
       const failure = failureOf(what, error)
       const advice =
         living && failure.what === 'its constructor' && !failure.isUnfit ? adviceForArguments(living) : ''
@@ -215,9 +218,7 @@ export class Activator {
       const { registry } = services.mesh
       const shard = registry!.shards.of(key)
       if (shard === undefined || !awaitsOlderClass(registry!, shard, info.version)) return
-      jobs.report(
-        `the states of ${info.name} were taken back to an older version. Start a host with that release, or undo it with "mesh migrate ${info.name} --to ${info.version}"`,
-      )
+      jobs.report(new TakenBack(info.name, info.version).message)
     }
   }
 

@@ -34,6 +34,7 @@ import type { TypeInfo } from '../type/type-info.ts'
 import type { ActivationLog } from './activation-log.ts'
 import { quarantineReason, START } from './poison-checks.ts'
 import type { HostServices } from './services.ts'
+import { TakenBack } from './shard-reports.ts'
 
 /** `why`: the state is unfit, for that reason. */
 export type Conversion = 'unchanged' | 'converted' | { readonly why: string }
@@ -122,7 +123,12 @@ export class Converter {
         .finally(() => endPoisonCheck?.())
       if ('why' in next) return next
       if (next === log) return this.#fit('unchanged')
-      await reports.announce(entry, info.version, signal) // [owner-can-read-state]
+      try {
+        await reports.announce(entry, info.version, signal) // [owner-can-read-state]
+      } catch (error) {
+        if (isA(error, TakenBack)) continue
+        throw error
+      }
       if (isOvertaken()) continue
       const { wakeAt } = log
       store(log, next)

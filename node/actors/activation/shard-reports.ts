@@ -4,8 +4,17 @@
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { isTombstone } from '../../../checkpoint/records/records.ts'
 import { numbersFrom } from '../../../checkpoint/records/task-queue.ts'
-import { type ActorKey, actorCaller, type BootId, isBoot, isHashed, peerOfBoot } from '../../../mesh/ids.ts'
+import {
+  type ActorKey,
+  actorCaller,
+  type BootId,
+  isBoot,
+  isHashed,
+  peerOfBoot,
+  typeOfActor,
+} from '../../../mesh/ids.ts'
 import { digestOfSender } from '../../../mesh/registry/ended-senders.ts'
+import { awaitsOlderClass } from '../../../mesh/registry/migrations.ts'
 import { MAX_NOTICES } from '../../../mesh/registry/shards.ts'
 import type {
   AuditedOrder,
@@ -16,6 +25,7 @@ import type {
   ShardEpoch,
   Tally,
 } from '../../../mesh/registry/types.ts'
+import { MeshUnavailableError } from '../../api/errors.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Debounce, NO_LIMIT_MS, within } from '../../ports/timing.ts'
@@ -34,7 +44,19 @@ const PATIENCE_MS = 1000
 
 type Place = Pick<ActorEntry, 'key' | 'epoch'>
 
+/** A downgrade is over for the shard, so it takes no newer state [downgrade-is-final]. */
+export class TakenBack extends MeshUnavailableError {
+  constructor(type: string, version: number) {
+    super(
+      `the states of ${type} were taken back to an older version. Start a host with that release, or undo it with "mesh migrate ${type} --to ${version}"`,
+      { executed: 'no' },
+    )
+  }
+}
+
 export class ShardReports {
+  /** Resolves when the registry has the latest notice, or after a short time. */
+  noticed = Promise.resolve()
   readonly #mesh: MeshHandle
   readonly #clock: Clock
   readonly #boot: BootId
@@ -170,18 +192,24 @@ export class ShardReports {
     if (this.#stopped || text === (shown?.status === 'running' ? '' : (shown?.text ?? ''))) return undefined
     const notice = { actor: key, epoch, status, text } as const
     this.#noticing.set(key, notice)
-    return this.#briefly(
+    this.noticed = this.#briefly(
       this.#notices
         .add(null, notice)
         .then(() => this.#noticing.get(key) === notice && this.#noticing.delete(key)),
     )
+    return this.noticed
   }
 
-  /** Resolves when the head knows that the shard's next owner has to read that version [owner-can-read-state]. */
+  /** Resolves when the head knows that the shard's next owner has to read that version [owner-can-read-state]. Rejects with TakenBack. */
   async announce({ key, epoch }: Place, version: number, signal: AbortSignal): Promise<void> {
-    while (!signal.aborted && version > (this.#mesh.registry?.shards.of(key)?.version ?? 0))
-      await this.#versions.add(version, { shard: this.#mesh.registry!.shards.keyOf(key), epoch })
-    signal.throwIfAborted()
+    for (;;) {
+      signal.throwIfAborted()
+      const registry = this.#mesh.registry!
+      const shard = registry.shards.of(key)
+      if (version <= (shard?.version ?? 0)) return
+      if (shard && awaitsOlderClass(registry, shard, version)) throw new TakenBack(typeOfActor(key), version)
+      await this.#versions.add(version, { shard: registry.shards.keyOf(key), epoch })
+    }
   }
 
   /** Lets every peer log who gave the order. */

@@ -1,7 +1,7 @@
 // The reference to an index that an app gets. It checks each query, and turns it into a range of sortable texts.
 
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
-import { count, text, tuple } from '../../../checkpoint/shapes.ts'
+import { text, tuple } from '../../../checkpoint/shapes.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { BadInputError } from '../../api/errors.ts'
 import type {
@@ -15,7 +15,7 @@ import type {
 } from '../../api/indexes.ts'
 import { checkNames } from '../../api/option-names.ts'
 import type { Watch } from '../../api/watch.ts'
-import { MOST_ROWS, type Selection } from '../messages/query-requests.ts'
+import { MOST_ROWS, orderNames, type Selection } from '../messages/query-requests.ts'
 import { BEYOND, END, type PartType, partsOf, sortable, spanOf, typeOfPart } from '../type/index-keys.ts'
 import type { ActorTypes } from '../type/known-types.ts'
 import { refuseReserved } from '../type/reserved.ts'
@@ -134,21 +134,21 @@ function pageOf(query: IndexQuery): Selection {
     )
   if (typeof reverse !== 'boolean') throw new BadInputError('query.reverse must be true or false')
   if (after === undefined || after === null) return { ...range, reverse, limit }
-  const [last, since] = lastRowOf(after) ?? []
+  const [last, orders] = lastRowOf(after) ?? []
   if (last === undefined)
     throw new BadInputError('query.after must be the "next" of a page. Leave it out for the first page')
   const rest = reverse ? { to: earlier(range.to, last) } : { from: later(range.from, last + END) }
-  return { ...range, ...rest, since, reverse, limit }
+  return { ...range, ...rest, orders, reverse, limit }
 }
 
-/** The `next` of a page, from the sortable text of its last row and the time when it was read. */
-export const pageCursor = (last: string, at: number): string =>
-  Buffer.from(encode([last, at])).toString('base64url')
+/** The `next` of a page, from the sortable text of its last row and the names of the order in which it was read. */
+export const pageCursor = (last: string, orders: readonly number[]): string =>
+  Buffer.from(encode([last, orders])).toString('base64url')
 
-const cursorFields = tuple<[string, number]>(text(AFTER_CHARACTERS), count)
+const cursorFields = tuple<[string, readonly number[]]>(text(AFTER_CHARACTERS), orderNames)
 
 /** The reverse. Undefined unless it is the `next` of a page. */
-export function lastRowOf(after: unknown): readonly [last: string, at: number] | undefined {
+export function lastRowOf(after: unknown): readonly [last: string, orders: readonly number[]] | undefined {
   try {
     if (typeof after !== 'string' || after.length > 4 * AFTER_CHARACTERS) return undefined
     const fields = cursorFields(decode(Buffer.from(after, 'base64url')))

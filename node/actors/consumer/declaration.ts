@@ -3,6 +3,7 @@
 import type { Capabilities } from '../../../mesh/capabilities.ts'
 import { hasKey } from '../../../mesh/placement/candidates.ts'
 import { hash53 } from '../../../mesh/placement/hash.ts'
+import { downgradeTarget } from '../../../mesh/registry/migrations.ts'
 import type { PeerEntry, RegistryState } from '../../../mesh/registry/types.ts'
 import type { Consumer } from '../../api/consumers.ts'
 import { BadInputError } from '../../api/errors.ts'
@@ -108,11 +109,16 @@ export const offersIn = ({ peers }: RegistryState): readonly Offer[] =>
       ),
     )
 
-/** The host with the newest class, because only that can read all states. Among equals, consumers spread by their names. */
+/**
+ * The host with the newest class, because only that can read all states. In a downgrade, those with the older class come first.
+ * Among equals, consumers spread by their names.
+ */
 export function chosenOffer(registry: RegistryState, name: string): Offer | undefined {
   const rankOf = ({ peer }: Offer): number => hash53(`${name} ${peer.peer}`)
+  const classOf = ({ type, classVersion }: Offer): number =>
+    downgradeTarget(registry, type, classVersion) === undefined ? classVersion : -1
   return offersIn(registry)
     .filter((offer) => offer.name === name)
     .filter(({ peer }) => isLive(registry, peer) && !peer.leaving && hasKey(peer, registry.keyId))
-    .sort((a, b) => b.classVersion - a.classVersion || b.version - a.version || rankOf(a) - rankOf(b))[0]
+    .sort((a, b) => classOf(b) - classOf(a) || b.version - a.version || rankOf(a) - rankOf(b))[0]
 }

@@ -291,6 +291,8 @@ export class Host {
     const activation = this.#residents.activationOf(resident)
     const conversion = await activation.convert(isSkippedIfUnfit)
     if (conversion === 'converted') this.#revisits.addActor(resident)
+    // Or a pass would count the state once as one without a notice, and once by that.
+    if (typeof conversion === 'object') await this.#init.reports.noticed
     return { conversion, bytes: activation.log.now?.bytes ?? 0 }
   }
 

@@ -148,8 +148,8 @@ export interface Selection {
   /** Only for bounds with several parts: of the rows in between, those count whose parts after `prefix` have these types. */
   readonly types?: readonly string[] | undefined
   readonly reverse: boolean
-  /** For a page that follows another one: when that was read, in wall-clock milliseconds. */
-  readonly since?: number | undefined
+  /** For a page that follows another one: the names of the order in which that was read. */
+  readonly orders?: readonly number[] | undefined
   /** 0: the rows are counted. */
   readonly limit: number
 }
@@ -177,9 +177,9 @@ export interface QueryAnswer extends IndexStatus {
   readonly holders?: NamesByKey
   /** For `kept`: the encoded entries of each, or null. */
   readonly kept?: readonly (Uint8Array | null)[]
-  /** With a page: the time for its cursor. */
-  readonly at?: number
-  /** A release has changed keys since the page before. */
+  /** With a page: the names of its order, for its cursor. */
+  readonly orders?: readonly number[]
+  /** This replica may have other keys than that of the page before had. */
   readonly isReordered?: boolean
   /** An encoded page or count, if the index is ready. */
   readonly result?: Uint8Array
@@ -187,6 +187,8 @@ export interface QueryAnswer extends IndexStatus {
   readonly costMs?: number
 }
 
+export const MOST_ORDERS = 5
+export const orderNames = list(count, MOST_ORDERS)
 const bound = text(4096)
 /** A key has up to 1,000 characters. */
 const MOST_PARTS = 1000
@@ -208,7 +210,7 @@ export const QUERY = requestType(
         to: bound,
         types: optional(list(name, MOST_PARTS)),
         reverse: flag,
-        since: optional(count),
+        orders: optional(orderNames),
         limit: count,
       }),
     ),
@@ -225,7 +227,7 @@ export const QUERY = requestType(
     failures: optional(list(object({ name: text(), why: text() }))),
     holders: optional(namesByKey),
     kept: optional(list(nullable(bytes))),
-    at: optional(count),
+    orders: optional(orderNames),
     isReordered: optional(flag),
     result: optional(bytes),
     costMs: optional(amount()),

@@ -104,6 +104,11 @@ export function readerOf(
     if (own === undefined || content === undefined) return true
     if (content.unfit !== undefined) return false
     const [{ version }, [bytes, fields]] = [content, content.state!]
+    const isDowngrade = mesh.registry!.shards.types.get(type)?.downgradeTo !== undefined
+    if (isDowngrade && version !== own.version)
+      throw new Error(
+        `the states of ${type} are being taken back, and ${actor} has version ${version} at present`,
+      )
     // `changeOf` throws for those.
     if (version > own.version || bytes.length === 0 || shapes.fits(own, { version, fields })) return true
     const shard = mesh.registry!.shards.of(actor)!
@@ -111,8 +116,7 @@ export function readerOf(
     if (isHosted && shard.owner === mesh.boot && version === own.version) return true
     if (await shapes.canUse(own, actor, decodeState(parts, actor, content))) return true
     if (whyStranded(parts, shard)) return false
-    if (isHosted && mesh.registry!.shards.types.get(type)?.downgradeTo === undefined)
-      elsewhere.move(shard, ({ peer }) => peer === mesh.self)
+    if (isHosted && !isDowngrade) elsewhere.move(shard, ({ peer }) => peer === mesh.self)
     throw new Error(`${actor} is at a host with an older class, which cannot convert its state`)
   }
 

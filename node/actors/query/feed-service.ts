@@ -18,6 +18,7 @@ import {
 } from '../../../checkpoint/shapes.ts'
 import { type Able, versionAt } from '../../../mesh/capabilities.ts'
 import { type ActorKey, isHashed, typeOfActor } from '../../../mesh/ids.ts'
+import { hash53 } from '../../../mesh/placement/hash.ts'
 import { downgradeTarget, liveHostsOf } from '../../../mesh/registry/migrations.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { TooLargeError } from '../../api/errors.ts'
@@ -65,6 +66,8 @@ export interface Content {
     | undefined
   /** For each index that was asked for. Null if the owner's class lacks it. */
   readonly rows?: readonly (ActorRows | null)[] | undefined
+  /** With `rows`: a hash of the state's version and fields. If it changes, other keys are due to a release. */
+  readonly shape?: number | undefined
   /** Why the state does not have the shape of the owner's class. */
   readonly unfit?: string | undefined
   readonly wasConverted?: boolean | undefined
@@ -78,6 +81,7 @@ const content = object<Content>({
   version: count,
   state: optional(tuple<NonNullable<Content['state']>>(bytes, list(text()), optional(bytes))),
   rows: optional(list(nullable(tuple<ActorRows>(text(), entries)))),
+  shape: optional(count),
   unfit: optional(text()),
   wasConverted: optional(flag),
 })
@@ -298,18 +302,18 @@ export class FeedService {
       return { version, unfit: `no running host has a class for its version, ${version}` }
     const info = shard.owner === null ? undefined : types.find(typeOfActor(key))
     asked.largest = Math.max(asked.largest, stored.bytes)
-    // Until the older release has replaced this one, its indexes and feeds go on with the states that were taken back.
+    // Until the older release has replaced this one, its indexes go on with the states that were taken back. Its feeds
+    // wait, because a copy would keep what they gave [feed-fits-class].
     const isTakenBack =
       info !== undefined &&
       stored.version < info.version &&
       downgradeTarget(mesh.registry!, info.name, info.version) !== undefined
-    if (!isTakenBack || !(want.kind === 'rows' || (want.kind === 'states' && want.version === info.version)))
-      return this.#describe(key, info, stored, want, unfit)
-    const asStored = this.#describe(key, undefined, stored, want, undefined)
+    if (!isTakenBack || want.kind !== 'rows') return this.#describe(resident, info, stored, want, unfit)
+    const asStored = this.#describe(resident, undefined, stored, want, undefined)
     return shapes.preview(info, key, stored).then(
       (newer) => ({
-        ...this.#describe(key, info, newer, want, undefined),
-        ...(want.kind === 'rows' && asStored.state && { version: asStored.version, state: asStored.state }),
+        ...this.#describe(resident, info, newer, want, undefined),
+        ...(asStored.state && { version: asStored.version, state: asStored.state }),
       }),
       (error: Error) => ({ version: asStored.version, unfit: error.message }),
     )
@@ -317,7 +321,7 @@ export class FeedService {
 
   /** `info`: the class that makes the rows. */
   #describe(
-    key: ActorKey,
+    { key, activation }: Resident,
     info: TypeInfo | undefined,
     stored: Stored,
     want: Wanted,
@@ -331,13 +335,16 @@ export class FeedService {
     }
     if (want.kind !== 'rows') return { version, state: encoded(), unfit }
     if (unfit !== undefined) return { version, unfit }
-    if (hosting().host.isQuarantined(key)) return { version, unfit: 'its start is quarantined' }
+    // The registry learns only a moment later that a start has succeeded.
+    if (!activation?.live && hosting().host.isQuarantined(key))
+      return { version, unfit: 'its start is quarantined' }
     const rows = want.indexes.map(([name]) => {
       const index = info?.indexes.find((each) => each.name === name)
       return index === undefined ? null : rowsOf(index, key, stored.state)
     })
     const areAlike = want.indexes.every(([, definition], n) => rows[n]?.[0] === definition)
-    return areAlike || version !== want.version ? { version, rows } : { version, rows, state: encoded() }
+    const made = { version, rows, shape: hash53(`${version} ${stored.fields}`) }
+    return areAlike || version !== want.version ? made : { ...made, state: encoded() }
   }
 }
 

@@ -66,14 +66,16 @@ export class IndexClient implements InvokeIndex {
     return this.#resultOf(await this.#query(selection, options))
   }
 
-  /** The time is no part of the encoded result, or a watch would take each answer for a change. */
-  #resultOf({ result, at = 0, isReordered }: QueryAnswer): unknown {
+  /** The order is no part of the encoded result, or a watch would take each answer for a change. */
+  #resultOf({ result, orders = [], isReordered }: QueryAnswer): unknown {
     if (isReordered)
       throw new CursorExpiredError(
-        `a release has changed keys of ${this.#title} since the page before. Begin again with the first page, without "after"`,
+        `a release may have changed keys of ${this.#title} since the page before. Begin again with the first page, without "after"`,
       )
     const found = decodeUser(result!, this.#parts.makeRef) as StoredPage | number
-    return typeof found === 'number' ? found : { ...found, next: found.next && pageCursor(found.next, at) }
+    return typeof found === 'number'
+      ? found
+      : { ...found, next: found.next && pageCursor(found.next, orders) }
   }
 
   async status(options: QueryOptions): Promise<IndexStatus> {
@@ -152,8 +154,8 @@ export class IndexClient implements InvokeIndex {
         const timeoutMs = QUERY_MS + (asked.watch?.seen ? WATCH_WAIT_MS : 0)
         const answer = await requests.ask(boot, QUERY, { type, index, ...asked }, timeoutMs)
         if (answer.costMs !== undefined) payer?.onCost?.(answer.costMs) // also if nobody waits any more
-        if (answer.ready) return answer
-        if (answer.progress > (best?.progress ?? -1)) best = answer
+        if (answer.ready && !answer.isReordered) return answer
+        if (answer.ready || answer.progress > (best?.progress ?? -1)) best = answer
       } catch (error) {
         refusals.push(reasonOf(error))
       }

@@ -4,7 +4,8 @@
 // - [index-is-whole] An index does not answer while it lacks the entries of a sound actor, or its function has never worked
 //   for most. A few unfit states stop nobody else.
 // - [one-function-per-claim] A unique key is free only if all rows are from the definition that has made the key.
-// - [reordered-cursor-is-refused] A page does not continue from one that was read before a release changed keys.
+// - [reordered-cursor-is-refused] A page continues only from one with the same order of rows. A release changes the keys of
+//   each replica at another time, so a cursor names that order.
 // - [duplicates-are-shown] Actors that share a key of a unique index are named in its status and in the log.
 // - [drop-after-successors] A host that is no longer chosen keeps its replicas until the chosen ones are ready.
 
@@ -15,6 +16,7 @@ import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import type { SortedTable } from '../../../checkpoint/store/sorted-table.ts'
 import type { Able } from '../../../mesh/capabilities.ts'
 import { peerOfBoot } from '../../../mesh/ids.ts'
+import { hash53 } from '../../../mesh/placement/hash.ts'
 import { failsBroadly, shardsOfType } from '../../../mesh/registry/migrations.ts'
 import type { IndexStatus } from '../../api/indexes.ts'
 import { Debounce, NO_LIMIT_MS, pollUntil, Signal } from '../../ports/timing.ts'
@@ -121,6 +123,8 @@ export class IndexService {
   readonly #spare: Debounce
   readonly #report: Debounce
   #table: IndexTable | undefined
+  /** Counts the names for an order of rows that were made here. */
+  #orders = 0
   #isLoaded = false
   #wasStopped = false
 
@@ -252,7 +256,9 @@ export class IndexService {
     const lacksKey = mesh.registry!.keyId !== undefined && cipher === undefined
     // A former release may have left rows, which no erasure would reach.
     const isUseless = this.#table !== undefined || this.#types.length === 0 || lacksKey
-    const table = new IndexTable(this.#sorted, makeRef, failed)
+    const table = new IndexTable(this.#sorted, makeRef, failed, () =>
+      hash53(`${mesh.boot} ${this.#orders++}`),
+    )
     this.#table = table
     try {
       if (isUseless) await this.#sorted.clear()
@@ -407,18 +413,19 @@ export class IndexService {
           .catchUp()
           .catch((error) => Promise.reject(new Error(`cannot catch up: ${reasonOf(error)}`))) // [query-catches-up]
       const wasWhole = isWhole(stored)
-      const at = Math.max(Math.floor(this.#parts.clock.wall()), stored.reorderedAt)
+      const { orders: earlier } = stored
       const found = await (selection.limit === 0
         ? table.count(stored, selection)
         : table.page(stored, selection))
+      const orders = earlier.filter((order) => stored.orders.includes(order))
       const status = await this.#statusOf(replica)
       if (!status.ready) return status
       // [reordered-cursor-is-refused]
-      if ((selection.since ?? Number.POSITIVE_INFINITY) < stored.reorderedAt)
+      if (selection.orders?.some((order) => orders.includes(order)) === false)
         return { ...status, isReordered: true }
       // A value may have passed from one actor to another after the cut, and only the second state was that new.
       const isTorn = info.isUnique && hasDoubles(found) && !isDeepStrictEqual(found, before) && tries < 3
-      if (wasWhole && !isTorn) return { ...status, ...resultOf(selection, found), at }
+      if (wasWhole && !isTorn) return { ...status, ...resultOf(selection, found), orders }
       before = found
     }
   }

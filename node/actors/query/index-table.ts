@@ -13,7 +13,7 @@ import { decode, decodeUser, encode } from '../../../checkpoint/records/codec.ts
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { Change, SortedTable } from '../../../checkpoint/store/sorted-table.ts'
 import type { IndexKey, IndexRow } from '../../api/indexes.ts'
-import type { Selection } from '../messages/query-requests.ts'
+import { MOST_ORDERS, type Selection } from '../messages/query-requests.ts'
 import { BEYOND, END, sortable } from '../type/index-keys.ts'
 import { type IndexInfo, isUniqueDefinition } from '../type/indexes.ts'
 import type { Cursor } from './cursor.ts'
@@ -21,6 +21,7 @@ import { countSelected, selectedRows } from './selected-rows.ts'
 
 /** Rows that are deleted in one write. */
 const SWEEP_ROWS = 512
+const SHARED_ORDERS = MOST_ORDERS - 1
 
 export interface StoredIndex {
   readonly n: number
@@ -36,8 +37,11 @@ export interface StoredIndex {
   doubled: number | undefined
   /** The last name that was compared with its state. */
   verified: string
-  /** When a release has last changed a key, in wall-clock milliseconds. */
-  reorderedAt: number
+  /**
+   * Names for the order of its rows, which last until a release changes a key [reordered-cursor-is-refused]. The first is its
+   * own. It shares the others with the replicas that are known to have had the same keys.
+   */
+  orders: readonly number[]
 }
 
 /** Its state is unfit, or the function throws for it. */
@@ -48,8 +52,8 @@ export const UNKNOWN = '?'
 /** `entries`: an encoded list of keys with their values. Left out if the old ones stay [unfit-keeps-rows]. */
 export interface Made {
   readonly maker: string
-  /** That of the state. */
-  readonly version: number
+  /** A hash of the state's version and fields. */
+  readonly shape: number
   readonly entries?: Uint8Array | undefined
   /** With {@link FAILED} and {@link UNKNOWN}. */
   readonly why?: string | undefined
@@ -66,6 +70,13 @@ export interface StoredPage {
 
 export const actorsIn = ({ makers }: StoredIndex): number =>
   Object.values(makers).reduce((sum, count) => sum + count, 0)
+
+/** For a replica whose keys are those that the name stands for. A few earlier names bridge the restarts of a deployment. */
+export function shareOrder(index: StoredIndex, name: number): void {
+  const [own, ...shared] = index.orders
+  if (own !== undefined && !shared.includes(name))
+    index.orders = [own, ...shared.slice(1 - SHARED_ORDERS), name]
+}
 
 export const failedIn = ({ makers }: StoredIndex): number => makers[FAILED] ?? 0
 
@@ -85,11 +96,18 @@ export class IndexTable {
   readonly #table: SortedTable
   readonly #makeRef: MakeRef
   readonly #failed: (error: unknown) => void
+  readonly #newOrder: () => number
   #last = 0
   #isOver = false
 
-  /** `failed`: called once if the table is damaged. All methods reject from then on. */
-  constructor(table: SortedTable, makeRef: MakeRef, failed: (error: unknown) => void) {
+  /** `failed`: called once if the table is damaged. All methods reject from then on. `newOrder`: a name that no replica has had. */
+  constructor(
+    table: SortedTable,
+    makeRef: MakeRef,
+    failed: (error: unknown) => void,
+    newOrder: () => number,
+  ) {
+    this.#newOrder = newOrder
     this.#table = table
     this.#makeRef = makeRef
     this.#failed = failed
@@ -107,7 +125,7 @@ export class IndexTable {
 
   create({ title }: IndexInfo): StoredIndex {
     const counts = { rows: 0, makers: {}, lacking: 0, doubled: undefined }
-    return { n: ++this.#last, title, cursor: undefined, ...counts, verified: '', reorderedAt: 0 }
+    return { n: ++this.#last, title, cursor: undefined, ...counts, verified: '', orders: [this.#newOrder()] }
   }
 
   /** `rest` is awaited between two writes. */
@@ -131,31 +149,41 @@ export class IndexTable {
     indexes: readonly StoredIndex[],
     updates: readonly ActorUpdate[],
     cursor: Cursor,
-    { now, isByCode }: { readonly now: number; readonly isByCode: boolean },
+    isByCode: boolean,
   ): Promise<readonly (readonly ChangedRow[])[]> {
     const changes: Change[] = []
     const before = await this.#entriesOf(indexes, updates)
     return this.#use(async (table) => {
       const after = indexes.map((index) => ({ ...index, cursor }))
+      const reordered = new Set<number>()
       const applied = after.map((index, i) => {
         const its: ChangedRow[] = []
         for (const [u, [name, made]] of updates.entries()) {
           const [old, known] = [before[i * updates.length + u], its.length]
           const next = made && keeping(old, made[i]!)
           this.#replace(index, name, old, next, changes, its)
-          const isRemade =
-            old && next && (isByCode || old.version !== next.version || old.maker !== next.maker)
-          if (isRemade && its.slice(known).some(([, , growth]) => growth < 0)) index.reorderedAt = now + 1
+          const isRemade = old && next && (isByCode || old.shape !== next.shape || old.maker !== next.maker)
+          if (isRemade && its.slice(known).some(([, , growth]) => growth < 0)) reordered.add(i)
         }
         return its
       })
       for (const [i, index] of after.entries()) {
+        if (reordered.has(i)) {
+          indexes[i]!.orders = [] // Until the write has ended, a page may have either order.
+          index.orders = [this.#newOrder()]
+        }
         if (index.doubled !== undefined)
           index.doubled += await countDoubles(table, index, applied[i]!, changes)
         changes.push([`!${index.n}`, encode(index)])
       }
       await table.write(changes)
-      for (const [i, index] of indexes.entries()) Object.assign(index, after[i], { verified: index.verified })
+      for (const [i, index] of indexes.entries())
+        Object.assign(
+          index,
+          after[i],
+          { verified: index.verified },
+          !reordered.has(i) && { orders: index.orders },
+        )
       return applied
     })
   }
@@ -302,25 +330,25 @@ export class IndexTable {
 
 type MadeLine = readonly [
   maker: string,
-  version: number,
+  shape: number,
   entries: Uint8Array | undefined,
   why: string | undefined,
 ]
 
-const bytesOf = ({ maker, version, entries, why }: Made): Uint8Array => encode([maker, version, entries, why])
+const bytesOf = ({ maker, shape, entries, why }: Made): Uint8Array => encode([maker, shape, entries, why])
 
 function madeOf(bytes: Uint8Array): Made {
-  const [maker, version, entries, why] = decode(bytes) as MadeLine
-  return { maker, version, entries, why }
+  const [maker, shape, entries, why] = decode(bytes) as MadeLine
+  return { maker, shape, entries, why }
 }
 
 const isAlike = (a: Made | undefined, b: Made | undefined): boolean =>
-  a?.maker === b?.maker && a?.version === b?.version && a?.why === b?.why && isSame(a?.entries, b?.entries)
+  a?.maker === b?.maker && a?.shape === b?.shape && a?.why === b?.why && isSame(a?.entries, b?.entries)
 
 /** [unfit-keeps-rows] */
 const keeping = (old: Made | undefined, made: Made): Made =>
   old?.entries !== undefined && (made.maker === FAILED || made.maker === UNKNOWN)
-    ? { ...made, version: old.version, entries: old.entries }
+    ? { ...made, shape: old.shape, entries: old.entries }
     : made
 
 function tally(index: StoredIndex, made: Made | undefined, by: 1 | -1): void {

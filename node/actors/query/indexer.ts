@@ -27,7 +27,7 @@ import {
 import { ANSWER_MS, type QueryParts, RETRY_MS } from './parts.ts'
 import type { RangeWaiters } from './range-waiters.ts'
 import { rowsOf } from './rows.ts'
-import { makersOf, type Verified, Verifier } from './verifier.ts'
+import { type Verified, Verifier } from './verifier.ts'
 
 /** The least time between two passes that no query asks for, with and without watches. Longer batches cost less. */
 const WATCHED_PACE_MS = 50
@@ -96,8 +96,8 @@ export class Indexer {
       replicas: () => this.#replicas,
       remake: (names) => this.#remake(names),
     })
-    if (this.#feed.cursor === undefined) for (const replica of replicas) replica.verifiedBy = makersOf(init)
     this.#take(replicas)
+    if (this.#feed.cursor === undefined) this.#verifier.beginsEmpty()
     void this.#run()
   }
 
@@ -145,6 +145,7 @@ export class Indexer {
       if (failedIn(replica.stored) > 0) await this.#retry(() => this.#findFailure(replica))
     for (let n = 0, left = Number.POSITIVE_INFINITY; n < APPROACHES && left > NAMES_PER_BATCH; n++)
       left = (await this.#retry(() => this.#catchUps.request())) ?? 0
+    this.#verifier.filled()
     if (!this.#stopped && actorsIn(this.#replicas[0]!.stored) <= FEW_ACTORS)
       await within(this.#init.clock, this.#firstLook(), FIRST_LOOK_MS, undefined)
     await this.#retry(() => this.#serve())
@@ -294,7 +295,7 @@ export class Indexer {
 
   async #madeOf(replicas: readonly IndexReplica[], actor: ActorKey, content: Content): Promise<Made[]> {
     const { shapes, type } = this.#init
-    const { version, unfit, state } = content
+    const { shape = 0, unfit, state } = content
     const why =
       unfit ?? (state?.[0].length === 0 ? 'its state is too large to be sent to another host' : undefined)
     const stored = state && !why ? decodeState(this.#init, actor, content) : undefined
@@ -305,13 +306,11 @@ export class Indexer {
       if (!rows)
         return {
           maker: why ? FAILED : UNKNOWN,
-          version,
+          shape,
           why: why ?? 'no host with this index has converted its state yet',
         }
       const [maker, entries] = rows
-      return typeof entries === 'string'
-        ? { maker: FAILED, version, why: entries }
-        : { maker, version, entries }
+      return typeof entries === 'string' ? { maker: FAILED, shape, why: entries } : { maker, shape, entries }
     })
   }
 
@@ -346,7 +345,7 @@ export class Indexer {
     const stored = this.#replicas.map((replica) => replica.stored)
     const failed = stored.map(failedIn)
     this.#check()
-    const applied = await table.apply(stored, updates, cursor, { now: Math.floor(clock.wall()), isByCode })
+    const applied = await table.apply(stored, updates, cursor, isByCode)
     this.#savedAt = clock.now()
     if (this.#replicas.some((each) => each.stored.doubled || each.reported)) this.#init.doubled()
     for (const [i, { waiters, info }] of this.#replicas.entries()) {

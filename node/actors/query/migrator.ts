@@ -9,6 +9,8 @@
 //   as in the middle of a deployment, another pass begins. If it does not, no state is read.
 // - [unfit-states-are-retried] A pass that has left unfit states runs again when a host has restarted, perhaps with a
 //   repaired class, when an actor that had no host has got one, and when all those with a notice were repaired or deleted.
+// - [quarantine-only-delays] Crashes during a conversion quarantine its actor, which is usually innocent. The pass lists it and
+//   goes on. It is tried again until its pause is over, and then the replicas make its rows (verifier.ts).
 // - [shards-follow-unique-index] A unique value can be judged by only one function. So the shards of a type go to the hosts
 //   with the highest version of a unique index, as soon as there is one.
 
@@ -27,9 +29,11 @@ import {
   type MigrationStatus,
   migrationOf,
   ownersOf,
+  possibleHostsOf,
   shardsOfType,
   unfitActors,
 } from '../../../mesh/registry/migrations.ts'
+import { quarantinedStarts } from '../../../mesh/registry/poison-checks.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { PeerEntry, RegistryState } from '../../../mesh/registry/types.ts'
 import {
@@ -42,7 +46,7 @@ import {
 import type { MigrateOptions } from '../../api/migrations.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { checkHost } from '../../driver/rights.ts'
-import { Backoff, Sweep, sleep } from '../../ports/timing.ts'
+import { Backoff, Debounce, Sweep, sleep } from '../../ports/timing.ts'
 import { SHAPE } from '../messages/query-requests.ts'
 import { isReserved } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
@@ -59,6 +63,8 @@ const SAVE_MS = 1000
 /** A move may have been refused, or found no host. */
 const MOVE_AGAIN_MS = 1000
 const POLL_MS = 50
+/** How often quarantined states are tried. */
+const QUARANTINE_MS = 5000
 /** Failures for this long are no failover. */
 const PATIENCE_MS = 30_000
 /** Actors whose constructors are tried for the fields of a class. One is enough, unless its state is unfit. */
@@ -72,6 +78,7 @@ export class Migrator {
   readonly #parts: QueryParts
   readonly #types: readonly TypeInfo[]
   readonly #look: Sweep
+  readonly #retry: Debounce
   /** By boot and type: the digest of the fields of its class, which never changes. */
   readonly #shapes = new Map<BootId, Map<string, string>>()
   /** The types that this peer works on. True while that has no failure to wait for. */
@@ -82,6 +89,7 @@ export class Migrator {
     this.#parts = parts
     this.#types = parts.types.all.filter(({ name }) => !isReserved(name))
     this.#look = new Sweep(parts.clock, LOOK_MS, () => this.#lookNow())
+    this.#retry = new Debounce(parts.clock, QUARANTINE_MS, () => void this.#retryQuarantined())
     parts.mesh.answer(SHAPE, ({ type }) => this.#shapeAt(parts.mesh.boot, type))
   }
 
@@ -98,6 +106,7 @@ export class Migrator {
 
   stop(): void {
     this.#look.stop()
+    this.#retry.stop()
   }
 
   /** False if the balancer could take the shard to a host from which it would have to come back. */
@@ -141,13 +150,14 @@ export class Migrator {
   async #aimAt(type: string, to: number): Promise<void> {
     const { mesh } = this.#parts
     const hosts = liveHostsOf(mesh.registry!, type)
-    const newest = Math.max(0, ...hosts.map((host) => versionAt(host, type)))
+    const newestOf = (some: readonly PeerEntry[]) => Math.max(0, ...some.map((host) => versionAt(host, type)))
+    const newest = newestOf(possibleHostsOf(mesh.registry!, type)) // [crash-is-no-roll-forward]
     const stored = Math.max(0, ...shardsOfType(mesh.registry!, type).map(({ version = 0 }) => version))
     if (!Number.isSafeInteger(to) || to < 0 || to > newest)
       throw new BadInputError(
         `${type} cannot get version ${to}: its class has version ${newest}. Give one from 0 to that`,
       )
-    if (stored > newest)
+    if (stored > newestOf(hosts))
       throw new BadInputError(
         `states of ${type} have version ${stored}, and only that class can take them back. Start one host with its release, and try again`,
       )
@@ -168,7 +178,29 @@ export class Migrator {
     for (const info of this.#types) {
       this.#steer(info)
       if (this.#leads(info.name) && !this.#running.has(info.name)) void this.#run(info.name)
+      if (this.#quarantined(info.name).length > 0) this.#retry.ask()
     }
+  }
+
+  /** Those that a pass has left out, if this peer leads the type. */
+  #quarantined(type: string): readonly ActorKey[] {
+    const registry = this.#parts.mesh.registry!
+    const paused = quarantinedStarts(registry, type)
+    if (paused.size === 0 || !this.#leads(type)) return []
+    return unfitActors(registry, type).flatMap(({ actor }) => (paused.has(actor) ? actor : []))
+  }
+
+  /** [quarantine-only-delays] */
+  async #retryQuarantined(): Promise<void> {
+    const how = { want: { kind: 'converted' }, isBackground: true } as const
+    // Its notice stays if that fails, and brings the next attempt.
+    for (const { name } of this.#types)
+      for (const actor of this.#quarantined(name))
+        await new ChangeFeed(this.#parts, name, undefined)
+          .latest([actor], how)
+          .next()
+          .catch(() => {})
+    this.registryChanged()
   }
 
   #leads(type: string): boolean {
@@ -299,8 +331,11 @@ export class Migrator {
         await mesh.command({ kind: 'passed', type, migration })
     }
     const feed = new ChangeFeed(this.#parts, type, start ? cursorOf(start) : undefined)
-    // The feed may give an actor twice.
-    const [unfit, failedBefore] = [new Set<ActorKey>(), counts.failed]
+    // The feed may give an actor twice, also one from before this part of the pass.
+    const unfit = new Set(
+      counts.failed > 0 ? unfitActors(mesh.registry!, type).map(({ actor }) => actor) : [],
+    )
+    const failedBefore = counts.failed - unfit.size
     if (!goesOn) await save(fresh)
     let [savedAt, at] = [clock.now(), start ?? '']
     try {

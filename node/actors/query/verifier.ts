@@ -5,18 +5,23 @@
 // meanwhile. Those of an earlier definition come first, because unique values wait for them.
 //
 // - [rows-follow-code] Once the owners of a type have stayed the same for a whole round, each row is that of their code.
-// - [stuck-rows-are-retried] An actor without current rows is tried again whenever a shard has another owner.
+// - [stuck-rows-are-retried] An actor without current rows is tried again whenever a shard has another owner, or a
+//   quarantine has ended.
 // - [verify-after-migration] Nothing else is verified while the states are in another version than the class, or are being
 //   converted. The feed brings each converted state anyway.
 
+import { hash53 } from '../../../mesh/placement/hash.ts'
 import { agreedVersion, hasEnded, ownersOf, shardsOfType } from '../../../mesh/registry/migrations.ts'
+import { quarantinedStarts } from '../../../mesh/registry/poison-checks.ts'
 import type { TypeInfo } from '../type/type-info.ts'
+import { eraOf } from './cursor.ts'
 import {
   actorsIn,
   failedIn,
   type IndexTable,
   outdatedIn,
   type StoredIndex,
+  shareOrder,
   unknownIn,
 } from './index-table.ts'
 import type { QueryParts } from './parts.ts'
@@ -56,20 +61,39 @@ interface Search {
 }
 
 /** The boots whose code makes the rows of the type. */
-export const makersOf = ({ mesh, type }: Pick<VerifierInit, 'mesh' | 'type'>): string =>
+const makersOf = ({ mesh, type }: Pick<VerifierInit, 'mesh' | 'type'>): string =>
   mesh.registry ? `${ownersOf(mesh.registry, type.name).map(({ boot }) => boot)}` : ''
 
 export class Verifier {
   readonly #init: VerifierInit
   /** It goes once through all names, from where the last one has left off. So frequent deployments still reach all. */
   #round:
-    | { readonly makers: string; readonly of: readonly Verified[]; readonly end: string; hasWrapped: boolean }
+    | {
+        readonly makers: string
+        readonly placing: string
+        readonly of: readonly Verified[]
+        readonly end: string
+        hasWrapped: boolean
+      }
     | undefined
+  /** While new replicas get their first rows: the placing when that began. */
+  #filling: string | undefined
   #search: Search | undefined
   #retry: Search | undefined
 
   constructor(init: VerifierInit) {
     this.#init = init
+  }
+
+  /** The replicas are new, so the present code makes all their rows. */
+  beginsEmpty(): void {
+    for (const replica of this.#init.replicas()) replica.verifiedBy = makersOf(this.#init)
+    this.#filling = this.#placing
+  }
+
+  /** They have the rows of all actors. */
+  filled(): void {
+    this.#shareOrder(this.#init.replicas(), this.#filling)
   }
 
   /** The next step; undefined if there is nothing to do at present. A step that rejects can be asked for again. */
@@ -81,13 +105,13 @@ export class Verifier {
     for (const replica of replicas())
       if (actorsIn(replica.stored) === 0) replica.verifiedBy = makers
       else if (replica.verifiedBy !== makers) replica.verifiedBy = undefined
-    // An epoch rises when an owner goes, but not when the next one comes.
-    const tenures = `${shardsOfType(mesh.registry, type.name).reduce((sum, { epoch, owner }) => sum + 2 * epoch + Number(owner !== null), 0)}`
+    const tenures = this.#tenures
+    const chance = `${tenures} ${[...quarantinedStarts(mesh.registry, type.name)]}` // [quarantine-only-delays]
     const stuck = replicas().find(
       ({ stored, retried }) =>
-        failedIn(stored) + unknownIn(stored) > 0 && retried !== `${tenures} ${unknownIn(stored)}`,
+        failedIn(stored) + unknownIn(stored) > 0 && retried !== `${chance} ${unknownIn(stored)}`,
     )
-    if (stuck !== undefined) return () => this.#retryOn(stuck, tenures)
+    if (stuck !== undefined) return () => this.#retryOn(stuck, chance)
     if (!this.#isMigrated) return undefined
     const outdated = replicas().find(
       (each) => outdatedOf(each) > 0 && each.searched !== `${tenures} ${outdatedOf(each)}`,
@@ -106,6 +130,31 @@ export class Verifier {
     )
     const isForward = mesh.registry!.shards.types.get(type.name)?.downgradeTo === undefined
     return hasActors && isForward && this.#isAgreed && !this.#isMigrated
+  }
+
+  /** An epoch rises when an owner goes, but not when the next one comes. */
+  get #tenures(): string {
+    const { mesh, type } = this.#init
+    return `${shardsOfType(mesh.registry!, type.name).reduce((sum, { epoch, owner }) => sum + 2 * epoch + Number(owner !== null), 0)}`
+  }
+
+  /** Changes whenever a shard gets another owner, and so perhaps other code. */
+  get #placing(): string {
+    return `${makersOf(this.#init)} ${this.#tenures}`
+  }
+
+  /**
+   * Replicas have the same keys if the same code has made each of their rows: all since the type had no actors, or all
+   * under one placing. Only then can a page of one be continued at another [reordered-cursor-is-refused].
+   */
+  #shareOrder(replicas: readonly Verified[], placing: string | undefined): void {
+    const { mesh, type } = this.#init
+    for (const { stored, info } of replicas) {
+      const share = (how: string) =>
+        shareOrder(stored, hash53(`${eraOf(mesh.registry!, type.name)} ${info.definition} ${how}`))
+      if (actorsIn(stored) === 0) share('empty')
+      else if (placing === this.#placing) share(placing)
+    }
   }
 
   get #isAgreed(): boolean {
@@ -157,7 +206,13 @@ export class Verifier {
   async #goRound(makers: string): Promise<void> {
     const { table, remake, replicas } = this.#init
     const { stored } = replicas()[0]!
-    this.#round ??= { makers, of: replicas(), end: stored.verified, hasWrapped: false }
+    this.#round ??= {
+      makers,
+      placing: this.#placing,
+      of: replicas(),
+      end: stored.verified,
+      hasWrapped: false,
+    }
     const round = this.#round
     const names = (await table.makers(stored, stored.verified, STEP_NAMES)).map(([name]) => name)
     await remake(names)
@@ -167,6 +222,7 @@ export class Verifier {
     stored.verified = isAtEnd || isOver ? '' : names.at(-1)!
     if (!isOver || round !== this.#round) return
     for (const replica of round.of) replica.verifiedBy = makers
+    this.#shareOrder(round.of, round.placing)
     this.#round = undefined
   }
 }
