@@ -16,7 +16,15 @@ import type { Shown } from './swarm/judge.ts'
 export const pick = <Item>(random: () => number, items: readonly Item[]): Item =>
   items[Math.floor(random() * items.length)]!
 
+/** Undefined for an error with that code. */
+export const unless = <Result>(code: string, work: Promise<Result>): Promise<Result | undefined> =>
+  work.catch((error) =>
+    error instanceof MeshError && error.code === code ? undefined : Promise.reject(error),
+  )
+
 export const STOPS = ['crash', 'crash', 'crash of all', 'deployment', 'deployment'] as const
+
+export type App = Pick<RuntimeInit, 'types' | 'consumers'>
 
 export interface AppRunInit extends Pick<SimOptions, 'seed' | 'settings' | 'wire'> {
   readonly random: () => number
@@ -47,17 +55,17 @@ export abstract class AppRun {
       onStart: (peer) => {
         const { id, driver: mesh, store, clock } = peer
         const events = { passivated: () => this.count('passivation') }
-        const types = this.typesFor(peer)
-        this.runtimes.set(id, new Runtime({ mesh, store, clock, types, limits, events, rows: rowsOf(peer) }))
+        const app = this.appFor(peer)
+        this.runtimes.set(id, new Runtime({ ...app, mesh, store, clock, limits, events, rows: rowsOf(peer) }))
         this.#ends.set(id, Promise.withResolvers())
       },
     })
   }
 
-  protected abstract typesFor(peer: SimPeer): RuntimeInit['types']
+  protected abstract appFor(peer: SimPeer): App
 
   end(): void {
-    for (const id of this.peers) this.#kill(id)
+    for (const id of this.peers) this.kill(id)
   }
 
   protected async begin(): Promise<void> {
@@ -70,16 +78,12 @@ export abstract class AppRun {
 
   /** Resolves when the peers have started again. */
   protected async stop(kind: (typeof STOPS)[number], first: PeerId): Promise<void> {
-    const { mesh, runtimes } = this
+    const { mesh } = this
     const victims = kind === 'crash' ? [first] : [first, ...this.peers.filter((id) => id !== first)]
     this.count(kind)
-    if (kind !== 'deployment') for (const id of victims) this.#kill(id)
+    if (kind !== 'deployment') for (const id of victims) this.kill(id)
     for (const id of victims) {
-      if (kind === 'deployment') {
-        await leave(mesh.peers.get(id)!.driver, runtimes.get(id)!)
-        await runtimes.get(id)!.finish('leaving')
-        this.#kill(id)
-      }
+      if (kind === 'deployment') await this.shutDown(id)
       await this.pause(this.random() * 200)
       const { driver } = await mesh.begin(id)
       while (kind === 'deployment' && !driver.admitted) await this.pause(50)
@@ -102,7 +106,7 @@ export abstract class AppRun {
     cutRegistry(table, new Map(logs))
     return async () => {
       this.count('restore')
-      for (const id of peers) this.#kill(id)
+      for (const id of peers) this.kill(id)
       for (const id of peers) mesh.wipe(id)
       const random = () => randomHex(this.random)
       const store = await openMemoryStore({ disk: mesh.disks.get(peers[0]!)!, random })
@@ -121,7 +125,14 @@ export abstract class AppRun {
     }
   }
 
-  #kill(id: PeerId): void {
+  protected async shutDown(id: PeerId): Promise<void> {
+    const runtime = this.runtimes.get(id)!
+    await leave(this.mesh.peers.get(id)!.driver, runtime)
+    await runtime.finish('leaving')
+    this.kill(id)
+  }
+
+  protected kill(id: PeerId): void {
     this.say(`${id} ends`)
     this.mesh.kill(id, { loseUnsynced: true })
     this.runtimes.get(id)?.close()

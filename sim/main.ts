@@ -23,6 +23,7 @@ interface Options {
   readonly sequences?: true
   readonly workflows?: true
   readonly indexes?: true
+  readonly releases?: true
   readonly workers: number
   readonly json?: true
 }
@@ -75,6 +76,15 @@ function parse(argv: readonly string[]): Options {
         'halfBroken',
       ]),
     )
+    .addOption(
+      new Option('--releases', 'each seed deploys generated releases over old states').conflicts([
+        'damage',
+        'sequences',
+        'workflows',
+        'halfBroken',
+        'indexes',
+      ]),
+    )
     .addOption(new Option('--workers <n>', 'processes to run in').argParser(integer(1)).default(2))
     .addOption(new Option('--json', 'one JSON object at the end, instead of text'))
     .exitOverride()
@@ -92,7 +102,7 @@ async function main(): Promise<number> {
   const first = seed ?? options.first
   const last = seed ?? options.first + (options.seeds ?? (options.sequences ? SEQUENCES.length : SEEDS)) - 1
   const mode =
-    (['sequences', 'workflows', 'indexes', 'damage'] as const).find((name) => options[name]) ??
+    (['sequences', 'workflows', 'indexes', 'releases', 'damage'] as const).find((name) => options[name]) ??
     (options.halfBroken ? 'half-broken' : 'random')
   const report = new Report(mode === 'random' ? [] : [`--${mode}`])
   const print = (text: string): void => void process.stdout.write(`${text}\n`)

@@ -1,6 +1,7 @@
 // The ways in which `npm run sim` makes a run of a seed.
 
 import { runIndexes } from './indexes/run.ts'
+import { runReleases } from './releases/run.ts'
 import { runNumbered } from './sequences/run.ts'
 import type { Shown } from './swarm/judge.ts'
 import { halfBrokenProfileOf, withDamage } from './swarm/profile.ts'
@@ -15,6 +16,7 @@ export const MODES = {
   sequences: runNumbered,
   workflows: runWorkflows,
   indexes: runIndexes,
+  releases: runReleases,
 }
 
 export type Mode = keyof typeof MODES

@@ -4,11 +4,10 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Runtime } from '../../node/actors/runtime.ts'
 import { Actor } from '../../node/api/actor.ts'
-import { MeshError } from '../../node/api/errors.ts'
 import { type IndexRow, index, unique } from '../../node/api/indexes.ts'
 import { nameOf, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import { seededRandom } from '../../testnet/random.ts'
-import { AppRun, pick, STOPS } from '../app-run.ts'
+import { AppRun, pick, STOPS, unless } from '../app-run.ts'
 import { judge, type SeedResult, type Shown } from '../swarm/judge.ts'
 import { isChained } from '../swarm/profile.ts'
 
@@ -50,12 +49,6 @@ const wantedRows = (name: IndexName, states: Iterable<readonly [string, State]>)
 const realRows = (rows: readonly IndexRow[]): readonly string[] =>
   rows.map(({ name, key, value }) => JSON.stringify([name, key, value])).sort()
 
-/** Undefined for an error with that code. */
-const unless = <Result>(code: string, work: Promise<Result>): Promise<Result | undefined> =>
-  work.catch((error) =>
-    error instanceof MeshError && error.code === code ? undefined : Promise.reject(error),
-  )
-
 export function runIndexes(seed: number, shown: Shown = {}): Promise<SeedResult> {
   const run = new IndexesRun(seed, shown.trace)
   return judge(seed, run, () => run.play(), shown)
@@ -94,7 +87,7 @@ class IndexesRun extends AppRun {
     })
   }
 
-  protected typesFor({ id }: SimPeer) {
+  protected appFor({ id }: SimPeer) {
     const isUpgraded = this.#started.has(id)
     const stamp = (): number => ++this.#stamp
     this.#started.add(id)
@@ -115,7 +108,7 @@ class IndexesRun extends AppRun {
         return Object.assign(this.state, changes, { stamp: stamp() })
       }
     }
-    return { User }
+    return { types: { User } }
   }
 
   wrong(): readonly string[] {

@@ -67,8 +67,8 @@ class WorkflowsRun extends AppRun {
     super({ seed, random, trace, peers: PEERS, limits, settings, wire: false })
   }
 
-  protected typesFor(peer: SimPeer) {
-    return actorsOf(peer, this.#witness)
+  protected appFor(peer: SimPeer) {
+    return { types: actorsOf(peer, this.#witness) }
   }
 
   async play(): Promise<void> {
