@@ -12,9 +12,9 @@ async function stage(Account: ActorClass, peers: TestMeshOptions['peers'] = 1) {
   return { mesh, call, deploy: (type: ActorClass) => mesh.deploy({ actors: { Account: type } }) }
 }
 
-async function fed(mesh: TestMesh, type: ActorClass): Promise<readonly string[]> {
+async function fed(mesh: TestMesh, type: ActorClass | string): Promise<readonly string[]> {
   const names: string[] = []
-  for await (const { name } of mesh.node.changes(type, { follow: false })) names.push(name)
+  for await (const { name } of mesh.node.changes(type as ActorClass, { follow: false })) names.push(name)
   return names
 }
 
@@ -54,6 +54,17 @@ test.each([
   await mesh.advance('1 minute')
   expect(made).not.toHaveBeenCalledWith('ada')
   expect(await mesh.node.migrate('Account')).toMatchObject(failed)
+})
+
+test('each host that finds a state unfit logs why, because the notice of an encrypted one does not say it', async () => {
+  const lines: string[] = []
+  await using mesh = await createTestMesh({ peers: 1, actors: { Owned }, log: (line) => lines.push(line) })
+  await mesh.actor(Owned, 'odd', 'odd').touch()
+  for (const deployments of [1, 2]) {
+    await mesh.deploy({ actors: { Owned: picky() } })
+    await fed(mesh, 'Owned')
+    expect(lines.filter((line) => line.includes('cannot be converted: '))).toHaveLength(deployments)
+  }
 })
 
 test('every peer sees the end of a migration whose first states were all unfit', async () => {

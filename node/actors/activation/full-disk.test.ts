@@ -1,7 +1,8 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import type { DiskLevel } from '../../../mesh/membership/types.ts'
 import { runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../api/actor.ts'
+import { index } from '../../api/indexes.ts'
 import type { Workflow } from '../../api/workflow-types.ts'
 
 /** What has happened outside the mesh. */
@@ -160,4 +161,24 @@ test('[compaction-spares-reserve]: an erasure waits while the reserve is used up
   expect(await mesh.await(runtime.eraser.erase({ waitMs: 20_000 }))).toMatchObject({ done: false })
   await disk('full')
   expect(await mesh.await(runtime.eraser.erase({ check: true }))).toMatchObject({ done: true })
+})
+
+test('old states are converted in the background only while there is room', async () => {
+  const { mesh } = await boxes()
+  const migrate = vi.fn((state: object) => state)
+  const indexes = { size: index((state: Box['state']) => ({ key: state.items.length })) }
+  const Newer = Object.assign(class extends Box {}, { version: 1, migrate, indexes })
+  await mesh.add('d', {})
+  await mesh.clock.run(200)
+  mesh.node('d').peer.diskChanged('exhausted')
+  for (const name of ['a', 'b', 'c']) {
+    await mesh.await(mesh.node(name).runtime.finish('leaving'))
+    mesh.crash(name)
+    await mesh.add(name, { Box: Newer })
+  }
+  await mesh.clock.run(10_000)
+  expect(migrate).not.toHaveBeenCalled()
+  mesh.node('d').peer.diskChanged(undefined)
+  await mesh.clock.run(5000)
+  expect(migrate).toHaveBeenCalledTimes(2)
 })

@@ -70,6 +70,8 @@ export class ShardReports {
   readonly #occupying = new Map<ActorKey, Promise<unknown>>()
   /** By actor: the newest notice that is on its way. */
   readonly #noticing = new Map<ActorKey, Notice>()
+  /** By actor: why this boot has found its state unfit. The notice may be that of an earlier owner, or lack the reason. */
+  readonly #reasons = new Map<ActorKey, string>()
   readonly #notices: Batches<null, Notice & { readonly epoch: number }>
   readonly #senders: Batches<null, string>
   readonly #orders: Batches<null, AuditedOrder>
@@ -161,14 +163,17 @@ export class ShardReports {
     return this.#notice(actor, status, text)
   }
 
-  /** Lets every peer show that the state cannot be converted. False if that is known, or the shard has many such notices. */
+  /** Lets every peer show that the state cannot be converted. False if this boot has said so, or the shard has many such notices. */
   unfit(actor: ActorEntry, why: string): boolean {
     const others = this.#shardOf(actor)?.notices?.filter((each) => each.actor !== actor.key) ?? []
     if (others.filter(({ status }) => status === 'unfit').length >= MAX_NOTICES) return false
     // The registry is on every disk, and a message can contain parts of an encrypted state.
     const isSecret = actor.options.keyId !== undefined
     const text = isSecret ? 'its state cannot be converted. The log of its host says why' : clipped(why)
-    return this.#notice(actor, 'unfit', `${text}. ${adviceForUnfit(actor.key)}`) !== undefined
+    void this.#notice(actor, 'unfit', `${text}. ${adviceForUnfit(actor.key)}`)
+    const isNew = this.#reasons.get(actor.key) !== why
+    this.#reasons.set(actor.key, why)
+    return isNew
   }
 
   isUnfit(actor: Place): boolean {
@@ -190,6 +195,7 @@ export class ShardReports {
     const shown = this.#noticeOf({ key, epoch })
     // A `running` notice comes from the actor itself, and is not cleared here.
     if (this.#stopped || text === (shown?.status === 'running' ? '' : (shown?.text ?? ''))) return undefined
+    if (text === '') this.#reasons.delete(key)
     const notice = { actor: key, epoch, status, text } as const
     this.#noticing.set(key, notice)
     this.noticed = this.#briefly(

@@ -220,7 +220,7 @@ export class FeedService {
     if (conversion === undefined && log?.durable === log?.sequence && this.#comesAnyway(resident, asked))
       return null
     const { incarnation, sequence, absence } = last
-    const { reader, makeRef, types, shapes } = this.#parts
+    const { reader, makeRef, types, shapes, mesh } = this.#parts
     const { kind } = asked.want
     const whyNoHost = kind === 'converted' || kind === 'rows' ? whyStranded(this.#parts, shard) : ''
     if (kind === 'converted' && !isTombstone(last) && !whyNoHost) return this.#convert(resident, last, asked)
@@ -229,6 +229,8 @@ export class FeedService {
       ? undefined
       : (log ?? (await restore(services, key, { ...written!, incarnation }, cipher)))
     if (stored !== undefined && conversion === undefined && this.#needsConversion(resident, stored, asked)) {
+      // A new index would write every state again, and leave no room for the deletions that free the disk.
+      if (asked.isBackground && mesh.quota.isExhausted) throw mesh.quota.error()
       const { host } = this.#parts.hosting()
       const { conversion: made } = await host.withResident(key, (now) =>
         host.convert(now, asked.want.kind === 'states' && asked.want.version !== undefined),
