@@ -27,7 +27,16 @@ const peer = (name: string, more: Partial<MeasuredPeer>): MeasuredPeer => ({
   actors: [],
   warnings: ['two peers have no majority'],
   background: {
-    spentMs: { compaction: 0, indexing: 0, copying: 0, passivation: 0, scrubbing: 0, backup: 0, backfill: 0 },
+    spentMs: {
+      compaction: 0,
+      indexing: 0,
+      copying: 0,
+      passivation: 0,
+      scrubbing: 0,
+      backup: 0,
+      backfill: 0,
+      migration: 0,
+    },
     backlogBytes: { compaction: 0, indexing: 0 },
   },
   eventLoop: { p50Ms: 0, p99Ms: 3, maxMs: 40 },

@@ -271,8 +271,11 @@ export class Runtime {
     this.deadLetters = new DeadLetters(parts)
     this.workflows = new OpenWorkflows(parts)
     this.backups = new Backups({ ...parts, directory, target: (...actor) => this.#appTarget(...actor) })
-    const firstActors = async (type: string, limit: number) =>
-      (await directory.list({ prefix: `${type}/`, after: '', limit })).actors.map(({ key }) => key)
+    const firstActors = async (type: string, limit: number) => {
+      const { actors, unreadable } = await directory.list({ prefix: `${type}/`, after: '', limit })
+      if (actors.length === 0 && unreadable.length > 0) throw new Error(unreadable.join('; '))
+      return actors.map(({ key }) => key)
+    }
     this.queries = new Queries({ ...parts, firstActors }, init.rows ?? new MemoryTable())
     this.eraser = new Eraser(parts, () => this.queries.replicas.purge())
     this.culprits = new Culprits(mesh, clock)

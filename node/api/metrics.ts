@@ -109,6 +109,7 @@ export type BackgroundWork =
   | 'scrubbing'
   | 'backup'
   | 'backfill'
+  | 'migration'
 
 /** The background work of one peer. */
 export interface BackgroundMetrics {

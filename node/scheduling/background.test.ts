@@ -64,6 +64,16 @@ test.each([
   expect(times.length / 900).toBeCloseTo(share)
 })
 
+test('[migration-is-awaited]: the share is larger while states are converted, and only then', async () => {
+  const { clock, background, times, work } = stage()
+  background.called()
+  void work('migration', 320)
+  await clock.run(499)
+  expect(times.length / 500).toBeCloseTo(0.4)
+  await clock.run(1500)
+  expect(background.share).toBe(0.1)
+})
+
 test('a slice ends in time, although its work was estimated as nothing', async () => {
   const { clock, background } = stage()
   background.called()

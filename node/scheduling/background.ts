@@ -9,6 +9,7 @@
 //   filling memory and disk.
 // - [redundancy-comes-next] Copying never rests, because a second loss may come at any time. It only lets the event loop
 //   come round between its steps. Meanwhile all other kinds rest as they do for calls.
+// - [migration-is-awaited] A deployment waits for a migration, and so may sign-ups. So the share is larger while states are converted.
 
 import type { BackgroundMetrics, BackgroundWork } from '../api/metrics.ts'
 import { outside } from '../api/running-call.ts'
@@ -25,6 +26,7 @@ const ITEM_MS: Readonly<Record<BackgroundWork, number>> = {
   scrubbing: 0.015,
   backup: 0.015,
   backfill: 0.04,
+  migration: 0.4,
 }
 const BYTES_PER_MS = 128 * 1024
 
@@ -36,6 +38,8 @@ const IDLE_SLICE_MS = 5
 const LONG_SLICE_MS = 20
 /** The share of the time without a backlog. */
 const SHARE = 0.1
+/** That during a migration. */
+const MIGRATION_SHARE = 0.4
 /** At a backlog of this many full journals, the work does not rest any more. */
 const MOST_JOURNALS = 16
 /** After this time without a call, there is nobody to rest for. */
@@ -61,6 +65,7 @@ export class Background {
     scrubbing: 0,
     backup: 0,
     backfill: 0,
+    migration: 0,
   }
   /** Bytes of journals that wait for this work. Whoever does it keeps the number current. */
   readonly backlog = { compaction: 0, indexing: 0 }
@@ -70,6 +75,7 @@ export class Background {
   readonly #copies = new Fifo<() => void>()
   #copyTimer: { cancel(): void } | undefined
   #copiedAt = Number.NEGATIVE_INFINITY
+  #convertedAt = Number.NEGATIVE_INFINITY
   #stopped = false
 
   constructor(clock: Clock, journalBytes: number) {
@@ -86,8 +92,9 @@ export class Background {
     const { compaction } = this.backlog
     // Each copied segment adds to that backlog.
     const indexing = this.#clock.now() - this.#copiedAt < IDLE_MS ? 0 : this.backlog.indexing
+    const least = this.#clock.now() - this.#convertedAt < IDLE_MS ? MIGRATION_SHARE : 0 // [migration-is-awaited]
     // Squared, because a few waiting journals are normal after each restart.
-    return Math.min(1, SHARE + ((compaction + indexing) / this.#mostBacklog) ** 2)
+    return Math.min(1, Math.max(least, SHARE + ((compaction + indexing) / this.#mostBacklog) ** 2))
   }
 
   /** A call has arrived. */
@@ -100,6 +107,7 @@ export class Background {
     const costMs = items * ITEM_MS[work] + bytes / BYTES_PER_MS
     this.#spentMs[work] += costMs
     if (this.#stopped) return undefined
+    if (work === 'migration') this.#convertedAt = this.#clock.now()
     if (work === 'copying') return this.#turnToCopy()
     if (this.#take(costMs)) return undefined
     return new Promise((go) => {

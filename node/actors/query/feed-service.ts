@@ -53,8 +53,8 @@ const LOADS_AT_A_TIME = 32
 const ANSWER_BYTES = 4 * 1024 * 1024
 /** In the background, fewer are, because calls wait behind them. */
 const BACKGROUND_LOADS = 8
-/** Loading a state costs as much as indexing this many actors. Converting and writing it costs more. */
-const [LOAD_COST, CONVERSION_COST] = [3, 10]
+/** Loading a state costs as much as indexing this many actors. */
+const LOAD_COST = 3
 
 /** What an owner says about an actor that exists. */
 export interface Content {
@@ -265,7 +265,7 @@ export class FeedService {
     if (shard.owner === null) return refuse(`does not have the shard of ${key} at present`)
     const { conversion, bytes } = await hosting().host.convert(resident, false)
     asked.largest = Math.max(asked.largest, bytes)
-    if (conversion === 'converted') void mesh.background.spend('backfill', CONVERSION_COST, bytes) // The next wave waits for it.
+    if (conversion === 'converted') void mesh.background.spend('migration', 1, bytes) // The next wave waits for it.
     if (absence) return [incarnation, sequence]
     const { version } = types.find(typeOfActor(key))!
     const outcome =

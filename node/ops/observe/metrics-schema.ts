@@ -67,6 +67,7 @@ const metrics = object<Omit<MeasuredPeer, 'missing'>>({
       passivation: number,
       scrubbing: number,
       backfill: number,
+      migration: number,
       backup: number,
     }),
     backlogBytes: object({ compaction: number, indexing: number }),

@@ -207,6 +207,7 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
         scrubbing: 0,
         backup: 0,
         backfill: 0,
+        migration: 0,
       },
       backlogBytes: { compaction: 0, indexing: 0 },
     },
