@@ -113,7 +113,7 @@ export function readerOf(
     if (version > own.version || bytes.length === 0 || shapes.fits(own, { version, fields })) return true
     const shard = mesh.registry!.shards.of(actor)!
     const isHosted = types.find(type)?.type === own.type
-    if (isHosted && shard.owner === mesh.boot && version === own.version) return true
+    if (isHosted && content.owner === mesh.boot && version === own.version) return true
     if (await shapes.canUse(own, actor, decodeState(parts, actor, content))) return true
     if (whyStranded(parts, shard)) return false
     if (isHosted && !isDowngrade) elsewhere.move(shard, ({ peer }) => peer === mesh.self)

@@ -68,6 +68,8 @@ export interface Content {
   readonly rows?: readonly (ActorRows | null)[] | undefined
   /** With `rows`: a hash of the state's version and fields. If it changes, other keys are due to a release. */
   readonly shape?: number | undefined
+  /** Without `rows`: the boot that has answered as the owner. The shard may have another one by now. */
+  readonly owner?: string | undefined
   /** Why the state does not have the shape of the owner's class. */
   readonly unfit?: string | undefined
   readonly wasConverted?: boolean | undefined
@@ -82,6 +84,7 @@ const content = object<Content>({
   state: optional(tuple<NonNullable<Content['state']>>(bytes, list(text()), optional(bytes))),
   rows: optional(list(nullable(tuple<ActorRows>(text(), entries)))),
   shape: optional(count),
+  owner: optional(text()),
   unfit: optional(text()),
   wasConverted: optional(flag),
 })
@@ -329,13 +332,13 @@ export class FeedService {
     want: Wanted,
     unfit: string | undefined,
   ): Content {
-    const { limits, hosting } = this.#parts
+    const { limits, hosting, mesh } = this.#parts
     const { version } = stored
     const encoded = (): Content['state'] => {
       const state = encode(stored.state)
       return [state.length > limits.maxBytes ? new Uint8Array() : state, stored.fields, stored.init]
     }
-    if (want.kind !== 'rows') return { version, state: encoded(), unfit }
+    if (want.kind !== 'rows') return { version, state: encoded(), unfit, owner: info && mesh.boot }
     if (unfit !== undefined) return { version, unfit }
     // The registry learns only a moment later that a start has succeeded.
     if (!activation?.live && hosting().host.isQuarantined(key))
