@@ -46,13 +46,22 @@ export const isProven = ({ lost, isCulprit }: Pick<PoisonCheck, 'lost' | 'isCulp
   isCulprit === true || lost >= PROVEN_LOST
 export const isSame = (a: Work, b: Work): boolean => a.method === b.method && a.args === b.args
 
-/** The actors of the type whose start is quarantined. Neither their conversion nor their index functions run meanwhile. */
-export const quarantinedStarts = ({ shards }: RegistryState, type: string): ReadonlySet<ActorKey> =>
+/**
+ * The actors of the type whose start is quarantined, and has met fewer crashes than `below`. Neither their conversion nor their
+ * index functions run meanwhile.
+ */
+export const quarantinedStarts = (
+  { shards }: RegistryState,
+  type: string,
+  below = Number.POSITIVE_INFINITY,
+): ReadonlySet<ActorKey> =>
   new Set(
     shards
       .unusual()
       .flatMap(({ key, poisonChecks = [] }) => (typeOfActor(key) === type ? poisonChecks : []))
-      .flatMap((check) => (check.method === '' && isQuarantined(check) ? check.actor : [])),
+      .flatMap((check) =>
+        check.method === '' && isQuarantined(check) && check.lost < below ? check.actor : [],
+      ),
   )
 
 const isOf = (poisonCheck: PoisonCheck, work: ActorWork): boolean =>

@@ -1,6 +1,6 @@
 // Migrations of actors that are not plain sleepers: they fail to start, have no host, or end the hosts that convert them.
 
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Actor, type ActorClass, unique } from '../../node/index.ts'
 import { createTestMesh, type TestMesh, type TestMeshOptions } from './index.ts'
 
@@ -108,35 +108,47 @@ test('an old state without a host stops no index and no feed, and is converted w
   expect(await mesh.node.index(New, 'email').status()).not.toHaveProperty('failed')
 })
 
-test.each(['migrate', 'downgrade'])('a %s that ends its host costs one actor', async (deadly) => {
-  const { mesh, deploy } = await stage(Owned)
-  for (const name of ['ada', 'odd', 'zoe']) await mesh.actor(Owned, name, name).touch()
-  await mesh.advance('1 minute')
-  let crashed: Promise<void> | undefined
-  const converting = (step: string) => (state: { owner: string }) => {
-    if (step !== deadly || state.owner !== 'odd') return state
-    crashed ??= mesh.crash(0)
-    throw new Error('the process has ended')
-  }
-  await deploy(
-    Object.assign(class extends Owned {}, {
-      version: 1,
-      migrate: converting('migrate'),
-      downgrade: converting('downgrade'),
-    }),
-  ).catch(() => {})
-  if (deadly === 'downgrade') mesh.node.migrate('Account', { to: 0 }).catch(() => {})
-  await mesh.advance(5000)
-  for (let crashes = 1; crashed !== undefined; crashes++) {
-    expect(crashes).toBeLessThan(5)
-    await crashed
-    crashed = undefined
-    await mesh.restart(0).catch(() => {})
+describe.each(['migrate', 'downgrade'])('a %s', (deadly) => {
+  /** The host ends up to that many times while it converts one actor. Resolves with the unfit ones. */
+  async function convert(mostCrashes: number) {
+    const { mesh, deploy } = await stage(Owned)
+    for (const name of ['ada', 'odd', 'zoe']) await mesh.actor(Owned, name, name).touch()
+    await mesh.advance('1 minute')
+    let crashed: Promise<void> | undefined
+    let crashes = 0
+    const converting = (step: string) => (state: { owner: string }) => {
+      if (step !== deadly || state.owner !== 'odd' || crashes === mostCrashes) return state
+      crashed ??= mesh.crash(0)
+      throw new Error('the process has ended')
+    }
+    await deploy(
+      Object.assign(class extends Owned {}, {
+        version: 1,
+        migrate: converting('migrate'),
+        downgrade: converting('downgrade'),
+      }),
+    ).catch(() => {})
+    if (deadly === 'downgrade') mesh.node.migrate('Account', { to: 0 }).catch(() => {})
     await mesh.advance(5000)
+    while (crashed !== undefined) {
+      expect(++crashes).toBeLessThan(5)
+      await crashed
+      crashed = undefined
+      await mesh.restart(0).catch(() => {})
+      for (let n = 0; n < 30 && crashed === undefined; n++) await mesh.advance(1000)
+    }
+    return (await mesh.node.migrate('Account')).unfit
   }
-  expect((await mesh.node.migrate('Account')).unfit).toMatchObject([
-    { actor: 'Account/odd', why: expect.stringContaining('quarantined') },
-  ])
+
+  test('that ends its host costs one actor', async () => {
+    expect(await convert(Number.POSITIVE_INFINITY)).toMatchObject([
+      { actor: 'Account/odd', why: expect.stringContaining('quarantined') },
+    ])
+  })
+
+  test('[quarantine-only-delays]: that has met three crashes by chance is made after a pause', async () => {
+    expect(await convert(3)).toEqual([])
+  })
 })
 
 test('a large list that a feed passes over keeps its items', async () => {

@@ -96,7 +96,8 @@ export class Converter {
       const { living: log, entry } = this.#log
       if (log === undefined || isEnding(log) || object() === 'live') return 'unchanged'
       const [to, { changed }] = [this.#downgradeTo, log]
-      if (to !== undefined && object() === 'starting') return 'unchanged'
+      if (to !== undefined && object() === 'starting')
+        return log.version > to && this.#isQuarantined ? this.#quarantined() : 'unchanged'
       // Arguments may bring fields that other actors do not have.
       if (to === undefined ? log.init === undefined && shapes.fits(info, log) : log.version <= to)
         return this.#fit('unchanged')
@@ -139,10 +140,10 @@ export class Converter {
 
   /** [sleeps-downgraded]. For an actor that leaves memory. */
   downgrade(): void {
-    const [to, { living: log, entry }] = [this.#downgradeTo, this.#log]
+    const [to, log] = [this.#downgradeTo, this.#log.living]
     if (to === undefined || log === undefined || isEnding(log)) return
     if (log.version <= to) this.#fit('unchanged')
-    else if (this.#services.poisonChecks.lostWith(entry, () => START) >= MOST_LOST) this.#quarantined()
+    else if (this.#isQuarantined) this.#quarantined()
     else this.#takeBack(log, to)
   }
 
@@ -187,6 +188,10 @@ export class Converter {
     void reports.fit(entry)
     if (living?.isHalted) void reports.status(entry, living)
     return conversion
+  }
+
+  get #isQuarantined(): boolean {
+    return this.#services.poisonChecks.lostWith(this.#log.entry, () => START) >= MOST_LOST
   }
 
   #quarantined(): Conversion {

@@ -9,8 +9,9 @@
 //   as in the middle of a deployment, another pass begins. If it does not, no state is read.
 // - [unfit-states-are-retried] A pass that has left unfit states runs again when a host has restarted, perhaps with a
 //   repaired class, when an actor that had no host has got one, and when all those with a notice were repaired or deleted.
-// - [quarantine-only-delays] Crashes during a conversion quarantine its actor, which is usually innocent. The pass lists it and
-//   goes on. It is tried again until its pause is over, and then the replicas make its rows (verifier.ts).
+// - [quarantine-only-delays] Crashes during a conversion quarantine its actor, which is usually innocent. So it gets another
+//   attempt after its first pause. A migration lists it and goes on meanwhile; a downgrade waits. If that attempt meets
+//   a crash, too, it stays listed.
 // - [shards-follow-unique-index] A unique value can be judged by only one function. So the shards of a type go to the hosts
 //   with the highest version of a unique index, as soon as there is one.
 
@@ -33,7 +34,7 @@ import {
   shardsOfType,
   unfitActors,
 } from '../../../mesh/registry/migrations.ts'
-import { quarantinedStarts } from '../../../mesh/registry/poison-checks.ts'
+import { quarantinedStarts, RELAPSED_LOST } from '../../../mesh/registry/poison-checks.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { PeerEntry, RegistryState } from '../../../mesh/registry/types.ts'
 import {
@@ -185,7 +186,7 @@ export class Migrator {
   /** Those that a pass has left out, if this peer leads the type. */
   #quarantined(type: string): readonly ActorKey[] {
     const registry = this.#parts.mesh.registry!
-    const paused = quarantinedStarts(registry, type)
+    const paused = quarantinedStarts(registry, type, RELAPSED_LOST)
     if (paused.size === 0 || !this.#leads(type)) return []
     return unfitActors(registry, type).flatMap(({ actor }) => (paused.has(actor) ? actor : []))
   }
@@ -314,6 +315,13 @@ export class Migrator {
     return (last.failed + listed > 0 && last.hosts !== hosts) || (last.listed > 0 && listed === 0)
   }
 
+  /** [quarantine-only-delays]. Afterwards, no host may be left that could convert it. */
+  #holdsUpDowngrade(actor: ActorKey): boolean {
+    const [registry, type] = [this.#parts.mesh.registry!, typeOfActor(actor)]
+    const isDowngrade = registry.shards.types.get(type)!.downgradeTo !== undefined
+    return isDowngrade && quarantinedStarts(registry, type, RELAPSED_LOST).has(actor)
+  }
+
   /** Returns early if the goal changes, or another owner takes over. */
   async #pass(type: string, goal: Goal, progressed: () => void): Promise<void> {
     const { mesh, clock, logger } = this.#parts
@@ -346,6 +354,8 @@ export class Migrator {
         // Its shard was at a host with an older class for a moment.
         if (contents.some(({ version, unfit }) => version < goal.version && unfit === undefined))
           throw new Error('a state was not converted')
+        if (items.some(({ actor, latest }) => latest[2]?.unfit && this.#holdsUpDowngrade(actor)))
+          throw new Error('an actor is quarantined for a moment')
         counts.read += contents.length
         counts.converted += contents.filter(({ wasConverted }) => wasConverted).length
         for (const { actor, latest } of items) if (latest[2]?.unfit !== undefined) unfit.add(actor)
