@@ -315,14 +315,55 @@ test('[stuck-rows-are-retried]: after a rollback without the command, only the m
   expect(await emails().status()).not.toHaveProperty('failed')
 })
 
-test('a migration ends for a type whose first actors were all created a moment ago', async () => {
-  const mesh = await createTestMesh({ peers: 1, actors: { Account: First } })
-  onTestFinished(() => mesh.close())
-  await mesh.actor(First, 'ada').open('ada@x', 1)
-  expect(await mesh.node.migrate('Account')).toMatchObject({ phase: 'done', read: 1 })
+test('a migration ends for a type whose first actor has come long after its shard', async () => {
+  class Picky extends Actor {
+    override state = { count: 0 }
+    open(isWanted: boolean) {
+      this.state.count++
+      if (!isWanted) throw new Error('not yet')
+    }
+  }
+  const { mesh, call } = await stage(1, 0, Picky)
+  await mesh.kv.put('opens', 'the journal')
+  await expect(call('ada', 'open', false)).rejects.toThrow('not yet')
+  await mesh.advance('1 minute')
+  await call('ada', 'open', true)
+  await mesh.advance('1 second')
+  const stop = new AbortController()
+  const ended = codeOf(mesh.node.migrate('Account', { signal: stop.signal }))
+  await mesh.advance('5 seconds')
+  stop.abort()
+  expect(await ended).toBe('ok')
 })
 
-test('[feed-fits-class]: a copy gets no state in the newer shape once that was taken back, and follows the rollback', async () => {
+test('[one-function-per-claim]: a claim waits for the last row of a large index', async () => {
+  class Lowered extends First {
+    static override readonly indexes = {
+      email: unique((s: { email: string }) => s.email.toLowerCase(), { version: 1 }),
+    }
+  }
+  const { mesh, call } = await stage(1, 1001) // A smaller one is verified before it serves.
+  await call('zoe', 'open', 'Zoe@x', 0)
+  await mesh.restart(0, { actors: { Account: Lowered } })
+  expect(await codeOf(call('rival', 'open', 'ZOE@x', 0))).toMatch(/TAKEN|INDEX_NOT_READY/)
+})
+
+test('[feed-fits-class]: a reader on the first new host gets the new fields of states at the old ones', async () => {
+  class Plain extends Actor {
+    override state: object = { email: '' }
+    open() {}
+  }
+  class Longer extends Plain {
+    override state = { email: '', euros: 7 }
+  }
+  const { mesh } = await stage(3, 10, Plain)
+  await mesh.restart(0, { actors: { Account: Longer } })
+  const euros: unknown[] = []
+  for await (const { state } of mesh.peer(0).changes(Longer, { follow: false })) euros.push(state?.euros)
+  expect(new Set(euros)).toEqual(new Set([7]))
+})
+
+test('[feed-fits-class]: a consumer with the newer class waits during a downgrade, and its copy follows the rollback', async () => {
   const copy = new Map<string, unknown>()
   const handle = (changes: readonly { name: string; state: unknown }[]) => {
     for (const { name, state } of changes) copy.set(name, state)
@@ -334,6 +375,7 @@ test('[feed-fits-class]: a copy gets no state in the newer shape once that was t
   expect(copy.get('2')).toMatchObject({ cents: 200 })
   await mesh.node.migrate('Account', { to: 0 })
   await mesh.advance('10 seconds')
+  expect(copy.get('2')).toMatchObject({ cents: 200 })
   await deploy(First)
   await mesh.advance('10 seconds')
   expect(copy.get('2')).toEqual({ email: '2@x', euros: 2 })
