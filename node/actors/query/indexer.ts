@@ -94,6 +94,7 @@ export class Indexer {
     this.#verifier = new Verifier({
       ...init,
       replicas: () => this.#replicas,
+      written: () => this.#turn,
       remake: (names) => this.#remake(names),
     })
     this.#take(replicas)

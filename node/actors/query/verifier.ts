@@ -48,6 +48,8 @@ export interface VerifierInit extends Pick<QueryParts, 'mesh'> {
   readonly table: IndexTable
   readonly type: TypeInfo
   readonly replicas: () => readonly Verified[]
+  /** Resolves when the feed has written the rows that it has asked for so far. */
+  readonly written: () => Promise<unknown>
   /** Makes the rows of these actors again. */
   readonly remake: (names: readonly string[]) => Promise<void>
 }
@@ -204,8 +206,9 @@ export class Verifier {
 
   /** [rows-follow-code] */
   async #goRound(makers: string): Promise<void> {
-    const { table, remake, replicas } = this.#init
+    const { table, remake, replicas, written } = this.#init
     const { stored } = replicas()[0]!
+    const isNew = this.#round === undefined
     this.#round ??= {
       makers,
       placing: this.#placing,
@@ -214,6 +217,7 @@ export class Verifier {
       hasWrapped: false,
     }
     const round = this.#round
+    if (isNew) await written() // Rows of a former owner may be on their way, and would overwrite those of this round.
     const names = (await table.makers(stored, stored.verified, STEP_NAMES)).map(([name]) => name)
     await remake(names)
     const isAtEnd = names.length < STEP_NAMES
