@@ -71,6 +71,8 @@ class ReleasesRun extends Fleet {
   #backup: { readonly of: Release; readonly restore: () => Promise<void> } | undefined
   /** The releases that were downgraded. They have made rows of conversions that they did not store, and some may be left. */
   readonly #previewers = new Set<Release>()
+  /** That of the last check. */
+  #checked = FIRST
   /** No release has come since the last check. */
   #isChecked = true
 
@@ -266,11 +268,24 @@ class ReleasesRun extends Fleet {
     else if (answer === 'refused' && held) this.#holdings.set(name, held)
     else if (answer !== 'refused') {
       const own = { email: answer.state.email, from, to: mesh.clock.now, claimedUnder: answer.claimedUnder }
-      model.checkUnique(name, own, this.#holdings)
+      model.checkUnique(name, own, this.#rivals())
       this.#holdings.set(name, own)
       this.#setStamp(name, answer.state.stamp)
     }
     return answer !== 'refused'
+  }
+
+  /** Without the quarantined ones while the unique index changes. Like an unfit state, each holds only the key that it had. */
+  #rivals(): readonly (readonly [string, Holding])[] {
+    const isChanging = this.#release.emailVersion !== this.#checked.emailVersion
+    const paused = isChanging ? this.#quarantined() : []
+    return [...this.#holdings].filter(([name]) => !paused.includes(name))
+  }
+
+  #quarantined(): readonly string[] {
+    return [...this.mesh.peers.values()].flatMap(({ driver: { registry } }) =>
+      registry ? Array.from(quarantinedStarts(registry, 'Account'), nameOfActor) : [],
+    )
   }
 
   #setStamp(name: string, stamp: number | undefined): void {
@@ -348,12 +363,12 @@ class ReleasesRun extends Fleet {
     this.#holdings.clear()
     for (const name of NAMES) this.#setStamp(name, states.get(name)?.stamp ?? 0)
     // No index function runs for an actor whose start is quarantined, and only a start ends that.
-    for (const actor of quarantinedStarts(mesh.peers.get(this.peers[0]!)!.driver.registry!, 'Account'))
-      if (states.has(nameOfActor(actor)) && !(unfit && nameOfActor(actor) === ODD))
-        await this.#read(nameOfActor(actor))
+    for (const name of new Set(this.#quarantined()))
+      if (states.has(name) && !(unfit && name === ODD)) await this.#read(name)
     await this.#soon(() => this.#wrongList())
     await this.#soon(() => this.#wrongRows(states))
     await this.#soon(async () => this.#wrongCopy(states))
+    this.#checked = this.#release
     if (!unfit) this.#previewers.clear()
     if (!unfit) this.#oddMakers = new Set([this.#release])
     for (const [name, { email }] of states)
