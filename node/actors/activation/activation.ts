@@ -226,6 +226,8 @@ export class Activation {
 
   /** Resolves when the state has the shape of its class and is acknowledged, or is unfit. Rejects if the actor leaves. */
   async convert(isSkippedIfUnfit: boolean): Promise<Conversion> {
+    // Its start has converted it. Later changes stay unwritten for as long as a relaxed checkpoint wants that.
+    if (this.#life.phase === 'serving') return this.#converter.started().then(() => 'unchanged')
     const converted = this.#wantCopy((copy) =>
       Object.assign(copy, { converts: true }, isSkippedIfUnfit && { isSkippedIfUnfit }),
     )

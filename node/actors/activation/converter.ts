@@ -48,6 +48,8 @@ export class Converter {
   readonly #log: ActivationLog
   /** A start is between its first look at the state and its record. */
   #start: Promise<unknown> | undefined
+  /** The last record that has changed the shape. */
+  #stored: readonly [ActorLog, sequence: number] | undefined
 
   constructor(info: TypeInfo, services: HostServices, log: ActivationLog) {
     this.#info = info
@@ -63,6 +65,12 @@ export class Converter {
     return start.finally(() => {
       if (this.#start === ended) this.#start = undefined
     })
+  }
+
+  /** Resolves when the shape that the running object has is acknowledged. */
+  async started(): Promise<void> {
+    const [log, sequence = 0] = this.#stored ?? []
+    await log?.whenDurable(sequence)
   }
 
   async #convertForStart(log: ActorLog, construct: Construct, signal: AbortSignal): Promise<ActorLog> {
@@ -81,7 +89,7 @@ export class Converter {
     // The registry learns the version first. Otherwise the shard could get an owner that cannot read its newest record
     // [owner-can-read-state].
     await reports.announce(entry, info.version, signal)
-    if (next !== log) store(log, next)
+    if (next !== log) this.#store(log, next)
     return log
   }
 
@@ -132,7 +140,7 @@ export class Converter {
       }
       if (isOvertaken()) continue
       const { wakeAt } = log
-      store(log, next)
+      this.#store(log, next)
       log.wakeAt = wakeAt // So it needs no second record to fall asleep.
       return this.#fit('converted')
     }
@@ -154,7 +162,7 @@ export class Converter {
     } catch (error) {
       return this.#unfit(error)
     }
-    store(log, older)
+    this.#store(log, older)
     return this.#fit('converted')
   }
 
@@ -163,7 +171,7 @@ export class Converter {
     const log = this.#log.living
     if (log === undefined || isEnding(log) || log.fields.includes(SKIPPED)) return
     const { state, version, fields, init } = log
-    store(log, { state, version, fields: [...fields, SKIPPED], init })
+    this.#store(log, { state, version, fields: [...fields, SKIPPED], init })
   }
 
   /** The other states of its type must not wait for that one. */
@@ -206,11 +214,12 @@ export class Converter {
       warn(this.#log.entry, 'a state cannot be converted', error)
     return { why: error.message }
   }
-}
 
-/** New fields are a small write, however large the state is. */
-function store(log: ActorLog, next: Stored): void {
-  if (next.version !== log.version) log.migrate(next)
-  else if (next.state === log.state) log.migrate(next, NO_PATCH)
-  else log.migrate(next, encode(additions(log.state as Fields, next.state as Fields)))
+  /** New fields are a small write, however large the state is. */
+  #store(log: ActorLog, next: Stored): void {
+    if (next.version !== log.version) log.migrate(next)
+    else if (next.state === log.state) log.migrate(next, NO_PATCH)
+    else log.migrate(next, encode(additions(log.state as Fields, next.state as Fields)))
+    this.#stored = [log, log.sequence]
+  }
 }
