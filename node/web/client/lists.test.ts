@@ -170,7 +170,9 @@ test('each kind of recheck ends a list, or gives it its new range', async () => 
 
 test('an index that is not ready gives 503, and clients heal', async () => {
   const { mesh, clientOf, get } = await start({ first: Plain })
-  await mesh.actor(Ticket, 'odd').open('ada', Number.NaN)
+  // With that many, the index lacks most of its rows.
+  const odd = Array.from({ length: 12 }, (_, n) => `odd ${n}`)
+  for (const name of odd) await mesh.actor(Ticket, name).open('ada', Number.NaN)
   await mesh.deploy({ actors: { Ticket, Desk } })
   const mine = clientOf().list('mine')
   const [count, watch] = [mine.count(), mine.watchCount()]
@@ -182,7 +184,7 @@ test('an index that is not ready gives 503, and clients heal', async () => {
       detail: expect.not.stringContaining('odd'),
     })
   await expect.poll(() => watch.state.error?.code, SOON).toBe('INDEX_NOT_READY')
-  await mesh.node.deleteActor(Ticket, 'odd')
+  for (const name of odd) await mesh.node.deleteActor(Ticket, name)
   expect(await count).toBe(3)
   await expect.poll(() => watch.state, SOON).toMatchObject({ value: 3, live: true, error: undefined })
 })
