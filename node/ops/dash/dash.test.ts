@@ -225,7 +225,10 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
 
   test('the overview shows the consumers', PATIENCE, async () => {
     await open('Overview')
+    const size = page.viewportSize()!
+    await page.setViewportSize({ ...size, width: 1280 }) // A phone leaves out the column of the state.
     await page.getByRole('row', { name: /search Note berlin following none/ }).waitFor()
+    await page.setViewportSize(size)
     expect(wrong).toEqual([])
   })
 
