@@ -81,6 +81,8 @@ export class Indexer {
   /** While rows are made again: the names that the feed has brought meanwhile. */
   #overtaken: Set<string> | undefined
   #turn: Promise<unknown> = Promise.resolve()
+  /** Those that run or wait. */
+  #turns = 0
   #mustFlush = false
   #savedAt: number
   #stopped = false
@@ -94,7 +96,7 @@ export class Indexer {
     this.#verifier = new Verifier({
       ...init,
       replicas: () => this.#replicas,
-      written: () => this.#turn,
+      written: () => (this.#turns > 0 ? this.#turn : undefined),
       remake: (names) => this.#remake(names),
     })
     this.#take(replicas)
@@ -237,7 +239,9 @@ export class Indexer {
       this.#check()
       return work()
     })
-    this.#turn = done.catch(() => {})
+    const end = () => this.#turns--
+    this.#turns++
+    this.#turn = done.then(end, end)
     return done
   }
 

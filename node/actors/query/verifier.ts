@@ -48,8 +48,8 @@ export interface VerifierInit extends Pick<QueryParts, 'mesh'> {
   readonly table: IndexTable
   readonly type: TypeInfo
   readonly replicas: () => readonly Verified[]
-  /** Resolves when the feed has written the rows that it has asked for so far. */
-  readonly written: () => Promise<unknown>
+  /** Resolves when the feed has written the rows that it has asked for so far. Undefined if none are on their way. */
+  readonly written: () => Promise<unknown> | undefined
   /** Makes the rows of these actors again. */
   readonly remake: (names: readonly string[]) => Promise<void>
 }
@@ -100,12 +100,12 @@ export class Verifier {
 
   /** The next step; undefined if there is nothing to do at present. A step that rejects can be asked for again. */
   next(): (() => Promise<void>) | undefined {
-    const { mesh, type, replicas } = this.#init
+    const { mesh, type, replicas, written } = this.#init
     if (mesh.registry === undefined) return undefined
     const makers = makersOf(this.#init)
     if (this.#round?.makers !== makers) this.#round = undefined
     for (const replica of replicas())
-      if (actorsIn(replica.stored) === 0) replica.verifiedBy = makers
+      if (actorsIn(replica.stored) === 0 && written() === undefined) replica.verifiedBy = makers
       else if (replica.verifiedBy !== makers) replica.verifiedBy = undefined
     const tenures = this.#tenures
     const chance = `${tenures} ${[...quarantinedStarts(mesh.registry, type.name)]}` // [quarantine-only-delays]

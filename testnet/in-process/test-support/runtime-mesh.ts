@@ -37,7 +37,7 @@ export interface RuntimeNode {
   readonly runtime: Runtime
 }
 
-export type NodeInit = Pick<RuntimeInit, 'limits' | 'events' | 'logger' | 'heapUsed' | 'jobs'>
+export type NodeInit = Pick<RuntimeInit, 'limits' | 'events' | 'logger' | 'heapUsed' | 'jobs' | 'rows'>
 
 /** Makes a mesh without peers that ends with its test. The test fails if a peer has failed. */
 export function runtimeMesh(seed = 1): RuntimeMesh {
