@@ -1,5 +1,5 @@
 // Converts one stored state for another release of its class. Nothing here stores anything: an owner does that with the
-// result (activation/activator.ts), and a check before a deployment only looks at it.
+// result (activation/converter.ts), and a check before a deployment only looks at it.
 //
 // - [migration-makes-no-nan] A migration fails if it makes NaN of a state that had none. That is what arithmetic on a missing
 //   field gives, and once it is stored, the old value is gone.
