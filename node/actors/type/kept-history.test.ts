@@ -34,10 +34,11 @@ const entry = (mesh: RuntimeMesh) => mesh.registry.shards.of(actorKey('Logbook',
 const others = (mesh: RuntimeMesh): string[] =>
   [...mesh.nodes.keys()].filter((id) => id !== mesh.hostOf('Logbook/x'))
 
-/** No actor needs data that would be lost with that peer. */
+/** The registry and each journal keep a quorum without that peer. */
 const hasMajorities = (mesh: RuntimeMesh, lost: PeerId): boolean =>
-  [...mesh.registry.journals.values()].every(
-    ({ replicas }) => replicas.filter(({ peer }) => peer !== lost && mesh.nodes.has(peer)).length > 1,
+  [mesh.registry, ...mesh.registry.journals.values()].every(
+    ({ replicas }) =>
+      replicas.filter(({ peer }) => peer !== lost && mesh.nodes.has(peer)).length > replicas.length / 2,
   )
 
 /** The actor has an owner, and all journals except the present one are retired. */
