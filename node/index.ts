@@ -98,6 +98,7 @@ export {
   TaskQueueFullError,
   TooLargeError,
   TooManyKeysError,
+  TransactionLimitError,
   UnknownMethodError,
   UnknownTypeError,
   UnserialisableStateError,
@@ -209,6 +210,7 @@ export type {
   PeerRef,
   Risk,
 } from './api/status.ts'
+export type { TransactionOptions, TransactionWork } from './api/transactions.ts'
 export { type Waited, type WaitOptions, wait } from './api/wait.ts'
 export type { Presence, PresenceIdentity, Watch, WatchState } from './api/watch.ts'
 export type {

@@ -1,7 +1,7 @@
 // `npm run sim`: runs many seeds in several processes, and prints one report. docs/internals/simulator.md explains it.
 
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander'
-import { MODES } from './modes.ts'
+import { MODES, type Mode } from './modes.ts'
 import { SEQUENCES } from './sequences/run.ts'
 import { SeedPool } from './swarm/pool.ts'
 import { Report } from './swarm/report.ts'
@@ -18,12 +18,7 @@ interface Options {
   readonly seed?: number
   readonly trace?: true
   readonly stacks?: true
-  readonly damage?: true
-  readonly halfBroken?: true
-  readonly sequences?: true
-  readonly workflows?: true
-  readonly indexes?: true
-  readonly releases?: true
+  readonly mode: Mode
   readonly workers: number
   readonly json?: true
 }
@@ -37,6 +32,11 @@ const integer =
   }
 
 function parse(argv: readonly string[]): Options {
+  const modes = new Map<Mode, Option>()
+  const modeOption = (mode: Mode, description: string): Option => {
+    const earlier = [...modes.values()].map((each) => each.attributeName())
+    return modes.set(mode, new Option(`--${mode}`, description).conflicts(earlier)).get(mode)!
+  }
   const program = new Command('npm run sim --')
     .description(
       'Simulates whole meshes under random faults. One seed decides everything that happens in its run.',
@@ -54,42 +54,19 @@ function parse(argv: readonly string[]): Options {
     .addOption(
       new Option('--stacks', 'with --seed: give errors their stack traces, which can change the run'),
     )
-    .addOption(new Option('--damage', 'damage disks in every seed, not only in some'))
-    .addOption(
-      new Option('--sequences', 'each seed is one sequence of events on three peers').conflicts('damage'),
-    )
-    .addOption(
-      new Option('--workflows', 'each seed runs generated workflows').conflicts(['damage', 'sequences']),
-    )
-    .addOption(
-      new Option('--half-broken', 'a half-broken network in every seed, with timed calls').conflicts([
-        'damage',
-        'sequences',
-        'workflows',
-      ]),
-    )
-    .addOption(
-      new Option('--indexes', 'each seed checks indexes and the change feed').conflicts([
-        'damage',
-        'sequences',
-        'workflows',
-        'halfBroken',
-      ]),
-    )
-    .addOption(
-      new Option('--releases', 'each seed deploys generated releases over old states').conflicts([
-        'damage',
-        'sequences',
-        'workflows',
-        'halfBroken',
-        'indexes',
-      ]),
-    )
+    .addOption(modeOption('damage', 'damage disks in every seed, not only in some'))
+    .addOption(modeOption('sequences', 'each seed is one sequence of events on three peers'))
+    .addOption(modeOption('workflows', 'each seed runs generated workflows'))
+    .addOption(modeOption('half-broken', 'a half-broken network in every seed, with timed calls'))
+    .addOption(modeOption('indexes', 'each seed checks indexes and the change feed'))
+    .addOption(modeOption('releases', 'each seed deploys generated releases over old states'))
+    .addOption(modeOption('transactions', 'each seed checks transactions beside plain calls'))
     .addOption(new Option('--workers <n>', 'processes to run in').argParser(integer(1)).default(2))
     .addOption(new Option('--json', 'one JSON object at the end, instead of text'))
     .exitOverride()
     .parse([...argv], { from: 'user' })
-  const options = program.opts<Options>()
+  const [mode = 'random'] = [...modes].find(([, each]) => program.getOptionValue(each.attributeName())) ?? []
+  const options = { ...program.opts<Options>(), mode }
   for (const flag of ['trace', 'stacks'] as const)
     if (options[flag] && options.seed === undefined)
       program.error(`error: --${flag} tells of one run: name it with --seed`, { exitCode: EXIT.usage })
@@ -98,12 +75,10 @@ function parse(argv: readonly string[]): Options {
 
 async function main(): Promise<number> {
   const options = parse(process.argv.slice(2))
-  const { seed, json } = options
+  const { seed, json, mode } = options
   const first = seed ?? options.first
-  const last = seed ?? options.first + (options.seeds ?? (options.sequences ? SEQUENCES.length : SEEDS)) - 1
-  const mode =
-    (['sequences', 'workflows', 'indexes', 'releases', 'damage'] as const).find((name) => options[name]) ??
-    (options.halfBroken ? 'half-broken' : 'random')
+  const last =
+    seed ?? options.first + (options.seeds ?? (mode === 'sequences' ? SEQUENCES.length : SEEDS)) - 1
   const report = new Report(mode === 'random' ? [] : [`--${mode}`])
   const print = (text: string): void => void process.stdout.write(`${text}\n`)
   const say = (text: string): void => {

@@ -6,6 +6,7 @@ import { runNumbered } from './sequences/run.ts'
 import type { Shown } from './swarm/judge.ts'
 import { halfBrokenProfileOf, withDamage } from './swarm/profile.ts'
 import { runSeed } from './swarm/run-seed.ts'
+import { runTransactions } from './transactions/run.ts'
 import { runWorkflows } from './workflows/run.ts'
 
 export const MODES = {
@@ -17,6 +18,7 @@ export const MODES = {
   workflows: runWorkflows,
   indexes: runIndexes,
   releases: runReleases,
+  transactions: runTransactions,
 }
 
 export type Mode = keyof typeof MODES

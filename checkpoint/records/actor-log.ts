@@ -18,6 +18,8 @@
 //   completes only with its last write, for the same reason.
 // - [record-uses-current-key] A record has the key that is in use when it goes into a journal. A snapshot that was
 //   begun in slices under another key is made again.
+// - [prepared-state-stays] A patch fits only the state that it was made on. So while a transaction is prepared, only the
+//   record that resolves it changes the state, or ends the actor.
 // - [rewrite-after-roll] No caller waits for a rolled journal, whose replicas may be gone. If records there are not
 //   acknowledged yet, they are written into the next one at once. The first acknowledgement counts.
 
@@ -433,6 +435,10 @@ export class ActorLog implements RecordSource {
     key?: SettledKey,
   ): void {
     const change = { patches: patches ?? NO_PATCH, call, taskQueue, method, key }
+    if (this.taskQueue.prepared !== undefined && taskQueue[0]?.[0] !== 'resolved') {
+      const isHarmless = patches === undefined && taskQueue.every(([kind]) => kind !== 'deleted')
+      invariant(isHarmless, '[prepared-state-stays]', this.#options.owner)
+    }
     this.wakeAt = undefined // [record-says-when-due]
     this.#copies.apply(
       change.patches,
@@ -447,8 +453,9 @@ export class ActorLog implements RecordSource {
     )
     const ending = this.#absence === 'provisional' ? 'discarding' : 'deleting'
     for (const each of taskQueue) this.taskQueue.apply(each)
-    for (const [kind, keepsName] of taskQueue)
-      if (kind === 'deleted') this.#setAbsence(keepsName ? 'stopping' : ending)
+    for (const [kind, detail] of taskQueue)
+      if (kind === 'deleted') this.#setAbsence(detail ? 'stopping' : ending)
+      else if (kind === 'prepared' && detail.changesKeys) this.#changedAt = this.#sequence + 1 // [prepared-keys-hold-index]
     this.#push({ sequence: this.#sequence + 1, change, kind: 'delta', tags: this.#tags() }, deferred)
     this.#changed = this.#sequence
     if (call !== undefined) this.calls.settle(call, this.#sequence)
@@ -463,6 +470,7 @@ export class ActorLog implements RecordSource {
    * new state within its version, and with the same arguments.
    */
   migrate({ state, version, fields, init }: Stored, patches?: Uint8Array): void {
+    invariant(this.taskQueue.prepared === undefined, '[prepared-state-stays]', this.#options.owner)
     const sequence = this.#sequence + 1
     this.#fields = fields
     this.wakeAt = undefined

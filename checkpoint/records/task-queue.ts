@@ -1,4 +1,4 @@
-// An actor's pending work: calls to other actors, calls to itself at a certain time, and workflows. It is as durable as
+// An actor's pending work: calls to other actors, calls to itself at a certain time, workflows, and commits. It is as durable as
 // the state, because it changes in the same records and is part of every snapshot.
 //
 // - [task-queue-replays] The task queue after a record depends only on the task queue before it and on the record's
@@ -130,6 +130,27 @@ export interface CallEntry {
   readonly isInterrupted: boolean
 }
 
+/** The change for which the actor has voted in a transaction. Nothing else changes its state until that is resolved. */
+export interface PreparedEntry {
+  readonly attempt: string
+  /** The actor whose log has the decision, if there is one. */
+  readonly primary: ActorKey
+  readonly patches?: Uint8Array | undefined
+  readonly tasks: readonly TaskQueueChange[]
+  /** For the history. */
+  readonly method: string
+  /** It adds or removes keys of a unique index. */
+  readonly changesKeys: boolean
+}
+
+/** A transaction that this actor has committed, and that its other participants may not have applied yet. */
+export interface Decision {
+  /** That of its record. */
+  readonly sequence: number
+  readonly attempt: string
+  readonly participants: readonly ActorKey[]
+}
+
 /** An actor's supervision state. */
 export interface Health {
   /** Failed starts, kills and crashes of its host in a row. */
@@ -177,9 +198,16 @@ export type TaskQueueChange =
   | readonly ['step', id: string, step: StepEntry]
   /** Removes a workflow. */
   | readonly ['finished', id: string]
+  | readonly ['prepared', entry: PreparedEntry]
+  /** Removes the prepared entry. If it was committed, its changes are in the same record. */
+  | readonly ['resolved']
+  | readonly ['decided', ...decision: DecisionLine]
+  /** Removes a decision. */
+  | readonly ['delivered', sequence: number]
   /** The actor ends with this record. */
   | readonly ['deleted', keepsName?: boolean]
 
+type DecisionLine = readonly [sequence: number, attempt: string, participants: readonly ActorKey[]]
 type CallLine = readonly [
   id: string,
   n: number,
@@ -228,6 +256,8 @@ export type TaskQueueData = readonly [
   calls?: readonly (readonly [isInterrupted: boolean, ...CallLine])[],
   workflows?: readonly (readonly [WorkflowHead, readonly StepEntry[]])[],
   health?: Health | undefined,
+  decisions?: readonly DecisionLine[],
+  prepared?: PreparedEntry | undefined,
 ]
 
 const name = text()
@@ -277,6 +307,15 @@ const call = [
   optional(callId),
   optional(oneOf(true)),
 ]
+const decision = [count, name, list(name)]
+const prepared = object<PreparedEntry>({
+  attempt: name,
+  primary: text<ActorKey>(),
+  patches: optional(bytes),
+  tasks: list((value) => taskQueueChange(value)),
+  method: name,
+  changesKeys: flag,
+})
 export const taskQueueData = tuple<TaskQueueData>(
   number,
   list(tuple(...send)),
@@ -284,6 +323,8 @@ export const taskQueueData = tuple<TaskQueueData>(
   optional(list(tuple(flag, ...call))),
   optional(list(tuple(workflowHead, list(stepEntry)))),
   optional(health),
+  optional(list(tuple(...decision))),
+  optional(prepared),
 )
 
 const CHANGES: { readonly [Kind in TaskQueueChange[0]]: Reader<TaskQueueChange> } = {
@@ -300,6 +341,10 @@ const CHANGES: { readonly [Kind in TaskQueueChange[0]]: Reader<TaskQueueChange> 
   workflow: tuple(name, workflowHead, optional(number)),
   step: tuple(name, name, stepEntry),
   finished: tuple(name, name),
+  prepared: tuple(name, prepared),
+  resolved: tuple(name),
+  decided: tuple(name, ...decision),
+  delivered: tuple(name, count),
   deleted: tuple(name, optional(flag)),
   health: tuple(name, health),
 }
@@ -336,6 +381,7 @@ export const sendLine = ({ n, target, incarnation, method, args, init, ...extras
 ]
 
 const NO_WORKFLOWS = new WorkflowTable()
+const NO_DECISIONS: readonly Decision[] = []
 
 export class TaskQueue {
   #last = 0
@@ -348,11 +394,13 @@ export class TaskQueue {
   #alarmList: readonly AlarmEntry[] | undefined
   #calls: Map<string, CallEntry> | undefined
   #workflows: WorkflowTable | undefined
+  #decisions = NO_DECISIONS
+  #prepared: PreparedEntry | undefined
 
   static from(data: TaskQueueData | undefined): TaskQueue {
     const taskQueue = new TaskQueue()
     if (data === undefined) return taskQueue
-    const [last, sends, alarms, calls = [], workflows = [], health] = data
+    const [last, sends, alarms, calls = [], workflows = [], health, decisions = [], prepared] = data
     taskQueue.#health = health
     for (const line of sends) taskQueue.#send(line)
     for (const [id, at, every, method, args, n, failures, extras] of alarms)
@@ -362,6 +410,8 @@ export class TaskQueue {
       taskQueue.apply(['workflow', head])
       for (const step of steps) taskQueue.apply(['step', head.id, step])
     }
+    for (const line of decisions) taskQueue.apply(['decided', ...line])
+    if (prepared) taskQueue.apply(['prepared', prepared])
     taskQueue.#last = last
     return taskQueue
   }
@@ -369,7 +419,11 @@ export class TaskQueue {
   /** Undefined if it was never used. */
   toData(): TaskQueueData | undefined {
     const workflows = this.workflows.all().map(({ head, steps }) => [head, [...steps.values()]] as const)
-    if (this.#last === 0 && this.alarmCount === 0 && workflows.length === 0 && !this.#health) return undefined
+    const isUsed = this.#last > 0 || this.alarmCount > 0 || workflows.length > 0 || this.#health
+    if (!isUsed && !this.hasCommits) return undefined
+    const decisions = this.#decisions.map(
+      ({ sequence, attempt, participants }) => [sequence, attempt, participants] as const,
+    )
     const calls = [...this.calls()].map(
       ({ isInterrupted, id, n, key, method, args, until, seed, by, ofStep }) =>
         [isInterrupted, id, n, key, method, args, until, seed, by, ofStep] as const,
@@ -387,9 +441,11 @@ export class TaskQueue {
         failures,
         ...ending(extras),
       ]),
-      ...(calls.length + workflows.length > 0 || this.#health
-        ? ([calls, workflows, this.#health] as const)
-        : ([] as const)),
+      ...(this.hasCommits
+        ? ([calls, workflows, this.#health, decisions, this.#prepared] as const)
+        : calls.length + workflows.length > 0 || this.#health
+          ? ([calls, workflows, this.#health] as const)
+          : ([] as const)),
     ]
   }
 
@@ -401,7 +457,17 @@ export class TaskQueue {
     return this.#health ?? HEALTHY
   }
   get hasOnlyAlarms(): boolean {
-    return this.sendCount + this.callCount + this.workflows.heads.length === 0
+    return this.sendCount + this.callCount + this.workflows.heads.length === 0 && !this.hasCommits
+  }
+  get prepared(): PreparedEntry | undefined {
+    return this.#prepared
+  }
+  get decisions(): readonly Decision[] {
+    return this.#decisions
+  }
+  /** A transaction is in the middle of its commit. */
+  get hasCommits(): boolean {
+    return this.#prepared !== undefined || this.#decisions.length > 0
   }
   get sendCount(): number {
     return this.#sends?.size ?? 0
@@ -531,6 +597,22 @@ export class TaskQueue {
       case 'step':
         this.#workflows?.setStep(change[1], change[2])
         this.#raise(change[2].n)
+        break
+      case 'prepared': {
+        const { patches } = change[1]
+        this.#prepared = { ...change[1], patches: patches && kept(patches) }
+        break
+      }
+      case 'resolved':
+        this.#prepared = undefined
+        break
+      case 'decided': {
+        const [, sequence, attempt, participants] = change
+        this.#decisions = [...this.#decisions, { sequence, attempt, participants }]
+        break
+      }
+      case 'delivered':
+        this.#decisions = this.#decisions.filter(({ sequence }) => sequence !== change[1])
         break
       case 'health':
         this.#health = change[1]

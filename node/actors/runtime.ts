@@ -14,7 +14,7 @@ import type { CreateOptions, DeleteOptions, RestartOptions } from '../api/actor-
 import type { CallOptions } from '../api/call-options.ts'
 import type { Consumer } from '../api/consumers.ts'
 import type { Job } from '../api/definition.ts'
-import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
+import { ActorDiedError, BadInputError, MeshUnavailableError, NotFoundError } from '../api/errors.ts'
 import type { IndexOf } from '../api/indexes.ts'
 import type { ImportedActor, ImportOptions } from '../api/inspection.ts'
 import type { KeyValueStore } from '../api/kv.ts'
@@ -48,8 +48,10 @@ import { type InvokeIndex, makeIndexRef } from './call/index-ref.ts'
 import { UnusedShards } from './call/locate.ts'
 import { checkedOptions, type Invoke, makeRef } from './call/ref.ts'
 import { Repeats } from './call/repeats.ts'
+import { currentScope } from './call/scope.ts'
 import type { Target } from './call/target.ts'
 import { argumentsIn, checkType, makeTarget } from './call/target.ts'
+import { Waits } from './call/waits.ts'
 import { runningRows } from './check/rows.ts'
 import { checkConsumers, withConsumers } from './consumer/declaration.ts'
 import { DeclaredConsumers, type OnConsume } from './consumer/declared-consumers.ts'
@@ -77,12 +79,15 @@ import { DeadLetters, deadLetterStoreOn } from './system/dead-letters.ts'
 import { DeclaredJobs, jobLogOn } from './system/declared-jobs.ts'
 import { RecheckLog } from './system/recheck-log.ts'
 import type { HoldAlarm } from './task-queue/services.ts'
+import { AppTransactions, Receipt } from './transaction/app-transactions.ts'
+import { Coordinator } from './transaction/coordinator.ts'
 import { ActorTypes } from './type/known-types.ts'
 import {
   CREATE,
   DELETE,
   KV_TYPE,
   LIMITS_TYPE,
+  LOCK,
   RESTART,
   RESTORE,
   refuseReserved,
@@ -149,6 +154,10 @@ export class Runtime {
   readonly directory: Directory
   readonly #cycles: Cycles
   readonly #client: Client
+  readonly #coordinator: Coordinator
+  readonly transactions: AppTransactions
+  /** The number of runs that could wait for calls. */
+  #runs = 0
   readonly #subscriptions: Subscriptions
   /** The mesh's key-value store; its shards live on peers like other actors. */
   readonly kv: KeyValueStore
@@ -192,6 +201,7 @@ export class Runtime {
       [
         KvShard,
         RecheckLog,
+        Receipt,
         jobLogOn(clock, (host) => isOver(mesh.registry, host)),
         limiter,
         leasesOn(mesh, clock),
@@ -223,7 +233,7 @@ export class Runtime {
     })
     this.#cycles = new Cycles({
       boot: () => mesh.boot,
-      holder: (call) => this.#hosting.host.holder(call),
+      holder: (call) => this.#coordinator.holder(call.token) ?? this.#hosting.host.holder(call),
       refuse: (frame) => this.#hosting.host.refuse(frame),
       send: (to, frame) => exchange.notify(to, frame),
     })
@@ -241,6 +251,13 @@ export class Runtime {
       sendFailed: (...send) => this.deadLetters.keepSend(...send),
     }
     this.#client = new Client(services, limits)
+    this.#coordinator = new Coordinator({
+      ...services,
+      client: this.#client,
+      target: (key) => this.#target(typeOfActor(key), nameOfActor(key)),
+      waits: this.#waits,
+    })
+    this.transactions = new AppTransactions(this.#coordinator)
     this.#subscriptions = new Subscriptions(services, () => this.#hosting.watches)
     this.kv = new KeyValue({
       ...services,
@@ -376,7 +393,7 @@ export class Runtime {
 
   readonly index = ((type: string | ActorClass, name: string) => {
     const invoke = this.queries.index(type, name)
-    return makeIndexRef(this.#harness?.invokeIndex(invoke) ?? invoke)
+    return makeIndexRef(this.#harness?.invokeIndex(invoke) ?? invoke, invoke.name)
   }) as IndexOf
 
   /** The index rows that the classes here make of the states in a backup. */
@@ -396,7 +413,15 @@ export class Runtime {
   }
 
   async has(type: string | ActorClass, name: string): Promise<boolean> {
-    return this.directory.has(this.#appTarget(type, name).key)
+    const target = this.#appTarget(type, name)
+    if (currentScope()?.transaction === undefined) return this.directory.has(target.key)
+    try {
+      return (await this.#client.call(target, LOCK, [], {}, 'system')) as boolean
+    } catch (error) {
+      if (error instanceof NotFoundError || error instanceof ActorDiedError)
+        return error instanceof ActorDiedError
+      throw error
+    }
   }
 
   async terminateWorkflow(type: string | ActorClass, name: string, id: string): Promise<void> {
@@ -491,7 +516,7 @@ export class Runtime {
     this.consumers.finish()
     const until = (condition: () => boolean, mostMs = withinMs): Promise<boolean> =>
       this.#until(condition, Math.min(mostMs, deadline - this.#clock.now()))
-    const ofApp = (): readonly object[] => this.#client.ofApp()
+    const ofApp = (): readonly object[] => [...this.#client.ofApp(), ...this.transactions.open]
     const open = (): readonly object[] => [...ofApp(), ...this.#hosting.host.reads()]
     const first = new Set(open())
     await until(() => !this.consumers.isFinishing && !open().some((work) => first.has(work)))
@@ -593,6 +618,11 @@ export class Runtime {
   readonly #actor = ((type: string, name: string, ...init: unknown[]) =>
     this.#refTo(this.#appTarget(type, name, init))) as ActorContext['actor']
 
+  readonly #waits = (actor: ActorKey): Waits =>
+    new Waits(actor, this.#mesh.boot, ++this.#runs, this.#clock, this.#lookForCycle)
+
+  readonly #lookForCycle = (waits: Waits): void => this.#cycles.look(waits)
+
   /** Makes a stored or received reference usable. */
   readonly #makeRef: MakeRef = (referent) => this.#refTo(this.#kept(referent))
 
@@ -683,7 +713,8 @@ export class Runtime {
       onChange: this.#harness?.onChange,
       isLeaving: () => this.#isLeaving,
       openExecutor: this.#openExecutor,
-      look: (waits) => this.#cycles.look(waits),
+      waits: this.#waits,
+      coordinator: this.#coordinator,
       kv: this.kv,
       services: this.services,
       index: this.index,

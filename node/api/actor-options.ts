@@ -116,6 +116,12 @@ export interface ActorOptions {
    * watches fail with `NOT_FOUND`. With `[]`, only `createActor` does. Default: all methods that are not in `readOnly`.
    */
   readonly creates?: readonly string[]
+  /**
+   * Methods that are transactions. All that such a method and its nested calls change takes effect together, or not at all.
+   * After a conflict it runs again, so it should reach the outside world only by sends and workflows. One that is also in
+   * `readOnly` reads several actors at one moment. Default: none.
+   */
+  readonly transactions?: readonly string[]
   /** `linearizable` (default), or `local`: read-only methods answer at once from the last durable state, which can be old. */
   readonly reads?: 'linearizable' | 'local'
   /** Default `'every-call'`. */

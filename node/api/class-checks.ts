@@ -44,6 +44,7 @@ type OptionMistakes<A, Options> =
   | `options.volatile names ${Exclude<Listed<Options, 'volatile'>, Listed<Options, 'readOnly'>>}, which is not in readOnly`
   | `options.creates names ${NotCallable<A, Listed<Options, 'creates'>>}, which is not a public method`
   | `options.creates names ${Listed<Options, 'creates'> & Listed<Options, 'readOnly'>}, which is in readOnly`
+  | `options.transactions names ${Missing<A, Listed<Options, 'transactions'>>}, which is not a method`
   | `options.checkpointPerMethod names ${Missing<A, KeysIn<Options, 'checkpointPerMethod'>>}, which is not a method`
 
 type Literal<Name> = string extends Name ? never : Name & string

@@ -136,6 +136,14 @@ export class TooManyKeysError extends MeshError {
   }
 }
 
+/** A transaction has run for too long, or uses too many actors, or changes too much of one. It has changed nothing. */
+export class TransactionLimitError extends MeshError {
+  override name = 'TransactionLimitError'
+  constructor(message: string) {
+    super('TRANSACTION_LIMIT', message, { executed: 'no' })
+  }
+}
+
 /** This call has ended its host, or was running at three crashes. It is refused for 20 s or more, then longer each time; `restartActor` ends that. */
 export class QuarantinedError extends MeshError {
   override name = 'QuarantinedError'

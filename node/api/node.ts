@@ -30,6 +30,7 @@ import type { PeerMetrics } from './metrics.ts'
 import type { MigrateOptions } from './migrations.ts'
 import type { Services } from './services.ts'
 import type { ActorName, CopyStatus, GroupStatus, IndexNotice, PeerRef, Risk } from './status.ts'
+import type { TransactionOptions, TransactionWork } from './transactions.ts'
 import type { WorkflowPage, WorkflowQuery } from './workflow-types.ts'
 
 /** Time-outs and limits of the protocol, explained in mesh/settings.ts. Omitted ones keep their defaults. */
@@ -526,6 +527,12 @@ export interface MeshNode {
    * BAD_INPUT for a name that no actor can have, and with MESH_UNAVAILABLE if there is no answer within 30 s.
    */
   hasActor(type: ActorClass | string, name: string): Promise<boolean>
+  /**
+   * Runs `work` as a transaction: its calls, sends, `createActor` and `deleteActor` take effect together when it returns, or
+   * not at all. It runs again after a conflict. Rejects with what `work` throws, with TAKEN or TRANSACTION_LIMIT, or like a
+   * call. Only an error with `executed: 'unknown'` leaves open whether it has committed. Needs the role `host`.
+   */
+  transaction<Result>(work: TransactionWork<Result>, options?: TransactionOptions): Promise<Result>
   /** Finds actors by their state: `await node.index(Ticket, 'mine').page({ prefix: [me] })`. */
   readonly index: IndexOf
   /**

@@ -1,6 +1,7 @@
 // The parts of the runtime that the public class uses: the running call. The runtime's side is CallScope (actors/call/scope.ts).
 
-import { AsyncLocalStorage, AsyncResource, executionAsyncResource } from 'node:async_hooks'
+import { AsyncLocalStorage, AsyncResource, executionAsyncId, executionAsyncResource } from 'node:async_hooks'
+import { types } from 'node:util'
 import type { ActorKey } from '../../mesh/ids.ts'
 import { StateError } from './errors.ts'
 import type { ScheduledCall } from './schedule-types.ts'
@@ -110,6 +111,20 @@ const begin = (): AsyncResource => new Entry('ActorCall')
 
 /** Whether {@link runAs} has called the running code itself. False in the callbacks and promises that inherit its context. */
 export const isCalledDirectly = (): boolean => executionAsyncResource() instanceof Entry
+
+/**
+ * Whether the running code may have inherited its context from something that many use, such as a socket. A promise
+ * (which has no ID unless hooks are on), a timer and a single request have the context of the code that made them.
+ */
+export function isSharable(): boolean {
+  const resource = executionAsyncResource()
+  const isSingle = types.isPromise(resource) || 'oncomplete' in resource
+  const isTimer = ['Timeout', 'Immediate'].includes(resource.constructor?.name)
+  return executionAsyncId() !== 0 && !isSingle && !isTimer
+}
+
+/** Whether the asynchronous context may only say who has opened a connection, and not whose code runs. */
+export const mayBeSharedCallback = (): boolean => !isCalledDirectly() && isSharable()
 
 /**
  * Runs `work` as part of `call`, in a fresh async context. Actors run amid the app's code and other calls, so

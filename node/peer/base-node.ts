@@ -39,6 +39,7 @@ import type {
 import { checkNames } from '../api/option-names.ts'
 import { needed, type Services } from '../api/services.ts'
 import type { GroupStatus } from '../api/status.ts'
+import type { TransactionOptions, TransactionWork } from '../api/transactions.ts'
 import type { WorkflowPage, WorkflowQuery } from '../api/workflow-types.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
 import { actorPage } from '../ops/observe/actor-pages.ts'
@@ -110,6 +111,10 @@ export abstract class BaseNode {
     options?: CallOptions,
   ): Promise<unknown> {
     return this.#parts.runtime.call(type, name, method, args, options)
+  }
+
+  transaction<Result>(work: TransactionWork<Result>, options?: TransactionOptions): Promise<Result> {
+    return this.#parts.runtime.transactions.run(work, options)
   }
 
   get kv(): KeyValueStore {

@@ -5,8 +5,7 @@
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { isMainThread, Worker } from 'node:worker_threads'
-import { mayBeSharedCallback } from '../actors/execute/open-calls.ts'
-import { running } from '../api/running-call.ts'
+import { mayBeSharedCallback, running } from '../api/running-call.ts'
 
 const CHANNEL = 'actor-mesh:watchdog'
 const BEAT_MS = 100

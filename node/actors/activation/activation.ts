@@ -13,7 +13,7 @@ import { killedForGood } from '../call/call-errors.ts'
 import { type Answer, type CallFrame, errorAnswer, type Reply } from '../messages/frames.ts'
 import { deliverLastSends } from '../task-queue/last-sends.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
-import { DELETE, RESTORE } from '../type/reserved.ts'
+import { DELETE, RESTORE, STEP } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { WatchWork } from '../watch/watched-actor.ts'
 import { answerWithoutObject } from './absent.ts'
@@ -21,12 +21,14 @@ import { ActivationLog, type ActivationLogInit } from './activation-log.ts'
 import { Activator } from './activator.ts'
 import type { RunDetails } from './activity.ts'
 import { rememberedAnswer } from './answered-calls.ts'
+import type { Branch } from './branch.ts'
 import { type Conversion, Converter } from './converter.ts'
 import { haltedByBug } from './health.ts'
 import { type Job, Jobs, MOVING, tell } from './jobs.ts'
 import { ASLEEP, type Effect, type LifeEvent, next, type Phase, type Situation } from './life.ts'
 import type { LiveActor } from './live-actor.ts'
 import { carryOut } from './orders.ts'
+import { absenceOf, Outcomes } from './outcomes.ts'
 import type { HostServices } from './services.ts'
 import { expecting } from './suspects.ts'
 import { endOf, isOrder, optionsOfOrder } from './system-calls.ts'
@@ -78,6 +80,8 @@ export class Activation {
   readonly #init: ActivationInit
   readonly #activator: Activator
   readonly #converter: Converter
+  /** Made on demand. */
+  #knownOutcomes: Outcomes | undefined
   #life = ASLEEP
   /** An effect can cause events. They wait until all effects of the current one have begun. */
   readonly #events: LifeEvent[] = []
@@ -103,7 +107,7 @@ export class Activation {
     this.info = info
     this.#init = init
     this.log = new ActivationLog(entry, { services, find, jobs, owner: this, staysAwake: info.staysAwake })
-    const converter = new Converter(info, services, this.log)
+    const converter = new Converter(info, services, this.log, () => this.#outcomes.resolved())
     this.#converter = converter
     this.#activator = new Activator({ info, services, log: this.log, jobs, converter, delegate: this })
   }
@@ -113,6 +117,14 @@ export class Activation {
   }
   get live(): LiveActor | undefined {
     return this.#live
+  }
+  /** The transaction that has the actor's lock. */
+  get branch(): Branch | undefined {
+    return this.#live?.branch
+  }
+  get #outcomes(): Outcomes {
+    this.#knownOutcomes ??= new Outcomes(this, this.#init.services)
+    return this.#knownOutcomes
   }
   get hasObject(): boolean {
     return this.#receiver !== undefined
@@ -139,6 +151,10 @@ export class Activation {
   receive(frame: CallFrame, reply: Reply): void {
     const { jobs } = this
     jobs.touch()
+    if (frame.system && frame.method === STEP) {
+      if (this.#life.phase === 'asleep') this.#send('call')
+      return void outside(() => this.#outcomes.answer(frame).then(reply))
+    }
     if (jobs.attach(frame, reply)) return // [retry-joins-call]: a retry must not start the method again
     const live = this.#receiver
     if (isOrder(frame)) return this.#receiveOrder(frame, reply)
@@ -185,7 +201,7 @@ export class Activation {
 
   /** A slow load or start is no reason to overtake: a call that came before a deletion would create the actor anew. */
   get #cannotStart(): boolean {
-    return this.log.isLoaded && this.jobs.problem !== ''
+    return this.log.isLoaded && this.jobs.problem !== '' && this.#life.phase !== 'resolving'
   }
 
   /** An order in the mailbox has its turn. */
@@ -243,10 +259,18 @@ export class Activation {
     return promise
   }
 
+  /** Loads the log, and resolves when it has no prepared transaction, or cannot be read. Rejects if the actor leaves. */
+  async resolved(): Promise<void> {
+    if (this.#life.phase === 'asleep') this.#send('call')
+    if (!this.log.isLoaded) await this.log.unreadable()
+    await this.#outcomes.resolved()
+  }
+
   /** Whether the actor may be passivated. `isUrgent`: memory is short, so its idle timeout need not have passed. */
   mayRest(isUrgent: boolean): boolean {
     const { info, services } = this.#init
     const { phase } = this.#life
+    if (this.log.now?.taskQueue.hasCommits) return false // [decision-stays-until-applied]
     const isProvisional = this.log.now?.absence === 'provisional'
     const idleMs = (info.idleMs ?? services.limits.idleMs) || (isProvisional ? PROVISIONAL_MS : 0)
     if (idleMs === 0 && (!isUrgent || info.daemon)) return false
@@ -287,6 +311,15 @@ export class Activation {
   /** Called by the live actor when it has recorded its own deletion. */
   deleted(): void {
     this.#send('deleted')
+  }
+
+  /** Called by the live actor when it has prepared a transaction. */
+  prepared(): void {
+    void this.#outcomes.resolved(true)
+  }
+
+  delivered(record: number): Promise<void> {
+    return this.#outcomes.delivered(record)
   }
 
   /** Called when the object has become unusable, for example because its thread has ended. */
@@ -331,6 +364,7 @@ export class Activation {
     const first = event === 'broke' ? undefined : this.#first // Its answer may be what has thrown.
     let log: Situation['log'] = 'actor'
     if (living === undefined) log = 'absent'
+    else if (living.taskQueue.prepared) log = 'prepared'
     else if (isEnding(living)) log = 'deleted'
     else if (living.isHalted) log = 'halted'
     // A call that has called others has to be finished, whoever waits [enqueued-call-finishes].
@@ -397,6 +431,8 @@ export class Activation {
     switch (phase) {
       case 'loading':
         return this.#load()
+      case 'resolving':
+        return this.#resolve()
       case 'answering':
         return this.#answer()
       case 'ordering':
@@ -413,7 +449,7 @@ export class Activation {
       case 'ending':
         return this.#end(signal)
       case 'saving':
-        return this.#save()
+        return this.#save(signal)
       case 'releasing':
         return this.#release()
       case 'released':
@@ -449,8 +485,16 @@ export class Activation {
     await this.log.load()
     if (this.isLeaving) return
     this.#activator.loaded()
+    if (this.log.now?.taskQueue.decisions.length) void this.#outcomes.delivered()
     // The actor was awake at its last owner, and may have work to do.
     if (this.log.living !== undefined && this.log.living.wakeAt === undefined) this.#send('due')
+  }
+
+  async #resolve(): Promise<undefined> {
+    const { primary } = this.log.now!.taskQueue.prepared!
+    this.jobs.report(`it has voted in a transaction, and waits for the decision of ${primary}`)
+    await this.#outcomes.resolved()
+    this.jobs.report('')
   }
 
   async #answer(): Promise<undefined> {
@@ -460,12 +504,20 @@ export class Activation {
       const answer = this.#answerOf(job)
       if (answer === undefined) break
       const taken = jobs.next()!
-      if (answer !== 'stand in') answers.set(taken, answer)
+      if (answer !== 'stand in') answers.set(taken, this.#withAbsence(taken, answer))
       else this.#passToStandIn(taken)
     }
     // Another owner may have created or restarted the actor by now [durable-before-output].
     if (answers.size > 0) await log.confirmed()
+    if (log.now?.taskQueue.decisions.length) await this.#outcomes.delivered() // One of them may be a repeat.
     for (const [job, answer] of answers) jobs.answer(job, answer)
+  }
+
+  /** A transaction that has found no actor checks that again when it commits. */
+  #withAbsence({ frame }: Job, answer: Answer): Answer {
+    if (frame.transaction === undefined || answer.kind !== 'error' || this.log.living) return answer
+    const absent = { actor: frame.actor, found: 'absent', token: absenceOf(this.log.now), writes: 0 } as const
+    return { ...answer, report: { participants: [absent], workMs: 0 } }
   }
 
   async #answerCallbacks(): Promise<void> {
@@ -481,7 +533,8 @@ export class Activation {
   }
 
   #passToStandIn(job: Job): void {
-    if (this.jobs.drop(job)) this.#init.standIn(job.frame, (answer) => tell(job, answer))
+    const frame = { ...job.frame, absence: absenceOf(this.log.now) }
+    if (this.jobs.drop(job)) this.#init.standIn(frame, (answer) => tell(job, answer))
   }
 
   #serve(): void {
@@ -509,7 +562,7 @@ export class Activation {
     if (reason === 'passivated') live.taskQueue.stop()
     else await live.drain()
     const { changed } = log
-    if (!live.isSpoiled && !signal.aborted)
+    if (!live.isSpoiled && !signal.aborted && !log.taskQueue.prepared)
       await live
         .runHook({ name: 'onDeactivate', argument: reason }, { signal, goesOn: () => !signal.aborted })
         .catch((error: unknown) => {
@@ -539,6 +592,8 @@ export class Activation {
     const { entry, log } = this
     const { taskQueue, absence, endedAt } = log.now!
     this.#tellWakers()
+    if (taskQueue.hasCommits) await this.#outcomes.delivered() // [decision-stays-until-applied]
+    signal.throwIfAborted()
     this.jobs.hook = services.waits(entry.key)
     await deliverLastSends(entry, log.now!, services.taskQueue, this.jobs.hook, signal)
     // Keep the dead letters of sends that failed to create the actor: they were never its data.
@@ -552,9 +607,10 @@ export class Activation {
     await services.reports.ended(entry, log.now!, taskQueue.last > 0)
   }
 
-  async #save(): Promise<undefined> {
+  async #save(signal: AbortSignal): Promise<undefined> {
     const log = this.log.now
-    if (log === undefined || this.log.isSaved) return
+    if (log?.taskQueue.hasCommits) await this.#outcomes.delivered() // [decision-stays-until-applied]
+    if (log === undefined || this.log.isSaved || signal.aborted) return
     this.#converter.downgrade() // [sleeps-downgraded]
     const { log: stored } = this.#situation()
     // The creating call was not retried, so discard the provisional actor.

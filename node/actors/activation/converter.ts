@@ -46,12 +46,15 @@ export class Converter {
   readonly #info: TypeInfo
   readonly #services: HostServices
   readonly #log: ActivationLog
+  readonly #resolved: () => Promise<void>
   /** A start is between its first look at the state and its record. */
   #start: Promise<unknown> | undefined
   /** The last record that has changed the shape. */
   #stored: readonly [ActorLog, sequence: number] | undefined
 
-  constructor(info: TypeInfo, services: HostServices, log: ActivationLog) {
+  /** `resolved` resolves when the log has no prepared transaction. */
+  constructor(info: TypeInfo, services: HostServices, log: ActivationLog, resolved: () => Promise<void>) {
+    this.#resolved = resolved
     this.#info = info
     this.#services = services
     this.#log = log
@@ -103,6 +106,10 @@ export class Converter {
       signal.throwIfAborted()
       const { living: log, entry } = this.#log
       if (log === undefined || isEnding(log) || object() === 'live') return 'unchanged'
+      if (log.taskQueue.prepared) {
+        await this.#resolved() // [prepared-state-stays]
+        continue
+      }
       const [to, { changed }] = [this.#downgradeTo, log]
       if (to !== undefined && object() === 'starting')
         return log.version > to && this.#isQuarantined ? this.#quarantined() : 'unchanged'
@@ -149,7 +156,7 @@ export class Converter {
   /** [sleeps-downgraded]. For an actor that leaves memory. */
   downgrade(): void {
     const [to, log] = [this.#downgradeTo, this.#log.living]
-    if (to === undefined || log === undefined || isEnding(log)) return
+    if (to === undefined || log === undefined || isEnding(log) || log.taskQueue.prepared) return
     if (log.version <= to) this.#fit('unchanged')
     else if (this.#isQuarantined) this.#quarantined()
     else this.#takeBack(log, to)
@@ -169,7 +176,7 @@ export class Converter {
   /** [skipped-state-returns] */
   markSkipped(): void {
     const log = this.#log.living
-    if (log === undefined || isEnding(log) || log.fields.includes(SKIPPED)) return
+    if (log === undefined || isEnding(log) || log.taskQueue.prepared || log.fields.includes(SKIPPED)) return
     const { state, version, fields, init } = log
     this.#store(log, { state, version, fields: [...fields, SKIPPED], init })
   }

@@ -6,7 +6,7 @@
 
 import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
-import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import type { PreparedEntry, TaskQueue, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { type MethodRan, methodRan } from '../../api/channels.ts'
 import { BadInputError, CallTimeoutError } from '../../api/errors.ts'
@@ -34,6 +34,8 @@ import { checkOrder } from '../task-queue/failed-work.ts'
 import { FINISH_MS } from '../task-queue/finisher.ts'
 import { listsOf, type TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
 import { changesAlarms, changesWorkflows } from '../task-queue/task-queue-runner.ts'
+import type { TransactionCalls } from '../transaction/calls.ts'
+import { aborted } from '../transaction/limits.ts'
 import { CREATE, RESOLVE_WORKFLOW, TERMINATE } from '../type/reserved.ts'
 import type { AnsweredCalls } from './answered-calls.ts'
 import { isFromTaskQueue, isSend, kindOf } from './callers.ts'
@@ -76,6 +78,14 @@ function callsOf(frame: CallFrame, kind: CallKind): NestedCalls {
   return new NestedCalls({ root, seed, ofStep, ofRead: key, isLast })
 }
 
+/** Nobody waits for a method whose attempt has failed. */
+async function inTransaction(
+  calls: TransactionCalls,
+  returned: Outcome | Promise<Outcome>,
+): Promise<Outcome> {
+  return (await calls.outcomeOf(returned)) ?? { error: toFrame(calls.failure!.error ?? aborted()) }
+}
+
 const failureOf = (outcome: Outcome): Failure | undefined => ('error' in outcome ? outcome.error : undefined)
 
 export interface ExecutionInit extends HookParts {
@@ -83,9 +93,21 @@ export interface ExecutionInit extends HookParts {
   readonly isOver: () => boolean
   readonly answeredCalls: AnsweredCalls
   readonly entered: () => EnteredCalls
+  /** Runs a call that belongs to a transaction, or is one. */
+  readonly transact: (job: Job) => Later
   /** Called whenever a method has returned. */
   readonly returned: () => void
   readonly stateChanged: () => void
+}
+
+/** What a method sees and uses in a transaction. */
+export interface Joined {
+  readonly calls: TransactionCalls
+  readonly base: Version
+  readonly stored: TaskQueue
+  /** Undefined for a read. */
+  readonly draft: TaskQueueDraft | undefined
+  readonly scope: Partial<CallScopeInit>
 }
 
 /** Cached labels for metrics. Listeners compare them, which is fastest for identical string instances. */
@@ -201,15 +223,49 @@ export class Execution {
     this.#record(changes, patches, () => this.#init.log.commit(patches, undefined, changes, false, did))
   }
 
+  /** Counts a transaction's lock as a running write, until `ended`. */
+  async occupy(turn: Job, ended: Promise<void>): Promise<void> {
+    await this.#busy(() => ended, turn, true)
+  }
+
+  /** Runs a method of a transaction, and records nothing. Undefined if the attempt has failed. */
+  async runJoined(job: Job, joined: Joined): Promise<Outcome | undefined> {
+    const { log, gate } = this.#init
+    const { base, draft, calls } = joined
+    const kind = draft ? 'write' : 'read'
+    const outcome = await this.#execute(kind, job, base, () => gate.confirmed(log.sequence), draft, joined)
+    return calls.failure ? undefined : outcome
+  }
+
+  /** Records and answers the call of a transaction, like one whose method had that outcome. */
+  conclude(job: Job, outcome: Outcome, changes: readonly TaskQueueChange[] = [], method = ''): void {
+    const { info, log, gate, isOver } = this.#init
+    job.calls = callsOf(job.frame, this.#kindOf(job)) // It leaves no call half done.
+    if (isOver()) return
+    if ('result' in outcome && info.readOnly.has(job.frame.method))
+      this.#answer(job, { kind: 'result', result: outcome.result }, once(gate.confirmed(log.sequence)))
+    else this.#hasWritten(job, log.sequence, outcome, changes, job.frame.system && `#transaction ${method}`)
+  }
+
+  /** Applies the change that a transaction has prepared. */
+  recordPrepared({ patches, tasks, method }: PreparedEntry): void {
+    if (this.#init.log.absence === 'provisional') this.#comeIntoBeing()
+    this.recordOwn(patches, [['resolved'], ...tasks], `#transaction ${method}`)
+    this.#init.executor.notify(false)
+  }
+
   #begin(job: Job): Later {
-    const { info, log, jobs } = this.#init
+    const { info, log, jobs, transact } = this.#init
     const { frame, alarm } = job
+    if (frame.transaction) return transact(job)
     if (frame.retryOf) checkOrder(frame.retryOf, log.calls, this.#init.services.isGone)
     if (frame.method === TERMINATE) return void this.#terminateWorkflow(job)
     if (frame.method === CREATE) return this.#create(job)
     if (frame.system) return this.#runSystemCall(job)
     if (frame.method === RESOLVE_WORKFLOW) return void this.#resolveWorkflow(job)
-    if (alarm === undefined) return info.readOnly.has(frame.method) ? this.#read(job) : this.#write(job)
+    if (alarm === undefined && info.readOnly.has(frame.method))
+      return info.transactions.has(frame.method) ? transact(job) : this.#read(job)
+    if (alarm === undefined) return this.#write(job)
     if (isWanted(log.taskQueue, alarm)) return this.#write(job)
     jobs.answer(job, { kind: 'retry', why: 'the alarm was cancelled' }) // [cancelled-alarm-never-runs]
     return undefined
@@ -305,18 +361,29 @@ export class Execution {
   }
 
   #write(job: Job): Later {
-    const { log, taskQueue, gate, services } = this.#init
+    const { info, log, taskQueue, gate, services, transact } = this.#init
     if (services.mesh.quota.isFull && !this.#mayBeginOnFullDisk(job)) return void this.#refuseForSpace(job)
+    // A call that has entered under an earlier release is half done, and has to be finished as it began.
+    if (info.transactions.has(job.frame.method) && !this.#hasEntered(job)) {
+      job.fullDisk = undefined // Each participant judges its own change.
+      return transact(job)
+    }
     const base = versionOf(log)
     const draft = taskQueue.draft(job.alarm)
     const outcome = this.#execute('write', job, base, () => gate.confirmed(base.sequence), draft)
-    return after(outcome, (done) => this.#hasWritten(job, base.sequence, done, draft))
+    return after(outcome, (done) => this.#hasWritten(job, base.sequence, done, draft.changes))
   }
 
-  #hasWritten(job: Job, base: number, outcome: Outcome, taskQueue: TaskQueueDraft): void {
+  #hasWritten(
+    job: Job,
+    base: number,
+    outcome: Outcome,
+    tasks: readonly TaskQueueChange[],
+    did?: string,
+  ): void {
     const { isOver, gate } = this.#init
     if (isOver()) return
-    if (job.fullDisk !== undefined && !this.#fits(job, outcome, taskQueue.changes)) {
+    if (job.fullDisk !== undefined && !this.#fits(job, outcome, tasks)) {
       this.spoil()
       return this.#refuseForSpace(job)
     }
@@ -326,22 +393,25 @@ export class Execution {
     const kind = this.#kindOf(job)
     if (
       patches !== undefined ||
-      taskQueue.changes.length > 0 ||
+      tasks.length > 0 ||
       ruleFor(kind, 'returned').record === 'result' ||
-      (isFinished(kind) && this.#init.entered().entryOf(job.frame) !== undefined) ||
+      this.#hasEntered(job) ||
       // What it has done elsewhere goes by its position, so a rerun in another order has to find it [rerun-finds-first-call].
       (kind !== 'plain' && kind !== 'patient' && hasUsedId) ||
       this.#init.log.absence === 'provisional'
     )
-      return this.#commit(job, outcome, taskQueue.changes)
+      return this.#commit(job, outcome, tasks, did)
     const passed = left ? gate.confirmed(base) : gate.unchanged(job.frame, base)
     this.#answerUnrecorded(job, { kind: 'result', result }, base, once(passed))
   }
 
+  #hasEntered(job: Job): boolean {
+    return isFinished(this.#kindOf(job)) && this.#init.entered().entryOf(job.frame) !== undefined
+  }
+
   #mayBeginOnFullDisk(job: Job): boolean {
     const { quota } = this.#init.services.mesh
-    const hasEntered = isFinished(this.#kindOf(job)) && this.#init.entered().entryOf(job.frame) !== undefined
-    const permit = hasEntered || !hasCaller(job) ? 'any' : permitFor(job.frame, quota)
+    const permit = this.#hasEntered(job) || !hasCaller(job) ? 'any' : permitFor(job.frame, quota)
     job.fullDisk = { permit, refusal: diskFullAnswer(quota) }
     return permit !== 'wait'
   }
@@ -412,18 +482,20 @@ export class Execution {
     base: Version,
     gate: () => Promise<void>,
     taskQueue: TaskQueueDraft | undefined,
+    joined?: Joined,
   ): Outcome | Promise<Outcome> {
     const { isOver, services, executor, info, log } = this.#init
     const { deadline, cancellation } = job
     const { lowWaterMarks, method, args, chain: callers, actor, resumes } = job.frame
     const callKind = this.#kindOf(job)
-    const calls = isFinished(callKind) ? undefined : callsOf(job.frame, callKind)
+    const calls = joined || isFinished(callKind) ? undefined : callsOf(job.frame, callKind)
     const chain = [...callers, actor]
     const goesOn = (): boolean => !isOver() && job.runsSince !== undefined
-    const waits = services.waits(actor)
+    const waits = joined?.calls.waits ?? services.waits(actor)
     job.waits = waits
     const span = tracing.tracer?.run({ type: typeOfActor(actor), method }, job.frame.trace)
-    const lists = kind === 'read' && !info.localReads ? listsOf(log.taskQueue, services.makeRef) : undefined
+    const stored = joined?.stored ?? (info.localReads ? undefined : log.taskQueue)
+    const lists = kind === 'read' && stored ? listsOf(stored, services.makeRef) : undefined
     const scope: CallScopeInit = {
       calls,
       seed: calls?.init.seed,
@@ -440,7 +512,8 @@ export class Execution {
       span,
       lists,
     }
-    if (calls === undefined) Object.assign(scope, this.#init.entered().scopeOf(job, goesOn, isOver))
+    if (calls === undefined)
+      Object.assign(scope, joined?.scope ?? this.#init.entered().scopeOf(job, goesOn, isOver))
     job.calls = scope.calls
     if (taskQueue !== undefined) taskQueue.seed = scope.seed
     const since = services.clock.now()
@@ -450,11 +523,13 @@ export class Execution {
       const returned = executor.run({ kind, method, args, base, scope })
       mark(actor, method)
       job.costMs = Math.floor(services.clock.now() - since)
+      if (joined) return inTransaction(joined.calls, returned)
       if (returned instanceof Promise) return this.#unlessDropped(job, returned)
       job.hasReturned = 'result' in returned
       return returned
     }
-    const checked = taskQueue && info.indexes.length > 0 ? () => this.#checked(job, run(), taskQueue) : run
+    const checked =
+      taskQueue && !joined && info.indexes.length > 0 ? () => this.#checked(job, run(), taskQueue) : run
     const outcome = this.#busy(checked, job, kind === 'write')
     if (!methodRan.hasSubscribers && span === undefined) return outcome
     if (outcome instanceof Promise) return this.#measureLater(job, since, span, outcome)

@@ -11,9 +11,9 @@ import { nameOfActor } from '../../../mesh/ids.ts'
 import type { Origin } from '../../api/running-call.ts'
 import { besideCalls } from '../call/scope.ts'
 import { entriesIn, stateAfter } from '../execute/index-entries.ts'
-import type { IndexInfo } from '../type/indexes.ts'
+import type { Entries, IndexInfo } from '../type/indexes.ts'
 import type { ActorParts } from './live-actor-init.ts'
-import type { Claimant, EndClaim } from './services.ts'
+import type { AddedKeys, Claimant, EndClaim } from './services.ts'
 
 /** Undefined if the change needs no claim. Otherwise it may be recorded once this resolves, in the same turn of its actor. */
 export type Claiming = Promise<EndClaim> | undefined
@@ -54,31 +54,59 @@ export function checkRestore(
 }
 
 function check(
-  { info, entry, services }: Parts,
+  parts: Parts,
   before: object | 'unreadable' | undefined,
   after: object,
   claimant: Claimant,
   mayStayUnfit: boolean,
   work?: ProposedChange['work'],
 ): Claiming {
+  const added = addedIn(uniqueKeysOf(parts, before, after, mayStayUnfit, work))
+  return added.length === 0 ? undefined : parts.services.indexing.claim(parts.entry.key, added, claimant)
+}
+
+/** The sortable keys of an actor in a unique index, after a change. */
+export interface UniqueKeys {
+  readonly index: IndexInfo
+  readonly all: readonly string[]
+  readonly added: readonly string[]
+  readonly isChanged: boolean
+}
+
+export const addedIn = (keys: readonly UniqueKeys[]): readonly AddedKeys[] =>
+  keys.flatMap(({ index, added }) => (added.length === 0 ? [] : { index, keys: added }))
+
+/** An undefined state: the actor does not exist. Throws BadInputError. */
+export function uniqueKeysOf(
+  { info, entry }: Parts,
+  before: object | 'unreadable' | undefined,
+  after: object | undefined,
+  mayStayUnfit: boolean,
+  work?: ProposedChange['work'],
+): readonly UniqueKeys[] {
   const name = nameOfActor(entry.key)
   const origin = work && { actor: entry.key, method: work.method, args: work.args }
-  const entriesOf = (index: IndexInfo, state: object) =>
-    besideCalls(() => entriesIn(index, state, name), { origin })
+  const entriesOf = (index: IndexInfo, state: object | undefined): Entries | Error =>
+    state ? besideCalls(() => entriesIn(index, state, name), { origin }) : new Map()
   const made = info.indexes.map((index) => ({ index, has: entriesOf(index, after) }))
   const isFit = made.every(({ has }) => has instanceof Map)
   const compared = made
     .filter(({ index }) => index.isUnique || !isFit)
     .map(({ index, has }) => {
-      const had = typeof before === 'object' ? entriesOf(index, before) : before
-      return { index, has, had, wasUnfit: had !== undefined && !(had instanceof Map) }
+      const had = before === 'unreadable' ? before : entriesOf(index, before)
+      return { index, has, had, wasUnfit: !(had instanceof Map) }
     })
   const isLenient = mayStayUnfit || compared.some(({ has, wasUnfit }) => wasUnfit && has instanceof Map)
-  const added = compared.flatMap(({ index, has, had, wasUnfit }) => {
+  return compared.flatMap(({ index, has, had, wasUnfit }) => {
     if (has instanceof Error && !(wasUnfit && isLenient)) throw has // [change-fits-indexes]
     if (has instanceof Error || !index.isUnique) return []
-    const keys = [...has.keys()].filter((key) => !(had instanceof Map && had.has(key))) // [claim-added-keys]
-    return keys.length === 0 ? [] : { index, keys }
+    const all = [...has.keys()]
+    const added = all.filter((key) => !(had instanceof Map && had.has(key))) // [claim-added-keys]
+    return {
+      index,
+      all,
+      added,
+      isChanged: added.length > 0 || !(had instanceof Map && had.size === all.length),
+    }
   })
-  return added.length === 0 ? undefined : services.indexing.claim(entry.key, added, claimant)
 }

@@ -9,6 +9,8 @@
 //   that it was not.
 // - [users-take-turns] In the mailbox, each `keyOwner` of an app is a caller of its own. Otherwise one user's calls would
 //   hold up all users of that gateway.
+// - [oldest-joins-first] The nested calls of transactions wait apart, in the order of their ages [wound-wait]. The first of
+//   them goes before any call that arrived after its transaction began, because it holds locks that others wait for.
 
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { type CallKey, ownerIn, placeOf } from '../../../checkpoint/records/key-table.ts'
@@ -25,6 +27,7 @@ import { Patience } from '../call/patience.ts'
 import type { Waits } from '../call/waits.ts'
 import type { Answer, CallFrame, CancelFrame, Reply } from '../messages/frames.ts'
 import { refusal } from '../messages/frames.ts'
+import { compareAges } from '../messages/transaction-frames.ts'
 import { type Activity, type RunDetails, type Running, type Unfinished, waitingOf } from './activity.ts'
 import { overloadedAnswer } from './backlog.ts'
 import { isFromTaskQueue, isSend } from './callers.ts'
@@ -73,8 +76,10 @@ export interface Job {
   calls?: NestedCalls | undefined
   /** It is in the task queue, so its callers cannot cancel it any more [enqueued-call-finishes]. */
   isEntered?: true
+  /** It is a transaction between two attempts. */
+  isRetrying?: boolean
   /** Set if it has begun while a disk was full. */
-  fullDisk?: { permit: Permit; readonly refusal: Answer }
+  fullDisk?: { permit: Permit; readonly refusal: Answer } | undefined
 }
 
 /** Sends the answer to every waiting attempt. */
@@ -99,6 +104,8 @@ const callerOf = (frame: CallFrame): string => userOf(frame) + frame.id.caller
 /** Behind so many callers, a user's only call waits about as long as the one whose turn it is. */
 const CROWD = 100
 
+const NO_JOBS: readonly Job[] = []
+
 type Services = Pick<HostServices, 'clock' | 'limits' | 'isGone' | 'backlog'>
 
 /** An activation, or a stand-in. */
@@ -117,6 +124,8 @@ export class Jobs {
   /** Calls with an idempotency key or a session, by `placeOf(key)`. Made on demand. */
   #keyed: Map<string, readonly Job[]> | undefined
   readonly #mailbox = new Mailbox<Job>()
+  /** [oldest-joins-first] */
+  #joining = NO_JOBS
   readonly #patience = new Patience()
   /** The last call that had its turn, until it is answered. */
   #turn: Job | undefined
@@ -139,15 +148,27 @@ export class Jobs {
   }
   /** Number of calls in the mailbox. */
   get queued(): number {
-    return this.#mailbox.size
+    return this.#mailbox.size + this.#joining.length
   }
   /** The calls in the mailbox, in the order of their turns. */
   get waiting(): Iterable<Job> {
-    return this.#mailbox
+    return this.#joining.length === 0 ? this.#mailbox : this.#all()
+  }
+  *#all(): Iterable<Job> {
+    yield* this.#joining
+    yield* this.#mailbox
+  }
+  /** Those that belong to transactions, the oldest first. */
+  get joining(): readonly Job[] {
+    return this.#joining
   }
   get first(): Job | undefined {
-    for (const job of this.#mailbox) return job
-    return undefined
+    const [oldest] = this.#joining
+    for (const job of this.#mailbox) {
+      const arrivedAt = oldest && this.#clock.wall() - (this.#clock.now() - job.arrivedAt)
+      return arrivedAt === undefined || arrivedAt < oldest!.frame.transaction!.since ? job : oldest
+    }
+    return oldest
   }
   /** When a call last arrived or ended. */
   get usedAt(): number {
@@ -247,12 +268,13 @@ export class Jobs {
   /** Dequeues the job's repeats, which share its answer. */
   takeRepeats(job: Job): readonly Job[] {
     const repeats = this.repeatsOf(job)
-    for (const repeat of repeats) this.#unqueue(repeat)
+    for (const repeat of repeats) this.dequeue(repeat)
     return repeats
   }
 
-  #unqueue(job: Job): void {
-    if (job.isQueued) this.#mailbox.remove(callerOf(job.frame), job)
+  dequeue(job: Job): void {
+    if (job.isQueued && job.frame.transaction) this.#joining = this.#joining.filter((other) => other !== job)
+    else if (job.isQueued) this.#mailbox.remove(callerOf(job.frame), job)
     job.isQueued = false
   }
 
@@ -301,13 +323,25 @@ export class Jobs {
 
   queue(job: Job): void {
     job.isQueued = true
-    this.#mailbox.push(callerOf(job.frame), job)
+    if (job.frame.transaction === undefined) this.#mailbox.push(callerOf(job.frame), job)
+    else
+      this.#joining = [...this.#joining, job].sort((a, b) =>
+        compareAges(a.frame.transaction!, b.frame.transaction!),
+      )
     this.#tellProblem(job)
+  }
+
+  /** Makes a job without a caller, which has the turn until it is dropped. */
+  hold(frame: CallFrame): Job {
+    this.#turn = this.add({ ...frame, system: true }, () => {})!
+    this.#turn.runsSince = this.#turn.arrivedAt
+    return this.#turn
   }
 
   /** Takes a call out of the mailbox: by default the one whose turn it is. */
   next(chosen?: Job): Job | undefined {
-    if (chosen !== undefined) this.#unqueue(chosen)
+    if (this.#joining.length > 0 && this.first === this.#joining[0]) chosen ??= this.#joining[0]
+    if (chosen !== undefined) this.dequeue(chosen)
     this.#turn = chosen ?? this.#mailbox.shift()
     if (this.#turn !== undefined) this.#turn.isQueued = false
     return this.#turn
@@ -315,7 +349,8 @@ export class Jobs {
 
   /** Empties the mailbox, in the order of the turns. */
   takeAll(): readonly Job[] {
-    const all = this.#mailbox.takeAll()
+    const all = [...this.#joining, ...this.#mailbox.takeAll()]
+    this.#joining = NO_JOBS
     for (const job of all) job.isQueued = false
     return all
   }
@@ -332,7 +367,7 @@ export class Jobs {
   report(problem: string): void {
     if (problem === this.#problem) return
     this.#problem = problem
-    for (const job of this.#mailbox) this.#tellProblem(job)
+    for (const job of this.waiting) this.#tellProblem(job)
   }
 
   #tellProblem(job: Job): void {
@@ -403,7 +438,7 @@ export class Jobs {
         key,
         this.withKey(key).filter((other) => other !== job),
       )
-    this.#unqueue(job)
+    this.dequeue(job)
     if (this.#turn === job) this.#turn = undefined
     this.touch()
     return true
@@ -443,9 +478,11 @@ export class Jobs {
   /** Finds what a call waits for. Undefined if it is not here, or has returned. */
   holder(id: CallId): Holder | undefined {
     const job = this.find(id)
-    if (job?.isQueued) return { waits: this.turn?.waits ?? this.hook, isQueued: true, isStart: !this.turn }
-    const waits = job?.runsSince === undefined ? undefined : job.waits
-    return waits && { waits, isQueued: false, isStart: false }
+    const isTransaction = job?.frame.transaction !== undefined
+    if (job?.isQueued)
+      return { waits: this.turn?.waits ?? this.hook, isQueued: true, isStart: !this.turn, isTransaction }
+    const waits = job?.runsSince === undefined && !job?.isRetrying ? undefined : job.waits
+    return waits && { waits, isQueued: false, isStart: false, isTransaction }
   }
 
   #calls(): readonly Job[] {
@@ -467,7 +504,7 @@ export class Jobs {
     })
     const hasReturned = ({ runsSince, waits }: Job): boolean => runsSince === undefined && waits !== undefined
     const { waiting: saving, waitingMs: savingMs } = waitingOf(calls.filter(hasReturned), now)
-    const activity = { ...waitingOf(this.#mailbox, now), saving, savingMs, running }
+    const activity = { ...waitingOf(this.waiting, now), saving, savingMs, running }
     return this.owner.hasObject ? activity : { ...activity, isStarting: true }
   }
 
@@ -476,7 +513,7 @@ export class Jobs {
     const now = this.#clock.now()
     if (!this.owner.hasObject) {
       if (this.problem !== '' || this.queued === 0) return []
-      return [{ forMs: waitingOf(this.#mailbox, now).waitingMs, isHalfDone: false }]
+      return [{ forMs: waitingOf(this.waiting, now).waitingMs, isHalfDone: false }]
     }
     const calls = this.#calls()
     const begun = calls.flatMap(({ runsSince, waits }) =>

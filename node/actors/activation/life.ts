@@ -6,7 +6,7 @@
 //
 //     asleep ─▶ loading ─▶ decide ─▶ starting ─▶ serving ─▶ stopping ─▶ decide
 //                            │          └───────────┴─▶ pausing ─▶ decide
-//                            ├─▶ answering, ordering, ending, saving, idle ─▶ decide
+//                            ├─▶ resolving, answering, ordering, ending, saving, idle ─▶ decide
 //                            ├─▶ releasing ─▶ released
 //                            └─▶ asleep
 //
@@ -31,6 +31,8 @@ export type Phase =
   | 'asleep'
   /** Its newest records are looked up and read. */
   | 'loading'
+  /** Its log has a prepared transaction, whose primary is asked for the outcome (outcomes.ts). */
+  | 'resolving'
   /** It has no object, and stays in memory: it is halted, or is being copied. */
   | 'idle'
   /** Calls that cannot get an object are answered, because the actor is halted or does not exist. */
@@ -93,7 +95,7 @@ export type LifeEvent =
 /** What the log and the mailbox have. It is read only once the log is loaded. */
 export interface Situation {
   /** `absent`: no record, or a tombstone. `provisional`: no call has succeeded yet. */
-  readonly log: 'absent' | 'provisional' | 'actor' | 'halted' | 'deleted'
+  readonly log: 'absent' | 'prepared' | 'provisional' | 'actor' | 'halted' | 'deleted'
   /** What comes next. `answer`: a call that gets its answer without an object. */
   readonly mailbox: 'empty' | 'call' | 'answer' | 'order'
   readonly isSaved: boolean
@@ -188,6 +190,7 @@ function wake(life: Life, situation: Situation): Step {
 
 /** What an actor without an object does next ([one-object]), the most urgent thing first. */
 function decide(life: Life, { log, mailbox, isSaved }: Situation): Step {
+  if (log === 'prepared') return enter(life, 'resolving') // [prepared-state-stays]
   if (log === 'deleted') return enter(life, 'ending', 'callbacks')
   if (log === 'absent' && life.copy !== 'none') return enter(life, 'idle') // [tombstone-before-next-life]
   if (mailbox === 'order') return enter(life, 'ordering')

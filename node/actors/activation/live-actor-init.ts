@@ -9,7 +9,7 @@ import type { Job, Jobs } from './jobs.ts'
 import type { HostServices } from './services.ts'
 
 /** The parts that answering needs, which works without an object. */
-export type ActorParts = Pick<LiveActorInit, 'entry' | 'info' | 'log' | 'journal' | 'services'>
+export type ActorParts = Pick<LiveActorInit, 'entry' | 'info' | 'log' | 'journal' | 'services' | 'delegate'>
 
 export interface LiveActorInit {
   readonly entry: ActorEntry
@@ -25,6 +25,10 @@ export interface LiveActorInit {
     order(job: Job): void
     /** The newest record ends the actor. */
     deleted(): void
+    /** The newest record prepares a transaction. */
+    prepared(): void
+    /** Resolves when the participants have applied the decision in that record. */
+    delivered(record: number): Promise<void>
   }
   /** Replaces the object, in the same executor, by a new one from the log. If that fails, it is lost. */
   readonly renew: () => Promise<void>

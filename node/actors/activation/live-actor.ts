@@ -55,6 +55,7 @@ import {
   rememberedAnswer,
   storedError,
 } from './answered-calls.ts'
+import type { Branch } from './branch.ts'
 import { isFromTaskQueue, isSend } from './callers.ts'
 import { type Drain, LAST_READS_MS, LONG_CALL_MS, tenureKey } from './drain.ts'
 import { EnteredCalls } from './entered-calls.ts'
@@ -67,6 +68,7 @@ import type { LiveActorInit } from './live-actor-init.ts'
 import { OutputGate, once } from './output-gate.ts'
 import { isSuspect, registerSuspect, workflowPoisonChecks } from './suspects.ts'
 import { endOf, isOrder } from './system-calls.ts'
+import { Transactions } from './transactions.ts'
 import { runWatched, type WatchedParts } from './watched-run.ts'
 
 /** Sends and alarms have no time limit. A restore waits this long for a method, and then interrupts it. */
@@ -99,6 +101,7 @@ export class LiveActor {
   readonly #execution: Execution
   /** Made on demand. */
   #knownEntered: EnteredCalls | undefined
+  #knownTransactions: Transactions | undefined
   #stage: Stage = 'starting'
   /** `taken` while work runs in a turn, or waits for the event loop. */
   #turn: 'taken' | 'free' = 'free'
@@ -126,6 +129,7 @@ export class LiveActor {
       taskQueue: this.taskQueue,
       answeredCalls: this.#answeredCalls,
       entered: () => this.#entered,
+      transact: (job) => this.#transactions.run(job),
       gate: this.#gate,
       isOver: () => this.#isOver,
       returned: () => this.#returned?.(),
@@ -140,6 +144,23 @@ export class LiveActor {
       commit: (changes) => this.#execution.recordOwn(undefined, changes, '#dead letter'),
     })
     return this.#knownEntered
+  }
+
+  get #transactions(): Transactions {
+    this.#knownTransactions ??= new Transactions({
+      ...this.#init,
+      execution: this.#execution,
+      taskQueue: this.taskQueue,
+      gate: this.#gate,
+      run: (job) => outside(() => this.#run(job)),
+      pump: () => this.pump(),
+    })
+    return this.#knownTransactions
+  }
+
+  /** The transaction that has the actor's turn. */
+  get branch(): Branch | undefined {
+    return this.#knownTransactions?.branch
   }
 
   #makeWorkflows(resumed: readonly WorkflowHead[]): WorkflowRuns {
@@ -273,6 +294,7 @@ export class LiveActor {
         (feed) => runWatched(parts, feed),
         (record) => this.log.whenDurable(record),
       )
+    if (this.branch?.isVoting) return this.branch.ended.then(go) // [reads-wait-for-outcome]
     if (!this.#init.info.ownState || this.#isOver) return go()
     return new Promise((resolve, reject) => this.#takeTurn(() => go().then(resolve, reject)))
   }
@@ -341,6 +363,7 @@ export class LiveActor {
     this.#knownEntered?.finisher.stop()
     this.#gate.stop()
     this.#jobs.answerAll(answer, begun, isLost, ({ frame }) => isOrder(frame))
+    this.#knownTransactions?.stop()
     this.executor.notify(true)
     this.#returned?.()
     for (const work of this.#between?.splice(0) ?? []) void work() // Lets the work see that this object is over.
@@ -374,13 +397,14 @@ export class LiveActor {
 
   /** [drain-before-leaving] */
   #mayBegin(frame: CallFrame, alarm?: AlarmEntry): boolean {
+    if (this.branch?.has(frame)) return true // The move waits for its end.
     return this.#stage === 'serving' || (this.#stage === 'draining' && this.#runsBeside(frame, alarm))
   }
 
   /** Such a call may run at the same time as others: it only reads, and no fields that a write may have half changed. */
-  #runsBeside({ method }: CallFrame, alarm: AlarmEntry | undefined): boolean {
-    const { readOnly, ownState } = this.#init.info
-    return readOnly.has(method) && !ownState && alarm === undefined
+  #runsBeside({ method, transaction }: CallFrame, alarm: AlarmEntry | undefined): boolean {
+    const { readOnly, ownState, transactions } = this.#init.info
+    return readOnly.has(method) && !ownState && !alarm && !transaction && !transactions.has(method)
   }
 
   /**
@@ -405,8 +429,9 @@ export class LiveActor {
     if (job === undefined) return
     outside(() => {
       if (this.#runsBeside(job.frame, job.alarm)) this.#read(job)
-      else {
+      else if (job.frame.transaction === undefined || this.#transactions.admits(job)) {
         this.#jobs.queue(job)
+        if (job.frame.transaction) this.branch?.arrived(job)
         this.pump()
       }
     })
@@ -417,13 +442,17 @@ export class LiveActor {
     const { turns, clock } = this.#init.services
     if (this.#execution.writing === 0 && this.#shardDrain?.holds(job.frame))
       return this.#jobs.answer(job, MOVING)
-    if (turns.isFree) return void turns.run(() => this.#run(job))
-    turns.wait(() => {
+    const go = (): void => {
       if (!this.#mayBegin(job.frame)) this.#jobs.answer(job, MOVING)
       else if (job.replies.size === 0 || clock.now() > job.deadline)
         this.#jobs.answer(job, TOO_LATE) // [cancel-when-nobody-waits]
       else void turns.run(() => this.#run(job))
-    })
+    }
+    // It may come before any later transaction, so it waits only for this one [reads-wait-for-outcome].
+    if (this.branch?.isVoting && !this.#init.info.localReads)
+      void this.branch.ended.then(() => turns.wait(go))
+    else if (turns.isFree) void turns.run(() => this.#run(job))
+    else turns.wait(go)
   }
 
   /** Runs waiting calls, at once as long as no method returns a promise and the host has time. */
@@ -463,7 +492,11 @@ export class LiveActor {
 
   get #hasCalls(): boolean {
     const hasAny = this.#jobs.queued > 0 && this.#isServing && !isEnding(this.log)
-    return hasAny && (this.#shardDrain === undefined || this.#unheld !== undefined)
+    return hasAny && (!this.#holdsSome || this.#unheld !== undefined)
+  }
+
+  get #holdsSome(): boolean {
+    return this.#shardDrain !== undefined || this.#knownTransactions?.holdsCalls === true
   }
 
   get #shardDrain(): Drain | undefined {
@@ -473,11 +506,14 @@ export class LiveActor {
     return drains.get(tenureKey(mesh.registry!.shards.keyOf(entry.key), entry.epoch))
   }
 
-  /** The next call while the shard is drained. None overtakes the call for which a provisional actor was made. */
+  /** The next call while some are held. In a drain, none overtakes the call for which a provisional actor was made. */
   get #unheld(): Job | undefined {
-    const drain = this.#shardDrain
-    const job = drain && Iterator.from(this.#jobs.waiting).find(({ frame }) => !drain.holds(frame))
-    return job && this.log.absence === 'provisional' ? this.#jobs.first : job
+    if (!this.#holdsSome) return undefined
+    const [drain, { first, waiting }] = [this.#shardDrain, this.#jobs]
+    const mayPass = ({ frame }: Job): boolean => !this.#knownTransactions?.holds(frame)
+    const isFree = (job: Job): boolean => mayPass(job) && !drain?.holds(job.frame)
+    const job = first && isFree(first) ? first : Iterator.from(waiting).find(isFree)
+    return job && drain && this.log.absence === 'provisional' && mayPass(first!) ? first : job
   }
 
   #next(): Later {
@@ -503,6 +539,7 @@ export class LiveActor {
       this.#jobs.answer(job, TOO_LATE)
       return undefined
     }
+    if (job.frame.transaction) return this.#transactions.lock(job)
     return this.#run(job) // [one-write-at-a-time], [own-state-is-exclusive]
   }
 
@@ -560,7 +597,7 @@ export class LiveActor {
     if (this.#answersInTurn(job, reply)) return undefined
     const { frame } = job
     if (isOrder(frame) && frame.method !== RESTORE) return void this.#makeWayFor(job)
-    if (this.log.absence === 'provisional' && !this.#mayRunUncreated(frame)) {
+    if (this.log.absence === 'provisional' && !frame.transaction && !this.#mayRunUncreated(frame)) {
       const answer = refusal(notFound(frame.actor, this.#init.info.creates))
       return void this.#gate.answer(answer, once(this.#gate.confirmed(this.log.sequence)), reply)
     }

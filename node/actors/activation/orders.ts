@@ -43,8 +43,8 @@ interface Parts {
 /** Takes the order one step further: writes its record, or answers it. */
 export async function carryOut(job: Job | undefined, parts: Parts, signal: AbortSignal): Promise<undefined> {
   const { log, jobs, services } = parts
-  // A killed object may have deleted its actor, which comes first.
-  if (job === undefined || isEnding(log.now) || !jobs.mayRun(job)) return
+  // A killed object may have deleted its actor, or prepared a transaction. That comes first.
+  if (job === undefined || isEnding(log.now) || log.now?.taskQueue.prepared || !jobs.mayRun(job)) return
   let answer: Answer | undefined = rememberedAnswer(log.now, job.frame)?.answer
   if (answer === undefined)
     try {

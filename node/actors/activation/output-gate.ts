@@ -4,6 +4,7 @@
 import { type Version, versionOf } from '../execute/executor.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import type { Relaxed } from '../type/checkpoint-policy.ts'
+import { COMMIT } from '../type/reserved.ts'
 import { isSend } from './callers.ts'
 import { Checkpoints } from './checkpoints.ts'
 import type { ActorParts } from './live-actor-init.ts'
@@ -62,9 +63,12 @@ export class OutputGate {
     return this.relaxed(frame) === undefined ? this.confirmed(needed) : journal.confirm()
   }
 
-  /** Opens when that record is durable. */
+  /** Opens when that record is durable. If it commits a transaction, when all participants have their parts, too. */
   written(record: number): Gate {
-    return (open) => this.#init.log.onceDurable(record, open, () => {})
+    const { log, delegate } = this.#init
+    if (log.taskQueue.decisions.some(({ sequence }) => sequence === record))
+      return once(delegate.delivered(record)) // [decision-stays-until-applied]
+    return (open) => log.onceDurable(record, open, () => {})
   }
 
   /** Opens when the relaxed policy allows an answer ahead of the newest record. */
@@ -78,6 +82,7 @@ export class OutputGate {
   relaxed({ id, method, durability }: CallFrame): Relaxed | undefined {
     const { log, info } = this.#init
     // The state from before the first call is durable before any answer ([start-is-a-change]).
+    if (info.transactions.has(method) || method === COMMIT) return undefined
     if (durability !== undefined || isSend(id) || log.durable < this.#begun) return undefined
     return info.relaxed(method)
   }

@@ -17,6 +17,7 @@ import type { JournalReader } from '../storage/read/journal-reader.ts'
 import type { RestoredFrom } from '../storage/read/restore.ts'
 import type { JournalWriter } from '../storage/write/journal-writer.ts'
 import type { TaskQueueServices } from '../task-queue/services.ts'
+import type { Coordinator } from '../transaction/coordinator.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import type { IndexInfo } from '../type/indexes.ts'
 import type { HostedWatches } from '../watch/hosted-watches.ts'
@@ -39,6 +40,10 @@ export interface Claimant {
   readonly isPatient: boolean
   /** Called if only the shard's next owner can make the claim. The move must not wait for it. */
   readonly awaitMove?: () => void
+  /** In a transaction: the names whose keys it changes, too. Their present keys are no obstacle. */
+  readonly partners?: readonly string[]
+  /** How long it waits for a rival, in milliseconds. Default: as long as it is wanted. */
+  readonly rivalMs?: number
 }
 
 /** Call it when the change is in that log, or never will be. The claim lasts until all of the log so far is durable. */
@@ -74,6 +79,7 @@ export interface HostServices {
   readonly isGone: (caller: CallerId) => boolean
   readonly taskQueue: TaskQueueServices
   readonly indexing: Indexing
+  readonly coordinator: Coordinator
   readonly shapes: Shapes
   readonly turns: ActorTurns
   /** By `tenureKey`, while a shard is being released. */

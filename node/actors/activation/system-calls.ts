@@ -27,9 +27,11 @@ import { DELETE, IMPORT, RESTART, RESTORE } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { HostServices } from './services.ts'
 
-/** Whether the call works without an object. */
-export const isOrder = ({ system, method }: CallFrame): boolean =>
-  system === true && (method === RESTORE || method === IMPORT || method === RESTART || method === DELETE)
+/** Whether the call works without an object. A deletion in a transaction needs one, like all its calls. */
+export const isOrder = ({ system, method, transaction }: CallFrame): boolean =>
+  system === true &&
+  transaction === undefined &&
+  (method === RESTORE || method === IMPORT || method === RESTART || method === DELETE)
 
 export interface OrderOptions {
   readonly force: boolean

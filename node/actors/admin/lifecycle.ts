@@ -9,10 +9,11 @@ import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { checkHost } from '../../driver/rights.ts'
 import type { OrderOptions } from '../activation/system-calls.ts'
 import { noSuchActor } from '../call/call-errors.ts'
-import { currentScope } from '../call/scope.ts'
+import { currentScope, refuseLateCall } from '../call/scope.ts'
 import type { Target } from '../call/target.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import type { DeadLetters } from '../system/dead-letters.ts'
+import { cannotTakePart } from '../transaction/limits.ts'
 import { CREATE, DELETE, type RESTART } from '../type/reserved.ts'
 
 /** A short wait for the registry, so that `status()` shows the order's effect. The order itself needs no head. */
@@ -31,6 +32,15 @@ export async function order(
 ): Promise<void> {
   const { key } = target
   checkHost(mesh, method === CREATE ? 'creating an actor without a call' : 'ending or restarting an actor')
+  const { transaction } = currentScope() ?? {}
+  if (transaction === undefined) refuseLateCall()
+  else if (force && method === DELETE) throw cannotTakePart(`Deleting ${key} with force`, 'Leave force out')
+  else if (method === DELETE && currentScope()!.chain.includes(key))
+    throw cannotTakePart(
+      `Deleting ${key} while its method runs`,
+      'Use this.context.deleteSelf() in that method',
+    )
+  else return void (await client.call(target, method, [{ force, keepName }], {}, 'system'))
   if (method !== CREATE && !mesh.registry?.shards.of(key)?.owner) {
     await mesh.catchUp(timeoutMs)
     const shard = mesh.registry!.shards.of(key)

@@ -15,6 +15,7 @@ import {
   OverloadedError,
   ReentrantCallError,
   TakenError,
+  TransactionLimitError,
 } from '../../api/errors.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
 import { isA } from '../messages/thrown.ts'
@@ -139,6 +140,7 @@ export function passedOn(thrown: unknown, actor: ActorKey, method: string): unkn
   if (thrown instanceof ActorError || thrown instanceof ReentrantCallError) return thrown
   if (thrown instanceof TakenError) return thrown // It is about a value, whichever actor was to get it.
   if (thrown instanceof DiskFullError) return thrown // It is about the whole mesh.
+  if (thrown instanceof TransactionLimitError) return thrown
   const message = `${actor}.${method} failed because its own call failed: ${thrown.message}`
   const { stack = '' } = thrown
   const error = new ActorError({ name: 'ActorError', message, code: undefined, stack, data: {} })

@@ -20,6 +20,7 @@ import { type RuntimeLimits, weightOfCall } from '../../limits/runtime-limits.ts
 import { MAX_TIMEOUT_MS, NO_LIMIT_MS, Sweep, sleep } from '../../ports/timing.ts'
 import { tracing } from '../../ports/tracing.ts'
 import { typeOfError } from '../messages/error-type.ts'
+import type { ErrorAnswer } from '../messages/frames.ts'
 import type { Query } from '../messages/watch-frames.ts'
 import { checkDurability } from '../type/durability.ts'
 import { CONSUMERS_TYPE, isForRuntime, LIMITS_TYPE } from '../type/reserved.ts'
@@ -30,7 +31,7 @@ import { anySignal, unlessAborted } from './cancellation.ts'
 import { keyOf, ownerOf, refuseKey } from './keys.ts'
 import { REFUSAL_PAUSE_MS } from './outage.ts'
 import { type OnCallEnd, OutgoingCall, type OutgoingCallInit, type Result } from './outgoing-call.ts'
-import { type CallScope, currentScope } from './scope.ts'
+import { type CallScope, currentScope, refuseLateCall } from './scope.ts'
 import type { Target } from './target.ts'
 import { encodeArguments } from './target.ts'
 import { Unanswered } from './unanswered.ts'
@@ -159,6 +160,7 @@ export class Client {
   ): Promise<Result> {
     try {
       const scope = currentScope()
+      if (scope === undefined) refuseLateCall()
       const prepared = this.#prepare(scope, how, target, method, args, options)
       const span =
         how === 'call' && target.type !== LIMITS_TYPE
@@ -174,7 +176,8 @@ export class Client {
           span?.end(typeOfError(error))
           reject(about(target.key, error))
         }
-        if (scope !== undefined) this.#startNested(scope, call, done, failed).catch(failed)
+        if (scope?.transaction) this.#startJoined(scope, call, done, failed)
+        else if (scope !== undefined) this.#startNested(scope, call, done, failed).catch(failed)
         else if (how === 'call' && this.#isFull(call)) this.#refuse().then(failed)
         else this.#start(scope, call, done, failed)
       })
@@ -212,7 +215,7 @@ export class Client {
     const isAborted =
       scope !== undefined && (scope.signal.aborted || this.#services.clock.now() >= scope.deadline)
     const isCleanup = isAborted && scope.calls?.mayCleanUp(target, method) === true
-    const bounds = target.isOfNode || isCleanup ? undefined : scope
+    const bounds = (target.isOfNode && !scope?.transaction) || isCleanup ? undefined : scope
     const signal = anySignal(options.signal, bounds?.signal)
     if (signal?.aborted) throw cancelled(target, method, signal, executedBefore(scope))
     const encoded = this.#encode(target, method, args)
@@ -256,15 +259,13 @@ export class Client {
         this.#checkMethod(target, method, 'call')
         taskQueue.send(target, method, this.#encode(target, method, args))
       })
+    refuseLateCall()
     checkSendOptions(options, `${target.key}.${method}`)
     const prepared = this.#prepare(undefined, 'call', target, method, args, {
       ...options,
       timeoutMs: NO_LIMIT_MS,
     })
-    if (prepared.isTooLate)
-      throw new MeshUnavailableError('this node is leaving its mesh. Send through another one', {
-        executed: 'no',
-      })
+    if (prepared.isTooLate) throw isLeaving('Send')
     const { quota } = this.#services.mesh
     // Sends that wait for room must leave memory for reads and deletions.
     if (quota.isFull && this.#pendingBytes >= this.#limits.pendingBytes / 2) {
@@ -318,6 +319,25 @@ export class Client {
     )
   }
 
+  /** Throws unless the app may begin a transaction. */
+  checkTakesWork(): void {
+    this.#services.checkOpen()
+    if (this.#isShut) throw isLeaving('Make the transaction')
+  }
+
+  /** A system call for the commit of a transaction. It is made even while the peer leaves. */
+  system(
+    call: SystemCall,
+  ): Promise<{ readonly answer?: Result | ErrorAnswer | undefined; readonly error?: unknown }> {
+    const init = { ...call, system: true, chain: [], retries: -1, signal: undefined } as const
+    const outgoing = new OutgoingCall(this.#services, init)
+    return new Promise((resolve) =>
+      this.#send(outgoing, this.#calls, false, (result, error) =>
+        resolve({ answer: result ?? outgoing.failure, error }),
+      ),
+    )
+  }
+
   /** Throws if no peer has the method. Another peer may have a newer class than this one. */
   #checkMethod({ info, type }: Target, method: string, how: How): void {
     if (info === undefined) return
@@ -356,6 +376,23 @@ export class Client {
       done,
       failed,
     )
+  }
+
+  /** A call of a transaction needs no gate: nothing that it does counts before the commit. */
+  #startJoined(scope: CallScope, init: OutgoingCallInit, done: Resolve, failed: Reject): void {
+    try {
+      const { ended, ...joined } = scope.transaction!.join(init)
+      const returned: Resolve = (result) => {
+        const instead = ended(result)
+        if (instead === undefined) done(result)
+        else failed(instead)
+      }
+      this.#start(scope, { ...init, ...joined }, returned, (error, sent) =>
+        failed(ended(sent?.failure, about(init.target.key, error)) ?? error),
+      )
+    } catch (error) {
+      failed(error)
+    }
   }
 
   #start(scope: CallScope | undefined, init: OutgoingCallInit, done: Resolve, failed: Reject): void {
@@ -435,6 +472,14 @@ function throwHere(error: unknown): never {
   }
   throw error
 }
+
+type SystemCall = Pick<
+  OutgoingCallInit,
+  'target' | 'method' | 'args' | 'timeoutMs' | 'identity' | 'transaction'
+>
+
+const isLeaving = (what: string): Error =>
+  new MeshUnavailableError(`this node is leaving its mesh. ${what} through another one`, { executed: 'no' })
 
 type Resolve = (result: Result) => void
 type Reject = (error: unknown, sent?: OutgoingCall) => void

@@ -179,6 +179,7 @@ function refusedAfter(changes: number, waitsForBusy = false): number {
         waits: Object.values(runs).find((each) => each.actor === actor),
         isQueued: true,
         isStart: false,
+        isTransaction: false,
       }
     },
     refuse: (frame) => refusals.push(frame),

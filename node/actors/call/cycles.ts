@@ -22,6 +22,7 @@ export interface Holder {
   readonly waits: Waits | undefined
   readonly isQueued: boolean
   readonly isStart: boolean
+  readonly isTransaction: boolean
 }
 
 export interface CyclesInit {
@@ -56,7 +57,8 @@ export class Cycles {
       if (next === undefined) return // [no-false-deadlock]
       const { mark } = holder!.waits!
       if (!seen.some(({ run }) => run === mark)) todo.push(...next)
-      seen.push({ ...edge, run: mark, isQueued: holder!.isQueued, isStart: holder!.isStart })
+      const { isQueued, isStart, isTransaction } = holder!
+      seen.push({ ...edge, run: mark, isQueued, isStart, isTransaction })
       if (seen.length + todo.length > MAX_LINKS) return
     }
     const found = seen
@@ -85,13 +87,14 @@ function edgesOf(waits: Waits): readonly Edge[] | undefined {
 }
 
 /**
- * Prefers a call that waits for a start, because the start would fail otherwise. Then decides by token, which is the
- * same for every probe.
+ * Prefers the call of a transaction, which tries again without an error. Then one that waits for a start, because the start
+ * would fail otherwise. Then decides by token, which is the same for every probe.
  */
 export function victimOf(
   links: readonly AwaitedRun[],
 ): { readonly link: AwaitedRun; readonly cycle: readonly ActorKey[] } | undefined {
-  const rank = ({ isStart, token }: AwaitedRun): string => `${isStart ? 0 : 1} ${token}`
+  const rank = ({ isTransaction, isStart, token }: AwaitedRun): string =>
+    `${isTransaction ? 0 : isStart ? 1 : 2} ${token}`
   const candidates = links.filter(({ isQueued }) => isQueued).sort((a, b) => (rank(a) < rank(b) ? -1 : 1))
   for (const link of candidates) {
     const way = wayBack(links, link)

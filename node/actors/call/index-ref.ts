@@ -9,6 +9,7 @@ import type {
   IndexQuery,
   IndexRange,
   IndexRef,
+  IndexRow,
   IndexStatus,
   KeyPart,
   QueryOptions,
@@ -20,6 +21,7 @@ import { BEYOND, END, type PartType, partsOf, sortable, spanOf, typeOfPart } fro
 import type { ActorTypes } from '../type/known-types.ts'
 import { refuseReserved } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
+import { currentScope } from './scope.ts'
 import { checkType } from './target.ts'
 
 const DEFAULT_ROWS = 100
@@ -66,15 +68,19 @@ export interface InvokeIndex {
   status(options: QueryOptions): Promise<IndexStatus>
 }
 
-export function makeIndexRef(invoke: InvokeIndex, options: QueryOptions = {}): IndexRef {
+/** `name`: for the changes of a transaction. A worker has none. */
+export function makeIndexRef(invoke: InvokeIndex, name?: IndexName, options: QueryOptions = {}): IndexRef {
   const page = async (query: IndexQuery = {}) => (await invoke.select(pageOf(query), options)) as IndexPage
   return {
     page,
     get: async (key) => {
       const prefix = partsOf(key) as readonly KeyPart[]
       if (prefix.length === 0) throw new BadInputError('get needs a key, and the list is empty')
+      const { transaction } = currentScope() ?? {}
+      const own = name && transaction && (await transaction.changedRows(name.type, name.index))
       // With a second row, the replica notices a unique value that is just changing hands.
-      return (await page({ prefix, limit: 2 })).rows[0]
+      const { rows } = await page({ prefix, limit: 2 + (own?.size ?? 0) })
+      return own?.size ? firstAmong(rows, own, prefix) : rows[0]
     },
     count: async (range = {}) => (await invoke.select(rangeOf(range, RANGE), options)) as number,
     watch: (query = {}) => invoke.watch(pageOf(query), options) as Watch<IndexPage>,
@@ -82,9 +88,23 @@ export function makeIndexRef(invoke: InvokeIndex, options: QueryOptions = {}): I
     status: () => invoke.status(options),
     with: (more) => {
       checkNames(more, { timeoutMs: true, signal: true, onCost: true }, 'options')
-      return makeIndexRef(invoke, { ...options, ...more })
+      return makeIndexRef(invoke, name, { ...options, ...more })
     },
   }
+}
+
+/** The first row with that prefix, if some actors have other rows than the stored ones. */
+function firstAmong(
+  stored: readonly IndexRow[],
+  changed: ReadonlyMap<string, readonly IndexRow[]>,
+  prefix: readonly KeyPart[],
+): IndexRow | undefined {
+  const placeOf = ({ key, name }: IndexRow): string => sortable(key, 'a key') + END + name
+  const own = [...changed.values()]
+    .flat()
+    .filter((row) => placeOf(row).startsWith(sortable(prefix, 'the key')))
+  const all = [...stored.filter(({ name }) => !changed.has(name)), ...own]
+  return all.sort((a, b) => (placeOf(a) < placeOf(b) ? -1 : 1))[0]
 }
 
 const later = (a: string, b: string): string => (a > b ? a : b)

@@ -101,6 +101,7 @@ export interface OutgoingCallInit extends Outgoing {
   readonly isLastSend?: true
   readonly resumes?: CallFrame['resumes']
   readonly retryOf?: CallFrame['retryOf']
+  readonly transaction?: CallFrame['transaction']
   /** Left out: it follows from the call's ID and the present time. */
   readonly seed?: Seed | undefined
   /** As in {@link CallFrame}. If the host cannot take such a call, it ends: its outbox sends it again in its turn. */
@@ -471,6 +472,7 @@ export class OutgoingCall implements Waiting, Listener {
       ...(this.#init.ofStep && { ofStep: true }),
       ...(this.#init.retryOf && { retryOf: this.#init.retryOf }),
       ...(this.#init.resumes && { resumes: this.#init.resumes }),
+      ...(this.#init.transaction && { transaction: this.#init.transaction }),
       ...(trace && { trace }),
       ...(failures ? { failures } : {}),
       ...(after !== undefined && { after }),

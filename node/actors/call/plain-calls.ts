@@ -18,7 +18,7 @@ import {
 import { isBoot, type PeerId, peerOfBoot, typeOfActor } from '../../../mesh/ids.ts'
 import { singleActor } from '../../driver/registry-shapes.ts'
 import type { CallFrame } from '../messages/frames.ts'
-import { DEAD_LETTERS_TYPE, isReserved, LIMITS_TYPE } from '../type/reserved.ts'
+import { DEAD_LETTERS_TYPE, isReserved, LIMITS_TYPE, RECEIPTS_TYPE } from '../type/reserved.ts'
 
 /** A year. The time of the retry must be one that a record can hold. */
 const MAX_PAUSE_MS = 365 * 24 * 3600_000
@@ -28,8 +28,22 @@ export const isCallOf = (peer: PeerId, { id: { caller } }: Pick<CallFrame, 'id'>
 
 export function isPlainCall(peer: PeerId, frame: CallFrame): boolean {
   const { system, alarm, resumes, chain, id, actor } = frame
-  if (system || alarm || resumes || chain.length > 0 || id.path !== '' || !isCallOf(peer, frame)) return false
-  if (typeOfActor(actor) === LIMITS_TYPE || frame.seed.id !== '' || frame.seed.key !== undefined) return false
+  if (
+    system ||
+    alarm ||
+    resumes ||
+    frame.transaction ||
+    chain.length > 0 ||
+    id.path !== '' ||
+    !isCallOf(peer, frame)
+  )
+    return false
+  if (
+    [LIMITS_TYPE, RECEIPTS_TYPE].includes(typeOfActor(actor)) ||
+    frame.seed.id !== '' ||
+    frame.seed.key !== undefined
+  )
+    return false
   return typeOfActor(actor) !== DEAD_LETTERS_TYPE || isFailedSend(frame)
 }
 

@@ -6,9 +6,11 @@ import type { CallLowWaterMarks } from '../../../checkpoint/records/call-table.t
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { MeshUnavailableError, StateError } from '../../api/errors.ts'
+import type { IndexRow } from '../../api/indexes.ts'
 import {
   type AlarmsView,
   type Attribution,
+  mayBeSharedCallback,
   type Origin,
   type RunningCall,
   runAs,
@@ -20,10 +22,13 @@ import type { ScheduledCall } from '../../api/schedule-types.ts'
 import type { WorkflowStatus } from '../../api/workflow-types.ts'
 import type { RunSpan } from '../../ports/tracing.ts'
 import type { FlowRequest } from '../messages/flow-requests.ts'
+import type { Answer } from '../messages/frames.ts'
 import { toFrame } from '../messages/remote-error.ts'
+import type { Attempt } from '../messages/transaction-frames.ts'
 import type { TypeInfo } from '../type/type-info.ts'
+import type { CallIdentity } from './call-numbers.ts'
 import { Cancellation } from './cancellation.ts'
-import type { NestedCalls } from './nested-calls.ts'
+import type { NestedCall, NestedCalls } from './nested-calls.ts'
 import type { Target } from './target.ts'
 import type { Waits } from './waits.ts'
 
@@ -57,7 +62,7 @@ export interface CallState {
 export interface TaskQueueView extends AlarmsView {
   readonly info: TypeInfo
   /** Throws TaskQueueFullError. */
-  send(target: Target, method: string, args: Uint8Array): void
+  send(target: Pick<Target, 'key' | 'init'>, method: string, args: Uint8Array): void
 }
 
 /** The workflows and alarms that belong to the state which a read sees. */
@@ -70,7 +75,44 @@ export interface FlowScope {
   readonly ask: (request: FlowRequest) => Promise<Uint8Array>
 }
 
+/** A call as a part of a transaction. */
+export interface JoinedCall {
+  readonly identity: CallIdentity
+  readonly transaction: Attempt
+  readonly seed: Seed
+  /** Call it with the host's answer, if there was one. Returns an error that replaces the outcome, or undefined. */
+  readonly ended: (answer: Answer | undefined, error?: unknown) => unknown
+}
+
+/** For code that runs in a transaction (transaction/calls.ts). */
+export interface InTransaction {
+  readonly isCommitted: boolean
+  /** The number of the code's own sends. */
+  sends: number
+  /** The state of the running method. */
+  draft: CallState | undefined
+  /** Throws if the call cannot take part, or the attempt is over. */
+  join(call: NestedCall): JoinedCall
+  /** The rows in that index of the actors that the transaction has changed, by their names. */
+  changedRows(type: string, index: string): Promise<ReadonlyMap<string, readonly IndexRow[]>>
+}
+
+/** Throws for code that a transaction has left behind without committing. Its calls would take effect by themselves. */
+export function refuseLateCall(): void {
+  const call = running.getStore()
+  if (call?.open !== false || !(call instanceof CallScope)) return
+  if (call.transaction?.isCommitted !== false || mayBeSharedCallback()) return
+  throw new StateError(
+    'this call comes from code of a transaction that has returned or failed, so it is not made. Await all work inside the transaction, or use ref.send',
+  )
+}
+
+type Outbox = Pick<TaskQueueView, 'send'>
+
 export interface CallScopeInit {
+  readonly transaction?: InTransaction | undefined
+  /** Takes the sends of code that has no actor. */
+  readonly outbox?: Outbox | undefined
   /** Undefined in hooks, which may run again: the calls that they make get independent IDs. */
   readonly calls?: NestedCalls | undefined
   /** For a method, a step or a turn. A function, because most never need it. */
@@ -111,6 +153,8 @@ export class CallScope implements RunningCall {
   /** The state behind `this.state`. Undefined if the method runs in a worker, which has its own. */
   readonly draft: CallState | undefined
   readonly calls: NestedCalls | undefined
+  readonly transaction: InTransaction | undefined
+  readonly #outbox: Outbox | undefined
   readonly seed: (() => Seed) | undefined
   /** How many random IDs the code has drawn. Undefined until it uses any ID of its context. */
   drawn: number | undefined
@@ -135,6 +179,9 @@ export class CallScope implements RunningCall {
     this.owner = owner
     this.draft = draft
     this.calls = init.calls
+    this.transaction = init.transaction
+    if (init.transaction) init.transaction.draft = draft
+    this.#outbox = init.outbox
     this.seed = init.seed
     this.flow = init.flow
     this.#lists = init.lists
@@ -199,9 +246,10 @@ export class CallScope implements RunningCall {
   }
 
   /** Makes a send. A turn of a workflow cannot await that, so a refusal is a mistake there: otherwise the send would be lost. */
-  sending<T>(send: (taskQueue: TaskQueueView) => T): T | undefined {
+  sending<T>(send: (outbox: Outbox) => T): T | undefined {
     try {
-      return send(this.changing('send'))
+      if (this.transaction) this.transaction.sends++
+      return send(this.#outbox ?? this.changing('send'))
     } catch (error) {
       if (this.flow?.place !== 'turn') throw error
       return void this.mistake(error)

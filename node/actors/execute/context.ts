@@ -8,7 +8,7 @@ import type { KeyValueStore } from '../../api/kv.ts'
 import { callFor, OWN_CALL } from '../../api/running-call.ts'
 import { needed, type Services } from '../../api/services.ts'
 import { madeThrough } from '../call/ref.ts'
-import { besideCalls, type CallScope } from '../call/scope.ts'
+import { besideCalls, type CallScope, refuseLateCall } from '../call/scope.ts'
 import { idOf, signalOf, timeOf } from './instance.ts'
 import { callOf, isWatched, namedCall, writingCall } from './open-calls.ts'
 
@@ -74,6 +74,7 @@ export class Context implements ActorContext, ContextData {
    */
   #fromCallback<T>(work: () => T, awaited: ActorKey | undefined): T {
     if (namedCall(this) !== undefined) return work()
+    refuseLateCall()
     const call = awaited === this.key ? undefined : writingCall(this)
     return call === undefined ? besideCalls(work) : call.run(work)
   }

@@ -9,11 +9,9 @@
 // - [reads-are-isolated] A read never sees what a running method has changed, nor another state than its own. So if
 //   several calls run that see different states, a callback belongs to none.
 
-import { executionAsyncId, executionAsyncResource } from 'node:async_hooks'
-import { types } from 'node:util'
 import type { ActorContext, AnyActor } from '../../api/actor.ts'
 import { StateError } from '../../api/errors.ts'
-import { isCalledDirectly } from '../../api/running-call.ts'
+import { isSharable } from '../../api/running-call.ts'
 import { type CallScope, currentScope, currentStrayed } from '../call/scope.ts'
 import { Draft } from './draft.ts'
 
@@ -87,17 +85,3 @@ function candidates(context: ActorContext): readonly OpenCall[] {
   if (isOwnContext && !isSharable()) return [] // [ended-call-has-no-state]
   return calls
 }
-
-/**
- * Whether the running code may have inherited its context from something that many use, such as a socket. A promise
- * (which has no ID unless hooks are on), a timer and a single request have the context of the code that made them.
- */
-function isSharable(): boolean {
-  const resource = executionAsyncResource()
-  const isSingle = types.isPromise(resource) || 'oncomplete' in resource
-  const isTimer = ['Timeout', 'Immediate'].includes(resource.constructor?.name)
-  return executionAsyncId() !== 0 && !isSingle && !isTimer
-}
-
-/** Whether the asynchronous context may only say who has opened a connection, and not whose code runs. */
-export const mayBeSharedCallback = (): boolean => !isCalledDirectly() && isSharable()

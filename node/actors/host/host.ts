@@ -4,6 +4,7 @@
 // [fence-late-messages].
 
 import { isEnding, isTaken, isTombstone } from '../../../checkpoint/records/records.ts'
+import type { PreparedEntry } from '../../../checkpoint/records/task-queue.ts'
 import { tryRead } from '../../../checkpoint/shapes.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { type ActorKey, isBoot, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
@@ -303,21 +304,51 @@ export class Host {
     return entry !== undefined && this.#init.poisonChecks.lostWith(entry, () => START) >= MOST_LOST
   }
 
+  /**
+   * Like {@link withResident}, but after the outcome of a transaction that the actor has prepared, if that `counts`. Only
+   * an actor that was busy at its last owner is loaded to find that out.
+   */
+  async withResolved<Result>(
+    key: ActorKey,
+    counts: (prepared: PreparedEntry) => boolean,
+    work: (resident: Resident) => Result | Promise<Result>,
+  ): Promise<Result> {
+    const again = Symbol('again')
+    for (let mayLoad = true; ; mayLoad = false) {
+      const result = await this.#residents.with<Result | typeof again>(key, (resident) => {
+        const { activation, newest, shard } = resident
+        const prepared = activation?.log.now?.taskQueue.prepared
+        const isUnknown = !activation?.log.isLoaded && newest !== undefined && newest.wakeAt === undefined
+        if (prepared ? !counts(prepared) : !(isUnknown && mayLoad)) return work(resident)
+        if (!this.#residents.isOpen(shard)) throw new MeshUnavailableError(`${key} is moving`)
+        return this.#residents
+          .activationOf(resident)
+          .resolved()
+          .then(() => again)
+      })
+      if (result !== again) return result
+    }
+  }
+
   member({ actor, epoch }: Name): Promise<Member | null> {
-    return this.#residents.with(actor, async ({ shard, last, activation }) => {
-      if (this.#openShard(actor, epoch) === undefined) throw new Error('does not have its shard at present')
-      const member = last && {
-        incarnation: last.incarnation,
-        absence: last.absence,
-        ...(last.isHalted && { isHalted: true }),
-      }
-      const log = activation?.log.now
-      await Promise.all([
-        log?.whenDurable(log.existenceChanged),
-        this.#init.journals.confirm(shard.options.class),
-      ])
-      return member ?? null
-    })
+    return this.withResolved(
+      actor,
+      () => true,
+      async ({ shard, last, activation }) => {
+        if (this.#openShard(actor, epoch) === undefined) throw new Error('does not have its shard at present')
+        const member = last && {
+          incarnation: last.incarnation,
+          absence: last.absence,
+          ...(last.isHalted && { isHalted: true }),
+        }
+        const log = activation?.log.now
+        await Promise.all([
+          log?.whenDurable(log.existenceChanged),
+          this.#init.journals.confirm(shard.options.class),
+        ])
+        return member ?? null
+      },
+    )
   }
 
   /** The attempt must not begin here any more, whatever has happened to it so far. */
@@ -522,7 +553,7 @@ export class Host {
     if (shard.owner !== boot || shard.epoch > epoch) return MOVED
     if (this.#waitsForItself(frame, shard, awake)) return errorAnswer(leavesWithCaller(key))
     if (awake === undefined && !this.#residents.isOpen(shard)) return MOVED
-    if (this.#isQuiet && id.path === '') return 'hold'
+    if (this.#isQuiet && id.path === '' && !frame.transaction) return 'hold'
     const standing = standingOf(registry, id.caller)
     if (standing === 'unknown') return 'hold' // this copy of the registry is behind, or the caller has left for good
     if (standing === 'over') return callerGone(frame, this.#seen.has(id) ? 'unknown' : 'no')

@@ -13,7 +13,6 @@ import { PoisonChecks } from '../activation/poison-checks.ts'
 import { ShardReports } from '../activation/shard-reports.ts'
 import { ActorTurns } from '../activation/turns.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
-import { type LookForCycle, Waits } from '../call/waits.ts'
 import { Context, type Reachable } from '../execute/context.ts'
 import type { Construct } from '../execute/shapes.ts'
 import type { ReportUse } from '../messages/limit-reports.ts'
@@ -51,13 +50,11 @@ export interface PeerParts
 
 export interface HostingInit
   extends PeerParts,
-    Pick<HostInit, 'isOnDisk' | 'openExecutor' | 'onChange' | 'indexing'>,
+    Pick<HostInit, 'isOnDisk' | 'openExecutor' | 'onChange' | 'indexing' | 'coordinator' | 'waits'>,
     Pick<TaskQueueServices, 'target' | 'deliver' | 'eraseLetters' | 'holdAlarm' | 'isLeaving'>,
     Omit<Reachable, 'present'> {
   readonly culprits: Culprits
   readonly reportUse: ReportUse
-  /** Called for a run that has waited for a while, because it may be waiting for itself. */
-  readonly look: LookForCycle
 }
 
 export interface Hosting {
@@ -92,7 +89,6 @@ export function makeHosting(init: HostingInit): Hosting {
     services,
     present: (key: ActorKey) => watches.presentAt(key),
   }
-  let runs = 0
   const context = (
     { key, restarts, epoch }: Pick<ActorEntry, 'key' | 'restarts' | 'epoch'>,
     restored: boolean,
@@ -146,7 +142,6 @@ export function makeHosting(init: HostingInit): Hosting {
     reports: new ShardReports({ mesh, clock, boot }),
     poisonChecks: new PoisonChecks({ mesh, clock, boot, culprits: init.culprits }),
     elsewhere: new Elsewhere({ mesh, clock }),
-    waits: (actor) => new Waits(actor, boot, ++runs, clock, init.look),
     reportRecovered: ({ key, epoch }: ActorEntry, { sequence, segment }) => {
       logger.info({ actor: key, epoch, sequence }, 'actor restored')
       events.recovered?.({ actor: key, epoch, sequence, journal: segment.journal })

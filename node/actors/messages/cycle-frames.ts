@@ -27,6 +27,8 @@ export interface AwaitedRun extends Edge {
   readonly isQueued: boolean
   /** …because its actor is not ready yet. */
   readonly isStart: boolean
+  /** The call belongs to a transaction, which can try again. */
+  readonly isTransaction: boolean
 }
 
 export interface ProbeFrame {

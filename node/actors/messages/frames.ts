@@ -30,6 +30,7 @@ import type { Executed } from '../../api/errors.ts'
 import type { TraceHeaders } from '../../ports/tracing.ts'
 import { type AwaitedRun, type Edge, MAX_LINKS, type ProbeFrame, type RefuseFrame } from './cycle-frames.ts'
 import { type ErrorFrame, MAX_CAUSES, toFrame } from './remote-error.ts'
+import { type Attempt, attempt, type Report, report } from './transaction-frames.ts'
 
 export interface CallFrame {
   readonly kind: 'call'
@@ -81,13 +82,22 @@ export interface CallFrame {
   readonly asOf?: number | undefined
   /** The trace to which the call belongs, if its caller's app makes traces. */
   readonly trace?: TraceHeaders | undefined
+  /** The attempt at a transaction to which it belongs. */
+  readonly transaction?: Attempt | undefined
+  /** Never sent: for a stand-in, the token of its actor's absence. */
+  readonly absence?: string | undefined
   /** How long the caller will still wait. Nested calls need not take longer. */
   readonly leftMs: number
 }
 
 export type Answer =
-  /** `costMs`: for the call option `onCost`. */
-  | { readonly kind: 'result'; readonly result: Uint8Array; readonly costMs?: number }
+  /** `costMs`: for the call option `onCost`. `report`: for a call of a transaction. */
+  | {
+      readonly kind: 'result'
+      readonly result: Uint8Array
+      readonly costMs?: number
+      readonly report?: Report
+    }
   /**
    * `isRefusal`: the call was not executed here, and no copy of this attempt will be. `isInterrupted`: it may be half
    * done, so its retry has to make the same calls (call/repeat-rules.ts). `isPostponed`: a send or an alarm comes again
@@ -100,6 +110,7 @@ export type Answer =
       readonly isInterrupted?: true
       readonly isPostponed?: true
       readonly costMs?: number
+      readonly report?: Report
     }
   /**
    * Not executed here. Ask again when the registry has changed, or after a moment. `isHalted`: the actor waits for a
@@ -162,9 +173,10 @@ function errorAt(depth: number): Reader<ErrorFrame> {
 const executed = oneOf('no', 'unknown')
 export const errorFrame = errorAt(0)
 
+const extras = { costMs: optional(count), report: optional(report) }
 const answer = variants<Answer, 'kind'>('kind', {
-  result: { result: bytes, costMs: optional(count) },
-  error: { error: errorFrame, isRefusal: yes, isInterrupted: yes, isPostponed: yes, costMs: optional(count) },
+  result: { result: bytes, ...extras },
+  error: { error: errorFrame, isRefusal: yes, isInterrupted: yes, isPostponed: yes, ...extras },
   retry: { why: name, isHalted: yes, needsInit: yes },
   lost: { why: name },
   expired: { why: name, executed },
@@ -172,7 +184,10 @@ const answer = variants<Answer, 'kind'>('kind', {
 })
 const edge = { actor, at: text<BootId>(), id, token: name, from: actor, by: name }
 const edges = list(object<Edge>(edge), MAX_LINKS)
-const links = list(object<AwaitedRun>({ ...edge, run: name, isQueued: flag, isStart: flag }), MAX_LINKS)
+const links = list(
+  object<AwaitedRun>({ ...edge, run: name, isQueued: flag, isStart: flag, isTransaction: flag }),
+  MAX_LINKS,
+)
 const frame = variants<Frame, 'kind'>('kind', {
   call: {
     token: name,
@@ -201,6 +216,8 @@ const frame = variants<Frame, 'kind'>('kind', {
     asOf: optional(count),
     lost: optional(count),
     trace: optional(record(text(MAX_HEADER), text(MAX_HEADER))),
+    transaction: optional(attempt),
+    absence: optional(where((value) => value === undefined, 'left out')),
     leftMs: amount(),
   },
   cancel: { token: name, id, actor },

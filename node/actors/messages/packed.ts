@@ -44,7 +44,8 @@ export function pack(body: unknown): Uint8Array | undefined {
     if (kind !== CALL) counts.push(lost ?? after!)
     return packFields(kind, texts, counts, args)
   }
-  if (frame.kind !== 'answer' || frame.answer.kind !== 'result' || frame.answer.costMs) return undefined
+  if (frame.kind !== 'answer' || frame.answer.kind !== 'result' || frame.answer.costMs || frame.answer.report)
+    return undefined
   return packFields(RESULT, [frame.token], [], frame.answer.result)
 }
 
@@ -64,6 +65,7 @@ const isUsual = ({
   mustExist,
   owner,
   isLastSend,
+  transaction,
 }: CallFrame): boolean =>
   id.path === '' &&
   chain.length === 0 &&
@@ -71,6 +73,7 @@ const isUsual = ({
   !owner &&
   !isLastSend &&
   !retryOf &&
+  !transaction &&
   (system ??
     durability ??
     trace ??

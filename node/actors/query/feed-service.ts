@@ -202,17 +202,34 @@ export class FeedService {
 
   /** [feed-never-goes-back]: the owner in an epoch has all records up to it. Without an owner, the segments have. */
   async #lookUp(key: ActorKey, epoch: number, asked: Wave): Promise<Latest | null> {
-    const { mesh, reader, hosting } = this.#parts
+    const { mesh, reader, makeRef } = this.#parts
     const shard = mesh.registry?.shards.of(key)
     if (shard?.epoch !== epoch) return refuse(`does not have the shard of ${key} at present`)
-    if (shard.owner !== null)
-      return hosting().host.withResident(key, (resident) => this.#read(resident, asked))
+    if (shard.owner !== null) return this.#withResident(key, (resident) => this.#read(resident, asked))
     const newest = await newestOf(reader, key, shard.segments, shard)
+    if (this.#hasUniqueIndex(key) && newest !== undefined && newest.wakeAt === undefined) {
+      const services = { reader, makeRef, slicing: this.#parts }
+      const stored = await restore(services, key, newest, cipherFor(shard, this.#parts.cipher))
+      if (stored?.taskQueue.prepared?.changesKeys)
+        refuse(`knows no host that could end the transaction of ${key}`)
+    }
     const journal = newest?.segment.journal
     return this.#read(
       { key, shard, activation: undefined, last: newest, newest, journal, written: newest },
       asked,
     )
+  }
+
+  #hasUniqueIndex(key: ActorKey): boolean {
+    return this.#parts.types.find(typeOfActor(key))?.indexes.some(({ isUnique }) => isUnique) === true
+  }
+
+  /** [prepared-keys-hold-index] */
+  #withResident<Result>(key: ActorKey, work: (resident: Resident) => Promise<Result>): Promise<Result> {
+    const { host } = this.#parts.hosting()
+    return this.#hasUniqueIndex(key)
+      ? host.withResolved(key, ({ changesKeys }) => changesKeys, work)
+      : host.withResident(key, work)
   }
 
   async #read(resident: Resident, asked: Wave, conversion?: Conversion): Promise<Latest | null> {
@@ -238,7 +255,7 @@ export class FeedService {
       const { conversion: made } = await host.withResident(key, (now) =>
         host.convert(now, asked.want.kind === 'states' && asked.want.version !== undefined),
       )
-      return host.withResident(key, (now) => this.#read(now, asked, made))
+      return this.#withResident(key, (now) => this.#read(now, asked, made))
     }
     let unfit = typeof conversion === 'object' ? conversion.why : undefined
     if (stored && whyNoHost && !(await shapes.canUse(types.find(typeOfActor(key))!, key, stored)))

@@ -51,13 +51,13 @@ type Attempt = QueryAnswer | string
 
 export class IndexClient implements InvokeIndex {
   readonly #parts: QueryParts
-  readonly #name: IndexName
+  readonly name: IndexName
   readonly #title: string
   readonly #nextId: () => string
 
   constructor(parts: QueryParts, name: IndexName, nextId: () => string) {
     this.#parts = parts
-    this.#name = name
+    this.name = name
     this.#title = `${name.type}.indexes.${name.index}`
     this.#nextId = nextId
   }
@@ -143,7 +143,7 @@ export class IndexClient implements InvokeIndex {
     payer?: Partial<Relay>,
   ): Promise<Attempt> {
     const { requests, checkOpen } = this.#parts
-    const { type, index } = this.#name
+    const { type, index } = this.name
     checkOpen()
     const hosts = this.#hosts()
     if (hosts.length === 0) return this.#whyNoHost()
@@ -165,7 +165,7 @@ export class IndexClient implements InvokeIndex {
   /** During a deployment, an asker prefers the rows of its own definition. */
   #hosts(): readonly BootId[] {
     const { registry, self } = this.#parts.mesh
-    const { type, index, info } = this.#name
+    const { type, index, info } = this.name
     const live = registry ? rankedHosts(registry, type, index).filter((peer) => isLive(registry, peer)) : []
     const all = live.sort((a, b) => Number(b.peer === self) - Number(a.peer === self))
     const own = info?.indexes.find(({ name }) => name === index)?.definition
@@ -175,7 +175,7 @@ export class IndexClient implements InvokeIndex {
 
   async #whyNoHost(): Promise<string> {
     const { mesh } = this.#parts
-    const { type, index, info } = this.#name
+    const { type, index, info } = this.name
     const behind = await mesh.catchUp(ANSWER_MS).catch(reasonOf)
     if (behind) return behind
     if (info !== undefined || rankedHosts(mesh.registry!, type, index).length > 0)

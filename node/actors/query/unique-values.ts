@@ -52,6 +52,12 @@ interface Obstacle {
 /** By the index's name and not its definition, so that two releases see each other's intents. */
 const placeOf = (title: string, key: string): string => `${title} ${key}`
 
+const notInTime = (actor: ActorKey, last: Obstacle | undefined): Error =>
+  new MeshUnavailableError(
+    `${actor} could not find out in time whether a unique value is free${last ? `, because ${last.why}` : ''}. Nothing was changed: try it again`,
+    { executed: 'no' },
+  )
+
 export class UniqueValues {
   readonly #parts: QueryParts
   readonly #clientOf: (type: string, index: string) => IndexClient
@@ -81,6 +87,8 @@ export class UniqueValues {
         if (obstacle === undefined && end !== undefined)
           return (log) => (log ? log.onceDurable(log.sequence, end, end) : end()) // [intent-outlasts-write]
         if (obstacle === undefined) pause.reset()
+        else if (obstacle.kind.endsWith('rival') && clock.now() - since > (claimant.rivalMs ?? Infinity))
+          throw notInTime(actor, obstacle)
         if (obstacle === undefined || obstacle.kind === 'higher rival') continue
         withdraw?.() // [lowest-name-goes-first]
         withdraw = undefined
@@ -104,11 +112,7 @@ export class UniqueValues {
   ): Promise<Found> {
     for (;;) {
       const found = await within(this.#parts.clock, work, LOOK_MS, undefined)
-      if (!isWanted())
-        throw new MeshUnavailableError(
-          `${actor} could not find out in time whether a unique value is free${last ? `, because ${last.why}` : ''}. Nothing was changed: try it again`,
-          { executed: 'no' },
-        )
+      if (!isWanted()) throw notInTime(actor, last)
       if (found !== undefined) return found
     }
   }
@@ -147,7 +151,9 @@ export class UniqueValues {
     if (typeof round === 'string') return { kind: 'outage', why: `${index.title} cannot be read: ${round}` }
     // The actor's own rows and intents are from its earlier changes.
     const others = (names: Round['holders']): readonly string[] =>
-      keys.flatMap((key) => names?.get(key) ?? []).filter((other) => other !== name)
+      keys
+        .flatMap((key) => names?.get(key) ?? [])
+        .filter((other) => other !== name && !claimant.partners?.includes(other))
     if (others(round.holders).length > 0)
       throw new TakenError(
         `another ${typeOfActor(actor)} has that value in ${index.title}, so ${actor} was not changed. Choose another value`,

@@ -96,8 +96,7 @@ export class TaskQueueDraft {
   }
 
   /** Throws TaskQueueFullError. */
-  send(target: Target, method: string, args: Uint8Array): void {
-    const { key, init } = target
+  send({ key, init }: Pick<Target, 'key' | 'init'>, method: string, args: Uint8Array): void {
     const { nameOf, take, wall } = this.#init
     const seed = { id: this.#seedFor(`send ${method} ${key}`) ?? nameOf(take()), at: Math.floor(wall()) }
     this.add({ target: key, incarnation: 0, method, args, init, seed, ...traceForLater() })

@@ -2,7 +2,12 @@
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { isEnding } from '../../../checkpoint/records/records.ts'
-import { type AlarmEntry, sendLine, type TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import {
+  type AlarmEntry,
+  sendLine,
+  type TaskQueue,
+  type TaskQueueChange,
+} from '../../../checkpoint/records/task-queue.ts'
 import { numbersIn } from '../../../checkpoint/records/workflows.ts'
 import { actorCaller } from '../../../mesh/ids.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
@@ -128,9 +133,10 @@ export class TaskQueueRunner {
     return this.#init.log.absence === 'provisional'
   }
 
-  /** For one call. The draft of an alarm's run begins with the change of the alarm itself. */
-  draft(alarm: AlarmEntry | undefined): TaskQueueDraft {
-    return new TaskQueueDraft(this.#forDraft, alarm && afterRun(alarm, this.#services.clock.wall()))
+  /** For one call. The draft of an alarm's run begins with the change of the alarm itself. `seen`: by a transaction. */
+  draft(alarm: AlarmEntry | undefined, seen?: TaskQueue): TaskQueueDraft {
+    const init = seen ? { ...this.#forDraft, taskQueue: seen } : this.#forDraft
+    return new TaskQueueDraft(init, alarm && afterRun(alarm, this.#services.clock.wall()))
   }
 
   /** For onActivate. */

@@ -11,6 +11,7 @@ export const DEAD_LETTERS_TYPE = `${PREFIX}dead-letters`
 export const JOBS_TYPE = `${PREFIX}jobs`
 export const KV_TYPE = `${PREFIX}kv`
 export const LIMITS_TYPE = `${PREFIX}limits`
+export const RECEIPTS_TYPE = `${PREFIX}receipts`
 export const RECHECKS_TYPE = `${PREFIX}rechecks`
 
 /** Keys and dead letters are deleted by changing the actor that has them. So an erasure removes its earlier states. */
@@ -61,7 +62,24 @@ export const RESTART = '#restart'
 /** `[{ force, keepName }]`: ends the actor. */
 export const DELETE = '#delete'
 
-export const SYSTEM_CALLS: ReadonlySet<string> = new Set([RESTORE, IMPORT, CREATE, RESTART, DELETE])
+/** `[]`, in a transaction: takes the actor's lock, and returns whether it exists. */
+export const LOCK = '#lock'
+
+/** A report with all participants: makes the actor the primary of the app's transaction. */
+export const COMMIT = '#commit'
+
+/** One step of the commit protocol. */
+export const STEP = '#step'
+
+export const SYSTEM_CALLS: ReadonlySet<string> = new Set([
+  RESTORE,
+  IMPORT,
+  CREATE,
+  RESTART,
+  DELETE,
+  LOCK,
+  COMMIT,
+])
 
 /** `['retry' | 'drop', id, key]`: retries or drops a failed workflow. */
 export const RESOLVE_WORKFLOW = '#workflow'

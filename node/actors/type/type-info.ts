@@ -16,7 +16,7 @@ import { type IndexInfo, indexesOf } from './indexes.ts'
 import { type Isolation, isolationOf } from './isolation.ts'
 import { keptHistoryOf } from './kept-history.ts'
 import { checkLabels, placementOf } from './placement.ts'
-import { BUILT_IN, isReserved, RESOLVE_WORKFLOW, SYSTEM_CALLS, TERMINATE } from './reserved.ts'
+import { BUILT_IN, isReserved, RECEIPTS_TYPE, RESOLVE_WORKFLOW, SYSTEM_CALLS, TERMINATE } from './reserved.ts'
 import { type RetryPolicy, retryPolicyOf } from './retry-policy.ts'
 
 export interface TypeInfo extends Omit<TypeEntry, 'history'> {
@@ -34,6 +34,7 @@ export interface TypeInfo extends Omit<TypeEntry, 'history'> {
   readonly readOnly: ReadonlySet<string>
   /** The reads that depend on more than the state, the presences and their arguments. */
   readonly volatile: ReadonlySet<string>
+  readonly transactions: ReadonlySet<string>
   /** The methods that create an actor. */
   readonly creates: ReadonlySet<string>
   /** Reads of an actor that does not exist see its first state. Otherwise they fail. */
@@ -117,6 +118,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     hooks: new Set(all.filter((method) => HOOKS.has(method))),
     readOnly,
     volatile,
+    transactions: transactionsOf(name, input, allMethods),
     ownState: hasOwnState(name, methods, input),
     localReads: input.reads === 'local',
     indexes: indexesOf(name, type),
@@ -153,9 +155,10 @@ export const capabilityOf = ({
   ...(history && { history }),
 })
 
-/** Per-actor placement options need a shard per actor. The mesh's own actors get one too, so that they spread evenly. */
+/** Per-actor placement options need a shard per actor. The mesh's own actors get one too, if they are few, so that they spread evenly. */
 const layoutOf = (name: string, { placement = {} }: ClassOptions): TypeEntry['layout'] =>
-  (placement.resources ?? placement.spread ?? placement.apartFrom) !== undefined || isReserved(name)
+  (placement.resources ?? placement.spread ?? placement.apartFrom) !== undefined ||
+  (isReserved(name) && name !== RECEIPTS_TYPE)
     ? 'dedicated'
     : 'hashed'
 
@@ -174,6 +177,23 @@ function createsOf(
   throw new BadInputError(
     `${name}.options.creates has ${JSON.stringify(wrong)}, but must be a list of methods that are not in readOnly: ${[...writes].join(', ')}`,
   )
+}
+
+function transactionsOf(
+  name: string,
+  { transactions = [], isolation }: ActorOptions,
+  methods: ReadonlySet<string>,
+): ReadonlySet<string> {
+  const wrong = Array.isArray(transactions) ? transactions.find((each) => !methods.has(each)) : transactions
+  if (wrong !== undefined)
+    throw new BadInputError(
+      `${name}.options.transactions has ${JSON.stringify(wrong)}, but must be a list of methods: ${[...methods].join(', ')}`,
+    )
+  if (transactions.length > 0 && (isolation !== undefined || OWN_STATE.every((each) => methods.has(each))))
+    throw new BadInputError(
+      `${name} can't have transactions, because it ${isolation ? 'runs in a worker' : 'keeps its state in its own fields'}. Keep the data that they change in this.state of another class`,
+    )
+  return new Set(transactions)
 }
 
 function checkIsActor(type: ActorClass, given: string | undefined): void {
@@ -248,6 +268,7 @@ const OPTIONS: Readonly<Record<keyof ActorOptions, true>> = {
   readOnly: true,
   volatile: true,
   creates: true,
+  transactions: true,
   isolation: true,
   reads: true,
   checkpoint: true,

@@ -1,0 +1,119 @@
+// What the calls of one transaction have changed in an actor so far. Its later calls see that, and nobody else does.
+
+import { decodePatch } from '../../../checkpoint/records/codec.ts'
+import { patched } from '../../../checkpoint/records/patches.ts'
+import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
+import { TaskQueue, type TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import { nameOfActor } from '../../../mesh/ids.ts'
+import type { IndexRow } from '../../api/indexes.ts'
+import { difference, encodePatch } from '../execute/diff.ts'
+import { type Version, versionOf } from '../execute/executor.ts'
+import { entriesIn, stateAfter } from '../execute/index-entries.ts'
+import { changesTooMuch, MOST_CHANGE_BYTES } from '../transaction/limits.ts'
+import { shrinks } from './full-disk.ts'
+import { type UniqueKeys, uniqueKeysOf } from './index-checks.ts'
+import type { ActorParts } from './live-actor-init.ts'
+
+export class Tentative {
+  /** The number of calls that have changed something. */
+  writes = 0
+  /** The last of their methods, for the history. */
+  method = ''
+  readonly tasks: TaskQueueChange[] = []
+  /** As of the last change. */
+  keys: readonly UniqueKeys[] = []
+  /** It stays true, even if a later call takes that change back. */
+  changesKeys = false
+  readonly #parts: ActorParts
+  readonly #patches: Uint8Array[] = []
+  #bytes = 0
+  /** Shares all that is unchanged with the actor's state. It is made only for a second call, which most never get. */
+  #fork: { readonly state: object; readonly patches: number } | undefined
+
+  constructor(parts: ActorParts) {
+    this.#parts = parts
+  }
+
+  get isDeleted(): boolean {
+    return this.tasks.some(([kind]) => kind === 'deleted')
+  }
+
+  get exists(): boolean {
+    return (this.#parts.log.absence === undefined || this.writes > 0) && !this.isDeleted
+  }
+
+  get #state(): object {
+    const { log, services } = this.#parts
+    let { state, patches } = this.#fork ?? { state: log.state, patches: 0 }
+    for (; patches < this.#patches.length; patches++)
+      state = patched(state, decodePatch(this.#patches[patches]!, services.makeRef)!, new WeakSet()) as object
+    if (patches > 0) this.#fork = { state, patches }
+    return state
+  }
+
+  /** The state for the next call. */
+  get version(): Version {
+    const stored = versionOf(this.#parts.log)
+    return this.#patches.length === 0 ? stored : { ...stored, copy: new StateCopies(this.#state).newest }
+  }
+
+  /** The task queue for the next call. */
+  get taskQueue(): TaskQueue {
+    const stored = this.#parts.log.taskQueue
+    if (this.tasks.length === 0) return stored
+    const fork = TaskQueue.from(stored.toData())
+    for (const change of this.tasks) fork.apply(change)
+    return fork
+  }
+
+  /** All changes of the state in one. */
+  get patches(): Uint8Array | undefined {
+    if (this.#patches.length <= 1) return this.#patches[0]
+    const { state } = this.#parts.log
+    const patch = difference(state, this.#state)
+    return patch && encodePatch(state, patch)
+  }
+
+  /** Adds the change of a call that has returned. Throws, and adds nothing, if it is too large or an index refuses it. */
+  add(
+    { method, args }: { readonly method: string; readonly args: Uint8Array },
+    patches: Uint8Array | undefined,
+    tasks: readonly TaskQueueChange[],
+  ): void {
+    const { entry, info, log, services } = this.#parts
+    const bytes = this.#bytes + (patches?.length ?? 0)
+    if (bytes > MOST_CHANGE_BYTES) throw changesTooMuch(entry.key)
+    if (info.indexes.length > 0) {
+      const isDeleted = tasks.some(([kind]) => kind === 'deleted')
+      const after = stateAfter(this.#state, patches && decodePatch(patches, services.makeRef))
+      const before = log.absence ? undefined : log.state
+      this.keys = uniqueKeysOf(this.#parts, before, isDeleted ? undefined : after, false, { method, args })
+      this.changesKeys ||= this.keys.some(({ isChanged }) => isChanged)
+    }
+    this.#bytes = bytes
+    if (patches !== undefined) this.#patches.push(patches)
+    this.tasks.push(...tasks)
+    this.method = method
+    this.writes++
+  }
+
+  /** Throws DiskFullError [full-disk-refuses-growth]. Once a change is prepared, nothing may refuse it any more. */
+  checkRoom(): void {
+    const { log, services } = this.#parts
+    const { quota } = services.mesh
+    if (!quota.isFull || this.writes === 0 || this.isDeleted) return
+    if (quota.isExhausted || !shrinks(log.state, this.patches, this.tasks, services.makeRef))
+      throw quota.error()
+  }
+
+  /** The actor's rows in that index. `running`: the state of a method that has not returned yet. */
+  rows(index: string, running: object | undefined): readonly IndexRow[] {
+    const { entry, info } = this.#parts
+    const name = nameOfActor(entry.key)
+    const declared = info.indexes.find((each) => each.name === index)
+    const entries = declared && (running || this.exists) && entriesIn(declared, running ?? this.#state, name)
+    return entries instanceof Map
+      ? Array.from(entries.values(), ([key, value]) => ({ name, key, value }))
+      : []
+  }
+}

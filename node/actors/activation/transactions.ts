@@ -1,0 +1,232 @@
+// The transactions at one live actor: which has its lock, and the two ways in which the actor becomes a primary. It is the
+// root of a method in `options.transactions`, or the app asks it to commit.
+//
+// - [decision-is-one-record] The primary's ordinary record is the decision. It has the primary's own change, the call's result
+//   and key, and the participants that wait. So a repeat finds either all of it or nothing, and may simply run again.
+// - [retry-keeps-order] Between two attempts, the root's turn is free for others. But later calls of its caller wait, and so
+//   do its repeats.
+
+import { decode, encode } from '../../../checkpoint/records/codec.ts'
+import { placeOf } from '../../../checkpoint/records/key-table.ts'
+import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import { ActorUnavailableError, CallCancelledError, DiskFullError } from '../../api/errors.ts'
+import { NO_LIMIT_MS } from '../../ports/timing.ts'
+import { Recent } from '../call/cancellation.ts'
+import { seedOf } from '../call/keys.ts'
+import type { Outcome } from '../execute/executor.ts'
+import type { CallFrame } from '../messages/frames.ts'
+import { type ErrorFrame, textOf, toFrame } from '../messages/remote-error.ts'
+import { nameOfAttempt, report } from '../messages/transaction-frames.ts'
+import { CONFLICT, TransactionCalls } from '../transaction/calls.ts'
+import { Transaction } from '../transaction/coordinator.ts'
+import { Voting } from '../transaction/voting.ts'
+import { isStandIn } from '../type/actor-entry.ts'
+import { COMMIT } from '../type/reserved.ts'
+import { Branch, type BranchParts, failed } from './branch.ts'
+import type { Later } from './execution.ts'
+import { diskFullAnswer } from './full-disk.ts'
+import { type Job, MOVING } from './jobs.ts'
+
+/** A late call of an attempt whose branch has ended would lock the actor in vain. Such calls come within moments. */
+const ENDED_ATTEMPTS = 16
+
+export class Transactions {
+  readonly #parts: BranchParts
+  #branch: Branch | undefined
+  /** The attempts that have had the lock. */
+  readonly #locked = new Recent(ENDED_ATTEMPTS)
+  /** The calls of declared methods, from their first attempt to their end. */
+  readonly #roots = new Map<Job, Transaction>()
+
+  constructor(parts: BranchParts) {
+    this.#parts = parts
+  }
+
+  /** The one that has the lock. */
+  get branch(): Branch | undefined {
+    return this.#branch?.isOver ? undefined : this.#branch
+  }
+
+  get holdsCalls(): boolean {
+    return this.#roots.size > 0
+  }
+
+  /** [retry-keeps-order] */
+  holds({ id, key, transaction }: CallFrame): boolean {
+    if (transaction !== undefined) return false
+    return this.#roots.keys().some(({ frame: root, isRecorded }) => {
+      if (isRecorded) return false
+      const isLater = id.path === '' ? root.id.path === '' : id.n === root.id.n
+      return (
+        (id.caller === root.id.caller && isLater) || (key && root.key && placeOf(key) === placeOf(root.key))
+      )
+    })
+  }
+
+  /** False for a call whose attempt has lost its lock here, or that cannot be the first one. It has been answered then. */
+  admits(job: Job): boolean {
+    const { frame } = job
+    if (this.branch?.has(frame)) return true
+    const isLost = frame.method === COMMIT || this.#locked.has(nameOfAttempt(frame.transaction!))
+    if (isLost) this.#parts.jobs.answer(job, failed(CONFLICT))
+    return !isLost
+  }
+
+  /** For the first call of an attempt, in its turn. Resolves when the turn is free again. */
+  lock(job: Job): Later {
+    if (!this.admits(job)) return undefined
+    const branch = this.#open(new Branch(this.#parts, job.frame.transaction!, job.frame))
+    branch.take(job)
+    branch.arrived(job)
+    return branch.ended
+  }
+
+  #open(branch: Branch): Branch {
+    if (!isStandIn(this.#parts.entry)) this.#locked.add(branch.name, true)
+    this.#branch = branch
+    return branch
+  }
+
+  /** Runs a call that belongs to a transaction, or is one. */
+  run(job: Job): Later {
+    const { frame } = job
+    const { branch } = this
+    if (frame.transaction === undefined) return this.#roots.has(job) ? this.#attempt(job) : this.#begin(job)
+    if (!branch?.has(frame)) return void this.#parts.jobs.answer(job, failed(CONFLICT))
+    return frame.method === COMMIT ? this.#commitForApp(job, branch) : branch.join(job)
+  }
+
+  async #commitForApp(job: Job, branch: Branch): Promise<void> {
+    const { entry, jobs, services } = this.#parts
+    const { frame } = job
+    const calls = new TransactionCalls({
+      steps: services.coordinator.steps,
+      attempt: branch.attempt,
+      chain: [],
+      seed: () => seedOf(frame),
+      waits: services.waits(entry.key),
+    })
+    for (const each of report(decode(frame.args)).participants) calls.add(each)
+    const failure = await this.#commit(job, branch, calls, encode(undefined))
+    if (failure === undefined) return
+    calls.fail(failure)
+    branch.abort()
+    jobs.answer(job, failed(failure))
+  }
+
+  /** Resolves with undefined if the call has its record, or needs none. */
+  async #commit(job: Job, branch: Branch, calls: TransactionCalls, result: Uint8Array) {
+    const { entry, log, services, execution } = this.#parts
+    const voting = new Voting(services.coordinator.steps, calls, entry.key)
+    const own = calls.participants.get(entry.key)
+    if (own === undefined || !branch.fits(own)) return CONFLICT // [vote-proves-lock]
+    try {
+      branch.beginVoting()
+    } catch (error) {
+      return voting.refuse(error)
+    }
+    const failure = await voting.prepare()
+    if (failure !== undefined || branch.isOver) {
+      voting.abort()
+      return failure ?? CONFLICT
+    }
+    const { patches, tasks, method } = branch.changes
+    const { writers } = voting
+    const decision: TaskQueueChange[] =
+      writers.length === 0 ? [] : [['decided', log.sequence + 1, branch.name, writers]]
+    // [decision-is-one-record]
+    execution.conclude(job, { result, patches, left: true }, [...decision, ...tasks], method)
+    branch.end(true)
+    return undefined
+  }
+
+  // The root
+
+  /** The first attempt has the turn already. Resolves when that is free again, while further attempts go on. */
+  #begin(job: Job): Later {
+    const { entry, info, services } = this.#parts
+    const { clock, coordinator } = services
+    const { frame } = job
+    const transaction = new Transaction(coordinator, {
+      since: Math.max(0, Math.floor(clock.wall() - (clock.now() - job.arrivedAt))),
+      root: entry.key,
+      ...(info.readOnly.has(frame.method) && { isReadOnly: true }),
+      chain: [...frame.chain, entry.key],
+      seed: () => seedOf(frame),
+      deadline: () => job.deadline,
+    })
+    const { attempt, waits } = transaction.calls
+    const branch = this.#open(new Branch(this.#parts, attempt, frame, waits))
+    job.cancellation.listen(() => transaction.cancel(cancelled()))
+    this.#roots.set(job, transaction)
+    const insisting = this.#insist(job, transaction).catch((error: unknown) =>
+      this.#parts.lost(`a transaction could not go on: ${textOf(error)}`),
+    )
+    void insisting.finally(() => {
+      transaction.end()
+      job.isRetrying = false
+      this.#roots.delete(job)
+      this.#parts.pump()
+    })
+    return branch.ended
+  }
+
+  async #insist(job: Job, transaction: Transaction): Promise<void> {
+    const { jobs, services, execution } = this.#parts
+    const isPatient = (): boolean => job.deadline - services.clock.now() > NO_LIMIT_MS / 2
+    for (let run = (): Later => this.#attempt(job); ; run = () => this.#parts.run(job)) {
+      const { calls } = transaction
+      const branch = this.branch?.name === calls.name ? this.branch : undefined
+      if (branch && !calls.failure) await branch.within(job, run)
+      // Another run of the same work has answered it meanwhile, or the lock was that of another object.
+      const isSkipped = calls.failure === undefined && !transaction.isVoting
+      if (isSkipped) calls.fail(CONFLICT)
+      if (isSkipped && branch === undefined) jobs.answer(job, MOVING)
+      const { failure } = calls
+      if (failure !== undefined) branch?.abort()
+      if (failure === undefined || isSkipped || !jobs.has(job)) return
+      // [outage-uses-no-attempt]
+      const isOutage = failure.error instanceof ActorUnavailableError && isPatient()
+      const final = isOutage ? undefined : transaction.verdict(failure)
+      if (final?.error instanceof DiskFullError) return jobs.answer(job, diskFullAnswer(services.mesh.quota))
+      if (final !== undefined) return execution.conclude(job, { error: frameOf(final.error) })
+      job.isRetrying = true
+      await transaction.retry(failure, ({ waits }) => Object.assign(job, { waits }))
+    }
+  }
+
+  /** Runs the root's method, and commits. Any failure is in the transaction's calls. */
+  async #attempt(job: Job): Promise<void> {
+    const { entry, services } = this.#parts
+    const transaction = this.#roots.get(job)!
+    const { calls } = transaction
+    const { branch } = this
+    if (branch?.name !== calls.name) return calls.fail(CONFLICT)
+    const outcome: Outcome | undefined = await branch.perform(job, calls, transaction.deadline)
+    if (outcome === undefined) return
+    transaction.isVoting = true
+    const failure =
+      'result' in outcome
+        ? await this.#commit(job, branch, calls, outcome.result)
+        : await new Voting(services.coordinator.steps, calls, entry.key).refuse(new Thrown(outcome.error))
+    if (failure !== undefined) calls.fail(branch.isOver ? CONFLICT : failure)
+  }
+
+  /** The object is given up. */
+  stop(): void {
+    this.#branch?.end(false)
+  }
+}
+
+/** An error of the root's method, which has its frame already. */
+class Thrown {
+  readonly frame: ErrorFrame
+  constructor(frame: ErrorFrame) {
+    this.frame = frame
+  }
+}
+
+const frameOf = (error: unknown): ErrorFrame => (error instanceof Thrown ? error.frame : toFrame(error))
+
+const cancelled = (): Error =>
+  new CallCancelledError('the transaction was cancelled, so nothing was changed', { executed: 'no' })

@@ -1,0 +1,149 @@
+// What peers tell each other about transactions. transaction/coordinator.ts has the protocol.
+
+import {
+  amount,
+  bytes,
+  count,
+  flag,
+  list,
+  object,
+  oneOf,
+  optional,
+  text,
+  variants,
+} from '../../../checkpoint/shapes.ts'
+import type { ActorKey, BootId } from '../../../mesh/ids.ts'
+import { requestType } from '../../driver/mesh-handle.ts'
+
+/** One attempt at a transaction, as its calls carry it. */
+export interface Attempt {
+  /** The boot of its coordinator, and its number there. No other attempt has both. */
+  readonly by: BootId
+  readonly n: number
+  /** When the transaction began, in wall-clock milliseconds, and the number of its first attempt. They give its priority. */
+  readonly since: number
+  readonly first: number
+  /** The actor whose method is the transaction. Missing if it is a function of the app. */
+  readonly root?: ActorKey | undefined
+  readonly isReadOnly?: true | undefined
+  /** The actors that it has changed so far, as far as the caller knows. */
+  readonly writers: readonly ActorKey[]
+}
+
+export const nameOfAttempt = ({ by, n }: Pick<Attempt, 'by' | 'n'>): string => `transaction ${n} ${by}`
+
+/** Negative if `a` is the older transaction. */
+export const compareAges = (a: Attempt, b: Attempt): number =>
+  a.since - b.since || a.first - b.first || (a.by < b.by ? -1 : Number(a.by > b.by))
+
+/** An actor that has answered a call of the attempt. */
+export interface Participant {
+  readonly actor: ActorKey
+  /** `absent`: it does not exist, so there is nothing to lock. `provisional`: it is locked, and did not exist before. */
+  readonly found: 'present' | 'provisional' | 'absent'
+  /** Names the lock, or the record that says that it is absent. If it changes, the attempt has seen two states. */
+  readonly token: string
+  /** The number of calls that have changed it. */
+  readonly writes: number
+  /** They have added or removed keys of a unique index. */
+  readonly changesKeys?: true | undefined
+}
+
+/** Why an attempt cannot commit. After a `conflict`, another one follows; after `expired`, one may. */
+export type Setback = 'wounded' | 'conflict' | 'expired' | 'error'
+
+/** Comes with the answer to a call of a transaction, for that call and all below it. */
+export interface Report {
+  readonly participants: readonly Participant[]
+  /** How long they took, without waiting for locks and hosts. */
+  readonly workMs: number
+  readonly setback?: Setback | undefined
+  /** The actor for whose lock they have waited in vain. */
+  readonly obstacle?: ActorKey | undefined
+}
+
+type Seen = Pick<Participant, 'token' | 'writes'>
+
+/** The argument of the system call `#step`, which waits in no mailbox. */
+export type Step = { readonly attempt: string } & (
+  | { readonly kind: 'rows'; readonly index: string }
+  /** `partners`: the other participants that change unique keys. */
+  | ({ readonly kind: 'claim'; readonly partners: readonly ActorKey[] } & Seen)
+  /** `primary`: the actor whose log will have the decision. */
+  | ({ readonly kind: 'prepare'; readonly primary: ActorKey } & Seen)
+  /** Asks whether the attempt's view of the actor has held until now, and unlocks it without a change. */
+  | ({ readonly kind: 'validate' } & Seen)
+  /** Unlocks the actor, unless it is prepared. Any peer may say that, at any time. */
+  | { readonly kind: 'release' }
+  /** Only from the primary. */
+  | { readonly kind: 'commit' }
+  | { readonly kind: 'abort' }
+  /** To the primary: has it committed? */
+  | { readonly kind: 'outcome' }
+)
+
+export interface Vote {
+  /** `open`: only for `outcome`, while the primary may still commit. */
+  readonly is: 'yes' | 'no' | 'open'
+  /** For `claim`: all unique keys that the actor will have, each after the title of its index. */
+  readonly keys?: readonly string[] | undefined
+  /** For `rows`: the encoded entries of the actor. */
+  readonly rows?: Uint8Array | undefined
+}
+
+export const YES: Vote = { is: 'yes' }
+export const NO: Vote = { is: 'no' }
+
+const name = text()
+const actor = text<ActorKey>()
+const yes = optional(oneOf(true))
+const seen = { attempt: name, token: name, writes: count }
+
+export const attempt = object<Attempt>({
+  by: text<BootId>(),
+  n: count,
+  since: count,
+  first: count,
+  root: optional(actor),
+  isReadOnly: yes,
+  writers: list(actor),
+})
+
+export const report = object<Report>({
+  participants: list(
+    object<Participant>({
+      actor,
+      found: oneOf('present', 'provisional', 'absent'),
+      token: name,
+      writes: count,
+      changesKeys: yes,
+    }),
+  ),
+  workMs: amount(),
+  setback: optional(oneOf('wounded', 'conflict', 'expired', 'error')),
+  obstacle: optional(actor),
+})
+
+export const step = variants<Step, 'kind'>('kind', {
+  rows: { attempt: name, index: name },
+  claim: { ...seen, partners: list(actor) },
+  prepare: { ...seen, primary: actor },
+  validate: seen,
+  release: { attempt: name },
+  commit: { attempt: name },
+  abort: { attempt: name },
+  outcome: { attempt: name },
+})
+
+export const vote = object<Vote>({
+  is: oneOf('yes', 'no', 'open'),
+  keys: optional(list(name)),
+  rows: optional(bytes),
+})
+
+/** Asks a coordinator whether its attempt still needs its locks. `wound`: an older transaction waits for one of them. */
+export const IS_RUNNING = requestType(
+  'transaction',
+  object<{ readonly attempt: string; readonly wound: boolean }>({ attempt: name, wound: flag }),
+  flag,
+)

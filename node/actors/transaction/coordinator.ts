@@ -1,0 +1,185 @@
+// Transactions: two-phase locking, and a two-phase commit that presumes abort (ADR 0072).
+//
+// `give` at Purse/ada takes 5 coins, and calls `put` at Purse/bob:
+//
+//     Purse/ada, the primary                    Purse/bob
+//     locks itself, runs give ── put ─────────▶ locks itself, runs put, keeps the change in memory
+//                             ── prepare ─────▶ writes the change as a prepared entry, and votes
+//     writes one record: its change,
+//     the result and the decision
+//                             ── commit ──────▶ applies the change, and unlocks
+//     answers its caller
+//
+// A lock is simply the actor's turn, so all that waits for a running method waits for it (activation/branch.ts). Until
+// the prepare it is only in memory, and a crash or a move ends it. That is a conflict like any other: nothing has happened,
+// and the coordinator makes another attempt. A prepared entry outlasts crashes, and ends only as the primary's log says
+// (activation/outcomes.ts).
+//
+// The coordinator is the peer on which the transaction's code began. It has nothing that would have to be recovered.
+//
+// - [wound-wait] A transaction waits for the locks of older ones, and aborts a younger one whose lock it needs. So none
+//   waits in a circle. It keeps its age through all attempts, so it becomes the oldest in the end.
+// - [attempt-has-new-name] Each attempt has its own number. So no answer, lock or vote of one counts for the next.
+// - [obstacle-comes-first] A plain call cannot be aborted, so in a deadlock with one the transaction gives way. Its next
+//   attempt first waits for that actor, while it holds nothing. Otherwise a stream of such calls would starve it.
+
+import type { Seed } from '../../../checkpoint/records/seed.ts'
+import { type ActorKey, parseActorKey } from '../../../mesh/ids.ts'
+import { hash53 } from '../../../mesh/placement/hash.ts'
+import { NotFoundError } from '../../api/errors.ts'
+import { outside } from '../../api/running-call.ts'
+import { sleep } from '../../ports/timing.ts'
+import type { CallNumbers } from '../call/call-numbers.ts'
+import type { Holder } from '../call/cycles.ts'
+import { CallScope, type CallScopeInit, ownScope } from '../call/scope.ts'
+import type { Waits } from '../call/waits.ts'
+import { type Attempt, IS_RUNNING } from '../messages/transaction-frames.ts'
+import { LOCK } from '../type/reserved.ts'
+import { type Failure, fatal, TransactionCalls } from './calls.ts'
+import { ATTEMPT_MS, notInTime, tookTooLong } from './limits.ts'
+import { Steps, type StepsInit } from './steps.ts'
+
+/** An attempt that has run out of time is repeated if it has waited for so long. Otherwise its own code is too slow. */
+const EXCUSE_MS = ATTEMPT_MS / 5
+/** The pause after a conflict is random, up to a bound that doubles. So two that have hindered each other drift apart. */
+const PAUSE_FIRST_MS = 10
+const PAUSE_MOST_MS = 500
+
+/** Stands for the root of a transaction that has none, in errors and in `mesh explain`. */
+export const OF_APP = parseActorKey('a transaction of the app')
+
+export interface CoordinatorInit extends StepsInit {
+  readonly numbers: CallNumbers
+  readonly waits: (actor: ActorKey) => Waits
+}
+
+export class Coordinator {
+  readonly init: CoordinatorInit
+  readonly steps: Steps
+  /** By the names of their present attempts. */
+  readonly running = new Map<string, Transaction>()
+
+  constructor(init: CoordinatorInit) {
+    this.init = init
+    this.steps = new Steps(init)
+    init.mesh.answer(IS_RUNNING, ({ attempt, wound }) => {
+      const transaction = this.running.get(attempt)
+      if (wound && transaction?.isVoting === false) transaction.calls.fail({ setback: 'wounded' }) // [wound-wait]
+      return transaction !== undefined && transaction.calls.failure === undefined
+    })
+  }
+
+  /** For the search for deadlocks: whoever waits for a lock of that attempt waits for its open calls. */
+  holder(attempt: string): Holder | undefined {
+    const waits = this.running.get(attempt)?.calls.waits
+    return waits && { waits, isQueued: false, isStart: false, isTransaction: false }
+  }
+}
+
+export interface TransactionInit extends Pick<Attempt, 'since' | 'root' | 'isReadOnly'> {
+  readonly chain: readonly ActorKey[]
+  readonly seed: () => Seed
+  /** When its caller stops waiting, on the monotonic clock. That may become later. */
+  readonly deadline: () => number
+}
+
+/** One transaction at its coordinator, through all its attempts. */
+export class Transaction {
+  /** Those of the present attempt. */
+  calls: TransactionCalls
+  /** The attempt needs no more locks, so older ones can wait for it. */
+  isVoting = false
+  readonly #coordinator: Coordinator
+  readonly #init: TransactionInit
+  #first: number | undefined
+  #settle: (() => void) | undefined
+  #conflicts = 0
+  #cancelled: Failure | undefined
+
+  constructor(coordinator: Coordinator, init: TransactionInit) {
+    this.#coordinator = coordinator
+    this.#init = init
+    this.calls = this.#nextAttempt()
+  }
+
+  /** [attempt-has-new-name] */
+  #nextAttempt(): TransactionCalls {
+    const { init, steps, running } = this.#coordinator
+    const { since, root, isReadOnly, chain, seed } = this.#init
+    const { id, settle } = init.numbers.take(OF_APP)
+    this.#first ??= id.n
+    this.#settle = settle
+    const attempt: Attempt = {
+      by: init.mesh.boot,
+      n: id.n,
+      since,
+      first: this.#first,
+      writers: [],
+      ...(root && { root }),
+      ...(isReadOnly && { isReadOnly }),
+    }
+    const calls = new TransactionCalls({ steps, attempt, chain, seed, waits: init.waits(root ?? OF_APP) })
+    running.set(calls.name, this)
+    return calls
+  }
+
+  /** The time for code that begins now. */
+  get deadline(): number {
+    return Math.min(this.#init.deadline(), this.#coordinator.steps.clock.now() + ATTEMPT_MS)
+  }
+
+  /** A scope for code of the present attempt that belongs to no actor. */
+  scope(more?: Partial<CallScopeInit>): CallScope {
+    const own = { ...ownScope(OF_APP), chain: [], gate: async () => {}, ...more }
+    return new CallScope({ ...own, ...this.calls.begin(this.deadline) }, {})
+  }
+
+  /** Nobody waits for it any more. An attempt that is voting goes on. */
+  cancel(error: unknown): void {
+    this.#cancelled = fatal(error)
+    if (!this.isVoting) this.calls.fail(this.#cancelled)
+  }
+
+  /** The failure with the error for its caller, or undefined if it is worth another attempt. */
+  verdict(failure: Failure): Failure | undefined {
+    if (failure.setback === 'error') return failure
+    if (this.#cancelled) return this.#cancelled
+    if (this.#coordinator.steps.clock.now() >= this.#init.deadline() - 1)
+      return fatal(notInTime(failure.obstacle))
+    const isSlow = failure.setback === 'expired' && this.calls.waitedMs < EXCUSE_MS
+    return isSlow ? fatal(tookTooLong()) : undefined
+  }
+
+  /** Begins the next attempt, which first locks its obstacle, and then its root. Any failure is in its calls. */
+  async retry({ setback, obstacle }: Failure, begun?: (calls: TransactionCalls) => void): Promise<void> {
+    const { clock } = this.#coordinator.steps
+    this.end()
+    // A wounded one needs no pause: it waits behind the older one.
+    if (setback !== 'wounded') {
+      const boundMs = Math.min(PAUSE_MOST_MS, PAUSE_FIRST_MS * 2 ** this.#conflicts++)
+      await sleep(clock, 1 + (hash53(this.calls.name) % boundMs))
+    }
+    this.isVoting = false
+    this.calls = this.#nextAttempt()
+    begun?.(this.calls)
+    if (this.#cancelled) this.calls.fail(this.#cancelled)
+    for (const actor of new Set([obstacle, this.#init.root])) if (actor) await this.#lock(actor) // [obstacle-comes-first]
+  }
+
+  async #lock(actor: ActorKey): Promise<void> {
+    const { client, target } = this.#coordinator.init
+    const { calls } = this
+    const scope = this.scope()
+    const locked = outside(() => scope.run(() => client.call(target(actor), LOCK, [], {}, 'system')))
+    const failed = (error: unknown): void => {
+      if (!(error instanceof NotFoundError)) calls.fail(fatal(error))
+    }
+    await calls.outcomeOf(locked.catch(failed).then(() => ({})))
+    scope.open = false
+  }
+
+  end(): void {
+    this.#coordinator.running.delete(this.calls.name)
+    this.#settle?.()
+  }
+}

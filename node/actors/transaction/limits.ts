@@ -1,0 +1,60 @@
+// The limits of a transaction, and its errors. Others wait for its locks, so it has to be short and small.
+
+import type { ActorKey } from '../../../mesh/ids.ts'
+import {
+  BadInputError,
+  CallTimeoutError,
+  MeshError,
+  StateError,
+  TransactionLimitError,
+} from '../../api/errors.ts'
+
+/** For the code of one attempt. Long enough for a hundred calls in a row across a continent. */
+export const ATTEMPT_MS = 5000
+/** For the votes, and the claims of unique values before them. */
+export const VOTING_MS = 5000
+/** A nested method gets this share of its caller's time. In the rest, the caller can learn where the time has gone. */
+export const NESTED_SHARE = 0.95
+/** Each call carries the names of those that were changed, so the cost grows with the square. */
+export const MOST_ACTORS = 256
+/** A prepared change is a part of each snapshot's tables, which are encoded in one go. */
+export const MOST_CHANGE_BYTES = 8 * 1024 * 1024
+
+const IN_PIECES = 'Do the work in several transactions, for example in the steps of a workflow'
+
+export const tookTooLong = (): Error =>
+  new TransactionLimitError(
+    `the transaction ran for more than ${ATTEMPT_MS} ms, so nothing was changed. Others wait for its actors: do slow work, such as a fetch, before it, or after it by a send. ${IN_PIECES} if there is much of it`,
+  )
+
+export const tooManyActors = (): Error =>
+  new TransactionLimitError(
+    `the transaction uses more than ${MOST_ACTORS} actors, so nothing was changed. ${IN_PIECES}`,
+  )
+
+export const changesTooMuch = (actor: ActorKey): Error =>
+  new TransactionLimitError(
+    `the transaction changes more than ${MOST_CHANGE_BYTES} bytes of ${actor}, so nothing was changed. ${IN_PIECES}`,
+  )
+
+export const notInTime = (obstacle: ActorKey | undefined): Error =>
+  new CallTimeoutError(
+    `the transaction did not commit in time, so nothing was changed${obstacle ? `. It last waited for ${obstacle}: "mesh explain ${obstacle}" says why` : ''}. Try it again`,
+    { executed: 'no' },
+  )
+
+/** For the code of an attempt that is over. No caller gets it. */
+export const aborted = (): Error =>
+  new MeshError(
+    'TRANSACTION_ABORTED',
+    'this attempt at the transaction is over, and has no effect. Let the error pass: the mesh tries again if that can help',
+    { executed: 'no' },
+  )
+
+export const notAwaited = (actor: ActorKey, method: string): Error =>
+  new StateError(
+    `a transaction did not await its call of ${actor}.${method}, so nothing was changed. Await the call, or use ref.send`,
+  )
+
+export const cannotTakePart = (what: string, instead: string): Error =>
+  new BadInputError(`${what} can't be a part of a transaction. ${instead}`, { executed: 'no' })

@@ -1,0 +1,86 @@
+// Sends the steps of the commit protocol. They travel as system calls, which find their actor through moves and failovers.
+
+import { decode, encode } from '../../../checkpoint/records/codec.ts'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import { type ActorKey, peerOfBoot } from '../../../mesh/ids.ts'
+import { NotFoundError, UnknownTypeError } from '../../api/errors.ts'
+import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import type { Clock } from '../../ports/ports.ts'
+import type { CallIdentity } from '../call/call-numbers.ts'
+import type { Client } from '../call/client.ts'
+import type { Target } from '../call/target.ts'
+import {
+  type Attempt,
+  IS_RUNNING,
+  NO,
+  nameOfAttempt,
+  type Step,
+  type Vote,
+  vote,
+  YES,
+} from '../messages/transaction-frames.ts'
+import { STEP } from '../type/reserved.ts'
+
+/** For a message that only saves time, or is repeated. */
+const NOTICE_MS = 2000
+const NO_MARKS = { own: 0, all: 0 }
+
+export interface StepsInit {
+  readonly mesh: MeshHandle
+  readonly clock: Clock
+  readonly client: Client
+  readonly makeRef: MakeRef
+  readonly target: (actor: ActorKey) => Target
+}
+
+export class Steps {
+  readonly clock: Clock
+  readonly makeRef: MakeRef
+  readonly #init: StepsInit
+  #names = 0
+
+  constructor(init: StepsInit) {
+    this.#init = init
+    this.clock = init.clock
+    this.makeRef = init.makeRef
+  }
+
+  /** A text that no peer has made before. */
+  uniqueName(): string {
+    return `${++this.#names} ${this.#init.mesh.boot}`
+  }
+
+  /** For a call of the attempt. A method that runs again makes new calls, because nothing of its first run can commit. */
+  identityIn({ by, n }: Pick<Attempt, 'by' | 'n'>): CallIdentity {
+    return { id: { caller: by, n, path: this.uniqueName() }, lowWaterMarks: () => NO_MARKS }
+  }
+
+  /** Whether the attempt began in an earlier boot of this peer. */
+  isOver({ by }: Attempt): boolean {
+    const { self, boot } = this.#init.mesh
+    return peerOfBoot(by) === self && by !== boot
+  }
+
+  /** Rejects with the actor's objection, or like a call without an answer. */
+  async ask(actor: ActorKey, step: Step, timeoutMs: number): Promise<Vote> {
+    const { client, target, mesh } = this.#init
+    const identity = this.identityIn({ by: mesh.boot, n: 0 })
+    const call = { target: target(actor), method: STEP, args: encode(step), timeoutMs, identity }
+    const { answer, error } = await client.system(call)
+    if (answer?.kind === 'result') return vote(decode(answer.result))
+    if (!(error instanceof NotFoundError || error instanceof UnknownTypeError)) throw error
+    // It has no shard, so it has neither locks nor decisions.
+    return step.kind === 'validate' && step.token === '' ? YES : NO
+  }
+
+  /** If the message is lost, the actor asks. */
+  tell(actor: ActorKey, kind: 'release' | 'abort', attempt: string): void {
+    this.ask(actor, { kind, attempt }, NOTICE_MS).catch(() => {})
+  }
+
+  /** Asks the coordinator. True if it does not answer. */
+  isRunning(attempt: Attempt, wound: boolean): Promise<boolean> {
+    const asked = { attempt: nameOfAttempt(attempt), wound }
+    return this.#init.mesh.ask(peerOfBoot(attempt.by), IS_RUNNING, asked, NOTICE_MS).catch(() => true)
+  }
+}

@@ -1,0 +1,127 @@
+// The first phase of the commit. It runs at the primary: the actor whose record will be the decision.
+//
+// - [claim-before-prepare] Unique values are claimed before any participant prepares. A claim reads the index, and the
+//   index waits for prepared actors [prepared-keys-hold-index].
+// - [validate-after-prepare] What was only read is validated and unlocked after all writers have prepared. From then on they
+//   answer no read. Otherwise somebody could change what the transaction has read, and then still see an old state of
+//   what it writes.
+
+import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
+import { MeshError, TakenError } from '../../api/errors.ts'
+import { NO, type Participant, type Step, type Vote } from '../messages/transaction-frames.ts'
+import { CONFLICT, type Failure, fatal, type TransactionCalls } from './calls.ts'
+import { VOTING_MS } from './limits.ts'
+import type { Steps } from './steps.ts'
+
+/** The reasons for which a participant refuses a change. After any other error, the attempt is repeated. */
+const OBJECTIONS: ReadonlySet<string> = new Set(['TAKEN', 'DISK_FULL', 'INDEX_NOT_READY', 'BAD_INPUT'])
+
+export const isWriter = ({ writes }: Participant): boolean => writes > 0
+
+export class Voting {
+  readonly #steps: Steps
+  readonly #attempt: string
+  readonly #all: readonly Participant[]
+  /** Undefined if nothing is to be written. */
+  readonly #primary: ActorKey | undefined
+  readonly #deadline: number
+
+  constructor(steps: Steps, { name, participants }: TransactionCalls, primary?: ActorKey) {
+    this.#steps = steps
+    this.#attempt = name
+    this.#all = [...participants.values()]
+    this.#primary = primary
+    this.#deadline = steps.clock.now() + VOTING_MS
+  }
+
+  /** The participants that have a part in the decision. The primary checks its own lock. */
+  get #others(): readonly Participant[] {
+    return this.#all.filter(({ actor, found }) => actor !== this.#primary || found === 'absent')
+  }
+
+  /** Those that will wait for the decision. */
+  get writers(): readonly ActorKey[] {
+    return this.#others.filter(isWriter).map(({ actor }) => actor)
+  }
+
+  /** Resolves with undefined if the primary may commit. */
+  async prepare(): Promise<Failure | undefined> {
+    const [attempt, primary] = [this.#attempt, this.#primary!]
+    const writers = this.#others.filter(isWriter)
+    const failure =
+      (await this.#claim()) ?? // [claim-before-prepare]
+      failureIn(await this.#ask(writers, (seen) => ({ kind: 'prepare', attempt, primary, ...seen })))
+    if (failure?.setback === 'error') return this.refuse(failure.error)
+    return failure ?? this.#validate(this.#others.filter((each) => !isWriter(each))) // [validate-after-prepare]
+  }
+
+  /** Only the primary may say this, when it will not commit [prepared-never-expires]. */
+  abort(): void {
+    for (const actor of this.writers) this.#steps.tell(actor, 'abort', this.#attempt)
+  }
+
+  /** For an attempt without a change. Resolves with undefined if its result is true. */
+  validate(): Promise<Failure | undefined> {
+    return this.#validate(this.#others)
+  }
+
+  /** An attempt that has lost a lock may have seen states that never existed together. Its error must not count then. */
+  async refuse(error: unknown): Promise<Failure> {
+    return (await this.validate()) ?? fatal(error)
+  }
+
+  async #validate(some: readonly Participant[]): Promise<Failure | undefined> {
+    return failureIn(await this.#ask(some, (seen) => ({ kind: 'validate', attempt: this.#attempt, ...seen })))
+  }
+
+  /** Each claim ignores the others, so that two actors can swap their values. Here they are compared with each other. */
+  async #claim(): Promise<Failure | undefined> {
+    const claimants = this.#all.filter(({ changesKeys }) => changesKeys)
+    const partners = claimants.map(({ actor }) => actor)
+    const votes = await this.#ask(claimants, (seen) => ({
+      kind: 'claim',
+      attempt: this.#attempt,
+      partners,
+      ...seen,
+    }))
+    const holders = new Map<string, ActorKey>()
+    for (const [n, { keys = [] }] of votes.entries())
+      for (const key of keys) {
+        const [actor, other] = [partners[n]!, holders.get(key)]
+        if (other !== undefined) return fatal(takenTwice(other, actor, key.slice(0, key.indexOf(' '))))
+        holders.set(key, actor)
+      }
+    return failureIn(votes)
+  }
+
+  #ask(
+    some: readonly Participant[],
+    step: (seen: Pick<Participant, 'token' | 'writes'>) => Step,
+  ): Promise<readonly Cast[]> {
+    const leftMs = this.#deadline - this.#steps.clock.now()
+    return Promise.all(
+      some.map(({ actor, token, writes }) =>
+        this.#steps.ask(actor, step({ token, writes }), leftMs).catch((error: unknown) => ({
+          ...NO,
+          failure:
+            error instanceof MeshError && OBJECTIONS.has(error.code)
+              ? fatal(error)
+              : { ...CONFLICT, obstacle: actor },
+        })),
+      ),
+    )
+  }
+}
+
+type Cast = Vote & { readonly failure?: Failure }
+
+function failureIn(votes: readonly Cast[]): Failure | undefined {
+  const against = votes.find(({ is }) => is !== 'yes')
+  return against && (against.failure ?? CONFLICT)
+}
+
+const takenTwice = (one: ActorKey, other: ActorKey, title: string): Error =>
+  new TakenError(
+    `the transaction gives ${one} and another ${typeOfActor(other)} the same value in ${title}, so nothing was changed. Choose another value`,
+    title.slice(title.lastIndexOf('.') + 1),
+  )

@@ -1,0 +1,275 @@
+// Transactions beside plain calls, alarms, sends, a migration and a backup, under crashes, partitions and deployments. The
+// history has to be strictly serializable, and a restored backup has each transaction wholly or not at all.
+
+import type { Runtime } from '../../node/actors/runtime.ts'
+import { ActorError, MeshError, PublicError } from '../../node/api/errors.ts'
+import { nameOf, type SimPeer } from '../../testnet/in-process/mesh.ts'
+import { seededRandom } from '../../testnet/random.ts'
+import { AppRun, pick, STOPS, unless } from '../app-run.ts'
+import { judge, type SeedResult, type Shown } from '../swarm/judge.ts'
+import { isChained } from '../swarm/profile.ts'
+import { callSteps, type Plan, type Seen, TOLD, typesOf } from './app.ts'
+import { anomalies, notAtomic, type Operation } from './history.ts'
+
+const LISTS = ['a', 'b', 'c', 'd']
+const GUESTS = ['u', 'v', 'w', 'x']
+const SEATS = ['1', '2']
+const CLIENTS = 4
+const OPERATIONS_PER_CLIENT = 6
+const END_MS = 240_000
+/** No call may fail with these, whatever the faults are. */
+const NEVER = ['REENTRANT_CALL', 'TRANSACTION_ABORTED', 'TRANSACTION_LIMIT', 'BAD_STATE_CHANGE', 'BAD_INPUT']
+
+export function runTransactions(seed: number, shown: Shown = {}): Promise<SeedResult> {
+  const run = new TransactionsRun(seed, shown.trace)
+  return judge(seed, run, () => run.play(), shown)
+}
+
+class TransactionsRun extends AppRun {
+  readonly #wrong: string[] = []
+  readonly #started = new Set<string>()
+  readonly #operations: Operation[] = []
+  /** Those that an alarm or a send runs. Once it is stored, they have to commit in the end. */
+  readonly #promised: Operation[] = []
+  readonly #telling = new Set<string>()
+  readonly #migrates: boolean
+  #ticks = 0
+  #isWorking = true
+
+  constructor(seed: number, trace: Shown['trace']) {
+    const random = seededRandom(~seed)
+    super({
+      seed,
+      random,
+      trace,
+      peers: Array.from({ length: pick(random, [1, 3, 3, 3, 3, 3, 3, 3, 4]) }, (_, n) => nameOf(n)),
+      limits: { idleMs: pick(random, [0, 40, 300]), ...(isChained(seed) && { smallBytes: 0 }) },
+      settings: { tickMs: 100, leaveTimeoutMs: 3000, shards: 4, journalMaxBlocks: pick(random, [12, 1000]) },
+      wire: random() < 0.1,
+    })
+    this.#migrates = random() < 0.5
+  }
+
+  protected appFor({ id, clock }: SimPeer) {
+    const version = this.#migrates && this.#started.has(id) ? 1 : 0
+    const isSlow = () =>
+      new Promise<void>((resolve) =>
+        this.random() < 0.1 ? clock.setTimer(this.random() * 150, resolve) : resolve(),
+      )
+    this.#started.add(id)
+    return { types: typesOf(version, isSlow) }
+  }
+
+  wrong(): readonly string[] {
+    return [...this.mesh.failures, ...this.#wrong]
+  }
+
+  async play(): Promise<void> {
+    await this.begin()
+    await this.mesh.await(this.#play(), END_MS)
+  }
+
+  async #play(): Promise<void> {
+    await Promise.all(SEATS.map((seat, n) => this.call('Guest', GUESTS[n]!, 'sit', seat)))
+    const working = Promise.all([this.#passSeats(), ...Array.from({ length: CLIENTS }, () => this.#work())])
+    const backup = this.random() < 0.3 ? this.#backUpSoon() : undefined
+    await Promise.all([this.#strike(), working.finally(() => this.#endWork())])
+    const restore = await backup
+    await this.#check()
+    if (restore !== undefined) await restore()
+  }
+
+  #endWork(): void {
+    this.#isWorking = false
+  }
+
+  async #strike(): Promise<void> {
+    const { random, peers, mesh } = this
+    for (let left = pick(random, [0, 1, 2, 2, 3]); left > 0 && this.#isWorking; left--) {
+      await this.pause(random() * 600)
+      const victim = pick(random, peers)
+      if (random() < 0.7) {
+        await this.stop(pick(random, STOPS), victim)
+        continue
+      }
+      this.count('partition')
+      const others = peers.filter((other) => other !== victim && random() < 0.9)
+      for (const other of others) mesh.network.cut(victim, other)
+      if (random() < 0.7) for (const other of others) mesh.network.cut(other, victim)
+      await this.pause(random() * 12_000)
+      mesh.network.heal()
+    }
+  }
+
+  async #work(): Promise<void> {
+    const { random } = this
+    for (let n = 0; n < OPERATIONS_PER_CLIENT; n++) {
+      await this.pause(random() ** 3 * 200)
+      const lists = LISTS.map((list) => [random(), list] as const).sort(([a], [b]) => a - b)
+      const steps = lists
+        .slice(0, pick(random, [2, 2, 3]))
+        .map(([, list]) => [random() < 0.7 ? 'append' : 'read', list] as const)
+      const kind = pick(random, [
+        'method',
+        'method',
+        'function',
+        'function',
+        'plain',
+        'plain',
+        'later',
+        'touch',
+      ] as const)
+      const plan: Plan = {
+        id: `${kind[0]}${this.#ticks++}`,
+        steps: kind === 'plain' ? steps.slice(0, 1) : steps,
+        shape: pick(random, ['row', 'tree', 'parallel']),
+        tells: kind !== 'plain' && random() < 0.3,
+        throws: (kind === 'method' || kind === 'function') && random() < 0.15,
+      }
+      this.count(kind)
+      if (kind === 'touch') await this.#touch(steps[0]![1], steps[1]![1])
+      else await this.#perform(kind, plan)
+    }
+  }
+
+  /** Only upwards, so that plain calls alone cannot be in a deadlock. */
+  async #touch(...lists: [string, string]): Promise<void> {
+    const [from, to] = lists.sort()
+    await this.ask((runtime) => this.#checked(runtime.call('List', from, 'touch', [to]).catch(rethrowCause)))
+  }
+
+  async #perform(kind: 'method' | 'function' | 'plain' | 'later', plan: Plan): Promise<void> {
+    const { id, steps, tells } = plan
+    const appends = steps.flatMap(([action, list]) => (action === 'append' ? list : []))
+    const operation: Operation = { id, appends, outcome: 'unknown', began: this.#ticks++, ended: Infinity }
+    // Without a key, it is tried only once.
+    const options = kind === 'later' || this.random() < 0.6 ? { idempotencyKey: id } : undefined
+    const [[action, first]] = steps as [Plan['steps'][0]]
+    const how = pick(this.random, ['alarm', 'send'])
+    const request = async (runtime: Runtime): Promise<Seen> => {
+      const call = (method: string, ...args: unknown[]) => runtime.call('List', first, method, args, options)
+      if (kind === 'plain') return [[first, (await call(action, id)) as string[]]]
+      if (kind === 'later') return call('later', plan, how).then(() => [])
+      if (kind === 'method') return (await call('run', plan)) as Seen
+      return runtime.transactions.run(async () => {
+        const seen = await callSteps((name) => runtime.ref('List', name), plan, 0)
+        if (plan.throws) throw new PublicError('REFUSED', 'as planned')
+        return seen
+      }, options)
+    }
+    let tries = 0
+    this.#operations.push(operation)
+    if (tells && appends.length > 0) this.#telling.add(id)
+    const seen = await this.ask(async (runtime) => {
+      if (tries++ > 0 && options === undefined) return undefined
+      return this.#checked(request(runtime)).catch((error) => {
+        const isRefused = error.code === 'REFUSED' || (options === undefined && error.executed === 'no')
+        if (!isRefused) throw error
+        operation.outcome = 'failed'
+        return undefined
+      })
+    })
+    this.say(`${JSON.stringify(plan)}: ${seen ? JSON.stringify(seen) : operation.outcome}`)
+    if (plan.throws) operation.outcome = 'failed'
+    else if (seen && kind === 'later') this.#promised.push(operation)
+    else if (seen) Object.assign(operation, { seen, outcome: 'committed', ended: this.#ticks++ })
+  }
+
+  #checked<Result>(work: Promise<Result>): Promise<Result> {
+    return work.catch((error) => {
+      if (NEVER.includes(error.code)) this.#wrong.push(`a call has failed: ${error.message}`)
+      throw error
+    })
+  }
+
+  /** Meanwhile, an intruder tries to take a seat, and transactions count the seats. */
+  async #passSeats(): Promise<void> {
+    const { random } = this
+    const pass = (runtime: Runtime) => {
+      const from = pick(random, GUESTS)
+      const to = pick(
+        random,
+        GUESTS.filter((each) => each !== from),
+      )
+      return unless('NOT_FOUND', this.#checked(runtime.call('Guest', from, 'pass', [to])))
+    }
+    const intrude = async (runtime: Runtime): Promise<void> => {
+      const seat = pick(random, SEATS)
+      if ((await unless('TAKEN', runtime.call('Guest', 'intruder', 'sit', [seat]))) !== undefined)
+        this.#wrong.push(`an intruder has got seat ${seat}`)
+    }
+    const repeat = async (request: (runtime: Runtime) => Promise<unknown>, times: number): Promise<void> => {
+      for (let n = 0; n < times; n++) await this.pause(random() * 150).then(() => this.ask(request))
+    }
+    await Promise.all([repeat(pass, 6), repeat(pass, 4), repeat(intrude, 4), repeat(this.#countSeats, 2)])
+  }
+
+  readonly #countSeats = async (runtime: Runtime): Promise<void> => {
+    const seatOf = (name: string) => unless('NOT_FOUND', runtime.call('Guest', name, 'seat', []))
+    const seats = await this.#checked(runtime.transactions.run(() => Promise.all(GUESTS.map(seatOf))))
+    if (seats.filter(Boolean).sort().join() !== SEATS.join())
+      this.#wrong.push(`the seats are ${seats.join()}`)
+  }
+
+  async #backUpSoon(): Promise<() => Promise<void>> {
+    await this.pause(this.random() * 1000)
+    const answered = new Set(this.#operations.filter(({ outcome }) => outcome === 'committed'))
+    const restore = await this.backUp()
+    return async () => {
+      await restore()
+      const asRestored = this.#operations.map(
+        (each): Operation =>
+          each.outcome === 'committed' && !answered.has(each) ? { ...each, outcome: 'unknown' } : each,
+      )
+      const lists = await this.#lists()
+      this.#wrong.push(...notAtomic(asRestored, lists).map((text) => `after the restore, ${text}`))
+      await this.ask(this.#countSeats)
+    }
+  }
+
+  /** At one moment, because alarms may still be running. */
+  async #lists(): Promise<ReadonlyMap<string, readonly string[]>> {
+    const read = (runtime: Runtime) =>
+      Promise.all(
+        [...LISTS, TOLD].map(
+          async (name) => [name, (await runtime.call('List', name, 'read', [])) as string[]] as const,
+        ),
+      )
+    return new Map(await this.ask((runtime) => runtime.transactions.run(() => read(runtime))))
+  }
+
+  async #check(): Promise<void> {
+    const isIn = (lists: ReadonlyMap<string, readonly string[]>, { id, appends }: Operation): boolean =>
+      appends.every((list) => lists.get(list)!.includes(id))
+    const untold = (lists: ReadonlyMap<string, readonly string[]>): readonly Operation[] =>
+      this.#operations.filter(
+        (each) => this.#telling.has(each.id) && isIn(lists, each) && !lists.get(TOLD)!.includes(each.id),
+      )
+    let lists = await this.#lists()
+    const isDone = (): boolean =>
+      this.#promised.every((each) => isIn(lists, each)) && untold(lists).length === 0
+    for (let ms = 100; ms < 60_000 && !isDone(); ms *= 2)
+      lists = await this.pause(ms).then(() => this.#lists())
+    for (const each of this.#promised) each.outcome = 'committed'
+    const told = lists.get(TOLD)!.toSorted()
+    const wanted = this.#operations.filter((each) => this.#telling.has(each.id) && isIn(lists, each))
+    if (
+      told.join() !==
+      wanted
+        .map(({ id }) => id)
+        .sort()
+        .join()
+    )
+      this.#wrong.push(`the sends were ${told}`)
+    this.#wrong.push(...anomalies(this.#operations, new Map([...lists].filter(([name]) => name !== TOLD))))
+    await this.ask(this.#countSeats)
+    const { rows } = await this.ask((runtime) => runtime.index('Guest', 'seat').page())
+    if (rows.map(({ key }) => key).join() !== SEATS.join())
+      this.#wrong.push(`the index has ${JSON.stringify(rows)}`)
+  }
+}
+
+/** The error of a method's own call. */
+function rethrowCause(error: unknown): never {
+  throw error instanceof ActorError && error.cause instanceof MeshError ? error.cause : error
+}

@@ -1,0 +1,43 @@
+import { expect, test } from 'vitest'
+import { anomalies, type Operation } from './history.ts'
+import { runTransactions } from './run.ts'
+
+test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12])(
+  'the transactions of seed %d are strictly serializable',
+  async (seed) => {
+    expect((await runTransactions(seed)).problems).toEqual([])
+  },
+)
+
+test('a seed of transactions runs in the same way again', async () => {
+  expect(await runTransactions(13)).toEqual(await runTransactions(13))
+})
+
+const committed = (
+  id: string,
+  appends: string,
+  seen: Record<string, string>,
+  began = 0,
+  ended = 9,
+): Operation => ({
+  id,
+  appends: [...appends],
+  seen: Object.entries(seen).map(([list, items]) => [list, [...items]]),
+  outcome: 'committed',
+  began,
+  ended,
+})
+
+test.each([
+  ['half a transaction', [committed('1', 'ab', {})], { a: '1', b: '' }],
+  [
+    'a read of half of one',
+    [committed('1', 'ab', {}), committed('2', '', { a: '1', b: '' })],
+    { a: '1', b: '1' },
+  ],
+  ['write skew', [committed('1', 'a', { b: '' }), committed('2', 'b', { a: '' })], { a: '1', b: '2' }],
+  ['a stale read', [committed('1', 'a', {}, 0, 1), committed('2', '', { a: '' }, 2, 3)], { a: '1' }],
+])('the checker finds %s', (_, operations, lists) => {
+  const final = new Map(Object.entries(lists).map(([list, items]) => [list, [...items!]]))
+  expect(anomalies(operations, final)).toHaveLength(1)
+})
