@@ -19,6 +19,7 @@ import { difference } from '../../../node/actors/execute/diff.ts'
 import { MEMBER } from '../../../node/actors/messages/member-requests.ts'
 import { pack, readBody } from '../../../node/actors/messages/packed.ts'
 import { fromFrame, toFrame } from '../../../node/actors/messages/remote-error.ts'
+import { IS_RUNNING, step, vote } from '../../../node/actors/messages/transaction-frames.ts'
 import { readWatchFrame } from '../../../node/actors/messages/watch-frames.ts'
 import {
   BLOCKS,
@@ -268,6 +269,8 @@ const journalReaders = [
   SUMMARY,
   MEMBER,
   CULPRIT,
+  IS_RUNNING,
+  { body: step, answer: vote },
 ].flatMap(({ body, answer }) => [body, answer] as Reader<unknown>[])
 
 const metrics = {
