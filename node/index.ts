@@ -52,8 +52,10 @@ export type {
   CallEnded,
   ChannelMessages,
   GatewayAnswered,
+  LockTaken,
   MethodRan,
   PeerRecovered,
+  TransactionEnded,
 } from './api/channels.ts'
 export type { ConsumedChange, Consumer, ConsumerContext, ConsumerStatus } from './api/consumers.ts'
 export type {

@@ -149,6 +149,7 @@ const actorColumns: readonly Column<BusyActor & { readonly host: string }>[] = [
 ]
 
 function runs({ running, isStarting, saving }: BusyActor): string {
+  if (running?.method === '#lock') return '(is locked by a transaction)'
   if (running !== undefined)
     return clipped(running.awaits === undefined ? running.method : `${running.method} → ${running.awaits}`)
   if (isStarting === true) return '(is being loaded)'

@@ -66,6 +66,18 @@ export interface GatewayAnswered extends Measured {
   readonly status: number
 }
 
+/** A transaction that this peer has coordinated has ended. That of a method has its `type`, `name` and `method`. */
+export interface TransactionEnded extends Partial<ActorName>, Measured {
+  readonly method?: string
+  /** `aborted`: it has failed, or this peer has given it up without knowing its outcome. */
+  readonly outcome: 'committed' | 'aborted'
+  /** 1, and one more for each conflict. The duration includes all of them. */
+  readonly attempts: number
+}
+
+/** A transaction has got the lock of an actor on this peer. The duration is how long it has waited for that. */
+export interface LockTaken extends ActorName, Measured {}
+
 /** The channels with their messages. */
 export interface ChannelMessages {
   readonly 'actor-mesh:call': CallEnded
@@ -74,6 +86,8 @@ export interface ChannelMessages {
   readonly 'actor-mesh:activation': ActorActivated
   readonly 'actor-mesh:recovery': PeerRecovered
   readonly 'actor-mesh:gateway': GatewayAnswered
+  readonly 'actor-mesh:transaction': TransactionEnded
+  readonly 'actor-mesh:lock': LockTaken
 }
 
 /** The publishing side of a channel. Ask `hasSubscribers` before anything is measured for a message. */
@@ -91,3 +105,5 @@ export const blockAppended = publisher('actor-mesh:append')
 export const actorActivated = publisher('actor-mesh:activation')
 export const peerRecovered = publisher('actor-mesh:recovery')
 export const gatewayAnswered = publisher('actor-mesh:gateway')
+export const transactionEnded = publisher('actor-mesh:transaction')
+export const lockTaken = publisher('actor-mesh:lock')

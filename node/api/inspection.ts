@@ -71,7 +71,7 @@ export interface CallsNow {
   readonly savingMs: number
   /** It is being loaded: nothing runs before that has worked. */
   readonly isStarting?: true
-  /** Methods that have not returned, the longest first. */
+  /** Methods that have not returned, and the lock of a transaction as `#lock`, the longest first. */
   readonly running: readonly {
     readonly method: string
     readonly forMs: number
@@ -79,5 +79,10 @@ export interface CallsNow {
     readonly by: string
     /** The actors from which it waits for an answer, as `<type>/<name>`. */
     readonly waitsFor: readonly string[]
+    /**
+     * Only for a lock. `root`: the transaction's `<type>/<name>.<method>`; without it, it is a function of the app on the
+     * peer `by`. `primary`: the actor has voted, and waits for the decision of that one.
+     */
+    readonly lock?: { readonly root?: string; readonly primary?: string }
   }[]
 }

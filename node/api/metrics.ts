@@ -94,7 +94,10 @@ export interface BusyActor extends ActorName {
   readonly waitingMs: number
   /** Calls that have run, and are answered once enough replicas have their changes. */
   readonly saving: number
-  /** The call that has run longest; missing if none runs. `awaits`: the actor (`type/name`) whose answer it waits for. */
+  /**
+   * The call that has run longest; missing if none runs. `awaits`: the actor (`type/name`) whose answer it waits for.
+   * The `method` is `#lock` if a transaction holds the actor, and no method runs.
+   */
   readonly running?: { readonly method: string; readonly forMs: number; readonly awaits?: string }
   /** It is being loaded: nothing runs before that has worked. */
   readonly isStarting?: true

@@ -5,6 +5,7 @@ import { Actor } from '../../node/api/actor.ts'
 import { createTestMesh, type TestMesh } from './index.ts'
 
 class Cart extends Actor {
+  static readonly options = { transactions: ['merge'] } as const
   add(): void {}
   ship(): Promise<void> {
     return new Promise(() => {})
@@ -13,6 +14,10 @@ class Cart extends Actor {
     for (let day = 22; day > 0; day--)
       this.schedule.with({ id: `${day}` }).at(Date.UTC(2031, 0, day), this.add)
     for (const _ of ['tea', 'cups']) await this.context.actor(Cart, 'ada').send.ship()
+  }
+  async merge(first: string, second: string): Promise<void> {
+    await this.context.actor(Cart, first).add()
+    await this.context.actor(Cart, second).ship()
   }
   async ask(other: string): Promise<void> {
     await this.context.actor(Cart, other).add()
@@ -91,6 +96,34 @@ test('explains what a busy actor waits for, and names the call to end', async ()
   await mesh.settle()
   const after = await mesh.node.explainActor('Cart', 'bob')
   expect([after.answers, after.sentences[0]]).toEqual([true, 'Cart/bob answers calls.'])
+})
+
+test('explains which transaction holds an actor', async () => {
+  const mesh = await start()
+  for (const name of ['ada', 'bob', 'cid', 'eve']) await mesh.node.createActor(Cart, name)
+  const hanging = mesh.node.transaction(() =>
+    mesh
+      .actor(Cart, 'eve')
+      .add()
+      .then(() => new Promise(() => {})),
+  )
+  for (const work of [hanging, mesh.actor(Cart, 'ada').merge('bob', 'cid')]) work.catch(() => {})
+  await mesh.advance('2s')
+  const about = async (name: string) =>
+    (await mesh.node.explainActor('Cart', name)).sentences.map((each) =>
+      each.replace(/[\d.]+ s\b/, 'some time'),
+    )
+  expect((await about('ada')).slice(0, 2)).toEqual([
+    'Cart/ada has been locked for some time by the transaction Cart/ada.merge. merge is running, and waits for an answer from Cart/cid.',
+    'Cart/cid has been locked for some time by the transaction Cart/ada.merge. ship is running.',
+  ])
+  expect((await about('bob'))[0]).toBe(
+    'Cart/bob has been locked for some time by the transaction Cart/ada.merge.',
+  )
+  expect((await about('eve'))[0]).toBe(
+    'Cart/eve has been locked for some time by a transaction of the app on test.',
+  )
+  expect((await mesh.node.actorState('Cart', 'bob')).notes[0]).toContain('A transaction has held its lock')
 })
 
 test('an actor that waits for another one in onActivate names it', async () => {

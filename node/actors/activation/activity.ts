@@ -22,6 +22,15 @@ export interface Running {
   readonly forMs: number
   /** The actor whose answer the method waits for, if it waits for nothing else. */
   readonly awaits?: ActorKey
+  /** Set if it is no method, but the lock of a transaction. */
+  readonly lock?: Lock
+}
+
+export interface Lock {
+  /** `<type>/<name>.<method>` of the transaction. Missing for a function of the app. */
+  readonly root?: string
+  /** Set once the actor is prepared: the actor for whose decision it waits. */
+  readonly primary?: ActorKey
 }
 
 /** A running call, as shown when one actor is inspected. */

@@ -108,6 +108,7 @@ export class Branch {
     this.#found = isStandIn(entry) ? 'absent' : log.absence ? 'provisional' : 'present'
     this.#unlock = resolve
     this.#turn = jobs.hold({ ...frame, id, method: LOCK, args: NO_ARGUMENTS, chain: [root], key: undefined })
+    this.#turn.lock = attempt.root ? { root: `${root}.${attempt.method}` } : {}
     this.#turn.waits = waits ?? services.waits(entry.key)
     // A deadlock with plain calls leads through this lock to the coordinator.
     const awaited = { actor: entry.key, at: by, id, token: this.name }
@@ -346,6 +347,7 @@ export class Branch {
     const { patches, tasks, method, changesKeys } = this.changes
     this.beginVoting()
     this.#phase = 'prepared'
+    this.#turn.lock = { ...this.#turn.lock, primary }
     this.#timer?.cancel() // [prepared-never-expires]
     const entry: PreparedEntry = { attempt: this.name, primary, patches, tasks, method, changesKeys }
     log.commit(undefined, undefined, [['prepared', entry]], false, '#transaction prepare')

@@ -28,7 +28,14 @@ import type { Waits } from '../call/waits.ts'
 import type { Answer, CallFrame, CancelFrame, Reply } from '../messages/frames.ts'
 import { refusal } from '../messages/frames.ts'
 import { compareAges } from '../messages/transaction-frames.ts'
-import { type Activity, type RunDetails, type Running, type Unfinished, waitingOf } from './activity.ts'
+import {
+  type Activity,
+  type Lock,
+  type RunDetails,
+  type Running,
+  type Unfinished,
+  waitingOf,
+} from './activity.ts'
 import { overloadedAnswer } from './backlog.ts'
 import { isFromTaskQueue, isSend } from './callers.ts'
 import type { Permit } from './full-disk.ts'
@@ -76,6 +83,8 @@ export interface Job {
   calls?: NestedCalls | undefined
   /** It is in the task queue, so its callers cannot cancel it any more [enqueued-call-finishes]. */
   isEntered?: true
+  /** Set if it stands for the lock of a transaction. */
+  lock?: Lock
   /** It is a transaction between two attempts. */
   isRetrying?: boolean
   /** Set if it has begun while a disk was full. */
@@ -498,7 +507,8 @@ export class Jobs {
     const calls = this.#calls()
     if (calls.length === 0) return undefined
     const now = this.#clock.now()
-    const running = this.running().map(({ frame, runsSince = now, waits }): Running => {
+    const running = this.running().map(({ frame, runsSince = now, waits, lock }): Running => {
+      if (lock) return { method: frame.method, forMs: now - runsSince, lock }
       const awaits = waits?.calls?.[0]?.actor
       return { method: frame.method, forMs: now - runsSince, ...(awaits && { awaits }) }
     })
@@ -528,12 +538,12 @@ export class Jobs {
   runs(): readonly RunDetails[] {
     const now = this.#clock.now()
     return this.running()
-      .map(({ frame: { method, chain, id }, runsSince = now, waits }) => ({
-        method,
-        forMs: now - runsSince,
-        by: chain.at(-1) ?? actorOfCaller(id.caller)?.actor ?? peerOfBoot(id.caller as BootId),
-        waitsFor: waits?.actors ?? [],
-      }))
+      .map(({ frame: { method, chain, id }, runsSince = now, waits, lock }): RunDetails => {
+        const caller = actorOfCaller(id.caller)?.actor ?? peerOfBoot(id.caller as BootId)
+        const run = { method, forMs: now - runsSince, by: chain.at(-1) ?? caller }
+        if (lock === undefined) return { ...run, waitsFor: waits?.actors ?? [] }
+        return { ...run, by: lock.root ? run.by : caller, waitsFor: lock.primary ? [lock.primary] : [], lock }
+      })
       .sort((a, b) => b.forMs - a.forMs)
   }
 }

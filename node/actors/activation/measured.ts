@@ -20,7 +20,8 @@ export const actorHere = ({ key }: ActorEntry, peer: string): ActorHere => ({
 })
 
 export function publishRun(entry: ActorEntry, run: MethodRan, error: Failure | undefined): void {
-  if (error === undefined) return methodRan.publish(run)
+  // A conflict between transactions is no fault of the method, and must raise no alert.
+  if (error === undefined || errorType(error) === 'TRANSACTION_ABORTED') return methodRan.publish(run)
   const hasText = error !== 'INTERRUPTED' && entry.options.keyId === undefined
   methodRan.publish({ ...run, error: errorType(error), ...(hasText && { errorText: error.message }) })
 }

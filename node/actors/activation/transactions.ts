@@ -9,6 +9,7 @@
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { placeOf } from '../../../checkpoint/records/key-table.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import { lockTaken } from '../../api/channels.ts'
 import { ActorUnavailableError, CallCancelledError, DiskFullError } from '../../api/errors.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import { Recent } from '../call/cancellation.ts'
@@ -26,6 +27,7 @@ import { Branch, type BranchParts, failed } from './branch.ts'
 import type { Later } from './execution.ts'
 import { diskFullAnswer } from './full-disk.ts'
 import { type Job, MOVING } from './jobs.ts'
+import { actorHere } from './measured.ts'
 
 /** A late call of an attempt whose branch has ended would lock the actor in vain. Such calls come within moments. */
 const ENDED_ATTEMPTS = 16
@@ -75,14 +77,20 @@ export class Transactions {
   /** For the first call of an attempt, in its turn. Resolves when the turn is free again. */
   lock(job: Job): Later {
     if (!this.admits(job)) return undefined
-    const branch = this.#open(new Branch(this.#parts, job.frame.transaction!, job.frame))
+    const branch = this.#open(new Branch(this.#parts, job.frame.transaction!, job.frame), job)
     branch.take(job)
     branch.arrived(job)
     return branch.ended
   }
 
-  #open(branch: Branch): Branch {
-    if (!isStandIn(this.#parts.entry)) this.#locked.add(branch.name, true)
+  #open(branch: Branch, { arrivedAt }: Job): Branch {
+    const { entry, services } = this.#parts
+    if (!isStandIn(entry)) this.#locked.add(branch.name, true)
+    if (lockTaken.hasSubscribers)
+      lockTaken.publish({
+        ...actorHere(entry, services.mesh.self),
+        durationMs: services.clock.now() - arrivedAt,
+      })
     this.#branch = branch
     return branch
   }
@@ -150,13 +158,14 @@ export class Transactions {
     const transaction = new Transaction(coordinator, {
       since: Math.max(0, Math.floor(clock.wall() - (clock.now() - job.arrivedAt))),
       root: entry.key,
+      method: frame.method,
       ...(info.readOnly.has(frame.method) && { isReadOnly: true }),
       chain: [...frame.chain, entry.key],
       seed: () => seedOf(frame),
       deadline: () => job.deadline,
     })
     const { attempt, waits } = transaction.calls
-    const branch = this.#open(new Branch(this.#parts, attempt, frame, waits))
+    const branch = this.#open(new Branch(this.#parts, attempt, frame, waits), job)
     job.cancellation.listen(() => transaction.cancel(cancelled()))
     this.#roots.set(job, transaction)
     const insisting = this.#insist(job, transaction).catch((error: unknown) =>

@@ -299,10 +299,13 @@ export class OutgoingCall implements Waiting, Listener {
 
   #publish(error: unknown): void {
     const { mesh } = this.#services
-    const { target, method } = this.#init
+    const { target, method, transaction } = this.#init
     const { type, name } = target
     const message = { peer: mesh.self, type, name, method, durationMs: this.#ageMs }
-    if (error === undefined) callEnded.publish(message)
+    // The transaction has given up its attempt, which is counted there.
+    const isGivenUp =
+      transaction && error && ['TRANSACTION_ABORTED', 'CALL_CANCELLED'].includes(typeOfError(error))
+    if (error === undefined || isGivenUp) callEnded.publish(message)
     else
       callEnded.publish({
         ...message,

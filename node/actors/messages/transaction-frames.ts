@@ -25,6 +25,8 @@ export interface Attempt {
   readonly first: number
   /** The actor whose method is the transaction. Missing if it is a function of the app. */
   readonly root?: ActorKey | undefined
+  /** The name of that method, for diagnostics. */
+  readonly method?: string | undefined
   readonly isReadOnly?: true | undefined
   /** The actors that it has changed so far, as far as the caller knows. */
   readonly writers: readonly ActorKey[]
@@ -105,6 +107,7 @@ export const attempt = object<Attempt>({
   since: count,
   first: count,
   root: optional(actor),
+  method: optional(name),
   isReadOnly: yes,
   writers: list(actor),
 })

@@ -24,8 +24,9 @@
 //   attempt first waits for that actor, while it holds nothing. Otherwise a stream of such calls would starve it.
 
 import type { Seed } from '../../../checkpoint/records/seed.ts'
-import { type ActorKey, parseActorKey } from '../../../mesh/ids.ts'
+import { type ActorKey, nameOfActor, parseActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import { hash53 } from '../../../mesh/placement/hash.ts'
+import { transactionEnded } from '../../api/channels.ts'
 import { NotFoundError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { sleep } from '../../ports/timing.ts'
@@ -76,7 +77,7 @@ export class Coordinator {
   }
 }
 
-export interface TransactionInit extends Pick<Attempt, 'since' | 'root' | 'isReadOnly'> {
+export interface TransactionInit extends Pick<Attempt, 'since' | 'root' | 'method' | 'isReadOnly'> {
   readonly chain: readonly ActorKey[]
   readonly seed: () => Seed
   /** When its caller stops waiting, on the monotonic clock. That may become later. */
@@ -93,6 +94,7 @@ export class Transaction {
   readonly #init: TransactionInit
   #first: number | undefined
   #settle: (() => void) | undefined
+  #attempts = 0
   #conflicts = 0
   #cancelled: Failure | undefined
 
@@ -105,17 +107,18 @@ export class Transaction {
   /** [attempt-has-new-name] */
   #nextAttempt(): TransactionCalls {
     const { init, steps, running } = this.#coordinator
-    const { since, root, isReadOnly, chain, seed } = this.#init
+    const { since, root, method, isReadOnly, chain, seed } = this.#init
     const { id, settle } = init.numbers.take(OF_APP)
     this.#first ??= id.n
     this.#settle = settle
+    this.#attempts++
     const attempt: Attempt = {
       by: init.mesh.boot,
       n: id.n,
       since,
       first: this.#first,
       writers: [],
-      ...(root && { root }),
+      ...(root && { root, method }),
       ...(isReadOnly && { isReadOnly }),
     }
     const calls = new TransactionCalls({ steps, attempt, chain, seed, waits: init.waits(root ?? OF_APP) })
@@ -153,7 +156,7 @@ export class Transaction {
   /** Begins the next attempt, which first locks its obstacle, and then its root. Any failure is in its calls. */
   async retry({ setback, obstacle }: Failure, begun?: (calls: TransactionCalls) => void): Promise<void> {
     const { clock } = this.#coordinator.steps
-    this.end()
+    this.#endAttempt()
     // A wounded one needs no pause: it waits behind the older one.
     if (setback !== 'wounded') {
       const boundMs = Math.min(PAUSE_MOST_MS, PAUSE_FIRST_MS * 2 ** this.#conflicts++)
@@ -179,6 +182,20 @@ export class Transaction {
   }
 
   end(): void {
+    this.#endAttempt()
+    if (!transactionEnded.hasSubscribers) return
+    const { mesh, clock } = this.#coordinator.init
+    const { root, method, since } = this.#init
+    transactionEnded.publish({
+      peer: mesh.self,
+      ...(root && method && { type: typeOfActor(root), name: nameOfActor(root), method }),
+      outcome: this.calls.isCommitted ? 'committed' : 'aborted',
+      attempts: this.#attempts,
+      durationMs: Math.max(0, clock.wall() - since),
+    })
+  }
+
+  #endAttempt(): void {
     this.#coordinator.running.delete(this.calls.name)
     this.#settle?.()
   }

@@ -39,6 +39,10 @@ export const isForRuntime = (type: string): boolean =>
 export const isBookkeeping = (type: string): boolean =>
   isForRuntime(type) || type === JOBS_TYPE || type === RECHECKS_TYPE
 
+/** Receipts and the consumers' cursors are left out of the counts of actors, because the app has made none of them. */
+export const isCounted = ({ key }: { readonly key: ActorKey }): boolean =>
+  !key.startsWith(PREFIX) || ![RECEIPTS_TYPE, CONSUMERS_TYPE].includes(typeOfActor(key))
+
 /** Throws BadInputError for a type of the mesh's own, and says what to use instead. */
 export function refuseReserved(type: string): void {
   if (!isReserved(type)) return

@@ -345,6 +345,18 @@ export function makeInstruments(meter: Meter, nodes: () => Iterable<MeasuredNode
     ...TIMES,
     description: "Requests of a gateway's clients until their answer, or the first value of a watch.",
   })
+  const transacted = meter.createHistogram('actor_mesh.transaction.duration', {
+    ...TIMES,
+    description: 'Transactions until they were committed or aborted, with all their attempts.',
+  })
+  const retried = meter.createCounter('actor_mesh.transaction.retries', {
+    unit: '{attempt}',
+    description: 'Attempts at transactions that were repeated after a conflict.',
+  })
+  const locked = meter.createHistogram('actor_mesh.lock.wait.duration', {
+    ...TIMES,
+    description: 'The wait of transactions for the lock of an actor.',
+  })
   const attributesOf = (call: Called) => ({
     call: attributesOfCall(call),
     type: { 'actor_mesh.actor.type': call.type },
@@ -380,6 +392,15 @@ export function makeInstruments(meter: Meter, nodes: () => Iterable<MeasuredNode
         'rpc.method': type === undefined ? '_OTHER' : `${type}/${method}`,
         'http.response.status_code': String(status),
       })
+    },
+    'actor-mesh:transaction': ({ peer, type, method, outcome, attempts, durationMs }) => {
+      if (!isMeasured(peer)) return
+      const which = { 'rpc.method': type === undefined ? 'node.transaction' : `${type}/${method}` }
+      transacted.record(durationMs / 1000, { ...which, 'actor_mesh.transaction.outcome': outcome })
+      retried.add(attempts - 1, which)
+    },
+    'actor-mesh:lock': ({ peer, type, durationMs }) => {
+      if (isMeasured(peer)) locked.record(durationMs / 1000, attributes({ type, method: '' }).type)
     },
     'actor-mesh:append': ({ peer, durationMs }) => {
       if (isMeasured(peer)) appended.record(durationMs / 1000)

@@ -8,6 +8,7 @@ import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import type { ReplicaStatus } from '../../actors/query/index-service.ts'
 import type { Verdict } from '../../actors/query/trials.ts'
 import type { Runtime } from '../../actors/runtime.ts'
+import { isCounted } from '../../actors/type/reserved.ts'
 import type { BackgroundMetrics, DiskMetrics } from '../../api/metrics.ts'
 import type { Risk } from '../../api/status.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
@@ -96,7 +97,7 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
     risks: parts.risks(),
     members: living.length,
     wrongClocks: living.filter(({ description }) => description.clockAheadMs !== undefined).length,
-    actorsHere: livingIn(shards.filter(({ owner }) => owner === driver.boot)),
+    actorsHere: livingIn(shards.filter((shard) => shard.owner === driver.boot && isCounted(shard))),
     registered: byStanding(shards),
     journals: driver.registry?.journals.size ?? 0,
     calls: callsByType(runtime),
@@ -124,6 +125,7 @@ function byStanding(shards: readonly ShardEntry[]): ReadonlyMap<string, number> 
   const counts = new Map([['waiting', 0]])
   for (const { actor, count } of shards.flatMap(partsOf)) {
     const standing = standingOf(actor)
+    if (standing === 'running' && !isCounted(actor)) continue
     // The registry knows only some of the stopped names.
     if (standing !== 'stopped') counts.set(standing, (counts.get(standing) ?? 0) + count)
   }

@@ -12,10 +12,15 @@ import { Actor, createNode, index, type MeshNode, type NodeOptions } from '../..
 import { readExposition, type Sample } from './test-support/exposition.ts'
 
 class Counter extends Actor<{ count: number }> {
+  static readonly options = { transactions: ['both'] } as const
   static readonly indexes = { byCount: index((s) => ({ key: s.count })) }
   override state = { count: 0 }
   increment(): number {
     return ++this.state.count
+  }
+  async both(other: string): Promise<void> {
+    this.increment()
+    await this.context.actor(Counter, other).increment()
   }
   plan(): void {
     for (const ms of [0, 0, 600_000]) this.schedule.after(ms, this.hang)
@@ -86,7 +91,7 @@ test('a node serves what it measures, and never the names of its actors', async 
   expect(sampleOf(samples, served, { rpc_method: 'Counter/fail', error_type: 'NOPE' })).toBe(1)
   const unknown = { rpc_method: '_OTHER', error_type: 'UNKNOWN_METHOD' }
   expect(sampleOf(samples, 'rpc_client_call_duration_seconds_count', unknown)).toBe(2)
-  expect(sampleOf(samples, 'actor_mesh_actors')).toBe(2) // One keeps the consumer's cursor.
+  expect(sampleOf(samples, 'actor_mesh_actors')).toBe(1) // Not the one that keeps the consumer's cursor.
   expect(sampleOf(samples, 'actor_mesh_ready')).toBe(1)
   expect(sampleOf(samples, 'actor_mesh_heads')).toBe(1)
   expect(sampleOf(samples, 'actor_mesh_risks', { actor_mesh_risk_intended: 'true' })).toBe(1)
@@ -105,6 +110,37 @@ test('a node serves what it measures, and never the names of its actors', async 
   const { error, status, stdout, stderr } = spawnSync('promtool', ['check', 'metrics'], { input: text })
   if (error === undefined) expect(`${stdout}${stderr}`).toBe('')
   if (error === undefined) expect(status).toBe(0)
+})
+
+test('transactions are counted by outcome, with their retries and their waits for locks', async () => {
+  const { node, url } = await start()
+  const [a, b] = [node.actor(Counter, 'a'), node.actor(Counter, 'b')]
+  await Promise.all([a.increment(), b.increment()])
+  const [hasA, hasB] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const cross = (first: typeof a, own: typeof hasA, other: typeof hasA, second: typeof a) =>
+    node.transaction(async () => {
+      await first.increment()
+      own.resolve()
+      await other.promise
+      await second.increment()
+    })
+  await Promise.all([cross(a, hasA, hasB, b), cross(b, hasB, hasA, a)])
+  await expect(node.transaction(() => a.fail())).rejects.toMatchObject({ code: 'NOPE' })
+  await a.both('b')
+
+  const samples = readExposition(await (await fetch(`${url}/metrics`)).text())
+  const ended = (rpc_method: string, actor_mesh_transaction_outcome: string) =>
+    sampleOf(samples, 'actor_mesh_transaction_duration_seconds_count', {
+      rpc_method,
+      actor_mesh_transaction_outcome,
+    })
+  expect(ended('node.transaction', 'committed')).toBe(2)
+  expect(ended('node.transaction', 'aborted')).toBe(1)
+  expect(ended('Counter/both', 'committed')).toBe(1)
+  expect(sampleOf(samples, 'actor_mesh_transaction_retries_total')).toBeGreaterThan(0)
+  expect(sampleOf(samples, 'actor_mesh_lock_wait_duration_seconds_count')).toBeGreaterThanOrEqual(8)
+  // A conflict is no error of a method or a call.
+  expect(new Set(samples.flatMap(({ labels }) => labels.error_type ?? []))).toEqual(new Set(['NOPE']))
 })
 
 test('alarms that are overdue count as late', async () => {

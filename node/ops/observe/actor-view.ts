@@ -14,7 +14,7 @@ import {
 import { knownNames, withNames } from '../../../mesh/peer-names.ts'
 import { hasKey, hasLabels } from '../../../mesh/placement/candidates.ts'
 import type { Saved } from '../../actors/activation/activation-log.ts'
-import { type ActivityDetails, IDLE } from '../../actors/activation/activity.ts'
+import { type ActivityDetails, IDLE, type Lock, type RunDetails } from '../../actors/activation/activity.ts'
 import type { Runtime } from '../../actors/runtime.ts'
 import { DEAD_LETTERS } from '../../actors/task-queue/failed-work.ts'
 import type { DeadLetter } from '../../api/dead-letters.ts'
@@ -48,6 +48,7 @@ export interface ActorViewInit {
 const key = text<ActorKey>(10_000)
 const caller = text<ActorKey | PeerId>(10_000)
 const number = amount()
+const lock = object<Lock>({ root: optional(text(20_000)), primary: optional(key) })
 const readLook = object<ActivityDetails>({
   waiting: number,
   waitingMs: number,
@@ -57,7 +58,13 @@ const readLook = object<ActivityDetails>({
   problem: text(10_000),
   isStarting: optional(oneOf(true)),
   running: list(
-    object({ method: text(10_000), forMs: number, by: caller, waitsFor: list(key, 1000) }),
+    object<Omit<RunDetails, 'awaits'>>({
+      method: text(10_000),
+      forMs: number,
+      by: caller,
+      waitsFor: list(key, 1000),
+      lock: optional(lock),
+    }),
     10_000,
   ),
 })
@@ -208,7 +215,7 @@ export class ActorView {
   #nextOf(chain: readonly SeenActor[]): PlacedActor | undefined {
     const last = chain.at(-1)!
     const isKnown = chain.findIndex(({ entry }) => entry.key === last.entry.key) < chain.length - 1
-    const next = last.calls?.running[0]?.waitsFor[0]
+    const next = last.calls?.running.find(({ lock }) => lock === undefined || lock.primary)?.waitsFor[0]
     if (isKnown || next === undefined || chain.length >= MOST_STEPS) return undefined
     return placedActor(this.#init.driver.registry, next as ActorKey)
   }
@@ -254,8 +261,8 @@ export class ActorView {
       const saved = await driver.ask(host, SAVE, actor, ANSWER_MS)
       const { running } = await this.#look(entry)
       const notes = running.map(
-        ({ method, forMs }) =>
-          `${method} has been running for ${roughly(forMs)}. What it changes is not in this state.`,
+        ({ method, forMs, lock }) =>
+          `${lock ? 'A transaction has held its lock' : `${method} has been running`} for ${roughly(forMs)}. What it changes is not in this state.`,
       )
       if (saved?.unsaved)
         notes.push(`Changes of ${saved.unsaved} calls are not in this state: they wait for replicas.`)

@@ -2,11 +2,12 @@
 // are not ready, and calls that wait for replicas.
 
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
-import type { Activity } from '../../actors/activation/activity.ts'
+import type { Activity, Lock } from '../../actors/activation/activity.ts'
 import type { Runtime } from '../../actors/runtime.ts'
 import { isReserved } from '../../actors/type/reserved.ts'
+import { lockedBy } from './explain.ts'
 import { roughly, type Warning } from './lasting-warnings.ts'
-import { type LongRun, UsualTimes } from './usual-times.ts'
+import { LONG_MS, type LongRun, UsualTimes } from './usual-times.ts'
 
 /** So many calls in one mailbox… */
 const CROWD = 10
@@ -61,6 +62,8 @@ export class CallWarnings {
 
   #warningOf(actor: ActorKey, activity: Activity): Found | undefined {
     const { waiting, waitingMs, isStarting } = activity
+    const held = activity.running.find(({ lock, forMs }) => lock && forMs > LONG_MS)
+    if (held?.lock !== undefined) return locked(actor, held.lock, held.forMs)
     const [longest] = runsOf([actor, activity]).sort((a, b) => b.forMs - a.forMs)
     if (longest !== undefined && this.#usual.isTooLong(longest)) return this.#tooLong(longest, waiting)
     if (isStarting === true && waitingMs > READY_MS) {
@@ -88,10 +91,11 @@ export class CallWarnings {
   }
 }
 
-/** Leaves out the mesh's own actors, because watches of the key-value store are long polls. */
+/** Leaves out locks, and the mesh's own actors, because watches of the key-value store are long polls. */
 export function runsOf([actor, { running }]: readonly [ActorKey, Activity]): LongRun[] {
   const type = typeOfActor(actor)
-  return isReserved(type) ? [] : running.map((run) => ({ ...run, actor, method: `${type}.${run.method}` }))
+  const methods = isReserved(type) ? [] : running.filter(({ lock }) => lock === undefined)
+  return methods.map((run) => ({ ...run, actor, method: `${type}.${run.method}` }))
 }
 
 const calls = (waiting: number): string => (waiting === 1 ? '1 call waits' : `${waiting} calls wait`)
@@ -107,6 +111,14 @@ const crowded = (
   badness: waiting,
   text: `${calls(waiting)} for ${actor}, the first one for ${roughly(waitingMs)}: more come than it can run one after the other. Make ${longest?.method ?? 'its methods'} faster, spread the calls over more actors, or name methods that only read in readOnly`,
   over: `no actor of the type ${typeOfActor(actor)} has many waiting calls here`,
+})
+
+const locked = (actor: ActorKey, lock: Lock, forMs: number): Found => ({
+  key: `lock ${typeOfActor(actor)}`,
+  code: 'LONG_CALL',
+  badness: forMs,
+  text: `${lockedBy(actor, lock, forMs)}. "mesh explain ${actor}" says more`,
+  over: `no actor of the type ${typeOfActor(actor)} is locked for long here`,
 })
 
 const notReady = (actor: ActorKey, waiting: number, waitingMs: number, problem: string): Found => ({

@@ -93,6 +93,17 @@ test('the last actor of a chain has the cause, and the advice is about that one'
   ])
 })
 
+test('a prepared actor names its transaction and its primary, and the advice is about that one', () => {
+  const lock = { root: 'Cart/b.merge', primary: 'Cart/b' }
+  const running = [{ method: '#lock', forMs: 12_000, by: 'Cart/b', waitsFor: ['Cart/b'], lock }]
+  const chain = [seen('a', { calls: { ...IDLE, running } }), seen('b', { isLost: true })]
+  const { sentences, advice } = explain(known(chain))
+  expect(sentences[0]).toBe(
+    'Cart/a has been locked for 12 s by the transaction Cart/b.merge. It has voted, and waits for the decision of Cart/b.',
+  )
+  expect(advice).toEqual([expect.stringContaining('Start one again')])
+})
+
 test('actors that wait for each other are named as such', () => {
   const [a, b] = [seen('a', runs('ask', 'Cart/b')), seen('b', runs('ask', 'Cart/a'))]
   expect(explain(known([a, b, a])).sentences.join(' ')).toContain('They wait for each other.')

@@ -47,6 +47,8 @@ export interface Known {
   readonly now: number
 }
 
+type Lock = NonNullable<CallsNow['running'][number]['lock']>
+
 /** Shorter runs and waits are usual. */
 const LONG_MS = 1000
 const MOST_NAMED = 5
@@ -166,11 +168,24 @@ function lost({ entry: { key }, status, recovery }: SeenActor): Answering {
 }
 
 function busy(key: string, calls: CallsNow | undefined): Answering {
-  const { waiting = 0, waitingMs = 0, saving = 0, running: [longest] = [] } = calls ?? {}
+  const { waiting = 0, waitingMs = 0, saving = 0, running = [] } = calls ?? {}
+  const [longest] = running
   const crowd =
     waiting === 0
       ? ''
       : ` ${count(waiting, 'call waits', 'calls wait')}, the first for ${roughly(waitingMs)}.`
+  const held = running.find(({ lock, forMs }) => lock && forMs >= LONG_MS)
+  if (held?.lock !== undefined) {
+    const inside = running.find(({ lock }) => lock === undefined)
+    const wait = inside?.waitsFor.length ? `, and waits for an answer from ${some(inside.waitsFor)}` : ''
+    const run = inside ? ` ${inside.method} is running${wait}.` : ''
+    return no(
+      `${lockedBy(key, held.lock, held.forMs, held.by)}.${run}${crowd}`,
+      held.lock.primary === undefined
+        ? 'The lock ends by itself within seconds. Do slow work before a transaction, or after it by a send.'
+        : undefined,
+    )
+  }
   if (longest !== undefined && longest.forMs >= LONG_MS) {
     const { method, forMs, by, waitsFor } = longest
     const wait = waitsFor.length === 0 ? '' : ` It waits for an answer from ${some(waitsFor)}.`
@@ -189,6 +204,13 @@ function busy(key: string, calls: CallsNow | undefined): Answering {
   return saving > 0 && longest === undefined
     ? { answers: true, sentence: `${key} answers calls as soon as enough replicas have its last changes.` }
     : { answers: true, sentence: `${key} answers calls.` }
+}
+
+/** `peer`: where a transaction of the app runs, if that is known. */
+export function lockedBy(key: string, { root, primary }: Lock, forMs: number, peer?: string): string {
+  const holder = root ? `the transaction ${root}` : `a transaction of the app${peer ? ` on ${peer}` : ''}`
+  const vote = primary ? `. It has voted, and waits for the decision of ${primary}` : ''
+  return `${key} has been locked for ${roughly(forMs)} by ${holder}${vote}`
 }
 
 function deadLetters({ deadLetters: all, now }: Known): readonly string[] {

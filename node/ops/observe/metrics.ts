@@ -75,8 +75,10 @@ export class Metrics {
       const type = typeOfActor(key)
       if (isReserved(type)) continue
       const { running: runs, savingMs: _savingMs, ...others } = activity
-      for (const { method } of runs) running.push({ type, method })
-      const [longest] = runs.toSorted((a, b) => b.forMs - a.forMs)
+      const methods = runs.filter(({ lock }) => lock === undefined)
+      for (const { method } of methods) running.push({ type, method })
+      const locks = runs.flatMap(({ method, forMs, lock }) => (lock ? { method, forMs } : []))
+      const [longest] = [...methods.sort((a, b) => b.forMs - a.forMs), ...locks]
       actors.push({ type, name: nameOfActor(key), ...others, ...(longest && { running: longest }) })
     }
     return {

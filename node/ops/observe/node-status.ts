@@ -25,7 +25,7 @@ import { amountOf, type Resources } from '../../../mesh/resources.ts'
 import { quarantineReason } from '../../actors/activation/poison-checks.ts'
 import type { Runtime } from '../../actors/runtime.ts'
 import { countLetters } from '../../actors/system/dead-letters.ts'
-import { isReserved } from '../../actors/type/reserved.ts'
+import { isCounted, isReserved } from '../../actors/type/reserved.ts'
 import type { MemberStatus, MissingLink, NodeStatus, ResourceStatus } from '../../api/node.ts'
 import type { ActorStatus, CopyStatus, GroupStatus, PeerRef } from '../../api/status.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
@@ -62,7 +62,7 @@ export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): 
   const { registry, pointer } = driver
   const head = driver.head()
   const { rss, heapUsed } = process.memoryUsage()
-  const shards = [...(registry?.shards.values() ?? [])]
+  const shards = [...(registry?.shards.values() ?? [])].filter(isCounted)
   const encryption = registry && encryptionStatus(registry)
   const rollOut = rollOutOf(live(driver))
   const migrations = (registry ? migrationsIn(registry) : []).filter(
@@ -134,7 +134,7 @@ export function memberStatuses(driver: MeshDriver): MemberStatus[] {
     const relay = driver.reach().relayBetween(driver.self, peer)
     return relay ? { relay: peerRef(driver, relay) } : {}
   }
-  const hosted = Map.groupBy(driver.registry?.shards.values() ?? [], ({ owner }) => owner)
+  const hosted = Map.groupBy(driver.registry?.shards.values().filter(isCounted) ?? [], ({ owner }) => owner)
   const { registry } = driver
   const nameOf = knownNames(driver)
   const rightsOf = (peer: PeerId): Pick<MemberStatus, 'role' | 'invitedBy'> => {

@@ -93,6 +93,20 @@ test('a method that hangs is told once, with its actor, who waits and what to do
   ])
 })
 
+test('a lock that lasts is told with its transaction, and without the advice for a method', () => {
+  const lock = { primary: parseActorKey('Ship/y') }
+  const running = [{ method: '#lock', forMs: 8000, lock }]
+  const activity = { waiting: 0, waitingMs: 0, saving: 0, savingMs: 0, running }
+  const warnings = new CallWarnings({
+    activity: () => [[parseActorKey('Ship/x'), activity]],
+    problemOf: () => '',
+    savedOf: () => undefined,
+  })
+  expect(warnings.look(0).map(({ text }) => text)).toEqual([
+    'Ship/x has been locked for 8 s by a transaction of the app. It has voted, and waits for the decision of Ship/y. "mesh explain Ship/x" says more',
+  ])
+})
+
 test('a method that waits for another actor is told with what it waits for', async () => {
   const peer = await watched()
   call(peer, 'Ship', 'x', 'tow', 'y')

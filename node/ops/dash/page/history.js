@@ -16,6 +16,8 @@ const WORDS = {
   alarm: (method) => `alarm ${method}`,
   workflow: (method) => `workflow ${method}`,
   hook: (method) => method,
+  transaction: (method) =>
+    ['prepare', 'abort', 'delivered'].includes(method) ? undefined : `${method}() in a transaction`,
   rewind: (record) => `rewound to ${record}`,
   restore: () => 'restored from a backup',
   encrypted: () => 'encrypted change',

@@ -112,7 +112,8 @@ export function workingActors({ metrics }) {
     .flatMap(({ actors = [] }) => actors)
     .map(({ type, name, running, waiting, waitingMs, isStarting }) => {
       const forMs = Math.max(running?.forMs ?? 0, waiting > 0 ? waitingMs : 0)
-      const work = isStarting ? 'starting' : running ? `running ${running.method}()` : 'busy'
+      const run = running?.method === '#lock' ? 'locked by a transaction' : `running ${running?.method}()`
+      const work = isStarting ? 'starting' : running ? run : 'busy'
       const behind = waiting > 0 ? `, with ${plural(waiting, 'call')} in line` : ''
       return { type, name, forMs, cause: `${work} for ${duration(running?.forMs ?? forMs)}${behind}` }
     })
