@@ -28,7 +28,7 @@ const LONG_SIDE_BY_SIDE = [
   'sim/actors-{blame,edges,existence,history,isolation,lifecycle,promises,repairs,sends,stops,task-queue}.test.ts',
   'mesh/membership/simulation.test.ts',
   'cli/bad-input.test.ts',
-  'testnet/in-process/{finishing,reruns}.test.ts',
+  'testnet/in-process/{finishing,reruns,transaction-crashes}.test.ts',
   'sim/swarm/rescue-seed.test.ts',
   'sim/{model,scale,sequences}/*.test.ts',
   'testnet/in-process/many-workflows.test.ts',

@@ -327,7 +327,7 @@ class InProcessMesh implements TestMesh {
         soon: (work) => void this.#time.clock.setTimer(0, work),
       }),
       onRun: this.#saboteur?.onRun,
-      wrap: id === OWN_ID ? this.#saboteur?.invoke : undefined,
+      wrap: id === OWN_ID ? this.#saboteur : undefined,
       kill: () => {
         machine.node = undefined
         this.#sim.kill(id)

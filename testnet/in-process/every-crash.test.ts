@@ -110,7 +110,9 @@ test('a call is left half done if its caller crashes with its host, unless it ha
       expect(ada! + shop!).toBe(200)
     })
   await expect(transferring({}, () => {})).rejects.toThrow(/the caller and the host .*\n.*expected 230/)
-  await expect(transferring({})).rejects.toThrow('to Account/shop stays, and that to Account/ada is lost')
+  await expect(transferring({})).rejects.toThrow(
+    'to Account/shop stays, and that to Account/ada is lost. List its method in options.transactions',
+  )
   await transferring({ idempotencyKey: 'k' }, () => {})
 })
 

@@ -158,26 +158,36 @@ class CrashRun implements Saboteur {
       const life = new AbortController()
       const signal = options.signal ? AbortSignal.any([options.signal, life.signal]) : life.signal
       const result = invoke.call(method, args, { ...options, signal })
-      if (!types.isPromise(result)) return result
-      this.#calls.add(life)
-      const answer: Promise<unknown> = result
-        .finally(() => this.#calls.delete(life))
-        .catch((error: unknown) => {
-          if (!life.signal.aborted) throw error
-          answer.catch(() => {}) // the scenario may await it later
-          throw this.#lost
-        })
-      return answer
+      return types.isPromise(result) ? this.#whileAlive(life, result) : result
     },
   })
+
+  /** One that has begun to commit cannot be cancelled. Its primary decides alone, and the scenario does not learn how. */
+  readonly transaction: Saboteur['transaction'] = (run) => {
+    const life = new AbortController()
+    return this.#whileAlive(life, run(life.signal))
+  }
+
+  #whileAlive<Result>(life: AbortController, result: Promise<Result>): Promise<Result> {
+    this.#calls.add(life)
+    const answer: Promise<Result> = result.finally(() => {
+      this.#calls.delete(life)
+      if (!life.signal.aborted) return
+      answer.catch(() => {}) // the scenario may await it later
+      throw this.#lost
+    })
+    return answer
+  }
 
   onChange(host: Victim): OnChange {
     return (actor, { method, call, key, patches, taskQueue }, onceDurable) => {
       if (call !== undefined) this.reruns.recorded(call)
-      if (this.#isOver || isReserved(typeOfActor(actor))) return
+      // The decision of the app's transaction may be a record of the mesh's own actor that keeps its key.
+      const isOfTransaction = method.startsWith('#transaction')
+      if (this.#isOver || (isReserved(typeOfActor(actor)) && !isOfTransaction)) return
       const n = this.records.push(this.records.length + 1)
       const isOwn = call !== undefined && isBoot(call.caller) && peerOfBoot(call.caller) === OWN_ID
-      if (this.#calls.size > 0 && (isOwn || key !== undefined)) this.awaited.push(n)
+      if (this.#calls.size > 0 && (isOwn || key !== undefined || isOfTransaction)) this.awaited.push(n)
       this.hosts.add(host)
       this.hasPlacement ||= hasPlacement(host)
       const [kind, at] = this.#crash?.split(' ') ?? []
@@ -220,4 +230,4 @@ const hasPlacement = (host: Victim): boolean =>
   )
 
 const halfDone = (changed: ActorKey, unchanged: ActorKey): string =>
-  `The call is left half done: its change to ${changed} stays, and that to ${unchanged} is lost. Give it an idempotencyKey, so that the mesh finishes it, or use a send or a workflow. If half is harmless, catch the call's error in the scenario, and check what must hold`
+  `The call is left half done: its change to ${changed} stays, and that to ${unchanged} is lost. List its method in options.transactions, so that both change or neither. Or give it an idempotencyKey, so that the mesh finishes it, or use a send or a workflow. If half is harmless, catch the call's error in the scenario, and check what must hold`

@@ -10,6 +10,7 @@ import { BadInputError, MeshUnavailableError } from '../../node/api/errors.ts'
 import type { Change, ChangesOptions } from '../../node/api/indexes.ts'
 import type { KeyValueStore } from '../../node/api/kv.ts'
 import type { MeshNode } from '../../node/api/node.ts'
+import type { TransactionOptions, TransactionWork } from '../../node/api/transactions.ts'
 import { ActorView } from '../../node/ops/observe/actor-view.ts'
 import { consumerWarnings } from '../../node/ops/observe/consumer-warnings.ts'
 import { inFull } from '../../node/ops/observe/lasting-warnings.ts'
@@ -25,6 +26,13 @@ import { rowsOf, type SimPeer } from './mesh.ts'
 import { consuming, executorFor, type OnRun } from './runs.ts'
 import type { MeshTime } from './time.ts'
 
+export interface AppWrappers {
+  /** Wraps the operations behind the test's own references. */
+  readonly invoke: (invoke: Invoke) => Invoke
+  /** Wraps the test's own transactions. `run` begins one, which the signal cancels. */
+  readonly transaction: <Result>(run: (life: AbortSignal) => Promise<Result>) => Promise<Result>
+}
+
 export interface PeerNodeInit extends Pick<RuntimeInit, 'jobs' | 'consumers' | 'services'> {
   readonly name: string
   readonly peer: SimPeer
@@ -34,7 +42,7 @@ export interface PeerNodeInit extends Pick<RuntimeInit, 'jobs' | 'consumers' | '
   readonly log: (line: LogLine) => void
   readonly onChange: OnChange | undefined
   readonly onRun: OnRun | undefined
-  readonly wrap: ((invoke: Invoke) => Invoke) | undefined
+  readonly wrap: AppWrappers | undefined
   /** Ends the simulated process. Called once. */
   readonly kill: () => void
 }
@@ -54,6 +62,7 @@ export class PeerNode extends BaseNode implements MeshNode {
   readonly events: NodeEventSource
   readonly forApp: MeshNode
   readonly #wait: Wait
+  readonly #wrap: AppWrappers | undefined
   readonly #kv: KeyValueStore
   #kill: (() => void) | undefined
 
@@ -70,7 +79,7 @@ export class PeerNode extends BaseNode implements MeshNode {
     kill,
     onChange,
     onRun,
-    wrap = (invoke) => invoke,
+    wrap,
   }: PeerNodeInit) {
     const { driver, store, clock } = peer
     const warn = (fields: object, msg: string): void => log({ ...fields, msg })
@@ -81,6 +90,7 @@ export class PeerNode extends BaseNode implements MeshNode {
     gone.promise.catch(() => {}) // perhaps nobody waits
     const wait: Wait = (need, work) => time.during(need, Promise.race([work, gone.promise]))
     const statusOf = (actor: ActorKey) => actorStatusOf(driver, runtime, actor)
+    const wrapped: AppWrappers['invoke'] = wrap?.invoke ?? ((invoke) => invoke)
     const runtime: Runtime = new Runtime({
       mesh: driver,
       store,
@@ -96,7 +106,7 @@ export class PeerNode extends BaseNode implements MeshNode {
       harness: {
         executor: (init) => executorFor(init, time, onRun),
         invoke: (invoke) =>
-          wrap({
+          wrapped({
             ...driven(wait, invoke),
             watch: (...watched) => drivenWatch(wait, invoke.watch(...watched)),
             presence: (...announced) => drivenPresence(wait, invoke.presence(...announced)),
@@ -136,6 +146,7 @@ export class PeerNode extends BaseNode implements MeshNode {
     this.events = events
     this.#kv = driven(wait, runtime.kv, 'call', 'watch')
     this.#wait = wait
+    this.#wrap = wrap
     this.forApp = driven(wait, this, 'call', 'watch')
     this.#kill = () => {
       kill()
@@ -148,6 +159,13 @@ export class PeerNode extends BaseNode implements MeshNode {
 
   override get kv(): KeyValueStore {
     return this.#kv
+  }
+
+  override transaction<Result>(work: TransactionWork<Result>, options?: TransactionOptions): Promise<Result> {
+    if (this.#wrap === undefined) return super.transaction(work, options)
+    return this.#wrap.transaction((life) =>
+      super.transaction(work, { ...options, signal: AbortSignal.any([options?.signal ?? life, life]) }),
+    )
   }
 
   /** A feed that ends is waited for like a call, and one that follows like a watch. */

@@ -1,18 +1,15 @@
 // What `everyCrash` may do to a test mesh in the middle of its work.
 
 import type { OnChange } from '../../checkpoint/records/actor-log.ts'
-import type { Invoke } from '../../node/actors/call/ref.ts'
-import type { PeerNode } from './peer-node.ts'
+import type { AppWrappers, PeerNode } from './peer-node.ts'
 import type { OnRun } from './runs.ts'
 
-export interface Saboteur {
+export interface Saboteur extends AppWrappers {
   /** Until the first fault, only the last peer takes actors. */
   readonly isTogether: boolean
   /** Makes the listener for the changes at one peer. */
   readonly onChange: (victim: Victim) => OnChange
   readonly onRun: OnRun
-  /** Wraps the operations behind the test's own references. */
-  readonly invoke: (invoke: Invoke) => Invoke
 }
 
 /** A peer of the mesh. */

@@ -128,8 +128,30 @@ class Legacy extends Actor {
   }
 }
 
+class Plan extends Actor {
+  override state = { used: 0 }
+  take(): void {
+    if (this.state.used === 2) throw new PublicError('FULL', 'This plan has two projects.')
+    this.state.used++
+  }
+}
+
+class Project extends Actor {
+  static readonly options = { transactions: ['open'] } as const
+  static readonly indexes = { slug: unique((state: { slug: string }) => state.slug) }
+  override state = { slug: '' }
+  async open(slug: string): Promise<void> {
+    this.state.slug = slug
+    await this.context.actor(Plan, 'small').take()
+  }
+}
+
 async function meshOf(peers: number): Promise<TestMesh> {
-  const mesh = await createTestMesh({ peers, actors: { Purse, User, Post, Legacy }, log: () => {} })
+  const mesh = await createTestMesh({
+    peers,
+    actors: { Purse, User, Post, Legacy, Plan, Project },
+    log: () => {},
+  })
   onTestFinished(() => mesh.close())
   return mesh
 }
@@ -269,6 +291,14 @@ describe.each([1, 3])('with %i peers', (peers) => {
     await expect(join('y', 'y')).rejects.toMatchObject({ code: 'TAKEN', index: 'handle' })
     expect([await coinsOf(mesh, 'f'), await mesh.node.hasActor(User, 'bob')]).toEqual([[10], false])
     await join('y', 'z')
+  })
+
+  test('a taken name uses up no quota, and a full quota takes no name', async () => {
+    const mesh = await meshOf(peers)
+    const codes: unknown[] = []
+    for (const slug of 'aabc') codes.push(await codeOf(mesh.actor(Project, crypto.randomUUID()).open(slug)))
+    expect(codes).toEqual(['ok', 'TAKEN', 'ok', 'FULL'])
+    expect(await mesh.node.index(Project, 'slug').count()).toBe(2)
   })
 
   test('of two transactions that want the same two values, one gets both', async () => {
@@ -445,6 +475,24 @@ test('the function keeps the asynchronous context of the app, and a signal cance
   )
   await expect(cancelled).rejects.toMatchObject({ code: 'CALL_CANCELLED', executed: 'no' })
   expect(await mesh.actor(Purse, 'a').put(0)).toBe(10)
+})
+
+test('the key-value store takes part', async () => {
+  const mesh = await meshOf(3)
+  const set = (coins: number) =>
+    mesh.node.transaction(async () => {
+      for (const key of 'xy') await mesh.kv.put(key, coins)
+      await mesh.actor(Purse, 'a').put(coins)
+    })
+  expect([await codeOf(set(1)), await codeOf(set(-20))]).toEqual(['ok', 'EMPTY'])
+  expect([await mesh.kv.get('x'), await mesh.kv.get('y')]).toMatchObject([{ value: 1 }, { value: 1 }])
+})
+
+test('the actor that keeps the key of a function is not counted', async () => {
+  const mesh = await meshOf(1)
+  await mesh.node.transaction(() => mesh.actor(Purse, 'a').put(1), { idempotencyKey: 'k' })
+  await mesh.advance('1 minute')
+  expect(mesh.node.status().actorsTotal).toBe(1)
 })
 
 test('if the process of a function dies, its locks end without a change', async () => {
