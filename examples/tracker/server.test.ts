@@ -202,15 +202,15 @@ test('each night, each user gets a report', async () => {
     assert.deepEqual((await user.profile())?.report?.at, new Date('2130-05-03T03:00Z'))
 })
 
-test('a user who leaves takes more than a page of tickets along, and one that comes too late', async () => {
+test('a user who leaves takes more than a page of tickets along, and can open no more', async () => {
   await using mesh = await createTestMesh(options)
   for (const name of ['u', 'u2']) await mesh.actor(User, name).register(`${name}@example.com`, '')
   await mesh.actor(Ticket, 'u2_1').open('Stays', 'low')
   await Promise.all(Array.from({ length: 120 }, (_, n) => mesh.actor(Ticket, `u_${n}`).open('Goes', 'low')))
   await mesh.settle()
-  await mesh.actor(User, 'u').leave()
-  await mesh.advance('1 minute')
-  await mesh.actor(Ticket, 'u_late').open('Goes, too', 'low')
+  const racing = mesh.actor(Ticket, 'u_racing').open('Goes, or is refused', 'low')
+  await Promise.all([racing.catch(() => {}), mesh.actor(User, 'u').leave()])
+  await assert.rejects(mesh.actor(Ticket, 'u_late').open('Is refused', 'low'))
   await mesh.advance('1 minute')
   assert.deepEqual([await namesOf(mesh, User), await namesOf(mesh, Ticket)], [['u2'], ['u2_1']])
 })

@@ -19,11 +19,18 @@ type UserState = {
   guesses: number[]
   /** From the digest of a token to the time at which it expires. */
   sessions: Map<string, Date>
+  tickets: number
   webhook?: Webhook
   report?: Report
 }
 
-const nobody = (): UserState => ({ email: '', passwordHash: '', guesses: [], sessions: new Map() })
+const nobody = (): UserState => ({
+  email: '',
+  passwordHash: '',
+  guesses: [],
+  sessions: new Map(),
+  tickets: 0,
+})
 
 /** Its name is a random ID, because names appear in logs. It never sees a password or a token. */
 export class User extends Actor<UserState> {
@@ -67,6 +74,13 @@ export class User extends Actor<UserState> {
   profile() {
     const { email, webhook, report } = this.state
     return email ? { email, webhook, report } : undefined
+  }
+
+  /** Part of `Ticket.open`. So a ticket is either refused, or there before `leave` looks for it. */
+  countTicket() {
+    if (!this.state.email) throw new PublicError('DELETED', 'This account has been deleted.')
+    if (this.state.tickets >= 10_000) throw new PublicError('FULL', 'An account has at most 10,000 tickets.')
+    this.state.tickets++
   }
 
   setWebhook(url: string | null) {
@@ -123,7 +137,7 @@ type TicketState = {
 const ownerOf = (ticket: string) => ticket.split('_')[0]
 
 export class Ticket extends Actor<TicketState> {
-  static readonly options = { creates: ['open'], readOnly: ['view'] } as const
+  static readonly options = { creates: ['open'], transactions: ['open'], readOnly: ['view'] } as const
   static readonly indexes = {
     byOwner: index(({ title, priority, status, since, notes }: TicketState, name) => ({
       key: [ownerOf(name), status, since],
@@ -138,8 +152,9 @@ export class Ticket extends Actor<TicketState> {
     notes: [],
   }
 
-  open(title: string, priority: Priority) {
+  async open(title: string, priority: Priority) {
     if (this.state.title) return
+    await this.context.actor(User, ownerOf(this.context.name)).countTicket()
     this.state = { title, priority, status: 'open', since: new Date(), notes: [] }
     this.#announce('ticket.opened')
   }
@@ -174,9 +189,7 @@ export class Ticket extends Actor<TicketState> {
     const id = ownerOf(this.context.name)
     const askOwner = () => this.context.actor(User, id).profile().catch(ifMissing)
     const owner = await flow.step('ask the owner', askOwner, { attempts: Infinity })
-    // A ticket that was opened while its owner left may have come too late for `_erase`.
-    if (!owner) await flow.turn('follow the owner', () => this.remove())
-    else if (owner.webhook) await deliver(flow, this.context.services, id, owner.webhook, event)
+    if (owner?.webhook) await deliver(flow, this.context.services, id, owner.webhook, event)
   }
 }
 
