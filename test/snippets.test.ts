@@ -14,6 +14,7 @@ const DOCUMENTS: readonly { readonly path: string; readonly complete: boolean }[
     'actors',
     'state',
     'calls',
+    'transactions',
     'watches',
     'sends-and-alarms',
     'workflows',
