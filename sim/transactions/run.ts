@@ -3,13 +3,13 @@
 
 import type { Runtime } from '../../node/actors/runtime.ts'
 import { ActorError, MeshError, PublicError } from '../../node/api/errors.ts'
+import { anomalies, notAtomic, type Operation } from '../../testnet/check/serializability.ts'
 import { nameOf, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import { seededRandom } from '../../testnet/random.ts'
 import { AppRun, pick, STOPS, unless } from '../app-run.ts'
 import { judge, type SeedResult, type Shown } from '../swarm/judge.ts'
 import { isChained } from '../swarm/profile.ts'
 import { callSteps, type Plan, type Seen, TOLD, typesOf } from './app.ts'
-import { anomalies, notAtomic, type Operation } from './history.ts'
 
 const LISTS = ['a', 'b', 'c', 'd']
 const GUESTS = ['u', 'v', 'w', 'x']

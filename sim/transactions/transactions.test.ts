@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { anomalies, type Operation } from './history.ts'
+import { anomalies, type Operation } from '../../testnet/check/serializability.ts'
 import { runTransactions } from './run.ts'
 
 test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12])(
