@@ -1,5 +1,6 @@
 // `mesh chaos`: runs a mesh on this machine under random faults, and judges it by the histories of its clients.
 
+import { type FileHandle, open } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type ChaosProgress, runChaos } from '../testnet/chaos/chaos.ts'
@@ -38,6 +39,7 @@ interface Options extends CommonOptions {
   readonly clients: number
   readonly pace: number
   readonly gap?: number
+  readonly history?: string
 }
 
 const BUILT_IN = 'counter,append,kv,bank'
@@ -64,7 +66,11 @@ export const chaosCommand: CommandSpec = {
       )
       .option('--netns', 'give each peer its own network namespace, where packets get lost (Linux)', false)
       .option('--seed <n>', 'decides which faults happen when', counted('--seed', 0, 2 ** 31), 1)
-      .option('--workload <names>', 'what the clients do; mistakes has actors that end their peers', BUILT_IN)
+      .option(
+        '--workload <names>',
+        'what the clients do; also transactions, and mistakes, whose actors end their peers',
+        BUILT_IN,
+      )
       .option('--workload-module <file>', 'your own workloads (docs/operating/chaos.md); needs --actors')
       .option('--actors <file>', 'the actors of your own workloads')
       .option('--clients <n>', 'per peer', counted('--clients', 1, 1000), 4)
@@ -74,6 +80,7 @@ export const chaosCommand: CommandSpec = {
         `between two faults, on average; ${GAP_MS / 1000} s, with --netns ${NETNS_GAP_MS / 1000} s`,
         timed('--gap'),
       )
+      .option('--history <file>', 'write every operation there, as a line of JSON')
   },
   async run(run) {
     const options = run.options<Options>()
@@ -88,6 +95,7 @@ export const chaosCommand: CommandSpec = {
       )
     const own = await ownWorkloads(run, options)
     if (netns) checkNetns()
+    const file = await historyFile(run, options)
     const live = new LiveLines(
       json ? run.io.err : run.io.out,
       run.io.isTty && !json ? run.io.steer : undefined,
@@ -116,12 +124,14 @@ export const chaosCommand: CommandSpec = {
       live.end()
       const summary = summarise(result)
       run.print(summary, () => chaosText(summary))
+      await file?.writeFile(result.history.map((operation) => `${JSON.stringify(operation)}\n`))
       return result.ok ? EXIT.ok : EXIT.failed
     } catch (error) {
       throw withoutDump(error)
     } finally {
       live.end()
       stopListening()
+      await file?.close()
     }
   },
 }
@@ -133,6 +143,14 @@ function checkNetns(): void {
     throw new UsageError(`--netns: this machine cannot lose packets in network namespaces: ${found.missing}`)
 }
 
+/** Opened first, so that a wrong path does not cost a whole run. */
+async function historyFile(run: Run, { history }: Options): Promise<FileHandle | undefined> {
+  if (history === undefined) return undefined
+  return open(resolve(run.io.cwd, history), 'w').catch((error: Error) => {
+    throw new UsageError(`--history: ${error.message}`)
+  })
+}
+
 async function ownWorkloads(
   run: Run,
   { workload, workloadModule, actors }: Options,
@@ -141,7 +159,9 @@ async function ownWorkloads(
   if ((workloadModule === undefined) !== (actors === undefined))
     throw new UsageError('--workload-module and --actors go together: one calls the actors of the other')
   if (workloadModule === undefined || actors === undefined) {
-    return { workloads: parseNames(workload, '--workload', [...BUILT_IN.split(','), 'mistakes']) }
+    return {
+      workloads: parseNames(workload, '--workload', [...BUILT_IN.split(','), 'transactions', 'mistakes']),
+    }
   }
   await loadActors(actors, run.io.cwd) // reports a broken module before any process starts
   return {

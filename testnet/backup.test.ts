@@ -56,7 +56,7 @@ test('a backup under load and a restore elsewhere keep all the money of the bank
   const again = await createTestnet(PEERS, { teardown: onTestFinished, actors, dir })
   let ends: readonly Recorded[] = []
   await again.waitUntil('everything has arrived', async () => {
-    const reads = bank.final().map((read, n) => operate(again, n % PEERS, `end-${n}`, read))
+    const reads = bank.final([]).map((read, n) => operate(again, n % PEERS, `end-${n}`, read))
     ends = await Promise.all(reads)
     return bank.rested!(ends)
   })

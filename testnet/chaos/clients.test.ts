@@ -22,7 +22,7 @@ test('after a call has expired, the next one goes to the same actor', async () =
     if (names.push(name) % 5 === 0) throw new CallExpiredError('fenced', { executed: 'unknown' })
     return 1
   }
-  const clients = await Clients.start({ call }, plan, async () => {})
+  const clients = await Clients.start({ call, transaction: vi.fn() }, plan, async () => {})
   await vi.waitUntil(() => names.length > 20, 10_000)
   await clients.stop()
   for (const n of [5, 10, 15, 20]) expect(names[n]).toBe(names[n - 1])
@@ -43,8 +43,10 @@ test('a method that fails because its own call did is counted with that cause', 
     .ask()
     .catch((thrown: unknown) => thrown)
   const history = new History()
-  const clients = await Clients.start({ call: () => Promise.reject(error) }, plan, async (event) =>
-    history.take(0, event),
+  const clients = await Clients.start(
+    { call: () => Promise.reject(error), transaction: vi.fn() },
+    plan,
+    async (event) => history.take(0, event),
   )
   await vi.waitUntil(() => history.failed > 0, 10_000)
   await clients.stop()

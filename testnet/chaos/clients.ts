@@ -3,11 +3,11 @@
 // unknown operation can have an effect.
 
 import { ActorError, CallExpiredError, MeshError } from '../../node/api/errors.ts'
-import type { MeshNode } from '../../node/api/node.ts'
 import { seededRandom } from '../random.ts'
 import { nextOf, WorkloadError } from './judge.ts'
 import { loadWorkloads } from './load-workloads.ts'
 import {
+  type ClientNode,
   type DrivePlan,
   machineNow,
   type Operation,
@@ -23,23 +23,19 @@ export type ReportOperation = (event: OperationEvent) => Promise<void>
 const MOST_DRAWS = 50
 
 export class Clients {
-  readonly #node: Pick<MeshNode, 'call'>
+  readonly #node: ClientNode
   readonly #plan: DrivePlan
   readonly #workloads: readonly Workload[]
   readonly #report: ReportOperation
   readonly #running: readonly Promise<void>[]
   #stopped = false
 
-  static async start(
-    node: Pick<MeshNode, 'call'>,
-    plan: DrivePlan,
-    report: ReportOperation,
-  ): Promise<Clients> {
+  static async start(node: ClientNode, plan: DrivePlan, report: ReportOperation): Promise<Clients> {
     return new Clients(node, plan, await loadWorkloads(plan.workloads, plan.names), report)
   }
 
   private constructor(
-    node: Pick<MeshNode, 'call'>,
+    node: ClientNode,
     plan: DrivePlan,
     workloads: readonly Workload[],
     report: ReportOperation,
@@ -80,21 +76,25 @@ export class Clients {
   /** An actor that does not answer delays only the client's own calls to it. */
   #begin(client: Client, id: string, random: () => number, wanted?: string): void {
     const seen = (type: string, name: string): unknown => client.results.get(`${type}/${name}`)
-    const draw = (): Operation =>
-      nextOf(this.#workloads[Math.floor(random() * this.#workloads.length)]!, { id, random, seen })
-    let operation = draw()
-    for (let n = 0; wanted && actorOf(operation) !== wanted && n < MOST_DRAWS; n++) operation = draw()
-    const actor = actorOf(operation)
+    const draw = (): Drawn => {
+      const workload = this.#workloads[Math.floor(random() * this.#workloads.length)]!
+      return { workload, operation: nextOf(workload, { id, random, seen }) }
+    }
+    let drawn = draw()
+    for (let n = 0; wanted && actorOf(drawn.operation) !== wanted && n < MOST_DRAWS; n++) drawn = draw()
+    const actor = actorOf(drawn.operation)
     if (client.waiting.has(actor)) return
-    const done = this.#operate(client, id, operation).finally(() => client.waiting.delete(actor))
+    const done = this.#operate(client, id, drawn).finally(() => client.waiting.delete(actor))
     client.waiting.set(actor, done)
   }
 
-  async #operate({ results, expired }: Client, id: string, operation: Operation): Promise<void> {
+  async #operate({ results, expired }: Client, id: string, { workload, operation }: Drawn): Promise<void> {
     const { type, name, method, args } = operation
+    const options = { timeoutMs: this.#plan.timeoutMs }
     await this.#report({ kind: 'begun', id, start: machineNow(), operation })
     try {
-      const result = await this.#node.call(type, name, method, args, { timeoutMs: this.#plan.timeoutMs })
+      const result = await (workload.perform?.(this.#node, operation, options) ??
+        this.#node.call(type, name, method, args, options))
       results.set(actorOf(operation), result)
       void this.#report({ kind: 'ended', id, end: machineNow(), outcome: 'ok', result })
     } catch (error) {
@@ -102,6 +102,11 @@ export class Clients {
       void this.#report({ kind: 'ended', id, end: machineNow(), ...failure(error) })
     }
   }
+}
+
+interface Drawn {
+  readonly workload: Workload
+  readonly operation: Operation
 }
 
 /** One client: the last result that it got from each actor, and its calls without an answer, at most one per actor. */

@@ -4,12 +4,15 @@
 import type { Testnet } from '../testnet.ts'
 import type { History } from './history.ts'
 import { endsOf, hasRested } from './judge.ts'
-import { machineNow, type Operation, type Outcome, type Workload } from './workload.ts'
+import { machineNow, type Operation, type Outcome, type Recorded, type Workload } from './workload.ts'
 
 const ANSWER_MS = 30_000
 const REST_MS = 30_000
 const READS_AT_ONCE = 8
 const AGAIN_AFTER_MS = 500
+const FINAL = 'final-'
+
+export const isFinalRead = ({ id }: Recorded): boolean => id.startsWith(FINAL)
 
 /** Resolves with a message for each actor that did not answer and each workload whose effects did not arrive. */
 export async function readEnds(
@@ -37,7 +40,7 @@ class EndReader {
   async read(workload: Workload): Promise<void> {
     const deadline = machineNow() + REST_MS
     for (;;) {
-      const ids = await this.#readAll(endsOf(workload))
+      const ids = await this.#readAll(endsOf(workload, this.#history.operations))
       const ends = this.#history.operations.filter(({ id }) => ids.has(id))
       if (hasRested(workload, ends)) return
       if (machineNow() > deadline) {
@@ -62,7 +65,7 @@ class EndReader {
     const { type, name, method, args } = operation
     const n = this.#reads++
     const peer = n % this.#net.peers.length
-    const id = `final-${n}`
+    const id = `${FINAL}${n}`
     this.#history.take(peer, { kind: 'begun', id, start: machineNow(), operation })
     let ended: { outcome: Outcome; result?: unknown; code?: string }
     try {

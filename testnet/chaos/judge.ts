@@ -36,8 +36,10 @@ export const judge = (
 export const nextOf = (workload: Workload, draw: Draw): Operation =>
   asked(workload, 'next', operation, '{ type, name, method, args }', () => workload.next(draw))
 
-export const endsOf = (workload: Workload): readonly Operation[] =>
-  asked(workload, 'final', list(operation), 'a list of { type, name, method, args }', () => workload.final())
+export const endsOf = (workload: Workload, history: readonly Recorded[]): readonly Operation[] =>
+  asked(workload, 'final', list(operation), 'a list of { type, name, method, args }', () =>
+    workload.final(history),
+  )
 
 export const hasRested = (workload: Workload, ends: readonly Recorded[]): boolean =>
   workload.rested === undefined ||

@@ -13,7 +13,9 @@ export async function loadWorkloads(url: string, names: readonly string[]): Prom
   const missing = names.find((name) => !all.some((each) => each.name === name))
   if (missing !== undefined)
     throw new Error(`there is no workload ${missing}: ${all.map(({ name }) => name).join(', ')}`)
-  return all.filter(({ name, isHostile }) => (names.length === 0 ? isHostile !== true : names.includes(name)))
+  return all.filter(({ name, isHostile, isOptIn }) =>
+    names.length === 0 ? !isHostile && !isOptIn : names.includes(name),
+  )
 }
 
 function isWorkload(value: unknown): value is Workload {

@@ -3,6 +3,7 @@
 import type { PacketCounts } from '../links/links.ts'
 import type { JudgedFault } from './availability.ts'
 import type { ChaosResult } from './chaos.ts'
+import { isFinalRead } from './ends.ts'
 import {
   type Bucket,
   detections,
@@ -79,7 +80,9 @@ export interface ChaosSummary {
 
 export function summarise(result: ChaosResult): ChaosSummary {
   const { history, faults, began, ended } = result
-  const times = recoveries(history, faults)
+  // Clients may have stopped using an actor long before its final read, so that read ends no wait.
+  const ofClients = history.filter((operation) => !isFinalRead(operation))
+  const times = recoveries(ofClients, faults)
   const noticed = detections(result.losses, faults)
   const kinds = [...new Set(faults.map(({ kind }) => kind))]
   const latencies = history.flatMap(({ outcome, start, end }) =>
@@ -117,7 +120,7 @@ export function summarise(result: ChaosResult): ChaosSummary {
       availability: result.availability,
       longestWaits: longestWaits(waits(history)),
     }),
-    ...optional('unavailableMs', spread(unavailable(history))),
+    ...optional('unavailableMs', spread(unavailable(ofClients))),
     ...optional('packets', result.packets),
     ...optional('heapBytes', growth(result, 'heapUsed')),
     ...optional('rssBytes', growth(result, 'rss')),

@@ -1,6 +1,11 @@
 // What clients do to actors while things break, and how their history is checked. workloads/ has the built-in ones. A
 // user's own workload is a module that exports it as `workload`.
 
+import type { MeshNode } from '../../node/api/node.ts'
+
+/** What clients use of their peer. */
+export type ClientNode = Pick<MeshNode, 'call' | 'transaction'>
+
 /** One call. */
 export interface Operation {
   readonly type: string
@@ -40,10 +45,14 @@ export interface Workload {
   readonly name: string
   /** Its actors end peers, which are then restarted. Such a workload runs only if it is named. */
   readonly isHostile?: boolean
+  /** It runs only if it is named. */
+  readonly isOptIn?: boolean
   /** Called by every client for every operation. */
   next(draw: Draw): Operation
+  /** Carries out an operation of `next` in the client's process. Default: `node.call`. */
+  perform?(node: ClientNode, operation: Operation, options: { readonly timeoutMs: number }): Promise<unknown>
   /** Calls that read the end state, once everything is repaired and the clients have ended. */
-  final(): readonly Operation[]
+  final(history: readonly Recorded[]): readonly Operation[]
   /**
    * For workloads whose effects outlast their calls, such as sends: whether these answers of `final` show that
    * everything has arrived. The run reads them again until this is true, for at most half a minute.

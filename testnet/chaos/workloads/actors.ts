@@ -1,7 +1,7 @@
-// The actors of the built-in workloads. Each answers with the number of the state that it saw or made, so that a
+// The actors of the built-in workloads. Most answer with the number of the state that they saw or made, so that a
 // history can be checked without a search.
 
-import { Actor } from '../../../node/index.ts'
+import { Actor, PublicError } from '../../../node/index.ts'
 
 /** A list that only grows, which shows every lost, repeated or reordered call. */
 export class ChaosList extends Actor<{ values: string[] }> {
@@ -110,6 +110,64 @@ export class ChaosAuditor extends Actor<{ audits: number }> {
     const seen: Audited[] = []
     for (const name of names) seen.push({ name, ...(await this.context.actor(ChaosAccount, name).look()) })
     return seen
+  }
+}
+
+export type ListStep = readonly [action: 'append' | 'read', list: string]
+
+/** What one transaction does. Each step has another list. */
+export interface ListPlan {
+  readonly item: string
+  readonly steps: readonly ListStep[]
+  readonly isParallel: boolean
+  /** It throws after its last step. */
+  readonly rollsBack: boolean
+}
+
+/** The lists that a transaction has read, by their names. */
+export type ListsSeen = Readonly<Record<string, readonly string[]>>
+
+export async function runSteps(
+  { item, steps, isParallel, rollsBack }: ListPlan,
+  call: (list: string, action: ListStep[0], args: readonly string[]) => unknown,
+): Promise<ListsSeen> {
+  const seen: Record<string, readonly string[]> = {}
+  const run = async ([action, list]: ListStep): Promise<void> => {
+    if (action === 'append') await call(list, action, [item])
+    else seen[list] = (await call(list, action, [])) as readonly string[]
+  }
+  if (isParallel) await Promise.all(steps.map(run))
+  else for (const step of steps) await run(step)
+  if (rollsBack) throw new PublicError('PLANNED_ROLLBACK')
+  return seen
+}
+
+/** A list that transactions and plain calls share. */
+export class ChaosSharedList extends Actor<{ items: string[] }> {
+  static readonly options = {
+    readOnly: ['read', 'readAtEnd', 'readMany'],
+    transactions: ['change', 'readMany'],
+  }
+  override state = { items: [] as string[] }
+
+  append(item: string): void {
+    this.state.items.push(item)
+  }
+  read(): readonly string[] {
+    return [...this.state.items]
+  }
+  /** Its name tells the check that nothing comes after it. */
+  readAtEnd(): readonly string[] {
+    return this.read()
+  }
+  change(plan: ListPlan): Promise<ListsSeen> {
+    return runSteps(plan, (name, action, [item]) => {
+      const list = name === this.context.name ? this : this.context.actor(ChaosSharedList, name)
+      return action === 'append' ? list.append(item!) : list.read()
+    })
+  }
+  readMany(plan: ListPlan): Promise<ListsSeen> {
+    return this.change(plan)
   }
 }
 

@@ -4,6 +4,7 @@ import type { Draw, Workload } from '../workload.ts'
 import { bank } from './bank.ts'
 import { checkLists, mostToRead } from './lists.ts'
 import { mistakes } from './mistakes.ts'
+import { transactions } from './transactions.ts'
 
 /** Actors per workload: few enough that clients meet, enough that every peer hosts some. */
 const ACTORS = 8
@@ -95,4 +96,4 @@ function lastOf(size: number, value: string): readonly string[] {
   return values
 }
 
-export const workloads: readonly Workload[] = [counter, append, kv, bank, mistakes]
+export const workloads: readonly Workload[] = [counter, append, kv, bank, transactions, mistakes]
