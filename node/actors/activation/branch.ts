@@ -66,6 +66,8 @@ export interface BranchParts extends LiveActorInit {
   readonly run: (job: Job) => Later
   /** Calls that were held may have their turns. */
   readonly pump: () => void
+  /** False once the object has begun to stop. */
+  readonly isActive: () => boolean
 }
 
 export class Branch {
@@ -243,11 +245,12 @@ export class Branch {
     let [outcome, writes]: [Outcome | undefined, number] = [undefined, 0]
     try {
       if (calls.failure) return undefined
-      const [stored, isRead] = [changes.taskQueue, this.#isRead(frame)]
+      const [stored, isRead] = [changes.taskQueue, this.#isRead(frame) && !alarm]
       const draft = isRead ? undefined : taskQueue.draft(alarm, stored)
       const [base, scope] = [changes.version, calls.begin(deadline)]
       const own = this.#withoutMethod(frame, calls, draft?.changes)
       outcome = own ?? (await execution.runJoined(job, { calls, base, stored, draft, scope }))
+      if (this.#phase !== 'open') calls.fail(CONFLICT) // A call of a lost run may return after the vote [vote-proves-lock].
       if (outcome && calls.uncatchable && !('error' in outcome)) throw calls.uncatchable.error
       const done = outcome && 'result' in outcome && !calls.failure ? outcome : undefined
       if (done && draft && (done.patches || draft.changes.length > 0 || (log.absence && !changes.exists))) {

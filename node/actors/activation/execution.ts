@@ -95,6 +95,8 @@ export interface ExecutionInit extends HookParts {
   readonly entered: () => EnteredCalls
   /** Runs a call that belongs to a transaction, or is one. */
   readonly transact: (job: Job) => Later
+  /** Does the work in a turn of its own, unless the object stops first. */
+  readonly inTurn: (work: () => void) => void
   /** Called whenever a method has returned. */
   readonly returned: () => void
   readonly stateChanged: () => void
@@ -242,7 +244,7 @@ export class Execution {
     const { info, log, gate, isOver } = this.#init
     job.calls = callsOf(job.frame, this.#kindOf(job)) // It leaves no call half done.
     if (isOver()) return
-    if ('result' in outcome && info.readOnly.has(job.frame.method))
+    if ('result' in outcome && info.readOnly.has(job.frame.method) && !job.alarm)
       this.#answer(job, { kind: 'result', result: outcome.result }, once(gate.confirmed(log.sequence)))
     else this.#hasWritten(job, log.sequence, outcome, changes, job.frame.system && `#transaction ${method}`)
   }
@@ -740,9 +742,17 @@ export class Execution {
       const repeats = job.cancellation.isCancelled ? [] : jobs.takeRepeats(job)
       for (const each of [job, ...repeats]) this.#answerUnrecorded(each, answer, record, opening())
     }
-    const { log, info } = this.#init
-    // [first-success-creates]. An interrupted call that has called others needs the same state for its repeat.
-    if (log.absence === 'provisional' && !info.readOnly.has(method) && log.taskQueue.callCount === 0)
+    const { log, info, inTurn } = this.#init
+    if (log.absence !== 'provisional' || info.readOnly.has(method)) return
+    // A failed transaction has given up its turn, and another call may be creating the actor.
+    if (info.transactions.has(method)) inTurn(() => this.#discard(method))
+    else this.#discard(method)
+  }
+
+  /** [first-success-creates]. An interrupted call that has called others needs the same state for its repeat. */
+  #discard(method: string): void {
+    const { log } = this.#init
+    if (log.absence === 'provisional' && log.taskQueue.callCount === 0)
       this.recordOwn(undefined, endOf(log), `#threw ${method}`)
   }
 

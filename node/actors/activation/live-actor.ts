@@ -130,6 +130,7 @@ export class LiveActor {
       answeredCalls: this.#answeredCalls,
       entered: () => this.#entered,
       transact: (job) => this.#transactions.run(job),
+      inTurn: (work) => this.#inTurn(work),
       gate: this.#gate,
       isOver: () => this.#isOver,
       returned: () => this.#returned?.(),
@@ -140,7 +141,7 @@ export class LiveActor {
   get #entered(): EnteredCalls {
     this.#knownEntered ??= new EnteredCalls(this.#init, this.taskQueue, {
       receive: (frame, reply) => this.receive(frame, reply),
-      inTurn: (work) => this.#takeTurn(async () => (this.#isActive ? work() : undefined)),
+      inTurn: (work) => this.#inTurn(work),
       commit: (changes) => this.#execution.recordOwn(undefined, changes, '#dead letter'),
     })
     return this.#knownEntered
@@ -154,6 +155,7 @@ export class LiveActor {
       gate: this.#gate,
       run: (job) => outside(() => this.#run(job)),
       pump: () => this.pump(),
+      isActive: () => this.#isActive,
     })
     return this.#knownTransactions
   }
@@ -297,6 +299,10 @@ export class LiveActor {
     if (this.branch?.isVoting) return this.branch.ended.then(go) // [reads-wait-for-outcome]
     if (!this.#init.info.ownState || this.#isOver) return go()
     return new Promise((resolve, reject) => this.#takeTurn(() => go().then(resolve, reject)))
+  }
+
+  #inTurn(work: () => void): void {
+    this.#takeTurn(async () => (this.#isActive ? work() : undefined))
   }
 
   #takeTurn(work: () => Promise<void>): void {
@@ -576,6 +582,8 @@ export class LiveActor {
       }
       const error = storedError(log, job.frame)
       if (error !== undefined) this.#entered.withdrawLetter(job.frame)
+      // The first call may be a transaction whose participants lack their parts [decision-stays-until-applied].
+      if (!error && log.taskQueue.hasCommits && this.#answeredCalls.answer(job.frame, reply)) return true
       const known = error ?? rememberedAnswer(log, job.frame)?.answer
       if (known !== undefined) return answerWith(known)
     }

@@ -4,7 +4,7 @@
 // - [decision-is-one-record] The primary's ordinary record is the decision. It has the primary's own change, the call's result
 //   and key, and the participants that wait. So a repeat finds either all of it or nothing, and may simply run again.
 // - [retry-keeps-order] Between two attempts, the root's turn is free for others. But later calls of its caller wait, and so
-//   do its repeats.
+//   do its repeats. Calls that the same work makes by way of other actors do not: the root may be waiting for those actors.
 
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { placeOf } from '../../../checkpoint/records/key-table.ts'
@@ -54,14 +54,13 @@ export class Transactions {
   }
 
   /** [retry-keeps-order] */
-  holds({ id, key, transaction }: CallFrame): boolean {
+  holds({ id, key, chain, transaction }: CallFrame): boolean {
     if (transaction !== undefined) return false
     return this.#roots.keys().some(({ frame: root, isRecorded }) => {
       if (isRecorded) return false
       const isLater = id.path === '' ? root.id.path === '' : id.n === root.id.n
-      return (
-        (id.caller === root.id.caller && isLater) || (key && root.key && placeOf(key) === placeOf(root.key))
-      )
+      const isOfCaller = id.caller === root.id.caller && chain.at(-1) === root.chain.at(-1)
+      return (isOfCaller && isLater) || (key && root.key && placeOf(key) === placeOf(root.key))
     })
   }
 
@@ -159,7 +158,7 @@ export class Transactions {
       since: Math.max(0, Math.floor(clock.wall() - (clock.now() - job.arrivedAt))),
       root: entry.key,
       method: frame.method,
-      ...(info.readOnly.has(frame.method) && { isReadOnly: true }),
+      ...(info.readOnly.has(frame.method) && !job.alarm && { isReadOnly: true }),
       chain: [...frame.chain, entry.key],
       seed: () => seedOf(frame),
       deadline: () => job.deadline,
@@ -181,7 +180,7 @@ export class Transactions {
   }
 
   async #insist(job: Job, transaction: Transaction): Promise<void> {
-    const { jobs, services, execution } = this.#parts
+    const { jobs, services, execution, isActive } = this.#parts
     const isPatient = (): boolean => job.deadline - services.clock.now() > NO_LIMIT_MS / 2
     for (let run = (): Later => this.#attempt(job); ; run = () => this.#parts.run(job)) {
       const { calls } = transaction
@@ -194,6 +193,9 @@ export class Transactions {
       const { failure } = calls
       if (failure !== undefined) branch?.abort()
       if (failure === undefined || isSkipped || !jobs.has(job)) return
+      // A stop waits only for an attempt that has the lock. Any other may record nothing now [nothing-after-release].
+      if (!isActive() && (branch === undefined || failure.setback === 'conflict'))
+        return jobs.answer(job, MOVING)
       // [outage-uses-no-attempt]
       const isOutage = failure.error instanceof ActorUnavailableError && isPatient()
       const final = isOutage ? undefined : transaction.verdict(failure)

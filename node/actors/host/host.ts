@@ -148,6 +148,10 @@ export class Host {
     this.#isQuiet = true
   }
 
+  get holdsCalls(): boolean {
+    return this.#isQuiet
+  }
+
   /** Empty if all calls here are answered, apart from those to actors that cannot start. */
   unfinished(): readonly Unfinished[] {
     const all = [...this.#activations.values()].map(({ jobs }) => jobs)
@@ -330,7 +334,9 @@ export class Host {
     }
   }
 
-  member({ actor, epoch }: Name): Promise<Member | null> {
+  async member({ actor, epoch }: Name): Promise<Member | null> {
+    const branch = this.#activations.get(actor)?.branch
+    if (branch?.isVoting) await branch.ended // [reads-wait-for-outcome]: a primary has no prepared entry
     return this.withResolved(
       actor,
       () => true,

@@ -220,7 +220,8 @@ export class TransactionCalls implements InTransaction {
     const { chain, steps } = this.#init
     if (error instanceof ReentrantCallError) {
       // Another attempt cannot help if the actor waits for this very call, or if this one holds nothing.
-      const isFinal = chain.includes(key) || (method === LOCK && this.participants.size === 0)
+      const holdsNothing = method === LOCK && this.draft === undefined && this.#called.size === 1
+      const isFinal = chain.includes(key) || holdsNothing
       if (!isFinal) this.fail({ setback: 'conflict', obstacle: key })
     } else if (answer !== undefined) return
     else if (error instanceof NotFoundError) this.add({ actor: key, found: 'absent', token: '', writes: 0 })
