@@ -434,7 +434,8 @@ describe('limits', () => {
         mesh.node.transaction(() => scripts[slow]!({ purse: (name) => mesh.actor(Purse, name) } as Purse)),
     }
     const ended = codeOf(hang[where as keyof typeof hang]())
-    await mesh.advance('6s')
+    // In small steps, because after one jump all time limits would end together.
+    for (let ms = 0; ms < 6000; ms += 100) await mesh.advance(100)
     expect([await ended, runs]).toEqual(['TRANSACTION_LIMIT', 1])
     expect(await mesh.actor(Purse, 'c').give('a', 1)).toBe(9)
   })
