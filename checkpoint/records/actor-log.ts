@@ -435,7 +435,7 @@ export class ActorLog implements RecordSource {
     key?: SettledKey,
   ): void {
     const change = { patches: patches ?? NO_PATCH, call, taskQueue, method, key }
-    if (this.taskQueue.prepared !== undefined && taskQueue[0]?.[0] !== 'resolved') {
+    if (this.taskQueue.prepared !== undefined && taskQueue.every(([kind]) => kind !== 'resolved')) {
       const isHarmless = patches === undefined && taskQueue.every(([kind]) => kind !== 'deleted')
       invariant(isHarmless, '[prepared-state-stays]', this.#options.owner)
     }
@@ -455,7 +455,7 @@ export class ActorLog implements RecordSource {
     for (const each of taskQueue) this.taskQueue.apply(each)
     for (const [kind, detail] of taskQueue)
       if (kind === 'deleted') this.#setAbsence(detail ? 'stopping' : ending)
-      else if (kind === 'prepared' && detail.changesKeys) this.#changedAt = this.#sequence + 1 // [prepared-keys-hold-index]
+      else if (kind === 'prepared' && detail.movesRows) this.#changedAt = this.#sequence + 1 // [prepared-keys-hold-index]
     this.#push({ sequence: this.#sequence + 1, change, kind: 'delta', tags: this.#tags() }, deferred)
     this.#changed = this.#sequence
     if (call !== undefined) this.calls.settle(call, this.#sequence)

@@ -139,8 +139,8 @@ export interface PreparedEntry {
   readonly tasks: readonly TaskQueueChange[]
   /** For the history. */
   readonly method: string
-  /** It adds or removes keys of a unique index. */
-  readonly changesKeys: boolean
+  /** It adds or removes keys of an index. */
+  readonly movesRows: boolean
 }
 
 /** A transaction that this actor has committed, and that its other participants may not have applied yet. */
@@ -314,7 +314,7 @@ const prepared = object<PreparedEntry>({
   patches: optional(bytes),
   tasks: list((value) => taskQueueChange(value)),
   method: name,
-  changesKeys: flag,
+  movesRows: flag,
 })
 export const taskQueueData = tuple<TaskQueueData>(
   number,

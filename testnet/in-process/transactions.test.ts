@@ -2,7 +2,7 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { Actor, type MeshNode, PublicError, unique, type Workflow } from '../../node/index.ts'
+import { Actor, index, type MeshNode, PublicError, unique, type Workflow } from '../../node/index.ts'
 import { createTestMesh, type TestMesh } from './index.ts'
 
 class Purse extends Actor {
@@ -75,7 +75,7 @@ class User extends Actor {
     transactions: ['swap', 'leave', 'takeAndFind'],
   } as const
   static readonly indexes = { handle: unique((state: { handle: string }) => state.handle) }
-  override state = { handle: '', posts: [] as string[] }
+  override state = { handle: '' }
   join(handle: string): void {
     this.state.handle = handle
   }
@@ -94,21 +94,20 @@ class User extends Actor {
     this.state.handle = handle
     return (await this.context.index(User, 'handle').get(handle))?.name
   }
-  addPost(name: string): void {
-    this.state.posts.push(name)
-  }
   async leave(): Promise<void> {
-    for (const name of this.state.posts) await this.context.actor(Post, name).remove()
+    const { rows } = await this.context.index(Post, 'byAuthor').page({ prefix: [this.context.name] })
+    for (const { name } of rows) await this.context.actor(Post, name).remove()
     this.context.deleteSelf()
   }
 }
 
 class Post extends Actor {
   static readonly options = { creates: ['write'], transactions: ['write'] } as const
+  static readonly indexes = { byAuthor: index((state: { author: string }) => ({ key: state.author })) }
   override state = { author: '' }
   async write(author: string): Promise<void> {
     this.state.author = author
-    await this.context.actor(User, author).addPost(this.context.name)
+    await this.context.actor(User, author).handle()
   }
   remove(): void {
     this.context.deleteSelf()

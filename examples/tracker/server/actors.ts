@@ -19,7 +19,6 @@ type UserState = {
   guesses: number[]
   /** From the digest of a token to the time at which it expires. */
   sessions: Map<string, Date>
-  tickets: number
   webhook?: Webhook
   report?: Report
 }
@@ -29,7 +28,6 @@ const nobody = (): UserState => ({
   passwordHash: '',
   guesses: [],
   sessions: new Map(),
-  tickets: 0,
 })
 
 /** Its name is a random ID, because names appear in logs. It never sees a password or a token. */
@@ -74,13 +72,6 @@ export class User extends Actor<UserState> {
   profile() {
     const { email, webhook, report } = this.state
     return email ? { email, webhook, report } : undefined
-  }
-
-  /** Part of `Ticket.open`. So a ticket is either refused, or there before `leave` looks for it. */
-  countTicket() {
-    if (!this.state.email) throw new PublicError('DELETED', 'This account has been deleted.')
-    if (this.state.tickets >= 10_000) throw new PublicError('FULL', 'An account has at most 10,000 tickets.')
-    this.state.tickets++
   }
 
   setWebhook(url: string | null) {
@@ -154,7 +145,9 @@ export class Ticket extends Actor<TicketState> {
 
   async open(title: string, priority: Priority) {
     if (this.state.title) return
-    await this.context.actor(User, ownerOf(this.context.name)).countTicket()
+    // This locks the owner. So the ticket is either refused, or in the index before `leave` looks for it.
+    if (!(await this.context.actor(User, ownerOf(this.context.name)).profile()))
+      throw new PublicError('DELETED', 'This account has been deleted.')
     this.state = { title, priority, status: 'open', since: new Date(), notes: [] }
     this.#announce('ticket.opened')
   }

@@ -313,9 +313,8 @@ export class Activation {
     this.#send('deleted')
   }
 
-  /** Called by the live actor when it has prepared a transaction. */
-  prepared(): void {
-    void this.#outcomes.resolved(true)
+  preparedChanged(): void {
+    this.#outcomes.preparedChanged()
   }
 
   delivered(record: number): Promise<void> {

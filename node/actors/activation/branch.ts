@@ -337,7 +337,7 @@ export class Branch {
     return this.isOver ? NO : { ...YES, keys: all }
   }
 
-  /** The primary needs no prepared entry, because its record is the decision. Throws DiskFullError. */
+  /** Throws DiskFullError. */
   beginVoting(): void {
     this.changes.checkRoom()
     this.#phase = 'voting'
@@ -346,15 +346,17 @@ export class Branch {
 
   #prepare(primary: ActorKey): void {
     if (this.#phase === 'prepared') return
-    const { log, delegate } = this.#parts
-    const { patches, tasks, method, changesKeys } = this.changes
+    const { entry, log, delegate } = this.#parts
+    const { method, movesRows } = this.changes
+    // The entry of a primary is never applied. It only makes indexes wait [lock-orders-queries].
+    const { patches, tasks } = primary === entry.key ? { patches: undefined, tasks: [] } : this.changes
     this.beginVoting()
     this.#phase = 'prepared'
     this.#turn.lock = { ...this.#turn.lock, primary }
     this.#timer?.cancel() // [prepared-never-expires]
-    const entry: PreparedEntry = { attempt: this.name, primary, patches, tasks, method, changesKeys }
-    log.commit(undefined, undefined, [['prepared', entry]], false, '#transaction prepare')
-    delegate.prepared()
+    const prepared: PreparedEntry = { attempt: this.name, primary, patches, tasks, method, movesRows }
+    log.commit(undefined, undefined, [['prepared', prepared]], false, '#transaction prepare')
+    delegate.preparedChanged()
   }
 
   /** Ends the branch without a change. A prepared one only after its primary has said so. */
@@ -380,7 +382,8 @@ export class Branch {
   /** Frees the turn, and writes nothing. A prepared entry stays in the log. */
   end(isCommitted: boolean): void {
     if (this.isOver) return
-    const { log, jobs } = this.#parts
+    const { log, jobs, delegate } = this.#parts
+    if (this.#phase === 'prepared') delegate.preparedChanged()
     this.#phase = 'ended'
     this.#timer?.cancel()
     this.#stopWaiting?.()

@@ -61,29 +61,35 @@ function check(
   mayStayUnfit: boolean,
   work?: ProposedChange['work'],
 ): Claiming {
-  const added = addedIn(uniqueKeysOf(parts, before, after, mayStayUnfit, work))
+  const added = addedIn(keysOf(parts, before, after, { mayStayUnfit, work }))
   return added.length === 0 ? undefined : parts.services.indexing.claim(parts.entry.key, added, claimant)
 }
 
-/** The sortable keys of an actor in a unique index, after a change. */
-export interface UniqueKeys {
+/** The sortable keys of an actor in an index, after a change. */
+export interface IndexKeys {
   readonly index: IndexInfo
   readonly all: readonly string[]
   readonly added: readonly string[]
   readonly isChanged: boolean
 }
 
-export const addedIn = (keys: readonly UniqueKeys[]): readonly AddedKeys[] =>
-  keys.flatMap(({ index, added }) => (added.length === 0 ? [] : { index, keys: added }))
+export const addedIn = (keys: readonly IndexKeys[]): readonly AddedKeys[] =>
+  keys.flatMap(({ index, added }) => (added.length === 0 || !index.isUnique ? [] : { index, keys: added }))
+
+interface Comparison {
+  readonly work: ProposedChange['work'] | undefined
+  readonly mayStayUnfit?: boolean
+  /** Otherwise, indexes that are not unique may be left out. */
+  readonly needsAll?: boolean
+}
 
 /** An undefined state: the actor does not exist. Throws BadInputError. */
-export function uniqueKeysOf(
+export function keysOf(
   { info, entry }: Parts,
   before: object | 'unreadable' | undefined,
   after: object | undefined,
-  mayStayUnfit: boolean,
-  work?: ProposedChange['work'],
-): readonly UniqueKeys[] {
+  { work, mayStayUnfit, needsAll }: Comparison,
+): readonly IndexKeys[] {
   const name = nameOfActor(entry.key)
   const origin = work && { actor: entry.key, method: work.method, args: work.args }
   const entriesOf = (index: IndexInfo, state: object | undefined): Entries | Error =>
@@ -91,7 +97,7 @@ export function uniqueKeysOf(
   const made = info.indexes.map((index) => ({ index, has: entriesOf(index, after) }))
   const isFit = made.every(({ has }) => has instanceof Map)
   const compared = made
-    .filter(({ index }) => index.isUnique || !isFit)
+    .filter(({ index }) => index.isUnique || needsAll || !isFit)
     .map(({ index, has }) => {
       const had = before === 'unreadable' ? before : entriesOf(index, before)
       return { index, has, had, wasUnfit: !(had instanceof Map) }
@@ -99,7 +105,7 @@ export function uniqueKeysOf(
   const isLenient = mayStayUnfit || compared.some(({ has, wasUnfit }) => wasUnfit && has instanceof Map)
   return compared.flatMap(({ index, has, had, wasUnfit }) => {
     if (has instanceof Error && !(wasUnfit && isLenient)) throw has // [change-fits-indexes]
-    if (has instanceof Error || !index.isUnique) return []
+    if (has instanceof Error) return []
     const all = [...has.keys()]
     const added = all.filter((key) => !(had instanceof Map && had.has(key))) // [claim-added-keys]
     return {

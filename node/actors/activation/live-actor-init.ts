@@ -25,8 +25,8 @@ export interface LiveActorInit {
     order(job: Job): void
     /** The newest record ends the actor. */
     deleted(): void
-    /** The newest record prepares a transaction. */
-    prepared(): void
+    /** The log may have got a prepared entry, or lost it. */
+    preparedChanged(): void
     /** Resolves when the participants have applied the decision in that record. */
     delivered(record: number): Promise<void>
   }

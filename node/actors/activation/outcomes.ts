@@ -7,8 +7,8 @@
 //   It first makes sure that it is still the owner: its successor may have committed.
 // - [decision-stays-until-applied] A decision is forgotten only when all participants have applied it durably. Until then,
 //   its call is not answered, and its actor neither sleeps nor gets a tombstone.
-// - [prepared-keys-hold-index] Indexes and feeds wait for a prepared actor that changes unique keys. So its claim needs no
-//   intent that could outlast a crash.
+// - [prepared-keys-hold-index] Indexes and feeds wait for a prepared actor that adds or removes keys of an index. So a claim
+//   needs no intent that could outlast a crash.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
@@ -131,6 +131,11 @@ export class Outcomes {
       const watches = this.#services.watches.of(this.#owner.log.entry.key)
       if (watches?.check()) watches.changed() // The check ends the watches on a stand-in.
     }
+    this.preparedChanged()
+  }
+
+  preparedChanged(): void {
+    if (this.#owner.log.now?.taskQueue.prepared) return void this.resolved(true)
     this.#doubt?.timer?.cancel()
     this.#doubt?.resolve()
     this.#doubt = undefined

@@ -11,7 +11,7 @@ import { type Version, versionOf } from '../execute/executor.ts'
 import { entriesIn, stateAfter } from '../execute/index-entries.ts'
 import { changesTooMuch, MOST_CHANGE_BYTES } from '../transaction/limits.ts'
 import { shrinks } from './full-disk.ts'
-import { type UniqueKeys, uniqueKeysOf } from './index-checks.ts'
+import { type IndexKeys, keysOf } from './index-checks.ts'
 import type { ActorParts } from './live-actor-init.ts'
 
 export class Tentative {
@@ -20,10 +20,11 @@ export class Tentative {
   /** The last of their methods, for the history. */
   method = ''
   readonly tasks: TaskQueueChange[] = []
-  /** As of the last change. */
-  keys: readonly UniqueKeys[] = []
-  /** It stays true, even if a later call takes that change back. */
+  /** Those in unique indexes, as of the last change. */
+  keys: readonly IndexKeys[] = []
+  /** Whether a call has added or removed keys: of a unique index, and of any. Both stay true if a later call undoes that. */
   changesKeys = false
+  movesRows = false
   readonly #parts: ActorParts
   readonly #patches: Uint8Array[] = []
   #bytes = 0
@@ -87,7 +88,12 @@ export class Tentative {
       const isDeleted = tasks.some(([kind]) => kind === 'deleted')
       const after = stateAfter(this.#state, patches && decodePatch(patches, services.makeRef))
       const before = log.absence ? undefined : log.state
-      this.keys = uniqueKeysOf(this.#parts, before, isDeleted ? undefined : after, false, { method, args })
+      const keys = keysOf(this.#parts, before, isDeleted ? undefined : after, {
+        work: { method, args },
+        needsAll: true,
+      })
+      this.keys = keys.filter(({ index }) => index.isUnique)
+      this.movesRows ||= keys.some(({ isChanged }) => isChanged)
       this.changesKeys ||= this.keys.some(({ isChanged }) => isChanged)
     }
     this.#bytes = bytes

@@ -132,7 +132,7 @@ export class Transactions {
     } catch (error) {
       return voting.refuse(error)
     }
-    const failure = await voting.prepare()
+    const failure = await voting.prepare(branch.changes.movesRows)
     if (failure !== undefined || branch.isOver) {
       voting.abort()
       return failure ?? CONFLICT
@@ -141,8 +141,10 @@ export class Transactions {
     const { writers } = voting
     const decision: TaskQueueChange[] =
       writers.length === 0 ? [] : [['decided', log.sequence + 1, branch.name, writers]]
+    if (log.taskQueue.prepared) decision.push(['resolved'])
     // [decision-is-one-record]
     execution.conclude(job, { result, patches, left: true }, [...decision, ...tasks], method)
+    if (branch.changes.movesRows) await log.whenDurable(log.sequence) // [lock-orders-queries]
     branch.end(true)
     return undefined
   }

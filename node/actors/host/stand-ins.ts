@@ -271,7 +271,7 @@ class StandIn {
       jobs,
       services,
       restored: false,
-      delegate: { order: () => {}, deleted: () => {}, prepared: () => {}, delivered: async () => {} }, // [stand-in-only-reads]
+      delegate: { order: () => {}, deleted: () => {}, preparedChanged: () => {}, delivered: async () => {} }, // [stand-in-only-reads]
       renew: () =>
         executor.renew(versionOf(log)).catch((error: unknown) => {
           failed('its object could not be made again')

@@ -207,10 +207,10 @@ export class FeedService {
     if (shard?.epoch !== epoch) return refuse(`does not have the shard of ${key} at present`)
     if (shard.owner !== null) return this.#withResident(key, (resident) => this.#read(resident, asked))
     const newest = await newestOf(reader, key, shard.segments, shard)
-    if (this.#hasUniqueIndex(key) && newest !== undefined && newest.wakeAt === undefined) {
+    if (this.#isIndexed(key) && newest !== undefined && newest.wakeAt === undefined) {
       const services = { reader, makeRef, slicing: this.#parts }
       const stored = await restore(services, key, newest, cipherFor(shard, this.#parts.cipher))
-      if (stored?.taskQueue.prepared?.changesKeys)
+      if (stored?.taskQueue.prepared?.movesRows)
         refuse(`knows no host that could end the transaction of ${key}`)
     }
     const journal = newest?.segment.journal
@@ -220,15 +220,15 @@ export class FeedService {
     )
   }
 
-  #hasUniqueIndex(key: ActorKey): boolean {
-    return this.#parts.types.find(typeOfActor(key))?.indexes.some(({ isUnique }) => isUnique) === true
+  #isIndexed(key: ActorKey): boolean {
+    return (this.#parts.types.find(typeOfActor(key))?.indexes.length ?? 0) > 0
   }
 
   /** [prepared-keys-hold-index] */
   #withResident<Result>(key: ActorKey, work: (resident: Resident) => Promise<Result>): Promise<Result> {
     const { host } = this.#parts.hosting()
-    return this.#hasUniqueIndex(key)
-      ? host.withResolved(key, ({ changesKeys }) => changesKeys, work)
+    return this.#isIndexed(key)
+      ? host.withResolved(key, ({ movesRows }) => movesRows, work)
       : host.withResident(key, work)
   }
 

@@ -5,6 +5,9 @@
 // - [validate-after-prepare] What was only read is validated and unlocked after all writers have prepared. From then on they
 //   answer no read. Otherwise somebody could change what the transaction has read, and then still see an old state of
 //   what it writes.
+// - [lock-orders-queries] Whoever gets a lock after this transaction finds its rows in all indexes. A post reads its author,
+//   and the author's deletion then looks for all posts. So before such a lock ends, each actor whose rows move has a
+//   prepared entry, for which indexes wait. That includes the primary, which otherwise needs none.
 
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import { MeshError, TakenError } from '../../api/errors.ts'
@@ -44,15 +47,16 @@ export class Voting {
     return this.#others.filter(isWriter).map(({ actor }) => actor)
   }
 
-  /** Resolves with undefined if the primary may commit. */
-  async prepare(): Promise<Failure | undefined> {
+  /** Resolves with undefined if the primary may commit. `movesRows`: the primary's own change does. */
+  async prepare(movesRows: boolean): Promise<Failure | undefined> {
     const [attempt, primary] = [this.#attempt, this.#primary!]
-    const writers = this.#others.filter(isWriter)
+    const read = this.#others.filter((each) => !isWriter(each))
+    const writers = (movesRows && read.length > 0 ? this.#all : this.#others).filter(isWriter) // [lock-orders-queries]
     const failure =
       (await this.#claim()) ?? // [claim-before-prepare]
       failureIn(await this.#ask(writers, (seen) => ({ kind: 'prepare', attempt, primary, ...seen })))
     if (failure?.setback === 'error') return this.refuse(failure.error)
-    return failure ?? this.#validate(this.#others.filter((each) => !isWriter(each))) // [validate-after-prepare]
+    return failure ?? this.#validate(read) // [validate-after-prepare]
   }
 
   /** Only the primary may say this, when it will not commit [prepared-never-expires]. */
