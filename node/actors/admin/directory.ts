@@ -176,8 +176,10 @@ export class Directory {
           range,
         )
         if (doubt) unreadable.set(journal, doubt)
+        // While a replica builds its index, each answer repeats all earlier ones.
+        for (const [actor, own] of rows)
+          traces.set(actor, [...(traces.get(actor) ?? []), ...own.filter(({ order }) => !read.has(order))])
         for (const each of orders) read.add(each)
-        for (const [actor, own] of rows) traces.set(actor, [...(traces.get(actor) ?? []), ...own])
         const end = rows[range.limit - 1]?.[0]
         if (end !== undefined && end < (last ?? `${end}\0`)) last = end
       } catch (error) {

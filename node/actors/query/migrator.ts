@@ -82,6 +82,8 @@ export class Migrator {
   readonly #retry: Debounce
   /** By boot and type: the digest of the fields of its class, which never changes. */
   readonly #shapes = new Map<BootId, Map<string, string>>()
+  /** On a new machine, finding a state waits for the index of all cold segments. Each repeat of the request joins that. */
+  readonly #learning = new Map<string, Promise<string>>()
   /** The types that this peer works on. True while that has no failure to wait for. */
   readonly #running = new Map<string, boolean>()
   #isLookDue = false
@@ -293,8 +295,15 @@ export class Migrator {
     return known.get(type)!
   }
 
+  #ownShape(type: string): Promise<string> {
+    const learning =
+      this.#learning.get(type) ?? this.#learnShape(type).finally(() => this.#learning.delete(type))
+    this.#learning.set(type, learning)
+    return learning
+  }
+
   /** If no constructor succeeds, the boot stands for the shape. So the pass runs, and names those actors. */
-  async #ownShape(type: string): Promise<string> {
+  async #learnShape(type: string): Promise<string> {
     const { types, shapes, mesh, hosting } = this.#parts
     const info = types.find(type)!
     if (shapes.digestOf(info) === undefined)
