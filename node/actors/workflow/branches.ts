@@ -16,15 +16,15 @@ import type { BranchId, Site } from '../messages/flow-requests.ts'
 /** A `flow.race` or `flow.all`. In the branch around it, it counts as one name. */
 export interface Fork {
   readonly number: number
-  readonly parent: Branch
-  readonly branches: Map<string, Branch>
+  readonly parent: FlowBranch
+  readonly branches: Map<string, FlowBranch>
   /** It has `cancellable: false`, which holds for all that is in it. */
   readonly isShielded: boolean
   /** The key of the branch that has won, if it is a race. */
   readonly winner: () => string | undefined
 }
 
-export class Branch {
+export class FlowBranch {
   readonly key: string
   /** Undefined for the method. */
   readonly fork: Fork | undefined
@@ -80,12 +80,12 @@ export class Branch {
     return this.#path.some((each) => each.fork === race && each.hasLost)
   }
 
-  isWithin(other: Branch): boolean {
+  isWithin(other: FlowBranch): boolean {
     return this.#path.includes(other)
   }
 
   /** The innermost cancelled branch whose cancellation reaches this one. */
-  cancelledWith(isWorkflowCancelled: boolean): Branch | undefined {
+  cancelledWith(isWorkflowCancelled: boolean): FlowBranch | undefined {
     if (this.fork === undefined) return isWorkflowCancelled ? this : undefined
     if (this.hasLost) return this
     return this.fork.isShielded ? undefined : this.fork.parent.cancelledWith(isWorkflowCancelled)
@@ -96,16 +96,16 @@ export class Branch {
   }
 
   /** It, and the branches around it. */
-  get #path(): readonly Branch[] {
+  get #path(): readonly FlowBranch[] {
     return this.fork === undefined ? [this] : [this, ...this.fork.parent.#path]
   }
 }
 
 export class Branches {
-  readonly method = new Branch()
+  readonly method = new FlowBranch()
   readonly #forks = new Map<number, Fork>()
 
-  at(id: BranchId | undefined): Branch {
+  at(id: BranchId | undefined): FlowBranch {
     const branch = id === undefined ? this.method : this.#forks.get(id.fork)?.branches.get(id.key)
     invariant(branch !== undefined, 'a fork is announced before its branches run')
     return branch
@@ -113,7 +113,7 @@ export class Branches {
 
   fork(keys: readonly string[], about: Omit<Fork, 'branches'>): Fork {
     const fork: Fork = { ...about, branches: new Map() }
-    for (const key of keys) fork.branches.set(key, new Branch(key, fork))
+    for (const key of keys) fork.branches.set(key, new FlowBranch(key, fork))
     this.#forks.set(fork.number, fork)
     return fork
   }

@@ -45,7 +45,7 @@ import { begunAmong, failedAfter, reopened } from '../task-queue/workflow-retry.
 import { checkRunnable, endOf } from '../task-queue/workflows-draft.ts'
 import { pauseAfter } from '../type/retry-policy.ts'
 import { Attempt, type Ending, seedOfName } from './attempt.ts'
-import { type Branch, Branches, type Fork } from './branches.ts'
+import { Branches, type FlowBranch, type Fork } from './branches.ts'
 import { Fit, UNDEFINED } from './fit.ts'
 import { type Change, checked, invoke, NOTED, type WorkflowParts } from './parts.ts'
 import {
@@ -76,7 +76,7 @@ const MISTAKES: ReadonlySet<string | undefined> = new Set([
 /** A name for which the code waits. */
 interface Open extends PromiseWithResolvers<Uint8Array> {
   readonly request: NameRequest
-  readonly branch: Branch
+  readonly branch: FlowBranch
   /** Only a race has one. */
   fork?: Fork
   /** The last `until` on the code's way here, if other names have been open beside that way ever since. */
@@ -338,7 +338,7 @@ export class WorkflowRun {
     if (this.#stored(race) === undefined) this.#put(race, {})
   }
 
-  #raceOf({ fork }: Branch): Open | undefined {
+  #raceOf({ fork }: FlowBranch): Open | undefined {
     return fork && this.#open.values().find((open) => open.fork === fork)
   }
 
@@ -534,7 +534,7 @@ export class WorkflowRun {
     return request.cancellable !== false && this.#cancelledWith(branch) !== undefined
   }
 
-  #cancelledWith(branch: Branch): Branch | undefined {
+  #cancelledWith(branch: FlowBranch): FlowBranch | undefined {
     return branch.cancelledWith(this.#head.isCancelled === true)
   }
 
