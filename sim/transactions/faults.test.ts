@@ -395,6 +395,14 @@ describe('beside plain calls', () => {
   })
 })
 
+test('parallel calls of one transaction that wait for each other fail it at once', async () => {
+  const at = await stage()
+  const callOf = (other: string) => script((self) => at.sleep(20).then(() => self.purse(other).put(1)))
+  const both = script((a) => Promise.all([a.purse('b').plain(callOf('c')), a.purse('c').plain(callOf('b'))]))
+  await expect(at.mesh.await(at.purse('a').run(both), 3000)).rejects.toThrow('each actor waits')
+  expect(await at.coins()).toEqual([10, 10, 10])
+})
+
 test('an alarm whose method is a reading transaction rings once', async () => {
   const at = await stage()
   let runs = 0

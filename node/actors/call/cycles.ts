@@ -74,7 +74,17 @@ export class Cycles {
     const victim = victimOf(seen)
     if (victim === undefined) return
     const { token, actor, id, run, at } = victim.link
-    const frame: RefuseFrame = { kind: 'refuse', token, actor, id, run, cycle: victim.cycle }
+    const isOwn =
+      victim.link.isTransaction && seen.every((link) => link.id.caller === id.caller && link.id.n === id.n)
+    const frame: RefuseFrame = {
+      kind: 'refuse',
+      token,
+      actor,
+      id,
+      run,
+      cycle: victim.cycle,
+      ...(isOwn && { isOwn }),
+    }
     if (at === this.#init.boot()) this.#init.refuse(frame)
     else this.#init.send(peerOfBoot(at), frame)
   }

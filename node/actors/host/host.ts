@@ -374,8 +374,13 @@ export class Host {
   /** Refuses a call that is part of a cycle [one-deadlock-victim]. */
   refuse(frame: RefuseFrame): void {
     const holder = this.holder(frame)
+    // With a report, a transaction takes the refusal for an ordinary error, and not for a conflict.
+    const answer = {
+      ...refusal(inCycle(frame.cycle)),
+      ...(frame.isOwn && { report: { participants: [], workMs: 0 } }),
+    }
     if (holder?.isQueued === true && holder.waits?.mark === frame.run)
-      for (const jobs of this.#jobsOf(frame.actor)) jobs.refuse(frame.id, refusal(inCycle(frame.cycle)))
+      for (const jobs of this.#jobsOf(frame.actor)) jobs.refuse(frame.id, answer)
   }
 
   /** See {@link HostedWatchesInit.admit}. */

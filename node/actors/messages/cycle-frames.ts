@@ -50,6 +50,8 @@ export interface RefuseFrame {
   readonly run: string
   /** The actors that wait for each other. */
   readonly cycle: readonly ActorKey[]
+  /** All calls belong to one attempt at a transaction, so the next attempt would get stuck in the same way. */
+  readonly isOwn?: true | undefined
 }
 
 /** The limit of a probe, which must fit into a frame. In a larger crowd, waiting calls simply run out of time. */

@@ -223,7 +223,7 @@ const frame = variants<Frame, 'kind'>('kind', {
   cancel: { token: name, id, actor },
   answer: { token: name, answer },
   probe: { token: name, found: name, todo: edges, start: edges, seen: links },
-  refuse: { token: name, actor, id, run: name, cycle: list(actor) },
+  refuse: { token: name, actor, id, run: name, cycle: list(actor), isOwn: yes },
 })
 
 export const readFrame = (body: unknown): Frame | undefined => tryRead(frame, body)
