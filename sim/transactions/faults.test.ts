@@ -322,6 +322,25 @@ describe('beside plain calls', () => {
     expect(await at.mesh.await(Promise.all([seen, given]))).toEqual([15, undefined])
   })
 
+  test('[lock-orders-queries]: who has changed what a transaction read finds the rows of its primary', async () => {
+    const at = await stage()
+    const labelling = script(async (self) => {
+      await Promise.all([self.purse('b').coins(), self.purse('c').coins()])
+      self.mark('new')
+    })
+    await at.mesh.await(at.app.index(Purse, 'label').get('new'))
+    at.hold('validate b')
+    const labelled = at.purse('a').run(labelling)
+    await at.arrival('validate b')
+    const found = at
+      .purse('c')
+      .put(1)
+      .then(() => at.app.index(Purse, 'label').get('new'))
+    await at.mesh.clock.run(500)
+    at.pass()
+    expect(await at.mesh.await(Promise.all([found, labelled]))).toMatchObject([{ name: 'a' }, undefined])
+  })
+
   test('[reads-wait-for-outcome]: who has seen one part sees the other', async () => {
     const at = await stage()
     at.hold('commit b', 'outcome a')
@@ -362,7 +381,7 @@ describe('beside plain calls', () => {
     expect(await at.mesh.await(Promise.all([rival, marked]))).toEqual(['TAKEN', undefined])
   })
 
-  test('[retry-keeps-order]: a root does not hold back the call for which its obstacle waits', async () => {
+  test('[attempts-keep-order]: a root does not hold back the call for which its obstacle waits', async () => {
     const at = await stage()
     const callBack = script((b) => at.sleep(50).then(() => b.purse('a').put(1)))
     const giveLater = script((a) => at.sleep(20).then(() => a.purse('b').put(1)))

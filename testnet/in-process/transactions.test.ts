@@ -247,7 +247,7 @@ describe.each([1, 3])('with %i peers', (peers) => {
     await streams
   })
 
-  test('[retry-keeps-order]: the calls of one caller keep their order through conflicts', async () => {
+  test('[attempts-keep-order]: the calls of one caller keep their order through conflicts', async () => {
     const mesh = await meshOf(peers)
     const noting = (n: number, other: string) =>
       script(async (self) => {

@@ -3,7 +3,7 @@
 //
 // - [decision-is-one-record] The primary's ordinary record is the decision. It has the primary's own change, the call's result
 //   and key, and the participants that wait. So a repeat finds either all of it or nothing, and may simply run again.
-// - [retry-keeps-order] Between two attempts, the root's turn is free for others. But later calls of its caller wait, and so
+// - [attempts-keep-order] Between two attempts, the root's turn is free for others. But later calls of its caller wait, and so
 //   do its repeats. Calls that the same work makes by way of other actors do not: the root may be waiting for those actors.
 
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
@@ -53,7 +53,7 @@ export class Transactions {
     return this.#roots.size > 0
   }
 
-  /** [retry-keeps-order] */
+  /** [attempts-keep-order] */
   holds({ id, key, chain, transaction }: CallFrame): boolean {
     if (transaction !== undefined) return false
     return this.#roots.keys().some(({ frame: root, isRecorded }) => {
