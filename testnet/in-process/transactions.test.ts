@@ -456,6 +456,8 @@ describe('limits', () => {
     await refused(() => ada.with({ idempotencyKey: 'k' }).put(1), 'Give the key to the transaction')
     await refused(() => node.restartActor(Purse, 'a'), "can't be a part of a transaction")
     await expect(ada.plain(script(() => node.transaction(() => {})))).rejects.toThrow('options.transactions')
+    await expect(ada.plain(script((self) => self.give('b', 1)))).rejects.toThrow('this.give() outside of one')
+    expect(await ada.run(script((self) => self.give('b', 1)))).toBe(9)
     await expect(ada.run(script((self) => self.purse('b').give('a', 1)))).rejects.toThrow('each actor waits')
   })
 })

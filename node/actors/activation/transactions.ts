@@ -100,8 +100,12 @@ export class Transactions {
     const { branch } = this
     if (frame.transaction === undefined) return this.#roots.has(job) ? this.#attempt(job) : this.#begin(job)
     if (!branch?.has(frame)) return void this.#parts.jobs.answer(job, failed(CONFLICT))
-    return frame.method === COMMIT ? this.#commitForApp(job, branch) : branch.join(job)
+    return frame.method === COMMIT ? this.#commitForApp(job, branch).catch(this.#broke) : branch.join(job)
   }
+
+  /** The next object finds in the log how far the commit has come. */
+  readonly #broke = (error: unknown): void =>
+    this.#parts.lost(`a transaction could not go on: ${textOf(error)}`)
 
   async #commitForApp(job: Job, branch: Branch): Promise<void> {
     const { entry, jobs, services } = this.#parts
@@ -169,9 +173,7 @@ export class Transactions {
     const branch = this.#open(new Branch(this.#parts, attempt, frame, waits), job)
     job.cancellation.listen(() => transaction.cancel(cancelled()))
     this.#roots.set(job, transaction)
-    const insisting = this.#insist(job, transaction).catch((error: unknown) =>
-      this.#parts.lost(`a transaction could not go on: ${textOf(error)}`),
-    )
+    const insisting = this.#insist(job, transaction).catch(this.#broke)
     void insisting.finally(() => {
       transaction.end()
       job.isRetrying = false

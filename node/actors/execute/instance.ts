@@ -33,7 +33,21 @@ export function makeInstance(
     throw new StateError(`the state of ${info.name} starts as ${String(initial)}, but must be an object`)
   }
   Object.defineProperty(actor, 'state', STATE)
+  for (const method of info.transactions) guard(actor, method)
   return { actor, initial: () => encodeUser(initial, 'state') }
+}
+
+/** `this.give()` is an ordinary function call, which could not undo anything. So it needs a transaction around it. */
+function guard(actor: AnyActor, method: string): void {
+  const code = Reflect.get(actor, method) as (...args: unknown[]) => unknown
+  const value = (...args: unknown[]): unknown => {
+    const { transaction, origin } = callOf(actor.context) ?? {}
+    if (transaction !== undefined || origin?.method === method) return code.apply(actor, args)
+    throw new StateError(
+      `${actor.context.type}.${method} is a transaction, but was called as this.${method}() outside of one. List the calling method in options.transactions, too, or call it through a reference from a step or with ref.send`,
+    )
+  }
+  Object.defineProperty(actor, method, { value, configurable: true, writable: true })
 }
 
 /** Shared by all objects, to save memory. */

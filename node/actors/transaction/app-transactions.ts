@@ -209,7 +209,8 @@ async function nested<Result>(
   try {
     return await work({ signal })
   } catch (error) {
-    if (calls.changes > changes) calls.uncatchable ??= { error }
+    // In a method, it may also have changed `this.state`.
+    if (calls.changes > changes || calls.draft !== undefined) calls.uncatchable ??= { error }
     throw error
   }
 }
