@@ -21,6 +21,7 @@ import { workflows } from './cases/workflows.ts'
 import { gigabytes, replacement } from './data/gigabytes.ts'
 import { migration } from './data/migration.ts'
 import { rooms } from './data/rooms.ts'
+import { transfers } from './data/transfers.ts'
 import type { Case } from './harness/case.ts'
 import { program } from './harness/program.ts'
 import { peersCalls } from './peers/calls.ts'
@@ -61,6 +62,7 @@ export const allCases = (dayOptions: DayOptions, storedBytes: number): readonly 
   day(dayOptions),
   migration(dayOptions.size),
   rooms,
+  transfers,
   replacement(storedBytes, dayOptions.hostFlags),
   gigabytes(dayOptions, storedBytes),
 ]

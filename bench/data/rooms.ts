@@ -32,10 +32,11 @@ export const rooms: Case = {
     }
     await fill(FEW)
     await each(3000, 8, (n) => say(n % FEW))
+    await sleep(FOR_MS) // The upkeep after a load does not count.
     const few = await talk(FEW)
     await fill(MANY)
     await each(AWAKE, 8, say)
-    await sleep(FOR_MS) // The upkeep after the load does not count.
+    await sleep(FOR_MS)
     const costs = new Map([
       [`${AWAKE} that are awake`, await talk(AWAKE)],
       ['any', await talk(MANY)],

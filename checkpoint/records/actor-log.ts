@@ -337,7 +337,7 @@ export class ActorLog implements RecordSource {
   get sequence(): number {
     return this.#sequence
   }
-  /** The last record that made or changed something. Any later ones are snapshots that only repeat it. */
+  /** The last record that made or changed something. Any later ones only repeat it, or forget a decision. */
   get changed(): number {
     return this.#changed
   }
@@ -457,7 +457,7 @@ export class ActorLog implements RecordSource {
       if (kind === 'deleted') this.#setAbsence(detail ? 'stopping' : ending)
       else if (kind === 'prepared' && detail.movesRows) this.#changedAt = this.#sequence + 1 // [prepared-keys-hold-index]
     this.#push({ sequence: this.#sequence + 1, change, kind: 'delta', tags: this.#tags() }, deferred)
-    this.#changed = this.#sequence
+    if (taskQueue[0]?.[0] !== 'delivered') this.#changed = this.#sequence
     if (call !== undefined) this.calls.settle(call, this.#sequence)
     if (key !== undefined) {
       this.keys ??= new KeyTable()

@@ -28,6 +28,9 @@ import type { HostServices } from './services.ts'
 const ASK_FIRST_MS = 100
 const ASK_MOST_MS = 1000
 
+/** Until a delivered decision is out of the records, the next owner would start the actor and tell its participants again. */
+const FORGET_MS = 1000
+
 /** Changes whenever the name gets another actor, or loses it. */
 export const absenceOf = (log: ActorLog | undefined): string => `${log?.incarnation ?? 0} ${log?.absence}`
 
@@ -168,7 +171,10 @@ export class Outcomes {
     await log.whenDurable(sequence) // [commit-after-decision]
     await Promise.all(participants.map(tell)) // [decision-stays-until-applied]
     if (this.#owner.isLeaving) return // The next owner tells them again.
-    log.commit(undefined, undefined, [['delivered', sequence]], false, '#transaction delivered')
+    // Nobody waits for this record, so it shares the block of the next one.
+    log.commit(undefined, undefined, [['delivered', sequence]], true, '#transaction delivered')
+    const written = log.sequence
+    clock.setTimer(FORGET_MS, () => log.whenDurable(written).catch(() => {}))
     this.#deliveries.delete(sequence)
   }
 }
