@@ -41,6 +41,7 @@ export {
   TaskQueueFullError,
   TooLargeError,
   TooManyKeysError,
+  TransactionLimitError,
   UnknownMethodError,
   UnknownTypeError,
   UnserialisableStateError,
