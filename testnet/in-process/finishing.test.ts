@@ -164,7 +164,7 @@ test.each([
   if (how === 'throws')
     halfway = (name) => (name === 'ada' && runs() > 0 ? Promise.reject(new Error('broken')) : hang(name))
   await crashIn(1)
-  await mesh.advance('6 minutes')
+  await mesh.advance('10 minutes') // In a leap, its limit of five minutes may end half as much later.
   await retryLetter(mesh, { kind: 'call' })
   expect(await books(mesh)).toEqual(['undone,paid', others, others])
   expect(await mesh.node.deadLetters()).toEqual([])
