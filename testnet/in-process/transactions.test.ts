@@ -145,9 +145,10 @@ class Project extends Actor {
   }
 }
 
-async function meshOf(peers: number): Promise<TestMesh> {
+async function meshOf(peers: number, more: { patienceMs?: number } = {}): Promise<TestMesh> {
   const mesh = await createTestMesh({
     peers,
+    ...more,
     actors: { Purse, User, Post, Legacy, Plan, Project },
     log: () => {},
   })
@@ -367,6 +368,65 @@ describe.each([1, 3])('with %i peers', (peers) => {
     await mesh.advance('25 hours')
     await run()
     expect(await coinsOf(mesh, 'b')).toEqual([31])
+  })
+})
+
+describe('[obstacle-comes-first], while an attempt takes its first locks', () => {
+  const patient = { timeoutMs: 60_000 }
+
+  /** A call that waits in the middle until the test lets it go on. */
+  function paused(call: (script: number) => Promise<unknown>, first?: string, then?: string) {
+    const { promise, resolve: goOn } = Promise.withResolvers<void>()
+    const code = script(async (self) => {
+      if (first) await self.purse(first).put(1)
+      await promise
+      if (then) await self.purse(then).put(1)
+    })
+    return { goOn, ended: codeOf(call(code)) }
+  }
+
+  async function pass(mesh: TestMesh, seconds: number): Promise<void> {
+    for (const end = mesh.now + seconds * 1000; mesh.now < end; ) await mesh.advance(100)
+  }
+
+  test('a long wait for the obstacle does not count as slow code', async () => {
+    const mesh = await meshOf(3, { patienceMs: 10 })
+    const holder = paused(mesh.actor(Purse, 'b').with(patient).plain)
+    await pass(mesh, 1)
+    const giving = codeOf(mesh.actor(Purse, 'a').with(patient).give('b', 1))
+    await pass(mesh, 12)
+    holder.goOn()
+    expect([await holder.ended, await giving]).toEqual(['ok', 'ok'])
+  })
+
+  test('it gives way to a plain call that has taken its root meanwhile', async () => {
+    const mesh = await meshOf(3, { patienceMs: 10 })
+    const holder = paused(mesh.actor(Purse, 'b').with(patient).plain)
+    await pass(mesh, 1)
+    const giving = codeOf(mesh.actor(Purse, 'a').with(patient).give('b', 1))
+    await pass(mesh, 6)
+    const rival = paused(mesh.peer(0).actor(Purse, 'a').with(patient).plain, undefined, 'b')
+    await pass(mesh, 0.5)
+    holder.goOn()
+    await pass(mesh, 0.5)
+    rival.goOn()
+    expect([await holder.ended, await rival.ended, await giving]).toEqual(['ok', 'ok', 'ok'])
+  })
+
+  test('if its caller is in the deadlock and it holds nothing, another transaction gives way', async () => {
+    const mesh = await meshOf(3, { patienceMs: 10 })
+    // The choice among equal victims depends on their hosts.
+    for (const names of ['abcd', 'efgh', 'ijkl', 'mnop', 'qrst', 'uvwx']) {
+      const [caller, root, obstacle, other] = [...names] as [string, string, string, string]
+      const older = paused(mesh.actor(Purse, other).run, obstacle, caller)
+      await pass(mesh, 0.5)
+      const giving = codeOf(
+        mesh.actor(Purse, caller).plain(script((self) => self.purse(root).give(obstacle, 1))),
+      )
+      await pass(mesh, 0.5)
+      older.goOn()
+      expect([await older.ended, await giving]).toEqual(['ok', 'ok'])
+    }
   })
 })
 

@@ -487,7 +487,8 @@ export class Jobs {
   /** Finds what a call waits for. Undefined if it is not here, or has returned. */
   holder(id: CallId): Holder | undefined {
     const job = this.find(id)
-    const isTransaction = job?.frame.transaction !== undefined
+    const attempt = job?.frame.transaction
+    const isTransaction = attempt !== undefined && !attempt.holdsNothing
     if (job?.isQueued)
       return { waits: this.turn?.waits ?? this.hook, isQueued: true, isStart: !this.turn, isTransaction }
     const waits = job?.runsSince === undefined && !job?.isRetrying ? undefined : job.waits

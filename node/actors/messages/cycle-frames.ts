@@ -27,7 +27,7 @@ export interface AwaitedRun extends Edge {
   readonly isQueued: boolean
   /** …because its actor is not ready yet. */
   readonly isStart: boolean
-  /** The call belongs to a transaction, which can try again. */
+  /** The call belongs to a transaction, which can free its locks and try again. */
   readonly isTransaction: boolean
 }
 

@@ -28,6 +28,8 @@ export interface Attempt {
   /** The name of that method, for diagnostics. */
   readonly method?: string | undefined
   readonly isReadOnly?: true | undefined
+  /** The call asks for its first lock, so giving up would end no deadlock. */
+  readonly holdsNothing?: true | undefined
   /** The actors that it has changed so far, as far as the caller knows. */
   readonly writers: readonly ActorKey[]
 }
@@ -109,6 +111,7 @@ export const attempt = object<Attempt>({
   root: optional(actor),
   method: optional(name),
   isReadOnly: yes,
+  holdsNothing: yes,
   writers: list(actor),
 })
 

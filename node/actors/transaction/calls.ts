@@ -64,6 +64,8 @@ export class TransactionCalls implements InTransaction {
   /** The error of a call that had changed something. It replaces the result [no-half-call-commits]. */
   uncatchable: { readonly error: unknown } | undefined
   isCommitted = false
+  /** It waits for its first lock [obstacle-comes-first]. */
+  holdsNothing = false
   sends = 0
   draft: CallState | undefined
   readonly #init: TransactionCallsInit
@@ -183,7 +185,11 @@ export class TransactionCalls implements InTransaction {
     const own = seed()
     return {
       identity: steps.identityIn(this.attempt),
-      transaction: { ...this.attempt, writers: this.#writers },
+      transaction: {
+        ...this.attempt,
+        writers: this.#writers,
+        ...(this.holdsNothing && { holdsNothing: true }),
+      },
       seed: { id: hashOf(`${own.id} ${own.throws ?? 0} ${this.#counts.next(to)} ${to}`), at: own.at },
       ended: (answer, error) => {
         const report = answer && 'report' in answer ? answer.report : undefined
@@ -219,9 +225,9 @@ export class TransactionCalls implements InTransaction {
   #takeUnreported({ target: { key }, method }: Named, answer: Answer | undefined, error: unknown): void {
     const { chain, steps } = this.#init
     if (error instanceof ReentrantCallError) {
-      // Another attempt cannot help if the actor waits for this very call, or if this one holds nothing.
-      const holdsNothing = method === LOCK && this.draft === undefined && this.#called.size === 1
-      const isFinal = chain.includes(key) || holdsNothing
+      // Another attempt cannot help if the actor waits for this very call, or if this one holds nothing. The root is in the
+      // chain, but does not wait for its own lock.
+      const isFinal = method === LOCK ? this.holdsNothing : chain.includes(key)
       if (!isFinal) this.fail({ setback: 'conflict', obstacle: key })
     } else if (answer !== undefined) return
     else if (error instanceof NotFoundError) this.add({ actor: key, found: 'absent', token: '', writes: 0 })

@@ -166,18 +166,22 @@ export class Transaction {
     this.calls = this.#nextAttempt()
     begun?.(this.calls)
     if (this.#cancelled) this.calls.fail(this.#cancelled)
-    for (const actor of new Set([obstacle, this.#init.root])) if (actor) await this.#lock(actor) // [obstacle-comes-first]
+    const actors = [...new Set([obstacle, this.#init.root])].filter((actor) => actor !== undefined)
+    for (const actor of actors) await this.#lock(actor, actor === actors[0]) // [obstacle-comes-first]
   }
 
-  async #lock(actor: ActorKey): Promise<void> {
+  async #lock(actor: ActorKey, isFirst: boolean): Promise<void> {
     const { client, target } = this.#coordinator.init
     const { calls } = this
+    if (calls.failure) return // A new scope would reset the time that it has waited, which the verdict needs.
+    calls.holdsNothing = isFirst
     const scope = this.scope()
     const locked = outside(() => scope.run(() => client.call(target(actor), LOCK, [], {}, 'system')))
     const failed = (error: unknown): void => {
       if (!(error instanceof NotFoundError)) calls.fail(fatal(error))
     }
     await calls.outcomeOf(locked.catch(failed).then(() => ({})))
+    calls.holdsNothing = false
     scope.open = false
   }
 
