@@ -573,3 +573,43 @@ test('if the process of a function dies, its locks end without a change', async 
   await mesh.crash(peer)
   expect(await ada.put(1)).toBe(11)
 })
+
+test.each([1, 3])(
+  'an actor that has slept through three releases takes part, with %i peers',
+  async (peers) => {
+    // Each release renames the field, and counts in a unit that is ten times smaller.
+    const release = (version: number) => {
+      const field = `coins${version}`
+      class Wallet extends Actor<Record<string, number>> {
+        static readonly version = version
+        static readonly options = { transactions: ['give'], idleMs: 1000 }
+        override state = { [field]: 10 ** version }
+        add(coins: number): number {
+          this.state[field]! += coins
+          if (this.state[field]! < 0) throw new PublicError('EMPTY', 'too few coins')
+          return this.state[field]!
+        }
+        async give(to: string, coins: number): Promise<void> {
+          await this.context.actor('Wallet', to)['add']!(coins)
+          this.add(-coins)
+        }
+      }
+      const migrate = (state: Record<string, number>, from: number) => ({
+        [field]: state[`coins${from}`]! * 10 ** (version - from),
+      })
+      return { actors: { Wallet: Object.assign(Wallet, version > 0 && { migrate }) } }
+    }
+    const mesh = await createTestMesh({ peers, ...release(0), log: () => {} })
+    onTestFinished(() => mesh.close())
+    const [ada, bob] = [mesh.actor('Wallet', 'ada'), mesh.actor('Wallet', 'bob')]
+    await Promise.all([ada['add']!(1), bob['add']!(2)])
+    await mesh.advance('1 minute')
+    for (const version of [1, 2, 3]) await mesh.deploy(release(version))
+    expect([await codeOf(ada['give']!('bob', 2001)), await codeOf(ada['give']!('bob', 500))]).toEqual([
+      'EMPTY',
+      'ok',
+    ])
+    await mesh.deploy()
+    expect([await ada['add']!(0), await bob['add']!(0)]).toEqual([1500, 3500])
+  },
+)
