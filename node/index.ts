@@ -120,6 +120,7 @@ export type {
 export type {
   Change,
   ChangesOptions,
+  CountsPage,
   Index,
   IndexEntry,
   Indexes,
@@ -134,6 +135,7 @@ export type {
   IndexStatus,
   KeyPart,
   KeyPrefix,
+  PrefixCount,
   QueryOptions,
 } from './api/indexes.ts'
 export { index, unique } from './api/indexes.ts'

@@ -105,12 +105,12 @@ export class RocksTable implements SortedTable {
     return rows
   }
 
-  async count(from: string, to: string): Promise<number> {
+  async count(from: string, to: string, enough = Number.POSITIVE_INFINITY): Promise<number> {
     const range = {
       gte: bytesOf(from),
       lt: bytesOf(to),
-      limit: Number.POSITIVE_INFINITY,
-      capacity: ROWS_PER_TRIP,
+      limit: enough,
+      capacity: Math.min(enough, ROWS_PER_TRIP),
       values: false,
     }
     let count = 0

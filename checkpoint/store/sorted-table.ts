@@ -12,8 +12,8 @@ export interface SortedTable {
   get(keys: readonly string[]): Promise<readonly (Uint8Array | undefined)[]>
   /** The first rows with `from` ≤ key < `to`, as `<` compares texts. With `reverse`, the last ones, descending. */
   range(from: string, to: string, limit: number, reverse?: boolean): Promise<readonly Row[]>
-  /** Like a range, it shows the table at one moment. */
-  count(from: string, to: string): Promise<number>
+  /** Like a range, it shows the table at one moment. It may stop counting at `enough`. */
+  count(from: string, to: string, enough?: number): Promise<number>
   write(changes: readonly Change[]): Promise<void>
   /** Removes deleted rows from the files. */
   purge(): Promise<void>

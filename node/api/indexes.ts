@@ -112,10 +112,16 @@ interface Bounds<Bound> {
   readonly lte?: Bound | undefined
 }
 
+/** One prefix, or several. Only the empty one may be left out. */
+type Under<Prefix> =
+  | ((readonly [] extends Prefix ? { readonly prefix?: Prefix | undefined } : { readonly prefix: Prefix }) & {
+      readonly prefixes?: undefined
+    })
+  | { readonly prefixes: readonly Prefix[]; readonly prefix?: undefined }
+
 /** One member for each length of the prefix, with the bounds that fit the parts after it. */
 type BoundedRange<Rest extends readonly unknown[], Prefix extends readonly unknown[]> =
-  | ((Prefix extends readonly [] ? { readonly prefix?: Prefix | undefined } : { readonly prefix: Prefix }) &
-      Bounds<BoundOf<Rest[0]> | { readonly [At in keyof Rest]?: BoundOf<Rest[At]> }>)
+  | (Under<Prefix> & Bounds<BoundOf<Rest[0]> | { readonly [At in keyof Rest]?: BoundOf<Rest[At]> }>)
   | (Rest extends readonly [infer Next, ...infer Later extends readonly [unknown, ...unknown[]]]
       ? BoundedRange<Later, readonly [...Prefix, Next]>
       : never)
@@ -123,18 +129,19 @@ type BoundedRange<Rest extends readonly unknown[], Prefix extends readonly unkno
 /**
  * The rows whose keys begin with `prefix`, and lie within the bounds `gt`, `gte`, `lt` and `lte`. Without either: all rows.
  *
+ * `prefixes` takes the place of `prefix` for up to 1,000 of the same length. Their rows are merged by the rest of the key, and
+ * then by name. An empty list has no rows.
+ *
  * A bound is compared with the part after the prefix, or as a list with several. It matches only parts of its own type: no
  * number is below a date. Bounds of different types are BAD_INPUT.
  */
 export type IndexRange<Key = IndexKey> = IndexKey extends Key
-  ? { readonly prefix?: readonly KeyPart[] | undefined } & Bounds<IndexKey>
+  ? Under<readonly KeyPart[]> & Bounds<IndexKey>
   :
-      | ({ readonly prefix?: KeyPrefix<Key> | undefined } & Bounds<never>)
+      | (Under<KeyPrefix<Key>> & Bounds<never>)
       | (Key extends readonly (infer Part)[]
           ? number extends Key['length']
-            ? { readonly prefix?: readonly Part[] | undefined } & Bounds<
-                BoundOf<Part> | readonly BoundOf<Part>[]
-              >
+            ? Under<readonly Part[]> & Bounds<BoundOf<Part> | readonly BoundOf<Part>[]>
             : BoundedRange<Key, readonly []>
           : BoundedRange<readonly [Key], readonly []>)
 
@@ -150,6 +157,18 @@ export type IndexQuery<Key = IndexKey> = IndexRange<Key> & {
 export interface IndexPage<Key = IndexKey, Value = unknown> {
   readonly rows: readonly IndexRow<Key, Value>[]
   /** Undefined on the last page. It contains the last row's key and name, and any peer takes it, until a release changes keys of the index. */
+  readonly next: string | undefined
+}
+
+/** The number of rows whose keys begin with `prefix`. */
+export interface PrefixCount<Key = IndexKey> {
+  readonly prefix: KeyPrefix<Key>
+  readonly count: number
+}
+
+export interface CountsPage<Key = IndexKey> {
+  readonly rows: readonly PrefixCount<Key>[]
+  /** Undefined on the last page, and for `prefixes`. */
   readonly next: string | undefined
 }
 
@@ -186,11 +205,19 @@ export interface IndexRef<Key = IndexKey, Value = unknown> {
   page(query?: IndexQuery<Key>): Promise<IndexPage<Key, Value>>
   /** The first row whose key is this one, or begins with it. */
   get(key: Key): Promise<IndexRow<Key, Value> | undefined>
-  /** Takes time in proportion to the rows of the range, unless that is the whole index. */
+  /** Costs the same for any number of rows, except for the first count of a large prefix. With bounds, it reads each row. */
   count(range?: IndexRange<Key>): Promise<number>
+  /**
+   * Several counts in one request.
+   *
+   * - With `prefixes`: one for each, in their order, also if it is 0. There is no paging then.
+   * - Otherwise: a page with one for each value of the part after `prefix`, in the order of those values.
+   */
+  counts(query?: IndexQuery<Key>): Promise<CountsPage<Key>>
   /** A page that stays fresh. It has no value until the index is ready, and ends if that takes longer than a given `timeoutMs`. */
   watch(query?: IndexQuery<Key>): Watch<IndexPage<Key, Value>>
   watchCount(range?: IndexRange<Key>): Watch<number>
+  watchCounts(query?: IndexQuery<Key>): Watch<CountsPage<Key>>
   /** That of the replica that is furthest ahead. */
   status(): Promise<IndexStatus>
   with(options: QueryOptions): IndexRef<Key, Value>

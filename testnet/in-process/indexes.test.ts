@@ -79,7 +79,7 @@ describe('an index', () => {
       next: undefined,
     })
     expect(await names(mine, { prefix: ['bob'], gt: 1, lte: 5 })).toEqual(['t3', 't5'])
-    expect(await names(mine, { prefix: ['bob'], gte: 1, lt: 5, after: first.next })).toEqual(['t1', 't3'])
+    expect(await names(mine, { prefix: ['bob'], gte: 1, lt: 5, after: first.next })).toEqual(['t3'])
     expect([
       await mine.count(),
       await mine.count({ prefix: ['ada'] }),
@@ -150,7 +150,7 @@ describe('an index', () => {
         break
       }
     }
-    const { next: after } = await mine.page({ limit: 1 })
+    const { next: after } = await mine.page({ prefix, limit: 1 })
     expect(await names(mine, { prefix, lt: 2, after })).toEqual(['ada one'])
     await expect(mine.count({ prefix, gt: 1, lt: new Date() })).rejects.toThrow(
       'gt has a number where lt has a date',

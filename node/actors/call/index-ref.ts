@@ -1,10 +1,11 @@
-// The reference to an index that an app gets. It checks each query, and turns it into a range of sortable texts.
+// The reference to an index that an app gets. It checks each query, and turns it into a selection of sortable texts.
 
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
-import { text, tuple } from '../../../checkpoint/shapes.ts'
+import { tuple } from '../../../checkpoint/shapes.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { BadInputError } from '../../api/errors.ts'
 import type {
+  CountsPage,
   IndexPage,
   IndexQuery,
   IndexRange,
@@ -16,18 +17,26 @@ import type {
 } from '../../api/indexes.ts'
 import { checkNames } from '../../api/option-names.ts'
 import type { Watch } from '../../api/watch.ts'
-import { MOST_ROWS, orderNames, type Selection } from '../messages/query-requests.ts'
-import { BEYOND, END, type PartType, partsOf, sortable, spanOf, typeOfPart } from '../type/index-keys.ts'
+import {
+  MOST_PREFIXES,
+  MOST_ROWS,
+  orderNames,
+  type Position,
+  position,
+  type Selection,
+} from '../messages/query-requests.ts'
+import { BEYOND, type PartType, partsOf, sortable, spanOf, typeOfPart } from '../type/index-keys.ts'
 import type { ActorTypes } from '../type/known-types.ts'
 import { refuseReserved } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { currentScope } from './scope.ts'
+import { earlier, later, textOfRow } from './selection.ts'
 import { checkType } from './target.ts'
 
 const DEFAULT_ROWS = 100
-/** More than a key and a name. */
-const AFTER_CHARACTERS = 2048
-const RANGE = { prefix: true, gt: true, gte: true, lt: true, lte: true }
+/** More than a key and a name take. */
+const AFTER_CHARACTERS = 8192
+const RANGE = { prefix: true, prefixes: true, gt: true, gte: true, lt: true, lte: true }
 const QUERY = { ...RANGE, reverse: true, limit: true, after: true }
 
 export interface IndexName {
@@ -61,7 +70,7 @@ export const noSuchIndex = (type: string, index: string, known: readonly string[
     `${type} has no index ${JSON.stringify(index)}. ${known.length > 0 ? `It has ${known.join(', ')}` : 'Declare it in its static indexes'}`,
   )
 
-/** The operations behind a reference. A result is a page, or a count for the limit 0. */
+/** The operations behind a reference. A result is what the `kind` of its selection says. */
 export interface InvokeIndex {
   select(selection: Selection, options: QueryOptions): Promise<unknown>
   watch(selection: Selection, options: QueryOptions): Watch<unknown>
@@ -82,9 +91,11 @@ export function makeIndexRef(invoke: InvokeIndex, name?: IndexName, options: Que
       const { rows } = await page({ prefix, limit: 2 + (own?.size ?? 0) })
       return own?.size ? firstAmong(rows, own, prefix) : rows[0]
     },
-    count: async (range = {}) => (await invoke.select(rangeOf(range, RANGE), options)) as number,
+    count: async (range = {}) => (await invoke.select(countOf(range), options)) as number,
+    counts: async (query = {}) => (await invoke.select(countsOf(query), options)) as CountsPage,
     watch: (query = {}) => invoke.watch(pageOf(query), options) as Watch<IndexPage>,
-    watchCount: (range = {}) => invoke.watch(rangeOf(range, RANGE), options) as Watch<number>,
+    watchCount: (range = {}) => invoke.watch(countOf(range), options) as Watch<number>,
+    watchCounts: (query = {}) => invoke.watch(countsOf(query), options) as Watch<CountsPage>,
     status: () => invoke.status(options),
     with: (more) => {
       checkNames(more, { timeoutMs: true, signal: true, onCost: true }, 'options')
@@ -99,25 +110,22 @@ function firstAmong(
   changed: ReadonlyMap<string, readonly IndexRow[]>,
   prefix: readonly KeyPart[],
 ): IndexRow | undefined {
-  const placeOf = ({ key, name }: IndexRow): string => sortable(key, 'a key') + END + name
   const own = [...changed.values()]
     .flat()
-    .filter((row) => placeOf(row).startsWith(sortable(prefix, 'the key')))
+    .filter((row) => textOfRow(row).startsWith(sortable(prefix, 'the key')))
   const all = [...stored.filter(({ name }) => !changed.has(name)), ...own]
-  return all.sort((a, b) => (placeOf(a) < placeOf(b) ? -1 : 1))[0]
+  return all.sort((a, b) => (textOfRow(a) < textOfRow(b) ? -1 : 1))[0]
 }
 
-const later = (a: string, b: string): string => (a > b ? a : b)
-const earlier = (a: string, b: string): string => (a < b ? a : b)
+type Range = Pick<Selection, 'prefixes' | 'from' | 'to' | 'types'>
 
-function rangeOf(range: IndexRange, known: object): Selection {
+function rangeOf(range: IndexRange, known: object): Range {
   if (typeof range !== 'object' || range === null || Array.isArray(range))
     throw new BadInputError("a query is an object, such as { prefix: ['ada'] }")
   checkNames(range, known, 'query')
-  const { prefix: parts = [], gt, gte, lt, lte } = range
-  const prefix = sortable(parts, 'the prefix')
-  const bound = (key: unknown): string => prefix + sortable(key, 'a bound')
-  let [from, to] = [prefix, prefix + BEYOND]
+  const { gt, gte, lt, lte } = range
+  const bound = (key: unknown): string => sortable(key, 'a bound')
+  let [from, to] = ['', BEYOND]
   if (gte !== undefined) from = bound(gte)
   if (gt !== undefined) from = later(from, bound(gt) + BEYOND)
   if (lt !== undefined) to = bound(lt)
@@ -125,11 +133,30 @@ function rangeOf(range: IndexRange, known: object): Selection {
   // All numbers sort before all dates. But who asks for what is older than a date does not mean all rows with a number.
   const types = typesOf({ gt, gte, lt, lte })
   if (types[0] !== undefined) {
-    from = later(from, prefix + spanOf(types[0]).from)
-    to = earlier(to, prefix + spanOf(types[0]).to)
+    from = later(from, spanOf(types[0]).from)
+    to = earlier(to, spanOf(types[0]).to)
   }
-  return { prefix, from, to, ...(types.length > 1 && { types }), reverse: false, limit: 0 }
+  return { prefixes: prefixesIn(range), from, to, ...(types.length > 1 && { types }) }
 }
+
+function prefixesIn({ prefix, prefixes }: IndexRange): readonly string[] {
+  if (prefixes === undefined) return [sortable(prefix === undefined ? [] : prefix, 'the prefix')]
+  if (prefix !== undefined) throw new BadInputError('a query has either a prefix or prefixes. Leave one out')
+  // An array with holes must fail, too.
+  if (!Array.isArray(prefixes) || !Array.from(prefixes).every(Array.isArray))
+    throw new BadInputError("query.prefixes must be a list of lists, such as [['ada'], ['bob']]")
+  if (prefixes.length > MOST_PREFIXES)
+    throw new BadInputError(
+      `a query has at most ${MOST_PREFIXES} prefixes, and this one has ${prefixes.length}. Make several queries`,
+    )
+  if (prefixes.some(({ length }) => length !== prefixes[0].length))
+    throw new BadInputError(
+      'query.prefixes must all have the same number of parts, because rows are merged by the parts after them',
+    )
+  return prefixes.map((parts) => sortable(parts, 'a prefix'))
+}
+
+const withoutRepeats = (range: Range): Range => ({ ...range, prefixes: [...new Set(range.prefixes)] })
 
 /** The types that the bounds demand of the parts after the prefix. */
 function typesOf(bounds: Readonly<Record<string, unknown>>): readonly PartType[] {
@@ -145,34 +172,55 @@ function typesOf(bounds: Readonly<Record<string, unknown>>): readonly PartType[]
   return demands.map(({ type }) => type)
 }
 
-function pageOf(query: IndexQuery): Selection {
+const UNPAGED = { reverse: false, limit: 0 }
+
+const countOf = (range: IndexRange): Selection => ({
+  kind: 'count',
+  ...withoutRepeats(rangeOf(range, RANGE)),
+  ...UNPAGED,
+})
+
+const pageOf = (query: IndexQuery): Selection => ({
+  kind: 'page',
+  ...withoutRepeats(rangeOf(query, QUERY)),
+  ...pagingOf(query),
+})
+
+function countsOf(query: IndexQuery): Selection {
+  if (query?.prefixes !== undefined) return { kind: 'counts', ...rangeOf(query, RANGE), ...UNPAGED }
   const range = rangeOf(query, QUERY)
-  const { reverse = false, limit = DEFAULT_ROWS, after } = query
+  if (range.types !== undefined)
+    throw new BadInputError(
+      'the bounds of counts apply to the part by which it counts. Give each only one part',
+    )
+  return { kind: 'groups', ...range, ...pagingOf(query) }
+}
+
+function pagingOf(query: IndexQuery): Pick<Selection, 'reverse' | 'limit' | 'after' | 'orders'> {
+  const { reverse = false, limit = DEFAULT_ROWS } = query
   if (!Number.isInteger(limit) || limit < 1 || limit > MOST_ROWS)
     throw new BadInputError(
       `query.limit must be a whole number from 1 to ${MOST_ROWS}. For more rows, read page after page`,
     )
   if (typeof reverse !== 'boolean') throw new BadInputError('query.reverse must be true or false')
-  if (after === undefined || after === null) return { ...range, reverse, limit }
-  const [last, orders] = lastRowOf(after) ?? []
-  if (last === undefined)
+  if (query.after === undefined || query.after === null) return { reverse, limit }
+  const [after, orders] = lastRowOf(query.after) ?? []
+  if (after === undefined)
     throw new BadInputError('query.after must be the "next" of a page. Leave it out for the first page')
-  const rest = reverse ? { to: earlier(range.to, last) } : { from: later(range.from, last + END) }
-  return { ...range, ...rest, orders, reverse, limit }
+  return { reverse, limit, after, orders }
 }
 
-/** The `next` of a page, from the sortable text of its last row and the names of the order in which it was read. */
-export const pageCursor = (last: string, orders: readonly number[]): string =>
+/** The `next` of a page, from the position of its last row and the names of the order in which it was read. */
+export const pageCursor = (last: Position, orders: readonly number[]): string =>
   Buffer.from(encode([last, orders])).toString('base64url')
 
-const cursorFields = tuple<[string, readonly number[]]>(text(AFTER_CHARACTERS), orderNames)
+const cursorFields = tuple<[Position, readonly number[]]>(position, orderNames)
 
 /** The reverse. Undefined unless it is the `next` of a page. */
-export function lastRowOf(after: unknown): readonly [last: string, orders: readonly number[]] | undefined {
+export function lastRowOf(after: unknown): readonly [last: Position, orders: readonly number[]] | undefined {
   try {
-    if (typeof after !== 'string' || after.length > 4 * AFTER_CHARACTERS) return undefined
-    const fields = cursorFields(decode(Buffer.from(after, 'base64url')))
-    return fields[0].includes(END) ? fields : undefined
+    if (typeof after !== 'string' || after.length > AFTER_CHARACTERS) return undefined
+    return cursorFields(decode(Buffer.from(after, 'base64url')))
   } catch {
     return undefined // It is no CBOR, or has another shape.
   }

@@ -9,6 +9,7 @@ import {
   list,
   nullable,
   object,
+  oneOf,
   optional,
   text,
   tuple,
@@ -26,6 +27,8 @@ export const WATCH_WAIT_MS = 30_000
 /** Names in one {@link STATES}. Making their rows takes a few milliseconds. */
 export const NAMES_PER_BATCH = 128
 export const MOST_ROWS = 1000
+/** Of one query. Each costs a read of the table. */
+export const MOST_PREFIXES = 1000
 
 const place = tuple<Place>(count, count)
 
@@ -140,17 +143,31 @@ export const STATES = requestType(
 /** To an owner of the type's shards: a digest of the fields of its class. */
 export const SHAPE = requestType('shape', object<{ readonly type: string }>({ type: name }), name)
 
-/** Sortable texts, with `from` ≤ row < `to`. Both begin with `prefix`. */
+/** Where a row sorts among those of several prefixes: by what follows its prefix, and then by that. */
+export type Position = readonly [rest: string, prefix: string]
+
+/**
+ * What a query wants of which rows, in sortable texts. call/selection.ts says which rows those are.
+ *
+ * - `page`: the rows.
+ * - `count`: their number.
+ * - `counts`: their number under each prefix.
+ * - `groups`: their number for each value of the part after the only prefix.
+ */
 export interface Selection {
-  readonly prefix: string
+  readonly kind: 'page' | 'count' | 'counts' | 'groups'
+  /** All have the same number of parts. Only those of `counts` may repeat. Without any, nothing is selected. */
+  readonly prefixes: readonly string[]
+  /** The bounds of what follows a prefix: `from` ≤ rest < `to`. */
   readonly from: string
   readonly to: string
-  /** Only for bounds with several parts: of the rows in between, those count whose parts after `prefix` have these types. */
+  /** Only for bounds with several parts: of the rows in between, those count whose parts after the prefix have these types. */
   readonly types?: readonly string[] | undefined
   readonly reverse: boolean
-  /** For a page that follows another one: the names of the order in which that was read. */
+  /** For a page that follows another one: where that has ended, and the names of the order in which it was read. */
+  readonly after?: Position | undefined
   readonly orders?: readonly number[] | undefined
-  /** 0: the rows are counted. */
+  /** The most rows or groups. 0 for the other kinds. */
   readonly limit: number
 }
 
@@ -181,7 +198,7 @@ export interface QueryAnswer extends IndexStatus {
   readonly orders?: readonly number[]
   /** This replica may have other keys than that of the page before had. */
   readonly isReordered?: boolean
-  /** An encoded page or count, if the index is ready. */
+  /** An encoded page, count or page of counts, if the index is ready. */
   readonly result?: Uint8Array
   /** About how long the replica has worked for it. */
   readonly costMs?: number
@@ -190,6 +207,7 @@ export interface QueryAnswer extends IndexStatus {
 export const MOST_ORDERS = 5
 export const orderNames = list(count, MOST_ORDERS)
 const bound = text(4096)
+export const position = tuple<Position>(bound, bound)
 /** A key has up to 1,000 characters. */
 const MOST_PARTS = 1000
 const keys = list(bound, MOST_ROWS)
@@ -205,11 +223,13 @@ export const QUERY = requestType(
     kept: optional(list(text(), NAMES_PER_BATCH)),
     selection: optional(
       object<Selection>({
-        prefix: bound,
+        kind: oneOf('page', 'count', 'counts', 'groups'),
+        prefixes: list(bound, MOST_PREFIXES),
         from: bound,
         to: bound,
         types: optional(list(name, MOST_PARTS)),
         reverse: flag,
+        after: optional(position),
         orders: optional(orderNames),
         limit: count,
       }),

@@ -28,7 +28,6 @@ import {
   type Selection,
   WATCH_WAIT_MS,
 } from '../messages/query-requests.ts'
-import { BEYOND } from '../type/index-keys.ts'
 import type { IndexInfo } from '../type/indexes.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { chosenHosts, definitionAt } from './index-hosts.ts'
@@ -58,8 +57,8 @@ const [SHOWN_KEYS, SHOWN_NAMES] = [100, 10]
 const SHOWN_FAILURES = 100
 const REPORT_MS = 1000
 
-/** A query's cost is estimated. The clock would count all that a busy peer does while it waits for the table. */
-const COST_MS = { query: 0.1, row: 0.001, byte: 0.00002 }
+/** What a query costs beside its reads of the table. */
+const COST_MS = { query: 0.05, byte: 0.00002 }
 
 /** A replica on this peer. One that is neither ready nor building needs a change of the code, or an operator. */
 export interface ReplicaStatus extends Pick<IndexStatus, 'ready' | 'progress' | 'rows' | 'why'> {
@@ -414,9 +413,7 @@ export class IndexService {
           .catch((error) => Promise.reject(new Error(`cannot catch up: ${reasonOf(error)}`))) // [query-catches-up]
       const wasWhole = isWhole(stored)
       const { orders: earlier } = stored
-      const found = await (selection.limit === 0
-        ? table.count(stored, selection)
-        : table.page(stored, selection))
+      const { found, costMs } = await table.select(stored, selection)
       const orders = earlier.filter((order) => stored.orders.includes(order))
       const status = await this.#statusOf(replica)
       if (!status.ready) return status
@@ -425,7 +422,7 @@ export class IndexService {
         return { ...status, isReordered: true }
       // A value may have passed from one actor to another after the cut, and only the second state was that new.
       const isTorn = info.isUnique && hasDoubles(found) && !isDeepStrictEqual(found, before) && tries < 3
-      if (wasWhole && !isTorn) return { ...status, ...resultOf(selection, found), orders }
+      if (wasWhole && !isTorn) return { ...status, ...resultOf(found, costMs), orders }
       before = found
     }
   }
@@ -508,15 +505,12 @@ export class IndexService {
   }
 }
 
-function resultOf(
-  { from, to }: Selection,
-  found: StoredPage | number,
-): Pick<QueryAnswer, 'result' | 'costMs'> {
+function resultOf(found: StoredPage | number, readMs: number): Pick<QueryAnswer, 'result' | 'costMs'> {
   const result = encode(found)
-  const isAll = from === '' && to === BEYOND // That count is stored.
-  const rows = typeof found !== 'number' ? found.rows.length : isAll ? 0 : found
-  return { result, costMs: COST_MS.query + rows * COST_MS.row + result.length * COST_MS.byte }
+  return { result, costMs: COST_MS.query + readMs + result.length * COST_MS.byte }
 }
 
-const hasDoubles = (found: StoredPage | number): boolean =>
-  typeof found !== 'number' && found.rows.some(({ key }, n) => isDeepStrictEqual(key, found.rows[n + 1]?.key))
+function hasDoubles(found: StoredPage | number): boolean {
+  const keys = typeof found === 'number' ? [] : found.rows.flatMap((row) => ('key' in row ? [row.key] : []))
+  return keys.some((key, n) => isDeepStrictEqual(key, keys[n + 1]))
+}

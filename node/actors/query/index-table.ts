@@ -4,6 +4,7 @@
 //     <n> a <name>          all entries of that actor, by which its next change finds the old rows, and who has made them
 //     <n> x <name>          why the actor has no newer ones
 //     <n> d <key>           the number of rows with that key, if the index is unique and has several
+//     <n> c <prefix>        the number of rows under a prefix, if they are many and have been counted (prefix-counts.ts)
 //     ! <n>                 the replica's title, cursor and counts
 //
 // - [rows-with-cursor] Rows are written together with the cursor after them. So after a crash, the feed brings what is missing.
@@ -12,11 +13,14 @@
 import { decode, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { Change, SortedTable } from '../../../checkpoint/store/sorted-table.ts'
-import type { IndexKey, IndexRow } from '../../api/indexes.ts'
-import { MOST_ORDERS, type Selection } from '../messages/query-requests.ts'
-import { BEYOND, END, sortable } from '../type/index-keys.ts'
+import type { IndexKey, IndexRow, PrefixCount } from '../../api/indexes.ts'
+import { MOST_ORDERS, type Position, type Selection } from '../messages/query-requests.ts'
+import { BEYOND, END, partsIn, sortable } from '../type/index-keys.ts'
 import { type IndexInfo, isUniqueDefinition } from '../type/indexes.ts'
 import type { Cursor } from './cursor.ts'
+import { forEachRange, IndexRows } from './index-rows.ts'
+import { type ChangedRow, type Counted, PrefixCounts, positionAfter } from './prefix-counts.ts'
+import { ReadWriteLock } from './read-write-lock.ts'
 import { countSelected, selectedRows } from './selected-rows.ts'
 
 /** Rows that are deleted in one write. */
@@ -62,10 +66,16 @@ export interface Made {
 /** What an actor has in each of some indexes; undefined if it does not exist. */
 export type ActorUpdate = readonly [name: string, made: readonly Made[] | undefined]
 
-/** `next`: the sortable text of the last row, unless that is the last of the range. */
-export interface StoredPage {
-  readonly rows: readonly IndexRow[]
-  readonly next: string | undefined
+/** `next`: the position of the last row, unless that is the last of the selection. */
+export interface StoredPage<Row = IndexRow | PrefixCount> {
+  readonly rows: readonly Row[]
+  readonly next: Position | undefined
+}
+
+/** What the table keeps in memory for an index. A query that takes several reads holds the lock, so it sees one moment. */
+interface OpenIndex {
+  readonly lock: ReadWriteLock
+  readonly counts: PrefixCounts
 }
 
 export const actorsIn = ({ makers }: StoredIndex): number =>
@@ -86,9 +96,6 @@ export const unknownIn = ({ makers }: StoredIndex): number => makers[UNKNOWN] ??
 export const outdatedIn = (index: StoredIndex, definition: string): number =>
   actorsIn(index) - failedIn(index) - (index.makers[definition] ?? 0)
 
-/** The sortable text of a row that was added, changed or removed, its key, and what that adds to the number of rows. */
-export type ChangedRow = readonly [row: string, key: IndexKey, growth: -1 | 0 | 1]
-
 const isSame = (a: Uint8Array | undefined, b: Uint8Array | undefined): boolean =>
   a && b ? Buffer.compare(a, b) === 0 : a === b
 
@@ -97,6 +104,7 @@ export class IndexTable {
   readonly #makeRef: MakeRef
   readonly #failed: (error: unknown) => void
   readonly #newOrder: () => number
+  readonly #open = new WeakMap<StoredIndex, OpenIndex>()
   #last = 0
   #isOver = false
 
@@ -119,6 +127,7 @@ export class IndexTable {
       const rows = await table.range('!', '"', Number.POSITIVE_INFINITY)
       const found = rows.map(([, value]) => decode(value) as StoredIndex)
       this.#last = Math.max(0, ...found.map(({ n }) => n))
+      for (const index of found) await this.#opened(index).counts.load()
       return found
     })
   }
@@ -131,6 +140,7 @@ export class IndexTable {
   /** `rest` is awaited between two writes. */
   async drop(index: StoredIndex, rest: (rows: number) => unknown): Promise<void> {
     index.title = ''
+    await this.#opened(index).counts.end()
     for (let from = `${index.n} `; ; ) {
       const rows = await this.#use((table) => table.range(from, `${index.n} ${BEYOND}`, SWEEP_ROWS))
       const own: Change = rows.length === 0 ? [`!${index.n}`] : [`!${index.n}`, encode(index)]
@@ -176,7 +186,7 @@ export class IndexTable {
           index.doubled += await countDoubles(table, index, applied[i]!, changes)
         changes.push([`!${index.n}`, encode(index)])
       }
-      await table.write(changes)
+      await this.#write(indexes, applied, changes)
       for (const [i, index] of indexes.entries())
         Object.assign(
           index,
@@ -206,21 +216,16 @@ export class IndexTable {
     return found.map((made) => made?.entries)
   }
 
-  async page({ n }: StoredIndex, selection: Selection): Promise<StoredPage> {
-    const { limit } = selection
-    const start = `${n} r`
-    const found = await this.#use((table) => selectedRows(table, start, selection, limit + 1))
-    const rows = found.slice(0, limit).map(([, bytes]): IndexRow => {
-      const [name, key, value] = decodeUser(bytes, this.#makeRef) as [string, IndexKey, unknown]
-      return { name, key, value }
+  /** `costMs`: about how long the table has worked for it. */
+  select(
+    index: StoredIndex,
+    selection: Selection,
+  ): Promise<{ readonly found: StoredPage | number; readonly costMs: number }> {
+    return this.#use(async (table) => {
+      const rows = new IndexRows(table, `${index.n} r`)
+      const found = await this.#select(index, rows, selection)
+      return { found, costMs: rows.costMs }
     })
-    const last = found.length > limit ? found[limit - 1]![0].slice(start.length) : undefined
-    return { rows, next: last }
-  }
-
-  async count({ n, rows }: StoredIndex, selection: Selection): Promise<number> {
-    if (selection.from === '' && selection.to === BEYOND) return rows
-    return this.#use((table) => countSelected(table, `${n} r`, selection))
   }
 
   /** The first names with exactly that sortable key. */
@@ -268,6 +273,64 @@ export class IndexTable {
 
   end(): void {
     this.#isOver = true
+  }
+
+  #opened(index: StoredIndex): OpenIndex {
+    if (!this.#open.has(index)) {
+      const lock = new ReadWriteLock()
+      this.#open.set(index, { lock, counts: new PrefixCounts(this.#table, `${index.n} c`, lock) })
+    }
+    return this.#open.get(index)!
+  }
+
+  /** Takes the lock of each index whose rows change, and writes its counts with them [count-with-rows]. */
+  #write(
+    indexes: readonly StoredIndex[],
+    applied: readonly (readonly ChangedRow[])[],
+    changes: readonly Change[],
+    from = 0,
+  ): Promise<void> {
+    const at = applied.findIndex((rows, i) => i >= from && rows.length > 0)
+    if (at < 0) return this.#table.write(changes)
+    const { lock, counts } = this.#opened(indexes[at]!)
+    return lock.write(() =>
+      this.#write(indexes, applied, changes.concat(counts.follow(applied[at]!)), at + 1),
+    )
+  }
+
+  async #page(index: StoredIndex, rows: IndexRows, selection: Selection): Promise<StoredPage<IndexRow>> {
+    const { limit, prefixes } = selection
+    const read = () => selectedRows(rows, selection, limit + 1)
+    const found = await (prefixes.length > 1 ? this.#opened(index).lock.read(read) : read())
+    return {
+      rows: found.slice(0, limit).map(({ bytes }) => {
+        const [name, key, value] = decodeUser(bytes, this.#makeRef) as [string, IndexKey, unknown]
+        return { name, key, value }
+      }),
+      next: found.length > limit ? found[limit - 1]?.position : undefined,
+    }
+  }
+
+  /** One for each prefix. Rows within bounds are read without the lock, because they may be many. */
+  async #counts(index: StoredIndex, rows: IndexRows, selection: Selection): Promise<readonly number[]> {
+    const { prefixes, from, to } = selection
+    if (from !== '' || to !== BEYOND)
+      return forEachRange(prefixes, (prefix) => countSelected(rows, selection, prefix))
+    if (prefixes[0] === '') return prefixes.map(() => index.rows)
+    return this.#opened(index).counts.of(rows, prefixes)
+  }
+
+  async #select(index: StoredIndex, rows: IndexRows, selection: Selection): Promise<StoredPage | number> {
+    const { kind, prefixes, limit } = selection
+    if (kind === 'page') return this.#page(index, rows, selection)
+    if (kind === 'groups') {
+      const found = await this.#opened(index).counts.groups(rows, selection, limit + 1)
+      const last = found.length > limit ? found[limit - 1] : undefined
+      return { rows: found.slice(0, limit).map(shown), next: last && positionAfter(selection, last) }
+    }
+    const counts = await this.#counts(index, rows, selection)
+    if (kind === 'count') return counts.reduce((sum, count) => sum + count, 0)
+    return { rows: prefixes.map((prefix, at) => shown([prefix, counts[at]!])), next: undefined }
   }
 
   async #entriesOf(indexes: readonly StoredIndex[], updates: readonly ActorUpdate[]) {
@@ -327,6 +390,8 @@ export class IndexTable {
     throw new Error('has closed its table of index rows')
   }
 }
+
+const shown = ([prefix, count]: Counted): PrefixCount => ({ prefix: partsIn(prefix), count })
 
 type MadeLine = readonly [
   maker: string,

@@ -1,8 +1,9 @@
-// The watches that wait at one index replica. They are listed by their prefix, so a change looks only at those that may have it.
+// The watches that wait at one index replica. They are listed by their prefixes, so a change looks only at those that may have it.
 
+import { hasRest } from '../call/selection.ts'
 import type { Selection } from '../messages/query-requests.ts'
-import { partsOf, sortable } from '../type/index-keys.ts'
-import type { ChangedRow } from './index-table.ts'
+import { prefixesOf } from '../type/index-keys.ts'
+import type { ChangedRow } from './prefix-counts.ts'
 
 interface Waiter {
   readonly selection: Selection
@@ -18,24 +19,23 @@ export class RangeWaiters {
 
   /** Returns the function that removes it. */
   add(waiter: Waiter): () => void {
-    const { prefix } = waiter.selection
-    const alike = this.#byPrefix.get(prefix) ?? new Set()
-    this.#byPrefix.set(prefix, alike.add(waiter))
+    const { prefixes } = waiter.selection
+    for (const prefix of prefixes)
+      this.#byPrefix.set(prefix, (this.#byPrefix.get(prefix) ?? new Set()).add(waiter))
     return () => {
-      if (alike.delete(waiter) && alike.size === 0) this.#byPrefix.delete(prefix)
+      for (const prefix of prefixes) {
+        const alike = this.#byPrefix.get(prefix)
+        if (alike?.delete(waiter) && alike.size === 0) this.#byPrefix.delete(prefix)
+      }
     }
   }
 
   changed(rows: readonly ChangedRow[]): void {
     if (this.isEmpty) return
-    for (const [row, key] of rows) {
-      let prefix = ''
-      for (const part of [[], ...partsOf(key)]) {
-        prefix += sortable(part, 'a key')
+    for (const [row, key] of rows)
+      for (const prefix of prefixesOf(key))
         for (const { selection, wake } of this.#byPrefix.get(prefix) ?? [])
-          if (selection.from <= row && row < selection.to) wake()
-      }
-    }
+          if (hasRest(selection, prefix, row.slice(prefix.length))) wake()
   }
 
   wakeAll(): void {

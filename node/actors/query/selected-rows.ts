@@ -1,55 +1,79 @@
-// Reads the rows that a query selects. They are one range of the table, unless a bound has several parts. Below
-// ['bob', 5] lie also the rows ['ada', null] and ['ada', 'x'], whose second parts are no numbers. Those are passed over.
+// Reads the rows that a query selects, merged over its prefixes.
+//
+// A feed of 20 articles by 300 authors must look at each author once, but need not read 20 articles of each. So it reads a few
+// of each, and keeps the best 20. From then on it reads only what would come before the 20th, and comes back only to an
+// author whose rows all did. With one prefix, that is one read.
+//
+// A bound with several parts selects less than its range. Below ['bob', 5] lie also the rows ['ada', null] and ['ada', 'x'],
+// whose second parts are no numbers. Those are passed over.
 
-import type { Row, SortedTable } from '../../../checkpoint/store/sorted-table.ts'
-import type { Selection } from '../messages/query-requests.ts'
-import { END, patternOf } from '../type/index-keys.ts'
+import { above, below, type Span, spanUnder, textOfPosition } from '../call/selection.ts'
+import type { Position, Selection } from '../messages/query-requests.ts'
+import { patternOf } from '../type/index-keys.ts'
+import { type IndexRows, RANGES_AT_ONCE } from './index-rows.ts'
 
-/** Rows that are read in one step. */
+/** Rows that are read in one step, unless a page has more. */
 const BATCH_ROWS = 256
+/** Each further read of a prefix takes so many times as many rows. */
+const GROWTH = 4
 
-/** `start`: what all rows of the index begin with. */
+export interface SelectedRow {
+  readonly position: Position
+  readonly bytes: Uint8Array
+}
+
+/** What is left to read under a prefix, and how many rows the next read takes. */
+interface Unread {
+  readonly prefix: string
+  readonly span: Span
+  readonly size: number
+}
+
+/** The first `limit` rows, in the order of the selection. */
 export async function selectedRows(
-  table: SortedTable,
-  start: string,
+  rows: IndexRows,
   selection: Selection,
   limit: number,
-): Promise<readonly Row[]> {
-  const { from, to, types, reverse } = selection
-  if (from >= to) return []
-  if (types === undefined) return table.range(start + from, start + to, limit, reverse)
-  const found: Row[] = []
-  for await (const rows of batchesOf(table, start, selection, types)) if (found.push(...rows) >= limit) break
-  return found.slice(0, limit)
+): Promise<readonly SelectedRow[]> {
+  const { prefixes, reverse, types } = selection
+  const [before, after] = reverse ? [above, below] : [below, above]
+  const pattern = types && patternOf(types)
+  const size = Math.min(limit, 1 + Math.ceil((2 * limit) / prefixes.length))
+  const unread = prefixes.map((prefix): Unread => ({ prefix, span: spanUnder(selection, prefix), size }))
+  let best: readonly SelectedRow[] = []
+
+  const readOn = async ({ prefix, span, size }: Unread): Promise<readonly SelectedRow[]> => {
+    const worst = best[limit - 1]?.position
+    const found = await rows.read(prefix, worst ? before(span, prefix, worst) : span, size, reverse)
+    const [last] = found[size - 1] ?? []
+    const more = Math.min(GROWTH * size, Math.max(limit, BATCH_ROWS))
+    if (last !== undefined) unread.push({ prefix, span: after(span, prefix, [last, prefix]), size: more })
+    return found
+      .filter(([rest]) => pattern?.test(rest) ?? true)
+      .map(([rest, bytes]) => ({ position: [rest, prefix], bytes }))
+  }
+  while (unread.length > 0) {
+    const all = best.concat(...(await Promise.all(unread.splice(0, RANGES_AT_ONCE).map(readOn))))
+    best = (prefixes.length > 1 ? sorted(all, reverse) : all).slice(0, limit)
+  }
+  return best
 }
 
-export async function countSelected(
-  table: SortedTable,
-  start: string,
-  selection: Selection,
-): Promise<number> {
-  const { from, to, types } = selection
-  if (from >= to) return 0
-  if (types === undefined) return table.count(start + from, start + to)
-  let count = 0
-  for await (const rows of batchesOf(table, start, selection, types)) count += rows.length
-  return count
-}
+const sorted = (rows: readonly SelectedRow[], reverse: boolean): readonly SelectedRow[] =>
+  rows
+    .map((row) => ({ row, place: textOfPosition(row.position) }))
+    .sort((a, b) => (a.place < b.place === reverse ? 1 : -1))
+    .map(({ row }) => row)
 
-async function* batchesOf(
-  table: SortedTable,
-  start: string,
-  selection: Selection,
-  types: readonly string[],
-): AsyncGenerator<readonly Row[]> {
-  const { prefix, reverse } = selection
-  const pattern = patternOf(types)
-  for (let [from, to] = [start + selection.from, start + selection.to]; from < to; ) {
-    const rows = await table.range(from, to, BATCH_ROWS, reverse)
-    yield rows.filter(([row]) => pattern.test(row.slice(start.length + prefix.length)))
-    if (rows.length < BATCH_ROWS) return
-    const [last] = rows.at(-1)!
-    if (reverse) to = last
-    else from = last + END
+/** The rows that are selected under one prefix. Each of them is read. */
+export async function countSelected(rows: IndexRows, selection: Selection, prefix: string): Promise<number> {
+  let span = spanUnder(selection, prefix)
+  if (selection.types === undefined) return rows.count(prefix, span)
+  const pattern = patternOf(selection.types)
+  for (let count = 0; ; ) {
+    const found = await rows.read(prefix, span, BATCH_ROWS)
+    count += found.filter(([rest]) => pattern.test(rest)).length
+    if (found.length < BATCH_ROWS) return count
+    span = above(span, prefix, [found.at(-1)![0], prefix])
   }
 }

@@ -3,6 +3,7 @@
 
 import { inspect, types } from 'node:util'
 import { BadInputError } from '../../api/errors.ts'
+import type { KeyPart } from '../../api/indexes.ts'
 
 /** Sorts before every part, and ends texts and keys. */
 export const END = '\0'
@@ -23,6 +24,13 @@ export function sortable(key: unknown, what: string): string {
       )
   }
   return text
+}
+
+/** The sortable texts of all prefixes of a key, from the empty one to the whole key. */
+export function prefixesOf(key: unknown): readonly string[] {
+  const prefixes = ['']
+  for (const part of partsOf(key)) prefixes.push(prefixes.at(-1) + sortablePart(part, 'a key'))
+  return prefixes
 }
 
 /** For each type of part: the texts between which its values sort, and the pattern of one value. */
@@ -49,6 +57,32 @@ export const spanOf = (type: PartType): { readonly from: string; readonly to: st
 export const patternOf = (parts: readonly string[]): RegExp =>
   new RegExp(`^${parts.map((type) => (isPartType(type) ? PART_TYPES[type].pattern : '(?!)')).join('')}`)
 
+const PART = new RegExp(
+  Object.values(PART_TYPES)
+    .map(({ pattern }) => pattern)
+    .join('|'),
+  'gy',
+)
+
+/** The text of the first part. What begins with none counts as one part, so that no text from a peer can throw. */
+export const firstPartOf = (text: string): string => text.match(PART)?.[0] ?? text
+
+/** The reverse of {@link sortable}. */
+export const partsIn = (text: string): readonly KeyPart[] => (text.match(PART) ?? []).map(partIn)
+
+function partIn(text: string): KeyPart {
+  const [letter, value] = [text[0], text.slice(1)]
+  if (letter === 'a') return null
+  if (letter === 'd') return numberIn(value)
+  if (letter === 'e') return new Date(numberIn(value))
+  if (letter !== 'f') return letter === 'c'
+  return value
+    .slice(0, -1)
+    .split('\x01\x01')
+    .map((piece) => piece.replaceAll('\x01\x02', '\x01'))
+    .join(END)
+}
+
 function sortablePart(part: unknown, what: string): string {
   if (part === null) return 'a'
   if (typeof part === 'boolean') return part ? 'c' : 'b'
@@ -69,4 +103,11 @@ function sortableNumber(number: number): string {
   if (number < 0) for (const [at, byte] of bits.entries()) bits[at] = ~byte
   else bits[0]! |= 0x80
   return bits.toString('hex')
+}
+
+function numberIn(text: string): number {
+  bits.write(text, 'hex')
+  if (bits[0]! < 0x80) for (const [at, byte] of bits.entries()) bits[at] = ~byte
+  else bits[0]! &= 0x7f
+  return bits.readDoubleBE()
 }

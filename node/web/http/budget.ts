@@ -15,7 +15,13 @@ import { RequestRefused } from './problems.ts'
 const KIB = 1024
 
 /** What counts as held for each of these, besides its data. So by default, one user has under 4% of an actor's watches. */
-export const BYTES_OF = { connection: 64 * KIB, watch: 32 * KIB, request: 16 * KIB, chunk: 256 } as const
+export const BYTES_OF = {
+  connection: 64 * KIB,
+  watch: 32 * KIB,
+  request: 16 * KIB,
+  chunk: 256,
+  name: 256,
+} as const
 
 /** What is reserved for an answer: at least, and before a method's first one. */
 export const ANSWER_BYTES = { least: 256 * KIB, unknown: 512 * KIB } as const

@@ -116,12 +116,12 @@ export const expose: Expose = (type, options) => ({ ...options, type }) as never
 /** The exposed classes by their names in URLs. */
 export type ExposedActors = Readonly<Record<string, Exposed>>
 
-/** The rows that a user gets. `prefix: []` stands for all rows. */
-export type ListRange<Key = IndexKey> = IndexRange<Key> & {
-  readonly prefix: KeyPrefix<Key>
-  /** The highest key first. */
-  readonly reverse?: boolean | undefined
-}
+/** The rows that a user gets. `prefix: []` stands for all rows, and `prefixes: []` for none. */
+export type ListRange<Key = IndexKey> = IndexRange<Key> &
+  ({ readonly prefix: KeyPrefix<Key> } | { readonly prefixes: readonly KeyPrefix<Key>[] }) & {
+    /** The highest key first. */
+    readonly reverse?: boolean | undefined
+  }
 
 type Chosen<Key> = ListRange<Key> | false | null | undefined
 

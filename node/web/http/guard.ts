@@ -182,14 +182,15 @@ export class Guard {
   keep(admitted: Admitted, end: (error: unknown) => void): () => void {
     const { login, budget, wish, bytes, version, query } = admitted
     budget.checkRoom('watch')
-    const names = query?.prefix?.slice(0, NAMING_PARTS) ?? []
+    const prefixes = query?.prefixes ?? [query?.prefix ?? []]
+    const names = prefixes.flatMap((prefix) => prefix.slice(0, NAMING_PARTS))
     const named = names.flatMap((name) =>
       Array.from(this.#types.values(), ({ info }) => subjectOf(info.name, String(name))),
     )
     const subjects = [subjectOf(login.user.id), subjectOf(wish.type, wish.name), ...new Set(named)]
     const unfollow = this.#rechecks.follow({ subjects, version, check: () => this.allowAgain(admitted), end })
     // The watcher and the host each have the arguments, and a key that is made of them.
-    const holding = budget.hold(BYTES_OF.watch + 4 * bytes)
+    const holding = budget.hold(BYTES_OF.watch + 4 * bytes + BYTES_OF.name * (names.length + named.length))
     return () => {
       holding(0)
       unfollow()

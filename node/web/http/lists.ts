@@ -12,14 +12,14 @@ import type { MeshNode } from '../../api/node.ts'
 import { checkNames } from '../../api/option-names.ts'
 import type { Watch } from '../../api/watch.ts'
 import type { Paging } from './api.ts'
-import { type ExposedList, type GatewayUser, isSchema } from './expose.ts'
+import { type ExposedList, type GatewayUser, isSchema, type ListRange } from './expose.ts'
 import { forbidden } from './problems.ts'
 
 const DEFAULT_LIMIT = 100
 /** A watch without a value ends after this, so that its client learns why. */
 const FIRST_VALUE_MS = 5000
 const OPTIONS = { type: true, index: true, args: true, range: true, maxLimit: true }
-const RANGE = { prefix: true, gt: true, gte: true, lt: true, lte: true, reverse: true }
+const RANGE = { prefix: true, prefixes: true, gt: true, gte: true, lt: true, lte: true, reverse: true }
 
 export class ServedList {
   readonly methods: Readonly<Record<'page' | 'count', readonly StandardSchemaV1[]>>
@@ -54,12 +54,12 @@ export class ServedList {
     const chosen = await this.#range(user as never, ...own)
     if (!chosen) throw forbidden()
     // A field that the user happens to lack must not open the whole index.
-    if (!Array.isArray(chosen.prefix))
+    if (!Array.isArray(chosen.prefixes ?? chosen.prefix))
       throw new BadInputError(
         `the range of ${this.#title} has no prefix. Return { prefix: [user.id] }, { prefix: [] } for all rows, or false`,
       )
     checkNames(chosen, RANGE, `${this.#title}.range()`)
-    const { reverse, ...range } = { ...chosen, prefix: [...chosen.prefix] }
+    const { reverse, ...range } = copyOf(chosen)
     return paging === undefined ? range : { ...range, reverse, ...(paging as Paging) }
   }
 
@@ -72,6 +72,12 @@ export class ServedList {
     const index = this.#index.with({ timeoutMs: FIRST_VALUE_MS })
     return query.limit === undefined ? index.watchCount(query) : index.watch(query)
   }
+}
+
+/** A recheck compares ranges. The app may have changed its lists by then. */
+function copyOf({ prefix, prefixes, ...others }: ListRange): IndexQuery {
+  const copy = <Parts>(parts: Parts): Parts => (Array.isArray(parts) ? (parts.map(copy) as Parts) : parts)
+  return { ...others, prefix: copy(prefix), prefixes: copy(prefixes) } as IndexQuery
 }
 
 const isLimit = (limit: number, most: number): boolean =>
