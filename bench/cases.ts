@@ -14,6 +14,7 @@ import { recovery, restore } from './cases/recovery.ts'
 import { registry } from './cases/registry.ts'
 import { shapes } from './cases/shapes.ts'
 import { activation, spawn } from './cases/spawn.ts'
+import { type StackOptions, stack } from './cases/stack.ts'
 import { start } from './cases/start.ts'
 import { strangers } from './cases/strangers.ts'
 import { watchers } from './cases/watchers.ts'
@@ -21,14 +22,17 @@ import { workflows } from './cases/workflows.ts'
 import { gigabytes, replacement } from './data/gigabytes.ts'
 import { migration } from './data/migration.ts'
 import { rooms } from './data/rooms.ts'
-import { transfers } from './data/transfers.ts'
 import type { Case } from './harness/case.ts'
 import { program } from './harness/program.ts'
 import { peersCalls } from './peers/calls.ts'
 import { peersDurable } from './peers/durable.ts'
 import { peersRecovery } from './peers/recovery.ts'
 
-export const allCases = (dayOptions: DayOptions, storedBytes: number): readonly Case[] => [
+export const allCases = (
+  dayOptions: DayOptions,
+  stackOptions: StackOptions,
+  storedBytes: number,
+): readonly Case[] => [
   calls,
   durable,
   reads,
@@ -60,9 +64,9 @@ export const allCases = (dayOptions: DayOptions, storedBytes: number): readonly 
   peersRecovery,
   far,
   day(dayOptions),
+  stack(stackOptions),
   migration(dayOptions.size),
   rooms,
-  transfers,
   replacement(storedBytes, dayOptions.hostFlags),
   gigabytes(dayOptions, storedBytes),
 ]

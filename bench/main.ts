@@ -11,9 +11,10 @@
 // --metrics                `calls` and `durable` compare calls with metrics on all peers, and without a listener
 // --size <n> (100000)      actors of `indexes` and `migration`; with 1000 the former leaves out the backfill and the memory, and takes a minute
 // --stored-mb <n> (10000)  the data of `gigabytes` and `replacement`, which need four times as much free disk
-// --beside <checkout>      `start` also measures another checkout, which must be built
+// --beside <checkout>      `start` and `stack` also measure another checkout, which must be built
 //
 // docs/performance.md has the options of `day`: --size, --rate, --seconds, --phases, --systems, --plot, --host-flag.
+// `stack` shares most of them, with defaults of its own. --phases and --systems apply to it if it is the only case.
 //
 // The tables show the median of the rounds, with their range in brackets.
 // Exits with 1 if a case failed.
@@ -21,11 +22,13 @@
 import { cpus, loadavg, release, totalmem } from 'node:os'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { STACK_PHASES } from './cases/stack.ts'
 import { allCases } from './cases.ts'
 import { PHASES } from './day/phases.ts'
 import { SYSTEMS } from './day/report.ts'
 import { type Case, exitOnSignals, type Row, runCase } from './harness/case.ts'
 import { tables } from './harness/table.ts'
+import { STACKS } from './stack/report.ts'
 
 interface Result {
   readonly case: string
@@ -44,12 +47,17 @@ const wholeNumber = (name: string, text: string): number => {
   return value
 }
 
-const namesIn = <Name extends string>(flag: string, text: string, known: readonly Name[]): readonly Name[] =>
-  text.split(',').map((given) => {
+/** All that are known, unless the flag chooses some. */
+const namesIn = <Name extends string>(
+  flag: string,
+  text: string | undefined,
+  known: readonly Name[],
+): readonly Name[] =>
+  text?.split(',').map((given) => {
     const name = known.find((each) => each === given)
     if (name === undefined) throw new Error(`--${flag} ${given}: give some of ${known.join()}`)
     return name
-  })
+  }) ?? known
 
 async function measure(
   it: Case,
@@ -86,26 +94,35 @@ async function main(): Promise<void> {
       'warm-up-ms': { type: 'string', default: '3000' },
       metrics: { type: 'boolean', default: false },
       beside: { type: 'string' },
-      size: { type: 'string', default: '100000' },
+      size: { type: 'string' },
       'stored-mb': { type: 'string', default: '10000' },
       rate: { type: 'string', default: '300' },
-      seconds: { type: 'string', default: '30' },
-      phases: { type: 'string', default: PHASES.join() },
-      systems: { type: 'string', default: SYSTEMS.join() },
+      seconds: { type: 'string' },
+      phases: { type: 'string' },
+      systems: { type: 'string' },
       plot: { type: 'string' },
       'host-flag': { type: 'string', multiple: true, default: [] },
       json: { type: 'boolean', default: false },
       list: { type: 'boolean', default: false },
     },
   })
+  const chosen = { phases: values.phases, systems: values.systems }
+  const [ofStack, ofDay] = positionals.join() === 'stack' ? [chosen, undefined] : [undefined, chosen]
   const cases = allCases(
     {
-      size: wholeNumber('size', values.size),
+      size: wholeNumber('size', values.size ?? '100000'),
       rate: wholeNumber('rate', values.rate),
-      seconds: wholeNumber('seconds', values.seconds),
-      phases: namesIn('phases', values.phases, PHASES),
-      systems: namesIn('systems', values.systems, SYSTEMS),
+      seconds: wholeNumber('seconds', values.seconds ?? '30'),
+      phases: namesIn('phases', ofDay?.phases, PHASES),
+      systems: namesIn('systems', ofDay?.systems, SYSTEMS),
       plot: values.plot,
+      hostFlags: values['host-flag'],
+    },
+    {
+      size: wholeNumber('size', values.size ?? '30000'),
+      seconds: wholeNumber('seconds', values.seconds ?? '8'),
+      phases: namesIn('phases', ofStack?.phases, STACK_PHASES),
+      systems: namesIn('systems', ofStack?.systems, STACKS),
       hostFlags: values['host-flag'],
     },
     wholeNumber('stored-mb', values['stored-mb']) * 1e6,

@@ -3,12 +3,10 @@
 // the syncs of etcd.
 
 import { join } from 'node:path'
-import { HEALTHY } from '../../testnet/links/condition.ts'
-import { LinkProxy } from '../../testnet/links/proxy.ts'
-import { LinkTarget } from '../../testnet/links/target.ts'
 import type { Bench, Case, Row } from '../harness/case.ts'
 import { compare } from '../harness/compare.ts'
 import { Worker } from '../harness/worker.ts'
+import { farPort } from '../mesh/far-port.ts'
 import { named, type PeerWorker } from '../mesh/mesh.ts'
 import { cellAt } from '../mesh/seated-actors.ts'
 import { startEtcd } from '../peers/etcd.ts'
@@ -38,7 +36,10 @@ export const far: Case = {
     const target = { type: cellAt(0), method: 'set', names: named('cell', ACTORS) }
     await host.run('once', { ...target, inFlight: ACTORS, bytes: BYTES })
     await host.run('seated', 0)
-    const distance = { proxy: (port: number) => proxy(bench, port), wrapper: SLOW_SYNCS.split(' ') }
+    const distance = {
+      proxy: (port: number) => farPort(bench, port, () => TRIP_MS),
+      wrapper: SLOW_SYNCS.split(' '),
+    }
     const etcd = versionOf('strace', ['-V']) === undefined ? undefined : await startEtcd(bench, distance)
     await etcd?.callLeader()
     const rows: Row[] = []
@@ -69,7 +70,7 @@ async function startHosts(bench: Bench): Promise<readonly PeerWorker[]> {
       dataDir: join(directory, `${n}`),
       labels: { seat: `${n}` },
       listen: [`127.0.0.1:${port}`],
-      announce: [`127.0.0.1:${await proxy(bench, port)}`],
+      announce: [`127.0.0.1:${await farPort(bench, port, () => TRIP_MS)}`],
       ...(hosts[0] && { invite: await hosts[0].run('invite') }),
     })
     await host.run('slowDisk', SYNC_MS)
@@ -77,17 +78,4 @@ async function startHosts(bench: Bench): Promise<readonly PeerWorker[]> {
   }
   await Promise.all(hosts.map((host) => host.run('settled', { peers: 3, replicas: 3 })))
   return hosts
-}
-
-/** Resolves with a port that leads to the given one, half a round trip away. */
-async function proxy(bench: Bench, port: number): Promise<number> {
-  const condition = () => ({ ...HEALTHY, delayMs: TRIP_MS / 2 })
-  const target = new LinkTarget(port, () => {})
-  const link = new LinkProxy({ target, there: condition, back: condition })
-  bench.teardown(() => {
-    target.end()
-    link.end()
-  })
-  await link.open()
-  return link.port
 }

@@ -1,4 +1,4 @@
-// The jobs of a host with much data: those of the day, with chat rooms, accounts and ten types of documents.
+// The jobs of a host with much data: those of the day, with chat rooms and ten types of documents.
 
 import { hash, randomBytes } from 'node:crypto'
 import { Actor } from '../../node/index.ts'
@@ -22,21 +22,6 @@ export class Room extends Actor {
   }
 }
 
-export class Account extends Actor {
-  static readonly options = { transactions: ['transfer'] } as const
-  override state = { balance: 0 }
-  add(amount: number): void {
-    this.state.balance += amount
-  }
-  async pay(to: string): Promise<void> {
-    this.add(-1)
-    await this.context.actor(Account, to).add(1)
-  }
-  transfer(to: string): Promise<void> {
-    return this.pay(to)
-  }
-}
-
 class Document extends Actor {
   static readonly options = { readOnly: ['digest'] } as const
   override state = { pages: [] as Uint8Array[] }
@@ -53,6 +38,5 @@ class Document extends Actor {
 export const start = (options: HostOptions): Promise<void> =>
   startWith(options, {
     Room,
-    Account,
     ...Object.fromEntries(DOCUMENT_TYPES.map((type) => [type, class extends Document {}])),
   })

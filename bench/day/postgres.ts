@@ -38,14 +38,19 @@ export async function postgresSystem(bench: Bench): Promise<System | NoteRow> {
   await pool.query('create table users (name text primary key, fields jsonb, changes int default 0)')
   const query = async (name: keyof typeof STATEMENTS, ...values: unknown[]): Promise<number> =>
     (await pool.query({ name, text: STATEMENTS[name], values })).rows[0]?.changes
-  const children = () => execFileSync('pgrep', ['-P', pids.join()], { encoding: 'utf8' }).trim().split('\n')
   return {
     version,
     insert: (name, fields) => query('insert', name, JSON.stringify(fields)),
     read: (name) => query('read', name),
     update: (name, field, text) => query('update', name, [field], JSON.stringify(text)),
-    processes: () => [...pids, ...children()].map((pid) => ({ pid: Number(pid) })),
+    processes: () => withChildren(pids),
   }
+}
+
+/** The main processes of servers, and those that they have at present. */
+export function withChildren(pids: readonly number[]): readonly { readonly pid: number }[] {
+  const children = execFileSync('pgrep', ['-P', pids.join()], { encoding: 'utf8' }).trim().split('\n')
+  return [...pids, ...children].map((pid) => ({ pid: Number(pid) }))
 }
 
 /** How long `pg_basebackup` takes for a database of that size. NaN if PostgreSQL is not installed. */

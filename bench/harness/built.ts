@@ -2,7 +2,7 @@
 // start time and memory. The build is a private one, because dist/ may be stale, or change during a long run.
 
 import { execFileSync } from 'node:child_process'
-import { copyFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { PACKAGE_ROOT } from '../../node/entries.ts'
@@ -10,11 +10,15 @@ import { CHILD, Worker } from './worker.ts'
 
 const ROOT = fileURLToPath(PACKAGE_ROOT)
 
-/** Compiles the package and `jobs` into the directory. Returns the function that starts a process from there. */
+/**
+ * Compiles the package and `jobs` into the directory. Returns the function that starts a process from there. With `copy`,
+ * jobs that import the package by its name get the built one in that folder.
+ */
 export function built<Jobs extends object>(
   jobs: URL,
   directory: string,
   flags: readonly string[] = [],
+  copy?: string,
 ): () => Promise<Worker<Jobs>> {
   const outDir = join(directory, 'dist')
   const config = {
@@ -28,6 +32,12 @@ export function built<Jobs extends object>(
   execFileSync(process.execPath, [join(ROOT, 'node_modules/typescript/bin/tsc'), '-p', directory], {
     stdio: 'inherit',
   })
+  if (copy !== undefined) {
+    const ownPackage = join(outDir, 'bench')
+    writeFileSync(join(ownPackage, 'package.json'), JSON.stringify({ type: 'module' }))
+    mkdirSync(join(ownPackage, 'node_modules'))
+    symlinkSync(copy, join(ownPackage, 'node_modules/actor-mesh'))
+  }
   const compiled = (source: string): string => join(outDir, relative(ROOT, source).replace(/ts$/, 'js'))
   return () => Worker.start(pathToFileURL(compiled(fileURLToPath(jobs))), flags, compiled(CHILD))
 }

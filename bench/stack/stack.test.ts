@@ -1,0 +1,67 @@
+// The measurements of the stacks, on an app in memory behind a real web server.
+
+import { expect, onTestFinished, test } from 'vitest'
+import { type Account, type App, checksum, client, newAccount, PAGE, serve } from './app.ts'
+import { type Phase, REQUESTS, type RequestName, runPhases } from './phases.ts'
+import { costTable, rateTable } from './report.ts'
+
+function inMemory(): App {
+  const accounts = new Map<number, Account>()
+  const change = (id: number, to: (account: Account) => Partial<Account>) =>
+    accounts.set(id, { ...accounts.get(id)!, ...to(accounts.get(id)!) })
+  const page = async (team: number) =>
+    [...accounts.values()]
+      .filter((account) => account.team === team)
+      .sort((a, b) => b.at - a.at)
+      .slice(0, PAGE)
+  const transfer = async (from: number, to: number) => {
+    change(from, ({ balance }) => ({ balance: balance - 1 }))
+    change(to, ({ balance }) => ({ balance: balance + 1 }))
+  }
+  return {
+    signUp: async (id, team, at) => void accounts.set(id, newAccount(id, team, at)),
+    read: async (id) => accounts.get(id)!,
+    visit: async (id, at) => void change(id, (old) => ({ at: Math.max(old.at, at) })),
+    names: async (team) => (await page(team)).map(({ id }) => id),
+    accounts: page,
+    page,
+    pay: transfer,
+    transfer,
+    readAll: async () => checksum(accounts.values()),
+  }
+}
+
+async function phasesOf(mistake: Partial<App>, names: readonly RequestName[]): Promise<readonly Phase[]> {
+  const { server, port } = await serve({ ...inMemory(), ...mistake })
+  onTestFinished(() => server.close().closeAllConnections())
+  const stack = { app: client([port]), processes: () => [], counts: async () => [] }
+  const phases: Phase[] = []
+  for await (const phase of runPhases(stack, { size: 100, seconds: 0.04 }, names)) phases.push(phase)
+  return phases
+}
+
+test('a right app passes every phase, and a ratio needs PostgreSQL', async () => {
+  const names = Object.keys(REQUESTS) as RequestName[]
+  const phases = await phasesOf({}, names)
+  expect(phases).toMatchObject(names.map((name) => ({ name, wrong: 0, failures: [] })))
+  const at = (perSecond: number) => [{ ...phases[0]!, perSecond }]
+  const mesh = ['mesh', at(300)] as const
+  expect(rateTable(new Map([mesh, ['postgres', at(400)]]))).toMatch(/300 +\| 400 +\| 0.75 +\| ≥ 0.7/)
+  expect(rateTable(new Map([mesh]))).not.toContain('÷')
+})
+
+test.each([
+  ['visit', ['change', 'names']],
+  ['visit', ['change', 'page']],
+  ['transfer', ['transaction', 'all']],
+] as const)('a lost %s gives wrong answers in %s', async (method, names) => {
+  const phases = await phasesOf({ [method]: async () => {} }, names)
+  expect(phases.at(-1)!.wrong).toBeGreaterThan(0)
+})
+
+test('a request that fails is shown with its code, and does not count as done', async () => {
+  const pay = () => Promise.reject(Object.assign(new Error('in a circle'), { code: 'DEADLOCK' }))
+  const phases = await phasesOf({ pay }, ['nested', 'all'])
+  expect(phases.slice(1)).toMatchObject([{ perSecond: 0 }, { wrong: 0 }])
+  expect(costTable('mesh', phases)).toMatch(/\d+ DEADLOCK/)
+})
