@@ -93,6 +93,7 @@ import {
   refuseReserved,
   TERMINATE,
 } from './type/reserved.ts'
+import { Inputs } from './watch/inputs.ts'
 import { beginPresence, checkedIdentity } from './watch/presence.ts'
 import { Reader } from './watch/reader.ts'
 import { Subscriptions } from './watch/subscriptions.ts'
@@ -356,6 +357,10 @@ export class Runtime {
   /** Numbers of the streams of watches: those that this peer has begun, and those that it serves. */
   get watches(): Readonly<Record<'begun' | 'served', number>> {
     return { begun: this.#subscriptions.size, served: this.#hosting.watches.size }
+  }
+  /** Whether a live query here is about to show a change. */
+  get hasBusyQueries(): boolean {
+    return this.#hosting.watches.isBehind
   }
   /** Number of sends that are being delivered from here. */
   get delivering(): number {
@@ -708,6 +713,12 @@ export class Runtime {
           report,
         ) as Promise<LimitGrant>,
       indexing: this.queries.indexing,
+      inputs: new Inputs({
+        clock: this.#clock,
+        followActor: (...followed) => this.#subscriptions.follow(...followed),
+        followIndex: ({ type, index, selection }, listener, relay) =>
+          this.queries.index(type, index).follow(selection, listener, relay),
+      }),
       culprits: this.culprits,
       holdAlarm: this.#harness?.holdAlarm,
       onChange: this.#harness?.onChange,

@@ -304,10 +304,10 @@ export interface WithSend<Methods> {
   readonly send: Methods
 }
 
-/** The public methods of the class as watches. Only the synchronous ones among `Reads` can be called. */
+/** The public methods of the class as watches. Only those among `Reads` can be called. */
 export type WatchRef<A extends AnyActor, Reads = string> = {
   readonly [K in keyof A as MethodName<A, K>]: A[K] extends (...args: infer Args) => infer Result
-    ? Watcher<K & string, Reads, Result, Args, Watch<Result>>
+    ? Watcher<K & string, Reads, Args, Watch<Awaited<Result>>>
     : never
 }
 
@@ -316,7 +316,7 @@ export type AnyWatchRef = { readonly [method: string]: (...args: unknown[]) => W
 
 export interface WithWatch<Methods> {
   /**
-   * Reads that stay fresh: `for await (const view of ref.watch.view()) …`, for each synchronous method in `readOnly`.
+   * Reads that stay fresh: `for await (const view of ref.watch.view()) …`, for each method in `readOnly`.
    * Throws UNKNOWN_METHOD for any other; without the class, the watch ends with that error. Of the reference's options,
    * `signal` ends the watch, and `timeoutMs` limits the wait for its first value. Inside a method, it ends with the method.
    */

@@ -103,7 +103,7 @@ test('mistakes are reported where the classes are given', () => {
   expectTypeOf(errors).toBeFunction()
 })
 
-test('only synchronous methods in readOnly can be watched', () => {
+test('only methods in readOnly can be watched', () => {
   const errors = (node: MeshNode, { context }: Room): unknown[] => [
     expectTypeOf(node.actor(Exact, 'a').watch.last).toEqualTypeOf<(count: number) => Watch<string[]>>(),
     // @ts-expect-error: it writes
@@ -112,7 +112,6 @@ test('only synchronous methods in readOnly can be watched', () => {
     context.actor(Exact, 'a').with({}).watch.say(''),
     // @ts-expect-error: it writes
     node.daemons(Exact)[0]?.ref.watch.say(''),
-    // @ts-expect-error: asynchronous
     node.actor(Exact, 'a').watch.slowly(),
     // @ts-expect-error: the class has no reads
     node.actor(Room, 'a').watch.last(1),

@@ -10,10 +10,12 @@ export interface WatchState<T> {
   /** It was closed, or has failed with `error`. */
   readonly isOver: boolean
   readonly error: Error | undefined
-  /** Names the record from which the value comes: `<incarnation>.<epoch>.<record>`. */
+  /** Names the record of the watched actor from which the value comes: `<incarnation>.<epoch>.<record>`. */
   readonly position: string | undefined
   /** See {@link Watch.restarts}. */
   readonly restarts: number
+  /** It is a live query: its method is asynchronous, so a change of any actor may concern it. */
+  readonly isQuery?: true
 }
 
 /**
@@ -21,6 +23,9 @@ export interface WatchState<T> {
  *
  * The first value is as fresh as a read. Values come only from durable state and never go back, also through moves and
  * failovers. The newest always arrives; those between may be skipped. Unchanged parts of a value keep their identity.
+ *
+ * An asynchronous method is a live query. It may read indexes and call read-only methods of other actors, and runs again
+ * when one of their results changes. All of the above then holds for them, too.
  *
  * It runs while a loop, a listener or `fresh()` uses it. It ends with the error of the method, with ACTOR_DIED if the
  * actor is stopped or deleted, and with MESH_UNAVAILABLE if the node closes.
@@ -41,7 +46,7 @@ export interface Watch<T> extends AsyncIterable<T>, Disposable {
    * For a server that passes the values on to its clients, as the gateway does. Call it before the first use.
    *
    * - `onCost` gets the milliseconds that the method has taken at the host, also for runs that gave no new value.
-   *   Equal watches split them. A run that only serves a further watcher counts for that one alone.
+   *   That includes the calls and queries of a live query. Equal watches split them. A run that only serves a further watcher counts for that one alone.
    * - Values are shared with all equal relays of this peer, so never change a Map, Set, Date or typed array in them.
    * - `fresh()` waits for the changes of the actor, but runs no method that they do not concern.
    */

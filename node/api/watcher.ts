@@ -4,17 +4,8 @@
  * The function that makes the watch `Made`. If the method cannot be watched, it asks for a `this` that nobody has, and
  * the compiler's message gives the reason. Unlike a missing member, it still fits where `Reads` is only `string`.
  */
-export type Watcher<Method extends string, Reads, Result, Args extends unknown[], Made> = [
-  Method & Reads,
-] extends [never]
+export type Watcher<Method extends string, Reads, Args extends unknown[], Made> = [Method & Reads] extends [
+  never,
+]
   ? (this: `${Method} can't be watched, because it is not in options.readOnly`, ...args: Args) => Made
-  : IsSynchronous<Result> extends true
-    ? (...args: Args) => Made
-    : (this: `${Method} can't be watched, because it is asynchronous`, ...args: Args) => Made
-
-/** `any` may be. */
-type IsSynchronous<Result> = 0 extends 1 & Result
-  ? true
-  : [Extract<Result, PromiseLike<unknown>>] extends [never]
-    ? true
-    : false
+  : (...args: Args) => Made

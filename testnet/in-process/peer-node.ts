@@ -187,6 +187,7 @@ export class PeerNode extends BaseNode implements MeshNode {
       host.hasBusyWorkflows ||
       queries.isUpgrading ||
       queries.isBehind ||
+      this.runtime.hasBusyQueries ||
       consumers.isBusy
     )
   }

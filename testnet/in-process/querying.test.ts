@@ -37,7 +37,6 @@ test('methods, hooks and steps read the index and the feed of their own type', a
   await mesh.restart(mesh.hostOf(note))
   expect(await note.survey()).toEqual({ names: ['a'], watched: 1, ready: true, tags: ['red'], atStart: 1 })
   expect(await note.atEnd()).toBe(1)
-  await expect(note.watch.peek().fresh()).rejects.toThrow(/Watch the index itself/)
   for (const place of PLACES) await note.begin(place)
   await mesh.settle()
   expect(await note.flows()).toMatch(ENDED_FLOWS)

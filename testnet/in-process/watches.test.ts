@@ -6,19 +6,13 @@ import { Actor, type MethodRan, type Watch } from '../../node/index.ts'
 import { createTestMesh } from './index.ts'
 
 class Counter extends Actor<{ count: number }> {
-  static readonly options = { readOnly: ['get', 'later', 'promised', 'sneaky', 'odd'], idleMs: 60_000 }
+  static readonly options = { readOnly: ['get', 'sneaky', 'odd'], idleMs: 60_000 }
   override state = { count: 0 }
   add(by = 1): void {
     this.state.count += by
   }
   get(): number {
     return this.state.count
-  }
-  async later(): Promise<number> {
-    return this.state.count
-  }
-  promised(): unknown {
-    return Promise.resolve(1)
   }
   sneaky(): number {
     return ++this.state.count
@@ -121,9 +115,6 @@ test('what cannot be watched is refused, with advice', async () => {
   const { counter } = await begin()
   expectTypeOf(counter.watch.get).toEqualTypeOf<() => Watch<number>>()
   expect(() => counter.watch.add()).toThrow('list it in Counter.options.readOnly')
-  // @ts-expect-error: it is asynchronous
-  expect(() => counter.watch.later()).toThrow('because it is asynchronous')
-  await expect(counter.watch.promised().fresh()).rejects.toThrow('because it is asynchronous')
   await expect(counter.watch.sneaky().fresh()).rejects.toMatchObject({ code: 'BAD_STATE_CHANGE' })
   expect(() => counter.with({ durability: 'synced' }).watch.get()).toThrow('leave out durability')
   const odd = loopOver(counter.watch.odd())

@@ -15,7 +15,7 @@ import { deliverLastSends } from '../task-queue/last-sends.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { DELETE, RESTORE, STEP } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import type { WatchWork } from '../watch/watched-actor.ts'
+import type { WatchWork } from '../watch/live-query.ts'
 import { answerWithoutObject } from './absent.ts'
 import { ActivationLog, type ActivationLogInit } from './activation-log.ts'
 import { Activator } from './activator.ts'
@@ -276,7 +276,9 @@ export class Activation {
     if (idleMs === 0 && (!isUrgent || info.daemon)) return false
     if (phase !== 'serving') return phase === 'idle'
     const isIdle = this.#live!.isIdleSince(services.clock.now() - (isUrgent ? 0 : idleMs))
-    return isIdle && services.watches.of(this.entry.key)?.catchingUp === undefined
+    const watches = services.watches.of(this.entry.key)
+    // Each change of an input would start it again, and a start runs all its watches.
+    return isIdle && watches?.catchingUp === undefined && (isUrgent || !watches?.hasQueries)
   }
 
   /** Called when a call comes or ends, a workflow records something, or the phase changes. */

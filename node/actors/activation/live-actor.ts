@@ -44,7 +44,7 @@ import { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
 import { isStandIn } from '../type/actor-entry.ts'
 import { DELETE, RESTORE } from '../type/reserved.ts'
 import { checkMethod } from '../type/type-info.ts'
-import type { WatchWork } from '../watch/watched-actor.ts'
+import type { WatchWork } from '../watch/live-query.ts'
 import { WorkflowRuns } from '../workflow/runs.ts'
 import { mayCreate, ownSenderOf } from './absent.ts'
 import {
@@ -110,6 +110,7 @@ export class LiveActor {
   /** Work of workflows and watches that needs a turn. It alternates with the calls. Made on demand. */
   #between: (() => Promise<void>)[] | undefined
   #lastTurn: 'call' | 'between' = 'call'
+  #watchedRuns = 0
 
   constructor(init: LiveActorInit) {
     this.#init = init
@@ -237,6 +238,11 @@ export class LiveActor {
     return this.#isActive && !this.isSpoiled
   }
 
+  /** Whether a watched method runs, or waits for an input. */
+  get runsWatches(): boolean {
+    return this.#watchedRuns > 0
+  }
+
   /** A move now would interrupt a long call or a step. */
   get isBusy(): boolean {
     if (this.workflows?.attempts.length) return true
@@ -254,7 +260,7 @@ export class LiveActor {
   isIdleSince(time: number): boolean {
     if (this.#knownEntered?.finisher.isQuiet === false) return false
     const isBusy = this.#jobs.size > 0 || this.#execution.running > 0 || this.#turn === 'taken'
-    return this.#jobs.usedAt <= time && !isBusy && this.taskQueue.isQuiet
+    return this.#jobs.usedAt <= time && !isBusy && !this.runsWatches && this.taskQueue.isQuiet
   }
 
   /** Starts serving, queued calls first. All earlier records are written, or about to be. */
@@ -283,17 +289,19 @@ export class LiveActor {
     if (!this.#answersAtOnce(frame, reply)) this.#accept(this.#jobs.add(frame, reply))
   }
 
-  /** Does the work of watches: beside the calls like a read, or in a turn [own-state-is-exclusive]. One at a time. */
+  /** Does the work of watches: beside the calls like a read, or in a turn [own-state-is-exclusive]. */
   forWatches(work: WatchWork): Promise<void> {
     const parts: WatchedParts = {
       ...this.#init,
-      gate: this.#gate,
       mayRead: () => this.isReadable,
       spoil: () => this.#execution.spoil(),
     }
     const go = (): Promise<void> =>
       work(
-        (feed) => runWatched(parts, feed),
+        (feed, reading) => {
+          this.#watchedRuns++
+          return runWatched(parts, feed, reading).finally(() => this.#watchedRuns--)
+        },
         (record) => this.log.whenDurable(record),
       )
     if (this.branch?.isVoting) return this.branch.ended.then(go) // [reads-wait-for-outcome]

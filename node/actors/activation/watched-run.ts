@@ -3,6 +3,7 @@
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { nameOfActor } from '../../../mesh/ids.ts'
 import { methodRan } from '../../api/channels.ts'
+import { StateError } from '../../api/errors.ts'
 import { RECORD } from '../../api/watch.ts'
 import { tracing } from '../../ports/tracing.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
@@ -11,22 +12,22 @@ import { type Done, ExecutorLost, type Outcome, type Version, versionOf } from '
 import { explain } from '../execute/method-errors.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { listsOf } from '../task-queue/task-queue-draft.ts'
+import { whyNoQuery } from '../type/type-info.ts'
 import type { Feed } from '../watch/feed.ts'
+import type { Reading } from '../watch/reading.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { errorType, publishRun } from './measured.ts'
-import type { OutputGate } from './output-gate.ts'
 import { type EndPoisonCheck, quarantinedError, workOf } from './poison-checks.ts'
 
 export interface WatchedParts extends LiveActorInit {
-  readonly gate: OutputGate
   /** False if the object may not be read any more. */
   readonly mayRead: () => boolean
   /** The method threw. */
   readonly spoil: () => void
 }
 
-/** Gives the feed the result on the newest state, in a turn. False if the object cannot do that any more. */
-export async function runWatched(parts: WatchedParts, feed: Feed): Promise<boolean> {
+/** Gives the feed the result on the newest state, in a turn. False if the object cannot do that any more, or at a cancellation. */
+export async function runWatched(parts: WatchedParts, feed: Feed, reading: Reading): Promise<boolean> {
   const { entry, services, log, mayRead } = parts
   const work = () => workOf(entry, feed)
   let endPoisonCheck: EndPoisonCheck | undefined
@@ -37,12 +38,12 @@ export async function runWatched(parts: WatchedParts, feed: Feed): Promise<boole
   ) {
     endPoisonCheck = await services.poisonChecks.begin(entry, work())
     if (endPoisonCheck === undefined) {
-      feed.threw(toFrame(quarantinedError(entry, work())), log.durable)
+      feed.fail(toFrame(quarantinedError(entry, work())), log.durable)
       return true
     }
   }
   try {
-    const hasRun = await services.turns.take(() => mayRead() && run(parts, feed))
+    const hasRun = await services.turns.take(() => mayRead() && run(parts, feed, reading))
     feed.isSuspect &&= !hasRun
     return hasRun
   } catch (error) {
@@ -51,12 +52,13 @@ export async function runWatched(parts: WatchedParts, feed: Feed): Promise<boole
     endPoisonCheck?.(true)
     return false
   } finally {
+    reading.end()
     endPoisonCheck?.()
   }
 }
 
-function run(parts: WatchedParts, feed: Feed): true | Promise<true> {
-  const { entry, info, executor, log, gate, services, mayRead, spoil } = parts
+function run(parts: WatchedParts, feed: Feed, reading: Reading): boolean | Promise<boolean> {
+  const { entry, info, executor, log, services, spoil } = parts
   const { clock, mesh } = services
   const { method, args, trace } = feed
   const base = versionOf(log)
@@ -72,25 +74,39 @@ function run(parts: WatchedParts, feed: Feed): true | Promise<true> {
     const error = 'error' in outcome ? outcome.error : errorOfTaking(parts, feed, outcome, base)
     if (error !== undefined) feed.threw(error, base.sequence)
     if ('error' in outcome) spoil() // [failure-discards-object]: it may have left fields half changed
-    feed.ranMs = clock.now() - since
+    feed.ranMs = reading.isDetached ? reading.end() : clock.now() - since
     span?.end(error && errorType(error))
     if (!methodRan.hasSubscribers) return true
     const actor = { peer: mesh.self, type: info.name, name: nameOfActor(entry.key) }
     publishRun(entry, { ...actor, method, by: 'watch', waitedMs: 0, durationMs: feed.ranMs }, error)
     return true
   }
+  const { cancellation } = reading
   const scope = {
     ...ownScope(entry.key),
-    gate: () => gate.confirmed(base.sequence),
-    goesOn: mayRead,
+    cancellation,
+    watched: whyNoQuery(info, method) === undefined ? reading : undefined,
+    gate: () => Promise.reject(whyNoQuery(info, method) ?? notLive(entry.key, method)),
     lists: listsOf(log.taskQueue, parts.services.makeRef),
     span,
   }
   mark()
-  const outcome = executor.run({ kind: 'watch', method, args, base, scope })
+  reading.begin()
+  const outcome = executor.run({ kind: 'watch', method, args, base, scope, detach: reading.detach })
   mark(entry.key, method)
-  return outcome instanceof Promise ? outcome.then(take) : take(outcome)
+  if (!(outcome instanceof Promise)) return take(outcome)
+  base.copy.hold() // The result may have parts of it.
+  return new Promise<boolean>((resolve, reject) => {
+    cancellation.listen(() => resolve(false))
+    outcome.then((ended) => resolve(!cancellation.isCancelled && take(ended))).catch(reject)
+  }).finally(() => base.copy.release())
 }
+
+/** All that leaves a method passes its gate, except for the reads that inputs answer. */
+const notLive = (actor: string, method: string): Error =>
+  new StateError(
+    `${actor}.${method} is watched, so it can only await methods in readOnly, and the pages, rows and counts of indexes. These run it again when they change. Use one of them instead of a feed, a watch or a status`,
+  )
 
 function errorOfTaking(
   { info }: WatchedParts,

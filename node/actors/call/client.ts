@@ -157,10 +157,17 @@ export class Client {
     args: Arguments,
     options: CallOptions,
     how: 'call' | 'system',
-  ): Promise<Result> {
+  ): Promise<Pick<Result, 'result'>> {
     try {
       const scope = currentScope()
       if (scope === undefined) refuseLateCall()
+      if (scope?.watched && how === 'call')
+        return scope.watched
+          .call(target, this.queryOf(target, method, args), options.mustExist === true)
+          .then(
+            (result) => ({ result }),
+            (error: unknown) => Promise.reject(about(target.key, error)),
+          )
       const prepared = this.#prepare(scope, how, target, method, args, options)
       const span =
         how === 'call' && target.type !== LIMITS_TYPE

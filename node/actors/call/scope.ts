@@ -23,8 +23,10 @@ import type { WorkflowStatus } from '../../api/workflow-types.ts'
 import type { RunSpan } from '../../ports/tracing.ts'
 import type { FlowRequest } from '../messages/flow-requests.ts'
 import type { Answer } from '../messages/frames.ts'
+import type { Selection } from '../messages/query-requests.ts'
 import { toFrame } from '../messages/remote-error.ts'
 import type { Attempt } from '../messages/transaction-frames.ts'
+import type { Query } from '../messages/watch-frames.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { CallIdentity } from './call-numbers.ts'
 import { Cancellation } from './cancellation.ts'
@@ -97,6 +99,12 @@ export interface InTransaction {
   changedRows(type: string, index: string): Promise<ReadonlyMap<string, readonly IndexRow[]>>
 }
 
+/** Answers the calls and queries of a watched method, with encoded results, and runs it again when they change (watch/reading.ts). */
+export interface WatchedReads {
+  call(target: Target, query: Query, mustExist: boolean): Promise<Uint8Array>
+  select(type: string, index: string, selection: Selection): Promise<Uint8Array>
+}
+
 /** Throws for code that a transaction has left behind without committing. Its calls would take effect by themselves. */
 export function refuseLateCall(): void {
   const call = running.getStore()
@@ -111,6 +119,7 @@ type Outbox = Pick<TaskQueueView, 'send'>
 
 export interface CallScopeInit {
   readonly transaction?: InTransaction | undefined
+  readonly watched?: WatchedReads | undefined
   /** Takes the sends of code that has no actor. */
   readonly outbox?: Outbox | undefined
   /** Undefined in hooks, which may run again: the calls that they make get independent IDs. */
@@ -154,6 +163,7 @@ export class CallScope implements RunningCall {
   readonly draft: CallState | undefined
   readonly calls: NestedCalls | undefined
   readonly transaction: InTransaction | undefined
+  readonly watched: WatchedReads | undefined
   readonly #outbox: Outbox | undefined
   readonly seed: (() => Seed) | undefined
   /** How many random IDs the code has drawn. Undefined until it uses any ID of its context. */
@@ -181,6 +191,7 @@ export class CallScope implements RunningCall {
     this.calls = init.calls
     this.transaction = init.transaction
     if (init.transaction) init.transaction.draft = draft
+    this.watched = init.watched
     this.#outbox = init.outbox
     this.seed = init.seed
     this.flow = init.flow

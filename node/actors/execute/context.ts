@@ -2,7 +2,6 @@
 
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import type { ActorClass, ActorContext, AnyRef } from '../../api/actor.ts'
-import { StateError } from '../../api/errors.ts'
 import type { Change, ChangesOptions } from '../../api/indexes.ts'
 import type { KeyValueStore } from '../../api/kv.ts'
 import { callFor, OWN_CALL } from '../../api/running-call.ts'
@@ -10,7 +9,7 @@ import { needed, type Services } from '../../api/services.ts'
 import { madeThrough } from '../call/ref.ts'
 import { besideCalls, type CallScope, refuseLateCall } from '../call/scope.ts'
 import { idOf, signalOf, timeOf } from './instance.ts'
-import { callOf, isWatched, namedCall, writingCall } from './open-calls.ts'
+import { callOf, namedCall, writingCall } from './open-calls.ts'
 
 /** The part of a context that is plain data, and can be sent to a worker. */
 export interface ContextData {
@@ -80,22 +79,15 @@ export class Context implements ActorContext, ContextData {
   }
 
   get index(): ActorContext['index'] {
-    return ((type: string, name: string) => this.#unlessWatched().index(type, name)) as ActorContext['index']
+    return this.#reachable.index
   }
 
   get changes(): ActorContext['changes'] {
     return ((type: string, options?: ChangesOptions) =>
-      this.#unlessWatched().changes(type, {
+      this.#reachable.changes(type, {
         ...options,
         follow: options?.follow ?? false,
       })) as ActorContext['changes']
-  }
-
-  #unlessWatched(): Reachable {
-    if (!isWatched(this)) return this.#reachable
-    throw new StateError(
-      `a watched method of ${this.key} can't read an index or a feed, because only changes of its own actor run it again. Watch the index itself: node.index(…).watch(), or exposeIndex in a gateway`,
-    )
   }
 
   /** For another object of the same activation, which is made from the log. */

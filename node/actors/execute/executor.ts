@@ -39,7 +39,7 @@ export const versionOf = ({ sequence, copy, bytes, durable, fields }: Version): 
 
 /** One run of a method, or of a hook, whose result nobody gets. */
 export interface Invocation {
-  /** `watch` is a read whose method must return at once. `workflow` and `step` get no state. */
+  /** `watch` is a read whose result is compared with the last one. `workflow` and `step` get no state. */
   readonly kind: 'write' | 'read' | 'watch' | 'hook' | 'workflow' | 'step'
   readonly method: string
   /** Runs this function of a workflow instead of the method (flow.ts). An unknown one does nothing. */
@@ -50,6 +50,8 @@ export interface Invocation {
   readonly workflow?: string
   readonly base: Version
   readonly scope: CallScopeInit
+  /** For a watch: called if its method returns a promise. */
+  readonly detach?: (() => void) | undefined
 }
 
 /** The result of a method, and its change of the state. `left`: it called other actors, or asked for a checkpoint. */

@@ -13,7 +13,7 @@ import { besideCalls, CallScope, type CallState, currentScope } from '../call/sc
 import { STORE_UPDATES } from '../messages/flow-requests.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { type BuiltInActor, CHANGED } from '../type/reserved.ts'
-import { notSynchronous, type TypeInfo } from '../type/type-info.ts'
+import { type TypeInfo, whyNoQuery } from '../type/type-info.ts'
 import { Context } from './context.ts'
 import { Draft, encodeResult } from './draft.ts'
 import { lasting } from './draft-part.ts'
@@ -93,9 +93,13 @@ export class LocalExecutor implements Executor {
       const values = decodeArguments(work.args, this.#limits.makeRef) as unknown[]
       const returned = scope.run(() => this.#call(work, values))
       if (!isPromise(returned)) return this.#returned(work, scope, draft, returned)
-      if (work.kind !== 'watch') return this.#returnedLater(work, scope, draft, returned)
-      returned.then(undefined, () => {}) // nobody waits for it
-      throw notSynchronous(this.#info, work.method)
+      const refusal = work.kind === 'watch' ? whyNoQuery(this.#info, work.method) : undefined
+      if (refusal !== undefined) {
+        returned.then(undefined, () => {}) // nobody waits for it
+        throw refusal
+      }
+      work.detach?.()
+      return this.#returnedLater(work, scope, draft, returned)
     } catch (error) {
       return this.#threw(work, scope, draft, error)
     }

@@ -49,10 +49,6 @@ export function namedCall(context: ActorContext): CallScope | undefined {
   return scope !== undefined && contextOf(scope) === context ? scope : undefined
 }
 
-/** Whether the running code is a watched method of that object. */
-export const isWatched = (context: ActorContext): boolean =>
-  open.get(context)?.find(({ scope }) => scope === currentScope())?.kind === 'watch'
-
 /** The call that may change the object now, if the running code can be a callback of it. */
 export const writingCall = (context: ActorContext): CallScope | undefined =>
   candidates(context).find(writes)?.scope

@@ -36,6 +36,7 @@ import type { RefuseFrame } from '../messages/cycle-frames.ts'
 import type { Answer, CallFrame, CancelFrame, Reply } from '../messages/frames.ts'
 import { errorAnswer, MOVED, refusal } from '../messages/frames.ts'
 import type { Member, Name } from '../messages/member-requests.ts'
+import { toFrame } from '../messages/remote-error.ts'
 import { isPresence, type WatchFrame } from '../messages/watch-frames.ts'
 import { CompactionWriter } from '../storage/compaction/compaction-writer.ts'
 import { Compactor } from '../storage/compaction/compactor.ts'
@@ -46,6 +47,7 @@ import type { ActorEntry } from '../type/actor-entry.ts'
 import { entryIn, isStandIn, NO_INCARNATION } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
 import { checkMethod } from '../type/type-info.ts'
+import type { Feed } from '../watch/feed.ts'
 import { NOT_HERE, type Watchable } from '../watch/watched-actor.ts'
 import { EarlyCalls } from './early-calls.ts'
 import { evacuate } from './evacuation.ts'
@@ -389,7 +391,11 @@ export class Host {
     const shard = this.#isQuiet || !isName(actor) ? undefined : this.#openShard(actor, epoch)
     if (shard === undefined) return NOT_HERE
     const info = this.#init.types.find(typeOfActor(actor))!
-    const resident = await this.#residents.with(actor, (found) => found).catch(reasonOf)
+    const resident = await this.withResolved(
+      actor,
+      () => true,
+      (found) => found,
+    ).catch(reasonOf) // [reads-wait-for-outcome]
     if (typeof resident === 'string') return resident
     const { last, activation } = resident
     if (!isPresence(frame)) {
@@ -407,7 +413,7 @@ export class Host {
     }
     if (isEnding(last)) return 'it is being deleted'
     if (last?.absence !== 'stopped') {
-      if (info.hasStandIns) return entryIn(shard, actor, NO_INCARNATION)
+      if (info.hasStandIns || (frame.depth && !info.daemon)) return entryIn(shard, actor, NO_INCARNATION)
       if (info.daemon || (activation?.jobs.size ?? 0) > 0) return 'it is being created'
     }
     const error = last?.absence === 'stopped' ? wasStopped(actor) : notFound(actor, info.creates)
@@ -421,6 +427,12 @@ export class Host {
   watchable(entry: ActorEntry, { init }: WatchFrame): Watchable {
     const { mesh, journals } = this.#init
     const { key, epoch, incarnation, options } = entry
+    const { hasStandIns, creates } = this.#init.types.find(typeOfActor(key))!
+    // [input-outlasts-errors]
+    const showAbsence = async (feed: Feed): Promise<boolean> => {
+      feed.threw(toFrame(notFound(key, creates)), 0)
+      return true
+    }
     const isServed = (): boolean => {
       const { last, activation } = this.#residents.inMemory(key) ?? {}
       if (this.#openShard(key, epoch) === undefined || activation?.isLeaving) return false
@@ -431,9 +443,15 @@ export class Host {
       isServed,
       read: async (work) => {
         if (!isServed()) throw new MeshUnavailableError(NOT_HERE)
-        if (isStandIn(entry)) await this.#standIns.forWatches({ actor: key, init }, work)
+        if (isStandIn(entry) && !hasStandIns) await work(showAbsence, async () => {})
+        else if (isStandIn(entry)) await this.#standIns.forWatches({ actor: key, init }, work)
         else
           await this.#residents.activationOf({ key, shard: this.#residents.shardOf(key)! }).forWatches(work)
+      },
+      decided: () => {
+        const activation = this.#activations.get(key)
+        if (activation?.log.now?.taskQueue.prepared) return activation.resolved()
+        return activation?.branch?.isVoting ? activation.branch.ended : undefined
       },
       confirm: () => journals.confirm(options.class),
       losses: () => (mesh.registry?.lostOrders.length ?? 0) + (this.#residents.shardOf(key)?.losses ?? 0),

@@ -24,6 +24,8 @@ import { StepPlaces } from '../task-queue/places.ts'
 import type { TaskQueueServices } from '../task-queue/services.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { HostedWatches } from '../watch/hosted-watches.ts'
+import type { Inputs } from '../watch/inputs.ts'
+import { SharedStopwatch } from '../watch/stopwatch.ts'
 import { Host } from './host.ts'
 import type { HostInit } from './residents.ts'
 
@@ -55,6 +57,7 @@ export interface HostingInit
     Omit<Reachable, 'present'> {
   readonly culprits: Culprits
   readonly reportUse: ReportUse
+  readonly inputs: Inputs
 }
 
 export interface Hosting {
@@ -117,6 +120,9 @@ export function makeHosting(init: HostingInit): Hosting {
     ...init.limits,
     clock,
     makeRef: init.makeRef,
+    inputs: init.inputs,
+    stopwatch: new SharedStopwatch(clock),
+    turn: async () => turns.take(async () => {}),
     admit: (frame) => host.admitWatch(frame),
     watchable: (entry, frame) => host.watchable(entry, frame),
     statusOf: (watcher) => mesh.registry?.boots.get(watcher)?.status,

@@ -29,7 +29,7 @@ import { entryIn, NO_INCARNATION } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { Feed } from '../watch/feed.ts'
-import type { WatchWork } from '../watch/watched-actor.ts'
+import type { WatchWork } from '../watch/live-query.ts'
 import type { HostParts } from './residents.ts'
 
 /** The interval of the checks for [stand-in-expires] and [stand-in-yields-to-actor]. */
@@ -143,7 +143,8 @@ class StandIn {
   readonly #over = new AbortController()
   /** Resolves when it serves, or has failed. */
   readonly #started: Promise<void>
-  #isWatched = false
+  /** How many pieces of work its watches have begun. */
+  #watching = 0
   #live: LiveActor | undefined
   /** Since when the actor is known to exist. */
   #createdAt: number | undefined
@@ -184,18 +185,18 @@ class StandIn {
   async forWatches(work: WatchWork): Promise<void> {
     const fail = async (feed: Feed): Promise<boolean> => {
       const end: Answer | undefined = this.#over.signal.reason
-      if (end?.kind === 'error') feed.threw(end.error, 0)
-      if (end?.kind === 'lost') feed.threw(toFrame(standInsLost(this.entry, feed.method, end.why)), 0)
+      if (end?.kind === 'error') feed.fail(end.error, 0)
+      if (end?.kind === 'lost') feed.fail(toFrame(standInsLost(this.entry, feed.method, end.why)), 0)
       return feed.hasFailed
     }
-    this.#isWatched = true
+    this.#watching++
     try {
       await this.#started
       await (this.#live?.forWatches((run, whenDurable) =>
-        work(async (feed) => (await run(feed)) || fail(feed), whenDurable),
+        work(async (feed, reading) => (await run(feed, reading)) || fail(feed), whenDurable),
       ) ?? work(fail, async () => {}))
     } finally {
-      this.#isWatched = false
+      this.#watching--
       this.jobs.touch()
     }
   }
@@ -203,7 +204,8 @@ class StandIn {
   look(): void {
     const { clock } = this.#services
     const now = clock.now()
-    if (this.jobs.size === 0 && !this.#isWatched && now - this.jobs.usedAt >= LOOK_MS)
+    const isWatched = this.#watching > 0 || this.#live?.runsWatches
+    if (this.jobs.size === 0 && !isWatched && now - this.jobs.usedAt >= LOOK_MS)
       return this.end(lost('it has ended')) // [stand-in-expires]
     this.#createdAt = this.#mayExist ? (this.#createdAt ?? now) : undefined
     if (now - (this.#createdAt ?? now) < LAST_READS_MS) return

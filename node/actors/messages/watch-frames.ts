@@ -23,7 +23,14 @@ export const WATCH_SERVICE = 'watch'
 export interface Query {
   readonly method: string
   readonly args: Uint8Array
+  /** If a live query reads it: through how many. Its values are then of the type {@link InputValue}. */
+  readonly depth?: number | undefined
 }
+
+/** The outcome of a method for a live query, which may catch an error. `isAbsent`: it comes from a stand-in. */
+export type InputValue =
+  | { readonly value: unknown; readonly isAbsent?: boolean }
+  | { readonly error: ErrorFrame }
 
 /** The query of a stream that carries a presence. No method runs for it. */
 export const PRESENCE: Query = { method: '#presence', args: new Uint8Array() }
@@ -38,8 +45,8 @@ export interface Announcement {
 }
 
 /** The same text for equal queries. */
-export const keyOfQuery = ({ method, args }: Query): string =>
-  `${method.length}:${method}${Buffer.from(args).toString('latin1')}`
+export const keyOfQuery = ({ method, args, depth = 0 }: Query): string =>
+  `${depth} ${method.length}:${method}${Buffer.from(args).toString('latin1')}`
 
 interface Asking {
   /** Names the stream. */
@@ -102,8 +109,17 @@ export interface UpdateFrame extends Charging {
   readonly losses: number
   /** After this ask had arrived, the host has proved that the value is the newest. */
   readonly fresh?: number | undefined
-  /** With `fresh`: the time of a run that was only asked for, in microseconds. Newcomers pay for it. */
+  /** With `fresh`: the time of work that was only asked for, in microseconds. Those who have asked pay for it. */
   readonly askedUs?: number | undefined
+  /** The method is asynchronous, and may read other actors. */
+  readonly isQuery?: true | undefined
+}
+
+/** A live query cannot prove at present that its value is the newest. It takes the place of a beat. */
+export interface WaitingFrame {
+  readonly kind: 'waiting'
+  readonly token: string
+  readonly why: string
 }
 
 /** The stream is over. Without `error`, the watcher begins another one. */
@@ -115,7 +131,7 @@ export interface OverFrame extends Charging {
 }
 
 export type ToHost = WatchFrame | GotFrame | UnwatchFrame
-export type ToWatcher = UpdateFrame | OverFrame
+export type ToWatcher = UpdateFrame | WaitingFrame | OverFrame
 
 const token = text()
 const yes = optional(oneOf(true))
@@ -134,6 +150,7 @@ const frame = variants<ToHost | ToWatcher, 'kind'>('kind', {
     epoch: count,
     method: text(),
     args: bytes,
+    depth: optional(count),
     init: optional(bytes),
     digest: optional(text()),
     isSuspect: yes,
@@ -152,7 +169,9 @@ const frame = variants<ToHost | ToWatcher, 'kind'>('kind', {
     fresh: optional(count),
     askedUs: optional(count),
     costUs: optional(count),
+    isQuery: yes,
   },
+  waiting: { token, why: text() },
   over: { token, why: text(), error: optional(errorFrame), costUs: optional(count) },
 })
 

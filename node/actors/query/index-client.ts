@@ -63,7 +63,10 @@ export class IndexClient implements InvokeIndex {
   }
 
   async select(selection: Selection, options: QueryOptions): Promise<unknown> {
-    return this.#resultOf(await this.#query(selection, options))
+    const watched = currentScope()?.watched
+    if (watched === undefined) return this.#resultOf(await this.#query(selection, options))
+    const result = await this.#own(watched.select(this.name.type, this.name.index, selection))
+    return decodeUser(result, this.#parts.makeRef)
   }
 
   /** The order is no part of the encoded result, or a watch would take each answer for a change. */
@@ -95,16 +98,18 @@ export class IndexClient implements InvokeIndex {
       method: 'watch',
       options,
       clock: this.#parts.clock,
-      follow: (listener, relay) => outside(() => this.#follow(selection, listener, relay)),
+      follow: (listener, relay) => outside(() => this.follow(selection, listener, relay)),
     })
   }
 
   #query(selection: Selection | undefined, options: QueryOptions): Promise<QueryAnswer> {
-    // If a method passes the error on, it must not say that the method's own call was not executed.
-    const answer = this.#insist(selection, options).catch((error: unknown) =>
-      Promise.reject(about(parseActorKey(this.#title), error)),
-    )
+    const answer = this.#own(this.#insist(selection, options))
     return currentScope()?.waits?.leaving(answer) ?? answer
+  }
+
+  /** If a method passes the error on, it must not say that the method's own call was not executed. */
+  #own<Result>(work: Promise<Result>): Promise<Result> {
+    return work.catch((error: unknown) => Promise.reject(about(parseActorKey(this.#title), error)))
   }
 
   #notReady({ why }: QueryAnswer): Error {
@@ -187,7 +192,7 @@ export class IndexClient implements InvokeIndex {
   }
 
   /** Each request waits at its replica for another result than the last. */
-  #follow(selection: Selection, listener: (state: WatchState<unknown>) => void, relay?: Relay): Following {
+  follow(selection: Selection, listener: (state: WatchState<unknown>) => void, relay?: Relay): Following {
     const { clock, readers } = this.#parts
     const id = this.#nextId()
     const interrupt = new Signal(clock)

@@ -8,7 +8,10 @@ export const PLACES = ['step', 'index in body', 'feed in body'] as const
 export const ENDED_FLOWS = /^1 red(.*read in a step, too){2}/
 
 export class Note extends Actor<State> {
-  static readonly options = { readOnly: ['peek'], isolation: { worker: import.meta.url } }
+  static readonly options = {
+    readOnly: ['peek', 'label', 'readAfter'],
+    isolation: { worker: import.meta.url },
+  }
   static readonly indexes = { byTag: index(({ tag }: State) => tag && { key: tag }) }
   override state = { tag: '', atStart: -1, atEnd: -1, inStep: '' }
   readonly #byTag = this.context.index(Note, 'byTag')
@@ -42,8 +45,12 @@ export class Note extends Actor<State> {
     for await (const { state } of this.context.changes(Note, { after })) tags.push(state?.tag)
     return tags
   }
-  peek(): unknown {
-    return { count: this.context.index(Note, 'byTag').count() }
+  async peek() {
+    const { rows } = await this.#byTag.page({ prefix: ['red'] })
+    return Promise.all(rows.map(({ name }) => this.context.actor(Note, name).label()))
+  }
+  label() {
+    return `${this.context.name} is ${this.state.tag}`
   }
   begin(place: (typeof PLACES)[number]) {
     this.workflows.start(place, this._flow, place)

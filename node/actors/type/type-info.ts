@@ -347,18 +347,22 @@ export function checkMethod(info: TypeInfo, method: string, how: How): void {
   )
 }
 
-export const isAsynchronous = ({ type }: TypeInfo, method: string): boolean =>
-  types.isAsyncFunction(Reflect.get(type.prototype, method))
-
 function checkWatchable(info: TypeInfo, method: string): void {
-  if (isAsynchronous(info, method)) throw notSynchronous(info, method)
   if (!info.readOnly.has(method))
     throw new UnknownMethodError(
-      `${info.name}.${method} can't be watched, because it may change the state. If it only reads, list it in ${info.name}.options.readOnly`,
+      `${info.name}.${method} can't be watched, nor called by a watched method, because it may change the state. If it only reads, list it in ${info.name}.options.readOnly`,
     )
+  const refusal = whyNoQuery(info, method)
+  if (refusal && types.isAsyncFunction(Reflect.get(info.type.prototype, method))) throw refusal
 }
 
-export const notSynchronous = ({ name }: TypeInfo, method: string): UnknownMethodError =>
-  new UnknownMethodError(
-    `${name}.${method} can't be watched, because it is asynchronous. Watch a method in readOnly that returns its result at once, from the state alone. An index has a watch of its own`,
+/** Undefined if the method may be a live query. That waits for its inputs, and so can have neither a turn nor locks. */
+export function whyNoQuery({ name, ownState, transactions }: TypeInfo, method: string): Error | undefined {
+  if (!ownState && !transactions.has(method)) return undefined
+  const reason = ownState
+    ? 'its class has getState, so all calls would have to wait for it. Move it to a class without getState'
+    : 'it is a transaction. Watch a method that is not listed in transactions'
+  return new UnknownMethodError(
+    `${name}.${method} can't be watched, because it is asynchronous, and ${reason}`,
   )
+}

@@ -10,7 +10,7 @@ import type { Done } from '../execute/executor.ts'
 import { overlap, type Place } from '../execute/footprint.ts'
 import { tooLarge } from '../execute/method-errors.ts'
 import type { ErrorFrame } from '../messages/remote-error.ts'
-import type { Query } from '../messages/watch-frames.ts'
+import type { InputValue, Query } from '../messages/watch-frames.ts'
 import { digestOfValue, withPatch } from './values.ts'
 
 /** One result, as watchers have it. */
@@ -76,7 +76,10 @@ export interface FeedLimits {
 export class Feed implements Query {
   readonly method: string
   readonly args: Uint8Array
+  readonly depth: number | undefined
   readonly #limits: FeedLimits
+  /** The actor does not exist. */
+  readonly #isAbsent: boolean
   /** The method may have crashed a host or a thread, so its next run gets a poison check (poison-checks.ts). */
   isSuspect = false
   /** The trace of the watcher that causes the next run. */
@@ -95,7 +98,9 @@ export class Feed implements Query {
   /** What the last run has read, if that is known. */
   #reads: Place | undefined
 
-  constructor({ method, args }: Query, limits: FeedLimits) {
+  constructor({ method, args, depth }: Query, limits: FeedLimits, isAbsent: boolean) {
+    this.depth = depth
+    this.#isAbsent = isAbsent
     this.method = method
     this.args = args
     this.#limits = limits
@@ -118,7 +123,8 @@ export class Feed implements Query {
   /** Takes the result of a run on `copy`, before that can change. Throws UnserialisableValue or TooLargeError. */
   take(done: Done, record: number, copy: StateCopy): void {
     const isEncoded = done.result.length > 0
-    const value = isEncoded ? decodeUser(done.result, this.#limits.makeRef) : done.value
+    const result = isEncoded ? decodeUser(done.result, this.#limits.makeRef) : done.value
+    const value = this.depth ? ({ value: result, isAbsent: this.#isAbsent } satisfies InputValue) : result
     const edition = this.#editionOf(value)
     this.release()
     if (!isEncoded) this.#returned = { value, copy: copy.hold(), record }
@@ -126,8 +132,18 @@ export class Feed implements Query {
     if (edition !== this.#edition) this.newest = { edition, record }
   }
 
+  /** The method has thrown. For the input of a live query, that is a value [input-outlasts-errors]. */
   threw(error: ErrorFrame, record: number): void {
+    if (!this.depth) return this.fail(error, record)
     this.release()
+    this.#reads = undefined
+    this.newest = { edition: new Edition({ value: { error } satisfies InputValue }), record }
+  }
+
+  /** Ends its watches. */
+  fail(error: ErrorFrame, record: number): void {
+    this.release()
+    this.#reads = undefined
     this.newest = { error, record }
   }
 

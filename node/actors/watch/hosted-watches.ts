@@ -17,6 +17,7 @@ import {
 import type { ActorEntry } from '../type/actor-entry.ts'
 import type { FeedLimits } from './feed.ts'
 import { NOBODY } from './presence.ts'
+import type { ReadingParts } from './reading.ts'
 import { type Stream, type Watchable, WatchedActor } from './watched-actor.ts'
 
 /** The heartbeat interval. All watches share one quorum confirmation. A watcher stays `live` if it misses one beat. */
@@ -34,7 +35,7 @@ export interface Back {
   readonly queued: () => number
 }
 
-export interface HostedWatchesInit extends FeedLimits {
+export interface HostedWatchesInit extends FeedLimits, ReadingParts {
   readonly clock: Clock
   /** The most distinct watches of one actor, and also the most presences. */
   readonly watchLimit: number
@@ -66,11 +67,19 @@ export class HostedWatches {
     return this.#streams.size
   }
 
+  /** See {@link LiveQuery.isBehind}. */
+  get isBehind(): boolean {
+    return this.#actors.values().some(({ isBehind }) => isBehind)
+  }
+
   /** Undefined if nobody watches the actor. */
   of(
     actor: ActorKey,
   ):
-    | Pick<WatchedActor, 'changed' | 'patching' | 'recorded' | 'check' | 'catchingUp' | 'passivated'>
+    | Pick<
+        WatchedActor,
+        'changed' | 'patching' | 'recorded' | 'check' | 'catchingUp' | 'passivated' | 'hasQueries'
+      >
     | undefined {
     return this.#actors.get(actor)
   }

@@ -33,6 +33,7 @@ export const TICK_MS = 500
 /** A beat comes every 2 s. After 3 s, a frame may be lost. */
 const AGAIN_TICKS = 6
 const LIVE_TICKS = 10
+export const LIVE_MS = LIVE_TICKS * TICK_MS
 const PAUSE_FIRST_MS = 10
 
 export const NOT_BEGUN: WatchState<never> = {
@@ -79,8 +80,8 @@ export class Subscription {
   readonly #init: SubscriptionInit
   /** With the ask that each needs [first-value-is-fresh]. */
   readonly #followers = new Map<Follower, number>()
-  /** The pending `fresh()` promises, by ask. */
-  readonly #asks = new Map<number, PromiseWithResolvers<void>>()
+  /** The pending `fresh()` promises, by ask, and who waits for each. */
+  readonly #asks = new Map<number, PromiseWithResolvers<void> & { readonly by: Set<Follower> }>()
   readonly #pause = new Backoff(PAUSE_FIRST_MS, PAUSE_MOST_MS)
   readonly #retry: Debounce
   #state: WatchState<unknown> = NOT_BEGUN
@@ -99,17 +100,23 @@ export class Subscription {
   #ticksSinceProof = 0
   #isSuspect = false
   #isLookingUp = false
-  /** Why it waits, for errors. */
-  why = 'its host has not answered'
+  #why = 'its host has not answered'
+  /** What the host of the present stream has said since its last proof. */
+  #hostsWhy: string | undefined
 
   constructor(init: SubscriptionInit) {
     this.#init = init
     this.#retry = new Debounce(init.services.clock, 0, () => this.#look())
   }
 
+  /** Why it waits, for errors. */
+  get why(): string {
+    return this.#hostsWhy ?? this.#why
+  }
+
   add(follower: Follower): void {
     this.#followers.set(follower, this.#asked + 1)
-    void this.fresh(true)
+    void this.fresh(follower, true)
   }
 
   remove(follower: Follower): void {
@@ -117,15 +124,17 @@ export class Subscription {
   }
 
   /** Resolves when the value is as fresh as a read that begins now, or at the end. Concurrent calls share an ask. */
-  fresh(mustRun: boolean): Promise<void> {
+  fresh(follower: Follower, mustRun: boolean): Promise<void> {
     if (this.#state.isOver) return Promise.resolve()
     const ask = this.#asked + 1
     if (mustRun) this.#mustRun = ask
     if (!this.#asks.has(ask)) {
-      this.#asks.set(ask, Promise.withResolvers())
+      this.#asks.set(ask, { ...Promise.withResolvers(), by: new Set() })
       if (this.#answered === this.#asked) queueMicrotask(() => this.#ask())
     }
-    return this.#asks.get(ask)!.promise
+    const { promise, by } = this.#asks.get(ask)!
+    by.add(follower)
+    return promise
   }
 
   registryChanged(): void {
@@ -145,7 +154,10 @@ export class Subscription {
 
   hear(frame: ToWatcher): void {
     const stream = this.#stream!
-    if (frame.kind === 'over') {
+    if (frame.kind === 'waiting') {
+      this.#hostsWhy = frame.why
+      if (this.#state.live) this.#publish({ live: false }) // [live-needs-proof]
+    } else if (frame.kind === 'over') {
       this.#charge(frame.costUs)
       if (frame.error?.code === 'NOT_FOUND' && frame.error.kind === 'mesh' && this.#origin)
         return this.end(wasDeleted(this.#init.target)) // [watch-targets-incarnation]
@@ -214,7 +226,7 @@ export class Subscription {
   }
 
   #wait(why: string): void {
-    this.why = why
+    this.#why = why
     if (!this.#state.isOver) this.#retry.ask(this.#pause.next())
   }
 
@@ -222,6 +234,7 @@ export class Subscription {
     if (this.#stream === undefined) return
     const { token, owner } = this.#stream
     this.#stream = undefined
+    this.#hostsWhy = undefined
     this.#init.streams.delete(token)
     this.#init.send(peerOfBoot(owner), { kind: 'unwatch', token }, false)
   }
@@ -255,19 +268,21 @@ export class Subscription {
             ...(trace && !this.#state.hasValue && { trace }),
           }
     const isSent = send(peerOfBoot(owner), frame, isAgain)
-    this.why = isSent ? 'its host has not answered' : notConnected(services.mesh, owner)
+    this.#why = isSent ? 'its host has not answered' : notConnected(services.mesh, owner)
   }
 
   /** In microtasks, because a follower may leave at that, or throw. */
-  #charge(us: number | undefined, pays = (_ask: number): boolean => true): void {
+  #charge(us: number | undefined, pays = (_follower: Follower): boolean => true): void {
     if (us === undefined) return
-    const payers = [...this.#followers].filter(([, ask]) => pays(ask))
-    for (const [{ onCost }] of payers) if (onCost) queueMicrotask(() => onCost(us / 1000 / payers.length))
+    const payers = [...this.#followers.keys()].filter(pays)
+    for (const { onCost } of payers) if (onCost) queueMicrotask(() => onCost(us / 1000 / payers.length))
   }
 
   #take(update: UpdateFrame, stream: Stream): void {
     this.#charge(update.costUs)
-    this.#charge(update.askedUs, (ask) => ask > this.#answered && ask <= (update.fresh ?? 0))
+    this.#charge(update.askedUs, (follower) =>
+      this.#asks.entries().some(([ask, { by }]) => ask <= (update.fresh ?? 0) && by.has(follower)),
+    )
     const origin = this.#origin ?? update
     // An actor that has lost all its records begins as a new incarnation, although nobody has deleted it.
     if (origin.incarnation !== update.incarnation && origin.losses === update.losses)
@@ -281,7 +296,8 @@ export class Subscription {
       this.#leave()
       return this.#wait('a change did not fit the value that this peer has')
     }
-    const { incarnation, record, losses, fresh } = update
+    const { incarnation, record, losses, fresh, isQuery } = update
+    const kind = isQuery && { isQuery }
     const { epoch } = stream.shard
     const isRestart = stream.got === 0 && this.#hasLost(update)
     const isNew = !before.hasValue || isRestart || !Object.is(value, before.value)
@@ -295,14 +311,22 @@ export class Subscription {
     const answered = this.#answered
     if (fresh !== undefined) {
       this.#ticksSinceProof = 0
+      this.#hostsWhy = undefined
       this.#answered = Math.max(answered, Math.min(fresh, this.#asked))
     }
     this.#send(false)
     const live = before.live || fresh !== undefined
     const position = `${incarnation}.${epoch}.${record}`
     if (isNew)
-      this.#publish({ value, hasValue: true, live, position, restarts: before.restarts + Number(isRestart) })
-    else if (live !== before.live) this.#publish({ live })
+      this.#publish({
+        value,
+        hasValue: true,
+        live,
+        position,
+        restarts: before.restarts + Number(isRestart),
+        ...kind,
+      })
+    else if (live !== before.live || (isQuery && !before.isQuery)) this.#publish({ live, ...kind })
     else if (this.#answered > answered) this.#tell(answered)
     for (const [ask, { resolve }] of this.#asks) {
       if (ask > this.#answered) return

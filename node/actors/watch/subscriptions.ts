@@ -107,7 +107,7 @@ export class Subscriptions {
     }
     outside(join)
     return {
-      fresh: () => outside(() => subscription?.fresh(relay === undefined) ?? Promise.resolve()),
+      fresh: () => outside(() => subscription?.fresh(follower, relay === undefined) ?? Promise.resolve()),
       why: () => subscription?.why ?? '',
       stop: () => {
         endSpan(undefined)
@@ -156,7 +156,7 @@ export class Subscriptions {
     if (isClosed()) return
     const { token } = frame
     const isOfHost = isHost(mesh, from)
-    if (frame.kind === 'update' || frame.kind === 'over')
+    if (frame.kind === 'update' || frame.kind === 'waiting' || frame.kind === 'over')
       return isOfHost ? this.#streams.get(token)?.hear(frame) : undefined
     // Only consumers watch the dead letters, and they run at hosts.
     if (!isOfHost && frame.kind === 'watch' && typeOfActor(frame.actor) === DEAD_LETTERS_TYPE) return

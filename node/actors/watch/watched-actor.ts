@@ -1,5 +1,6 @@
 // The watches of one incarnation, at its host (ADR 0037). After a change it runs the watched methods on the newest
-// state, waits until that state is durable, and sends each watching peer what it lacks.
+// state, waits until that state is durable, and sends each watching peer what it lacks. An asynchronous method runs beside
+// these passes (live-query.ts).
 //
 // - [watch-only-committed] No result leaves before the record of its state is acknowledged. So no failover takes a
 //   value back.
@@ -14,7 +15,7 @@
 //   served the actor, a quorum confirmed its journal, and all earlier changes were shown. A stream begins with such an
 //   update, and gets one at each heartbeat.
 // - [watch-lets-actor-sleep] A watch does not prevent passivation, and holds no state afterwards. Only a change, a new
-//   watcher or `fresh()` wakes the actor.
+//   watcher or `fresh()` wakes the actor. A live query keeps its own actor awake while there is memory, but none that it reads.
 
 import { decodePatch } from '../../../checkpoint/records/codec.ts'
 import type { BootId } from '../../../mesh/ids.ts'
@@ -32,22 +33,16 @@ import {
   type UpdateFrame,
   type WatchFrame,
 } from '../messages/watch-frames.ts'
-import type { ActorEntry } from '../type/actor-entry.ts'
+import { type ActorEntry, isStandIn } from '../type/actor-entry.ts'
 import { Edition, Feed, type FeedLimits } from './feed.ts'
+import { LiveQuery, PASS_MS, type QueryOwner, type WatchWork } from './live-query.ts'
 import { Attendance } from './presence.ts'
+import type { ReadingParts } from './reading.ts'
 
-/** Faster than a person can see, and slow enough that a busy actor spends its time on calls. */
-const PASS_MS = 20
 /** A smaller cost gets no update of its own, and waits for the next beat. */
 const NOTABLE_COST_MS = 10
 /** Skipped feeds hold old states. Those with still older ones let go, and compare their next results by content. */
 const MOST_OLD_STATES = 2
-
-/** `run` gives the feed a newer result, and resolves with false if the object cannot do that any more. */
-export type WatchWork = (
-  run: (feed: Feed) => Promise<boolean>,
-  whenDurable: (record: number) => Promise<void>,
-) => Promise<void>
 
 /** What watches need of the actor at its host. */
 export interface Watchable {
@@ -55,6 +50,8 @@ export interface Watchable {
   isServed(): boolean
   /** Starts the actor if necessary, and does the work when reads may run. Rejects if the actor ends here first. */
   read(work: WatchWork): Promise<void>
+  /** If the actor has voted in a transaction: resolves when it has the outcome. */
+  decided(): Promise<void> | undefined
   /**
    * Resolves when replicas have said, after this call, that this boot's journal is not sealed.
    */
@@ -80,15 +77,19 @@ export interface Stream {
   asked: number
   /** An ask for which the next update is fresh [fresh-needs-confirmation]. */
   proven: number | undefined
+  /** The highest ask that has ever been proven; -1 before the first. */
+  answered: number
+  /** The highest ask that its live query has been given. */
+  passedOn: number
   /** Its share of the runs since the last update. */
   costMs: number
-  /** The time of the last run that was only asked for, until the next fresh update. */
+  /** The time of the work that was only asked for, until the next fresh update. */
   askedMs: number
   /** Beats since the watcher last said something. */
   silentBeats: number
 }
 
-export interface WatchedActorInit extends FeedLimits {
+export interface WatchedActorInit extends FeedLimits, ReadingParts {
   readonly entry: ActorEntry
   readonly actor: Watchable
   readonly clock: Clock
@@ -111,6 +112,9 @@ export class WatchedActor {
   /** The feeds that new watchers join, by their queries. */
   readonly #feeds = new Map<string, Feed>()
   readonly #streams = new Map<Feed, Set<Stream>>()
+  /** For each feed but that of the presences. Most are never detached. */
+  readonly #queries = new Map<Feed, LiveQuery>()
+  readonly #owner: QueryOwner
   /** The feeds for the next pass. */
   readonly #stale = new Set<Feed>()
   /** What has changed since the last pass began, so that a write need not look at the feeds. */
@@ -126,6 +130,15 @@ export class WatchedActor {
     this.entry = init.entry
     this.attendance = new Attendance(init.makeRef)
     this.#init = init
+    this.#owner = {
+      ...init,
+      actor: init.entry.key,
+      read: async (work) => (this.check() ? init.actor.read(work) : undefined),
+      confirm: () => this.#confirm(),
+      show: (feed, askedMs) => this.#show(feed, 0, askedMs),
+      charge: (feed, ms) => this.#charge(feed, ms),
+      liveChanged: (feed) => void this.#prove([...(this.#streams.get(feed) ?? [])]),
+    }
   }
 
   /** The number of different queries. */
@@ -138,6 +151,14 @@ export class WatchedActor {
     return (this.#behind ?? this.#passing)?.promise
   }
 
+  get hasQueries(): boolean {
+    return this.#queries.values().some(({ isDetached }) => isDetached)
+  }
+
+  get isBehind(): boolean {
+    return this.#queries.values().some(({ isBehind }) => isBehind)
+  }
+
   has(frame: WatchFrame): boolean {
     return this.#feeds.has(keyOfQuery(frame))
   }
@@ -147,13 +168,16 @@ export class WatchedActor {
     const key = keyOfQuery(frame)
     let feed = this.#feeds.get(key)
     if (feed === undefined || feed.hasFailed) {
-      feed = new Feed(frame, this.#init)
+      feed = new Feed(frame, this.#init, isStandIn(this.entry))
       feed.isSuspect = frame.isSuspect === true
       feed.trace = frame.trace
       this.#feeds.set(key, feed)
       this.#streams.set(feed, new Set())
       if (isPresence(feed)) feed.shown = { edition: NO_VALUE, record: 0 }
-      else this.#rerun(feed)
+      else {
+        this.#queries.set(feed, new LiveQuery(feed, this.#owner))
+        this.#rerun(feed)
+      }
     }
     const stream: Stream = {
       token: frame.token,
@@ -166,6 +190,8 @@ export class WatchedActor {
       underWay: undefined,
       asked: -1,
       proven: undefined,
+      passedOn: -1,
+      answered: -1,
       costMs: 0,
       askedMs: 0,
       silentBeats: 0,
@@ -183,6 +209,8 @@ export class WatchedActor {
       if (this.#feeds.get(key) === feed) this.#feeds.delete(key)
       this.#streams.delete(feed)
       this.#stale.delete(feed)
+      this.#queries.get(feed)?.stop()
+      this.#queries.delete(feed)
       feed.release()
     }
     if (this.attendance.delete(stream)) this.#changing().addPresence()
@@ -217,11 +245,13 @@ export class WatchedActor {
       this.#changing().addPresence()
     }
     if (run) this.#rerun(stream.feed) // [first-value-is-fresh]
-    void this.#prove([stream])
+    if (this.#queryOf(stream.feed)) this.#passOn(stream, ask)
+    else void this.#prove([stream])
   }
 
   /** Shows all watchers that this host is still there, unless the last beat still waits for its proof. */
   async beat(): Promise<void> {
+    for (const query of this.#queries.values()) query.beat()
     if (this.#isBeating) return
     this.#isBeating = true
     await this.#prove(this.#all())
@@ -269,6 +299,7 @@ export class WatchedActor {
       ...(patch && { patch }),
       ...(proven !== undefined && { fresh: proven }),
       ...(proven !== undefined && stream.askedMs > 0 && { askedUs: Math.ceil(stream.askedMs * 1000) }),
+      ...(this.#queryOf(feed) && { isQuery: true as const }),
       ...costOf(stream),
     }
     if (proven === stream.asked) stream.askedMs = 0
@@ -296,17 +327,52 @@ export class WatchedActor {
 
   /** [fresh-needs-confirmation] */
   async #prove(streams: readonly Stream[]): Promise<void> {
-    if (!this.check()) return
     const asks = streams.map(({ asked }) => asked)
     try {
-      await Promise.all([this.#init.actor.confirm(), this.catchingUp])
+      await this.#confirm()
     } catch {
       return // The next beat tries again, if the actor is still served here.
     }
     for (const [at, stream] of streams.entries()) {
-      stream.proven = Math.max(stream.proven ?? 0, asks[at]!)
-      this.tell(stream)
+      const [query, ask] = [this.#queryOf(stream.feed), asks[at]!]
+      if (query === undefined) this.#answer(stream, ask)
+      else if (ask > stream.passedOn) this.#passOn(stream, ask)
+      else this.#proveQuery(stream, query.why)
     }
+  }
+
+  /** Resolves when the passes have dealt with all that a read would see. Rejects if the actor is not served here. */
+  async #confirm(): Promise<void> {
+    const decided = this.#init.actor.decided()
+    if (decided !== undefined) await decided // [reads-wait-for-outcome]
+    if (this.check()) await Promise.all([this.#init.actor.confirm(), this.catchingUp])
+    if (!this.check()) throw new Error(NOT_HERE)
+  }
+
+  #answer(stream: Stream, ask: number): void {
+    stream.answered = Math.max(stream.answered, ask)
+    stream.proven = stream.answered
+    this.tell(stream)
+  }
+
+  /** [fresh-covers-inputs] */
+  #passOn(stream: Stream, ask: number): void {
+    stream.passedOn = ask
+    void this.#queryOf(stream.feed)!
+      .fresh()
+      .then(() => this.#answer(stream, ask))
+  }
+
+  /** A beat asks no input, because each has beats of its own. So it only repeats the last answer [live-needs-proof]. */
+  #proveQuery(stream: Stream, why: string): void {
+    if (why !== '') stream.send({ kind: 'waiting', token: stream.token, why })
+    else if (stream.answered >= 0) this.#answer(stream, stream.answered)
+  }
+
+  /** Undefined if the passes run the feed. */
+  #queryOf(feed: Feed): LiveQuery | undefined {
+    const query = this.#queries.get(feed)
+    return query?.isDetached ? query : undefined
   }
 
   #changing(): Footprint {
@@ -316,6 +382,8 @@ export class WatchedActor {
   }
 
   #rerun(feed: Feed): void {
+    const query = this.#queryOf(feed)
+    if (query !== undefined) return query.rerun()
     this.#stale.add(feed)
     this.#fallBehind()
   }
@@ -357,6 +425,13 @@ export class WatchedActor {
     const [feeds, skipped, charged] = [[] as Feed[], [] as Feed[], new Set<Feed>()]
     for (const feed of changed ? this.#streams.keys() : this.#stale) {
       if (isPresence(feed)) continue
+      const query = this.#queryOf(feed)
+      if (query !== undefined) {
+        if (changed) query.ownChanged(changed)
+        if (this.#stale.has(feed)) query.rerun()
+        skipped.push(feed)
+        continue
+      }
       if (feed.newest === undefined || (changed && feed.dependsOn(changed))) charged.add(feed)
       if (charged.has(feed) || this.#stale.has(feed)) feeds.push(feed)
       else skipped.push(feed) // [unread-change-runs-nothing]
@@ -374,17 +449,22 @@ export class WatchedActor {
     const { actor, clock } = this.#init
     const { feeds, charged } = this.#takeDue()
     if (feeds.length === 0) return 0
+    const ran: Feed[] = []
     let workedMs: number | undefined
     let durable: Promise<void> | undefined
     try {
       await actor.read(async (run, whenDurable) => {
         const since = clock.now()
         for (const feed of feeds) {
-          if (this.#streams.has(feed) && !feed.hasFailed && !(await run(feed))) return
-          if (!this.#streams.has(feed)) feed.release() // Its last watcher has left meanwhile.
+          const query = feed.hasFailed ? undefined : this.#queries.get(feed)
+          const hasRun = query === undefined || (await query.runInPass(run, whenDurable))
+          if (!this.#streams.has(feed))
+            feed.release() // Its last watcher has left meanwhile.
+          else if (!hasRun) return
+          else if (!query?.isDetached) ran.push(feed)
         }
         workedMs = clock.now() - since
-        durable = whenDurable(feeds.reduce((last, { newest }) => Math.max(last, newest?.record ?? 0), 0))
+        durable = whenDurable(ran.reduce((last, { newest }) => Math.max(last, newest?.record ?? 0), 0))
         durable.catch(() => {}) // It is awaited after the actor's turn.
       })
       await durable // [watch-only-committed]
@@ -392,15 +472,24 @@ export class WatchedActor {
       return undefined
     }
     if (workedMs === undefined) return undefined
-    for (const feed of feeds) {
-      feed.shown = feed.newest
-      const streams = [...(this.#streams.get(feed) ?? [])]
-      for (const stream of streams) {
-        if (charged.has(feed)) stream.costMs += feed.ranMs / streams.length
-        else stream.askedMs = feed.ranMs
-        this.tell(stream)
-      }
+    for (const feed of ran) {
+      if (charged.has(feed)) this.#show(feed, feed.ranMs, 0)
+      else this.#show(feed, 0, feed.ranMs)
     }
     return workedMs
+  }
+
+  #show(feed: Feed, chargedMs: number, askedMs: number): void {
+    feed.shown = feed.newest
+    for (const stream of this.#streams.get(feed) ?? []) if (stream.asked > stream.answered) stream.askedMs += askedMs
+    this.#charge(feed, chargedMs)
+  }
+
+  #charge(feed: Feed, ms: number): void {
+    const streams = [...(this.#streams.get(feed) ?? [])]
+    for (const stream of streams) {
+      stream.costMs += ms / streams.length
+      this.tell(stream)
+    }
   }
 }

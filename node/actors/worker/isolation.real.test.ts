@@ -357,8 +357,19 @@ test('a worker reads indexes and feeds', async () => {
   const note = node.actor(Note, 'a')
   await note.tag('red')
   expect(await note.survey()).toEqual({ names: ['a'], watched: 1, ready: true, tags: ['red'], atStart: 0 })
-  await expect(note.watch.peek().fresh()).rejects.toThrow(/Watch the index itself/)
   await expect(note.readAfter('nonsense')).rejects.toThrow(/no cursor/)
   for (const place of PLACES) await note.begin(place)
   await expect.poll(() => note.flows(), { timeout: 30_000 }).toMatch(ENDED_FLOWS)
+})
+
+test.each(['a', 'absent'])('a worker has a live query, at the actor %s', async (name) => {
+  const [note, other] = [node.actor(Note, name), node.actor(Note, `beside ${name}`)]
+  await node.actor(Note, 'a').tag('red')
+  const seen: string[][] = []
+  for await (const labels of note.watch.peek()) {
+    if (seen.push(labels) === 3) break
+    await other.tag(seen.length === 1 ? 'red' : 'blue')
+  }
+  expect(seen).toEqual([['a is red'], ['a is red', `beside ${name} is red`], ['a is red']])
+  await expect(note.watch.readAfter().fresh()).rejects.toThrow(/instead of a feed/)
 })

@@ -139,6 +139,8 @@ export type FromWorker =
   | { readonly t: 'broken'; readonly error: ErrorFrame }
   /** Nobody has caught an error in the thread. */
   | { readonly t: 'strayed'; readonly error: ErrorFrame }
+  /** A watched method has returned a promise. */
+  | { readonly t: 'detach'; readonly run: number }
   | { readonly t: 'done'; readonly run: number; readonly outcome: Outcome }
   | ({ readonly t: 'call' | 'send' | 'watch' } & Calling)
   | ({ readonly t: 'member' } & Calling & { readonly method: RefMember })

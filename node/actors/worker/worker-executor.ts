@@ -50,6 +50,7 @@ export async function openWorkerExecutor(
 
 interface Running {
   readonly scope: CallScope
+  readonly detach: Invocation['detach']
   readonly resolve: (outcome: Outcome) => void
   readonly reject: (error: ExecutorLost) => void
 }
@@ -128,7 +129,7 @@ class WorkerExecutor implements Executor {
     const run = this.#next++
     return new Promise((resolve, reject) => {
       // The scope of the calls that the run makes. The worker has the method's own scope and its state.
-      this.#runs.set(run, { scope: new CallScope(work.scope, this), resolve, reject })
+      this.#runs.set(run, { scope: new CallScope(work.scope, this), detach: work.detach, resolve, reject })
       this.#begin(run, work)
     })
   }
@@ -191,6 +192,8 @@ class WorkerExecutor implements Executor {
         return this.#taking?.reject(thrownBy(message.error))
       case 'strayed':
         return this.#init.strayed(plainError(message.error))
+      case 'detach':
+        return this.#runs.get(message.run)?.detach?.()
       case 'done':
         return this.#done(message.run, message.outcome)
       default:

@@ -163,6 +163,7 @@ export class WorkerSide {
       method,
       args,
       closure,
+      detach: kind === 'watch' ? () => this.#post({ t: 'detach', run }, []) : undefined,
       base: this.#version(sequence, durable),
       // The peer's thread makes the calls of this run, and knows their low-water marks and time limits.
       scope: {

@@ -50,8 +50,7 @@ test('allow and range know the user, and a client knows the reads', () => {
     expectTypeOf(client.actor('Room', 'a').watch.view()).toEqualTypeOf<ClientWatch<number>>(),
     // @ts-expect-error: it writes
     client.actor('Room', 'a').watch.say(''),
-    // @ts-expect-error: asynchronous
-    client.actor('Room', 'a').watch.slowly(),
+    expectTypeOf(client.actor('Room', 'a').watch.slowly()).toEqualTypeOf<ClientWatch<void>>(),
     createGateway(node, app.gateway).recheck({ list: 'ours' }),
   ]
   expectTypeOf(errors).toBeFunction()

@@ -42,14 +42,13 @@ export type ClientRef<Api extends ActorApi> = {
     ...args: Api['methods'][K]['args']
   ) => Promise<Awaited<Api['methods'][K]['returns']>>
 } & {
-  /** For synchronous methods in `readOnly`. */
+  /** For the methods in `readOnly`. */
   readonly watch: {
     readonly [K in keyof Api['methods']]: Watcher<
       K & string,
       Api['reads'],
-      Api['methods'][K]['returns'],
       Api['methods'][K]['args'],
-      ClientWatch<Api['methods'][K]['returns']>
+      ClientWatch<Awaited<Api['methods'][K]['returns']>>
     >
   }
   /** Shows the user to the actor's reads, with this value. `onError` is called at each change of its `error`. */

@@ -240,12 +240,12 @@ export class ClientConnection {
 
   /** A page drops its optimistic update when the call resolves. It would flicker if its watches lacked the change then. */
   async #showChanges({ type, name }: Wish): Promise<void> {
-    const fresh = [...this.#held.values()].flatMap(({ admitted: { wish, query }, watch, since }) => {
+    const fresh = [...this.#held.values()].flatMap(({ admitted: { wish, query }, watch, since, sent }) => {
       // The method may have called actors of any type. But a list that is not ready must not slow down each call.
+      const readsOthers = query !== undefined || sent === undefined || sent.isQuery
       const isAwaited =
-        query === undefined
-          ? wish.type === type && wish.name === name
-          : watch?.live || performance.now() - since < FRESH_MS
+        (readsOthers && (watch?.live || performance.now() - since < FRESH_MS)) ||
+        (query === undefined && wish.type === type && wish.name === name)
       return watch !== undefined && isAwaited ? [watch.fresh()] : []
     })
     if (fresh.length === 0) return

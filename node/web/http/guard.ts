@@ -7,7 +7,7 @@ import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { weigh } from '../../../checkpoint/records/pieces.ts'
 import { REFERENT } from '../../../checkpoint/records/reference.ts'
 import { MAX_NAME } from '../../actors/call/target.ts'
-import { describeType, isAsynchronous, type TypeInfo } from '../../actors/type/type-info.ts'
+import { describeType, type TypeInfo } from '../../actors/type/type-info.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { BadInputError, NotFoundError, TooLargeError } from '../../api/errors.ts'
 import type { IndexQuery } from '../../api/indexes.ts'
@@ -236,11 +236,6 @@ export class Guard {
     const { exposed, info } = found
     const isRead = method !== undefined && info.readOnly.has(method)
     if (kind === 'watch' && !isRead) throw onlyReads()
-    if (kind === 'watch' && isAsynchronous(info, method!))
-      throw new RequestRefused(
-        'METHOD_NOT_ALLOWED',
-        'This read is asynchronous, so it cannot be watched. Call it.',
-      )
     const mayCreate = method !== undefined && info.creates.has(method)
     return { kind, type: info.name, name, method, isRead, mayCreate, exposed, schemas }
   }

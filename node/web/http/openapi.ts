@@ -4,7 +4,7 @@ import { hash } from 'node:crypto'
 import { unescape as unescaped } from 'node:querystring'
 import type { StandardJSONSchemaV1, StandardSchemaV1 } from '@standard-schema/spec'
 import { MAX_NAME } from '../../actors/call/target.ts'
-import { isAsynchronous, type TypeInfo } from '../../actors/type/type-info.ts'
+import type { TypeInfo } from '../../actors/type/type-info.ts'
 import { MAX_KEY } from './decode.ts'
 import { type Exposed, USER } from './expose.ts'
 import type { ServedList } from './lists.ts'
@@ -59,7 +59,7 @@ export async function describeGateway(
         tags: [type],
         parameters: [{ name: 'args', in: 'query', ...args }],
         responses: {
-          200: ref('responses', isAsynchronous(info, method) ? 'Result' : 'ResultOrWatch'),
+          200: ref('responses', 'ResultOrWatch'),
           ...FAILURES,
         },
       }

@@ -178,15 +178,6 @@ describe.each(['attach', 'fetch'])('HTTP through %s', (way) => {
     expect((await ask('Room/lobby/view', undefined, EVENTS)).status).toBe(410)
   })
 
-  it('refuses to watch an asynchronous read, and says why', async () => {
-    const { json, errors } = await start()
-    expect(await json('Room/lobby/count', undefined, EVENTS)).toMatchObject({
-      status: 405,
-      detail: expect.stringContaining('asynchronous'),
-    })
-    expect([await json('Room/lobby/count'), errors]).toEqual([0, []])
-  })
-
   it('ends a stream that is no longer allowed', async () => {
     let asked = 0
     const { ask } = await start({ allow: () => asked++ === 0, limits: { renewMs: 1 } })

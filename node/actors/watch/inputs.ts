@@ -1,0 +1,220 @@
+// The inputs of the live queries on this peer (live-query.ts). An input is one read, of an actor or of an index, that a
+// watch keeps fresh. All queries with an equal read share it, so an author has one stream, however many lists show her.
+//
+// - [input-outlasts-errors] An error is an outcome like a value, because the query may catch it. The host sends the errors
+//   of a method, and the absence of an actor, as values. If a watch ends all the same, the input begins another: at once
+//   if it had a value, as at a deletion, and otherwise after a pause, or when somebody needs a fresh outcome.
+
+import { encode } from '../../../checkpoint/records/codec.ts'
+import type { WatchState } from '../../api/watch.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { Debounce } from '../../ports/timing.ts'
+import type { Target } from '../call/target.ts'
+import type { Selection } from '../messages/query-requests.ts'
+import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
+import { type InputValue, keyOfQuery, type Query } from '../messages/watch-frames.ts'
+import type { Following, Relay } from './reader.ts'
+import { LIVE_MS } from './subscription.ts'
+
+/** As often as a beat, so an input that is refused costs no more frames than one that is watched. */
+const AGAIN_MS = 2000
+
+type Listener = (state: WatchState<unknown>) => void
+
+export interface InputsInit {
+  readonly clock: Clock
+  readonly followActor: (target: Target, query: Query, listener: Listener, relay: Relay) => Following
+  readonly followIndex: (of: SelectedIndex, listener: Listener, relay: Relay) => Following
+}
+
+export interface SelectedIndex {
+  readonly type: string
+  readonly index: string
+  readonly selection: Selection
+}
+
+/** Where an input comes from. */
+export interface Source {
+  /** The same for equal reads. */
+  readonly key: string
+  readonly title: string
+  readonly follow: (listener: Listener, relay: Relay) => Following
+  readonly valueOf: (watched: unknown) => InputValue
+}
+
+/** What a read gives. */
+export interface Outcome {
+  /** The encoded result, so that each run gets a copy that it may change. For an error, what tells it from others. */
+  readonly bytes: Uint8Array
+  readonly error?: ErrorFrame
+  /** A stand-in has answered. */
+  readonly isAbsent?: boolean
+}
+
+/** A query, as one of its inputs knows it. */
+export interface InputUser {
+  changed(): void
+  /** {@link Input.isLive} has changed. */
+  liveChanged(): void
+  pay(ms: number): void
+}
+
+interface Ask {
+  readonly user: InputUser
+  readonly resolve: () => void
+}
+
+export class Inputs {
+  readonly #init: InputsInit
+  readonly #all = new Map<string, Input>()
+
+  constructor(init: InputsInit) {
+    this.#init = init
+  }
+
+  ofActor(target: Target, query: Query): Source {
+    return {
+      key: `${target.key.length}:${target.key}${keyOfQuery(query)}`,
+      title: `${target.key}.${query.method}`,
+      follow: (listener, relay) => this.#init.followActor(target, query, listener, relay),
+      valueOf: (watched) => watched as InputValue,
+    }
+  }
+
+  ofIndex(selected: SelectedIndex): Source {
+    return {
+      key: JSON.stringify(selected),
+      title: `${selected.type}.indexes.${selected.index}`,
+      follow: (listener, relay) => this.#init.followIndex(selected, listener, relay),
+      valueOf: (value) => ({ value }),
+    }
+  }
+
+  /** The user has to wait for {@link Input.fresh} before it takes the first outcome. */
+  join(source: Source, user: InputUser): Input {
+    const input =
+      this.#all.get(source.key) ?? new Input(source, this.#init.clock, () => this.#all.delete(source.key))
+    this.#all.set(source.key, input)
+    input.users.add(user)
+    return input
+  }
+}
+
+export class Input {
+  readonly users = new Set<InputUser>()
+  outcome: Outcome | undefined
+  /** False while the outcome may be old. */
+  isLive = true
+  readonly #source: Source
+  readonly #ended: () => void
+  readonly #again: Debounce
+  /** Runs while a watch has no first value. */
+  readonly #late: Debounce
+  #following: Following | undefined
+  /** Those whose request is under way. Undefined if none is. */
+  #asked: Ask[] | undefined
+  /** Those who came after it had left. They share the next one. */
+  #waiting: Ask[] = []
+
+  constructor(source: Source, clock: Clock, ended: () => void) {
+    this.#source = source
+    this.#ended = ended
+    this.#again = new Debounce(clock, AGAIN_MS, () => this.#begin())
+    this.#late = new Debounce(clock, LIVE_MS, () => this.#setLive(false))
+  }
+
+  get isAsking(): boolean {
+    return this.#asked !== undefined
+  }
+
+  /** For a query that waits for it. */
+  get why(): string {
+    const why = this.#following?.why() || 'it has not answered'
+    return typeof why === 'string' ? `it waits for ${this.#source.title}: ${why}` : why.message
+  }
+
+  /** Resolves when the outcome is as fresh as a read that begins now. Never if all users leave first. */
+  fresh(user: InputUser): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.#waiting.push({ user, resolve }) === 1) queueMicrotask(() => this.#ask())
+    })
+  }
+
+  leave(user: InputUser): void {
+    this.users.delete(user)
+    const stays = (ask: Ask): boolean => ask.user !== user
+    this.#waiting = this.#waiting.filter(stays)
+    this.#asked = this.#asked?.filter(stays)
+    if (this.users.size > 0) return
+    this.#following?.stop()
+    this.#following = undefined
+    this.#again.stop()
+    this.#late.stop()
+    this.#ended()
+  }
+
+  #ask(): void {
+    if (this.#asked !== undefined || this.#waiting.length === 0) return
+    const following = this.#following
+    if (following === undefined) return this.#begin()
+    this.#asked = this.#waiting.splice(0)
+    void following.fresh().then(() => this.#following === following && this.#answered())
+  }
+
+  /** The first value of a watch is as fresh as a read, so it serves all who wait now. */
+  #begin(): void {
+    let hasValue = false
+    const hear: Listener = ({ value, live, isOver, error }) => {
+      if (this.#following !== following) return
+      if (isOver) {
+        following.stop()
+        this.#following = undefined
+        if (hasValue) return this.#begin() // [input-outlasts-errors]
+        this.#again.ask()
+      }
+      this.#take(isOver ? { error: toFrame(error) } : this.#source.valueOf(value))
+      this.#setLive(live || isOver)
+      if (hasValue) return
+      hasValue = true
+      this.#late.stop()
+      this.#answered()
+    }
+    this.#again.stop()
+    this.#late.ask()
+    this.#asked = [...(this.#asked ?? []), ...this.#waiting.splice(0)]
+    const following = this.#source.follow(hear, { onCost: (ms) => this.#charge(ms) })
+    this.#following = following
+  }
+
+  #answered(): void {
+    for (const { resolve } of this.#asked ?? []) resolve()
+    this.#asked = undefined
+    this.#ask()
+  }
+
+  #take(given: InputValue): void {
+    const [before, next] = [this.outcome, outcomeOf(given)]
+    const isAlike = before?.isAbsent === next.isAbsent && !before?.error === !next.error
+    if (before !== undefined && isAlike && Buffer.compare(before.bytes, next.bytes) === 0) return
+    this.outcome = next
+    for (const user of this.users) user.changed()
+  }
+
+  #setLive(isLive: boolean): void {
+    if (isLive === this.isLive) return
+    this.isLive = isLive
+    for (const user of [...this.users]) user.liveChanged()
+  }
+
+  /** Those who have asked pay alone, or one query could use up the budgets of all that share its input. */
+  #charge(ms: number): void {
+    const payers = this.#asked?.length ? this.#asked.map(({ user }) => user) : [...this.users]
+    for (const payer of payers) payer.pay(ms / payers.length)
+  }
+}
+
+function outcomeOf(given: InputValue): Outcome {
+  if (!('error' in given)) return { bytes: encode(given.value), isAbsent: given.isAbsent === true }
+  const { error } = given
+  return { bytes: encode([error.name, error.message, error.code, error.data]), error }
+}

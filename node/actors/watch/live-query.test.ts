@@ -1,0 +1,242 @@
+// Live queries between peers, with faults. testnet/in-process/live-queries.test.ts has what apps do with them.
+
+import { expect, test } from 'vitest'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { Actor, index, type Watch, type WatchState } from '../../index.ts'
+import { CALL_SERVICE } from '../messages/frames.ts'
+import { readWatchFrame } from '../messages/watch-frames.ts'
+
+let work = (): void => {}
+const signals: AbortSignal[] = []
+
+class Purse extends Actor<{ given: number; taken: number }> {
+  static readonly options = { readOnly: ['given', 'taken'], transactions: ['give'] } as const
+  static readonly indexes = { byTaken: index(({ taken }: { taken: number }) => ({ key: taken })) }
+  override state = { given: 0, taken: 0 }
+  async give(to: string): Promise<void> {
+    this.state.given++
+    await this.context.actor(Till, to).take()
+  }
+  take(): void {
+    this.state.taken++
+  }
+  given(): number {
+    work()
+    return this.state.given
+  }
+  taken(): number {
+    return this.state.taken
+  }
+}
+
+/** Another type, so that it can have another host. */
+class Till extends Purse {}
+
+class Books extends Actor<{ isOpen: boolean }> {
+  static readonly options = { readOnly: ['both', 'balanced', 'ifOpen', 'hanging'] } as const
+  override state = { isOpen: true }
+  setOpen(isOpen: boolean): void {
+    this.state.isOpen = isOpen
+  }
+  /** All three are equal, except in the middle of a transaction. */
+  async both(_variant = 0): Promise<number[]> {
+    const { actor, index } = this.context
+    const { rows } = await index(Till, 'byTaken').page()
+    return [await actor(Purse, 'x').given(), await actor(Till, 'x').taken(), rows[0]!.key as number]
+  }
+  async balanced(): Promise<number> {
+    const { actor } = this.context
+    const [given, taken] = [await actor(Purse, 'x').given(), await actor(Till, 'x').taken()]
+    if (given !== taken) throw new RangeError('half a transaction')
+    return given
+  }
+  async hanging(): Promise<number> {
+    const taken = await this.context.actor(Till, 'x').taken()
+    if (taken === 2) await new Promise(() => signals.push(this.context.signal))
+    return taken
+  }
+  async ifOpen(): Promise<number | 'closed'> {
+    return this.state.isOpen ? this.context.actor(Till, 'x').taken() : 'closed'
+  }
+}
+
+function see<T>(watch: Watch<T>) {
+  const seen = { watch, values: [] as T[], last: undefined as WatchState<T> | undefined }
+  watch.subscribe((state) => {
+    if (state.hasValue && state.value !== seen.values.at(-1)) seen.values.push(state.value as T)
+    seen.last = state
+  })
+  return seen
+}
+
+/** Delays what a peer sends. */
+function delay(
+  mesh: RuntimeMesh,
+  name: string,
+  delayMs: (sent: { service: string; body: unknown }) => number,
+): void {
+  const { peer, clock } = mesh.node(name)
+  const send = peer.sendService.bind(peer)
+  peer.sendService = (to, sent, isLate) => {
+    if (delayMs(sent) === 0) return send(to, sent, isLate)
+    clock.setTimer(delayMs(sent), () => send(to, sent))
+    return true
+  }
+}
+
+const delayUpdates = (mesh: RuntimeMesh, name: string, ms: number): void =>
+  delay(mesh, name, ({ body }) => (readWatchFrame(body)?.kind === 'update' ? ms : 0))
+
+/** The purse is on a, the till on b, and the books on c. `app` hosts nothing. */
+async function stage(seed = 1) {
+  work = () => {}
+  const mesh = runtimeMesh(seed)
+  for (const name of 'abc') await mesh.add(name, [Purse, Till, Books])
+  const { runtime } = await mesh.add('app', [])
+  const [purse, books] = [runtime.ref(Purse, 'x'), runtime.ref(Books, 'x')]
+  await mesh.await(Promise.all([purse.give('x'), books.setOpen(true)]))
+  for (const [key, host] of Object.entries({ 'Purse/x': 'a', 'Till/x': 'b', 'Books/x': 'c' }))
+    if (mesh.hostOf(key) !== host) await mesh.await(mesh.move(key as ActorKey, host))
+  return { mesh, runtime, purse, books, run: (ms: number) => mesh.clock.run(ms) }
+}
+
+const isWhole = (numbers: readonly number[]): boolean => new Set(numbers).size === 1
+
+test('[confirm-before-showing]: half a transaction is neither shown nor thrown, however late one part is', async () => {
+  const { mesh, purse, books, run } = await stage()
+  const [both, balanced] = [see(books.watch.both()), see(books.watch.balanced())]
+  await run(1000)
+  delayUpdates(mesh, 'b', 300)
+  for (let n = 0; n < 3; n++) {
+    await mesh.await(purse.give('x'))
+    await run(3000)
+  }
+  expect(both.values).toEqual([1, 2, 3, 4].map((n) => [n, n, n]))
+  expect(balanced.values).toEqual([1, 2, 3, 4])
+})
+
+test('[reads-wait-for-outcome]: an input that has voted proves nothing before it has the outcome', async () => {
+  const { mesh, purse, books, run } = await stage()
+  const seen = see(books.watch.balanced())
+  await run(1000)
+  const till = () => mesh.node('b').runtime.host.awake('Till/x' as ActorKey)
+  delay(mesh, 'a', ({ service }) => (service === CALL_SERVICE && till()?.branch?.isVoting ? 1000 : 0))
+  await mesh.await(purse.give('x'))
+  await run(1000)
+  expect([seen.values, seen.last?.error]).toEqual([[1, 2], undefined])
+})
+
+test('a busy input does not starve a query, which ends on the whole of the last transaction', async () => {
+  const { mesh, purse, books, run } = await stage()
+  const seen = see(books.watch.both())
+  await run(1000)
+  delayUpdates(mesh, 'b', 100)
+  for (let n = 0; n < 100; n++) await mesh.await(purse.give('x'))
+  expect(seen.values.length).toBeGreaterThan(2)
+  await run(3000)
+  expect(seen.last).toMatchObject({ value: [101, 101, 101], live: true })
+})
+
+test('[fresh-covers-inputs]: a first value and `fresh` wait for a slow input, also through beats', async () => {
+  const { mesh, runtime, books, run } = await stage()
+  const early = see(books.watch.ifOpen())
+  await run(1000)
+  delayUpdates(mesh, 'b', 2500)
+  await mesh.await(runtime.ref(Till, 'x').take())
+  const late = see(mesh.node('a').runtime.ref(Books, 'x').watch.both())
+  await mesh.await(early.watch.fresh())
+  expect(early.last?.value).toBe(2)
+  await mesh.untilTrue(() => late.values.length > 0)
+  expect(late.values).toEqual([[1, 2, 2]])
+})
+
+test('[live-needs-proof]: it is not live while an input is not, says why, and goes on without an input that it no longer needs', async () => {
+  const { mesh, books, run } = await stage()
+  const seen = see(books.with({ timeoutMs: 5000 }).watch.ifOpen())
+  await run(1000)
+  mesh.lose(['confirm'], 'b')
+  await run(5500)
+  expect(seen.last).toMatchObject({ value: 1, live: false })
+  await expect(mesh.await(seen.watch.fresh())).rejects.toThrow('it waits for Till/x.taken')
+  for (const isOpen of [false, true, false]) {
+    await mesh.await(books.setOpen(isOpen))
+    await run(7000)
+    expect(seen.last).toMatchObject({ value: 'closed', live: !isOpen })
+  }
+  await mesh.await(books.setOpen(true))
+  mesh.lose([])
+  await mesh.untilTrue(() => seen.last?.value === 1 && seen.last.live)
+})
+
+test('a query that hangs is not live, and holds up neither other queries, nor the writes and moves of its actor', async () => {
+  const { mesh, purse, books, run } = await stage()
+  const [hanging, other] = [see(books.with({ timeoutMs: 5000 }).watch.hanging()), see(books.watch.ifOpen())]
+  await run(1000)
+  await mesh.await(purse.give('x'))
+  await run(200)
+  await mesh.await(books.setOpen(false))
+  await run(200)
+  expect(other.values).toEqual([1, 2, 'closed'])
+  await expect(mesh.await(hanging.watch.fresh())).rejects.toThrow('its method hanging has not returned')
+  expect([hanging.last?.live, other.last?.live]).toEqual([false, true])
+  await mesh.await(purse.give('x'))
+  await mesh.await(mesh.move('Books/x', 'a'))
+  await run(1000)
+  expect([mesh.hostOf('Books/x'), hanging.values, signals[0]?.aborted]).toEqual(['a', [1, 3], true])
+})
+
+test.each([1, 2, 3, 4, 5, 6])(
+  '[values-never-go-back]: through crashes in the middle of transactions, each value is whole (seed %i)',
+  async (seed) => {
+    const { mesh, purse, books, run } = await stage(seed)
+    const seen = see(books.watch.both())
+    for (let n = 0; n < 4; n++) {
+      const giving = purse.give('x')
+      const victim = mesh.hostOf(['Purse/x', 'Till/x', 'Books/x'][(n + seed) % 3]!)
+      await run(40 * mesh.random())
+      mesh.crash(victim)
+      await mesh.await(giving)
+      await mesh.await(seen.watch.fresh())
+      expect(seen.last?.value).toEqual([n + 2, n + 2, n + 2])
+      await mesh.restart(victim)
+      await run(3000)
+    }
+    const given = seen.values.map(([first]) => first!)
+    expect(given).toEqual(given.toSorted((a, b) => a - b))
+    expect(seen.values.filter((numbers) => !isWhole(numbers))).toEqual([])
+    expect(seen.last?.live).toBe(true)
+  },
+)
+
+test('queries share their inputs and what these cost, and leave nothing behind', async () => {
+  const { mesh, purse, books, run } = await stage()
+  const { clock } = mesh.node('a')
+  const now = clock.now.bind(clock)
+  let workedMs = 0
+  clock.now = () => now() + workedMs
+  work = () => {
+    workedMs += 40
+  }
+  const costs = [0, 0]
+  const watches = costs.map((_, at) => {
+    const watch = books.watch.both(at)
+    watch.relay((ms) => {
+      costs[at]! += ms
+    })
+    return see(watch).watch
+  })
+  await run(3000)
+  expect(mesh.node('c').runtime.watches).toEqual({ begun: 2, served: 2 })
+  costs.fill(0)
+  await mesh.await(purse.give('x'))
+  await run(3000)
+  expect(costs.map(Math.floor)).toEqual([20, 20])
+  costs.fill(0)
+  await mesh.await(watches[0]!.fresh())
+  await run(3000)
+  expect(costs.map((ms) => ms > 0)).toEqual([true, false]) // Its query of the index.
+  for (const watch of watches) watch.close()
+  await run(100)
+  for (const name of 'abc') expect(mesh.node(name).runtime.watches).toEqual({ begun: 0, served: 0 })
+})

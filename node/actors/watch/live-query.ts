@@ -1,0 +1,294 @@
+// A live query is a watched method that reads other actors or indexes (ADR 0074). Say that `home` reads a page of articles,
+// and then the name of each author:
+//
+//     Views/all.home                  its inputs, which watches keep fresh
+//     runs ─────────── page ────────▶ Article.indexes.all
+//          ─────────── nick ────────▶ User/ada, User/bob
+//     confirms ─────── fresh ───────▶ all three, and nothing has changed
+//     shows the list
+//          ◀────────── changed ────── User/bob
+//     runs on what the inputs have, confirms, and shows the list
+//
+// Each watched method first runs in a pass of its actor (watched-actor.ts). If it returns a promise or reads an input, it
+// is *detached*: the pass goes on without it, and from then on it runs in the loop here. So it holds up nobody else.
+//
+// - [confirm-before-showing] One input may hear of a transaction before another. So a new result is shown only after all
+//   inputs have proved that it is from their newest outcomes. A busy input could prevent that for ever, so after some
+//   tries the result is shown anyway. The input that lags then runs the method again.
+// - [fresh-covers-inputs] A request for a fresh value is answered with a result whose inputs were confirmed, or joined,
+//   after the request.
+// - [only-read-inputs-count] A query runs again only for an input that its newest run has read, and holds no others.
+// - [depth-breaks-cycles] A query that is read by another one is kept apart from the same query at any other depth. So none
+//   ever waits for itself, and a circle ends in an error at the greatest depth.
+
+import { outside } from '../../api/running-call.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { Signal, sleep } from '../../ports/timing.ts'
+import type { Place } from '../execute/footprint.ts'
+import type { Feed } from './feed.ts'
+import type { InputUser, Source } from './inputs.ts'
+import { type HeldInput, Reading, type ReadingParts } from './reading.ts'
+
+/** The least time between two runs. Faster than a person can see, and slow enough that a busy actor spends its time on calls. */
+export const PASS_MS = 20
+/** How many results in a row may be outdated before one is shown unconfirmed. An error ends the watch, so it gets more. */
+const MOST_OUTDATED = { values: 2, errors: 10 }
+/** A query that has been at work for this many beats is not live. */
+const LATE_BEATS = 2
+/** With more changes of its own actor during one run, it runs again whatever they were. */
+const MOST_MISSED = 100
+
+/** `run` gives the feed a newer result, and resolves with false if the object cannot do that any more. */
+export type WatchWork = (
+  run: (feed: Feed, reading: Reading) => Promise<boolean>,
+  whenDurable: (record: number) => Promise<void>,
+) => Promise<void>
+
+type Run = Parameters<WatchWork>[0]
+type WhenDurable = Parameters<WatchWork>[1]
+
+/** What a query needs of the watches of its actor. */
+export interface QueryOwner extends ReadingParts {
+  readonly clock: Clock
+  readonly actor: string
+  /** Starts the actor if necessary, and does the work when reads may run. */
+  readonly read: (work: WatchWork) => Promise<void>
+  /** Resolves when the query has been told of every change of its own actor that a read would see. */
+  readonly confirm: () => Promise<unknown>
+  /** `askedMs`: the cost of work that was only asked for. */
+  readonly show: (feed: Feed, askedMs: number) => void
+  readonly charge: (feed: Feed, ms: number) => void
+  readonly liveChanged: (feed: Feed) => void
+}
+
+export class LiveQuery {
+  /** Until then, the passes of its actor run it. */
+  isDetached = false
+  readonly #feed: Feed
+  readonly #owner: QueryOwner
+  readonly #held = new Map<string, HeldInput & { readonly user: InputUser }>()
+  /** Those who wait for a fresh value, and for whom no confirmation has succeeded yet. */
+  readonly #asks: (() => void)[] = []
+  readonly #interrupt: Signal
+  /** Only during a run, because it holds the actor's object. */
+  #reading: Reading | undefined
+  /** Those of the newest run. */
+  #outcomes: Reading['outcomes'] | undefined
+  /** During a run: the changes of its own actor, because only at the end is it known what it has read. */
+  #missed: Place[] | undefined
+  #phase: 'idle' | 'working' | 'stopped' = 'idle'
+  #isOutdated = false
+  /** Undefined if a change has caused the present work. */
+  #askedMs: number | undefined
+  #restsUntil = 0
+  /** Since the present work began. */
+  #beats = 0
+
+  constructor(feed: Feed, owner: QueryOwner) {
+    this.#feed = feed
+    this.#owner = owner
+    this.#interrupt = new Signal(owner.clock)
+  }
+
+  /** Whether it is about to show something, and nothing seems to be in its way. */
+  get isBehind(): boolean {
+    return this.#phase === 'working' && this.why === ''
+  }
+
+  /** Why the shown value may be old. Empty if it is live. */
+  get why(): string {
+    const inputs = this.#held.values().map(({ input }) => input)
+    if (this.#beats < LATE_BEATS) return inputs.find(({ isLive }) => !isLive)?.why ?? ''
+    const awaited = inputs.find(({ isLive, isAsking }) => !isLive || isAsking)
+    return awaited?.why ?? `its method ${this.#feed.method} has not returned`
+  }
+
+  /** Resolves like `run`, or with true as soon as the query is detached. */
+  runInPass(run: Run, whenDurable: WhenDurable): Promise<boolean> {
+    return new Promise((resolve, reject) => {
+      const reading = this.#newReading(() => {
+        if (this.isDetached) return
+        this.isDetached = true
+        this.#missed = []
+        // The method is still on the stack.
+        this.#begin(() => Promise.resolve().then(() => this.#finish(running, reading, whenDurable)))
+        resolve(true)
+      })
+      const running = run(this.#feed, reading)
+      void running.then(resolve, reject).then(() => {
+        if (!this.isDetached) this.#reading = undefined
+      })
+    })
+  }
+
+  /** Those places of its own actor have changed. */
+  ownChanged(changed: Place): void {
+    if (this.#missed !== undefined && this.#missed.length < MOST_MISSED) this.#missed.push(changed)
+    else if (this.#missed !== undefined || this.#feed.dependsOn(changed)) this.#changed()
+  }
+
+  /** The method has to run, although nothing has changed. */
+  rerun(): void {
+    this.#isOutdated = true
+    this.#begin()
+  }
+
+  /** Resolves when the shown result is as fresh as a read that begins now. Never if the query stops first. */
+  fresh(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#asks.push(resolve)
+      this.#begin()
+    })
+  }
+
+  /** The input for which it waits may be away for long, and after a change the method may not need it any more. */
+  beat(): void {
+    if (this.#phase !== 'working' || ++this.#beats < LATE_BEATS) return
+    if (!this.#isOutdated && !this.#missed?.length) return
+    if (this.#missed && this.#reading!.waiting > 0) this.#reading!.cancel()
+    this.#interrupt.raise()
+  }
+
+  stop(): void {
+    this.#phase = 'stopped'
+    this.#reading?.cancel()
+    this.#interrupt.raise()
+    this.#dropUnless(() => false)
+  }
+
+  #changed(): void {
+    this.rerun()
+    if (this.#askedMs) this.#owner.charge(this.#feed, this.#askedMs)
+    this.#askedMs = undefined
+  }
+
+  #begin(firstRun?: () => Promise<boolean>): void {
+    if (this.#phase !== 'idle') return
+    this.#phase = 'working'
+    this.#askedMs = firstRun ? undefined : 0
+    outside(() => void this.#work(firstRun))
+  }
+
+  async #work(firstRun: (() => Promise<boolean>) | undefined): Promise<void> {
+    if (firstRun !== undefined && !(await firstRun())) this.#isOutdated = true
+    do {
+      const answered = await this.#settle()
+      if (this.#phase === 'stopped') return
+      const [askedMs, wasLate] = [this.#askedMs ?? 0, this.#beats >= LATE_BEATS]
+      this.#askedMs = this.#isOutdated ? undefined : 0
+      this.#beats = 0
+      this.#owner.show(this.#feed, askedMs)
+      if (wasLate) this.#owner.liveChanged(this.#feed)
+      for (const resolve of answered) resolve()
+    } while (this.#isOutdated || this.#asks.length > 0)
+    if (this.#phase === 'working') this.#phase = 'idle'
+    this.#askedMs = undefined
+  }
+
+  /** Resolves when the feed's newest result may be shown, with the requests that it answers [fresh-covers-inputs]. */
+  async #settle(): Promise<readonly (() => void)[]> {
+    const feed = this.#feed
+    const answered: (() => void)[] = []
+    for (let outdated = 0; this.#phase === 'working'; ) {
+      if (this.#isOutdated && !(await this.#runAgain())) continue
+      const asks = this.#asks.length
+      if (asks === 0 && feed.newest === feed.shown) break
+      if (outdated >= MOST_OUTDATED[feed.hasFailed ? 'errors' : 'values']) break
+      if (!(await this.#confirm())) continue // [confirm-before-showing]
+      answered.push(...this.#asks.splice(0, asks))
+      if (!this.#isOutdated) break
+      outdated++
+    }
+    return answered
+  }
+
+  /** False if it was interrupted, or has failed. */
+  async #confirm(): Promise<boolean> {
+    const proofs = [...this.#held.values()].map(({ input, user }) => input.fresh(user))
+    try {
+      return (await this.#interrupt.unless(Promise.all([this.#owner.confirm(), ...proofs]))) !== undefined
+    } catch {
+      await sleep(this.#owner.clock, PASS_MS) // If the actor has left, the query has stopped.
+      return false
+    }
+  }
+
+  /** False if the feed has no newer result, and the query is still outdated. */
+  async #runAgain(): Promise<boolean> {
+    const { clock, read } = this.#owner
+    await sleep(clock, Math.max(0, this.#restsUntil - clock.now())) // The changes that arrive together share a run.
+    this.#restsUntil = clock.now() + PASS_MS
+    let hasRun = false
+    const work: WatchWork = async (run, whenDurable) => {
+      if (this.#phase === 'stopped') return
+      const reading = this.#newReading(() => {})
+      this.#isOutdated = false
+      this.#missed = []
+      hasRun = await this.#finish(run(this.#feed, reading), reading, whenDurable)
+    }
+    await read(work).catch(() => {})
+    this.#isOutdated ||= !hasRun
+    return hasRun
+  }
+
+  async #finish(running: Promise<boolean>, reading: Reading, whenDurable: WhenDurable): Promise<boolean> {
+    const feed = this.#feed
+    const hasRun = (await running.catch(() => false)) && !reading.cancellation.isCancelled
+    const [missed, ranMs] = [this.#missed!, reading.end()]
+    this.#missed = undefined
+    this.#reading = undefined
+    if (this.#phase === 'stopped') feed.release()
+    this.#dropUnless((key) => reading.outcomes.has(key)) // [only-read-inputs-count]
+    this.#pay(ranMs)
+    // [passes-are-throttled]. A slow method leaves at least as much time as it takes.
+    this.#restsUntil = Math.max(this.#restsUntil, this.#owner.clock.now() + ranMs)
+    if (!hasRun) return false
+    if (missed.some((changed) => feed.dependsOn(changed))) this.#changed()
+    // [watch-only-committed]
+    return whenDurable(feed.newest!.record).then(
+      () => true,
+      () => false,
+    )
+  }
+
+  #newReading(detach: () => void): Reading {
+    const { method, depth = 0 } = this.#feed
+    const title = `${this.#owner.actor}.${method}`
+    this.#reading = new Reading({ parts: this.#owner, title, depth, hold: this.#hold, detach })
+    this.#outcomes = this.#reading.outcomes
+    return this.#reading
+  }
+
+  readonly #hold = (source: Source): HeldInput => {
+    const known = this.#held.get(source.key)
+    if (known !== undefined) return known
+    const user: InputUser = {
+      changed: () => {
+        if (this.#outcomes!.get(source.key) !== undefined) this.#changed() // [only-read-inputs-count]
+      },
+      liveChanged: () => this.#owner.liveChanged(this.#feed),
+      pay: (ms) => this.#pay(ms),
+    }
+    const input = this.#owner.inputs.join(source, user)
+    const joining = outside(async () => {
+      await input.fresh(user)
+      held.joining = undefined
+    })
+    const held: HeldInput & { readonly user: InputUser } = { input, user, joining }
+    this.#held.set(source.key, held)
+    return held
+  }
+
+  #dropUnless(stays: (key: string) => boolean): void {
+    for (const [key, { input, user }] of this.#held) {
+      if (stays(key)) continue
+      this.#held.delete(key)
+      input.leave(user)
+    }
+  }
+
+  #pay(ms: number): void {
+    if (this.#askedMs === undefined) this.#owner.charge(this.#feed, ms)
+    else this.#askedMs += ms
+  }
+}

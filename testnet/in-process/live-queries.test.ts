@@ -1,0 +1,262 @@
+// What apps do with live queries, on a test mesh. node/actors/watch/live-query.test.ts has the faults.
+
+import { beforeEach, describe, expect, expectTypeOf, onTestFinished, test } from 'vitest'
+import { Article, Author, runs, Views } from '../../node/actors/test-support/blog.ts'
+import { Actor, type ActorContext, index, type Watch, type WatchState } from '../../node/index.ts'
+import { createTestMesh } from './index.ts'
+
+let code: (context: ActorContext, n: number) => unknown
+
+/** Watches whatever a test gives it. */
+class Probe extends Actor {
+  static readonly options = { readOnly: ['run'] } as const
+  async run(n = 0): Promise<unknown> {
+    runs.push(`probe ${n}`)
+    return code(this.context, n)
+  }
+}
+
+/** It has no stand-ins. */
+class Member extends Actor<{ nick: string }> {
+  static readonly options = { readOnly: ['nick'], creates: ['join'] } as const
+  override state = { nick: '' }
+  join(nick: string): void {
+    this.state.nick = nick
+  }
+  nick(): string {
+    return this.state.nick
+  }
+}
+
+class WithFields extends Actor {
+  static readonly options = { readOnly: ['later', 'promised'] } as const
+  getState() {
+    return {}
+  }
+  loadState(): void {}
+  async later() {}
+  promised() {
+    return this.context.actor(Author, 'ada').nick()
+  }
+}
+
+class Audit extends Actor {
+  static readonly options = { readOnly: ['sum'], transactions: ['sum'] } as const
+  async sum() {}
+}
+
+const actors = { Author, Article, Views, Probe, Member, WithFields, Audit }
+
+beforeEach(() => {
+  runs.length = 0
+})
+
+async function begin(peers = 3) {
+  const mesh = await createTestMesh({ actors, peers, log: () => {} })
+  onTestFinished(() => mesh.close())
+  await mesh.actor(Author, 'ada').rename('Ada')
+  await mesh.actor(Author, 'bob').rename('Bob')
+  await mesh.actor(Article, 'one').publish('news', 'ada')
+  await mesh.actor(Article, 'two').publish('tales', 'bob')
+  const see = async <T>(watch: Watch<T>) => {
+    const seen = { watch, values: [] as T[], state: undefined as WatchState<T> | undefined }
+    watch.subscribe((state) => {
+      if (state.hasValue && state.value !== seen.values.at(-1)) seen.values.push(state.value as T)
+      seen.state = state
+    })
+    await watch.fresh()
+    return seen
+  }
+  const probe = (given: typeof code) => {
+    code = given
+    return mesh.actor(Probe, 'x').watch.run()
+  }
+  return { mesh, see, probe, views: mesh.actor(Views, 'all') }
+}
+
+const codeOf = ({ code }: { code: string }): string => code
+
+describe.each([
+  [1, 'a stand-in'],
+  [3, 'a stand-in'],
+  [3, 'an actor'],
+])('on %i peers, at %s', (peers, at) => {
+  async function withViews() {
+    const begun = await begin(peers)
+    if (at === 'an actor') await begun.views.visit()
+    return begun
+  }
+
+  test('a list follows its index, its authors and its own state', async () => {
+    const { mesh, see, views } = await withViews()
+    expectTypeOf(views.watch.shelf).toEqualTypeOf<(shelf: string) => Watch<string>>()
+    const { values } = await see(views.watch.shelf('news'))
+    for (const change of [
+      () => mesh.actor(Author, 'ada').rename('Lady'),
+      () => mesh.actor(Article, 'two').publish('news', 'bob'),
+      () => mesh.actor(Author, 'bob').rename('Rob'),
+      () => mesh.node.deleteActor(Article, 'one'),
+      () => views.head('News: '),
+      () => views.head('Olds: '),
+    ]) {
+      await change()
+      await mesh.settle()
+    }
+    expect(values).toEqual([
+      'one by Ada',
+      'one by Lady',
+      'one by Lady,two by Bob',
+      'one by Lady,two by Rob',
+      'two by Rob',
+      'News: two by Rob',
+      'Olds: two by Rob',
+    ])
+  })
+
+  test('[only-read-inputs-count]: a change runs only the lists that show it, also after a long time', async () => {
+    const { mesh, see, views } = await withViews()
+    await Promise.all(['news', 'tales', 'empty'].map((shelf) => see(views.watch.shelf(shelf))))
+    const runsOf = async (change: Promise<unknown>) => {
+      runs.length = 0
+      await change
+      await mesh.settle()
+      return runs
+    }
+    expect(await runsOf(mesh.advance('5 minutes'))).toEqual([])
+    expect(await runsOf(mesh.actor(Author, 'ada').rename('Lady'))).toEqual(['news'])
+    expect(await runsOf(mesh.actor(Author, 'bob').visit())).toEqual([])
+    if (at === 'an actor') expect(await runsOf(views.visit())).toEqual([])
+    expect(await runsOf(mesh.actor(Article, 'one').publish('news', 'bob'))).toEqual(['news'])
+    expect(await runsOf(mesh.actor(Author, 'ada').rename('Ada'))).toEqual([])
+  })
+
+  test('a query reads other queries, and `fresh` covers them all', async () => {
+    const { mesh, see, views } = await withViews()
+    const { watch, values } = await see(views.watch.shelves(['news', 'tales']))
+    for (const nick of ['A', 'B', 'C']) {
+      await mesh.actor(Author, 'ada').rename(nick)
+      await mesh.actor(Article, 'two').publish('tales', nick === 'B' ? 'bob' : 'ada')
+      await watch.fresh()
+      expect(values.at(-1)).toEqual([`one by ${nick}`, `two by ${nick === 'B' ? 'Bob' : nick}`])
+    }
+  })
+})
+
+describe('an input that fails', () => {
+  test.each([
+    ['has a stand-in', ({ actor }: ActorContext) => actor(Author, 'cy').nick(), ''],
+    ['throws', ({ actor }: ActorContext) => actor(Author, 'cy').knownNick(), 'ACTOR_ERROR'],
+    [
+      'must exist',
+      ({ actor }: ActorContext) => actor(Author, 'cy').with({ mustExist: true }).nick(),
+      'NOT_FOUND',
+    ],
+    ['has no stand-in', ({ actor }: ActorContext) => actor(Member, 'cy').nick(), 'NOT_FOUND'],
+  ])('[input-outlasts-errors]: it %s, is created, deleted and created again', async (_how, read, absent) => {
+    const { mesh, see, probe } = await begin()
+    const { values } = await see(probe((context) => read(context).catch(codeOf)))
+    for (const nick of ['Cy', undefined, 'Cyril']) {
+      for (const type of [Author, Member]) if (nick === undefined) await mesh.node.deleteActor(type, 'cy')
+      if (nick !== undefined) await mesh.actor(Author, 'cy').rename(nick)
+      if (nick !== undefined) await mesh.actor(Member, 'cy').join(nick)
+      await mesh.settle()
+      expect(values.at(-1)).toBe(nick ?? absent)
+    }
+    runs.length = 0
+    await mesh.advance('10s')
+    expect([values, runs]).toEqual([[absent, 'Cy', absent, 'Cyril'], []])
+  })
+
+  test('an actor whose name was kept is asked again until it is back', async () => {
+    const { mesh, see, probe } = await begin()
+    const { values } = await see(probe(({ actor }) => actor(Author, 'ada').nick().catch(codeOf)))
+    runs.length = 0
+    await mesh.node.deleteActor(Author, 'ada', { keepName: true })
+    await mesh.advance('10s')
+    await mesh.node.createActor(Author, 'ada')
+    await mesh.advance('3s')
+    expect([values, runs.length]).toEqual([['Ada', 'ACTOR_DIED', ''], 2])
+  })
+
+  test('an error that the query does not catch ends it, as it would end a call', async () => {
+    const { mesh, see, probe } = await begin()
+    const seen = await see(probe(({ actor }) => actor(Author, 'ada').knownNick()))
+    await mesh.actor(Author, 'ada').rename('')
+    await mesh.settle()
+    expect(seen.state).toMatchObject({ isOver: true, error: { name: 'RangeError' } })
+    await expect(probe(({ actor }) => actor(Member, 'cy').nick()).fresh()).rejects.toThrow(
+      'Probe/x.run failed because its own call failed: Member/cy does not exist',
+    )
+  })
+})
+
+test('a method gets results of its own, which it may change, and reads the key-value store', async () => {
+  const { mesh, see, probe } = await begin()
+  const { values } = await see(
+    probe(async ({ index, kv }) => {
+      const page = () => index(Article, 'byShelf').page()
+      const lengths = [(await page()).rows as unknown[], (await page()).rows as unknown[]].map((rows) =>
+        rows.push(0),
+      )
+      return `${lengths} ${(await kv.get('motto'))?.value}`
+    }),
+  )
+  await mesh.kv.put('motto', 'hello')
+  await mesh.settle()
+  expect(values).toEqual(['3,3 undefined', '3,3 hello'])
+})
+
+test('what cannot be live is refused, with advice', async () => {
+  const { mesh, probe } = await begin(1)
+  const refused = (given: typeof code) => expect(probe(given).fresh()).rejects
+  await refused(({ actor }) => actor(Author, 'ada').rename('x')).toThrow('nor called by a watched method')
+  await refused(({ actor }) => actor(Author, 'ada').send.rename('x')).toThrow("can't send")
+  await refused(({ actor }) => actor(Author, 'ada').watch.nick().fresh()).toThrow(
+    'instead of a feed, a watch',
+  )
+  await refused(({ changes }) => Array.fromAsync(changes(Article))).toThrow('instead of a feed')
+  await refused(({ index }) => index(Article, 'byShelf').status()).toThrow('or a status')
+  await refused(({ actor }) =>
+    Promise.all(Array.from({ length: 5001 }, (_, n) => actor(Author, `${n}`).nick())),
+  ).toThrow('more than 5000 different calls')
+  expect(() => mesh.actor(WithFields, 'x').watch.later()).toThrow('Move it to a class without getState')
+  await expect(mesh.actor(WithFields, 'x').watch.promised().fresh()).rejects.toThrow('without getState')
+  expect(() => mesh.actor(Audit, 'x').watch.sum()).toThrow('it is a transaction')
+  expect(await mesh.actor(Author, 'ada').nick()).toBe('Ada')
+})
+
+test('[depth-breaks-cycles]: queries that begin to read each other end with advice', async () => {
+  const { mesh, see } = await begin()
+  code = async ({ actor }, n) =>
+    n === 0 || (await actor(Author, 'ada').nick()) === 'Lady' ? actor(Probe, 'x').run(1 - n) : 'no circle'
+  const all = [await see(mesh.actor(Probe, 'x').watch.run(0)), await see(mesh.actor(Probe, 'x').watch.run(1))]
+  await mesh.actor(Author, 'ada').rename('Lady')
+  for (const { watch } of all) await expect(watch.fresh()).rejects.toThrow('may read each other in a circle')
+})
+
+test('a list goes on through a deployment that changes all its classes, and adds an index', async () => {
+  const { mesh, see, views } = await begin()
+  class NewAuthor extends Author {
+    static override readonly options = { readOnly: ['nick', 'knownNick', 'signature'] } as never
+    signature(): string {
+      return `~${this.state.nick}`
+    }
+  }
+  class NewArticle extends Article {
+    static override readonly indexes = {
+      ...Article.indexes,
+      byAuthor: index(({ author }: { author: string }) => ({ key: author })),
+    }
+  }
+  class NewViews extends Views {
+    override async shelf(): Promise<string> {
+      const count = await this.context.index(NewArticle, 'byAuthor').count({ prefix: ['ada'] })
+      return `${count} by ${await this.context.actor(NewAuthor, 'ada').signature()}`
+    }
+  }
+  const seen = await see(views.watch.shelf('news'))
+  await mesh.deploy({ actors: { ...actors, Author: NewAuthor, Article: NewArticle, Views: NewViews } })
+  await mesh.actor(Author, 'ada').rename('Lady')
+  await seen.watch.fresh()
+  expect(seen.state).toMatchObject({ value: '1 by ~Lady', live: true })
+})
