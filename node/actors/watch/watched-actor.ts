@@ -481,7 +481,8 @@ export class WatchedActor {
 
   #show(feed: Feed, chargedMs: number, askedMs: number): void {
     feed.shown = feed.newest
-    for (const stream of this.#streams.get(feed) ?? []) if (stream.asked > stream.answered) stream.askedMs += askedMs
+    for (const stream of this.#streams.get(feed) ?? [])
+      if (stream.asked > stream.answered) stream.askedMs += askedMs
     this.#charge(feed, chargedMs)
   }
 
