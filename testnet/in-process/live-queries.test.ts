@@ -214,7 +214,7 @@ test('what cannot be live is refused, with advice', async () => {
   await refused(({ actor }) => actor(Author, 'ada').watch.nick().fresh()).toThrow(
     'instead of a feed, a watch',
   )
-  await refused(({ changes }) => Array.fromAsync(changes(Article))).toThrow('instead of a feed')
+  await refused(({ changes }) => changes(Article)[Symbol.asyncIterator]().next()).toThrow('instead of a feed')
   await refused(({ index }) => index(Article, 'byShelf').status()).toThrow('or a status')
   await refused(({ actor }) =>
     Promise.all(Array.from({ length: 5001 }, (_, n) => actor(Author, `${n}`).nick())),

@@ -258,9 +258,9 @@ export class LiveActor {
 
   /** Whether the actor has been idle since `time`. Pending alarms do not count, because they wake it. */
   isIdleSince(time: number): boolean {
-    if (this.#knownEntered?.finisher.isQuiet === false) return false
+    if (this.#knownEntered?.finisher.isQuiet === false || this.runsWatches) return false
     const isBusy = this.#jobs.size > 0 || this.#execution.running > 0 || this.#turn === 'taken'
-    return this.#jobs.usedAt <= time && !isBusy && !this.runsWatches && this.taskQueue.isQuiet
+    return this.#jobs.usedAt <= time && !isBusy && this.taskQueue.isQuiet
   }
 
   /** Starts serving, queued calls first. All earlier records are written, or about to be. */
