@@ -298,6 +298,8 @@ export class MeshCore {
         return this.#damage.found(input.log, input.index)
       case 'command':
         return this.#parts.issuer.request(input.token, input.command)
+      case 'catchUp':
+        return this.#parts.issuer.catchUp(input.token)
       case 'forget':
         return this.#parts.issuer.forget(input.token)
       case 'openJournal':
@@ -355,6 +357,7 @@ export class MeshCore {
       case 'accept':
       case 'fill':
       case 'confirm':
+      case 'peek':
       case 'fetch':
         return this.#replica.handle(from, message)
       case 'fetched':
@@ -381,6 +384,8 @@ export class MeshCore {
         return this.#divergence.handle(from, message)
       case 'follow':
         return this.#parts.follower.serve(from, message)
+      case 'peeked':
+        return this.#parts.issuer.peeked(from, message)
       case 'done':
         return this.#parts.issuer.answered(message)
       case 'roll':

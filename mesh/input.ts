@@ -31,6 +31,8 @@ export type Input =
   /** The store cannot read that block. Any read can report this. */
   | { readonly type: 'damaged'; readonly log: LogKey; readonly index: number }
   | { readonly type: 'command'; readonly token: number; readonly command: Command }
+  /** Answered like a command, once this peer has applied all that was committed before. */
+  | { readonly type: 'catchUp'; readonly token: number }
   | { readonly type: 'forget'; readonly token: number }
   | { readonly type: 'openJournal'; readonly token: number; readonly class: JournalClass }
   | {

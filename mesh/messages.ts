@@ -101,6 +101,18 @@ export type LogMessage =
       readonly round: number
       readonly copied?: true
     }
+  /** Asks a replica of the registry how long its copy is [quorum-read-meets-commit]. `boot` and `n` name the read. */
+  | { readonly kind: 'peek'; readonly log: LogKey; readonly boot: BootId; readonly n: number }
+  /** Only for a log that is not sealed. A damaged copy gives its former length. */
+  | {
+      readonly kind: 'peeked'
+      readonly log: LogKey
+      readonly boot: BootId
+      readonly n: number
+      readonly store: StoreId
+      readonly length: number
+      readonly copied?: true
+    }
   /** Blocks of a log, with their proofs, from a store that has them. */
   | {
       readonly kind: 'fetch'
@@ -207,6 +219,8 @@ const RELAYABLE = [
   'pointer',
   'fetchAncestors',
   'ancestors',
+  'peek',
+  'peeked',
   'cmd',
   'done',
   'roll',

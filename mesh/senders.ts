@@ -35,6 +35,7 @@ export const MESSAGE_ROLES: Readonly<Record<MeshMessage['kind'], Role>> = {
   fetchAncestors: 'call',
   ancestors: 'call',
   follow: 'call',
+  peek: 'call',
   cmd: 'call',
   relay: 'call',
 
@@ -47,6 +48,7 @@ export const MESSAGE_ROLES: Readonly<Record<MeshMessage['kind'], Role>> = {
   accepted: 'keep',
   held: 'keep',
   confirmed: 'keep',
+  peeked: 'keep',
   fetch: 'keep',
   fetched: 'keep',
   surveyed: 'keep',

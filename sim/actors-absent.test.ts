@@ -28,7 +28,7 @@ test('[catch-up-is-fresh]: a catch-up does not take the confirmation that was as
   const at = await meshOf(3)
   const [writer, reader] = at.others(at.head)
   await at.call(writer!, 'warm', 'add', 'so that no journal has to be opened')
-  at.mesh.network.fate = (_from, to, { kind }) => (to === reader && kind === 'done' ? 300 : 0)
+  at.mesh.network.fate = (_from, to, { kind }) => (to === reader && kind === 'peeked' ? 300 : 0)
   const { driver } = at.mesh.peers.get(reader!)!
   const earlier = driver.catchUp()
   await at.mesh.clock.run(50)
@@ -38,7 +38,7 @@ test('[catch-up-is-fresh]: a catch-up does not take the confirmation that was as
   await at.mesh.until('the next round is over', () => later.settled)
 })
 
-test('[noop-confirms-head]: a head that was replaced without knowing it confirms no catch-up and no absence', async () => {
+test('[quorum-read-meets-commit]: a head that was replaced without knowing it confirms no catch-up and no absence', async () => {
   const at = await meshOf(3)
   const old = at.head
   const rest = at.others(old)
@@ -49,6 +49,41 @@ test('[noop-confirms-head]: a head that was replaced without knowing it confirms
   expect(driver.isHead).toBe(true)
   expect(await at.mesh.await(code(driver.catchUp(3000)))).toBe('MESH_UNAVAILABLE')
   expect(await at.mesh.await(code(at.send(old, 'new', 'all', [], 3000)))).toBe('ACTOR_UNAVAILABLE')
+})
+
+test('[quorum-read-meets-commit]: a catch-up waits for the commands that a majority has', async () => {
+  const at = await meshOf(3)
+  const [writer, reader] = at.others(at.head)
+  const isKeptFrom = (to: string, kind: string) => to === reader && (kind === 'records' || kind === 'append')
+  at.mesh.network.fate = (_from, to, { kind }) => (isKeptFrom(to, kind) ? 'lost' : 0)
+  await at.mesh.await(at.mesh.peers.get(writer!)!.driver.command({ kind: 'noop' }))
+  const caughtUp = watch(at.mesh.peers.get(reader!)!.driver.catchUp())
+  await at.mesh.clock.run(200)
+  expect(caughtUp.settled).toBe(false)
+  at.mesh.network.fate = undefined
+  await at.mesh.until('the reader has the command', () => caughtUp.settled)
+})
+
+test('[quorum-read-meets-commit]: a sealed registry confirms nothing, although it has not grown', async () => {
+  const at = await meshOf(3)
+  const old = at.head
+  const { driver } = at.mesh.peers.get(old)!
+  // The others have sealed the log, and store no pointer to its successor.
+  at.mesh.network.fate = (from, to, { kind }) =>
+    kind === 'accept' || ((from === old || to === old) && !kind.startsWith('peek')) ? 'lost' : 0
+  await at.mesh.clock.run(10_000)
+  expect(await at.mesh.await(code(driver.catchUp(3000)))).toBe('MESH_UNAVAILABLE')
+})
+
+test('a catch-up takes one round trip, and does not need the head', async () => {
+  const at = await meshOf(3)
+  const [reader] = at.others(at.head)
+  const { head } = at
+  await at.mesh.clock.run(2000)
+  at.mesh.network.fate = (from, to) => (from === head || to === head ? 'lost' : 20)
+  const caughtUp = watch(at.mesh.peers.get(reader!)!.driver.catchUp())
+  await at.mesh.clock.run(50)
+  expect(caughtUp.settled).toBe(true)
 })
 
 test('[only-creators-create] a flood of reads writes nothing once their shard has an owner', async () => {
@@ -66,10 +101,11 @@ test('[only-creators-create] a flood of reads writes nothing once their shard ha
   expect(await at.exists('no-0')).toBe(false)
 })
 
-test('a peer that gets the records of the head but no answers still confirms an absence', async () => {
+test('a peer that gets the records of the registry but no answers still confirms an absence', async () => {
   const at = await meshOf(3)
   const [reader] = at.others(at.head)
-  at.mesh.network.fate = (_from, to, { kind }) => (to === reader && kind === 'done' ? 'lost' : 0)
+  at.mesh.network.fate = (_from, to, { kind }) =>
+    to === reader && (kind === 'done' || kind === 'peeked') ? 'lost' : 0
   expect(await at.tokens(reader!, 'nobody')).toEqual([])
 })
 

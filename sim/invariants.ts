@@ -118,7 +118,7 @@ export class Invariants {
       const lengths = this.#acknowledged.get(message.store) ?? new Map<LogKey, number>()
       this.#acknowledged.set(message.store, lengths)
       lengths.set(message.log, Math.max(message.length, lengths.get(message.log) ?? 0))
-    } else if (message.kind === 'confirmed') {
+    } else if (message.kind === 'confirmed' || message.kind === 'peeked') {
       if (hardState?.seal) fail('[ack-matches-disk] it is sealed')
     } else if (message.kind === 'held') {
       if (held < message.length) fail(`[end-covers-acked] ${message.length} claimed, ${held} on disk`)

@@ -8,9 +8,6 @@
 //   dropped. Otherwise a late command of a dead process is carried out.
 // - [choose-at-append] The head chooses replicas and owners when it appends, never when it applies. Otherwise peers end
 //   up with different tables.
-// - [noop-confirms-head] An unlogged `noop` is answered once a majority of the replicas has confirmed, after its
-//   arrival, that the log is not sealed. Then no later head has committed anything that the answer would miss. It costs
-//   no disk.
 
 import type { Env } from '../env.ts'
 import { type BootId, type LogKey, type PeerId, peerOfBoot } from '../ids.ts'
@@ -158,8 +155,6 @@ export class Head {
     const known = this.#follower.state?.issued.get(issued.boot)?.results.get(issued.n)
     // [head-acts-after-commit]: until the term is established, the table has no position in this log.
     if (known) return term.established ? this.#answer(issued, known, this.#follower.applied - 1) : undefined
-    const { command } = issued
-    if (command.kind === 'noop' && command.unlogged && this.established) return this.#confirm(term, issued)
     const name = `${issued.boot}#${issued.n}`
     if (this.#queued.has(name) || !this.#delegate.canDecide(issued.command)) return
     this.#queued.add(name)
@@ -172,13 +167,6 @@ export class Head {
     if (refusal === undefined) return true
     this.#refuse(issued, refusal)
     return false
-  }
-
-  /** [noop-confirms-head] */
-  #confirm(term: Term, issued: IssuedCommand): void {
-    term.writer.confirm(() => {
-      if (this.#term === term) this.#answer(issued, { ok: true }, term.writer.committed - 1)
-    })
   }
 
   tick(): void {

@@ -83,6 +83,8 @@ export class LogReplica {
         return this.#repairs.fill(from, message)
       case 'confirm':
         return this.#confirm(from, message)
+      case 'peek':
+        return this.#peek(from, message)
       case 'fetch':
         return this.#fetch(from, message)
       case 'fetched':
@@ -189,6 +191,21 @@ export class LogReplica {
     log.heardAt = env.now
     if (log.sealing) return this.#answerSealed(from, log)
     env.send(from, { kind: 'confirmed', log: message.log, store, round: message.round, ...env.hearsay })
+  }
+
+  /** [quorum-read-meets-commit]. A peer that gets no answer asks the head. */
+  #peek(from: PeerId, message: LogMessage & { kind: 'peek' }): void {
+    const env = this.#env
+    const log = this.#logs.get(message.log)
+    if (message.log !== this.#pointers.current?.key) return this.#pointers.sendTo(from) // [refuse-old-generation]
+    if (log === undefined || log.sealing || log.hardState.retired === true || env.copied === 'torn') return
+    env.send(from, {
+      ...message,
+      kind: 'peeked',
+      store: env.store,
+      length: formerLength(log),
+      ...env.hearsay,
+    })
   }
 
   /** An answer without proofs says that the copy is damaged. */

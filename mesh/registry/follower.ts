@@ -41,7 +41,7 @@ function isUnnoticed({ shards }: RegistryState, command: Command): boolean {
   if (command.kind === 'counted') return command.shards.every(({ shard }) => shards.get(shard)?.census?.count)
   if (command.kind === 'tried')
     return !command.works.some(({ actor }) => shards.of(actor)?.poisonChecks?.some(isQuarantined))
-  return command.kind === 'trying' || command.kind === 'ended' || command.kind === 'audit'
+  return ['trying', 'ended', 'audit', 'noop'].includes(command.kind)
 }
 
 const DEEDS: ReadonlySet<Command['kind']> = new Set(['acceptLoss', 'audit', 'remove'])

@@ -2,18 +2,22 @@
 // names. It is repeated, through any number of heads, until it is answered. The answer is passed on only when this
 // peer's registry contains the command, so an issuer always sees its own writes. If the answer is late, the issuer
 // looks for the result in that registry, because records can reach a peer that has no way to the head.
+//
+// A catch-up is a `noop`, whose result shows that all earlier commands are applied here. It goes to the head only if a quorum
+// read has not shown the same in time.
 
 import type { Env } from '../env.ts'
 import { type LogKey, type PeerId, peerOfBoot } from '../ids.ts'
 import type { RegistryMessage } from '../messages.ts'
 import type { PointerStore } from '../pointer.ts'
 import type { Follower } from './follower.ts'
+import { type Peeked, QuorumRead } from './quorum-read.ts'
 import { sizeOrRefusal } from './storable.ts'
 import type { Command, CommandResult } from './types.ts'
 
 interface Waiting {
   readonly n: number
-  command: Command
+  readonly command: Command
   readonly then: (result: CommandResult) => void
   /** Identifies a command that came from outside the core. */
   readonly token: number | undefined
@@ -21,6 +25,8 @@ interface Waiting {
   sentTo: PeerId | undefined
   /** The log to whose head it was sent. A new term drops uncommitted commands, even under the same head. */
   sentFor: LogKey | undefined
+  /** Only for a catch-up. */
+  read?: QuorumRead
   answer?: { result: CommandResult; log: LogKey; term: number; position: number }
 }
 
@@ -50,6 +56,19 @@ export class Issuer {
     this.issue(command, (result) => this.#env.emit({ type: 'commandDone', token, result }), token)
   }
 
+  /** Like {@link request}, with a result as soon as this peer has applied all that was committed before. */
+  catchUp(token: number): void {
+    const done = (result: CommandResult): void => this.#env.emit({ type: 'commandDone', token, result })
+    this.#read(this.#add(this.#next++, { kind: 'noop' }, done, token))
+  }
+
+  peeked(from: PeerId, answer: Peeked): void {
+    const waiting = this.#waiting.get(answer.n)
+    if (answer.boot !== this.#env.boot || waiting?.read === undefined) return
+    waiting.read.heard(from, answer)
+    if (waiting.read.isCaughtUp(this.#follower)) this.#end(waiting, { ok: true })
+  }
+
   /** Stops retrying the command. It may still be committed. */
   forget(token: number): void {
     for (const { n, token: of } of this.#waiting.values()) if (of === token) this.#waiting.delete(n)
@@ -60,6 +79,10 @@ export class Issuer {
     // The head would drop a bad command without an answer [append-only-valid-commands].
     const size = sizeOrRefusal(this.#env.codec, { boot: this.#env.boot, n, lowWaterMark: n, command })
     if (typeof size !== 'number') return void this.#refusals.push(() => then(size))
+    this.#send(this.#add(n, command, then, token))
+  }
+
+  #add(n: number, command: Command, then: Waiting['then'], token: number | undefined): Waiting {
     const waiting: Waiting = {
       n,
       command,
@@ -70,7 +93,15 @@ export class Issuer {
       sentFor: undefined,
     }
     this.#waiting.set(n, waiting)
-    this.#send(waiting)
+    return waiting
+  }
+
+  #read(waiting: Waiting): void {
+    const pointer = this.#pointers.current
+    if (pointer === undefined) return
+    waiting.read = new QuorumRead(this.#env, pointer, waiting.n)
+    if (waiting.sentFor === undefined) waiting.sentAt = this.#env.now
+    waiting.sentFor = pointer.key
   }
 
   answered(message: RegistryMessage & { kind: 'done' }): void {
@@ -84,8 +115,10 @@ export class Issuer {
   /** Passes on answers whose commands are applied here. */
   settle(): void {
     for (const waiting of [...this.#waiting.values()]) {
-      const { answer } = waiting
-      if (!answer) continue
+      const { answer, read } = waiting
+      if (read?.isCaughtUp(this.#follower)) this.#end(waiting, { ok: true })
+      else if (read && read.log !== this.#pointers.current?.key) this.#read(waiting)
+      if (!answer || !this.#waiting.has(waiting.n)) continue
       const sameLog = this.#follower.log === answer.log
       const applied = sameLog
         ? this.#follower.applied > answer.position
@@ -102,14 +135,8 @@ export class Issuer {
       if (waiting.answer || !due) continue
       const result = this.#follower.state?.issued.get(this.#env.boot)?.results.get(waiting.n)
       if (result) this.#end(waiting, result)
-      else this.#repeat(waiting)
+      else this.#send(waiting)
     }
-  }
-
-  /** Retries a `noop` as a logged one: the reply may not reach this peer, but the result in the registry can. */
-  #repeat(waiting: Waiting): void {
-    if (waiting.command.kind === 'noop') waiting.command = { kind: 'noop' }
-    this.#send(waiting)
   }
 
   #end({ n, then }: Waiting, result: CommandResult): void {
@@ -119,8 +146,10 @@ export class Issuer {
 
   /** A new connection to that peer. Messages on the old one may be lost. */
   reconnected(peer: PeerId): void {
-    for (const waiting of this.#waiting.values())
+    for (const waiting of this.#waiting.values()) {
+      if (waiting.read) this.#read(waiting)
       if (waiting.sentTo === peer && !waiting.answer) this.#send(waiting)
+    }
   }
 
   /** The boot has ended: its commands are void, and the next boot numbers its own from the start. */

@@ -377,11 +377,8 @@ export interface RegistryState {
 }
 
 export type Command =
-  /**
-   * Changes nothing. Its result shows that everything committed before it is applied here. `unlogged`: the head may
-   * answer without writing it [noop-confirms-head].
-   */
-  | { readonly kind: 'noop'; readonly unlogged?: true }
+  /** Changes nothing. Its result shows that everything committed before it is applied here, and that the head works. */
+  | { readonly kind: 'noop' }
   /** Comes before anything that needs a feature, which older peers would misread [feature-needs-all-members]. */
   | { readonly kind: 'use'; readonly feature: string }
   | {

@@ -1,4 +1,4 @@
-// Batches requests to catch up with the head, like Raft's ReadIndex. One is in flight at a time.
+// Batches requests to catch up with the registry (mesh/registry/quorum-read.ts). One is in flight at a time.
 //
 // - [catch-up-is-fresh] A caller only takes the answer to a request that was sent after its call. An earlier one may
 //   be older than something that the caller has heard of.

@@ -117,9 +117,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#door = options.door ?? doorWithoutKeys(() => this.registry)
     this.#boot = bootId(options.self, options.random.id())
     this.#requests = new Requests(this, options.clock)
-    this.#catchUps = new CatchUps(options.clock, () =>
-      this.command({ kind: 'noop', unlogged: true }, NO_LIMIT_MS),
-    )
+    this.#catchUps = new CatchUps(options.clock, () => this.#catchUp())
   }
 
   /** Begins to take part. Messages that the network delivered earlier were kept. */
@@ -332,6 +330,15 @@ export class MeshDriver implements MeshHandle, NetworkListener {
 
   catchUp(timeoutMs = DEFAULT_COMMAND_TIMEOUT_MS): Promise<void> {
     return this.#catchUps.join(timeoutMs)
+  }
+
+  async #catchUp(): Promise<unknown> {
+    try {
+      return await this.#once((token) => ({ type: 'catchUp', token }), NO_LIMIT_MS, 'no quorum has answered')
+    } catch (error) {
+      if (error instanceof Fenced) return this.#catchUp()
+      throw error
+    }
   }
 
   journal(wanted: JournalClass): Promise<OpenJournal> {

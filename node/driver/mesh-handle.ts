@@ -98,7 +98,7 @@ export interface MeshHandle extends Stoppable {
    * after `timeoutMs`; the command may still take effect then.
    */
   command(command: Command, timeoutMs?: number): Promise<CommandResult>
-  /** Resolves when this peer has applied everything that was committed before the call, as the head confirms. */
+  /** Resolves when this peer has applied everything that was committed before the call [quorum-read-meets-commit]. */
   catchUp(timeoutMs?: number): Promise<void>
   /** This boot's open journal of that class, opened on first use. Rejects with {@link Fenced} or MESH_UNAVAILABLE. */
   journal(wanted: JournalClass): Promise<OpenJournal>

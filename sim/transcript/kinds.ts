@@ -40,6 +40,8 @@ const SHOWN: Readonly<Record<Kind, boolean>> = {
   fetch: false,
   fetched: false,
   records: false,
+  peek: false,
+  peeked: false,
   follow: false,
   cmd: false,
   done: false,

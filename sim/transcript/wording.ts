@@ -62,6 +62,10 @@ export function wording(message: MeshMessage, names: Names): string {
       return `is ${log} still mine? round ${message.round}`
     case 'confirmed':
       return `${log} is not sealed, round ${message.round}`
+    case 'peek':
+      return `how long is ${log}?`
+    case 'peeked':
+      return `${log} has ${message.length} blocks, and is not sealed`
     case 'fetch':
       return `fetch ${message.from} to ${message.upTo - 1} of ${log}`
     case 'fetched':

@@ -54,7 +54,7 @@ export class Releaser {
   readonly #releasing = new Set<string>()
   readonly #batches: Batches<LogKey, Released>
   /** One round trip to the head, shared by all moving shards. */
-  #answered: Promise<void> | undefined
+  #answered: Promise<unknown> | undefined
   /** By open journal, while its replicas index it. */
   readonly #indexing = new Map<LogKey, Promise<unknown>>()
   /** The awake actors of the shards that have their turn. */
@@ -243,8 +243,8 @@ export class Releaser {
     }
   }
 
-  #headAnswers(): Promise<void> {
-    this.#answered ??= this.#init.mesh.catchUp().finally(() => {
+  #headAnswers(): Promise<unknown> {
+    this.#answered ??= this.#init.mesh.command({ kind: 'noop' }).finally(() => {
       this.#answered = undefined
     })
     return this.#answered

@@ -166,7 +166,7 @@ const shards = list(object<ShardEpoch>(shardEpoch), MANY)
 
 /** In the order in which their issuers write the fields: the head puts the commands into its log as they were read. */
 export const commands: Variants<Command, 'kind'> = {
-  noop: { unlogged: optional(oneOf(true)) },
+  noop: {},
   use: { feature: name },
   admit: {
     entry: object<Omit<PeerEntry, 'leaving' | 'removed' | 'outdated'>>({
@@ -385,6 +385,8 @@ const relayed: Variants<RelayedMessage, 'kind'> = {
   pointer: { pointer, diverged: yes },
   fetchAncestors: { from: count, upTo: count },
   ancestors: { from: count, ancestors: list(ancestor, ANCESTORS_PER_PAGE) },
+  peek: { log, boot, n: count },
+  peeked: { log, boot, n: count, store, length: count, copied: yes },
   cmd: { issued },
   done: { n: count, boot, result, log, term: count, position: count },
   roll: { journal: log },

@@ -1,7 +1,7 @@
 // Whether a machine may be ended now. Gossip is seconds late, which is good enough for a warning, but not for a program
 // that acts on the answer at once. So this file queries the peers, and risks.ts judges them.
 //
-// - [readiness-is-fresh] An answer rests only on what was heard after the request: the head has confirmed the
+// - [readiness-is-fresh] An answer rests only on what was heard after the request: a quorum has confirmed the
 //   registry, and each peer that hosts or keeps has answered. So a loss counts before the mesh has noticed it.
 // - [count-complete-replicas] A copy counts only if its replica says that it has all that was acknowledged before the
 //   request.
@@ -124,11 +124,14 @@ export class Readiness {
     return why ?? outageOf(this.#driver) // [serving-needs-head]
   }
 
-  #whyNoHead(): Promise<string | undefined> {
-    return this.#driver.catchUp(CHECK_MS).then(
-      () => undefined,
-      () => 'no head answers. If that lasts, "mesh status" says what to do',
-    )
+  async #whyNoHead(): Promise<string | undefined> {
+    const driver = this.#driver
+    const answers = await Promise.allSettled([
+      driver.catchUp(CHECK_MS),
+      pollUntil(this.#clock, () => driver.hearsHead, CHECK_MS, this.#isEnding),
+    ])
+    const isAnswered = driver.hearsHead && answers[0].status === 'fulfilled'
+    return isAnswered ? undefined : 'no head answers. If that lasts, "mesh status" says what to do'
   }
 
   async #check(): Promise<readonly Obstacle[]> {

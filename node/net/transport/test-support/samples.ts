@@ -202,6 +202,8 @@ export const samples = [
   { kind: 'fetched', log, from: 0, id: 1, proofs: [bytes, bytes] },
   { kind: 'pointer', pointer },
   { kind: 'records', log, from: 0, blocks: [bytes], signature: 'k.s', commit: 1, round: 4 },
+  { kind: 'peek', log, boot, n: 4 },
+  { kind: 'peeked', log, boot, n: 4, store: 's', length: 3 },
   { kind: 'follow', log, from: 0 },
   ...commands.map((command) => ({ kind: 'cmd', issued: { boot, n: 1, lowWaterMark: 1, command } })),
   { kind: 'done', n: 1, boot, result: { ok: true }, log, term: 3, position: 4 },
