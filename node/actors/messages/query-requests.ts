@@ -11,11 +11,13 @@ import {
   object,
   oneOf,
   optional,
+  type Reader,
   text,
   tuple,
   variants,
 } from '../../../checkpoint/shapes.ts'
 import type { ActorKey, BootId, LogKey } from '../../../mesh/ids.ts'
+import type { Ballot } from '../../../mesh/log-types.ts'
 import type { IndexStatus } from '../../api/indexes.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 import { log, name, singleActor } from '../../driver/registry-shapes.ts'
@@ -32,29 +34,6 @@ export const MOST_PREFIXES = 1000
 
 const place = tuple<Place>(count, count)
 
-export interface TailRequest {
-  readonly journal: LogKey
-  readonly type: string
-  /** Changes of the type that a relaxed checkpoint has deferred are written first. */
-  readonly flush?: boolean
-  /** The answer waits until a block from this one on has a record of the type. */
-  readonly after?: number
-}
-
-export interface Tail {
-  /** The acknowledged blocks. */
-  readonly length: number
-  /** Those from this one on have no record of the type. */
-  readonly ofType: number
-}
-
-/** To the writer of an open journal. */
-export const TAIL = requestType(
-  'tail',
-  object<TailRequest>({ journal: log, type: name, flush: optional(flag), after: optional(count) }),
-  object<Tail>({ length: count, ofType: count }),
-)
-
 /** What the header of a block says about a record. `entry` is its number there. */
 export type Mention = readonly [
   actor: ActorKey,
@@ -65,6 +44,8 @@ export type Mention = readonly [
   entry: number,
   changedAt?: Place,
 ]
+
+const mentions = list(tuple<Mention>(singleActor, count, count, count, count, count, optional(place)))
 
 export interface ScanRequest {
   readonly journal: LogKey
@@ -84,10 +65,7 @@ export interface Scanned {
 export const SCAN = requestType(
   'scan',
   object<ScanRequest>({ journal: log, type: name, from: count, to: count }),
-  object<Scanned>({
-    to: count,
-    mentions: list(tuple<Mention>(singleActor, count, count, count, count, count, optional(place))),
-  }),
+  object<Scanned>({ to: count, mentions }),
 )
 
 /** All of the journals that were opened before `next`. Of those in `partial`, only what lies before that offset. */
@@ -128,16 +106,58 @@ export interface StatesRequest {
   readonly isBackground: boolean
 }
 
+const actors: Reader<StatesRequest['actors']> = list(tuple(singleActor, count), NAMES_PER_BATCH)
+
 /** To the owner of the names. The answer has the first few, at least one, and is encrypted like their records. */
 export const STATES = requestType(
   'states',
   object<StatesRequest>({
-    actors: list(tuple(singleActor, count), NAMES_PER_BATCH),
+    actors,
     unless: optional(object<NonNullable<StatesRequest['unless']>>({ cut, at: place })),
     want: wanted,
     isBackground: flag,
   }),
   bytes,
+)
+
+export interface TailRequest {
+  readonly journal: LogKey
+  readonly type: string
+  /** Changes of the type that a relaxed checkpoint has deferred are written first. */
+  readonly flush?: boolean
+  /** The answer waits until a block from this one on has a record of the type. */
+  readonly after?: number
+  /** Asks for the changes from that block on, too. `known`: the reader has all states as of this cut. */
+  readonly changes?: { readonly from: number; readonly known: Cut; readonly want: Wanted } | undefined
+}
+
+export interface Tail {
+  /** The acknowledged blocks. */
+  readonly length: number
+  /** Those from this one on have no record of the type. */
+  readonly ofType: number
+  /** For `changes`, if the writer has them in memory: what a {@link SCAN} would give. */
+  readonly mentions?: readonly Mention[] | undefined
+  /** With those: the first few actors that have changed, and the answer to a {@link STATES} for them. */
+  readonly states?: readonly [actors: StatesRequest['actors'], answer: Uint8Array] | undefined
+}
+
+/** To the writer of an open journal. */
+export const TAIL = requestType(
+  'tail',
+  object<TailRequest>({
+    journal: log,
+    type: name,
+    flush: optional(flag),
+    after: optional(count),
+    changes: optional(object<NonNullable<TailRequest['changes']>>({ from: count, known: cut, want: wanted })),
+  }),
+  object<Tail>({
+    length: count,
+    ofType: count,
+    mentions: optional(mentions),
+    states: optional(tuple<NonNullable<Tail['states']>>(actors, bytes)),
+  }),
 )
 
 /** To an owner of the type's shards: a digest of the fields of its class. */
@@ -174,13 +194,9 @@ export interface Selection {
 export interface QueryRequest {
   readonly type: string
   readonly index: string
-  /** Sortable keys of a unique index, whose holders are wanted. */
-  readonly keys?: readonly string[] | undefined
-  /** The definition that has made those keys. */
-  readonly definition?: string | undefined
   /** Names of actors whose last rows are wanted, because none can be made any more. */
   readonly kept?: readonly string[] | undefined
-  /** Without it, and without keys or names, only the status is wanted. */
+  /** Without it, and without names, only the status is wanted. */
   readonly selection?: Selection | undefined
   /** The answer waits until its result has another digest than `seen`, or the same watch asks again. */
   readonly watch?: { readonly id: string; readonly seen: string } | undefined
@@ -190,8 +206,6 @@ export interface QueryRequest {
 export type NamesByKey = readonly (readonly [key: string, names: readonly string[]])[]
 
 export interface QueryAnswer extends IndexStatus {
-  /** For `keys`, if all rows are from that definition. */
-  readonly holders?: NamesByKey
   /** For `kept`: the encoded entries of each, or null. */
   readonly kept?: readonly (Uint8Array | null)[]
   /** With a page: the names of its order, for its cursor. */
@@ -210,7 +224,6 @@ const bound = text(4096)
 export const position = tuple<Position>(bound, bound)
 /** A key has up to 1,000 characters. */
 const MOST_PARTS = 1000
-const keys = list(bound, MOST_ROWS)
 const namesByKey = list(tuple<NamesByKey[number]>(bound, list(text())))
 
 export const QUERY = requestType(
@@ -218,8 +231,6 @@ export const QUERY = requestType(
   object<QueryRequest>({
     type: name,
     index: name,
-    keys: optional(keys),
-    definition: optional(name),
     kept: optional(list(text(), NAMES_PER_BATCH)),
     selection: optional(
       object<Selection>({
@@ -245,7 +256,6 @@ export const QUERY = requestType(
     outdated: optional(count),
     failed: optional(count),
     failures: optional(list(object({ name: text(), why: text() }))),
-    holders: optional(namesByKey),
     kept: optional(list(nullable(bytes))),
     orders: optional(orderNames),
     isReordered: optional(flag),
@@ -255,17 +265,60 @@ export const QUERY = requestType(
   'call',
 )
 
-export interface IntentsRequest {
-  /** No later boot of the peer may answer in its place. */
-  readonly boot: BootId
-  /** That of a unique index. */
-  readonly title: string
+const ballot = object<Ballot>({ n: count, boot: text<BootId>() })
+
+export interface ClaimRequest {
+  readonly type: string
+  /** A unique one. */
+  readonly index: string
+  /** Sortable keys, for which the asker has noted its intent. */
   readonly keys: readonly string[]
+  /** The definition that has made them. */
+  readonly definition: string
+  /** The highest ballot that the asker has promised for this index. */
+  readonly promised?: Ballot | undefined
+  /** A digest of the owners of the type's shards, as the asker knows them. */
+  readonly placement: string
 }
 
-/** To the owners of a type's shards: which of their actors are about to take these keys (ADR 0062). */
+export interface Ruling {
+  /** Why the index cannot tell yet; otherwise empty. */
+  readonly why: string
+  /** The actors that have the keys. */
+  readonly holders: NamesByKey
+  /** Those that are about to take them. */
+  readonly rivals: NamesByKey
+}
+
+/** From the owner of an actor to a replica of the index (ADR 0062). */
+export const CLAIM = requestType(
+  'claim',
+  object<ClaimRequest>({
+    type: name,
+    index: name,
+    keys: list(bound, MOST_ROWS),
+    definition: name,
+    promised: optional(ballot),
+    placement: name,
+  }),
+  object<Ruling>({ why: text(), holders: namesByKey, rivals: namesByKey }),
+)
+
+export interface IntentsRequest extends Pick<ClaimRequest, 'type' | 'index'> {
+  /** No later boot of the peer may answer in its place. */
+  readonly boot: BootId
+  readonly ballot: Ballot
+}
+
+export interface Intents {
+  /** The ballot of the request, unless the owner has promised a higher one. */
+  readonly promised: Ballot
+  readonly intents: NamesByKey
+}
+
+/** From that replica to the owners of the type's shards: which keys their actors are about to take. */
 export const INTENTS = requestType(
   'intents',
-  object<IntentsRequest>({ boot: text<BootId>(), title: text(), keys }),
-  namesByKey,
+  object<IntentsRequest>({ boot: text<BootId>(), type: name, index: name, ballot }),
+  object<Intents>({ promised: ballot, intents: namesByKey }),
 )

@@ -1,6 +1,9 @@
 // Reads the changes of one type (ADR 0061). A *pass* takes a cut through the journals, and reads their headers up to it.
 // They only say which names have changed. The state of each comes from its owner, and may be newer than the cut.
 //
+// For a reader that is nearly up to date, all that takes one round trip: the writers of the open journals send the names and the
+// states together with their lengths, while a quorum confirms that there are no other writers.
+//
 // - [feed-misses-nothing] After a pass, the reader has every change that was acknowledged before it began. A journal that
 //   no shard of the type needs is passed over, because its actors were copied before the cut. If one is retired during the
 //   pass, the pass fails, and the next one takes a new cut.
@@ -71,7 +74,11 @@ interface Goal {
   readonly cut: Cut
   /** In their opening order, each with the block from which it has nothing of the type. */
   readonly journals: readonly (readonly [JournalEntry, end: number])[]
+  readonly tails: ReadonlyMap<LogKey, Tail>
 }
+
+/** The states that have come with the tails of a pass. Each goes at its actor's first record, so none follows a newer one. */
+type Early = Map<ActorKey, Latest>
 
 export const exists = ([, , content]: Latest): boolean => content !== undefined
 
@@ -109,18 +116,22 @@ export class ChangeFeed {
   /** One at a time. Throws CursorExpiredError, or another error after which the next pass goes on. */
   async *pass({ want, flush = false }: PassOptions): AsyncGenerator<FeedBatch> {
     const { mesh, reader } = this.#parts
-    const { id, ...goal } = await this.#goal(flush)
+    const { id, ...goal } = await this.#goal({ want, flush })
+    const early = this.#statesIn(goal.tails)
     for (const [{ key: journal, order }, to] of goal.journals)
       for (let from = blockAt(reachOf(this.cursor!.read, order)); from < to; ) {
         const asked = { journal, type: this.#type, from, to }
-        const scanned = await reader.fromCopy(
-          journal,
-          () => scan(this.#parts, asked),
-          (peer) => reader.ask(peer, SCAN, asked),
-        )
+        const { mentions: recent } = goal.tails.get(journal)!
+        const scanned = recent
+          ? { to, mentions: recent }
+          : await reader.fromCopy(
+              journal,
+              () => scan(this.#parts, asked),
+              (peer) => reader.ask(peer, SCAN, asked),
+            )
         if (!this.hasAllStates) await mesh.background.spend('backfill', (scanned.to - from) / 2)
         const mentions = scanned.mentions.filter((mention) => this.#isNew(order, mention))
-        yield* this.#batches(mentions, { cut: goal.cut, at: [order, scanned.to] }, want)
+        yield* this.#batches(mentions, { cut: goal.cut, at: [order, scanned.to] }, want, early)
         from = scanned.to
         this.cursor = { ...this.cursor!, read: advanced(this.cursor!.read, goal.cut, order, offsetOf(from)) }
         this.progress = progressOf(this.cursor.read, goal)
@@ -147,15 +158,16 @@ export class ChangeFeed {
 
   /**
    * The newest records of these names, in their order. Null for those that `unless` leaves out. They come in portions, so that
-   * memory has only one answer of each owner.
+   * memory has only one answer of each owner. `found`: those that need no request.
    */
   async *latest(
     actors: readonly ActorKey[],
     how: Omit<StatesRequest, 'actors'>,
+    found = new Map<ActorKey, Latest | null>(),
   ): AsyncGenerator<readonly (Latest | null)[]> {
     const { mesh } = this.#parts
-    const found = new Map<ActorKey, Latest | null>()
     const placed = actors.flatMap((actor) => {
+      if (found.has(actor)) return []
       const shard = mesh.registry!.shards.of(actor)
       if (shard === undefined) found.set(actor, [0, 0])
       return shard === undefined ? [] : { actor, owner: shard.owner ?? mesh.boot, epoch: shard.epoch }
@@ -216,18 +228,18 @@ export class ChangeFeed {
   }
 
   /** [feed-misses-nothing] */
-  async #goal(flush: boolean): Promise<Goal & { readonly id: string }> {
+  async #goal(how: PassOptions): Promise<Goal & { readonly id: string }> {
     const { mesh } = this.#parts
     // The sources rarely change, so their writers are asked while the head confirms them.
     const guess = mesh.registry && this.#sourcesNow()
-    const guessed = this.#tails(guess?.journals ?? [], flush)
+    const guessed = this.#tails(guess?.journals ?? [], how)
     guessed.catch(() => {})
     await mesh.catchUp(ANSWER_MS)
     const { of: registry, journals, id } = this.#sourcesNow()
     const { nextOrder } = registry
     const era = eraOf(registry, this.#type)
     const open = registry.journals.recent().filter(({ status }) => status.kind === 'open')
-    const tails = await (id === guess?.id ? guessed : this.#tails(journals, flush))
+    const tails = await (id === guess?.id ? guessed : this.#tails(journals, how))
     const read = this.cursor?.read ?? NOTHING
     const reach = ({ key, order, status }: JournalEntry): number => {
       const tail = tails.get(key)
@@ -239,16 +251,34 @@ export class ChangeFeed {
     const cut: Cut = [nextOrder, open.map((journal) => [journal.order, reach(journal)])]
     if (this.cursor !== undefined) checkCursor(this.cursor, mesh.registry!, this.#type, cut)
     this.cursor ??= { era, known: NOTHING, read, first: cut }
-    return { id, cut, journals: journals.map((journal) => [journal, tails.get(journal.key)!.ofType]) }
+    return { id, cut, tails, journals: journals.map((journal) => [journal, tails.get(journal.key)!.ofType]) }
   }
 
-  async #tails(journals: readonly JournalEntry[], flush: boolean): Promise<ReadonlyMap<LogKey, Tail>> {
-    const tailOf = ({ key: journal, boot, status }: JournalEntry): Tail | Promise<Tail> =>
-      status.kind === 'open'
-        ? this.#parts.requests.ask(boot, TAIL, { journal, type: this.#type, flush }, ANSWER_MS)
-        : { length: status.length, ofType: status.length }
+  async #tails(
+    journals: readonly JournalEntry[],
+    { want, flush = false }: PassOptions,
+  ): Promise<ReadonlyMap<LogKey, Tail>> {
+    const { read, known } = this.cursor ?? {}
+    const tailOf = ({ key: journal, boot, status, order }: JournalEntry): Tail | Promise<Tail> => {
+      if (status.kind !== 'open') return { length: status.length, ofType: status.length }
+      const from = this.hasAllStates ? blockAt(reachOf(read!, order)) : Number.POSITIVE_INFINITY
+      const changes = Number.isFinite(from) ? { from, known: known!, want } : undefined
+      return this.#parts.requests.ask(boot, TAIL, { journal, type: this.#type, flush, changes }, ANSWER_MS)
+    }
     const tails = await Promise.all(journals.map(tailOf))
     return new Map(journals.map(({ key }, n) => [key, tails[n]!]))
+  }
+
+  /** [feed-never-goes-back]: only those from the epochs that the registry has after the catch-up. */
+  #statesIn(tails: ReadonlyMap<LogKey, Tail>): Early {
+    const { shards } = this.#parts.mesh.registry!
+    const early: Early = new Map()
+    for (const { states: [actors, answer] = [] } of tails.values())
+      for (const [n, latest] of (actors ? openStates(this.#parts, { actors }, answer!) : []).entries()) {
+        const [actor, epoch] = actors![n]!
+        if (latest && shards.of(actor)?.epoch === epoch) early.set(actor, latest)
+      }
+    return early
   }
 
   async #poll({ key: journal, boot, order }: JournalEntry, until: number): Promise<void> {
@@ -280,6 +310,7 @@ export class ChangeFeed {
     mentions: readonly Mention[],
     unless: { readonly cut: Cut; readonly at: Place },
     want: Wanted,
+    early: Early,
   ): AsyncGenerator<FeedBatch> {
     const { mesh } = this.#parts
     const [order] = unless.at
@@ -294,7 +325,8 @@ export class ChangeFeed {
     for (let from = 0; from < mentions.length; from += NAMES_PER_BATCH) {
       const left = mentions.slice(from, from + NAMES_PER_BATCH)
       const actors = left.map(([actor]) => actor)
-      for await (const found of this.latest(actors, { unless, want, isBackground: !this.hasAllStates })) {
+      const how = { unless, want, isBackground: !this.hasAllStates }
+      for await (const found of this.latest(actors, how, take(early, left))) {
         const some = left.splice(0, found.length)
         const ahead: (readonly [ActorKey, Latest])[] = []
         const items = some.flatMap((mention, n): readonly FeedItem[] => {
@@ -315,6 +347,17 @@ export class ChangeFeed {
       }
     }
   }
+}
+
+/** [feed-misses-nothing]: a state may have been read before another journal of its owner got that record. */
+function take(early: Early, mentions: readonly Mention[]): Map<ActorKey, Latest | null> {
+  const taken = new Map<ActorKey, Latest | null>()
+  for (const [actor, , incarnation, sequence] of mentions) {
+    const latest = early.get(actor)
+    if (latest?.[0] === incarnation && latest[1] >= sequence) taken.set(actor, latest)
+    early.delete(actor)
+  }
+  return taken
 }
 
 function progressOf(read: Cut, { journals }: Goal): number {

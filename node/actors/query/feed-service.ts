@@ -22,11 +22,13 @@ import { hash53 } from '../../../mesh/placement/hash.ts'
 import { downgradeTarget, liveHostsOf } from '../../../mesh/registry/migrations.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { TooLargeError } from '../../api/errors.ts'
+import { within } from '../../ports/timing.ts'
 import type { Conversion } from '../activation/converter.ts'
 import type { Resident } from '../host/residents.ts'
 import { cipherFor } from '../messages/encryption.ts'
 import {
   type Mention,
+  NAMES_PER_BATCH,
   SCAN,
   type Scanned,
   type ScanRequest,
@@ -39,6 +41,7 @@ import {
   type Wanted,
 } from '../messages/query-requests.ts'
 import { newestOf, restore } from '../storage/read/restore.ts'
+import { addMentions } from '../storage/write/recent-records.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { covers } from './cursor.ts'
 import type { QueryParts } from './parts.ts'
@@ -53,6 +56,8 @@ const LOADS_AT_A_TIME = 32
 const ANSWER_BYTES = 4 * 1024 * 1024
 /** In the background, fewer are, because calls wait behind them. */
 const BACKGROUND_LOADS = 8
+/** States that take longer do not come with a tail, whose reader would give up. It asks for them, with more patience. */
+const TAIL_STATES_MS = 500
 /** Loading a state costs as much as indexing this many actors. */
 const LOAD_COST = 3
 
@@ -93,11 +98,15 @@ const answers = list(nullable(tuple<Latest>(count, count, optional(content))))
 const sizeOf = ({ state, rows }: Content): number =>
   (state?.[0].length ?? 0) + (rows?.reduce((sum, its) => sum + (its?.[1].length ?? 0), 0) ?? 0)
 
-const placeOf = ({ actors }: StatesRequest) => ({ what: 'sent', actor: actors[0]![0] }) as const
+const placeOf = ({ actors }: Pick<StatesRequest, 'actors'>) =>
+  ({ what: 'sent', actor: actors[0]![0] }) as const
 
 /** Null stands for a name that was left out. */
-export const openStates = ({ cipher }: QueryParts, asked: StatesRequest, answer: Uint8Array) =>
-  answers(decode(cipher?.decrypt(placeOf(asked), answer) ?? answer))
+export const openStates = (
+  { cipher }: QueryParts,
+  asked: Pick<StatesRequest, 'actors'>,
+  answer: Uint8Array,
+) => answers(decode(cipher?.decrypt(placeOf(asked), answer) ?? answer))
 
 /** For a content with a state. Throws TooLargeError. */
 export function decodeState({ makeRef, limits }: QueryParts, actor: ActorKey, content: Content): Stored {
@@ -122,17 +131,8 @@ export async function scan(
   { journal, type, from, to }: ScanRequest,
 ): Promise<Scanned | undefined> {
   const blocks = await store.read(journal, from, Math.min(to, from + SCAN_BLOCKS), SCAN_BYTES)
-  const prefix = `${type}/`
   const last = new Map<ActorKey, Mention>()
-  for (const [n, block] of blocks.entries())
-    for (const [entry, { actor, epoch, incarnation, sequence, part, parts, tags }] of readHeader(
-      block,
-    ).entries()) {
-      if (part + 1 < parts || !actor.startsWith(prefix)) continue
-      const mention = [actor, epoch, incarnation, sequence, from + n, entry] as const
-      last.delete(actor)
-      last.set(actor, tags?.changedAt ? [...mention, tags.changedAt] : mention)
-    }
+  for (const [n, block] of blocks.entries()) addMentions(last, type, from + n, readHeader(block))
   return blocks.length === 0 ? undefined : { to: from + blocks.length, mentions: [...last.values()] }
 }
 
@@ -155,7 +155,7 @@ export class FeedService {
     mesh.answer(STATES, (asked) => this.#states(asked))
   }
 
-  async #tail({ journal, type, flush, after }: TailRequest): Promise<Tail> {
+  async #tail({ journal, type, flush, after, changes }: TailRequest): Promise<Tail> {
     const { journals, host } = this.#parts.hosting()
     const { checkpoint, checkpointPerMethod } = this.#parts.types.find(type)?.type.options ?? {}
     if (flush && (checkpoint ?? checkpointPerMethod) !== undefined) {
@@ -165,7 +165,31 @@ export class FeedService {
     }
     const tail = (): Tail => journals.tail(journal, type) ?? refuse('does not write that journal at present')
     if (after !== undefined && tail().ofType <= after) await journals.nextRecord(type, TAIL_WAIT_MS)
-    return tail()
+    const found = tail()
+    const mentions = changes && journals.recent(journal, type, changes.from)
+    if (!changes || !mentions?.length) return found
+    return { ...found, mentions, states: await this.#statesWith(mentions, changes) }
+  }
+
+  /** Saves the reader a round trip. A writer is usually still the owner of the actors that it has just changed. */
+  async #statesWith(
+    mentions: readonly Mention[],
+    { known, want }: NonNullable<TailRequest['changes']>,
+  ): Promise<Tail['states']> {
+    const { mesh, clock } = this.#parts
+    const actors = mentions
+      .values()
+      .filter(([, , , , , , changedAt]) => changedAt === undefined || !covers(known, changedAt))
+      .flatMap(([actor]) => {
+        const shard = mesh.registry!.shards.of(actor)
+        return shard?.owner === mesh.boot ? [[actor, shard.epoch] as const] : []
+      })
+      .take(NAMES_PER_BATCH)
+      .toArray()
+    if (actors.length === 0) return undefined
+    const states = this.#states({ actors, want, isBackground: false }).catch(() => undefined) // The reader asks again.
+    const answer = await within(clock, states, TAIL_STATES_MS, undefined)
+    return answer && [actors, answer]
   }
 
   async #states(asked: StatesRequest): Promise<Uint8Array> {

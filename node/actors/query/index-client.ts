@@ -5,7 +5,6 @@ import { VALUE } from '../../../checkpoint/records/patches.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { capabilityAt } from '../../../mesh/capabilities.ts'
 import { type BootId, parseActorKey } from '../../../mesh/ids.ts'
-import type { PeerEntry } from '../../../mesh/registry/types.ts'
 import {
   CallCancelledError,
   CursorExpiredError,
@@ -31,7 +30,7 @@ import {
 import { type Following, Reader, type Relay } from '../watch/reader.ts'
 import { NOT_BEGUN } from '../watch/subscription.ts'
 import { followingValue } from '../watch/values.ts'
-import { definitionAt, isLive, rankedHosts } from './index-hosts.ts'
+import { rankedHosts, replicasFor } from './index-hosts.ts'
 import { digestOfResult } from './index-service.ts'
 import type { StoredPage } from './index-table.ts'
 import { ANSWER_MS, type QueryParts, RETRY_MS } from './parts.ts'
@@ -39,7 +38,7 @@ import { ANSWER_MS, type QueryParts, RETRY_MS } from './parts.ts'
 /** Enough to build an index of some thousand actors, so a small app never sees that it is not ready. */
 export const BUILDING_MS = 5000
 /** For one replica: to catch up, and to count a million rows. */
-const QUERY_MS = 10_000
+export const QUERY_MS = 10_000
 /** A watch rests between two requests: at least this long, and several times as long as its replica has read. */
 const REST_MS = 20
 const REST_PER_COST = 4
@@ -83,13 +82,6 @@ export class IndexClient implements InvokeIndex {
 
   async status(options: QueryOptions): Promise<IndexStatus> {
     return this.#query(undefined, options)
-  }
-
-  /** One attempt, for sortable keys of a unique index. Rejects if no replica answers. */
-  async holdersOf(keys: readonly string[], definition: string): Promise<QueryAnswer> {
-    const attempt = await this.#attempt({ keys, definition })
-    if (typeof attempt === 'string') throw new Error(attempt)
-    return attempt
   }
 
   watch(selection: Selection, options: QueryOptions): Watch<unknown> {
@@ -143,10 +135,7 @@ export class IndexClient implements InvokeIndex {
   }
 
   /** Rejects only if no later attempt can succeed. */
-  async #attempt(
-    asked: Pick<QueryRequest, 'selection' | 'watch' | 'keys' | 'definition'>,
-    payer?: Partial<Relay>,
-  ): Promise<Attempt> {
+  async #attempt(asked: Pick<QueryRequest, 'selection' | 'watch'>, payer?: Partial<Relay>): Promise<Attempt> {
     const { requests, checkOpen } = this.#parts
     const { type, index } = this.name
     checkOpen()
@@ -167,15 +156,11 @@ export class IndexClient implements InvokeIndex {
     return best ?? refusals.join('; ')
   }
 
-  /** During a deployment, an asker prefers the rows of its own definition. */
   #hosts(): readonly BootId[] {
     const { registry, self } = this.#parts.mesh
     const { type, index, info } = this.name
-    const live = registry ? rankedHosts(registry, type, index).filter((peer) => isLive(registry, peer)) : []
-    const all = live.sort((a, b) => Number(b.peer === self) - Number(a.peer === self))
     const own = info?.indexes.find(({ name }) => name === index)?.definition
-    const isAlike = (peer: PeerEntry): boolean => definitionAt(peer, type, index) === own
-    return [...all.filter(isAlike), ...all.filter((peer) => !isAlike(peer))].map(({ boot }) => boot)
+    return registry ? replicasFor(registry, type, index, own, self).map(({ boot }) => boot) : []
   }
 
   async #whyNoHost(): Promise<string> {

@@ -1,6 +1,7 @@
 // Which hosts have a replica of an index. Every peer derives that from the registry, so nothing has to be agreed or stored.
 
 import { type Able, capabilityAt } from '../../../mesh/capabilities.ts'
+import type { PeerId } from '../../../mesh/ids.ts'
 import { hash53 } from '../../../mesh/placement/hash.ts'
 import type { PeerEntry, RegistryState } from '../../../mesh/registry/types.ts'
 import { isUniqueDefinition, rankOf } from '../type/indexes.ts'
@@ -36,6 +37,21 @@ export function rankedHosts(
     .filter((peer) => peer.canHost && (keyId === undefined || peer.keyId !== undefined))
     .filter((peer) => definitionAt(peer, type, index) !== undefined)
     .sort((a, b) => placeOf(a) - placeOf(b))
+}
+
+/** The live hosts to ask, in that order. During a deployment, an asker prefers its own definition, and then the peer `near`. */
+export function replicasFor(
+  registry: RegistryState,
+  type: string,
+  index: string,
+  definition: string | undefined,
+  near?: PeerId,
+): readonly PeerEntry[] {
+  const distance = (host: PeerEntry): number =>
+    2 * Number(definitionAt(host, type, index) !== definition) + Number(host.peer !== near)
+  return rankedHosts(registry, type, index)
+    .filter((host) => isLive(registry, host))
+    .sort((a, b) => distance(a) - distance(b))
 }
 
 /** Those that should have it. While only one of them is away, as in a deployment, no other begins to build it. */

@@ -21,15 +21,20 @@ import { failsBroadly, shardsOfType } from '../../../mesh/registry/migrations.ts
 import type { IndexStatus } from '../../api/indexes.ts'
 import { Debounce, NO_LIMIT_MS, pollUntil, Signal } from '../../ports/timing.ts'
 import {
+  CLAIM,
+  type ClaimRequest,
   MOST_ROWS,
+  type NamesByKey,
   QUERY,
   type QueryAnswer,
   type QueryRequest,
+  type Ruling,
   type Selection,
   WATCH_WAIT_MS,
 } from '../messages/query-requests.ts'
 import type { IndexInfo } from '../type/indexes.ts'
 import type { TypeInfo } from '../type/type-info.ts'
+import { Arbiter } from './arbiter.ts'
 import { chosenHosts, definitionAt } from './index-hosts.ts'
 import {
   actorsIn,
@@ -135,6 +140,7 @@ export class IndexService {
     this.#spare = new Debounce(parts.clock, SPARE_MS, () => void this.#dropSpare())
     this.#report = new Debounce(parts.clock, REPORT_MS, () => void this.#reportDuplicates())
     parts.mesh.answer(QUERY, (asked) => this.#answer(asked))
+    parts.mesh.answer(CLAIM, (asked) => this.#rule(asked))
   }
 
   get statuses(): readonly ReplicaStatus[] {
@@ -337,24 +343,20 @@ export class IndexService {
 
   // Queries
 
-  async #answer({
-    type,
-    index,
-    keys,
-    definition,
-    kept,
-    selection,
-    watch,
-  }: QueryRequest): Promise<QueryAnswer> {
+  #replicaOf(type: string, index: string): IndexReplica {
     const replica = this.#replicas.get(type)?.get(index)
     if (replica === undefined) throw new Error('has no replica of it')
+    return replica
+  }
+
+  async #answer({ type, index, kept, selection, watch }: QueryRequest): Promise<QueryAnswer> {
+    const replica = this.#replicaOf(type, index)
     if (kept !== undefined) {
       const entries = await this.#table!.entries(replica.stored, kept)
       return { ...(await this.#statusOf(replica)), kept: entries.map((its) => its ?? null) }
     }
-    if (keys === undefined && selection === undefined) return this.#fullStatusOf(replica)
+    if (selection === undefined) return this.#fullStatusOf(replica)
     if (replica.stored.makers[UNKNOWN] !== undefined) this.#fetchShards(type, index)
-    if (selection === undefined) return this.#holders(replica, keys!, definition)
     if (selection.limit > MOST_ROWS) throw new Error(`answers with ${MOST_ROWS} rows at most`)
     return watch === undefined ? this.#read(replica, selection) : this.#hold(replica, selection, watch)
   }
@@ -427,22 +429,32 @@ export class IndexService {
     }
   }
 
-  async #holders(replica: IndexReplica, keys: readonly string[], definition = ''): Promise<QueryAnswer> {
-    const [indexer, table] = [replica.indexer!, this.#table!]
-    if (!indexer.isServing) return { ...(await this.#statusOf(replica)), ready: false }
-    await indexer.catchUp() // [query-catches-up]
+  async #rule(claim: ClaimRequest): Promise<Ruling> {
+    const { type, index } = claim
+    const replica = this.#replicaOf(type, index)
+    if (replica.stored.makers[UNKNOWN] !== undefined) this.#fetchShards(type, index)
+    if (!replica.indexer!.isServing)
+      return { why: (await this.#statusOf(replica)).why, holders: [], rivals: [] }
+    replica.arbiter ??= new Arbiter(this.#parts, type, index, {
+      catchUp: () => replica.indexer!.catchUp(),
+      holders: (keys, definition) => this.#holders(replica, keys, definition),
+    })
+    return replica.arbiter.rule(claim)
+  }
+
+  async #holders(
+    replica: IndexReplica,
+    keys: readonly string[],
+    definition: string,
+  ): Promise<NamesByKey | string> {
     const before = outdatedIn(replica.stored, definition)
-    const found = await Promise.all(
-      keys.map(async (key) => [key, await table.holders(replica.stored, key, 2)] as const),
-    )
-    if (!indexer.isServing) throw new Error('has just changed its replica')
-    const status = await this.#statusOf(replica)
+    const found = await this.#table!.holders(replica.stored, keys, 2)
+    if (!replica.indexer!.isServing) throw new Error('has just changed its replica')
     const outdated = Math.max(before, outdatedIn(replica.stored, definition)) // [one-function-per-claim]
     // Also if most actors have failed: their repair takes values, too.
-    if (outdated === 0)
-      return { ...status, ready: true, holders: found.filter(([, names]) => names.length > 0) }
-    const why = status.why || `its version has changed, and ${outdated} actors have yet to get their new rows`
-    return { ...status, ready: false, why }
+    if (outdated === 0) return keys.flatMap((key, n) => (found[n]!.length > 0 ? [[key, found[n]!]] : []))
+    const { why } = await this.#statusOf(replica)
+    return why || `its version has changed, and ${outdated} actors have yet to get their new rows`
   }
 
   /** [duplicates-are-shown]. A value that has just changed hands has two rows, too, but only until the next pass. */
@@ -450,7 +462,7 @@ export class IndexService {
     if (!info.isUnique || !stored.doubled || !indexer!.isServing) return []
     const table = this.#table!
     const keys = await table.doubled(stored, SHOWN_KEYS)
-    const read = () => Promise.all(keys.map((key) => table.holders(stored, key, SHOWN_NAMES)))
+    const read = () => table.holders(stored, keys, SHOWN_NAMES)
     const before = await read()
     await indexer!.catchUp()
     const lasting = (await read()).map((names, n) => names.filter((name) => before[n]!.includes(name)))

@@ -3,7 +3,8 @@
 //     <n> r <key> <name>    a row: its name, key and value
 //     <n> a <name>          all entries of that actor, by which its next change finds the old rows, and who has made them
 //     <n> x <name>          why the actor has no newer ones
-//     <n> d <key>           the number of rows with that key, if the index is unique and has several
+//     <n> k <key>           the number of rows with that key, if the index is unique. Unlike a range, many are read in one trip
+//     <n> d <key>           that key has several rows
 //     <n> c <prefix>        the number of rows under a prefix, if they are many and have been counted (prefix-counts.ts)
 //     ! <n>                 the replica's title, cursor and counts
 //
@@ -39,6 +40,8 @@ export interface StoredIndex {
   lacking: number
   /** The keys with several rows. Undefined unless it has been unique. */
   doubled: number | undefined
+  /** It has been unique since before its first row, so a key without a number has no rows. */
+  countsAllKeys?: boolean
   /** The last name that was compared with its state. */
   verified: string
   /**
@@ -228,10 +231,22 @@ export class IndexTable {
     })
   }
 
-  /** The first names with exactly that sortable key. */
-  async holders({ n }: StoredIndex, key: string, limit: number): Promise<readonly string[]> {
-    const [from, to] = rowsWith(n, key)
-    return (await this.#use((table) => table.range(from, to, limit))).map(([row]) => row.slice(from.length))
+  /** For each sortable key of a unique index, the first names with exactly that key. */
+  holders(
+    index: StoredIndex,
+    keys: readonly string[],
+    limit: number,
+  ): Promise<readonly (readonly string[])[]> {
+    const { n, countsAllKeys } = index
+    return this.#use(async (table) => {
+      const counts = countsAllKeys ? await table.get(keys.map((key) => `${n} k${key}`)) : undefined
+      const names = keys.map(async (key, at) => {
+        const [from, to] = rowsWith(n, key)
+        const rows = counts && counts[at] === undefined ? [] : await table.range(from, to, limit)
+        return rows.map(([row]) => row.slice(from.length))
+      })
+      return Promise.all(names)
+    })
   }
 
   /** The first sortable keys that have several rows. */
@@ -357,7 +372,8 @@ export class IndexTable {
     // Equal keys were not counted while the index was not unique.
     const turnsUnique =
       after !== undefined && isUniqueDefinition(after.maker) && !isUniqueDefinition(before?.maker ?? '')
-    if (turnsUnique) index.doubled ??= 0
+    if (turnsUnique && index.doubled === undefined)
+      Object.assign(index, { doubled: 0, countsAllKeys: index.rows === 0 })
     const [old, added] = [this.#rowsIn(before?.entries, name), this.#rowsIn(after?.entries, name)]
     index.rows += added.size - old.size
     for (const [row, entry] of added) {
@@ -428,18 +444,20 @@ const rowsWith = (n: number, key: string) => [`${n} r${key}${END}`, `${n} r${key
 /** For rows that are about to be written. Resolves with how many more keys have several rows then. */
 async function countDoubles(
   table: SortedTable,
-  { n }: StoredIndex,
+  { n, countsAllKeys }: StoredIndex,
   rows: readonly ChangedRow[],
   changes: Change[],
 ): Promise<number> {
   const byKey = [...Map.groupBy(rows, ([, key]) => sortable(key, 'a key'))]
-  const known = byKey.length === 0 ? [] : await table.get(byKey.map(([key]) => `${n} d${key}`))
-  const counted = byKey.map(async ([key, its], at) => {
-    const before = known[at] ? (decode(known[at]) as number) : await table.count(...rowsWith(n, key))
+  const known = byKey.length === 0 ? [] : await table.get(byKey.map(([key]) => `${n} k${key}`))
+  const changed = byKey.map(async ([key, its], at) => {
+    const counted = known[at] && (decode(known[at]) as number)
+    const before = counted ?? (countsAllKeys ? 0 : await table.count(...rowsWith(n, key)))
     const after = its.reduce((sum, [, , growth]) => sum + growth, before)
-    if (after > 1) changes.push([`${n} d${key}`, encode(after)])
-    else if (known[at]) changes.push([`${n} d${key}`])
-    return Number(after > 1) - Number(known[at] !== undefined)
+    const more = Number(after > 1) - Number((counted ?? 0) > 1)
+    changes.push(after > 0 ? [`${n} k${key}`, encode(after)] : [`${n} k${key}`])
+    if (more !== 0) changes.push(more > 0 ? [`${n} d${key}`, encode(true)] : [`${n} d${key}`])
+    return more
   })
-  return (await Promise.all(counted)).reduce((sum, more) => sum + more, 0)
+  return (await Promise.all(changed)).reduce((sum, more) => sum + more, 0)
 }

@@ -12,6 +12,7 @@ import { Backoff, Signal, sleep, within } from '../../ports/timing.ts'
 import { NAMES_PER_BATCH, QUERY, type Wanted } from '../messages/query-requests.ts'
 import type { IndexInfo } from '../type/indexes.ts'
 import type { TypeInfo } from '../type/type-info.ts'
+import type { Arbiter } from './arbiter.ts'
 import { ChangeFeed } from './change-feed.ts'
 import { type Content, decodeState, type Latest } from './feed-service.ts'
 import { isLive, rankedHosts } from './index-hosts.ts'
@@ -45,6 +46,8 @@ export interface IndexReplica extends Verified {
   readonly info: IndexInfo
   readonly waiters: RangeWaiters
   indexer?: Indexer
+  /** Made at the first claim. */
+  arbiter?: Arbiter
   /** The log has been told of this many duplicates. */
   reported?: number
   /** The first actor whose rows cannot be made, with the reason. */

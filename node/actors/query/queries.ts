@@ -52,7 +52,7 @@ export class Queries {
     new FeedService(parts)
     this.migrator = new Migrator(parts)
     this.trials = new Trials(parts, this.replicas)
-    const unique = new UniqueValues(parts, (type, index) => this.index(type, index))
+    const unique = new UniqueValues(parts)
     this.indexing = {
       claim: (...claim) => outside(() => unique.claim(...claim)),
     }

@@ -1,26 +1,34 @@
 // Lets one actor at most take a unique key (ADR 0062). Only states hold keys. While a change is on its way into a state, its
-// owner has an *intent* in memory, which ends with the process.
+// owner has an *intent* in memory, which ends with the process. It notes that intent, and then asks a replica of the index
+// whether the key is free (arbiter.ts).
 //
-// - [intents-before-rows] An owner notes its intent, learns the present owners from the head, reads their intents, and only
-//   then the index. So the later of two rivals sees the intent or the row of the earlier.
 // - [intent-outlasts-write] An intent stays until its record is acknowledged, or its log has failed. A boot that is over
 //   answers nothing, so rivals wait until its journals are sealed.
 // - [lowest-name-goes-first] An actor that sees the intent of a lower name withdraws all of its own, until that one is gone.
 //   Only a row makes a change fail, so a rival that gives up takes nothing from the others.
 
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
-import { SharedRun } from '../../../checkpoint/store/shared-run.ts'
 import type { Able } from '../../../mesh/capabilities.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
-import { liveHostsOf, ownersOf, shardsOfType } from '../../../mesh/registry/migrations.ts'
+import type { Ballot } from '../../../mesh/log-types.ts'
+import { compareBallots } from '../../../mesh/logs/ballot.ts'
+import { liveHostsOf } from '../../../mesh/registry/migrations.ts'
 import { IndexNotReadyError, MeshUnavailableError, TakenError } from '../../api/errors.ts'
 import { Backoff, sleep, within } from '../../ports/timing.ts'
 import type { AddedKeys, Claimant, EndClaim } from '../activation/services.ts'
-import { INTENTS, type IntentsRequest, MOST_ROWS, type NamesByKey } from '../messages/query-requests.ts'
-import { type IndexInfo, rankOf } from '../type/indexes.ts'
-import { BUILDING_MS, type IndexClient } from './index-client.ts'
-import { compareUnique, definitionAt } from './index-hosts.ts'
-import { ANSWER_MS, type QueryParts, RETRY_MS } from './parts.ts'
+import {
+  CLAIM,
+  INTENTS,
+  type Intents,
+  type IntentsRequest,
+  MOST_ROWS,
+  type Ruling,
+} from '../messages/query-requests.ts'
+import type { IndexInfo } from '../type/indexes.ts'
+import { placementOf } from './arbiter.ts'
+import { BUILDING_MS, QUERY_MS } from './index-client.ts'
+import { compareUnique, replicasFor } from './index-hosts.ts'
+import { type QueryParts, RETRY_MS } from './parts.ts'
 
 /** How soon a claim that waits for an answer notices that nobody wants it any more. */
 const LOOK_MS = 250
@@ -29,28 +37,17 @@ interface Intent {
   readonly name: string
 }
 
-/** What one round has found out about some keys of an index. */
-interface Round {
-  readonly rivals: ReadonlyMap<string, readonly string[]>
-  /** Undefined while the index is being built. */
-  readonly holders: ReadonlyMap<string, readonly string[]> | undefined
-  /** Why the index is not ready; otherwise empty. */
-  readonly why: string
-}
-
-/** The claims that come during a round share the next one. */
-interface Rounds {
-  readonly keys: Set<string>
-  readonly next: SharedRun<Round>
-}
-
 interface Obstacle {
   readonly kind: 'lower rival' | 'higher rival' | 'not ready' | 'outage'
   readonly why: string
 }
 
 /** By the index's name and not its definition, so that two releases see each other's intents. */
-const placeOf = (title: string, key: string): string => `${title} ${key}`
+interface Claims {
+  readonly intents: Map<string, Set<Intent>>
+  /** [arbiter-sees-all-claims] */
+  promised: Ballot | undefined
+}
 
 const notInTime = (actor: ActorKey, last: Obstacle | undefined): Error =>
   new MeshUnavailableError(
@@ -60,14 +57,11 @@ const notInTime = (actor: ActorKey, last: Obstacle | undefined): Error =>
 
 export class UniqueValues {
   readonly #parts: QueryParts
-  readonly #clientOf: (type: string, index: string) => IndexClient
-  readonly #intents = new Map<string, Set<Intent>>()
-  readonly #rounds = new Map<IndexInfo, Rounds>()
+  readonly #claims = new Map<string, Claims>()
 
-  constructor(parts: QueryParts, clientOf: (type: string, index: string) => IndexClient) {
+  constructor(parts: QueryParts) {
     this.#parts = parts
-    this.#clientOf = clientOf
-    parts.mesh.answer(INTENTS, (asked) => this.#intentsOn(asked))
+    parts.mesh.answer(INTENTS, (asked) => this.#intents(asked))
   }
 
   /** Rejects with TakenError, IndexNotReadyError, or with MeshUnavailableError once it is not wanted any more. */
@@ -120,41 +114,55 @@ export class UniqueValues {
   /** Returns the function that withdraws the intent. */
   #note(actor: ActorKey, added: readonly AddedKeys[]): () => void {
     const intent = { name: nameOfActor(actor) }
-    const places = added.flatMap(({ index, keys }) => keys.map((key) => placeOf(index.title, key)))
-    for (const place of places) this.#intents.set(place, (this.#intents.get(place) ?? new Set()).add(intent))
+    const places = added.flatMap(({ index, keys }) => {
+      const { intents } = this.#claimsOf(typeOfActor(actor), index.name)
+      return keys.map((key) => [intents, key] as const)
+    })
+    for (const [intents, key] of places) intents.set(key, (intents.get(key) ?? new Set()).add(intent))
     return () => {
-      for (const place of places) {
-        const intents = this.#intents.get(place)
-        if (intents?.delete(intent) && intents.size === 0) this.#intents.delete(place)
+      for (const [intents, key] of places) {
+        const its = intents.get(key)
+        if (its?.delete(intent) && its.size === 0) intents.delete(key)
       }
     }
   }
 
-  #intentsOn({ boot, title, keys }: IntentsRequest): NamesByKey {
-    if (boot !== this.#parts.mesh.boot) throw new Error('has started anew') // [intent-outlasts-write]
-    return keys.flatMap((key) => {
-      const names = new Set(Array.from(this.#intents.get(placeOf(title, key)) ?? [], ({ name }) => name))
-      return names.size === 0 ? [] : [[key, [...names].sort().slice(0, 2)] as const]
-    })
+  #claimsOf(type: string, index: string): Claims {
+    const title = `${type} ${index}`
+    if (!this.#claims.has(title)) this.#claims.set(title, { intents: new Map(), promised: undefined })
+    return this.#claims.get(title)!
   }
 
-  /** Undefined if the keys were free in a round that began after this call. Rejects with TakenError. */
+  #intents({ boot, type, index, ballot }: IntentsRequest): Intents {
+    if (boot !== this.#parts.mesh.boot) throw new Error('has started anew') // [intent-outlasts-write]
+    const claims = this.#claimsOf(type, index)
+    if (claims.promised === undefined || compareBallots(ballot, claims.promised) > 0) claims.promised = ballot
+    const lowest = (its: Set<Intent>) => [...new Set(Array.from(its, ({ name }) => name))].sort().slice(0, 2)
+    return {
+      promised: claims.promised,
+      intents: Array.from(claims.intents, ([key, its]) => [key, lowest(its)]),
+    }
+  }
+
+  /** Undefined if the keys were free at some moment after this call. Rejects with TakenError. */
   async #look(
     actor: ActorKey,
     { index, keys }: AddedKeys,
     claimant: Claimant,
   ): Promise<Obstacle | undefined> {
     const name = nameOfActor(actor)
-    const rounds = this.#roundsOf(typeOfActor(actor), index)
-    for (const key of keys) rounds.keys.add(key)
-    const round = await rounds.next.request().catch(reasonOf)
-    if (typeof round === 'string') return { kind: 'outage', why: `${index.title} cannot be read: ${round}` }
+    const asked: Promise<Ruling>[] = []
+    for (let from = 0; from < keys.length; from += MOST_ROWS)
+      asked.push(this.#ask(typeOfActor(actor), index, keys.slice(from, from + MOST_ROWS)))
+    const rulings = await Promise.all(asked).catch(reasonOf)
+    if (typeof rulings === 'string')
+      return { kind: 'outage', why: `${index.title} cannot be read: ${rulings}` }
     // The actor's own rows and intents are from its earlier changes.
-    const others = (names: Round['holders']): readonly string[] =>
-      keys
-        .flatMap((key) => names?.get(key) ?? [])
+    const others = (among: 'holders' | 'rivals'): readonly string[] =>
+      rulings
+        .flatMap((ruling) => ruling[among].flatMap(([, names]) => names))
         .filter((other) => other !== name && !claimant.partners?.includes(other))
-    if (others(round.holders).length > 0)
+    if (others('holders').length > 0)
       throw new TakenError(
         `another ${typeOfActor(actor)} has that value in ${index.title}, so ${actor} was not changed. Choose another value`,
         index.name,
@@ -166,9 +174,9 @@ export class UniqueValues {
         why: 'its shard has yet to move to a host with the new version of a unique index',
       }
     }
-    if (round.holders === undefined)
-      return { kind: 'not ready', why: `${index.title} is not ready: ${round.why}` }
-    const rivals = others(round.rivals)
+    const why = rulings.find((ruling) => ruling.why !== '')?.why
+    if (why !== undefined) return { kind: 'not ready', why: `${index.title} is not ready: ${why}` }
+    const rivals = others('rivals')
     if (rivals.length === 0) return undefined
     const kind = rivals.some((rival) => rival < name) ? 'lower rival' : 'higher rival'
     return { kind, why: 'another actor is about to take it' }
@@ -187,41 +195,30 @@ export class UniqueValues {
     )
   }
 
-  #roundsOf(type: string, index: IndexInfo): Rounds {
-    const keys = new Set<string>()
-    const begin = (): Promise<Round> => {
-      const asked = [...keys]
-      keys.clear()
-      return this.#round(type, index, asked)
-    }
-    if (!this.#rounds.has(index)) this.#rounds.set(index, { keys, next: new SharedRun(begin) })
-    return this.#rounds.get(index)!
-  }
-
-  /** [intents-before-rows] */
-  async #round(type: string, { name, title, definition }: IndexInfo, all: string[]): Promise<Round> {
-    const { mesh, requests } = this.#parts
-    await mesh.catchUp(ANSWER_MS)
-    const owners = new Set(shardsOfType(mesh.registry!, type).flatMap(({ owner }) => owner ?? []))
-    const [rivals, holders] = [new Map<string, readonly string[]>(), new Map<string, readonly string[]>()]
-    // [one-function-per-claim]. Such an owner would not see that its key is the same as this one.
-    const isEarlier = (host: Able): boolean =>
-      rankOf(definitionAt(host, type, name) ?? definition) < rankOf(definition)
-    if (ownersOf(mesh.registry!, type).some(isEarlier))
-      return {
-        rivals,
-        holders: undefined,
-        why: 'a host with an earlier version of it still has actors of the type',
+  /** All owners try the replicas in the same order, so the first that is ready becomes the arbiter. */
+  async #ask(type: string, { name: index, definition }: IndexInfo, keys: readonly string[]): Promise<Ruling> {
+    const { mesh, requests, checkOpen } = this.#parts
+    const refusals: string[] = []
+    let unready: Ruling | undefined
+    checkOpen()
+    for (const { boot } of replicasFor(mesh.registry!, type, index, definition))
+      try {
+        const { promised } = this.#claimsOf(type, index)
+        const claim = {
+          type,
+          index,
+          keys,
+          definition,
+          promised,
+          placement: placementOf(mesh.registry!, type),
+        }
+        const ruling = await requests.ask(boot, CLAIM, claim, QUERY_MS)
+        if (ruling.why === '') return ruling
+        unready ??= ruling
+      } catch (error) {
+        refusals.push(reasonOf(error))
       }
-    while (all.length > 0) {
-      const keys = all.splice(0, MOST_ROWS)
-      const asked = [...owners].map((boot) => requests.ask(boot, INTENTS, { boot, title, keys }, ANSWER_MS))
-      for (const [key, names] of (await Promise.all(asked)).flat())
-        rivals.set(key, names.concat(rivals.get(key) ?? []))
-      const answer = await this.#clientOf(type, name).holdersOf(keys, definition)
-      if (answer.holders === undefined) return { rivals, holders: undefined, why: answer.why }
-      for (const [key, names] of answer.holders) holders.set(key, names)
-    }
-    return { rivals, holders, why: '' }
+    if (unready === undefined) throw new Error(refusals.join('; ') || 'no host with that index is running')
+    return unready
   }
 }

@@ -11,10 +11,11 @@ import { blockAppended } from '../../../api/channels.ts'
 import { Fenced, type MeshHandle, type OpenJournal } from '../../../driver/mesh-handle.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import { Backoff, Signal, sleep, within } from '../../../ports/timing.ts'
-import type { Tail } from '../../messages/query-requests.ts'
+import type { Mention, Tail } from '../../messages/query-requests.ts'
 import { erasesHistory } from '../../type/reserved.ts'
 import { DeletionReport } from './deletion-report.ts'
 import { Pause } from './pause.ts'
+import { RecentRecords } from './recent-records.ts'
 
 /** If more bytes of one class are on their way to the replicas, actors stop executing calls. */
 const MAX_BACKLOG_BYTES = 64 * 1024 * 1024
@@ -67,6 +68,8 @@ interface Written extends BlockLog {
   underWay: number
   /** By type: the acknowledged length up to its last record. */
   readonly ofType: Map<string, number>
+  /** By type, once a reader of its changes has asked. */
+  readonly recent: Map<string, RecentRecords>
 }
 
 export class JournalWriter {
@@ -153,6 +156,13 @@ export class JournalWriter {
       : { length, ofType: this.#written.get(journal)?.ofType.get(type) ?? 0 }
   }
 
+  /** The last acknowledged record of each actor of the type, from that block on. Undefined if only the journal can tell. */
+  recent(journal: LogKey, type: string, from: number): readonly Mention[] | undefined {
+    const { recent, ofType } = this.#written.get(journal) ?? {}
+    if (recent?.has(type) === false) recent.set(type, new RecentRecords(type, ofType!.get(type) ?? 0))
+    return recent?.get(type)?.since(from)
+  }
+
   /** Resolves when the next record of the type is acknowledged, or after `ms`. */
   nextRecord(type: string, ms: number): Promise<void> {
     const recorded = this.#recorded.get(type) ?? new Signal(this.#init.clock)
@@ -221,6 +231,7 @@ export class JournalWriter {
       bytes: 0,
       underWay: 0,
       ofType: new Map(),
+      recent: new Map(),
     }
     this.#written.set(journal.key, written)
     return written
@@ -246,6 +257,7 @@ export class JournalWriter {
     written.acknowledged = Math.max(written.acknowledged, index + 1)
     for (const type of new Set(parts.map(({ actor }) => typeOfActor(actor)))) {
       written.ofType.set(type, written.acknowledged)
+      written.recent.get(type)?.add(index, parts)
       this.#recorded.get(type)?.raise()
     }
     return index
