@@ -137,6 +137,8 @@ export type {
   KeyPrefix,
   PrefixCount,
   QueryOptions,
+  StatesOf,
+  StatesPage,
 } from './api/indexes.ts'
 export { index, unique } from './api/indexes.ts'
 export type {

@@ -646,6 +646,8 @@ export class Runtime {
       send: (to, method, args, options) => this.#client.send(target(to), method, args, options),
       watch: (to, method, args) => this.#watch(target(to), method, args, {}),
       index: (type, name) => this.queries.index(type, name),
+      states: (type, names, options) =>
+        this.queries.states(this.#types.find(type)?.type ?? (type as never), names, options),
       changes: (type, options) => this.queries.changes(type, options),
       members: (of) => this.#membersOf(target(of)),
       status: (of) => this.#statusOf(this.#kept(of).key),
@@ -729,6 +731,7 @@ export class Runtime {
       kv: this.kv,
       services: this.services,
       index: this.index,
+      states: this.queries.states,
       changes: (type, options) => this.queries.changes(type, options),
       actor: this.#actor,
     })

@@ -9,7 +9,7 @@ import type { ActorOptions } from './actor-options.ts'
 import type { CallOptions } from './call-options.ts'
 import { StateError } from './errors.ts'
 import type { ActorHistory, HistoryOptions, RewindOptions } from './history.ts'
-import type { Change, ChangesOptions, Indexes, IndexOf } from './indexes.ts'
+import type { Change, ChangesOptions, Indexes, IndexOf, StatesOf } from './indexes.ts'
 import type { KeyValueStore } from './kv.ts'
 import { callOfActor } from './running-call.ts'
 import { scheduleOf, workflowsOf } from './schedule.ts'
@@ -171,6 +171,8 @@ export interface ActorContext<Present = unknown> {
    * StateError in a watched method, and in a workflow outside of its steps.
    */
   readonly index: IndexOf
+  /** Like `node.states`, with the limits of `index`. */
+  readonly states: StatesOf
   /** Like `node.changes`, with the limits of `index`. A loop must end before its method does, so `follow` is false by default. */
   changes<A extends AnyActor>(
     type: ActorClass<A>,

@@ -160,6 +160,11 @@ export interface IndexPage<Key = IndexKey, Value = unknown> {
   readonly next: string | undefined
 }
 
+/** A page with `states: true`. It leaves out an actor whose state cannot be migrated, until that is repaired. */
+export interface StatesPage<Key = IndexKey, Value = unknown, State = unknown> extends IndexPage<Key, Value> {
+  readonly rows: readonly (IndexRow<Key, Value> & { readonly state: State })[]
+}
+
 /** The number of rows whose keys begin with `prefix`. */
 export interface PrefixCount<Key = IndexKey> {
   readonly prefix: KeyPrefix<Key>
@@ -201,7 +206,9 @@ export type QueryOptions = Pick<CallOptions, 'timeoutMs' | 'signal' | 'onCost'>
  * It rejects with BAD_INPUT for a wrong range or an index that no host has, and with MESH_UNAVAILABLE after `timeoutMs`.
  * While the index is being built, it waits for 5 s or for the `timeoutMs` given, and then rejects with INDEX_NOT_READY.
  */
-export interface IndexRef<Key = IndexKey, Value = unknown> {
+export interface IndexRef<Key = IndexKey, Value = unknown, State = unknown> {
+  /** Each row also has the state of its actor, as {@link StatesOf} reads it. The two fit each other, also during changes. */
+  page(query: IndexQuery<Key> & { readonly states: true }): Promise<StatesPage<Key, Value, State>>
   page(query?: IndexQuery<Key>): Promise<IndexPage<Key, Value>>
   /** The first row whose key is this one, or begins with it. */
   get(key: Key): Promise<IndexRow<Key, Value> | undefined>
@@ -220,18 +227,47 @@ export interface IndexRef<Key = IndexKey, Value = unknown> {
   watchCounts(query?: IndexQuery<Key>): Watch<CountsPage<Key>>
   /** That of the replica that is furthest ahead. */
   status(): Promise<IndexStatus>
-  with(options: QueryOptions): IndexRef<Key, Value>
+  with(options: QueryOptions): IndexRef<Key, Value, State>
 }
 
 export type Indexes = Readonly<Record<string, Index>>
 
 /** `node.index(Ticket, 'mine')`. Throws BAD_INPUT if the class has no such index. */
 export interface IndexOf {
-  <Declared extends Indexes, Name extends keyof Declared & string>(
-    type: { readonly indexes: Declared },
+  <Class extends { readonly indexes: Indexes }, Name extends keyof Class['indexes'] & string>(
+    type: Class,
     name: Name,
-  ): Declared[Name] extends Index<infer Key, infer Value> ? IndexRef<Key, Value> : never
+  ): Class['indexes'][Name] extends Index<infer Key, infer Value>
+    ? IndexRef<Key, Value, StateOfClass<Class>>
+    : never
   (type: string, name: string): IndexRef
+}
+
+/** The state of a class, as an index or {@link StatesOf} gives it. */
+type StateOfClass<Class> = Class extends abstract new (
+  ...args: never
+) => infer A
+  ? A extends { getState(): infer State }
+    ? State
+    : A extends { state: infer State }
+      ? State
+      : unknown
+  : unknown
+
+/**
+ * `await node.states(User, ['ada', 'bob'])`: the states of up to 1,000 actors, in the order of their names, with undefined for those
+ * that do not exist. Each is as fresh as a read, but no actor is started. With the name of a type, they come as they are stored.
+ *
+ * Needs the role `host`, and the key if there is one. Rejects with MESH_UNAVAILABLE after `timeoutMs`, with TOO_LARGE beyond 64 MiB,
+ * with BAD_INPUT in a transaction, and with ACTOR_UNAVAILABLE for a state that cannot be given in the shape of the class.
+ */
+export interface StatesOf {
+  <Class extends abstract new (...args: never) => object>(
+    type: Class,
+    names: Iterable<string> & object,
+    options?: QueryOptions,
+  ): Promise<readonly (StateOfClass<Class> | undefined)[]>
+  (type: string, names: Iterable<string> & object, options?: QueryOptions): Promise<readonly unknown[]>
 }
 
 export interface ChangesOptions {

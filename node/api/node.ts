@@ -12,7 +12,7 @@ import type { CallOptions } from './call-options.ts'
 import type { ConsumerStatus } from './consumers.ts'
 import type { DeadLetter, DeadLetterGroup, DeadLetterQuery, DeadLetterRetryOptions } from './dead-letters.ts'
 import type { JobStatus, MeshDefinition } from './definition.ts'
-import type { Change, ChangesOptions, IndexOf } from './indexes.ts'
+import type { Change, ChangesOptions, IndexOf, StatesOf } from './indexes.ts'
 import type { ActorExplained, ActorState, ImportedActor, ImportOptions, StateOptions } from './inspection.ts'
 import type { KeyValueStore } from './kv.ts'
 import type { Logger } from './logger.ts'
@@ -535,6 +535,8 @@ export interface MeshNode {
   transaction<Result>(work: TransactionWork<Result>, options?: TransactionOptions): Promise<Result>
   /** Finds actors by their state: `await node.index(Ticket, 'mine').page({ prefix: [me] })`. */
   readonly index: IndexOf
+  /** Reads many states in one go: `await node.states(User, ['ada', 'bob'])`. */
+  readonly states: StatesOf
   /**
    * The states of all actors of a type, and then their changes and deletions. It may skip values in between or repeat one,
    * but never goes back, and never misses the last. It starts no actor, and waits through failovers.

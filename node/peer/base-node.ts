@@ -17,7 +17,7 @@ import type {
   DeadLetterRetryOptions,
 } from '../api/dead-letters.ts'
 import type { JobStatus } from '../api/definition.ts'
-import type { Change, ChangesOptions, IndexOf } from '../api/indexes.ts'
+import type { Change, ChangesOptions, IndexOf, StatesOf } from '../api/indexes.ts'
 import type {
   ActorExplained,
   ActorState,
@@ -142,6 +142,9 @@ export abstract class BaseNode {
   }
   get index(): IndexOf {
     return this.#parts.runtime.index
+  }
+  get states(): StatesOf {
+    return this.#parts.runtime.queries.states
   }
   changes<A extends AnyActor>(
     type: ActorClass<A>,

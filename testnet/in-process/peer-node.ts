@@ -7,7 +7,7 @@ import { Runtime, type RuntimeInit } from '../../node/actors/runtime.ts'
 import { isReserved } from '../../node/actors/type/reserved.ts'
 import type { ActorClass, ActorClasses, DeactivateReason } from '../../node/api/actor.ts'
 import { BadInputError, MeshUnavailableError } from '../../node/api/errors.ts'
-import type { Change, ChangesOptions } from '../../node/api/indexes.ts'
+import type { Change, ChangesOptions, StatesOf } from '../../node/api/indexes.ts'
 import type { KeyValueStore } from '../../node/api/kv.ts'
 import type { MeshNode } from '../../node/api/node.ts'
 import type { TransactionOptions, TransactionWork } from '../../node/api/transactions.ts'
@@ -166,6 +166,10 @@ export class PeerNode extends BaseNode implements MeshNode {
     return this.#wrap.transaction((life) =>
       super.transaction(work, { ...options, signal: AbortSignal.any([options?.signal ?? life, life]) }),
     )
+  }
+
+  override get states(): StatesOf {
+    return driven(this.#wait, { states: super.states }).states
   }
 
   /** A feed that ends is waited for like a call, and one that follows like a watch. */

@@ -31,7 +31,7 @@ import { refuseReserved } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { currentScope } from './scope.ts'
 import { earlier, later, textOfRow } from './selection.ts'
-import { checkType } from './target.ts'
+import { checkType, makeTarget } from './target.ts'
 
 const DEFAULT_ROWS = 100
 /** More than a key and a name take. */
@@ -65,6 +65,20 @@ export function queriedIndex(types: ActorTypes, given: string | ActorClass, inde
   throw noSuchIndex(type, index, names)
 }
 
+/** The names for a read of states. Throws BadInputError. */
+export function namesIn(type: string, names: Iterable<string>): readonly string[] {
+  if (typeof names !== 'object' || names === null || !(Symbol.iterator in names))
+    throw new BadInputError(`give the names as a list: states(${type}, ['ada', 'bob'])`)
+  const some = Iterator.from(names)
+    .take(MOST_ROWS + 1)
+    .toArray()
+  if (some.length > MOST_ROWS)
+    throw new BadInputError(
+      `one read has at most ${MOST_ROWS} states. Read them in parts, or all with changes(${type}, { follow: false })`,
+    )
+  return some.map((name) => makeTarget(type, name, undefined, []).name)
+}
+
 export const noSuchIndex = (type: string, index: string, known: readonly string[]): BadInputError =>
   new BadInputError(
     `${type} has no index ${JSON.stringify(index)}. ${known.length > 0 ? `It has ${known.join(', ')}` : 'Declare it in its static indexes'}`,
@@ -79,7 +93,7 @@ export interface InvokeIndex {
 
 /** `name`: for the changes of a transaction. A worker has none. */
 export function makeIndexRef(invoke: InvokeIndex, name?: IndexName, options: QueryOptions = {}): IndexRef {
-  const page = async (query: IndexQuery = {}) => (await invoke.select(pageOf(query), options)) as IndexPage
+  const page = (async (query: IndexQuery = {}) => invoke.select(pageOf(query), options)) as IndexRef['page']
   return {
     page,
     get: async (key) => {
@@ -93,7 +107,13 @@ export function makeIndexRef(invoke: InvokeIndex, name?: IndexName, options: Que
     },
     count: async (range = {}) => (await invoke.select(countOf(range), options)) as number,
     counts: async (query = {}) => (await invoke.select(countsOf(query), options)) as CountsPage,
-    watch: (query = {}) => invoke.watch(pageOf(query), options) as Watch<IndexPage>,
+    watch: (query = {}) => {
+      const selection = pageOf(query)
+      if (!selection.states) return invoke.watch(selection, options) as Watch<IndexPage>
+      throw new BadInputError(
+        'an index is watched without states. To keep those fresh, too, read the page in a read-only method, and watch that',
+      )
+    },
     watchCount: (range = {}) => invoke.watch(countOf(range), options) as Watch<number>,
     watchCounts: (query = {}) => invoke.watch(countsOf(query), options) as Watch<CountsPage>,
     status: () => invoke.status(options),
@@ -180,11 +200,12 @@ const countOf = (range: IndexRange): Selection => ({
   ...UNPAGED,
 })
 
-const pageOf = (query: IndexQuery): Selection => ({
-  kind: 'page',
-  ...withoutRepeats(rangeOf(query, QUERY)),
-  ...pagingOf(query),
-})
+function pageOf(query: IndexQuery & { readonly states?: boolean | undefined }): Selection {
+  const range = withoutRepeats(rangeOf(query, { ...QUERY, states: true }))
+  const { states = false } = query
+  if (typeof states !== 'boolean') throw new BadInputError('query.states must be true or false')
+  return { kind: 'page', ...range, ...pagingOf(query), ...(states && { states }) }
+}
 
 function countsOf(query: IndexQuery): Selection {
   if (query?.prefixes !== undefined) return { kind: 'counts', ...rangeOf(query, RANGE), ...UNPAGED }

@@ -89,6 +89,7 @@ export class Release {
         closed: () => false,
       }),
       index: (() => makeIndexRef({ select: never, status: never, watch: refuse })) as ActorContext['index'],
+      states: never,
       changes: refuse,
       present: () => new Map(),
       get services() {

@@ -24,7 +24,7 @@ export interface ContextData {
 }
 
 /** What the contexts of one host share. */
-export interface Reachable extends Pick<ActorContext, 'actor' | 'kv' | 'index'> {
+export interface Reachable extends Pick<ActorContext, 'actor' | 'kv' | 'index' | 'states'> {
   readonly changes: (type: string | ActorClass, options: ChangesOptions) => AsyncIterable<Change>
   readonly services: Services | undefined
   readonly present: (actor: ActorKey) => ActorContext['present']
@@ -80,6 +80,10 @@ export class Context implements ActorContext, ContextData {
 
   get index(): ActorContext['index'] {
     return this.#reachable.index
+  }
+
+  get states(): ActorContext['states'] {
+    return this.#reachable.states
   }
 
   get changes(): ActorContext['changes'] {

@@ -336,27 +336,31 @@ export class Host {
     }
   }
 
-  async member({ actor, epoch }: Name): Promise<Member | null> {
-    const branch = this.#activations.get(actor)?.branch
-    if (branch?.isVoting) await branch.ended // [reads-wait-for-outcome]: a primary has no prepared entry
-    return this.withResolved(
-      actor,
-      () => true,
-      async ({ shard, last, activation }) => {
-        if (this.#openShard(actor, epoch) === undefined) throw new Error('does not have its shard at present')
-        const member = last && {
-          incarnation: last.incarnation,
-          absence: last.absence,
-          ...(last.isHalted && { isHalted: true }),
-        }
-        const log = activation?.log.now
-        await Promise.all([
-          log?.whenDurable(log.existenceChanged),
-          this.#init.journals.confirm(shard.options.class),
-        ])
-        return member ?? null
-      },
-    )
+  /** Like {@link withResident}, but waits for a transaction as a read does [reads-wait-for-outcome]. */
+  withSettled<Result>(
+    key: ActorKey,
+    work: (resident: Resident) => Result | Promise<Result>,
+  ): Promise<Result> {
+    const branch = this.#activations.get(key)?.branch
+    const go = () => this.withResolved(key, () => true, work)
+    return branch?.isVoting ? branch.ended.then(go) : go() // A primary has no prepared entry.
+  }
+
+  member({ actor, epoch }: Name): Promise<Member | null> {
+    return this.withSettled(actor, async ({ shard, last, activation }) => {
+      if (this.#openShard(actor, epoch) === undefined) throw new Error('does not have its shard at present')
+      const member = last && {
+        incarnation: last.incarnation,
+        absence: last.absence,
+        ...(last.isHalted && { isHalted: true }),
+      }
+      const log = activation?.log.now
+      await Promise.all([
+        log?.whenDurable(log.existenceChanged),
+        this.#init.journals.confirm(shard.options.class),
+      ])
+      return member ?? null
+    })
   }
 
   /** The attempt must not begin here any more, whatever has happened to it so far. */

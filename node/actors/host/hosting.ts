@@ -83,11 +83,12 @@ export function makeHosting(init: HostingInit): Hosting {
       host.stop(cause)
     },
   })
-  const { actor, kv, index, changes, services } = init
+  const { actor, kv, index, states, changes, services } = init
   const reachable = {
     actor,
     kv,
     index,
+    states,
     changes,
     services,
     present: (key: ActorKey) => watches.presentAt(key),

@@ -78,12 +78,14 @@ export const cut = tuple<Cut>(count, list(place))
  * - `stored`: the state as it is.
  * - `converted`: nothing more.
  * - `states`: the state. `version` is that of the reader's class, if it has named one.
+ * - `read`: the same as a call would see it: after the outcome of a transaction, and in that version, if the class can make it.
  * - `rows`: the rows in these indexes, and the state if the reader's class could make better ones.
  */
 export type Wanted =
   | { readonly kind: 'stored' }
   | { readonly kind: 'converted' }
   | { readonly kind: 'states'; readonly version?: number | undefined }
+  | { readonly kind: 'read'; readonly version?: number | undefined }
   | {
       readonly kind: 'rows'
       readonly version: number
@@ -94,6 +96,7 @@ const wanted = variants<Wanted, 'kind'>('kind', {
   stored: {},
   converted: {},
   states: { version: optional(count) },
+  read: { version: optional(count) },
   rows: { version: count, indexes: list(tuple(name, name)) },
 })
 
@@ -176,6 +179,8 @@ export type Position = readonly [rest: string, prefix: string]
  */
 export interface Selection {
   readonly kind: 'page' | 'count' | 'counts' | 'groups'
+  /** Each row of a page gets its actor's state. That is the asker's work, so no replica looks at it. */
+  readonly states?: boolean | undefined
   /** All have the same number of parts. Only those of `counts` may repeat. Without any, nothing is selected. */
   readonly prefixes: readonly string[]
   /** The bounds of what follows a prefix: `from` ≤ rest < `to`. */
@@ -234,6 +239,7 @@ export const QUERY = requestType(
     kept: optional(list(text(), NAMES_PER_BATCH)),
     selection: optional(
       object<Selection>({
+        states: optional(flag),
         kind: oneOf('page', 'count', 'counts', 'groups'),
         prefixes: list(bound, MOST_PREFIXES),
         from: bound,

@@ -98,32 +98,10 @@ export function readerOf(
   const own = isUntyped ? undefined : info
   const want: Wanted = { kind: 'states', version: own?.version }
 
-  /** [feed-fits-class]. Rejects if the state has yet to be converted. */
-  async function isUsable({ actor, latest: [, , content] }: Omit<FeedItem, 'cursor'>): Promise<boolean> {
-    const { mesh, shapes, types, elsewhere } = parts
-    if (own === undefined || content === undefined) return true
-    if (content.unfit !== undefined) return false
-    const [{ version }, [bytes, fields]] = [content, content.state!]
-    const isDowngrade = mesh.registry!.shards.types.get(type)?.downgradeTo !== undefined
-    if (isDowngrade && version !== own.version)
-      throw new Error(
-        `the states of ${type} are being taken back, and ${actor} has version ${version} at present`,
-      )
-    // `changeOf` throws for those.
-    if (version > own.version || bytes.length === 0 || shapes.fits(own, { version, fields })) return true
-    const shard = mesh.registry!.shards.of(actor)!
-    const isHosted = types.find(type)?.type === own.type
-    if (isHosted && content.owner === mesh.boot && version === own.version) return true
-    if (await shapes.canUse(own, actor, decodeState(parts, actor, content))) return true
-    if (whyStranded(parts, shard)) return false
-    if (isHosted && !isDowngrade) elsewhere.move(shard, ({ peer }) => peer === mesh.self)
-    throw new Error(`${actor} is at a host with an older class, which cannot convert its state`)
-  }
-
   async function* usableItems(flush: boolean): AsyncGenerator<readonly FeedItem[]> {
     for await (const { items } of feed.pass({ want, flush })) {
       const usable: FeedItem[] = []
-      for (const item of items) if (await isUsable(item)) usable.push(item)
+      for (const item of items) if (await isUsable(parts, own, item)) usable.push(item)
       const skipped = items.find((item) => !usable.includes(item))
       if (skipped !== undefined)
         parts.logger.warn(
@@ -174,28 +152,60 @@ export function readerOf(
         }))
           for (const latest of portion) {
             const item = { actor: actors[from++]!, latest: latest! }
-            if (await isUsable(item)) yield changeOf(item)
+            if (await isUsable(parts, own, item)) yield changeOf(item)
           }
     },
   }
 }
 
+/** Throws if this peer may not see the states of the type. `what`: for the error. */
+export function checkReader({ mesh, cipher, checkOpen }: QueryParts, type: string, what: string): void {
+  checkOpen()
+  checkHost(mesh, what)
+  if (mesh.registry?.keyId !== undefined && cipher === undefined)
+    throw new BadInputError(`the states of ${type} are encrypted. Read them at a peer with the key`)
+}
+
+/** [feed-fits-class]. `own`: the class that the reader has named. Throws or rejects if the state has yet to be converted. */
+export function isUsable(
+  parts: QueryParts,
+  own: TypeInfo | undefined,
+  { actor, latest: [, , content] }: Omit<FeedItem, 'cursor'>,
+): boolean | Promise<boolean> {
+  const { mesh, shapes, types, elsewhere } = parts
+  if (own === undefined || content === undefined) return true
+  if (content.unfit !== undefined) return false
+  const [{ version }, [bytes, fields]] = [content, content.state!]
+  const isDowngrade = mesh.registry!.shards.types.get(own.name)?.downgradeTo !== undefined
+  if (isDowngrade && version !== own.version)
+    throw new Error(
+      `the states of ${own.name} are being taken back, and ${actor} has version ${version} at present`,
+    )
+  // Decoding the state throws for those.
+  if (version > own.version || bytes.length === 0) return true
+  const isHosted = types.find(own.name)?.type === own.type
+  if (isHosted && content.owner === mesh.boot && version === own.version) return true
+  if (shapes.fits(own, { version, fields })) return true
+  const shard = mesh.registry!.shards.of(actor)!
+  return shapes.canUse(own, actor, decodeState(parts, actor, content)).then((canUse) => {
+    if (canUse || whyStranded(parts, shard)) return canUse
+    if (isHosted && !isDowngrade) elsewhere.move(shard, ({ peer }) => peer === mesh.self)
+    throw new Error(`${actor} is at a host with an older class, which cannot convert its state`)
+  })
+}
+
 /** Makes passes until one is complete. */
 async function* wholePass(
-  { mesh, clock, cipher, logger, checkOpen }: QueryParts,
+  parts: QueryParts,
   type: string,
   { follow, flush, signal }: Reading,
   pass: (flush: boolean) => AsyncIterable<readonly FeedItem[]>,
 ): AsyncGenerator<FeedItem> {
+  const { clock, logger } = parts
   const pause = new Backoff(...RETRY_MS)
   for (let failedAt: number | undefined; ; await sleep(clock, pause.next())) {
     signal.throwIfAborted()
-    checkOpen()
-    checkHost(mesh, 'reading changes')
-    if (mesh.registry?.keyId !== undefined && cipher === undefined)
-      throw new BadInputError(
-        `the states of ${type} are encrypted. Read their changes at a peer with the key`,
-      )
+    checkReader(parts, type, 'reading changes')
     try {
       for await (const items of pass(flush)) {
         yield* items

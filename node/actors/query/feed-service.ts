@@ -24,6 +24,9 @@ import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { TooLargeError } from '../../api/errors.ts'
 import { within } from '../../ports/timing.ts'
 import type { Conversion } from '../activation/converter.ts'
+import { START } from '../activation/poison-checks.ts'
+import { besideCalls } from '../call/scope.ts'
+import { inOlderVersion } from '../execute/migration.ts'
 import type { Resident } from '../host/residents.ts'
 import { cipherFor } from '../messages/encryption.ts'
 import {
@@ -77,6 +80,7 @@ export interface Content {
   readonly owner?: string | undefined
   /** Why the state does not have the shape of the owner's class. */
   readonly unfit?: string | undefined
+  /** For a `read`: to the reader's older version, by the owner's `downgrade`. */
   readonly wasConverted?: boolean | undefined
 }
 
@@ -229,12 +233,14 @@ export class FeedService {
     const { mesh, reader, makeRef } = this.#parts
     const shard = mesh.registry?.shards.of(key)
     if (shard?.epoch !== epoch) return refuse(`does not have the shard of ${key} at present`)
-    if (shard.owner !== null) return this.#withResident(key, (resident) => this.#read(resident, asked))
+    if (shard.owner !== null) return this.#withResident(key, asked, (resident) => this.#read(resident, asked))
     const newest = await newestOf(reader, key, shard.segments, shard)
-    if (this.#isIndexed(key) && newest !== undefined && newest.wakeAt === undefined) {
+    const isRead = asked.want.kind === 'read'
+    if ((isRead || this.#isIndexed(key)) && newest !== undefined && newest.wakeAt === undefined) {
       const services = { reader, makeRef, slicing: this.#parts }
       const stored = await restore(services, key, newest, cipherFor(shard, this.#parts.cipher))
-      if (stored?.taskQueue.prepared?.movesRows)
+      const { prepared } = stored.taskQueue
+      if (prepared && (isRead || prepared.movesRows))
         refuse(`knows no host that could end the transaction of ${key}`)
     }
     const journal = newest?.segment.journal
@@ -248,9 +254,14 @@ export class FeedService {
     return (this.#parts.types.find(typeOfActor(key))?.indexes.length ?? 0) > 0
   }
 
-  /** [prepared-keys-hold-index] */
-  #withResident<Result>(key: ActorKey, work: (resident: Resident) => Promise<Result>): Promise<Result> {
+  /** [prepared-keys-hold-index], [reads-wait-for-outcome] */
+  #withResident<Result>(
+    key: ActorKey,
+    { want }: Wave,
+    work: (resident: Resident) => Promise<Result>,
+  ): Promise<Result> {
     const { host } = this.#parts.hosting()
+    if (want.kind === 'read') return host.withSettled(key, work)
     return this.#isIndexed(key)
       ? host.withResolved(key, ({ movesRows }) => movesRows, work)
       : host.withResident(key, work)
@@ -279,7 +290,7 @@ export class FeedService {
       const { conversion: made } = await host.withResident(key, (now) =>
         host.convert(now, asked.want.kind === 'states' && asked.want.version !== undefined),
       )
-      return this.#withResident(key, (now) => this.#read(now, asked, made))
+      return this.#withResident(key, asked, (now) => this.#read(now, asked, made))
     }
     let unfit = typeof conversion === 'object' ? conversion.why : undefined
     if (stored && whyNoHost && !(await shapes.canUse(types.find(typeOfActor(key))!, key, stored)))
@@ -354,6 +365,13 @@ export class FeedService {
       info !== undefined &&
       stored.version < info.version &&
       downgradeTarget(mesh.registry!, info.name, info.version) !== undefined
+    const older = want.kind === 'read' && unfit === undefined ? (want.version ?? version) : version
+    // During a deployment, the pages of the former release go on.
+    if (older < version && version === info?.version && info.type.downgrade) {
+      const origin = { actor: key, method: START.method }
+      const back = besideCalls(() => inOlderVersion(info, stored, older, this.#parts.makeRef), { origin })
+      return { ...this.#describe(resident, undefined, back, want, undefined), wasConverted: true }
+    }
     if (!isTakenBack || want.kind !== 'rows') return this.#describe(resident, info, stored, want, unfit)
     const asStored = this.#describe(resident, undefined, stored, want, undefined)
     return shapes.preview(info, key, stored).then(

@@ -4,20 +4,13 @@ import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { VALUE } from '../../../checkpoint/records/patches.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { capabilityAt } from '../../../mesh/capabilities.ts'
-import { type BootId, parseActorKey } from '../../../mesh/ids.ts'
-import {
-  CallCancelledError,
-  CursorExpiredError,
-  IndexNotReadyError,
-  MeshUnavailableError,
-} from '../../api/errors.ts'
-import type { IndexStatus, QueryOptions } from '../../api/indexes.ts'
+import { actorKey, type BootId, parseActorKey } from '../../../mesh/ids.ts'
+import { CursorExpiredError, IndexNotReadyError } from '../../api/errors.ts'
+import type { IndexPage, IndexStatus, QueryOptions } from '../../api/indexes.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Watch, WatchState } from '../../api/watch.ts'
-import { Backoff, Debounce, Signal, sleep, within } from '../../ports/timing.ts'
+import { Backoff, Debounce, Signal, sleep } from '../../ports/timing.ts'
 import { about } from '../call/call-errors.ts'
-import { anySignal, unlessAborted } from '../call/cancellation.ts'
-import { timeoutOf } from '../call/client.ts'
 import { type IndexName, type InvokeIndex, noSuchIndex, pageCursor } from '../call/index-ref.ts'
 import { currentScope } from '../call/scope.ts'
 import {
@@ -30,10 +23,13 @@ import {
 import { type Following, Reader, type Relay } from '../watch/reader.ts'
 import { NOT_BEGUN } from '../watch/subscription.ts'
 import { followingValue } from '../watch/values.ts'
+import { persist } from './attempts.ts'
 import { rankedHosts, replicasFor } from './index-hosts.ts'
 import { digestOfResult } from './index-service.ts'
 import type { StoredPage } from './index-table.ts'
+import { type PageSource, pageWithStates } from './page-states.ts'
 import { ANSWER_MS, type QueryParts, RETRY_MS } from './parts.ts'
+import { attemptStates, refuseInTransaction } from './state-reads.ts'
 
 /** Enough to build an index of some thousand actors, so a small app never sees that it is not ready. */
 export const BUILDING_MS = 5000
@@ -45,8 +41,10 @@ const REST_PER_COST = 4
 /** After failures for this long, a watch is not live any more. */
 const STALE_MS = 2000
 
+/** `isOwn`: it is from this peer's replica, which has caught up with the registry for it. */
+type Answer = QueryAnswer & { readonly isOwn?: boolean }
 /** The answer of the replica that is furthest ahead, or why none has answered. */
-type Attempt = QueryAnswer | string
+type Attempt = Answer | string
 
 export class IndexClient implements InvokeIndex {
   readonly #parts: QueryParts
@@ -62,6 +60,7 @@ export class IndexClient implements InvokeIndex {
   }
 
   async select(selection: Selection, options: QueryOptions): Promise<unknown> {
+    if (selection.states) return this.#withStates(selection, options)
     const watched = currentScope()?.watched
     if (watched === undefined) return this.#resultOf(await this.#query(selection, options))
     const result = await this.#own(watched.select(this.name.type, this.name.index, selection))
@@ -94,9 +93,31 @@ export class IndexClient implements InvokeIndex {
     })
   }
 
-  #query(selection: Selection | undefined, options: QueryOptions): Promise<QueryAnswer> {
-    const answer = this.#own(this.#insist(selection, options))
-    return currentScope()?.waits?.leaving(answer) ?? answer
+  #query(selection: Selection | undefined, options: QueryOptions): Promise<Answer> {
+    const isFinal = (answer: QueryAnswer, waitedMs: number): boolean => {
+      if (answer.ready || selection === undefined) return true
+      if (waitedMs < (options.timeoutMs ?? BUILDING_MS)) return false
+      throw this.#notReady(answer)
+    }
+    const attempt = () => this.#attempt({ selection }, options)
+    return persist(this.#parts.clock, { title: this.#title, options, attempt, isFinal })
+  }
+
+  async #withStates(selection: Selection, options: QueryOptions): Promise<IndexPage> {
+    const { clock } = this.#parts
+    const { type, index, info } = this.name
+    refuseInTransaction()
+    const followed = { type, info, isUntyped: info === undefined }
+    const read: PageSource['read'] = async () => {
+      const answer = await this.#query(selection, options)
+      const page = this.#resultOf(answer) as IndexPage
+      const names = [...new Set(page.rows.map(({ name }) => name))]
+      const actors = names.map((name) => actorKey(type, name))
+      const attempt = () => attemptStates(this.#parts, followed, actors, options, answer.isOwn)
+      const states = await persist(clock, { title: this.#title, options, attempt })
+      return [page, new Map(names.map((name, n) => [name, states[n]!]))]
+    }
+    return pageWithStates(selection, { type, index: info?.indexes.find(({ name }) => name === index), read })
   }
 
   /** If a method passes the error on, it must not say that the method's own call was not executed. */
@@ -108,35 +129,9 @@ export class IndexClient implements InvokeIndex {
     return new IndexNotReadyError(`${this.#title} is not ready: ${why}`)
   }
 
-  async #insist(selection: Selection | undefined, options: QueryOptions): Promise<QueryAnswer> {
-    const { clock } = this.#parts
-    const [since, timeoutMs] = [clock.now(), timeoutOf(options)]
-    const scope = currentScope()
-    const signal = anySignal(options.signal, scope?.signal)
-    const cancelled = (): Error =>
-      new CallCancelledError(`the query of ${this.#title} was cancelled`, { executed: 'no' })
-    await scope?.pass() // The calls before this one are durable then, so the index has them.
-    let attempt: Attempt = 'no replica has answered in time'
-    for (const pause = new Backoff(...RETRY_MS); ; await sleep(clock, pause.next())) {
-      const leftMs = Math.max(0, since + timeoutMs - clock.now())
-      const next: Promise<Attempt> = outside(() =>
-        within(clock, this.#attempt({ selection }, options), leftMs, attempt),
-      )
-      attempt = await unlessAborted(signal, next, cancelled)
-      const waitedMs = clock.now() - since
-      if (typeof attempt === 'string') {
-        if (waitedMs < timeoutMs) continue
-        const text = `${this.#title} cannot be read at present: ${attempt}. "mesh status" says what is missing`
-        throw new MeshUnavailableError(text, { executed: 'no' })
-      }
-      if (attempt.ready || selection === undefined) return attempt
-      if (waitedMs >= (options.timeoutMs ?? BUILDING_MS)) throw this.#notReady(attempt)
-    }
-  }
-
   /** Rejects only if no later attempt can succeed. */
   async #attempt(asked: Pick<QueryRequest, 'selection' | 'watch'>, payer?: Partial<Relay>): Promise<Attempt> {
-    const { requests, checkOpen } = this.#parts
+    const { requests, checkOpen, mesh } = this.#parts
     const { type, index } = this.name
     checkOpen()
     const hosts = this.#hosts()
@@ -148,7 +143,8 @@ export class IndexClient implements InvokeIndex {
         const timeoutMs = QUERY_MS + (asked.watch?.seen ? WATCH_WAIT_MS : 0)
         const answer = await requests.ask(boot, QUERY, { type, index, ...asked }, timeoutMs)
         if (answer.costMs !== undefined) payer?.onCost?.(answer.costMs) // also if nobody waits any more
-        if (answer.ready && !answer.isReordered) return answer
+        if (answer.ready && !answer.isReordered)
+          return asked.selection?.states ? { ...answer, isOwn: boot === mesh.boot } : answer
         if (answer.ready || answer.progress > (best?.progress ?? -1)) best = answer
       } catch (error) {
         refusals.push(reasonOf(error))

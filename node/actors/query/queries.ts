@@ -4,7 +4,7 @@ import { EncryptedTable } from '../../../checkpoint/records/encrypted-table.ts'
 import type { SortedTable } from '../../../checkpoint/store/sorted-table.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
 import type { ActorClass } from '../../api/actor.ts'
-import type { Change, ChangesOptions } from '../../api/indexes.ts'
+import type { Change, ChangesOptions, QueryOptions, StatesOf } from '../../api/indexes.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Way } from '../../driver/mesh-handle.ts'
 import { pollUntil, within } from '../../ports/timing.ts'
@@ -13,7 +13,7 @@ import type { Indexing } from '../activation/services.ts'
 import { queriedIndex, queriedType } from '../call/index-ref.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { BootRequests } from './boot-requests.ts'
-import { type ChangeReader, changesOf, readerOf } from './changes.ts'
+import { type ChangeReader, changesOf, type Followed, readerOf } from './changes.ts'
 import { cursorOf } from './cursor.ts'
 import { FeedService } from './feed-service.ts'
 import { IndexClient } from './index-client.ts'
@@ -22,6 +22,7 @@ import { IndexService } from './index-service.ts'
 import { Migrator } from './migrator.ts'
 import type { QueryParts } from './parts.ts'
 import { Readers } from './readers.ts'
+import { readStates } from './state-reads.ts'
 import { Trials } from './trials.ts'
 import { UniqueValues } from './unique-values.ts'
 
@@ -66,8 +67,17 @@ export class Queries {
 
   /** Throws BadInputError. */
   changes(given: string | ActorClass, options: ChangesOptions = {}): AsyncIterable<Change> {
-    const followed = { ...queriedType(this.#parts.types, given), isUntyped: typeof given === 'string' }
-    return changesOf(this.#parts, followed, options)
+    return changesOf(this.#parts, this.#followed(given), options)
+  }
+
+  readonly states = (async (
+    given: string | ActorClass,
+    names: Iterable<string>,
+    options: QueryOptions = {},
+  ) => readStates(this.#parts, this.#followed(given), names, options)) as StatesOf
+
+  #followed(given: string | ActorClass): Followed {
+    return { ...queriedType(this.#parts.types, given), isUntyped: typeof given === 'string' }
   }
 
   /** For a declared consumer. */

@@ -1,11 +1,13 @@
 // Unique values, with faults in the middle of a claim. testnet/in-process/unique.test.ts has what apps see.
 
-import { expect, test } from 'vitest'
-import { runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { expect, test, vi } from 'vitest'
+import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import type { MeshError } from '../../api/errors.ts'
 import { unique } from '../../api/indexes.ts'
 import { sleep } from '../../ports/timing.ts'
+import { CLAIM } from '../messages/query-requests.ts'
+import { replicasFor } from './index-hosts.ts'
 
 class User extends Actor {
   static indexes = { email: unique((s: { email: string }) => s.email) }
@@ -68,3 +70,69 @@ test.each(['nothing', 'crash', 'restart', 'fence', 'isolate', 'roll', 'move'] as
     expect(emails).toEqual(codes[0] === 'ok' ? ['x', 'bob'] : ['ada', 'x'])
   },
 )
+
+/** The kinds of the requests that peers send each other from now on, apart from the long polls of the feed. */
+function requestsIn(mesh: RuntimeMesh): readonly string[] {
+  const kinds: string[] = []
+  mesh.network.traceService = (_from, _to, { service, body }) => {
+    const { kind } = body as { kind: string }
+    if (service === 'ask' && kind !== 'tail') kinds.push(kind)
+  }
+  return kinds
+}
+
+test('a free value takes one request to one replica, and no other owner', async () => {
+  const { mesh, set } = await stage()
+  await mesh.clock.run(2000)
+  await mesh.await(set('ada', 'settled'))
+  const requests = requestsIn(mesh)
+  expect(await mesh.await(Promise.all([set('ada', 'x'), set('bob', 'y')]))).toEqual(['ok', 'ok'])
+  expect(new Set(requests)).toEqual(new Set(['claim']))
+  expect(requests.length).toBeLessThanOrEqual(2)
+})
+
+test('[arbiter-sees-all-claims]: a value is taken, although no replica has its row yet', async () => {
+  const { mesh, set } = await stage()
+  for (let n = 0; n < 5; n++) {
+    expect(await mesh.await(set('ada', `e${n}`))).toBe('ok')
+    expect(await mesh.await(set('bob', `e${n}`))).toBe('TAKEN')
+  }
+})
+
+test('[arbiter-sees-all-claims]: owners that ask different replicas never get the same value', async () => {
+  const { mesh, set } = await stage()
+  const [first] = replicasFor(mesh.registry, 'User', 'email', undefined)
+  const { peer } = mesh.node('b')
+  const ask = peer.ask.bind(peer)
+  vi.spyOn(peer, 'ask').mockImplementation((to, request, ...rest) =>
+    to === first!.peer && request.kind === CLAIM.kind
+      ? Promise.reject(new Error('no'))
+      : ask(to, request, ...rest),
+  )
+  for (let n = 0; n < 20; n++) {
+    const [one, other] = n % 2 === 0 ? ['ada', 'bob'] : ['bob', 'ada']
+    // The other's replica has made the last round but one, and has heard of no claim since.
+    expect(await mesh.await(set(other, `own${n}`))).toBe('ok')
+    expect(await mesh.await(set(one, `e${n}`))).toBe('ok')
+    expect(await mesh.await(set(other, `e${n}`))).toBe('TAKEN')
+    const race = [set(one, `r${n}`), sleep(mesh.node('a').clock, n).then(() => set(other, `r${n}`))]
+    expect((await mesh.await(Promise.all(race))).sort(), `${n}`).toEqual(['TAKEN', 'ok'])
+  }
+})
+
+test('[arbiter-sees-all-claims]: a value is taken that a host without the index has given to an actor', async () => {
+  const { mesh, set } = await stage()
+  await mesh.add('d', [
+    Object.defineProperty(
+      class extends User {
+        static override indexes = {} as never
+      },
+      'name',
+      { value: 'User' },
+    ),
+  ])
+  void mesh.move('User/ada', 'd')
+  await mesh.untilTrue(() => mesh.hostOf('User/ada') === 'd')
+  expect(await mesh.await(set('ada', 'x'))).toBe('ok')
+  expect(await mesh.await(set('bob', 'x'))).toBe('TAKEN')
+})

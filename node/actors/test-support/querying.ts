@@ -29,10 +29,16 @@ export class Note extends Actor<State> {
     return this.state.atEnd
   }
   async survey() {
-    const { rows } = await this.#byTag.page({ prefix: ['red'] })
+    const { rows } = await this.#byTag.page({ prefix: ['red'], states: true })
+    const states = await this.context.states(
+      Note,
+      rows.map(({ name }) => name),
+    )
     const { ready } = await this.#byTag.status()
     const found = {
-      names: rows.map(({ name }) => name),
+      names: rows
+        .filter(({ state }, n) => state.tag === 'red' && states[n]?.tag === 'red')
+        .map(({ name }) => name),
       ready,
       tags: await this.readAfter(),
       atStart: this.state.atStart,

@@ -147,6 +147,11 @@ export type FromWorker =
   /** Without a selection, it requests the status. */
   | (OfIndex &
       Pick<Calling, 'run' | 'options'> & { readonly t: 'query'; readonly selection: Selection | undefined })
+  | (Pick<Calling, 'call' | 'run' | 'options'> & {
+      readonly t: 'states'
+      readonly type: string
+      readonly names: readonly string[]
+    })
   | (OfIndex & { readonly t: 'watchIndex'; readonly selection: Selection })
   /** Requests the next change of a feed. The first request begins it. */
   | {

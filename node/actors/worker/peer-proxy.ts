@@ -8,7 +8,14 @@ import type { ActorClass, AnyRef } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { CallCancelledError } from '../../api/errors.ts'
 import type { ActorHistory } from '../../api/history.ts'
-import type { Change, ChangesOptions, IndexOf, IndexStatus, QueryOptions } from '../../api/indexes.ts'
+import type {
+  Change,
+  ChangesOptions,
+  IndexOf,
+  IndexStatus,
+  QueryOptions,
+  StatesOf,
+} from '../../api/indexes.ts'
 import type { KeyValueStore } from '../../api/kv.ts'
 import { outside } from '../../api/running-call.ts'
 import type { ScheduledCall } from '../../api/schedule-types.ts'
@@ -18,7 +25,7 @@ import type { WorkflowStatus } from '../../api/workflow-types.ts'
 import type { Clock } from '../../ports/ports.ts'
 import type { Cancellation } from '../call/cancellation.ts'
 import { feedLoops } from '../call/feed-loops.ts'
-import { makeIndexRef, queriedIndex, queriedType } from '../call/index-ref.ts'
+import { makeIndexRef, namesIn, queriedIndex, queriedType } from '../call/index-ref.ts'
 import { makeRef } from '../call/ref.ts'
 import { currentScope, type FlowScope, type TaskQueueView } from '../call/scope.ts'
 import { encodeArguments, makeTarget, NO_ARGUMENTS } from '../call/target.ts'
@@ -111,6 +118,17 @@ export class PeerProxy {
         })),
     })
   }) as IndexOf
+
+  readonly states = (async (
+    given: string | ActorClass,
+    all: Iterable<string>,
+    { signal, timeoutMs }: QueryOptions = {},
+  ) => {
+    const { type } = queriedType(this.#init.types, given)
+    const options = timeoutMs === undefined ? {} : { timeoutMs }
+    const asked = { call: this.#next++, run: this.#runOfNow(), type, names: namesIn(type, all), options }
+    return decodeUser((await this.#abortable({ t: 'states', ...asked }, signal))!, this.makeRef)
+  }) as StatesOf
 
   readonly changes = (given: string | ActorClass, all: ChangesOptions): AsyncIterable<Change> => {
     const { type } = queriedType(this.#init.types, given)

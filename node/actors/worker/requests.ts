@@ -5,7 +5,7 @@ import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/code
 import { type MakeRef, Reference, type Referent } from '../../../checkpoint/records/reference.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { StateError } from '../../api/errors.ts'
-import type { Change, ChangesOptions } from '../../api/indexes.ts'
+import type { Change, ChangesOptions, QueryOptions } from '../../api/indexes.ts'
 import { outside } from '../../api/running-call.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import type { Watch } from '../../api/watch.ts'
@@ -31,6 +31,7 @@ export interface PeerCalls {
   send(target: Referent, method: string, args: Uint8Array, options: CallOptions): Promise<void>
   watch(target: Referent, method: string, args: Uint8Array): Watch<unknown>
   index(type: string, name: string): InvokeIndex
+  states(type: string, names: readonly string[], options: QueryOptions): Promise<unknown>
   changes(type: string, options: ChangesOptions): AsyncIterable<Change>
   members(target: Referent): Pick<Invoke, RefMember>
   status(target: Referent): ActorStatus | undefined
@@ -77,6 +78,13 @@ export class WorkerRequests {
         return this.#settle(
           message.call,
           this.#inScope(message.run, () => this.#query(message)),
+        )
+      case 'states':
+        return this.#settle(
+          message.call,
+          this.#inScope(message.run, async () =>
+            encode(await this.#init.calls.states(message.type, message.names, this.#abortable(message))),
+          ),
         )
       case 'change':
         return this.#settle(

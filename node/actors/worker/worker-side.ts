@@ -61,11 +61,12 @@ export class WorkerSide {
     this.#hasLocalReads = info.localReads
     this.#info = info
     this.#peer = new PeerProxy({ types, info, post, ask, clock })
-    const { actor, kv, index, changes, makeRef, present } = this.#peer
+    const { actor, kv, index, states, changes, makeRef, present } = this.#peer
     const context = new Context(start.context, {
       actor: actor as ActorContext['actor'],
       kv,
       index,
+      states,
       changes,
       present,
       services,

@@ -213,6 +213,7 @@ export class FakeNode implements MeshNode {
     throw new Error('this node has no states')
   }
   changes = this.index
+  states = this.index
   transaction: MeshNode['transaction'] = async (work) => work({ signal: new AbortController().signal })
   hasActor = async (): Promise<boolean> => true
   reports = (): ReturnType<MeshNode['reports']> => []
