@@ -45,6 +45,8 @@ test('[intents-before-rows]: one of two rivals wins, however long after the firs
   const { mesh, set } = await stage()
   for (let ms = 0; ms < 60; ms++) {
     const [first, second] = ms % 2 === 0 ? ['ada', 'bob'] : ['bob', 'ada']
+    // The arbiter has heard of such a value, so both rivals need a round.
+    if (ms % 3 === 0) for (const email of [`e${ms}`, '']) await mesh.await(set(first, email))
     const race = [set(first, `e${ms}`), sleep(mesh.node('a').clock, ms / 2).then(() => set(second, `e${ms}`))]
     expect((await mesh.await(Promise.all(race))).sort(), `${ms}`).toEqual(['TAKEN', 'ok'])
   }
