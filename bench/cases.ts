@@ -9,6 +9,7 @@ import { gateway } from './cases/gateway.ts'
 import { idle, memory } from './cases/idle.ts'
 import { indexes } from './cases/indexes.ts'
 import { largeCalls } from './cases/large-calls.ts'
+import { liveLists } from './cases/live-lists.ts'
 import { reads } from './cases/reads.ts'
 import { recovery, restore } from './cases/recovery.ts'
 import { registry } from './cases/registry.ts'
@@ -39,6 +40,7 @@ export const allCases = (
   shapes,
   gateway,
   watchers,
+  liveLists,
   workflows,
   indexes(dayOptions.size),
   spawn,
