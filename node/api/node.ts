@@ -174,7 +174,7 @@ export interface NodeStatus {
   /** Peers that are alive or suspect, including this one. */
   readonly members: number
   readonly actorsHere: number
-  /** Actors of the mesh that are neither stopped nor dead. All counts of actors may be a second behind. */
+  /** Actors of the app that are neither stopped nor dead. All counts of actors may be a second behind. */
   readonly actorsTotal: number
   /**
    * False if the counts of actors, here and in `members()` and `groups()`, may be further behind: after a start, without
@@ -515,8 +515,8 @@ export interface MeshNode {
   members(): readonly MemberStatus[]
   /**
    * One page of the mesh's actors, also stopped ones. An actor that exists from the first page to the last is
-   * on exactly one of them. If any may be missing, `unreadable` says why. Without `type`, the mesh's own actors are
-   * listed, too; their types begin with `mesh:`. It reads the logs, also at other peers. Rejects with BAD_INPUT.
+   * on exactly one of them. If any may be missing, `unreadable` says why. The mesh's own actors, whose types begin
+   * with `mesh:`, are listed only by their `type`. It reads the logs, also at other peers. Rejects with BAD_INPUT.
    */
   actors(query?: ActorQuery): Promise<ActorPage>
   /** The owners and replicas of all shards, from the local registry. Sends no request, so it works in a broken mesh. */

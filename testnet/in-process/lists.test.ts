@@ -26,6 +26,21 @@ test('a list has the actors of one type and prefix in order, and its last page s
   expect(await node.actors({ type: 'Unknown' })).toEqual({ actors: [], next: undefined })
 })
 
+test("the mesh's own actors are not counted, and are listed only by their type", async () => {
+  const mesh = await createTestMesh({ actors: { Room, room: RoomKey } }) // Its own types sort between these.
+  onTestFinished(() => mesh[Symbol.asyncDispose]())
+  const { node } = mesh
+  await Promise.all([node.actor(Room, 'a').open(), node.actor(RoomKey, 'b').open()])
+  const keep = (n: number) => node.transaction(() => node.kv.put(`${n}`, n), { idempotencyKey: `${n}` })
+  for (let n = 0; n < 120; n++) await keep(n)
+  await mesh.advance('2 seconds')
+  const first = await node.actors({ limit: 1 })
+  const second = await node.actors({ limit: 1, after: first.next })
+  expect([namesIn(first), namesIn(second), second.next]).toEqual([['a'], ['b'], undefined])
+  expect((await node.actors({ type: 'mesh:receipts' })).actors).toHaveLength(100)
+  expect(node.status().actorsTotal).toBe(2)
+})
+
 test('pages skip and repeat nothing while actors come and go, and peers are lost', async () => {
   const { mesh, node } = await stage('b', 'd', 'f', 'h')
   const first = await node.actors({ limit: 2 })

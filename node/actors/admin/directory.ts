@@ -23,6 +23,7 @@ import { RANGE, type Rows } from '../storage/index/journal-requests.ts'
 import { newestFirst, newestOf, openSegments, traceIn } from '../storage/read/restore.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { entryIn } from '../type/actor-entry.ts'
+import { isCounted, pastReserved } from '../type/reserved.ts'
 
 /** If an owner is lost meanwhile, that is noticed, and its shards are recovered, within this time. */
 const TIMEOUT_MS = 30_000
@@ -82,7 +83,7 @@ export class Directory {
     return found
   }
 
-  /** In the order of their keys. */
+  /** In the order of their keys. Without a prefix, it leaves out the mesh's own actors. */
   async list(range: NameRange): Promise<Listed> {
     // This peer's registry may lack shards and journals, above all after a start.
     const behind = await this.#init.mesh.catchUp(GLANCE_MS).then(
@@ -97,7 +98,11 @@ export class Directory {
     const actors: FoundActor[] = []
     const unreadable = new Set<string>()
     for (let from: string | undefined = after; from !== undefined && actors.length < limit; ) {
-      const range: NameRange = { prefix, after: from, limit: Math.max(limit, LEAST_NAMES) }
+      const range: NameRange = {
+        prefix,
+        after: prefix ? from : pastReserved(from),
+        limit: Math.max(limit, LEAST_NAMES),
+      }
       const before = this.#journals
       let page = await this.#page(range)
       // Records may have moved to another journal while they were read.
@@ -132,7 +137,9 @@ export class Directory {
     if (registry === undefined) return { actors: [], unreadable: [], last: undefined }
     const all = new Map(registry.shards)
     const type = range.prefix.split('/')[0]
-    const shards = [...all.values()].filter(({ key }) => !type || typeOfActor(key) === type)
+    const shards = [...all.values()].filter(({ key }) =>
+      type ? typeOfActor(key) === type : isCounted({ key }),
+    )
     const open = new Map(shards.map((shard) => [shard.key, openSegments(registry, shard)]))
     const written = new Set([...open.values()].flat().map(({ journal }) => journal))
     const journals = [...registry.journals.values()].filter(

@@ -39,9 +39,11 @@ export const isForRuntime = (type: string): boolean =>
 export const isBookkeeping = (type: string): boolean =>
   isForRuntime(type) || type === JOBS_TYPE || type === RECHECKS_TYPE
 
-/** Receipts and the consumers' cursors are left out of the counts of actors, because the app has made none of them. */
-export const isCounted = ({ key }: { readonly key: ActorKey }): boolean =>
-  !key.startsWith(PREFIX) || ![RECEIPTS_TYPE, CONSUMERS_TYPE].includes(typeOfActor(key))
+/** The mesh's own actors are left out of counts and lists, because the app has made none of them. */
+export const isCounted = ({ key }: { readonly key: ActorKey }): boolean => !key.startsWith(PREFIX)
+
+/** For a list in the order of keys: if that key is one of the mesh's own, the text that follows all of them. */
+export const pastReserved = (key: string): string => (key.startsWith(PREFIX) ? 'mesh;' : key)
 
 /** Throws BadInputError for a type of the mesh's own, and says what to use instead. */
 export function refuseReserved(type: string): void {

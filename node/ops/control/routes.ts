@@ -16,6 +16,7 @@ import {
   text,
   where,
 } from '../../../checkpoint/shapes.ts'
+import { LARGEST_PAGE } from '../../api/actor-list.ts'
 import { CallCancelledError } from '../../api/errors.ts'
 import type { IndexRange } from '../../api/indexes.ts'
 import type { KvEntry } from '../../api/kv.ts'
@@ -25,6 +26,7 @@ import { handOver } from './hand-over.ts'
 import { columnsOf } from './index-columns.ts'
 import { fromLine, toLine } from './lines.ts'
 import { toReadable } from './readable.ts'
+import { stateTable } from './state-table.ts'
 import { fromTagged, toTagged } from './tagged.ts'
 import { errorToWire, type WireError } from './wire.ts'
 
@@ -36,6 +38,7 @@ export type ControlledNode = Pick<
   | 'members'
   | 'actors'
   | 'index'
+  | 'states'
   | 'changes'
   | 'groups'
   | 'reports'
@@ -225,6 +228,11 @@ export const ROUTES = {
       const { fields: _, ...found } = await node.actorState(type, name, options)
       return { ...found, state: toReadable(found.state), args: toReadable(found.args) }
     },
+  ),
+  'POST /v1/state-table': operation(
+    { type: filled, names: list(filled, LARGEST_PAGE) },
+    ORDER_MS,
+    (node, { type, names }) => stateTable(node, type, names),
   ),
   /** The stored state as a line of an export (lines.ts). */
   'POST /v1/export': operation(actor, ORDER_MS, async (node, { type, name }) => {

@@ -129,7 +129,7 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
   const open = (view: string) => page.getByRole('link', { name: view, exact: true }).click()
 
   test('it shows what fails, live, and each view', PATIENCE, async () => {
-    await see('3 actors with 1 copy') // One of them runs the consumer.
+    await see('2 actors with 1 copy') // The one that runs the consumer is the mesh's own.
     await see('Only berlin keeps copies')
     // The only calls so far were made before the page was opened.
     expect(await page.getByText('peak').first().textContent()).toMatch(/[1-9]/)
@@ -271,23 +271,25 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
   )
 
   test('actors come in pages, and are found by the beginning of their names', PATIENCE, async () => {
-    await Promise.all(Array.from({ length: 110 }, (_, n) => node.actor(Note, `n${100 + n}`).write('')))
+    await Promise.all(Array.from({ length: 60 }, (_, n) => node.actor(Note, `n${150 + n}`).write('')))
     await node.deleteActor('Note', 'n205', { keepName: true })
     const shown = () => page.locator('tbody a').allTextContents()
     await open('Actors')
     await page.getByRole('button', { name: 'Next page' }).click()
-    await see('Note/n209')
-    expect(await shown()).not.toContain('Note/a')
-    await page.getByLabel('Type').selectOption('Note')
+    await see('n209')
+    expect(await shown()).not.toContain('a')
     await page.getByLabel('Status').selectOption('stopped')
-    await expect.poll(shown, PATIENCE).toEqual(['Note/n205'])
+    await expect.poll(shown, PATIENCE).toEqual(['n205'])
     await page.getByLabel('Status').selectOption('')
     await page.getByLabel('Name begins with').pressSequentially('n207')
-    await expect.poll(shown, PATIENCE).toEqual(['Note/n207'])
+    await expect.poll(shown, PATIENCE).toEqual(['n207'])
     await page.getByLabel('Type').selectOption('')
-    for (const text of ['n208', 'Note/n209']) {
+    for (const [text, link] of [
+      ['n208', 'Note/n208'],
+      ['Note/n209', 'n209'],
+    ] as const) {
       await page.getByLabel('Name begins with').fill(text)
-      await expect.poll(shown, PATIENCE).toEqual([`Note/${text.slice(-4)}`])
+      await expect.poll(shown, PATIENCE).toEqual([link])
     }
     await page.goto(`${node.dashboard}#/actors/Note/nobody`)
     await see('There is no such actor.')
@@ -305,10 +307,10 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     await page.unroute('**/v1/index/status')
     await page.getByLabel('Order').selectOption('descending')
     await page.getByLabel('Key begins with').fill('"<b>, too"')
-    const cells = async () => (await page.locator('.index :is(th, td)').allTextContents()).join('|')
+    const cells = async () => (await page.locator('.actors :is(th, td)').allTextContents()).join('|')
     await expect
       .poll(cells, PATIENCE)
-      .toBe('Actor|key 1|key 2|letters|Note/y|<b>, too|2|8|Note/x|<b>, too|1|8')
+      .toBe('Note|key 1|key 2|letters|text|edits|y|<b>, too|2|8|<b>, too|2|x|<b>, too|1|8|<b>, too|1')
     expect(wrong).toEqual([])
   })
 

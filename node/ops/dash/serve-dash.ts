@@ -67,6 +67,7 @@ const READS: ReadonlySet<string> = new Set<Route>([
   'POST /v1/index/page',
   'POST /v1/history',
   'POST /v1/state',
+  'POST /v1/state-table',
   'POST /v1/explain',
   'POST /v1/dead-letters',
   'POST /v1/dead-letters/groups',

@@ -1,7 +1,7 @@
 // One actor: its live state, its history, and what can be done with it.
 
 import { useEffect, useState } from 'preact/hooks'
-import { toneOf } from './actors.js'
+import { toneOf } from './actor-table.js'
 import { Confirm } from './confirm.js'
 import { DeadLetters, useLetters } from './dead-letters.js'
 import { History } from './history.js'

@@ -1,6 +1,6 @@
 // The mesh as the page knows it: asked every second.
 
-import { useEffect, useMemo, useState } from 'preact/hooks'
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 
 const EVERY_MS = 1000
 /** These are larger, and change less. */
@@ -102,6 +102,26 @@ export function useAnswer(read) {
   return [answer, refresh]
 }
 
+/**
+ * The answer to a query that changes, or `{ error }`. Only one is asked for at a time. It is asked again with each `beat`,
+ * unless nobody looks or it says `isCostly`. Until the answer to a new query is there, the last one has `isOld`.
+ */
+export function useQuery(query, read, beat) {
+  const [answer, setAnswer] = useState({})
+  const isAsking = useRef(false)
+  const wanted = JSON.stringify(query)
+  const look = async () => {
+    if (isAsking.current || query === undefined) return
+    isAsking.current = true
+    const found = await read(query).catch((error) => ({ error }))
+    isAsking.current = false
+    setAnswer({ ...found, query, wanted })
+  }
+  useEffect(() => void (answer.wanted !== wanted && look()), [wanted, answer])
+  useEffect(() => void (document.hidden || answer.isCostly || look()), [beat])
+  return { ...answer, isOld: answer.wanted !== wanted }
+}
+
 /** Calls `changed` at each new record of the actor. Returns whether the watch works. */
 export function useWatch({ type, name }, changed) {
   const [isLive, setLive] = useState(false)
@@ -136,6 +156,9 @@ export const hasUnnamed = ({ groups }, type) => groups.some((group) => group.typ
 
 /** How many actors these groups, or lines of a report, stand for. */
 export const actorsIn = (groups) => groups.reduce((sum, { count = 1 }) => sum + count, 0)
+
+/** Not one of the mesh's own, such as the receipts of transactions. */
+export const isOfApp = ({ type }) => !type.startsWith('mesh:')
 
 /** The counts of all peers together, by `Type.method`. */
 function methodsOf(metrics) {

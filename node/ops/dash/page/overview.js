@@ -4,7 +4,16 @@ import { Chart } from './chart.js'
 import { Consumers } from './consumers.js'
 import { DeadLetters, useLetters } from './dead-letters.js'
 import { actorLink, badge, html } from './html.js'
-import { actorsIn, hasUnnamed, isThere, liveReplicas, ratesOf, recentMethods, warningsOf } from './mesh.js'
+import {
+  actorsIn,
+  hasUnnamed,
+  isOfApp,
+  isThere,
+  liveReplicas,
+  ratesOf,
+  recentMethods,
+  warningsOf,
+} from './mesh.js'
 import { Migrations } from './migrations.js'
 import { PeerCard } from './peers.js'
 import { duration, plural, rate, sentence } from './words.js'
@@ -64,7 +73,7 @@ function safetyOf({ risks }, copies) {
   return ['good', 'The mesh survives the loss of any peer']
 }
 
-/** The actors by their number of live copies, the safest first. */
+/** The actors by their number of live copies, the safest first. The mesh's own ones matter for safety, but are not counted. */
 function copiesOf(mesh) {
   const living = mesh.groups.filter(({ status, count }) => count > 0 && status !== 'stopped')
   const rated = living.map((group) => {
@@ -72,13 +81,14 @@ function copiesOf(mesh) {
     return { ...group, copies, tone: copies === group.replicasWanted ? 'good' : copies > 0 ? 'warn' : 'bad' }
   })
   return [...Map.groupBy(rated, ({ copies, tone }) => copies + tone).values()]
-    .map((groups) => ({ ...groups[0], count: actorsIn(groups) }))
+    .map((groups) => ({ ...groups[0], count: actorsIn(groups.filter(isOfApp)) }))
     .sort((a, b) => b.copies - a.copies)
 }
 
 function Verdict({ mesh, showsLetters }) {
-  const copies = copiesOf(mesh)
-  const [[tone, title], ...others] = findingsOf(mesh, copies)
+  const all = copiesOf(mesh)
+  const [[tone, title], ...others] = findingsOf(mesh, all)
+  const copies = all.filter(({ count }) => count > 0)
   const warnings = warningsOf(mesh).filter((text) => !(showsLetters && /^\d+ dead letter/.test(text)))
   const notes = mesh.status.risks.filter(({ intended }) => intended)
   return html`<section class=${`verdict ${tone}`}>
@@ -126,7 +136,7 @@ const ActorLines = ({ title, actors }) =>
     <h2>${title}</h2>
     <ul class="lines">
       ${actors.slice(0, SHOWN).map((actor) => html`<li>${actorLink(actor)} <span class="soft">${actor.cause}</span></li>`)}
-      ${actors.length > SHOWN && html`<li><a href="#/actors">More…</a></li>`}
+      ${actors.length > SHOWN && html`<li><a href="#/actors/">More…</a></li>`}
     </ul>
   </section>`
 

@@ -1,7 +1,7 @@
 // Every peer, with its load and its disk.
 
 import { badge, facts, html } from './html.js'
-import { actorsIn, isThere } from './mesh.js'
+import { actorsIn, isOfApp, isThere } from './mesh.js'
 import { bytes, duration, plural } from './words.js'
 
 const TONES = { alive: 'good', suspect: 'warn', busy: 'warn', dead: 'bad', left: 'soft' }
@@ -20,7 +20,9 @@ export function PeerCard({ mesh, member, isWhole }) {
   const { processor, eventLoop, memory, disk, missing } =
     mesh.metrics.find(({ peer }) => peer.peerId === peerId) ?? {}
   const kept = actorsIn(
-    mesh.groups.filter(({ replicas }) => replicas.some((replica) => replica.peerId === peerId)),
+    mesh.groups
+      .filter(isOfApp)
+      .filter(({ replicas }) => replicas.some((replica) => replica.peerId === peerId)),
   )
   const load = [
     ['Actors', actors.toLocaleString('en')],
