@@ -72,9 +72,8 @@ const app: MeshApp = {
   accounts: async (team) => Promise.all((await app.names(team)).map(app.read)),
   async page(team) {
     if (!hasStates()) return app.accounts(team)
-    const query = { ...latest(team), states: true }
-    const { rows } = await node.index(Account, 'latest').page(query)
-    return rows.map((row) => Reflect.get(row, 'state'))
+    const { rows } = await node.index(Account, 'latest').page({ ...latest(team), states: true })
+    return rows.map(({ state }) => state)
   },
   pay: (from, to) => account(from).pay(`${to}`),
   transfer: (from, to) => account(from).transfer(`${to}`),
