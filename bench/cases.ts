@@ -5,6 +5,7 @@ import { calls } from './cases/calls.ts'
 import { type DayOptions, day } from './cases/day.ts'
 import { durable } from './cases/durable.ts'
 import { far } from './cases/far.ts'
+import { favourites } from './cases/favourites.ts'
 import { gateway } from './cases/gateway.ts'
 import { idle, memory } from './cases/idle.ts'
 import { indexes } from './cases/indexes.ts'
@@ -43,6 +44,7 @@ export const allCases = (
   liveLists,
   workflows,
   indexes(dayOptions.size),
+  favourites,
   spawn,
   activation,
   recovery,

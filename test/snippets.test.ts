@@ -29,6 +29,7 @@ const DOCUMENTS: readonly { readonly path: string; readonly complete: boolean }[
     'login',
     'yjs',
     'indexes',
+    'relations',
     'consumers',
   ].map((page) => ({
     path: `docs/guide/${page}.md`,

@@ -227,6 +227,7 @@ export class ActorLog implements RecordSource {
   #init: Uint8Array | undefined
   #sequence: number
   #changed: number
+  #revision = 0
   #durable: number
   /** The state after the last acknowledged record, once {@link keepDurable} was called. */
   #durableCopy: StateCopy | undefined
@@ -341,6 +342,10 @@ export class ActorLog implements RecordSource {
   get changed(): number {
     return this.#changed
   }
+  /** Counts the changes of the state since it was loaded. */
+  get revision(): number {
+    return this.#revision
+  }
   /** About the size of the encoded state. */
   get bytes(): number {
     return this.#stateBytes
@@ -447,6 +452,7 @@ export class ActorLog implements RecordSource {
       this.isSmall ? undefined : this.#chain,
     )
     this.#stateBytes += change.patches.length
+    if (patches !== undefined) this.#revision++
     if (patches !== undefined && this.#absence === undefined) this.#changedAt = this.#sequence + 1
     this.#options.onChange?.(this.#options.life.actor, change, (resolve) =>
       this.#waiters.push({ sequence: this.#sequence + 1, resolve, reject: () => {} }),
@@ -477,6 +483,7 @@ export class ActorLog implements RecordSource {
     if (this.#absence === undefined) this.#changedAt = sequence
     this.#version = version
     this.#init = init
+    this.#revision++
     if (patches === undefined || this.isSmall) {
       this.#copies.replace(state)
       this.#push({ sequence, kind: 'snapshot' })

@@ -50,7 +50,7 @@ type Unnamed = any
 /**
  * Declares an index: `static indexes = { mine: index((s: State) => s.open && { key: [s.assignee, s.at], value: s.title }) }`.
  *
- * `of` gets a state and its actor's name. It returns one entry, a list of up to 1,000, or something falsy for none. It runs
+ * `of` gets a state and its actor's name. It returns one entry, a list of up to 10,000, or something falsy for none. It runs
  * at any time and on other peers, so it must depend on its arguments alone, and change nothing.
  */
 export function index<const Key extends IndexKey, Value = undefined, State = Unnamed>(

@@ -13,7 +13,7 @@ import { classHere, isMap, isSet, typeOf } from '../../checkpoint/realms.ts'
  * classes stay the same objects.
  */
 export function snapshot<T>(value: T): T {
-  return copyOf(value, new Map()) as T
+  return typeof value === 'object' ? (copyOf(value, new Map()) as T) : value
 }
 
 /** `copies` maps originals to their copies, so that cycles terminate. */

@@ -1,10 +1,10 @@
 // Changes and deletes indexed actors under crashes, partitions and deployments, with journals so small that compaction never
-// rests. Indexes, a watch and a reader of the feed are compared with what calls say.
+// rests. Indexes, their counts, watches and a reader of the feed are compared with what calls say.
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Runtime } from '../../node/actors/runtime.ts'
 import { Actor } from '../../node/api/actor.ts'
-import { type IndexRow, index, unique } from '../../node/api/indexes.ts'
+import { type CountsPage, type IndexRow, index, unique } from '../../node/api/indexes.ts'
 import { nameOf, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import { seededRandom } from '../../testnet/random.ts'
 import { AppRun, pick, STOPS, unless } from '../app-run.ts'
@@ -31,10 +31,15 @@ interface State {
 
 const NO_STATE: State = { stamp: 0, email: '', tags: [] }
 
+/** So many that the count of a tag is stored while a few actors have it, and that some actors keep their entries. */
+const marksOf = ({ tags, email }: State) =>
+  tags.flatMap((tag) => Array.from({ length: email ? 45 : 25 }, (_, n) => [tag, n] as const))
+
 /** The rows that each index should have of a state, as keys and values. The last one comes with a peer's second start. */
 const ROWS = {
   email: ({ email }: State) => (email ? [[email, undefined]] : []),
   tags: ({ tags, stamp }: State) => tags.map((tag) => [[tag, stamp], stamp]),
+  marks: (state: State) => marksOf(state).map((key) => [key, undefined]),
   stamp: ({ stamp }: State) => [[stamp, undefined]],
 }
 type IndexName = keyof typeof ROWS
@@ -48,6 +53,13 @@ const wantedRows = (name: IndexName, states: Iterable<readonly [string, State]>)
 
 const realRows = (rows: readonly IndexRow[]): readonly string[] =>
   rows.map(({ name, key, value }) => JSON.stringify([name, key, value])).sort()
+
+const EACH_TAG = { prefixes: TAGS.map((tag) => [tag]) }
+
+function wantedCounts(states: readonly (readonly [string, State])[]): CountsPage['rows'] {
+  const marks = states.flatMap(([, state]) => marksOf(state))
+  return TAGS.map((tag) => ({ prefix: [tag], count: marks.filter(([its]) => its === tag).length }))
+}
 
 export function runIndexes(seed: number, shown: Shown = {}): Promise<SeedResult> {
   const run = new IndexesRun(seed, shown.trace)
@@ -67,6 +79,7 @@ class IndexesRun extends AppRun {
     stamps: new Map<string, number>(),
   }
   #watched: readonly IndexRow[] | undefined
+  #watchedCounts: CountsPage['rows'] | undefined
   #stamp = 0
 
   constructor(seed: number, trace: Shown['trace']) {
@@ -98,6 +111,7 @@ class IndexesRun extends AppRun {
         tags: index((state: State) =>
           state.tags.map((tag) => ({ key: [tag, state.stamp], value: state.stamp })),
         ),
+        marks: index((state: State) => marksOf(state).map((key) => ({ key }))),
         ...(isUpgraded && { stamp: index((state: State) => ({ key: state.stamp })) }),
       }
       override state = { ...NO_STATE }
@@ -120,6 +134,10 @@ class IndexesRun extends AppRun {
     void this.#readFeed()
     void this.ask(async (runtime) => {
       for await (const { rows } of runtime.index('User', 'tags').watch()) this.#watched = rows
+    })
+    void this.ask(async (runtime) => {
+      for await (const { rows } of runtime.index('User', 'marks').watchCounts(EACH_TAG))
+        this.#watchedCounts = rows
     })
     await this.mesh.await(Promise.all([this.#strike(), ...NAMES.map((names) => this.#work(names))]), END_MS)
     await this.mesh.await(this.#check(), END_MS)
@@ -157,6 +175,7 @@ class IndexesRun extends AppRun {
       const state = await this.#change(name, changes)
       if (state === undefined || this.#abandoned.has(name)) continue
       this.#checkUnique([...this.#settled.values()])
+      if (random() < 0.5) await this.ask((runtime) => runtime.index('User', 'marks').counts())
       if (random() < 0.5) continue
       const { rows } = await this.ask((runtime) => runtime.index('User', 'tags').page())
       const own = rows.filter((row) => row.name === name)
@@ -213,16 +232,27 @@ class IndexesRun extends AppRun {
     this.#checkUnique(states.map(([, state]) => state))
     for (const [id, runtime] of this.runtimes)
       for (const name of Object.keys(runtime.capabilities['User']!.indexes!) as IndexName[]) {
-        const { rows } = await runtime.index('User', name).with({ timeoutMs: 60_000 }).page()
+        const { rows } = await runtime.index('User', name).with({ timeoutMs: 60_000 }).page({ limit: 1000 })
         this.#compare(`the index ${name} at ${id}`, realRows(rows), wantedRows(name, states))
       }
+    const counts = wantedCounts(states)
+    for (const [id, runtime] of this.runtimes) {
+      const marks = runtime.index('User', 'marks')
+      this.#compare(`the counts at ${id}`, (await marks.counts(EACH_TAG)).rows, counts)
+      this.#compare(
+        `the tags at ${id}`,
+        (await marks.counts({ reverse: true })).rows,
+        counts.filter(({ count }) => count > 0),
+      )
+    }
     const live = () => [
+      this.#watchedCounts,
       this.#watched && realRows(this.#watched),
       states.map(([name]) => [name, this.#copy.states.get(name) ?? NO_STATE]),
     ]
-    const wanted = [wantedRows('tags', states), states]
+    const wanted = [counts, wantedRows('tags', states), states]
     for (let ms = 50; ms < 10_000 && !isDeepStrictEqual(live(), wanted); ms *= 2) await this.pause(ms)
-    this.#compare('the watch and the feed', live(), wanted)
+    this.#compare('the watches and the feed', live(), wanted)
     for (const email of EMAILS)
       if (states.every(([, state]) => state.email !== email) && !(await this.#change('new', { email })))
         this.#wrong.push(`${email} is taken by nobody`)

@@ -97,6 +97,8 @@ describe('an index', () => {
       { prefix: ['ada'], gt: 1, lte: [5, at], reverse: true },
       { prefix: ['ada', null], lt: at },
       { prefix: some },
+      { prefixes: [['ada'], ['bob']], gt: 1 },
+      { prefixes: [1, 2].map((n) => ['ada', n]), lt: at },
     ]
     const bad: Mine[] = [
       // @ts-expect-error: the first part is a text
@@ -105,6 +107,12 @@ describe('an index', () => {
       { prefix: ['ada'], lt: at },
       // @ts-expect-error: also in a list
       { lt: ['ada', at] },
+      // @ts-expect-error: also under several prefixes
+      { prefixes: [['ada']], lt: at },
+      // @ts-expect-error: which are typed like one
+      { prefixes: [[1]] },
+      // @ts-expect-error: and take its place
+      { prefix: ['ada'], prefixes: [['bob']] },
       // @ts-expect-error: there is no fourth
       { prefix: ['ada', 1, at], lt: at },
     ]
@@ -168,8 +176,15 @@ describe('an index', () => {
       { after: 'x' },
       { prefx: [] },
       { gt: Number.NaN },
+      { prefixes: ['ada', 'bob'] },
+      { prefixes: null },
+      { prefixes: [['ada'], []] },
+      { prefix: [], prefixes: [] },
+      { prefixes: Array.from({ length: 1001 }, (_, n) => [n]) },
     ])
       await expect(mine.page(query as never)).rejects.toMatchObject({ code: 'BAD_INPUT' })
+    for (const query of [{ prefixes: [['ada']], limit: 1 }, { gt: ['ada', 1] }])
+      await expect(mine.counts(query)).rejects.toMatchObject({ code: 'BAD_INPUT' })
   })
 
   test('[query-catches-up]: follows calls, rewinds and deletions at once, also of large states', async () => {

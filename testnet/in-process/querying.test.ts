@@ -35,7 +35,14 @@ test('methods, hooks and steps read the index and the feed of their own type', a
   const note = mesh.actor(Note, 'a')
   await note.tag('red')
   await mesh.restart(mesh.hostOf(note))
-  expect(await note.survey()).toEqual({ names: ['a'], watched: 1, ready: true, tags: ['red'], atStart: 1 })
+  expect(await note.survey()).toEqual({
+    names: ['a'],
+    counts: [{ prefix: ['red'], count: 1 }],
+    watched: 1,
+    ready: true,
+    tags: ['red'],
+    atStart: 1,
+  })
   expect(await note.atEnd()).toBe(1)
   for (const place of PLACES) await note.begin(place)
   await mesh.settle()

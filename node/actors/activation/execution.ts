@@ -44,6 +44,7 @@ import { diskFullAnswer, growthBy, mayGrow, permitFor, RECORD_BYTES, shrinks } f
 import { type Hook, type HookChange, type HookControl, type HookParts, runHook } from './hooks.ts'
 import { checkChange } from './index-checks.ts'
 import type { Job } from './jobs.ts'
+import { keepEntries } from './kept-entries.ts'
 import { errorType, type Failure, publishRun } from './measured.ts'
 import { type Gate, once, type ReadState } from './output-gate.ts'
 import { encodeWithin, endOf, replacementIn, replacing, withAlarms } from './system-calls.ts'
@@ -679,6 +680,7 @@ export class Execution {
     if (services.mesh.quota.isShort)
       this.#freedBytes = Math.max(0, this.#freedBytes - growthBy(log.state, patches, services.makeRef))
     taskQueue.record(changes, commit)
+    if (patches !== undefined) keepEntries(log, patches)
     if (patches !== undefined) executor.changed(versionOf(log), patches)
     else if (!changesWorkflows(changes) && !changesAlarms(changes)) return
     watches?.recorded()

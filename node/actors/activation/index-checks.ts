@@ -10,8 +10,10 @@ import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { nameOfActor } from '../../../mesh/ids.ts'
 import type { Origin } from '../../api/running-call.ts'
 import { besideCalls } from '../call/scope.ts'
-import { entriesIn, stateAfter } from '../execute/index-entries.ts'
+import { Footprint } from '../execute/footprint.ts'
+import { encodeEntries, entriesIn, stateAfter } from '../execute/index-entries.ts'
 import type { Entries, IndexInfo } from '../type/indexes.ts'
+import { expectEntries, type KeptEntries, MANY_ENTRIES, sparedBy } from './kept-entries.ts'
 import type { ActorParts } from './live-actor-init.ts'
 import type { AddedKeys, Claimant, EndClaim } from './services.ts'
 
@@ -36,8 +38,18 @@ export function checkChange(parts: ActorParts, change: ProposedChange): Claiming
   if (info.indexes.length === 0 || taskQueue.some(([kind]) => kind === 'deleted')) return undefined
   const creates = log.absence === 'provisional' && by === 'call'
   if (!creates && (log.absence !== undefined || patches === undefined)) return undefined
-  const after = stateAfter(log.state, patches && decodePatch(patches, services.makeRef))
-  return check(parts, creates ? undefined : log.state, after, change, by === 'hook', change.work)
+  const patch = patches && decodePatch(patches, services.makeRef)
+  const kept: KeptEntries = creates ? new Map() : sparedBy(log, patch)
+  const comparison = { work: change.work, mayStayUnfit: by === 'hook', kept }
+  const claiming = check(
+    parts,
+    creates ? undefined : log.state,
+    stateAfter(log.state, patch),
+    change,
+    comparison,
+  )
+  if (patches !== undefined) expectEntries(log, patches, kept)
+  return claiming
 }
 
 /** The same for the restore of an actor without an object. `restored` has the shape of its class, but the log may not. */
@@ -50,7 +62,7 @@ export function checkRestore(
   const { info } = parts
   if (info.indexes.length === 0) return undefined
   const before = log?.version === info.version ? log.state : 'unreadable'
-  return check(parts, log && !log.absence ? before : undefined, restored, claimant, false)
+  return check(parts, log && !log.absence ? before : undefined, restored, claimant, { work: undefined })
 }
 
 function check(
@@ -58,10 +70,9 @@ function check(
   before: object | 'unreadable' | undefined,
   after: object,
   claimant: Claimant,
-  mayStayUnfit: boolean,
-  work?: ProposedChange['work'],
+  comparison: Comparison,
 ): Claiming {
-  const added = addedIn(keysOf(parts, before, after, { mayStayUnfit, work }))
+  const added = addedIn(keysOf(parts, before, after, comparison))
   return added.length === 0 ? undefined : parts.services.indexing.claim(parts.entry.key, added, claimant)
 }
 
@@ -81,6 +92,8 @@ interface Comparison {
   readonly mayStayUnfit?: boolean
   /** Otherwise, indexes that are not unique may be left out. */
   readonly needsAll?: boolean
+  /** The indexes in it are known not to change, and are left out. The others are added to it if they have many entries. */
+  readonly kept?: KeptEntries
 }
 
 /** An undefined state: the actor does not exist. Throws BadInputError. */
@@ -88,13 +101,20 @@ export function keysOf(
   { info, entry }: Parts,
   before: object | 'unreadable' | undefined,
   after: object | undefined,
-  { work, mayStayUnfit, needsAll }: Comparison,
+  { work, mayStayUnfit, needsAll, kept }: Comparison,
 ): readonly IndexKeys[] {
   const name = nameOfActor(entry.key)
   const origin = work && { actor: entry.key, method: work.method, args: work.args }
-  const entriesOf = (index: IndexInfo, state: object | undefined): Entries | Error =>
-    state ? besideCalls(() => entriesIn(index, state, name), { origin }) : new Map()
-  const made = info.indexes.map((index) => ({ index, has: entriesOf(index, after) }))
+  const entriesOf = (index: IndexInfo, state: object | undefined, reads?: Footprint): Entries | Error =>
+    state ? besideCalls(() => entriesIn(index, state, name, reads), { origin }) : new Map()
+  const make = (index: IndexInfo) => {
+    const reads = kept && new Footprint()
+    const has = entriesOf(index, after, reads)
+    if (reads && has instanceof Map && has.size >= MANY_ENTRIES)
+      kept.set(index, { encoded: encodeEntries(has), reads })
+    return { index, has }
+  }
+  const made = info.indexes.filter((index) => !kept?.has(index)).map(make)
   const isFit = made.every(({ has }) => has instanceof Map)
   const compared = made
     .filter(({ index }) => index.isUnique || needsAll || !isFit)

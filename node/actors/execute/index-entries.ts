@@ -1,23 +1,28 @@
 // Runs index functions on drafts, so that they can change neither the state nor what the next function sees. A change that
 // has no record yet goes into a draft, too. So nothing here takes longer for a larger state.
 
+import { encode } from '../../../checkpoint/records/codec.ts'
 import { type Patch, patched } from '../../../checkpoint/records/patches.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
-import { snapshot } from '../../api/snapshot.ts'
 import { type Entries, entriesOf, type IndexInfo } from '../type/indexes.ts'
 import { Draft } from './draft.ts'
+import type { Footprint } from './footprint.ts'
 
-const viewOf = (state: object): object => new Draft(new StateCopies(state).newest).state as object
+const viewOf = (state: object, reads?: Footprint): object =>
+  new Draft(new StateCopies(state).newest, reads).state as object
 
 /** A view of the state after the patch. It is valid until the state changes. */
 export const stateAfter = (state: object, patch: Patch | undefined): object =>
   patch === undefined ? state : (patched(viewOf(state), patch) as object)
 
-/** Entries that share nothing with the state, or the BadInputError that says why there are none. */
-export function entriesIn(index: IndexInfo, state: object, name: string): Entries | Error {
+/** Entries that share nothing with the state, or the BadInputError that says why there are none. `reads` gets what the function has read. */
+export function entriesIn(index: IndexInfo, state: object, name: string, reads?: Footprint): Entries | Error {
   try {
-    return entriesOf({ ...index, of: (...given) => snapshot(index.of(...given)) }, viewOf(state), name)
+    return entriesOf(index, viewOf(state, reads), name)
   } catch (error) {
     return error as Error
   }
 }
+
+/** A list of keys with their values. */
+export const encodeEntries = (entries: Entries): Uint8Array => encode([...entries.values()])

@@ -24,6 +24,7 @@ import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { TooLargeError } from '../../api/errors.ts'
 import { within } from '../../ports/timing.ts'
 import type { Conversion } from '../activation/converter.ts'
+import { keptEntriesOf } from '../activation/kept-entries.ts'
 import { START } from '../activation/poison-checks.ts'
 import { besideCalls } from '../call/scope.ts'
 import { inOlderVersion } from '../execute/migration.ts'
@@ -402,9 +403,11 @@ export class FeedService {
     // The registry learns only a moment later that a start has succeeded.
     if (!activation?.live && hosting().host.isQuarantined(key))
       return { version, unfit: 'its start is quarantined' }
-    const rows = want.indexes.map(([name]) => {
+    const rows = want.indexes.map(([name]): ActorRows | null => {
       const index = info?.indexes.find((each) => each.name === name)
-      return index === undefined ? null : rowsOf(index, key, stored.state)
+      if (index === undefined) return null
+      const kept = keptEntriesOf(stored, index)
+      return kept ? [index.definition, kept] : rowsOf(index, key, stored.state)
     })
     const areAlike = want.indexes.every(([, definition], n) => rows[n]?.[0] === definition)
     const made = { version, rows, shape: hash53(`${version} ${stored.fields}`) }

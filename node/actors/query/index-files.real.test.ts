@@ -6,21 +6,30 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { RocksTable } from '../../../checkpoint/store/rocks-table.ts'
 import { Actor, createNode, index, type MeshNode, type NodeOptions } from '../../index.ts'
+import { MANY_ROWS } from './prefix-counts.ts'
 
 const [KEY, NEW_KEY] = ['5e'.repeat(32), '7a'.repeat(32)]
 /** Addresses and notes that a storage engine cannot compress. The last key of a file is also in RocksDB's manifest. */
 const USERS = { ada: ['aJ9x2Qv7Rt0', 'Lm4Zp8Wc1Hs'], zoe: ['zB5n3Ye6Ku2', 'Df7Gi0Xo9Tq'] } as const
 
 class User extends Actor {
-  static readonly indexes = { email: index((s: User['state']) => ({ key: s.email, value: s.note })) }
+  static readonly indexes = {
+    email: index((s: User['state']) => ({ key: s.email, value: s.note })),
+    // So many that their count is stored, under the address.
+    marks: index((s: User['state']) => Array.from({ length: MANY_ROWS }, (_, n) => ({ key: [s.email, n] }))),
+  }
   override state = { email: '', note: '' }
   set(email: string, note: string): void {
     this.state = { email, note }
   }
 }
 
-const listed = async (node: MeshNode): Promise<readonly string[]> =>
-  (await node.index(User, 'email').with({ timeoutMs: 30_000 }).page()).rows.map(({ name }) => name)
+async function listed(node: MeshNode): Promise<readonly string[]> {
+  const { rows } = await node.index(User, 'email').with({ timeoutMs: 30_000 }).page()
+  const { rows: counts } = await node.index(User, 'marks').counts()
+  expect(counts).toEqual(rows.map(({ key }) => ({ prefix: [key], count: MANY_ROWS })))
+  return rows.map(({ name }) => name)
+}
 
 /** A stopped peer with both users in its index. */
 async function stage(first: Pick<NodeOptions, 'encryption'>) {

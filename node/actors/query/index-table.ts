@@ -15,6 +15,7 @@ import { decode, decodeUser, encode } from '../../../checkpoint/records/codec.ts
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { Change, SortedTable } from '../../../checkpoint/store/sorted-table.ts'
 import type { IndexKey, IndexRow, PrefixCount } from '../../api/indexes.ts'
+import { textOfRow } from '../call/selection.ts'
 import { MOST_ORDERS, type Position, type Selection } from '../messages/query-requests.ts'
 import { BEYOND, END, partsIn, sortable } from '../type/index-keys.ts'
 import { type IndexInfo, isUniqueDefinition } from '../type/indexes.ts'
@@ -374,7 +375,9 @@ export class IndexTable {
       after !== undefined && isUniqueDefinition(after.maker) && !isUniqueDefinition(before?.maker ?? '')
     if (turnsUnique && index.doubled === undefined)
       Object.assign(index, { doubled: 0, countsAllKeys: index.rows === 0 })
-    const [old, added] = [this.#rowsIn(before?.entries, name), this.#rowsIn(after?.entries, name)]
+    const [had, has] = [this.#entriesIn(before), this.#entriesIn(after)]
+    const [gone, come] = turnsUnique ? [had, has] : withoutEqualEnds(had, has)
+    const [old, added] = [rowsOf(gone, name), rowsOf(come, name)]
     index.rows += added.size - old.size
     for (const [row, entry] of added) {
       const [bytes, was] = [encode([name, ...entry]), old.get(row)]
@@ -389,9 +392,8 @@ export class IndexTable {
     }
   }
 
-  #rowsIn(bytes: Uint8Array | undefined, name: string): Map<string, readonly [IndexKey, unknown]> {
-    const entries = ((bytes && decodeUser(bytes, this.#makeRef)) ?? []) as readonly [IndexKey, unknown][]
-    return new Map(entries.map((entry) => [sortable(entry[0], 'a key') + END + name, entry]))
+  #entriesIn(made: Made | undefined): readonly Entry[] {
+    return made?.entries ? (decodeUser(made.entries, this.#makeRef) as readonly Entry[]) : []
   }
 
   async #use<Result>(work: (table: SortedTable) => Promise<Result>): Promise<Result> {
@@ -406,6 +408,33 @@ export class IndexTable {
     throw new Error('has closed its table of index rows')
   }
 }
+
+type Entry = readonly [key: IndexKey, value: unknown]
+
+const rowsOf = (entries: readonly Entry[], name: string): Map<string, Entry> =>
+  new Map(entries.map((entry) => [textOfRow({ key: entry[0], name }), entry]))
+
+/** Most changes of a long list leave its beginning and its end as they are. Comparing those is cheaper than making their rows. */
+function withoutEqualEnds(
+  a: readonly Entry[],
+  b: readonly Entry[],
+): readonly [readonly Entry[], readonly Entry[]] {
+  const shorter = Math.min(a.length, b.length)
+  let [first, last] = [0, 0]
+  while (first < shorter && isSameEntry(a[first]!, b[first]!)) first++
+  while (first + last < shorter && isSameEntry(a.at(-1 - last)!, b.at(-1 - last)!)) last++
+  return [a.slice(first, a.length - last), b.slice(first, b.length - last)]
+}
+
+const isSameValue = (a: unknown, b: unknown): boolean =>
+  typeof a === 'object' ? isSame(encode(a), encode(b)) : Object.is(a, b)
+
+const isSameKey = (a: IndexKey, b: IndexKey): boolean =>
+  Array.isArray(a) && Array.isArray(b)
+    ? a.length === b.length && a.every((part, at) => isSameValue(part, b[at]))
+    : isSameValue(a, b)
+
+const isSameEntry = (a: Entry, b: Entry): boolean => isSameKey(a[0], b[0]) && isSameValue(a[1], b[1])
 
 const shown = ([prefix, count]: Counted): PrefixCount => ({ prefix: partsIn(prefix), count })
 

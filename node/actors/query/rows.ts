@@ -1,10 +1,9 @@
 // The rows of one actor in one index, as its owner or a replica makes them.
 
-import { encode } from '../../../checkpoint/records/codec.ts'
 import { type ActorKey, nameOfActor } from '../../../mesh/ids.ts'
 import { START } from '../activation/poison-checks.ts'
 import { besideCalls } from '../call/scope.ts'
-import { entriesIn } from '../execute/index-entries.ts'
+import { encodeEntries, entriesIn } from '../execute/index-entries.ts'
 import type { Entries, IndexInfo } from '../type/indexes.ts'
 
 /** An encoded list of keys with their values, or why there is none. With the definition of the index that has made it. */
@@ -16,5 +15,5 @@ export const entriesFor = (index: IndexInfo, actor: ActorKey, state: object): En
 
 export function rowsOf(index: IndexInfo, actor: ActorKey, state: object): ActorRows {
   const entries = entriesFor(index, actor, state)
-  return [index.definition, entries instanceof Error ? entries.message : encode([...entries.values()])]
+  return [index.definition, entries instanceof Error ? entries.message : encodeEntries(entries)]
 }

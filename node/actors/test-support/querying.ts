@@ -29,7 +29,8 @@ export class Note extends Actor<State> {
     return this.state.atEnd
   }
   async survey() {
-    const { rows } = await this.#byTag.page({ prefix: ['red'], states: true })
+    const { rows } = await this.#byTag.page({ prefixes: [['blue'], ['red']], states: true })
+    const { rows: counts } = await this.#byTag.counts()
     const states = await this.context.states(
       Note,
       rows.map(({ name }) => name),
@@ -39,6 +40,7 @@ export class Note extends Actor<State> {
       names: rows
         .filter(({ state }, n) => state.tag === 'red' && states[n]?.tag === 'red')
         .map(({ name }) => name),
+      counts,
       ready,
       tags: await this.readAfter(),
       atStart: this.state.atStart,

@@ -7,10 +7,13 @@ import type { ActorClass } from '../../api/actor.ts'
 import { BadInputError } from '../../api/errors.ts'
 import type { Index, IndexEntry, IndexKey } from '../../api/indexes.ts'
 import { checkNames } from '../../api/option-names.ts'
+import { snapshot } from '../../api/snapshot.ts'
 import { partsOf, sortable } from './index-keys.ts'
 
-/** A change rewrites them in one step. */
-const MOST_ENTRIES = 1000
+/** A change makes them all again in one step, which takes some milliseconds. */
+const MOST_ENTRIES = 10_000
+/** They travel in one frame. */
+const ENTRIES_BYTES = 16 * 1024 * 1024
 /** So that the largest page fits into a frame. */
 const VALUE_BYTES = 16 * 1024
 
@@ -50,27 +53,39 @@ export const rankOf = (definition: string): number =>
 /** By their sortable keys. Of two entries with one key, the last counts. */
 export type Entries = ReadonlyMap<string, readonly [key: IndexKey, value: unknown]>
 
-/** Runs the app's function. The entries may have parts of the state. Throws BadInputError. */
+/** Runs the app's function. The entries share nothing with the state. Throws BadInputError. */
 export function entriesOf({ of, title, isUnique }: IndexInfo, state: object, name: string): Entries {
   const entries = new Map<string, readonly [IndexKey, unknown]>()
+  let bytes = 0
   try {
     for (const entry of listOf(of(state as never, name), isUnique)) {
       if (!entry) continue
       if (!isEntry(entry))
         throw new Error(`it returned ${kindOf(entry)}. Return { key, value }, a list of those, or false`)
       checkNames(entry, { key: true, value: true }, 'its entry')
-      const { key, value } = entry
+      const [key, value] = [copyOfKey(entry.key), snapshot(entry.value)]
       if (isUnique && partsOf(key).some(isEmpty)) continue
-      if (checkUser(value, 'value') > VALUE_BYTES)
+      const valueBytes = value === undefined ? 0 : checkUser(value, 'value')
+      if (valueBytes > VALUE_BYTES)
         throw new Error(`its value has more than ${VALUE_BYTES} bytes. Keep only what a list shows`)
-      if (entries.set(sortable(key, 'its key'), [key, value]).size > MOST_ENTRIES)
-        throw new Error(`it returned more than ${MOST_ENTRIES} entries. Make the items actors of their own`)
+      const text = sortable(key, 'its key')
+      if (entries.set(text, [key, value]).size > MOST_ENTRIES) throw tooMany(`${MOST_ENTRIES} entries`)
+      bytes += text.length + valueBytes
+      if (bytes > ENTRIES_BYTES) throw tooMany(`${ENTRIES_BYTES} bytes`)
     }
   } catch (cause) {
     throw new BadInputError(`${title} failed for ${JSON.stringify(name)}: ${reasonOf(cause)}`, { cause })
   }
   return entries
 }
+
+const copyOfKey = (key: IndexKey): IndexKey =>
+  Array.isArray(key) ? Array.from(key, snapshot) : snapshot(key)
+
+const tooMany = (limit: string): Error =>
+  new Error(
+    `it returned more than ${limit}. Make each item an actor of its own. For pairs, such as a user and an article, write "class Favourite extends Relation {}": see docs/guide/relations.md`,
+  )
 
 /** Like NULL in SQL, it equals nothing. So any number of a team's members can be without a nickname. */
 const isEmpty = (part: unknown): boolean => part === undefined || part === null || part === ''

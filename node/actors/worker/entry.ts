@@ -51,6 +51,8 @@ export {
   WrongSecretError,
 } from '../../api/errors.ts'
 export { TIME_BOUNDS_MS } from '../../api/metrics.ts'
+export { endsOf, pair, pairsOf } from '../../api/pair-names.ts'
+export { Relation } from '../../api/relation.ts'
 export { snapshot } from '../../api/snapshot.ts'
 export { wait } from '../../api/wait.ts'
 

@@ -356,7 +356,14 @@ test('in a worker, the package has the same exports as elsewhere', async () => {
 test('a worker reads indexes and feeds', async () => {
   const note = node.actor(Note, 'a')
   await note.tag('red')
-  expect(await note.survey()).toEqual({ names: ['a'], watched: 1, ready: true, tags: ['red'], atStart: 0 })
+  expect(await note.survey()).toEqual({
+    names: ['a'],
+    counts: [{ prefix: ['red'], count: 1 }],
+    watched: 1,
+    ready: true,
+    tags: ['red'],
+    atStart: 0,
+  })
   await expect(note.readAfter('nonsense')).rejects.toThrow(/no cursor/)
   for (const place of PLACES) await note.begin(place)
   await expect.poll(() => note.flows(), { timeout: 30_000 }).toMatch(ENDED_FLOWS)

@@ -4,10 +4,10 @@ import { createServer } from 'node:http'
 import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { createTestMesh } from '../../../testnet/in-process/index.ts'
-import { Actor, index } from '../../index.ts'
+import { Actor, endsOf, index, Relation } from '../../index.ts'
 import { createGateway, type GatewayUser, USER, type UserBudget } from '../http/index.ts'
 import { connect, SESSION } from '../http/test-support/served.ts'
-import { type ClientOptions, createClient } from './index.ts'
+import { type ClientOptions, createClient, pair } from './index.ts'
 import { listening } from './test-support/balancer.ts'
 
 type State = { owner: string; n: number }
@@ -32,6 +32,8 @@ class Desk extends Actor {
   }
 }
 
+class Follow extends Relation {}
+
 async function start({
   budget = {},
   first = Ticket,
@@ -39,13 +41,17 @@ async function start({
   budget?: Partial<UserBudget>
   first?: typeof Plain
 } = {}) {
-  const mesh = await createTestMesh({ peers: [{ actors: { Ticket: first, Desk } }], log: () => {} })
+  const mesh = await createTestMesh({ peers: [{ actors: { Ticket: first, Desk, Follow } }], log: () => {} })
   const deputies = new Map([['ada', ['bob'] as [string]]])
   const errors: unknown[] = []
   const gateway = createGateway(mesh.node, {
     user: ({ headers }) => ({ id: headers.get('authorization')!.slice('Bearer '.length) }),
     actors: (expose) => ({
       Desk: expose(Desk, { allow: () => true, methods: { file: [USER, z.number()] } }),
+      Follow: expose(Follow, {
+        allow: ({ id }, { name }) => endsOf(name)?.from === id,
+        methods: { add: [], remove: [], has: [] },
+      }),
     }),
     lists: (exposeIndex) => ({
       mine: exposeIndex(Ticket, 'mine', {
@@ -55,6 +61,12 @@ async function start({
       }),
       covered: exposeIndex(Ticket, 'mine', {
         range: async ({ id }) => deputies.has(id) && { prefix: deputies.get(id)! },
+      }),
+      feed: exposeIndex(Ticket, 'mine', {
+        range: async ({ id }) => {
+          const { rows } = await mesh.node.index(Follow, 'byFrom').page({ prefix: [id] })
+          return { prefixes: rows.map(({ key: [, followed] }) => [followed] as const), reverse: true }
+        },
       }),
       careless: exposeIndex(Ticket, 'mine', { range: ({ id }) => ({ prefix: deputies.get(id)! }) }),
     }),
@@ -147,6 +159,32 @@ test('[app-chooses-range]: nothing that a client sends leads out of its range', 
   })
 })
 
+test('a feed has the rows of those whom the user follows, and of nobody else', async () => {
+  const { mesh, gateway, clientOf } = await start()
+  const client = clientOf({ token: 'eve/x:%41' })
+  const [feed, follow] = [
+    client.list('feed'),
+    (whom: string) => client.actor('Follow', pair('eve/x:%41', whom)),
+  ]
+  expect([await feed.count(), namesIn(await feed.page())]).toEqual([0, ''])
+  await expect(client.actor('Follow', pair('eve/x', 'ada')).add()).rejects.toMatchObject({ status: 403 })
+  for (const whom of ['ada', 'bob']) await follow(whom).add()
+  const first = await feed.page({ limit: 3 })
+  expect([first, await feed.page({ after: first.next })].map(namesIn)).toEqual([
+    'bob-3 ada-3 bob-2',
+    'ada-2 bob-1 ada-1',
+  ])
+
+  const watch = feed.watch({ limit: 2 })
+  watch.subscribe(() => {})
+  await mesh.actor(Desk, 'main').file({ id: 'bob' }, 4)
+  await expect.poll(() => namesIn(watch.state.value), SOON).toBe('bob-4 bob-3')
+  expect([await follow('bob').remove(), await follow('bob').has()]).toEqual([true, false])
+  await gateway.recheck({ type: 'Desk', name: 'bob' })
+  await expect.poll(() => namesIn(watch.state.value), SOON).toBe('ada-3 ada-2')
+  expect(namesIn(await feed.page({ after: first.next }))).toBe('ada-2 ada-1')
+})
+
 test('each kind of recheck ends a list, or gives it its new range', async () => {
   const { gateway, deputies, clientOf } = await start()
   const watching = async () => {
@@ -173,7 +211,7 @@ test('an index that is not ready gives 503, and clients heal', async () => {
   // With that many, the index lacks most of its rows.
   const odd = Array.from({ length: 12 }, (_, n) => `odd ${n}`)
   for (const name of odd) await mesh.actor(Ticket, name).open('ada', Number.NaN)
-  await mesh.deploy({ actors: { Ticket, Desk } })
+  await mesh.deploy({ actors: { Ticket, Desk, Follow } })
   const mine = clientOf().list('mine')
   const [count, watch] = [mine.count(), mine.watchCount()]
   watch.subscribe(() => {})

@@ -1,0 +1,155 @@
+// Relations, as an app meets them. node/web/client/lists.test.ts has them through a gateway.
+
+import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
+import { Actor } from '../../node/api/actor.ts'
+import { index } from '../../node/api/indexes.ts'
+import { endsOf, pair, pairsOf } from '../../node/api/pair-names.ts'
+import { Relation } from '../../node/api/relation.ts'
+import { createTestMesh } from './index.ts'
+
+class Favourite extends Relation {}
+
+class Article extends Actor {
+  static readonly options = { creates: ['write'], readOnly: ['check', 'isLikedBy'] } as const
+  write() {}
+  check() {}
+  async isLikedBy(user: string) {
+    return this.context.actor(Favourite, pair(user, this.context.name)).has()
+  }
+  async delete() {
+    await this.context.actor(Favourite, pairsOf({ to: this.context.name })).send.removeAll()
+    this.context.deleteSelf()
+  }
+}
+
+class Member extends Relation {
+  static override readonly indexes = {
+    ...Relation.indexes,
+    byRole: index((s: Member['state'], name) => s.since && { key: [endsOf(name)!.to, s.role] }),
+  }
+  override state = { since: null as Date | null, role: '' }
+  join(role: string) {
+    this.add()
+    this.state.role = role
+  }
+}
+
+async function stage() {
+  const mesh = await createTestMesh({ peers: 3, actors: { Favourite, Article, Member }, log: () => {} })
+  onTestFinished(() => mesh.close())
+  const { node } = mesh
+  const of = (from: string, to: string) => node.actor(Favourite, pair(from, to))
+  const left = async (type = 'Favourite') => (await node.actors({ type })).actors.map(({ name }) => name)
+  return {
+    mesh,
+    node,
+    of,
+    left,
+    byFrom: node.index(Favourite, 'byFrom'),
+    byTo: node.index(Favourite, 'byTo'),
+  }
+}
+
+const users = (length: number) => Array.from({ length }, (_, n) => `user:${n}`)
+
+test('a pair is added once, listed in both directions, and leaves no actor', async () => {
+  const { of, left, byFrom, byTo } = await stage()
+  const added = [await of('ada', 'tea').add(), await of('ada', 'tea').add(), await of('a:b', 'tea').add()]
+  expect(added).toEqual([true, false, true])
+  expect([await of('ada', 'tea').has(), await of('a', 'b:tea').has()]).toEqual([true, false])
+  const { rows } = await byTo.page({ prefix: ['tea'] })
+  expectTypeOf(rows[0]!.key).toEqualTypeOf<readonly [string, string]>()
+  expect(rows.map(({ key: [, user] }) => user)).toEqual(['a:b', 'ada'])
+  expect((await byFrom.page({ prefix: ['ada'] })).rows).toEqual([
+    { name: 'ada:tea', key: ['ada', 'tea'], value: expect.any(Date) },
+  ])
+  const removed = [
+    of('ada', 'tea').remove(),
+    of('ada', 'tea').remove(),
+    of('a:b', 'tea').remove(),
+    of('x', 'y').remove(),
+  ]
+  expect(await Promise.all(removed)).toEqual([true, false, true, false])
+  expect([await left(), await byFrom.count(), await byTo.count()]).toEqual([[], 0, 0])
+})
+
+test('a live query and counts follow a pair while it comes and goes', async () => {
+  const { mesh, node, of, byTo } = await stage()
+  const seen: [boolean[], string[]] = [[], []]
+  const favourite = of('ada', 'tea')
+  await node.actor(Article, 'tea').write()
+  node
+    .actor(Article, 'tea')
+    .watch.isLikedBy('ada')
+    .subscribe(({ value }) => value !== seen[0].at(-1) && seen[0].push(value!))
+  byTo
+    .watchCounts({ prefixes: [['jam'], ['tea']] })
+    .subscribe(({ value }) => seen[1].push(value!.rows.map(({ count }) => count).join()))
+  await mesh.advance(1000)
+  for (const method of ['add', 'remove', 'add'] as const) {
+    await favourite[method]()
+    await mesh.advance(1000)
+  }
+  expect(seen).toEqual([
+    [false, true, false, true],
+    ['0,0', '0,1', '0,0', '0,1'],
+  ])
+})
+
+test('quick clicks take effect in their order', async () => {
+  const { of, byTo } = await stage()
+  const favourite = of('ada', 'tea')
+  const clicks = Array.from({ length: 9 }, (_, n) => (n % 2 ? favourite.remove() : favourite.add()))
+  expect(await Promise.all(clicks)).toEqual(clicks.map(() => true))
+  expect(await byTo.count()).toBe(1)
+})
+
+test('pairs change with their transaction, or not at all', async () => {
+  const { node, of, left } = await stage()
+  await of('ada', 'tea').add()
+  const move = () =>
+    node.transaction(async () => {
+      await of('ada', 'tea').remove()
+      await of('ada', 'jam').add()
+      await node.actor(Article, 'jam').check()
+      return of('ada', 'jam').has()
+    })
+  await expect(move()).rejects.toMatchObject({ code: 'NOT_FOUND' })
+  expect(await left()).toEqual(['ada:tea'])
+  await node.actor(Article, 'jam').write()
+  expect(await move()).toBe(true)
+  expect(await left()).toEqual(['ada:jam'])
+})
+
+test('all pairs of a deleted end go, also if every peer crashes meanwhile', async () => {
+  const { mesh, node, of, left, byTo } = await stage()
+  await node.actor(Article, 'tea').write()
+  await Promise.all([of('ada', 'jam').add(), ...users(350).map((user) => of(user, 'tea').add())])
+  expect(await byTo.count({ prefix: ['tea'] })).toBe(350)
+  await node.actor(Article, 'tea').delete()
+  for (const peer of mesh.peers) await mesh.crash(peer)
+  await Promise.all(mesh.peers.map((peer) => mesh.restart(peer)))
+  await mesh.advance('1 minute')
+  expect(await left()).toEqual(['ada:jam'])
+  expect(await byTo.count({ prefix: ['tea'] })).toBe(0)
+  await node.actor(Favourite, pairsOf({ from: 'ada' })).removeAll()
+  expect(await left()).toEqual([])
+})
+
+test('a class adds fields, methods and indexes', async () => {
+  const { node, left } = await stage()
+  await node.actor(Member, pair('ada', 'red')).join('admin')
+  await node.actor(Member, pair('bob', 'red')).join('guest')
+  expect((await node.index(Member, 'byRole').get(['red', 'admin']))?.name).toBe('ada:red')
+  await node.actor(Member, pairsOf({ to: 'red' })).removeAll()
+  expect(await left('Member')).toEqual([])
+})
+
+test('another name is refused with advice, and leaves nothing', async () => {
+  const { node, of, left } = await stage()
+  for (const name of ['ada', 'a:b:c', pairsOf({ to: 'tea' })])
+    for (const method of ['add', 'remove', 'has'] as const)
+      await expect(node.actor(Favourite, name)[method]()).rejects.toThrow('pair(from, to)')
+  await expect(of('ada', 'tea').removeAll()).rejects.toThrow('pairsOf({ from })')
+  expect(await left()).toEqual([])
+})
