@@ -66,6 +66,7 @@ import { shardOf } from './kv/limits.ts'
 import { KvShard } from './kv/shard.ts'
 import type { LimitGrant } from './messages/limit-reports.ts'
 import { MEMBER } from './messages/member-requests.ts'
+import { CHANGES } from './messages/watch-frames.ts'
 import { Queries } from './query/queries.ts'
 import { Eraser } from './storage/erasure/eraser.ts'
 import { headStart } from './storage/index/head-start.ts'
@@ -96,6 +97,7 @@ import {
 import { Inputs } from './watch/inputs.ts'
 import { beginPresence, checkedIdentity } from './watch/presence.ts'
 import { Reader } from './watch/reader.ts'
+import type { Follower } from './watch/subscription.ts'
 import { Subscriptions } from './watch/subscriptions.ts'
 import type { PeerCalls } from './worker/requests.ts'
 import { type StartThread, startWorkers } from './worker/thread.ts'
@@ -720,6 +722,12 @@ export class Runtime {
         followActor: (...followed) => this.#subscriptions.follow(...followed),
         followIndex: ({ type, index, selection }, listener, relay) =>
           this.queries.index(type, index).follow(selection, listener, relay),
+        followState: (actor, isUntyped, ...watcher) => {
+          const target = this.#target(typeOfActor(actor), nameOfActor(actor))
+          const followChanges = (hear: Follower['hear']) =>
+            this.#subscriptions.follow(target, CHANGES, hear, { onCost: undefined })
+          return this.queries.followState({ actor, isUntyped, followChanges }, ...watcher)
+        },
       }),
       culprits: this.culprits,
       holdAlarm: this.#harness?.holdAlarm,

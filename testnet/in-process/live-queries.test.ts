@@ -190,6 +190,50 @@ describe('an input that fails', () => {
   })
 })
 
+describe.each([1, 3])('stored states on %i peers', (peers) => {
+  test('they follow changes, creations and deletions', async () => {
+    const { mesh, see, probe } = await begin(peers)
+    const nicks = (states: readonly ({ nick: string } | undefined)[]) =>
+      states.map((state) => state?.nick ?? '-')
+    const { values } = await see(
+      probe(
+        async ({ states }) =>
+          `${nicks(await states(Author, ['ada', 'cy']))} ${nicks(await states(Member, ['cy']))}`,
+      ),
+    )
+    for (const change of [
+      () => mesh.actor(Author, 'ada').rename('Lady'),
+      () => mesh.node.createActor(Author, 'cy'),
+      () => mesh.actor(Member, 'cy').join('Cy'),
+      () => mesh.node.deleteActor(Author, 'cy'),
+      () => mesh.node.deleteActor(Author, 'ada', { keepName: true }),
+    ]) {
+      await change()
+      await mesh.settle()
+    }
+    expect(values).toEqual(['Ada,- -', 'Lady,- -', 'Lady, -', 'Lady, Cy', 'Lady,- Cy', '-,- Cy'])
+  })
+
+  test('a page with states follows its rows and their states', async () => {
+    const { mesh, see, probe } = await begin(peers)
+    const { watch, values } = await see(
+      probe(async ({ index }) => {
+        const { rows } = await index(Article, 'byShelf').page({ prefix: ['news'], states: true })
+        return rows.map(({ name, state }) => `${name} ${state.shelf} ${state.likes}`).join()
+      }),
+    )
+    for (const change of [
+      () => mesh.actor(Article, 'one').like(),
+      () => mesh.actor(Article, 'two').publish('news', 'bob'),
+      () => mesh.actor(Article, 'one').publish('tales', 'ada'),
+    ]) {
+      await change()
+      await watch.fresh()
+    }
+    expect(values).toEqual(['one news 0', 'one news 1', 'one news 1,two news 0', 'two news 0'])
+  })
+})
+
 test('a method gets results of its own, which it may change, and reads the key-value store', async () => {
   const { mesh, see, probe } = await begin()
   const { values } = await see(

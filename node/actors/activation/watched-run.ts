@@ -105,7 +105,7 @@ function run(parts: WatchedParts, feed: Feed, reading: Reading): boolean | Promi
 /** All that leaves a method passes its gate, except for the reads that inputs answer. */
 const notLive = (actor: string, method: string): Error =>
   new StateError(
-    `${actor}.${method} is watched, so it can only await methods in readOnly, and the pages, rows and counts of indexes. These run it again when they change. Use one of them instead of a feed, a watch or a status`,
+    `${actor}.${method} is watched, so it can only await methods in readOnly, stored states, and the pages, rows and counts of indexes. These run it again when they change. Use one of them instead of a feed, a watch or a status`,
   )
 
 function errorOfTaking(

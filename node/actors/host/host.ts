@@ -37,7 +37,7 @@ import type { Answer, CallFrame, CancelFrame, Reply } from '../messages/frames.t
 import { errorAnswer, MOVED, refusal } from '../messages/frames.ts'
 import type { Member, Name } from '../messages/member-requests.ts'
 import { toFrame } from '../messages/remote-error.ts'
-import { isPresence, type WatchFrame } from '../messages/watch-frames.ts'
+import { runsMethod, type WatchFrame } from '../messages/watch-frames.ts'
 import { CompactionWriter } from '../storage/compaction/compaction-writer.ts'
 import { Compactor } from '../storage/compaction/compactor.ts'
 import { Uses } from '../storage/compaction/uses.ts'
@@ -395,14 +395,10 @@ export class Host {
     const shard = this.#isQuiet || !isName(actor) ? undefined : this.#openShard(actor, epoch)
     if (shard === undefined) return NOT_HERE
     const info = this.#init.types.find(typeOfActor(actor))!
-    const resident = await this.withResolved(
-      actor,
-      () => true,
-      (found) => found,
-    ).catch(reasonOf) // [reads-wait-for-outcome]
+    const resident = await this.withSettled(actor, (found) => found).catch(reasonOf)
     if (typeof resident === 'string') return resident
     const { last, activation } = resident
-    if (!isPresence(frame)) {
+    if (runsMethod(frame)) {
       const why =
         activation?.log.now?.taskQueue.health.haltedBy || this.#init.elsewhere.moveFor(shard, info, method)
       if (why) return why
@@ -411,7 +407,7 @@ export class Host {
     if (last !== undefined && last.absence === undefined) {
       const entry = entryIn(shard, actor, last.incarnation)
       // [client-repeat-is-suspect]. Watches run one after the other, so they are registered together before that.
-      if (shard.crashes && !isPresence(frame))
+      if (shard.crashes && runsMethod(frame))
         this.#init.poisonChecks.expect(entry, () => workOf(entry, frame))
       return entry
     }
@@ -428,7 +424,7 @@ export class Host {
     )
   }
 
-  watchable(entry: ActorEntry, { init }: WatchFrame): Watchable {
+  watchable(entry: ActorEntry): Watchable {
     const { mesh, journals } = this.#init
     const { key, epoch, incarnation, options } = entry
     const { hasStandIns, creates } = this.#init.types.find(typeOfActor(key))!
@@ -445,13 +441,14 @@ export class Host {
     }
     return {
       isServed,
-      read: async (work) => {
+      read: async (work, init) => {
         if (!isServed()) throw new MeshUnavailableError(NOT_HERE)
         if (isStandIn(entry) && !hasStandIns) await work(showAbsence, async () => {})
         else if (isStandIn(entry)) await this.#standIns.forWatches({ actor: key, init }, work)
         else
           await this.#residents.activationOf({ key, shard: this.#residents.shardOf(key)! }).forWatches(work)
       },
+      isEnding: () => isEnding(this.#residents.inMemory(key)?.last),
       decided: () => {
         const activation = this.#activations.get(key)
         if (activation?.log.now?.taskQueue.prepared) return activation.resolved()

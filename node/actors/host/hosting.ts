@@ -125,7 +125,7 @@ export function makeHosting(init: HostingInit): Hosting {
     stopwatch: new SharedStopwatch(clock),
     turn: async () => turns.take(async () => {}),
     admit: (frame) => host.admitWatch(frame),
-    watchable: (entry, frame) => host.watchable(entry, frame),
+    watchable: (entry) => host.watchable(entry),
     statusOf: (watcher) => mesh.registry?.boots.get(watcher)?.status,
   })
   const host: Host = new Host({

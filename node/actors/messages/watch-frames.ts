@@ -36,6 +36,10 @@ export type InputValue =
 export const PRESENCE: Query = { method: '#presence', args: new Uint8Array() }
 export const isPresence = ({ method }: Query): boolean => method === PRESENCE.method
 
+/** The query of a stream whose value is another one whenever the actor may have changed. It starts no actor. */
+export const CHANGES: Query = { method: '#changes', args: new Uint8Array(), depth: 1 }
+export const runsMethod = (query: Query): boolean => !isPresence(query) && query.method !== CHANGES.method
+
 /** A presence with its encoded value. */
 export interface Announcement {
   readonly id: string

@@ -28,8 +28,8 @@ import { rankedHosts, replicasFor } from './index-hosts.ts'
 import { digestOfResult } from './index-service.ts'
 import type { StoredPage } from './index-table.ts'
 import { type PageSource, pageWithStates } from './page-states.ts'
-import { ANSWER_MS, type QueryParts, RETRY_MS } from './parts.ts'
-import { attemptStates, refuseInTransaction } from './state-reads.ts'
+import { ANSWER_MS, type QueryParts, RETRY_MS, STALE_MS } from './parts.ts'
+import { attemptStates, refuseInTransaction, watchedStates } from './state-reads.ts'
 
 /** Enough to build an index of some thousand actors, so a small app never sees that it is not ready. */
 export const BUILDING_MS = 5000
@@ -38,8 +38,6 @@ export const QUERY_MS = 10_000
 /** A watch rests between two requests: at least this long, and several times as long as its replica has read. */
 const REST_MS = 20
 const REST_PER_COST = 4
-/** After failures for this long, a watch is not live any more. */
-const STALE_MS = 2000
 
 /** `isOwn`: it is from this peer's replica, which has caught up with the registry for it. */
 type Answer = QueryAnswer & { readonly isOwn?: boolean }
@@ -108,13 +106,18 @@ export class IndexClient implements InvokeIndex {
     const { type, index, info } = this.name
     refuseInTransaction()
     const followed = { type, info, isUntyped: info === undefined }
+    const watched = currentScope()?.watched
     const read: PageSource['read'] = async () => {
-      const answer = await this.#query(selection, options)
-      const page = this.#resultOf(answer) as IndexPage
+      const answer = watched ? undefined : await this.#query(selection, options)
+      const page = (
+        answer ? this.#resultOf(answer) : await this.select({ ...selection, states: undefined }, options)
+      ) as IndexPage
       const names = [...new Set(page.rows.map(({ name }) => name))]
       const actors = names.map((name) => actorKey(type, name))
-      const attempt = () => attemptStates(this.#parts, followed, actors, options, answer.isOwn)
-      const states = await persist(clock, { title: this.#title, options, attempt })
+      const attempt = () => attemptStates(this.#parts, followed, actors, options, answer?.isOwn)
+      const states = await (watched
+        ? watchedStates(this.#parts, watched, followed, actors)
+        : persist(clock, { title: this.#title, options, attempt }))
       return [page, new Map(names.map((name, n) => [name, states[n]!]))]
     }
     return pageWithStates(selection, { type, index: info?.indexes.find(({ name }) => name === index), read })

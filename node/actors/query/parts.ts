@@ -22,3 +22,5 @@ export interface QueryParts extends PeerParts, Pick<CallServices, 'closed' | 'ch
 export const RETRY_MS = [5, 500] as const
 /** For a request that waits for nothing but a disk or a quorum. */
 export const ANSWER_MS = 3000
+/** After failures for this long, a watch is not live any more. */
+export const STALE_MS = 2000

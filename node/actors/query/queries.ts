@@ -2,16 +2,18 @@
 
 import { EncryptedTable } from '../../../checkpoint/records/encrypted-table.ts'
 import type { SortedTable } from '../../../checkpoint/store/sorted-table.ts'
-import type { PeerId } from '../../../mesh/ids.ts'
+import { type PeerId, typeOfActor } from '../../../mesh/ids.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import type { Change, ChangesOptions, QueryOptions, StatesOf } from '../../api/indexes.ts'
 import { outside } from '../../api/running-call.ts'
+import type { WatchState } from '../../api/watch.ts'
 import type { Way } from '../../driver/mesh-handle.ts'
 import { pollUntil, within } from '../../ports/timing.ts'
 import { Elsewhere } from '../activation/elsewhere.ts'
 import type { Indexing } from '../activation/services.ts'
 import { queriedIndex, queriedType } from '../call/index-ref.ts'
 import type { TypeInfo } from '../type/type-info.ts'
+import type { Following, Relay } from '../watch/reader.ts'
 import { BootRequests } from './boot-requests.ts'
 import { type ChangeReader, changesOf, type Followed, readerOf } from './changes.ts'
 import { cursorOf } from './cursor.ts'
@@ -23,6 +25,7 @@ import { Migrator } from './migrator.ts'
 import type { QueryParts } from './parts.ts'
 import { Readers } from './readers.ts'
 import { readStates } from './state-reads.ts'
+import { followState, type WatchedState } from './state-watch.ts'
 import { Trials } from './trials.ts'
 import { UniqueValues } from './unique-values.ts'
 
@@ -75,6 +78,16 @@ export class Queries {
     names: Iterable<string>,
     options: QueryOptions = {},
   ) => readStates(this.#parts, this.#followed(given), names, options)) as StatesOf
+
+  /** For an input of live queries. */
+  followState(
+    of: Omit<WatchedState, 'followed'> & Pick<Followed, 'isUntyped'>,
+    listener: (state: WatchState<unknown>) => void,
+    relay: Relay,
+  ): Following {
+    const followed = { ...this.#followed(typeOfActor(of.actor)), isUntyped: of.isUntyped }
+    return followState(this.#parts, { ...of, followed }, listener, relay)
+  }
 
   #followed(given: string | ActorClass): Followed {
     return { ...queriedType(this.#parts.types, given), isUntyped: typeof given === 'string' }

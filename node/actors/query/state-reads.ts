@@ -5,13 +5,15 @@
 //
 // - [states-are-fresh] A state counts only if its shard is still in that epoch after a catch-up that began during the read.
 
+import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { type ActorKey, actorKey } from '../../../mesh/ids.ts'
 import { ActorUnavailableError, BadInputError, TooLargeError } from '../../api/errors.ts'
 import type { QueryOptions } from '../../api/indexes.ts'
 import { checkNames } from '../../api/option-names.ts'
+import { about } from '../call/call-errors.ts'
 import { namesIn } from '../call/index-ref.ts'
-import { currentScope } from '../call/scope.ts'
+import { currentScope, type WatchedReads } from '../call/scope.ts'
 import { NAMES_PER_BATCH } from '../messages/query-requests.ts'
 import { persist } from './attempts.ts'
 import { ChangeFeed } from './change-feed.ts'
@@ -33,10 +35,6 @@ export interface ReadState {
 
 /** Throws BadInputError. */
 export function refuseInTransaction(): void {
-  if (currentScope()?.watched)
-    throw new BadInputError(
-      'a watched method cannot read stored states. Call a read-only method of each actor',
-    )
   if (currentScope()?.transaction === undefined) return
   throw new BadInputError(
     'a transaction cannot read stored states, which have neither its changes nor its locks. Call a read-only method of each actor',
@@ -55,11 +53,31 @@ export async function readStates(
   refuseInTransaction()
   const actors = namesIn(type, names).map((name) => actorKey(type, name))
   const attempt = () => attemptStates(parts, followed, actors, options)
-  const found = await persist(parts.clock, { title: `${type}.states`, options, attempt })
+  const watched = currentScope()?.watched
+  const found = await (watched
+    ? watchedStates(parts, watched, followed, actors)
+    : persist(parts.clock, { title: `${type}.states`, options, attempt }))
   return found.map(({ state, unfit }, n) => {
     if (unfit === undefined) return state
     throw unusable(actors[n]!, `cannot be converted: ${unfit}. "mesh migrate ${type}" says what to do`)
   })
+}
+
+/** In a live query, each state is an input (state-watch.ts). It stays the same during a run, so it needs no `record`. */
+export function watchedStates(
+  { makeRef }: QueryParts,
+  watched: WatchedReads,
+  { isUntyped }: Followed,
+  actors: readonly ActorKey[],
+): Promise<readonly ReadState[]> {
+  const read = async (actor: ActorKey): Promise<ReadState> => {
+    const bytes = await watched
+      .state(actor, isUntyped)
+      .catch((error: unknown) => Promise.reject(about(actor, error)))
+    const { state, unfit } = decodeUser(bytes, makeRef) as Partial<ReadState>
+    return { state, unfit, record: '' }
+  }
+  return Promise.all(actors.map(read))
 }
 
 /** Resolves with the states in the order of the actors, or with the reason for another attempt. */

@@ -26,15 +26,19 @@ export class Author extends Actor<{ nick: string; visits: number }> {
 interface Published {
   shelf: string
   author: string
+  likes: number
 }
 
 export class Article extends Actor<Published> {
   static readonly indexes = {
     byShelf: index(({ shelf, author }: Published) => shelf && { key: shelf, value: { author } }),
   }
-  override state = { shelf: '', author: '' }
+  override state = { shelf: '', author: '', likes: 0 }
   publish(shelf: string, author: string): void {
-    this.state = { shelf, author }
+    Object.assign(this.state, { shelf, author })
+  }
+  like(): void {
+    this.state.likes++
   }
 }
 

@@ -54,8 +54,10 @@ export class Note extends Actor<State> {
     return tags
   }
   async peek() {
-    const { rows } = await this.#byTag.page({ prefix: ['red'] })
-    return Promise.all(rows.map(({ name }) => this.context.actor(Note, name).label()))
+    const { rows } = await this.#byTag.page({ prefix: ['red'], states: true })
+    const [own] = await this.context.states(Note, ['a'])
+    const alike = rows.filter(({ state }) => state.tag === own?.tag)
+    return Promise.all(alike.map(({ name }) => this.context.actor(Note, name).label()))
   }
   label() {
     return `${this.context.name} is ${this.state.tag}`

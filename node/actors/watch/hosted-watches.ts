@@ -41,7 +41,7 @@ export interface HostedWatchesInit extends FeedLimits, ReadingParts {
   readonly watchLimit: number
   /** Resolves with the actor's entry, or why the watcher has to try again. Rejects if the method cannot be watched. */
   readonly admit: (frame: WatchFrame) => Promise<ActorEntry | string>
-  readonly watchable: (entry: ActorEntry, first: WatchFrame) => Watchable
+  readonly watchable: (entry: ActorEntry) => Watchable
   /** Undefined if the registry here does not have the boot yet, or not any more. */
   readonly statusOf: (watcher: BootId) => BootEntry['status'] | undefined
 }
@@ -116,7 +116,7 @@ export class HostedWatches {
       if (this.#waiting.get(token) !== frame) return
       this.#waiting.delete(token)
       if (typeof entry === 'string') return send({ kind: 'over', token, why: entry })
-      const actor = this.#watched(entry, frame)
+      const actor = this.#watched(entry)
       if (actor.size >= this.#init.watchLimit && !actor.has(frame)) throw tooMany(entry.key, actor.size)
       if (isPresence(frame) && actor.attendance.size >= this.#init.watchLimit)
         throw crowded(entry.key, actor.attendance.size)
@@ -132,13 +132,13 @@ export class HostedWatches {
     }
   }
 
-  #watched(entry: ActorEntry, frame: WatchFrame): WatchedActor {
+  #watched(entry: ActorEntry): WatchedActor {
     const known = this.#actors.get(entry.key)
     if (known?.check() === true) return known
     return new WatchedActor({
       ...this.#init,
       entry,
-      actor: this.#init.watchable(entry, frame),
+      actor: this.#init.watchable(entry),
       nextNumber: () => ++this.#numbers,
       ended: (stream) => this.#ended(stream),
     })

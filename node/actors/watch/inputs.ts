@@ -1,4 +1,4 @@
-// The inputs of the live queries on this peer (live-query.ts). An input is one read, of an actor or of an index, that a
+// The inputs of the live queries on this peer (live-query.ts). An input is one call, query or read of a state, which a
 // watch keeps fresh. All queries with an equal read share it, so an author has one stream, however many lists show her.
 //
 // - [input-outlasts-errors] An error is an outcome like a value, because the query may catch it. The host sends the errors
@@ -6,6 +6,8 @@
 //   if it had a value, as at a deletion, and otherwise after a pause, or when somebody needs a fresh outcome.
 
 import { encode } from '../../../checkpoint/records/codec.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import { ActorDiedError, NotFoundError } from '../../api/errors.ts'
 import type { WatchState } from '../../api/watch.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Debounce } from '../../ports/timing.ts'
@@ -25,6 +27,7 @@ export interface InputsInit {
   readonly clock: Clock
   readonly followActor: (target: Target, query: Query, listener: Listener, relay: Relay) => Following
   readonly followIndex: (of: SelectedIndex, listener: Listener, relay: Relay) => Following
+  readonly followState: (actor: ActorKey, isUntyped: boolean, listener: Listener, relay: Relay) => Following
 }
 
 export interface SelectedIndex {
@@ -40,6 +43,8 @@ export interface Source {
   readonly title: string
   readonly follow: (listener: Listener, relay: Relay) => Following
   readonly valueOf: (watched: unknown) => InputValue
+  /** The value for a watch that is refused because its actor does not exist. Default: that error. */
+  readonly ifAbsent?: InputValue
 }
 
 /** What a read gives. */
@@ -87,6 +92,16 @@ export class Inputs {
       title: `${selected.type}.indexes.${selected.index}`,
       follow: (listener, relay) => this.#init.followIndex(selected, listener, relay),
       valueOf: (value) => ({ value }),
+    }
+  }
+
+  ofState(actor: ActorKey, isUntyped: boolean): Source {
+    return {
+      key: JSON.stringify([actor, isUntyped]),
+      title: `the state of ${actor}`,
+      follow: (listener, relay) => this.#init.followState(actor, isUntyped, listener, relay),
+      valueOf: (value) => ({ value }),
+      ifAbsent: { value: { state: undefined, unfit: undefined } },
     }
   }
 
@@ -172,7 +187,7 @@ export class Input {
         if (hasValue) return this.#begin() // [input-outlasts-errors]
         this.#again.ask()
       }
-      this.#take(isOver ? { error: toFrame(error) } : this.#source.valueOf(value))
+      this.#take(isOver ? this.#refusal(error) : this.#source.valueOf(value))
       this.#setLive(live || isOver)
       if (hasValue) return
       hasValue = true
@@ -184,6 +199,11 @@ export class Input {
     this.#asked = [...(this.#asked ?? []), ...this.#waiting.splice(0)]
     const following = this.#source.follow(hear, { onCost: (ms) => this.#charge(ms) })
     this.#following = following
+  }
+
+  #refusal(error: unknown): InputValue {
+    const isAbsent = error instanceof NotFoundError || error instanceof ActorDiedError
+    return (isAbsent && this.#source.ifAbsent) || { error: toFrame(error) }
   }
 
   #answered(): void {

@@ -8,15 +8,24 @@ import { CALL_SERVICE } from '../messages/frames.ts'
 import { readWatchFrame } from '../messages/watch-frames.ts'
 
 let work = (): void => {}
+const lingering = Promise.withResolvers<void>()
 const signals: AbortSignal[] = []
 
 class Purse extends Actor<{ given: number; taken: number }> {
-  static readonly options = { readOnly: ['given', 'taken'], transactions: ['give'] } as const
+  static readonly options = { readOnly: ['given', 'taken'], transactions: ['give', 'giveLast'] } as const
   static readonly indexes = { byTaken: index(({ taken }: { taken: number }) => ({ key: taken })) }
   override state = { given: 0, taken: 0 }
   async give(to: string): Promise<void> {
     this.state.given++
     await this.context.actor(Till, to).take()
+  }
+  async giveLast(to: string): Promise<void> {
+    this.state.given++
+    await this.context.actor(Till, to).close()
+  }
+  close(): void {
+    this.context.deleteSelf()
+    void this.context.actor(Books, 'x').send.linger()
   }
   take(): void {
     this.state.taken++
@@ -34,20 +43,33 @@ class Purse extends Actor<{ given: number; taken: number }> {
 class Till extends Purse {}
 
 class Books extends Actor<{ isOpen: boolean }> {
-  static readonly options = { readOnly: ['both', 'balanced', 'ifOpen', 'hanging'] } as const
+  static readonly options = { readOnly: ['both', 'balanced', 'ifOpen', 'hanging', 'pair'] } as const
   override state = { isOpen: true }
   setOpen(isOpen: boolean): void {
     this.state.isOpen = isOpen
   }
-  /** All three are equal, except in the middle of a transaction. */
+  /** A deletion waits for its last sends. */
+  linger(): Promise<void> {
+    return lingering.promise
+  }
+  /** All four are equal, except in the middle of a transaction. */
   async both(_variant = 0): Promise<number[]> {
-    const { actor, index } = this.context
+    const { actor, index, states } = this.context
+    const [stored] = await states(Till, ['x'])
     const { rows } = await index(Till, 'byTaken').page()
-    return [await actor(Purse, 'x').given(), await actor(Till, 'x').taken(), rows[0]!.key as number]
+    return [
+      await actor(Purse, 'x').given(),
+      await actor(Till, 'x').taken(),
+      rows[0]!.key as number,
+      stored!.taken,
+    ]
+  }
+  async pair(): Promise<[number, number]> {
+    const { actor } = this.context
+    return [await actor(Purse, 'x').given(), await actor(Till, 'x').taken()]
   }
   async balanced(): Promise<number> {
-    const { actor } = this.context
-    const [given, taken] = [await actor(Purse, 'x').given(), await actor(Till, 'x').taken()]
+    const [given, taken] = await this.pair()
     if (given !== taken) throw new RangeError('half a transaction')
     return given
   }
@@ -112,7 +134,7 @@ test('[confirm-before-showing]: half a transaction is neither shown nor thrown, 
     await mesh.await(purse.give('x'))
     await run(3000)
   }
-  expect(both.values).toEqual([1, 2, 3, 4].map((n) => [n, n, n]))
+  expect(both.values).toEqual([1, 2, 3, 4].map((n) => [n, n, n, n]))
   expect(balanced.values).toEqual([1, 2, 3, 4])
 })
 
@@ -127,6 +149,21 @@ test('[reads-wait-for-outcome]: an input that has voted proves nothing before it
   expect([seen.values, seen.last?.error]).toEqual([[1, 2], undefined])
 })
 
+test('an input that a transaction has deleted proves nothing while its deletion lasts', async () => {
+  const { mesh, purse, books, run } = await stage()
+  const seen = see(books.watch.pair())
+  await run(1000)
+  const giving = purse.giveLast('x')
+  await run(1000)
+  lingering.resolve()
+  await mesh.await(giving)
+  await run(1000)
+  expect(seen.values).toEqual([
+    [1, 1],
+    [2, 0],
+  ])
+})
+
 test('a busy input does not starve a query, which ends on the whole of the last transaction', async () => {
   const { mesh, purse, books, run } = await stage()
   const seen = see(books.watch.both())
@@ -135,7 +172,7 @@ test('a busy input does not starve a query, which ends on the whole of the last 
   for (let n = 0; n < 100; n++) await mesh.await(purse.give('x'))
   expect(seen.values.length).toBeGreaterThan(2)
   await run(3000)
-  expect(seen.last).toMatchObject({ value: [101, 101, 101], live: true })
+  expect(seen.last).toMatchObject({ value: [101, 101, 101, 101], live: true })
 })
 
 test('[fresh-covers-inputs]: a first value and `fresh` wait for a slow input, also through beats', async () => {
@@ -148,7 +185,7 @@ test('[fresh-covers-inputs]: a first value and `fresh` wait for a slow input, al
   await mesh.await(early.watch.fresh())
   expect(early.last?.value).toBe(2)
   await mesh.untilTrue(() => late.values.length > 0)
-  expect(late.values).toEqual([[1, 2, 2]])
+  expect(late.values).toEqual([[1, 2, 2, 2]])
 })
 
 test('[live-needs-proof]: it is not live while an input is not, says why, and goes on without an input that it no longer needs', async () => {
@@ -198,7 +235,7 @@ test.each([1, 2, 3, 4, 5, 6])(
       mesh.crash(victim)
       await mesh.await(giving)
       await mesh.await(seen.watch.fresh())
-      expect(seen.last?.value).toEqual([n + 2, n + 2, n + 2])
+      expect(seen.last?.value).toEqual(Array(4).fill(n + 2))
       await mesh.restart(victim)
       await run(3000)
     }
@@ -227,7 +264,7 @@ test('queries share their inputs and what these cost, and leave nothing behind',
     return see(watch).watch
   })
   await run(3000)
-  expect(mesh.node('c').runtime.watches).toEqual({ begun: 2, served: 2 })
+  expect(mesh.node('c').runtime.watches).toEqual({ begun: 3, served: 2 })
   costs.fill(0)
   await mesh.await(purse.give('x'))
   await run(3000)
@@ -239,4 +276,42 @@ test('queries share their inputs and what these cost, and leave nothing behind',
   for (const watch of watches) watch.close()
   await run(100)
   for (const name of 'abc') expect(mesh.node(name).runtime.watches).toEqual({ begun: 0, served: 0 })
+})
+
+test('[watch-lets-actor-sleep]: inputs fall asleep, a stored state starts no actor, and a start alone runs no query', async () => {
+  const counts = { starts: 0, runs: 0 }
+  class Sleepy extends Purse {
+    static override readonly options = { ...Purse.options, idleMs: 1000 }
+    protected override onActivate(): void {
+      counts.starts++
+    }
+  }
+  class View extends Actor {
+    static readonly options = { readOnly: ['taken'], idleMs: 1000 } as const
+    create(): void {}
+    async taken(isStored: boolean): Promise<number | undefined> {
+      counts.runs++
+      const { states, actor } = this.context
+      return isStored ? (await states(Sleepy, ['x']))[0]?.taken : actor(Sleepy, 'x').taken()
+    }
+  }
+  const mesh = runtimeMesh()
+  const { runtime } = await mesh.add('a', [Sleepy, View])
+  const [sleepy, view] = [runtime.ref(Sleepy, 'x'), runtime.ref(View, 'x')]
+  const after = async (work?: Promise<unknown>) => {
+    if (work) await mesh.await(work)
+    await mesh.clock.run(5000)
+    return { ...counts }
+  }
+  expect(await after(Promise.all([sleepy.take(), view.create()]))).toEqual({ starts: 1, runs: 0 })
+  const stored = see(view.watch.taken(true))
+  expect(await after()).toEqual({ starts: 1, runs: 2 }) // The view's own start runs all its watches.
+  const called = see(view.watch.taken(false))
+  expect(await after()).toEqual({ starts: 2, runs: 3 })
+  expect(await after(sleepy.given())).toEqual({ starts: 3, runs: 3 })
+  expect(await after(sleepy.take())).toEqual({ starts: 4, runs: 5 })
+  expect([stored.values, called.values]).toEqual([
+    [1, 2],
+    [1, 2],
+  ])
 })

@@ -1,6 +1,7 @@
 // What one run of a watched method reads of other actors and of indexes. Its calls and queries come here instead of
 // leaving the peer, and are answered from inputs (inputs.ts).
 
+import type { ActorKey } from '../../../mesh/ids.ts'
 import { CallCancelledError, ReentrantCallError, TooLargeError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { notFound } from '../call/call-errors.ts'
@@ -102,6 +103,10 @@ export class Reading implements WatchedReads {
 
   async select(type: string, index: string, selection: Selection): Promise<Uint8Array> {
     return (await this.#read(this.#init.parts.inputs.ofIndex({ type, index, selection }))).bytes
+  }
+
+  async state(actor: ActorKey, isUntyped: boolean): Promise<Uint8Array> {
+    return (await this.#read(this.#init.parts.inputs.ofState(actor, isUntyped))).bytes
   }
 
   async #read(source: Source): Promise<Outcome> {

@@ -29,6 +29,7 @@ import {
   type GotFrame,
   isPresence,
   keyOfQuery,
+  runsMethod,
   type ToWatcher,
   type UpdateFrame,
   type WatchFrame,
@@ -48,8 +49,13 @@ const MOST_OLD_STATES = 2
 export interface Watchable {
   /** False once another peer may have the actor, or soon will. */
   isServed(): boolean
-  /** Starts the actor if necessary, and does the work when reads may run. Rejects if the actor ends here first. */
-  read(work: WatchWork): Promise<void>
+  /** Its deletion has begun. */
+  isEnding(): boolean
+  /**
+   * Starts the actor if necessary, and does the work when reads may run. Rejects if the actor ends here first. `init`: the
+   * arguments for the constructor of a stand-in.
+   */
+  read(work: WatchWork, init: Uint8Array | undefined): Promise<void>
   /** If the actor has voted in a transaction: resolves when it has the outcome. */
   decided(): Promise<void> | undefined
   /**
@@ -112,7 +118,7 @@ export class WatchedActor {
   /** The feeds that new watchers join, by their queries. */
   readonly #feeds = new Map<string, Feed>()
   readonly #streams = new Map<Feed, Set<Stream>>()
-  /** For each feed but that of the presences. Most are never detached. */
+  /** For each feed of a method. Most are never detached. */
   readonly #queries = new Map<Feed, LiveQuery>()
   readonly #owner: QueryOwner
   /** The feeds for the next pass. */
@@ -123,6 +129,8 @@ export class WatchedActor {
   #behind: PromiseWithResolvers<void> | undefined
   /** The same for the changes before the running pass. */
   #passing: PromiseWithResolvers<void> | undefined
+  /** From the first watch of a method. */
+  #standInArgs: Uint8Array | undefined
   #isFollowing = false
   #isBeating = false
 
@@ -133,7 +141,7 @@ export class WatchedActor {
     this.#owner = {
       ...init,
       actor: init.entry.key,
-      read: async (work) => (this.check() ? init.actor.read(work) : undefined),
+      read: async (work) => (this.check() ? init.actor.read(work, this.#standInArgs) : undefined),
       confirm: () => this.#confirm(),
       show: (feed, askedMs) => this.#show(feed, 0, askedMs),
       charge: (feed, ms) => this.#charge(feed, ms),
@@ -173,11 +181,12 @@ export class WatchedActor {
       feed.trace = frame.trace
       this.#feeds.set(key, feed)
       this.#streams.set(feed, new Set())
-      if (isPresence(feed)) feed.shown = { edition: NO_VALUE, record: 0 }
-      else {
+      if (runsMethod(feed)) {
+        this.#standInArgs ??= frame.init
         this.#queries.set(feed, new LiveQuery(feed, this.#owner))
-        this.#rerun(feed)
       }
+      if (isPresence(feed)) feed.shown = { edition: NO_VALUE, record: 0 }
+      else this.#rerun(feed)
     }
     const stream: Stream = {
       token: frame.token,
@@ -350,6 +359,8 @@ export class WatchedActor {
   }
 
   #answer(stream: Stream, ask: number): void {
+    // A transaction that has deleted the actor is over before the tombstone is written, which ends the stream.
+    if (stream.feed.depth && this.#init.actor.isEnding()) return
     stream.answered = Math.max(stream.answered, ask)
     stream.proven = stream.answered
     this.tell(stream)
@@ -419,12 +430,18 @@ export class WatchedActor {
     failed.resolve(this.#behind!.promise)
   }
 
-  /** The feeds for a pass. A run that was only asked for is not charged to all, or one could use up the budgets of others. */
+  /**
+   * The feeds for a pass. Those that run elsewhere only hear of the changes. A run that was only asked for is not charged
+   * to all, or one could use up the budgets of others.
+   */
   #takeDue(): { readonly feeds: readonly Feed[]; readonly charged: ReadonlySet<Feed> } {
     const changed = this.#changes?.root
     const [feeds, skipped, charged] = [[] as Feed[], [] as Feed[], new Set<Feed>()]
     for (const feed of changed ? this.#streams.keys() : this.#stale) {
-      if (isPresence(feed)) continue
+      if (!runsMethod(feed)) {
+        if (!isPresence(feed)) this.#announceChange(feed)
+        continue
+      }
       const query = this.#queryOf(feed)
       if (query !== undefined) {
         if (changed) query.ownChanged(changed)
@@ -444,6 +461,12 @@ export class WatchedActor {
     return { feeds, charged }
   }
 
+  /** For a stream of `CHANGES`. Its watcher then reads the state, and that read waits until the change is durable. */
+  #announceChange(feed: Feed): void {
+    feed.newest = { edition: new Edition({ value: [this.entry.epoch, this.#init.nextNumber()] }), record: 0 }
+    this.#show(feed, 0, 0)
+  }
+
   /** Resolves with the time for which methods ran, or with undefined if the object was lost. */
   async #pass(): Promise<number | undefined> {
     const { actor, clock } = this.#init
@@ -453,7 +476,7 @@ export class WatchedActor {
     let workedMs: number | undefined
     let durable: Promise<void> | undefined
     try {
-      await actor.read(async (run, whenDurable) => {
+      const work: WatchWork = async (run, whenDurable) => {
         const since = clock.now()
         for (const feed of feeds) {
           const query = feed.hasFailed ? undefined : this.#queries.get(feed)
@@ -466,7 +489,8 @@ export class WatchedActor {
         workedMs = clock.now() - since
         durable = whenDurable(ran.reduce((last, { newest }) => Math.max(last, newest?.record ?? 0), 0))
         durable.catch(() => {}) // It is awaited after the actor's turn.
-      })
+      }
+      await actor.read(work, this.#standInArgs)
       await durable // [watch-only-committed]
     } catch {
       return undefined

@@ -1,0 +1,86 @@
+// Keeps the stored state of one actor fresh for live queries (watch/inputs.ts), and never starts that actor.
+//
+// Its owner only says that something may have changed, in a stream for which no method runs. The state then comes like any
+// other read of states, so the same rules hold for its version, its encryption and who may see it.
+
+import type { ActorKey } from '../../../mesh/ids.ts'
+import type { WatchState } from '../../api/watch.ts'
+import { Backoff, Debounce, sleep } from '../../ports/timing.ts'
+import type { Following, Relay } from '../watch/reader.ts'
+import { NOT_BEGUN } from '../watch/subscription.ts'
+import type { Followed } from './changes.ts'
+import { type QueryParts, RETRY_MS, STALE_MS } from './parts.ts'
+import { attemptStates } from './state-reads.ts'
+
+type Listener = (state: WatchState<unknown>) => void
+
+export interface WatchedState {
+  readonly followed: Followed
+  readonly actor: ActorKey
+  /** Gives another value whenever the actor may have changed. */
+  readonly followChanges: (listener: Listener) => Following
+}
+
+/** Its values are `{ state, unfit }`. */
+export function followState(
+  parts: QueryParts,
+  { followed, actor, followChanges }: WatchedState,
+  listener: Listener,
+  { onCost }: Relay,
+): Following {
+  const { clock, readers } = parts
+  const awaitingFresh: (() => void)[] = []
+  let state: WatchState<unknown> = NOT_BEGUN
+  /** The last that the owner has said, and its value when the newest state was asked for. */
+  let heard: WatchState<unknown> = NOT_BEGUN
+  let loaded: unknown
+  let phase: 'idle' | 'loading' | 'stopped' = 'idle'
+  let why = ''
+  const tell = (changes: Partial<WatchState<unknown>>): void => {
+    state = { ...state, ...changes }
+    if (phase !== 'stopped') listener(state)
+  }
+  const stale = new Debounce(clock, STALE_MS, () => state.live && tell({ live: false }))
+
+  const loadAll = async (): Promise<void> => {
+    const pause = new Backoff(...RETRY_MS)
+    while (phase === 'loading' && (loaded !== heard.value || awaitingFresh.length > 0)) {
+      const [change, awaited] = [heard.value, awaitingFresh.length]
+      const found = await attemptStates(parts, followed, [actor], onCost ? { onCost } : {})
+      why = typeof found === 'string' ? found : ''
+      if (typeof found === 'string') {
+        if (phase === 'loading') stale.ask()
+        await sleep(clock, pause.next())
+        continue
+      }
+      loaded = change
+      stale.stop()
+      tell({ value: { state: found[0]!.state, unfit: found[0]!.unfit }, hasValue: true, live: heard.live })
+      for (const resolve of awaitingFresh.splice(0, awaited)) resolve()
+    }
+    if (phase === 'loading') phase = 'idle'
+  }
+  const load = (): void => {
+    if (phase !== 'idle') return
+    phase = 'loading'
+    readers.reading(loadAll()).catch((error: Error) => tell({ isOver: true, error }))
+  }
+  const changes = followChanges((next) => {
+    heard = next
+    if (next.isOver) return tell({ isOver: true, error: next.error })
+    if (next.value !== loaded) load()
+    if (state.hasValue && next.live !== state.live && why === '') tell({ live: next.live })
+  })
+  return {
+    why: () => why || changes.why(),
+    fresh: async () => {
+      await changes.fresh()
+      if (loaded !== heard.value) await new Promise<void>((resolve) => awaitingFresh.push(resolve))
+    },
+    stop: () => {
+      phase = 'stopped'
+      stale.stop()
+      changes.stop()
+    },
+  }
+}
