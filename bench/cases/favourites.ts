@@ -92,6 +92,17 @@ export const favourites: Case = {
           rows.push(metric(`${model}: ${what}`, `at ${size}`, 'ms', await msOf(work)))
       }
     }
+    const users = Array.from({ length: 300 }, () => randomUUID())
+    await each(30, 1, (n) => node.actor(Article, `liked by all ${n}`).like(users))
+    for (const size of [1, 20, 300]) {
+      const prefixes = users.slice(0, size).map((user) => [user] as const)
+      const queries = {
+        'page of 20': () => byFan.page({ prefixes, reverse: true, limit: 20 }),
+        counts: () => byFan.counts({ prefixes }),
+      }
+      for (const [what, work] of Object.entries(queries))
+        rows.push(metric(`prefixes with 30 rows each: ${what}`, `${size}`, 'ms', await msOf(work)))
+    }
     return rows.sort((a, b) => a.group.localeCompare(b.group))
   },
 }

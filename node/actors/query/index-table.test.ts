@@ -194,18 +194,18 @@ describe('a page', () => {
     expect(rows).toBeLessThan(750)
   })
 
-  test('has a row once while it moves between its prefixes, and so has a count', async () => {
+  test('[merge-sees-one-moment]: has a row once while it moves between its prefixes, and so has a count', async () => {
     const { index, write } = await open()
     const prefixes = times(100, (n) => [n])
     await write({ a: [[0]] })
-    for (const to of [99, 0, 99]) {
-      const [{ rows }, count] = await Promise.all([
-        index.page({ prefixes }),
-        index.count({ prefixes }),
-        write({ a: [[to]] }),
-      ])
-      expect([rows.length, count]).toEqual([1, 1])
-    }
+    for (const count of [
+      async () => (await index.page({ prefixes })).rows.length,
+      () => index.count({ prefixes }),
+    ])
+      for (const to of [99, 0]) {
+        const [found] = await Promise.all([count(), write({ a: [[to]] })])
+        expect(found).toBe(1)
+      }
   })
 
   test('goes on after a row of a prefix that is no longer asked for', async () => {

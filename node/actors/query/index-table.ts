@@ -9,6 +9,8 @@
 //     ! <n>                 the replica's title, cursor and counts
 //
 // - [rows-with-cursor] Rows are written together with the cursor after them. So after a crash, the feed brings what is missing.
+// - [merge-sees-one-moment] No rows are written between the reads of a page with several prefixes. A row that moves from one
+//   to another would be on it twice, or not at all.
 // - [unfit-keeps-rows] An actor whose rows cannot be made keeps those that it had, and so its unique values.
 
 import { decode, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
@@ -76,7 +78,7 @@ export interface StoredPage<Row = IndexRow | PrefixCount> {
   readonly next: Position | undefined
 }
 
-/** What the table keeps in memory for an index. A query that takes several reads holds the lock, so it sees one moment. */
+/** What the table keeps in memory for an index. A query that takes several reads holds the lock [merge-sees-one-moment]. */
 interface OpenIndex {
   readonly lock: ReadWriteLock
   readonly counts: PrefixCounts

@@ -19,7 +19,7 @@ import { BEYOND, END, firstPartOf, prefixesOf, spanOf } from '../type/index-keys
 import { forEachRange, type IndexRows } from './index-rows.ts'
 import type { ReadWriteLock } from './read-write-lock.ts'
 
-/** Reading so many rows costs about twice as much as reading one. */
+/** Counting so many rows by reading them takes about a third of a millisecond. */
 export const MANY_ROWS = 64
 /** A count below this is not stored any more. Each takes about 100 bytes of memory. */
 const FEW_ROWS = MANY_ROWS / 2
