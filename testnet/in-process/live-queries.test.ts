@@ -250,6 +250,46 @@ test('a method gets results of its own, which it may change, and reads the key-v
   expect(values).toEqual(['3,3 undefined', '3,3 hello'])
 })
 
+test('several prefixes and counts are inputs like any query', async () => {
+  const { mesh, see, probe } = await begin()
+  const { values } = await see(
+    probe(async ({ index }) => {
+      const [byShelf, prefixes] = [index(Article, 'byShelf'), [['news'], ['poems']] as [string][]]
+      const [{ rows }, counts] = [await byShelf.page({ prefixes }), await byShelf.counts({ prefixes })]
+      return `${rows.map(({ name }) => name)}: ${counts.rows.map(({ count }) => count)}`
+    }),
+  )
+  await mesh.actor(Article, 'two').publish('poems', 'bob')
+  await mesh.settle()
+  expect(values).toEqual(['one: 1,0', 'one,two: 1,1'])
+})
+
+test('it waits for an index that is not ready, and says so', async () => {
+  class Plain extends Actor<{ text?: string }> {
+    override state: { text?: string } = {}
+    write(text?: string): void {
+      if (text !== undefined) this.state.text = text
+    }
+  }
+  class Note extends Plain {
+    static readonly indexes = { byText: index(({ text }: Plain['state']) => ({ key: text!.trim() })) }
+  }
+  const mesh = await createTestMesh({ actors: { Note: Plain, Probe }, peers: 1, log: () => {} })
+  onTestFinished(() => mesh.close())
+  await mesh.actor(Plain, 'a').write()
+  await mesh.restart(0, { actors: { Note, Probe } })
+  code = ({ index }) => index(Note, 'byText').count()
+  const watch = mesh.actor(Probe, 'x').watch.run()
+  let value: unknown
+  watch.subscribe((state) => {
+    value = state.value
+  })
+  await expect(watch.fresh()).rejects.toThrow('Note.indexes.byText is not ready')
+  await mesh.actor('Note', 'a').write!('repaired')
+  await watch.fresh()
+  expect(value).toBe(1)
+})
+
 test('what cannot be live is refused, with advice', async () => {
   const { mesh, probe } = await begin(1)
   const refused = (given: typeof code) => expect(probe(given).fresh()).rejects

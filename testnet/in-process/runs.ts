@@ -8,7 +8,7 @@ import { isReserved } from '../../node/actors/type/reserved.ts'
 export interface Run {
   readonly work: Pick<Invocation, 'method'> & {
     readonly kind: Invocation['kind'] | 'consumer'
-    readonly scope: Pick<Invocation['scope'], 'chain' | 'waits'>
+    readonly scope: Pick<Invocation['scope'], 'chain' | 'waits' | 'watched'>
   }
   /** On the clock of {@link realMs}. */
   readonly since: number
@@ -25,7 +25,8 @@ export interface Runs {
 }
 
 export function waitsOutside({ work }: Run): boolean {
-  const { waits } = work.scope
+  const { waits, watched } = work.scope
+  if (watched !== undefined) return watched.waiting === 0
   return waits === undefined || (waits.calls !== undefined && waits.actors.length === 0)
 }
 

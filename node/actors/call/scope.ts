@@ -101,6 +101,8 @@ export interface InTransaction {
 
 /** Answers the calls and queries of a watched method, with encoded results, and runs it again when they change (watch/reading.ts). */
 export interface WatchedReads {
+  /** How many of them have no answer yet. */
+  readonly waiting: number
   call(target: Target, query: Query, mustExist: boolean): Promise<Uint8Array>
   select(type: string, index: string, selection: Selection): Promise<Uint8Array>
   /** `isUntyped`: the reader has named no class. */

@@ -51,7 +51,6 @@ export class Reading implements WatchedReads {
   readonly cancellation = new Cancellation()
   /** The keys of the inputs that it has asked for, with the outcomes that it has got. */
   readonly outcomes = new Map<string, Outcome | undefined>()
-  /** How many of its reads wait for an input. */
   waiting = 0
   /** The method has returned a promise, or has read an input. */
   isDetached = false
