@@ -75,6 +75,7 @@ import { BlockCache } from './storage/read/block-cache.ts'
 import { HistoryReader, type RecordedState } from './storage/read/history-reader.ts'
 import { JournalReader } from './storage/read/journal-reader.ts'
 import { serveRestores } from './storage/read/journal-service.ts'
+import { RecordCache } from './storage/read/record-cache.ts'
 import { Daemons, daemonsIn } from './system/daemons.ts'
 import { DeadLetters, deadLetterStoreOn } from './system/dead-letters.ts'
 import { DeclaredJobs, jobLogOn } from './system/declared-jobs.ts'
@@ -224,7 +225,14 @@ export class Runtime {
       failed: (err) =>
         logger.warn({ err }, 'the index of sleeping actors has failed. It is made again from the logs'),
     })
-    const reader = new JournalReader({ mesh, store, clock, indexes, cache })
+    const reader = new JournalReader({
+      mesh,
+      store,
+      clock,
+      indexes,
+      cache,
+      records: new RecordCache(limits.recordBytes),
+    })
     const acknowledged = (journal: LogKey): number | undefined => this.#hosting.journals.acknowledged(journal)
     serveRestores(mesh, { store, indexes, acknowledged })
     const history = new HistoryReader({ mesh, store, reader, acknowledged, cipher, pause, clock })

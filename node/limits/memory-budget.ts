@@ -26,7 +26,7 @@ export interface MemoryLimits {
 
 export interface MemoryBudget {
   readonly bytes: number
-  readonly limits: Pick<RuntimeLimits, 'actorBytes' | 'crowd' | 'pendingBytes' | 'cacheBytes'>
+  readonly limits: Pick<RuntimeLimits, 'actorBytes' | 'crowd' | 'pendingBytes' | 'cacheBytes' | 'recordBytes'>
   /** The size of a memtable. The databases in `store/`, `index/` and `rows/` have up to two each. */
   readonly writeBufferBytes: number
 }
@@ -48,6 +48,7 @@ export function memoryBudget(
       crowd: granted === undefined ? CROWD : Number.POSITIVE_INFINITY,
       pendingBytes: part(1 / 8, defaultLimits.pendingBytes),
       cacheBytes: part(1 / 64, defaultLimits.cacheBytes),
+      recordBytes: part(1 / 32, defaultLimits.recordBytes),
     },
     // A larger one is no faster, and an open after a crash reads it again.
     writeBufferBytes: part(1 / 128, 8 * MIB),

@@ -19,6 +19,8 @@ export interface RuntimeLimits {
   readonly crowd: number
   /** For the blocks from which actors are restored. */
   readonly cacheBytes: number
+  /** For the records of small actors, which wake from them without a read of the store. */
+  readonly recordBytes: number
   /** States up to this size are written whole into each journal in which they change. Larger ones build on older journals. */
   readonly smallBytes: number
   /** States of about this size and more are written in slices, so that the event loop can continue… */
@@ -40,6 +42,7 @@ export const defaultLimits: RuntimeLimits = {
   crowd: Number.POSITIVE_INFINITY,
   // About one journal.
   cacheBytes: 16 * 1024 * 1024,
+  recordBytes: 64 * 1024 * 1024,
   // A few deltas weigh as much.
   smallBytes: 1536,
   // Encoding this much takes some milliseconds, as a slice does.

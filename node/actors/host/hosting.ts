@@ -73,6 +73,7 @@ export function makeHosting(init: HostingInit): Hosting {
   const journals = new JournalWriter({
     mesh,
     clock,
+    records: init.reader.records,
     // The states in memory may depend on records that are lost, so this boot must not answer anything more.
     failed: (cause) => {
       if (mesh.boot !== boot) return

@@ -6,7 +6,7 @@
 import { ACTOR_BYTES } from '../../limits/runtime-limits.ts'
 import { Debounce } from '../../ports/timing.ts'
 import type { Activation, ActivationUse } from '../activation/activation.ts'
-import { Lru } from './lru.ts'
+import { Lru } from '../storage/read/lru.ts'
 import type { HostParts } from './residents.ts'
 
 /** A check of 10,000 actors takes a millisecond, which does not matter at this interval. */

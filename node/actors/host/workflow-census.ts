@@ -168,6 +168,7 @@ export class WorkflowCensus {
       key,
       { ...written!, incarnation: last.incarnation },
       cipher,
+      true,
     )
     await this.#init.mesh.background.spend('backfill', 0, bytes)
     return { ...found, workflows: openIn(key, taskQueue) }

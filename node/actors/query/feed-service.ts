@@ -45,7 +45,7 @@ import {
   type Wanted,
 } from '../messages/query-requests.ts'
 import { newestOf, restore } from '../storage/read/restore.ts'
-import { addMentions } from '../storage/write/recent-records.ts'
+import { lastOfEach, mentionsIn } from '../storage/write/recent-records.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { covers } from './cursor.ts'
 import type { QueryParts } from './parts.ts'
@@ -101,7 +101,8 @@ const content = object<Content>({
 const answers = list(nullable(tuple<Latest>(count, count, optional(content))))
 
 const sizeOf = ({ state, rows }: Content): number =>
-  (state?.[0].length ?? 0) + (rows?.reduce((sum, its) => sum + (its?.[1].length ?? 0), 0) ?? 0)
+  (state ? state[0].length || ANSWER_BYTES : 0) +
+  (rows?.reduce((sum, its) => sum + (its?.[1].length ?? 0), 0) ?? 0)
 
 const placeOf = ({ actors }: Pick<StatesRequest, 'actors'>) =>
   ({ what: 'sent', actor: actors[0]![0] }) as const
@@ -136,9 +137,8 @@ export async function scan(
   { journal, type, from, to }: ScanRequest,
 ): Promise<Scanned | undefined> {
   const blocks = await store.read(journal, from, Math.min(to, from + SCAN_BLOCKS), SCAN_BYTES)
-  const last = new Map<ActorKey, Mention>()
-  for (const [n, block] of blocks.entries()) addMentions(last, type, from + n, readHeader(block))
-  return blocks.length === 0 ? undefined : { to: from + blocks.length, mentions: [...last.values()] }
+  const mentions = lastOfEach(blocks.flatMap((block, n) => mentionsIn(type, from + n, readHeader(block))))
+  return blocks.length === 0 ? undefined : { to: from + blocks.length, mentions }
 }
 
 /** The part of a request that is loaded at one time. */
@@ -283,7 +283,7 @@ export class FeedService {
     const services = { reader, makeRef, slicing: this.#parts }
     const stored = absence
       ? undefined
-      : (log ?? (await restore(services, key, { ...written!, incarnation }, cipher)))
+      : (log ?? (await restore(services, key, { ...written!, incarnation }, cipher, kind !== 'read')))
     if (stored !== undefined && conversion === undefined && this.#needsConversion(resident, stored, asked)) {
       // A new index would write every state again, and leave no room for the deletions that free the disk.
       if (asked.isBackground && mesh.quota.isExhausted) throw mesh.quota.error()

@@ -23,6 +23,7 @@ import { isLive } from './index-hosts.ts'
 import { IndexService } from './index-service.ts'
 import { Migrator } from './migrator.ts'
 import type { QueryParts } from './parts.ts'
+import { RangeCache } from './range-cache.ts'
 import { Readers } from './readers.ts'
 import { readStates } from './state-reads.ts'
 import { followState, type WatchedState } from './state-watch.ts'
@@ -52,7 +53,7 @@ export class Queries {
     this.#parts = parts
     const rest = (partitions: number) => init.mesh.background.spend('backfill', partitions * PARTITION_COST)
     const rows = init.cipher ? new EncryptedTable(table, init.cipher, rest) : table
-    this.replicas = new IndexService(parts, rows)
+    this.replicas = new IndexService(parts, new RangeCache(rows, init.limits.cacheBytes / 2))
     new FeedService(parts)
     this.migrator = new Migrator(parts)
     this.trials = new Trials(parts, this.replicas)

@@ -138,7 +138,7 @@ async function fetch(
       for (const latest of portion) {
         found.set(some.shift()!, latest!)
         bytes += latest![2]?.state?.[0].length ?? 0
-        if (bytes <= maxBytes) continue
+        if (bytes <= maxBytes && latest![2]?.state?.[0].length !== 0) continue
         throw new TooLargeError(
           `these states of ${type} have more than ${maxBytes} bytes together. Read fewer at a time`,
         )

@@ -13,6 +13,7 @@ import { Indexes } from '../index/indexes.ts'
 import { BlockCache } from './block-cache.ts'
 import { JournalReader } from './journal-reader.ts'
 import { serveRestores } from './journal-service.ts'
+import { RecordCache } from './record-cache.ts'
 import { newestOf } from './restore.ts'
 
 const self = peerId('a')
@@ -47,6 +48,7 @@ const stateIn = async (reader: JournalReader, segment: Segment, { actor }: { act
 function readerOf(store: LogStore, parts: Partial<MeshHandle>, clock = stopped): JournalReader {
   const mesh = { self, ...parts }
   return new JournalReader({
+    records: new RecordCache(0),
     mesh: mesh as unknown as MeshHandle,
     store,
     clock,

@@ -40,6 +40,7 @@ import {
 } from '../index/journal-requests.ts'
 import type { BlockCache } from './block-cache.ts'
 import { CombinedFetch, type Fetches, fetchOf } from './combined-fetch.ts'
+import type { RecordCache } from './record-cache.ts'
 import { MOST_DENSE, MOST_SCATTERED, nextBlocks, runsOf } from './runs.ts'
 
 /** The timeout for one request to a replica. */
@@ -75,6 +76,7 @@ const setOf = (orders: readonly number[]): ReadonlySet<number> =>
 const extentOf = ({ journal, order, length }: Extent): Extent => ({ journal, order, length })
 
 export class JournalReader {
+  readonly records: RecordCache
   readonly #mesh: MeshHandle
   readonly #store: LogStore
   readonly #clock: Clock
@@ -97,7 +99,9 @@ export class JournalReader {
     clock: Clock
     indexes: Indexes
     cache: BlockCache
+    records: RecordCache
   }) {
+    this.records = parts.records
     this.#mesh = parts.mesh
     this.#store = parts.store
     this.#clock = parts.clock

@@ -142,21 +142,25 @@ async function linkBefore(
   return undefined
 }
 
-/** Reads the state at the end of a chain. Throws SegmentUnreachable. */
+/** Reads the state at the end of a chain. `isScan`: it is one of many, and not worth caching. Throws SegmentUnreachable. */
 export async function restore(
   { reader, makeRef, slicing }: RestoringServices,
   actor: ActorKey,
   last: Link & Pick<ActorIdentity, 'incarnation'>,
   cipher: Keyring | undefined,
+  isScan = false,
 ): Promise<Replayed> {
   const { journal, incarnation, epoch, sequence } = last
-  const blocks = await reader.read(linksOf(last))
+  const cached = reader.records.get(actor, last)
+  const blocks = cached ?? (await reader.read(linksOf(last)))
   const restored = await inSlices(
     replaying({ actor, incarnation, epoch }, blocks, makeRef, cipher),
     slicing.pause,
   )
-  if (restored?.sequence === sequence) return restored
-  throw new Error(`record ${sequence} of ${actor} is not where it should be in ${journal}`)
+  if (restored?.sequence !== sequence)
+    throw new Error(`record ${sequence} of ${actor} is not where it should be in ${journal}`)
+  if (cached === undefined && !isScan) reader.records.read(actor, last, blocks)
+  return restored
 }
 
 /** Reads the deltas of a chain that follow its link `kept`. Undefined if they are too large to restate. */

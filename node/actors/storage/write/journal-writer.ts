@@ -13,6 +13,7 @@ import type { Clock } from '../../../ports/ports.ts'
 import { Backoff, Signal, sleep, within } from '../../../ports/timing.ts'
 import type { Mention, Tail } from '../../messages/query-requests.ts'
 import { erasesHistory } from '../../type/reserved.ts'
+import type { RecordCache } from '../read/record-cache.ts'
 import { DeletionReport } from './deletion-report.ts'
 import { Pause } from './pause.ts'
 import { RecentRecords } from './recent-records.ts'
@@ -28,6 +29,7 @@ const CLOSE_LOOK_MS = 50
 export interface JournalWriterInit {
   readonly mesh: MeshHandle
   readonly clock: Clock
+  readonly records: RecordCache
   /** An append failed, so this boot's actors cannot continue. */
   readonly failed: (cause: unknown) => void
 }
@@ -255,6 +257,7 @@ export class JournalWriter {
       blockAppended.publish({ peer: mesh.self, bytes, durationMs: clock.now() - since })
     written.underWay--
     written.acknowledged = Math.max(written.acknowledged, index + 1)
+    this.#init.records.written(journal.key, index, parts)
     for (const type of new Set(parts.map(({ actor }) => typeOfActor(actor)))) {
       written.ofType.set(type, written.acknowledged)
       written.recent.get(type)?.add(index, parts)

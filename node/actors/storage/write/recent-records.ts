@@ -2,33 +2,35 @@
 // the change feed, which would otherwise read these blocks back from their stores a moment after they were written.
 
 import type { RecordPart } from '../../../../checkpoint/records/records.ts'
-import type { ActorKey } from '../../../../mesh/ids.ts'
 import type { Mention } from '../../messages/query-requests.ts'
 
 /** An index without queries reads twice a second. This many take about 200 kB. */
-const MOST_MENTIONS = 2048
+const LEAST_MENTIONS = 2048
 
 type Entry = Pick<RecordPart, 'actor' | 'epoch' | 'incarnation' | 'sequence' | 'part' | 'parts' | 'tags'>
 
-/** Notes the last record of each actor of the type, in the order of these records. `entries` are those of one block. */
-export function addMentions(
-  last: Map<ActorKey, Mention>,
-  type: string,
-  block: number,
-  entries: readonly Entry[],
-): void {
+/** The records of that type that end among the entries of one block. */
+export function mentionsIn(type: string, block: number, entries: readonly Entry[]): readonly Mention[] {
   const prefix = `${type}/`
+  const mentions: Mention[] = []
   for (const [entry, { actor, epoch, incarnation, sequence, part, parts, tags }] of entries.entries()) {
     if (part + 1 < parts || !actor.startsWith(prefix)) continue
     const mention = [actor, epoch, incarnation, sequence, block, entry] as const
-    last.delete(actor)
-    last.set(actor, tags?.changedAt ? [...mention, tags.changedAt] : mention)
+    mentions.push(tags?.changedAt ? [...mention, tags.changedAt] : mention)
   }
+  return mentions
+}
+
+/** Leaves out those that a later one of the same actor follows. */
+export function lastOfEach(mentions: readonly Mention[]): readonly Mention[] {
+  const last = new Map(mentions.map((mention) => [mention[0], mention]))
+  return mentions.filter((mention) => last.get(mention[0]) === mention)
 }
 
 export class RecentRecords {
   readonly #type: string
-  readonly #last = new Map<ActorKey, Mention>()
+  /** Oldest first. */
+  #mentions: Mention[] = []
   /** It knows all blocks from this one on. */
   #from: number
 
@@ -39,22 +41,16 @@ export class RecentRecords {
 
   /** For each acknowledged block, in their order. */
   add(block: number, parts: readonly RecordPart[]): void {
-    addMentions(
-      this.#last,
-      this.#type,
-      block,
-      parts.filter(({ kind }) => kind !== 'carried'),
-    )
-    if (this.#last.size <= MOST_MENTIONS) return
-    for (const [actor, [, , , , oldest]] of this.#last) {
-      if (this.#last.size <= MOST_MENTIONS / 2) return
-      this.#last.delete(actor)
-      this.#from = Math.max(this.#from, oldest + 1)
-    }
+    const records = parts.filter(({ kind }) => kind !== 'carried')
+    for (const mention of lastOfEach(mentionsIn(this.#type, block, records))) this.#mentions.push(mention)
+    if (this.#mentions.length <= 2 * LEAST_MENTIONS) return
+    this.#from = this.#mentions.at(-LEAST_MENTIONS - 1)![4] + 1
+    this.#mentions = this.#mentions.slice(-LEAST_MENTIONS)
   }
 
   /** The last record of each actor from that block on. Undefined if that is too long ago. */
   since(block: number): readonly Mention[] | undefined {
-    return block < this.#from ? undefined : [...this.#last.values().filter((mention) => mention[4] >= block)]
+    if (block < this.#from) return undefined
+    return lastOfEach(this.#mentions.slice(this.#mentions.findLastIndex((mention) => mention[4] < block) + 1))
   }
 }

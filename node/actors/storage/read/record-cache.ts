@@ -1,0 +1,115 @@
+// Keeps the records of small actors that were written or read here a while ago, as a database keeps rows beside its pages.
+//
+// A block has the records of some thirty actors. Reading one of them from the store takes a trip to RocksDB's threads, and 20 kB
+// for each record of 1 kB. Here a sleeping actor takes a twentieth of the memory that it takes awake, and needs no trip.
+//
+// Records never change, so nothing has to be invalidated.
+//
+// - [cache-has-same-chain] Cached records are used only for the chain that ends with the same record in the same block.
+
+import { headerOf } from '../../../../checkpoint/records/journal-index.ts'
+import type { Link } from '../../../../checkpoint/records/links.ts'
+import { blockOf, encodeBlock, type RecordPart } from '../../../../checkpoint/records/records.ts'
+import type { ActorKey, LogKey } from '../../../../mesh/ids.ts'
+import { Lru } from './lru.ts'
+
+/** Larger states are worth a read of their own. */
+const MOST_BYTES = 16 * 1024
+/** An actor that writes more in a row is awake anyway, and comes back with its next snapshot. */
+const MOST_RECORDS = 12
+/** What the objects around an actor's bytes take, and those around each record's. */
+const OVERHEAD = { actor: 250, block: 200 }
+
+interface Cached {
+  readonly journal: LogKey
+  readonly block: number
+  readonly incarnation: number
+  readonly epoch: number
+  readonly sequence: number
+  /** Blocks with nothing but its records, oldest first. */
+  readonly blocks: readonly Uint8Array[]
+}
+
+const bytesOf = (blocks: readonly Uint8Array[]): number => blocks.reduce((sum, { length }) => sum + length, 0)
+
+export class RecordCache {
+  readonly #maxBytes: number
+  readonly #actors = new Map<ActorKey, Cached>()
+  readonly #lru = new Lru<ActorKey>()
+
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes
+  }
+
+  /** [cache-has-same-chain]. Blocks from which that chain can be replayed. */
+  get(actor: ActorKey, { journal, blocks, sequence }: Link): readonly Uint8Array[] | undefined {
+    const cached = this.#actors.get(actor)
+    if (cached?.journal !== journal || cached.block !== blocks.at(-1) || cached.sequence !== sequence)
+      return undefined
+    this.#set(actor, cached)
+    return cached.blocks.map((block) => block.subarray()) // A decoded header lives as long as its block.
+  }
+
+  /** That chain was replayed from these blocks of its journals. */
+  read(
+    actor: ActorKey,
+    { journal, blocks, incarnation, epoch, sequence }: Link & Pick<Cached, 'incarnation'>,
+    read: readonly Uint8Array[],
+  ): void {
+    if (read.length > MOST_RECORDS) return
+    const own = read.map((block) => headerOf(block).get(actor) ?? [])
+    if (own.flat().reduce((sum, { length }) => sum + length, 0) > MOST_BYTES) return
+    const small = read.flatMap((block, n) => (own[n]!.length > 0 ? blockOf(block, own[n]!) : []))
+    this.#set(actor, { journal, block: blocks.at(-1)!, incarnation, epoch, sequence, blocks: small })
+  }
+
+  /** For each acknowledged block of this peer's journals, in their order. */
+  written(journal: LogKey, block: number, parts: readonly RecordPart[]): void {
+    for (const part of parts) {
+      if (part.kind === 'carried') continue
+      const { actor, incarnation, epoch, sequence, bytes } = part
+      const before = blocksBefore(part, journal, this.#actors.get(actor))
+      if (
+        before &&
+        before.length < MOST_RECORDS &&
+        part.parts === 1 &&
+        bytesOf(before) + bytes.length <= MOST_BYTES
+      )
+        this.#set(actor, {
+          journal,
+          block,
+          incarnation,
+          epoch,
+          sequence,
+          blocks: [...before, encodeBlock([part])],
+        })
+      else this.#delete(actor)
+    }
+  }
+
+  #set(actor: ActorKey, cached: Cached): void {
+    const { blocks } = cached
+    this.#actors.set(actor, cached)
+    this.#lru.use(actor, OVERHEAD.actor + OVERHEAD.block * blocks.length + bytesOf(blocks), 0)
+    while (this.#lru.weight > this.#maxBytes) this.#delete(this.#lru.oldest!.item)
+  }
+
+  #delete(actor: ActorKey): void {
+    if (this.#actors.delete(actor)) this.#lru.delete(actor)
+  }
+}
+
+/** The cached part of the chain that the record continues. Undefined if some of that is missing, or the actor is not in use. */
+function blocksBefore(
+  { kind, incarnation, epoch, sequence, tags }: RecordPart,
+  journal: LogKey,
+  cached: Cached | undefined,
+): readonly Uint8Array[] | undefined {
+  // Compaction copies all sleeping actors of a journal, and would push out those that are read.
+  if (kind !== 'delta') return cached !== undefined || tags?.changedAt === undefined ? [] : undefined
+  if (cached?.incarnation !== incarnation) return undefined
+  if (tags?.base)
+    return cached.epoch === tags.base[1] && cached.sequence === tags.base[2] ? cached.blocks : undefined
+  const follows = cached.journal === journal && cached.epoch === epoch && cached.sequence === sequence - 1
+  return follows ? cached.blocks : undefined
+}
