@@ -22,16 +22,17 @@ export const MAX_TEXT = 512
 
 export const MAX_ID = 256
 
-/** Some IDs become object keys, so names on Object.prototype, such as `constructor`, are refused. */
 const matching = <Text extends string>(pattern: RegExp, wanted: string): Reader<Text> =>
-  where((value) => typeof value === 'string' && pattern.test(value) && !(value in Object.prototype), wanted)
+  where((value) => typeof value === 'string' && pattern.test(value), wanted)
+/** IDs become object keys, so names on Object.prototype, such as `constructor`, are refused. No other pattern matches one. */
+const NOT_INHERITED = `(?!(${Object.getOwnPropertyNames(Object.prototype).join('|')})$)`
 const PEER = '[A-Za-z0-9][\\w.-]{0,127}'
 const TYPE = `[^/\\s]{1,${MAX_TEXT}}`
 const NAME = `/.{1,${MAX_TEXT}}`
 
 export const anyKeyId = text(MAX_ID, 1)
 export const keyId = optional(anyKeyId)
-export const peer = matching<PeerId>(new RegExp(`^${PEER}$`), 'the ID of a peer')
+export const peer = matching<PeerId>(new RegExp(`^${NOT_INHERITED}${PEER}$`), 'the ID of a peer')
 export const boot = matching<BootId>(new RegExp(`^${PEER}/[\\w.-]{1,100}$`), 'a boot, <peer>/<nonce>')
 export const log = matching<LogKey>(/^[0-9a-f]{64}$/, 'the key of a log')
 /** An actor or a shard. A limit for the whole key would let an actor pass, and refuse the longer key of its shard. */

@@ -53,11 +53,13 @@ export class Shapes {
 
   /** True if the state is known to need no conversion. Otherwise only {@link preview} can tell. */
   fits({ type, version }: TypeInfo, stored: Pick<Stored, 'version' | 'fields'>): boolean {
-    const given = new Set(stored.fields)
-    if (given.has(SKIPPED)) return false
-    return (
-      stored.version === version && this.#known.get(type)?.common.every((path) => given.has(path)) === true
-    )
+    const { fields } = stored
+    const common = this.#known.get(type)?.common
+    if (stored.version !== version || common === undefined || fields.includes(SKIPPED)) return false
+    // Usually they are in the same order.
+    if (common.every((path, n) => fields[n] === path)) return true
+    const given = new Set(fields)
+    return common.every((path) => given.has(path))
   }
 
   /** What a conversion would store, or `stored` itself if that needs none. Rejects with UnfitState. */

@@ -332,6 +332,9 @@ export class Residents {
     if (Number.isFinite(log.endedAt)) this.#delegate.deleted()
     if (log.living === undefined) return void reports.status(entry, log.now) // A first start may have failed.
     watches.of(key)?.passivated()
+    const { written, sequence } = log.living
+    if (log.hasWritten && written?.sequence === sequence)
+      this.#init.reader.records.keepState(key, written, log.living)
     if (hasServed) events.passivated?.({ actor: key, epoch })
   }
 }

@@ -4,13 +4,14 @@ import { parseActorKey } from '../../../mesh/ids.ts'
 import { CallCancelledError, MeshUnavailableError } from '../../api/errors.ts'
 import type { QueryOptions } from '../../api/indexes.ts'
 import { outside } from '../../api/running-call.ts'
-import type { Clock } from '../../ports/ports.ts'
 import { Backoff, sleep, within } from '../../ports/timing.ts'
 import { about } from '../call/call-errors.ts'
 import { anySignal, unlessAborted } from '../call/cancellation.ts'
 import { timeoutOf } from '../call/client.ts'
 import { currentScope } from '../call/scope.ts'
-import { RETRY_MS } from './parts.ts'
+import { type QueryParts, RETRY_MS } from './parts.ts'
+
+type Parts = Pick<QueryParts, 'clock' | 'turns'>
 
 /** Resolves with a result, or with the reason for another attempt. Rejects only if no later one can succeed. */
 type Attempt<Result> = () => Promise<Result | string>
@@ -25,16 +26,16 @@ interface Read<Result> {
 }
 
 /** Rejects with MESH_UNAVAILABLE after `timeoutMs`, and with CALL_CANCELLED. */
-export function persist<Result extends object>(clock: Clock, read: Read<Result>): Promise<Result> {
+export function persist<Result extends object>(parts: Parts, read: Read<Result>): Promise<Result> {
   // If a method passes the error on, it must not say that the method's own call was not executed.
-  const result = attempts(clock, read).catch((error: unknown) =>
+  const result = attempts(parts, read).catch((error: unknown) =>
     Promise.reject(about(parseActorKey(read.title), error)),
   )
   return currentScope()?.waits?.leaving(result) ?? result
 }
 
 async function attempts<Result extends object>(
-  clock: Clock,
+  { clock, turns }: Parts,
   { title, options, attempt, isFinal }: Read<Result>,
 ): Promise<Result> {
   const [since, timeoutMs] = [clock.now(), timeoutOf(options)]
@@ -46,7 +47,9 @@ async function attempts<Result extends object>(
   let last: Result | string = 'no peer has answered in time'
   for (const pause = new Backoff(...RETRY_MS); ; await sleep(clock, pause.next())) {
     const leftMs = Math.max(0, since + timeoutMs - clock.now())
-    const next: Promise<Result | string> = outside(() => within(clock, attempt(), leftMs, last))
+    const next: Promise<Result | string> = outside(() =>
+      within(clock, Promise.resolve(turns.take(attempt)), leftMs, last),
+    )
     last = await unlessAborted(signal, next, cancelled)
     const waitedMs = clock.now() - since
     if (typeof last !== 'string' && isFinal?.(last, waitedMs) !== false) return last

@@ -280,10 +280,13 @@ export class FeedService {
     const { kind } = asked.want
     const whyNoHost = kind === 'converted' || kind === 'rows' ? whyStranded(this.#parts, shard) : ''
     if (kind === 'converted' && !isTombstone(last) && !whyNoHost) return this.#convert(resident, last, asked)
+    const cached = log === undefined && !absence ? this.#cached(resident, asked) : undefined
+    if (cached !== undefined) return [incarnation, sequence, cached]
     const services = { reader, makeRef, slicing: this.#parts }
     const stored = absence
       ? undefined
       : (log ?? (await restore(services, key, { ...written!, incarnation }, cipher, kind !== 'read')))
+    if (stored && !log && kind === 'read') reader.records.keepState(key, written!, stored)
     if (stored !== undefined && conversion === undefined && this.#needsConversion(resident, stored, asked)) {
       // A new index would write every state again, and leave no room for the deletions that free the disk.
       if (asked.isBackground && mesh.quota.isExhausted) throw mesh.quota.error()
@@ -300,6 +303,20 @@ export class FeedService {
     const taken = stored && this.#contentOf(resident, stored, asked, unfit)
     const [content] = await Promise.all([taken, log?.whenDurable(sequence)]) // [durable-before-output]
     return content ? [incarnation, sequence, content] : [incarnation, sequence]
+  }
+
+  /** The state of a sleeping actor, if it is in memory as the reader wants it. */
+  #cached({ key, shard, written }: Resident, asked: Wave): Content | undefined {
+    const { reader, shapes, types, mesh } = this.#parts
+    const { want } = asked
+    if ((want.kind !== 'read' && want.kind !== 'states') || shard.owner === null) return undefined
+    const cached = reader.records.stateOf(key, written!)
+    if (!cached || !shapes.fits(types.find(typeOfActor(key))!, cached)) return undefined
+    const { state, version, fields, init } = cached
+    asked.largest = Math.max(asked.largest, state.length)
+    return (want.version ?? version) < version
+      ? undefined
+      : { version, state: [state, fields, init], owner: mesh.boot }
   }
 
   /** [converted-once]. During a downgrade, only the pass converts. */

@@ -98,11 +98,10 @@ export class IndexClient implements InvokeIndex {
       throw this.#notReady(answer)
     }
     const attempt = () => this.#attempt({ selection }, options)
-    return persist(this.#parts.clock, { title: this.#title, options, attempt, isFinal })
+    return persist(this.#parts, { title: this.#title, options, attempt, isFinal })
   }
 
   async #withStates(selection: Selection, options: QueryOptions): Promise<IndexPage> {
-    const { clock } = this.#parts
     const { type, index, info } = this.name
     refuseInTransaction()
     const followed = { type, info, isUntyped: info === undefined }
@@ -117,7 +116,7 @@ export class IndexClient implements InvokeIndex {
       const attempt = () => attemptStates(this.#parts, followed, actors, options, answer?.isOwn)
       const states = await (watched
         ? watchedStates(this.#parts, watched, followed, actors)
-        : persist(clock, { title: this.#title, options, attempt }))
+        : persist(this.#parts, { title: this.#title, options, attempt }))
       return [page, new Map(names.map((name, n) => [name, states[n]!]))]
     }
     return pageWithStates(selection, { type, index: info?.indexes.find(({ name }) => name === index), read })

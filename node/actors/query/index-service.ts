@@ -386,6 +386,14 @@ export class IndexService {
     return { ...status, why: `${why}. Change the class, or else change or delete them: ${first}` }
   }
 
+  /** For a replica that does not serve. One that has all rows, as after a restart, is only unavailable, and its askers wait. */
+  async #unbuilt(replica: IndexReplica): Promise<IndexStatus> {
+    const status = { ...(await this.#statusOf(replica)), ready: false }
+    if (status.progress === 1 && isWhole(replica.stored))
+      throw new Error(`has all rows, but ${status.why || 'has just caught up'}`)
+    return status
+  }
+
   async #fullStatusOf(replica: IndexReplica): Promise<IndexStatus> {
     const { stored, info, indexer } = replica
     if (indexer!.isServing && failedIn(stored) > 0) await indexer!.catchUp() // They may have been repaired.
@@ -408,7 +416,7 @@ export class IndexService {
     const { stored, info } = replica
     const [indexer, table] = [replica.indexer!, this.#table!]
     for (let before: StoredPage | number | undefined, tries = 0; ; tries++) {
-      if (!indexer.isServing) return { ...(await this.#statusOf(replica)), ready: false }
+      if (!indexer.isServing) return this.#unbuilt(replica)
       if (!isFresh || tries > 0 || indexer.problem !== '')
         await indexer
           .catchUp()
@@ -434,7 +442,7 @@ export class IndexService {
     const replica = this.#replicaOf(type, index)
     if (replica.stored.makers[UNKNOWN] !== undefined) this.#fetchShards(type, index)
     if (!replica.indexer!.isServing)
-      return { why: (await this.#statusOf(replica)).why, holders: [], rivals: [] }
+      return { why: (await this.#unbuilt(replica)).why, holders: [], rivals: [] }
     replica.arbiter ??= new Arbiter(this.#parts, type, index, {
       catchUp: () => replica.indexer!.catchUp(),
       holders: (keys, definition) => this.#holders(replica, keys, definition),

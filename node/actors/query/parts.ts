@@ -3,6 +3,7 @@
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { Elsewhere } from '../activation/elsewhere.ts'
+import type { ActorTurns } from '../activation/turns.ts'
 import type { CallServices } from '../call/call-services.ts'
 import type { Hosting, PeerParts } from '../host/hosting.ts'
 import type { BootRequests } from './boot-requests.ts'
@@ -13,6 +14,8 @@ export interface QueryParts extends PeerParts, Pick<CallServices, 'closed' | 'ch
   readonly hosting: () => Hosting
   readonly requests: BootRequests
   readonly readers: Readers
+  /** A single peer answers many reads from memory. A loop of them would never let the event loop come round. */
+  readonly turns: ActorTurns
   readonly elsewhere: Elsewhere
   /** The actors of the type with the lowest names. */
   readonly firstActors: (type: string, limit: number) => Promise<readonly ActorKey[]>

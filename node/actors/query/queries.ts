@@ -11,6 +11,7 @@ import type { Way } from '../../driver/mesh-handle.ts'
 import { pollUntil, within } from '../../ports/timing.ts'
 import { Elsewhere } from '../activation/elsewhere.ts'
 import type { Indexing } from '../activation/services.ts'
+import { ActorTurns } from '../activation/turns.ts'
 import { queriedIndex, queriedType } from '../call/index-ref.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { Following, Relay } from '../watch/reader.ts'
@@ -43,11 +44,12 @@ export class Queries {
   readonly #parts: QueryParts
   #watches = 0
 
-  constructor(init: Omit<QueryParts, 'requests' | 'readers' | 'elsewhere'>, table: SortedTable) {
+  constructor(init: Omit<QueryParts, 'requests' | 'readers' | 'turns' | 'elsewhere'>, table: SortedTable) {
     const parts = {
       ...init,
       elsewhere: new Elsewhere(init),
       readers: new Readers(),
+      turns: new ActorTurns(init.clock, init.pause),
       requests: new BootRequests(init.mesh, init.clock),
     }
     this.#parts = parts

@@ -56,7 +56,7 @@ export async function readStates(
   const watched = currentScope()?.watched
   const found = await (watched
     ? watchedStates(parts, watched, followed, actors)
-    : persist(parts.clock, { title: `${type}.states`, options, attempt }))
+    : persist(parts, { title: `${type}.states`, options, attempt }))
   return found.map(({ state, unfit }, n) => {
     if (unfit === undefined) return state
     throw unusable(actors[n]!, `cannot be converted: ${unfit}. "mesh migrate ${type}" says what to do`)

@@ -1,12 +1,13 @@
 // Unique values, with faults in the middle of a claim. testnet/in-process/unique.test.ts has what apps see.
 
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import type { MeshError } from '../../api/errors.ts'
 import { unique } from '../../api/indexes.ts'
 import { sleep } from '../../ports/timing.ts'
 import { CLAIM } from '../messages/query-requests.ts'
+import { ChangeFeed } from './change-feed.ts'
 import { replicasFor } from './index-hosts.ts'
 
 class User extends Actor {
@@ -137,4 +138,26 @@ test('[arbiter-sees-all-claims]: a value is taken that a host without the index 
   await mesh.untilTrue(() => mesh.hostOf('User/ada') === 'd')
   expect(await mesh.await(set('ada', 'x'))).toBe('ok')
   expect(await mesh.await(set('bob', 'x'))).toBe('TAKEN')
+})
+
+test('after a restart, queries and claims wait for an index that only has to catch up', async () => {
+  const { mesh, set } = await stage()
+  await mesh.clock.run(2000)
+  for (const name of 'abc') mesh.crash(name)
+  const pass = vi.spyOn(ChangeFeed.prototype, 'pass').mockImplementation(() => {
+    throw new Error('a host is slow')
+  })
+  onTestFinished(() => pass.mockRestore())
+  await mesh.restart('a', 'b', 'c')
+  const both = Promise.all([
+    mesh
+      .node('a')
+      .runtime.index(User, 'email')
+      .count({ prefix: ['bob'] }),
+    set('ada', 'x'),
+  ])
+  both.catch(() => {})
+  await mesh.clock.run(10_000)
+  pass.mockRestore()
+  expect(await mesh.await(both)).toEqual([1, 'ok'])
 })

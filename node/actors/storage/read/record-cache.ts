@@ -1,15 +1,21 @@
 // Keeps the records of small actors that were written or read here a while ago, as a database keeps rows beside its pages.
 //
 // A block has the records of some thirty actors. Reading one of them from the store takes a trip to RocksDB's threads, and 20 kB
-// for each record of 1 kB. Here a sleeping actor takes a twentieth of the memory that it takes awake, and needs no trip.
+// for each record of 1 kB. Here a sleeping actor takes a tenth of the memory that it takes awake, and needs no trip.
+//
+// A read of many states needs no replay either, because an entry can also have the state that its records give.
 //
 // Records never change, so nothing has to be invalidated.
 //
 // - [cache-has-same-chain] Cached records are used only for the chain that ends with the same record in the same block.
 
+import { isDeepStrictEqual } from 'node:util'
+import { encode } from '../../../../checkpoint/records/codec.ts'
 import { headerOf } from '../../../../checkpoint/records/journal-index.ts'
+import { kept } from '../../../../checkpoint/records/kept.ts'
 import type { Link } from '../../../../checkpoint/records/links.ts'
 import { blockOf, encodeBlock, type RecordPart } from '../../../../checkpoint/records/records.ts'
+import type { Stored } from '../../../../checkpoint/records/replay.ts'
 import type { ActorKey, LogKey } from '../../../../mesh/ids.ts'
 import { Lru } from './lru.ts'
 
@@ -17,8 +23,12 @@ import { Lru } from './lru.ts'
 const MOST_BYTES = 16 * 1024
 /** An actor that writes more in a row is awake anyway, and comes back with its next snapshot. */
 const MOST_RECORDS = 12
-/** What the objects around an actor's bytes take, and those around each record's. */
-const OVERHEAD = { actor: 250, block: 200 }
+/** What the objects around the bytes take. */
+const OVERHEAD = { actor: 250, block: 200, state: 400 }
+
+export interface EncodedState extends Omit<Stored, 'state'> {
+  readonly state: Uint8Array
+}
 
 interface Cached {
   readonly journal: LogKey
@@ -28,26 +38,42 @@ interface Cached {
   readonly sequence: number
   /** Blocks with nothing but its records, oldest first. */
   readonly blocks: readonly Uint8Array[]
+  readonly state?: EncodedState
 }
 
 const bytesOf = (blocks: readonly Uint8Array[]): number => blocks.reduce((sum, { length }) => sum + length, 0)
+
+const weightOf = ({ blocks, state }: Cached): number =>
+  OVERHEAD.actor +
+  OVERHEAD.block * blocks.length +
+  bytesOf(blocks) +
+  (state ? OVERHEAD.state + state.state.length : 0)
 
 export class RecordCache {
   readonly #maxBytes: number
   readonly #actors = new Map<ActorKey, Cached>()
   readonly #lru = new Lru<ActorKey>()
+  #fields: readonly string[] = []
 
   constructor(maxBytes: number) {
     this.#maxBytes = maxBytes
   }
 
-  /** [cache-has-same-chain]. Blocks from which that chain can be replayed. */
-  get(actor: ActorKey, { journal, blocks, sequence }: Link): readonly Uint8Array[] | undefined {
-    const cached = this.#actors.get(actor)
-    if (cached?.journal !== journal || cached.block !== blocks.at(-1) || cached.sequence !== sequence)
-      return undefined
-    this.#set(actor, cached)
-    return cached.blocks.map((block) => block.subarray()) // A decoded header lives as long as its block.
+  /** Blocks from which that chain can be replayed. */
+  get(actor: ActorKey, last: Link): readonly Uint8Array[] | undefined {
+    return this.#use(actor, last)?.blocks.map((block) => block.subarray()) // A decoded header lives as long as its block.
+  }
+
+  stateOf(actor: ActorKey, last: Link): EncodedState | undefined {
+    return this.#use(actor, last)?.state
+  }
+
+  /** The state at the end of that chain, in case its records are here. */
+  keepState(actor: ActorKey, last: Link, { state, version, fields, init }: Stored): void {
+    const cached = this.#use(actor, last)
+    if (cached === undefined || cached.state !== undefined) return
+    const encoded = { state: kept(encode(state)), version, fields: this.#shared(fields), init }
+    this.#set(actor, { ...cached, state: encoded })
   }
 
   /** That chain was replayed from these blocks of its journals. */
@@ -87,10 +113,24 @@ export class RecordCache {
     }
   }
 
+  /** [cache-has-same-chain] */
+  #use(actor: ActorKey, { journal, blocks, sequence }: Link): Cached | undefined {
+    const cached = this.#actors.get(actor)
+    if (cached?.journal !== journal || cached.block !== blocks.at(-1) || cached.sequence !== sequence)
+      return undefined
+    this.#lru.use(actor, weightOf(cached), 0)
+    return cached
+  }
+
+  /** Most actors have the same fields as the one before. */
+  #shared(fields: readonly string[]): readonly string[] {
+    if (!isDeepStrictEqual(fields, this.#fields)) this.#fields = fields
+    return this.#fields
+  }
+
   #set(actor: ActorKey, cached: Cached): void {
-    const { blocks } = cached
     this.#actors.set(actor, cached)
-    this.#lru.use(actor, OVERHEAD.actor + OVERHEAD.block * blocks.length + bytesOf(blocks), 0)
+    this.#lru.use(actor, weightOf(cached), 0)
     while (this.#lru.weight > this.#maxBytes) this.#delete(this.#lru.oldest!.item)
   }
 
@@ -106,7 +146,8 @@ function blocksBefore(
   cached: Cached | undefined,
 ): readonly Uint8Array[] | undefined {
   // Compaction copies all sleeping actors of a journal, and would push out those that are read.
-  if (kind !== 'delta') return cached !== undefined || tags?.changedAt === undefined ? [] : undefined
+  const isCopy = tags?.changedAt !== undefined && tags.absence !== 'provisional'
+  if (kind !== 'delta') return cached === undefined && isCopy ? undefined : []
   if (cached?.incarnation !== incarnation) return undefined
   if (tags?.base)
     return cached.epoch === tags.base[1] && cached.sequence === tags.base[2] ? cached.blocks : undefined
