@@ -1,6 +1,7 @@
 // Unique values, with faults in the middle of a claim. testnet/in-process/unique.test.ts has what apps see.
 
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { MemoryTable } from '../../../checkpoint/store/sorted-table.ts'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import type { MeshError } from '../../api/errors.ts'
@@ -24,7 +25,7 @@ class User extends Actor {
 /** ada runs on b, and bob on c. */
 async function stage(seed = 1) {
   const mesh = runtimeMesh(seed)
-  for (const name of 'abc') await mesh.add(name, [User])
+  for (const name of 'abc') await mesh.add(name, [User], { rows: new MemoryTable() })
   const user = (name: string) => mesh.node('a').runtime.ref(User, name)
   for (const [name, host] of Object.entries({ ada: 'b', bob: 'c' })) {
     await mesh.await(user(name).set(''))

@@ -12,6 +12,7 @@ import { cut, encodeBlock } from '../../../../checkpoint/records/records.ts'
 import type { LogStore } from '../../../../checkpoint/store/port.ts'
 import { actorKey, type LogKey, logKey } from '../../../../mesh/ids.ts'
 import type { Segment } from '../../../../mesh/registry/types.ts'
+import { RecordCache } from './record-cache.ts'
 import { deltasAfter, newestOf, type RestoringServices, restore } from './restore.ts'
 
 const identity = { actor: actorKey('T', 'x'), incarnation: 1 }
@@ -39,6 +40,7 @@ class Stage {
   readonly services = {
     slicing: { pause: async () => {} },
     reader: {
+      records: new RecordCache(0),
       read: async (links: readonly Link[]) =>
         links.flatMap(({ journal, blocks }) => blocks.map((at) => this.journals.get(journal)!.blocks[at]!)),
       traces: async ({ journal, order, length }: Segment) => {
