@@ -52,3 +52,13 @@ test('a page comes from memory until one of its rows changes, or the table is cl
   await cache.clear()
   expect(await last(3)).toBe('')
 })
+
+test('[cached-range-is-current]: a write may begin in any microtask around the end of a read', async () => {
+  for (let microtasks = 0; microtasks < 10; microtasks++) {
+    const cache = new RangeCache(new MemoryTable(), 1e6)
+    const read = cache.range('a', 'z', 5)
+    for (let n = 0; n < microtasks; n++) await undefined
+    await Promise.all([read, cache.write([['b', Uint8Array.of(1)]])])
+    expect(await cache.range('a', 'z', 5), `${microtasks}`).toHaveLength(1)
+  }
+})

@@ -43,9 +43,13 @@ export class RangeCache implements SortedTable {
     if (cached !== undefined) return cached
     const writes = [...this.#writing]
     this.#reading.add(writes)
-    const rows = await this.#table.range(from, to, limit, reverse).finally(() => {
+    let rows: readonly Row[]
+    try {
+      rows = await this.#table.range(from, to, limit, reverse)
+    } finally {
+      // Nothing is awaited from here on, because a write would find neither the read nor its range.
       if (!this.#reading.delete(writes)) writes.push([[from]]) // The table was cleared meanwhile.
-    })
+    }
     const last = rows.length === limit ? rows.at(-1)?.[0] : undefined
     const read = last === undefined ? { from, to } : reverse ? { from: last, to } : { from, to: `${last}\0` }
     const isStale = writes.some((changes) => changes.some(([key]) => from <= key && key < to)) // [cached-range-is-current]
