@@ -12,7 +12,7 @@
 // - [intents-before-rows] A round learns the present owners, reads their intents, and only then the rows. So the later of two
 //   rivals sees the intent or the row of the earlier.
 // - [arbiter-sees-all-claims] A claim needs no round if its owner has promised the ballot of the last one, the shards have had the
-//   same owners since, and neither that round nor a later claim has had the key.
+//   same owners since, all with the same index, and neither that round nor a later claim has had the key.
 
 import { hash } from 'node:crypto'
 import { SharedRun } from '../../../checkpoint/store/shared-run.ts'
@@ -92,10 +92,12 @@ export class Arbiter {
   }
 
   /** [arbiter-sees-all-claims] */
-  #isCurrent({ promised, placement }: ClaimRequest): boolean {
+  #isCurrent({ promised, placement, definition }: ClaimRequest): boolean {
     const last = this.#last
     if (last === undefined || promised === undefined || compareBallots(promised, last.ballot) !== 0)
       return false
+    // During a deployment, a host without the unique index gives its actors keys without a claim. Only their rows show that.
+    if (last.owners.some((host) => definitionAt(host, this.#type, this.#index) !== definition)) return false
     return placement === last.placement && placement === placementOf(this.#parts.mesh.registry!, this.#type)
   }
 

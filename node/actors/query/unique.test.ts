@@ -137,8 +137,11 @@ test('[arbiter-sees-all-claims]: a value is taken that a host without the index 
   ])
   void mesh.move('User/ada', 'd')
   await mesh.untilTrue(() => mesh.hostOf('User/ada') === 'd')
-  expect(await mesh.await(set('ada', 'x'))).toBe('ok')
-  expect(await mesh.await(set('bob', 'x'))).toBe('TAKEN')
+  // Only the first claim finds that a shard has moved.
+  for (const email of 'xyz') {
+    expect(await mesh.await(set('ada', email))).toBe('ok')
+    expect(await mesh.await(set('bob', email))).toBe('TAKEN')
+  }
 })
 
 test('after a restart, queries and claims wait for an index that only has to catch up', async () => {
