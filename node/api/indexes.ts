@@ -259,7 +259,8 @@ type StateOfClass<Class> = Class extends abstract new (
  * that do not exist. Each is as fresh as a read, but no actor is started. With the name of a type, they come as they are stored.
  *
  * Needs the role `host`, and the key if there is one. Rejects with MESH_UNAVAILABLE after `timeoutMs`, with TOO_LARGE beyond 64 MiB,
- * with BAD_INPUT in a transaction, and with ACTOR_UNAVAILABLE for a state that cannot be given in the shape of the class.
+ * with BAD_INPUT in a transaction, with UNKNOWN_TYPE for a name that no class has had, and with ACTOR_UNAVAILABLE for a state that
+ * cannot be given in the shape of the class.
  */
 export interface StatesOf {
   <Class extends abstract new (...args: never) => object>(

@@ -75,8 +75,7 @@ export function changesOf(
     for (let flush = true; !signal.aborted; flush = false) {
       for await (const { change, cursor } of reader.pass({ follow, flush, signal }))
         yield { ...change, cursor }
-      if (info === undefined && !parts.mesh.registry!.shards.types.has(type))
-        throw new UnknownTypeError(`no host has had a class ${type}. "mesh status" shows the types`)
+      if (info === undefined) checkKnown(parts, type)
       if (!follow) return
       await Promise.all([parts.readers.waiting(reader.changed()), sleep(parts.clock, PACE_MS)])
     }
@@ -156,6 +155,12 @@ export function readerOf(
           }
     },
   }
+}
+
+/** After a catch-up. Throws UnknownTypeError. */
+export function checkKnown({ mesh }: Pick<QueryParts, 'mesh'>, type: string): void {
+  if (!mesh.registry!.shards.types.has(type))
+    throw new UnknownTypeError(`no host has had a class ${type}. "mesh status" shows the types`)
 }
 
 /** Throws if this peer may not see the states of the type. `what`: for the error. */

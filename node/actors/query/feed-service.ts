@@ -27,7 +27,7 @@ import type { Conversion } from '../activation/converter.ts'
 import { keptEntriesOf } from '../activation/kept-entries.ts'
 import { START } from '../activation/poison-checks.ts'
 import { besideCalls } from '../call/scope.ts'
-import { inOlderVersion } from '../execute/migration.ts'
+import { inOlderVersion, UnfitState } from '../execute/migration.ts'
 import type { Resident } from '../host/residents.ts'
 import { cipherFor } from '../messages/encryption.ts'
 import {
@@ -387,8 +387,13 @@ export class FeedService {
     // During a deployment, the pages of the former release go on.
     if (older < version && version === info?.version && info.type.downgrade) {
       const origin = { actor: key, method: START.method }
-      const back = besideCalls(() => inOlderVersion(info, stored, older, this.#parts.makeRef), { origin })
-      return { ...this.#describe(resident, undefined, back, want, undefined), wasConverted: true }
+      try {
+        const back = besideCalls(() => inOlderVersion(info, stored, older, this.#parts.makeRef), { origin })
+        return { ...this.#describe(resident, undefined, back, want, undefined), wasConverted: true }
+      } catch (error) {
+        if (!(error instanceof UnfitState)) throw error
+        return { version, unfit: error.message } // The other states of the request are still of use.
+      }
     }
     if (!isTakenBack || want.kind !== 'rows') return this.#describe(resident, info, stored, want, unfit)
     const asStored = this.#describe(resident, undefined, stored, want, undefined)

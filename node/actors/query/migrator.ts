@@ -42,7 +42,6 @@ import {
   CallCancelledError,
   CursorExpiredError,
   MeshUnavailableError,
-  UnknownTypeError,
 } from '../../api/errors.ts'
 import type { MigrateOptions } from '../../api/migrations.ts'
 import { checkNames } from '../../api/option-names.ts'
@@ -52,6 +51,7 @@ import { SHAPE } from '../messages/query-requests.ts'
 import { isReserved } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { ChangeFeed } from './change-feed.ts'
+import { checkKnown } from './changes.ts'
 import { cursorOf, eraOf, textOfCursor } from './cursor.ts'
 import { compareUnique } from './index-hosts.ts'
 import { ANSWER_MS, type QueryParts, RETRY_MS } from './parts.ts'
@@ -127,8 +127,7 @@ export class Migrator {
     checkNames(options, { to: true, signal: true }, 'options')
     checkHost(mesh, 'migrating a type')
     await mesh.catchUp()
-    if (!mesh.registry!.shards.types.has(type))
-      throw new UnknownTypeError(`no host has had a class ${type}. "mesh status" shows the types`)
+    checkKnown(this.#parts, type)
     if (options.to !== undefined) await this.#aimAt(type, options.to)
     for (; ; await sleep(clock, POLL_MS)) {
       checkOpen()

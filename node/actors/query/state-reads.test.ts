@@ -81,6 +81,7 @@ test('a wrong read is refused with advice', async () => {
   const { mesh, ticket, open, states } = await stage(1, 'a')
   await expect(states(Ticket, 't0' as never)).rejects.toThrow(/as a list/)
   await expect(states(Ticket, [''])).rejects.toThrow(/name must be a text/)
+  await expect(mesh.await(states('Tickte', ['t0']))).rejects.toMatchObject({ code: 'UNKNOWN_TYPE' })
   await expect(states(Ticket, Array(1001).fill('t0'))).rejects.toThrow(/at most 1000/)
   await expect(mesh.await(ticket('t0').peek())).rejects.toThrow(/Call a read-only method/)
   expect(() => open.watch({ states: true } as never)).toThrow(/read-only method, and watch that/)
@@ -210,4 +211,31 @@ test('right after a change at another host, a query takes one round trip, and it
     return trips.sort()[4]
   }
   expect([await median(false), await median(true)]).toEqual([1, 2])
+})
+
+test('a state that cannot be downgraded fails a read of its name at once, and is left out of a page', async () => {
+  const Second = release(
+    class extends Ticket {
+      static readonly version = 1
+      static migrate(state: State) {
+        return state
+      }
+      static downgrade(state: State): State {
+        state.coins = 0
+        if (state.at === 1) throw new Error('not this one')
+        return state
+      }
+    },
+  )
+  const { mesh, open, states } = await stage(3)
+  const { runtime } = await mesh.add('d', [Second])
+  const names = ['t0', 't1', 't2']
+  await mesh.await(runtime.queries.states(Second, names))
+  await mesh.await(runtime.ref(Second, 't1').take())
+  await expect(mesh.await(states(Ticket, names))).rejects.toMatchObject({
+    code: 'ACTOR_UNAVAILABLE',
+    message: expect.stringMatching(/t1.*not this one.*with the newer class/),
+  })
+  expect((await mesh.await(open.page({ states: true }))).rows.map(({ name }) => name)).toEqual(['t0', 't2'])
+  expect(await mesh.await(runtime.queries.states(Second, ['t1']))).toMatchObject([{ coins: 11 }])
 })

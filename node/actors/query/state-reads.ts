@@ -15,10 +15,11 @@ import { about } from '../call/call-errors.ts'
 import { namesIn } from '../call/index-ref.ts'
 import { currentScope, type WatchedReads } from '../call/scope.ts'
 import { NAMES_PER_BATCH } from '../messages/query-requests.ts'
+import type { TypeInfo } from '../type/type-info.ts'
 import { persist } from './attempts.ts'
 import { ChangeFeed } from './change-feed.ts'
-import { checkReader, type Followed, isUsable } from './changes.ts'
-import { decodeState, type Latest } from './feed-service.ts'
+import { checkKnown, checkReader, type Followed, isUsable } from './changes.ts'
+import { type Content, decodeState, type Latest } from './feed-service.ts'
 import { ANSWER_MS, type QueryParts } from './parts.ts'
 
 /** Decoding and sending a state takes about this long, and each of its bytes that much more. */
@@ -27,7 +28,7 @@ const COST_MS = { state: 0.02, byte: 0.00002 }
 export interface ReadState {
   /** Undefined if the actor does not exist, or with `unfit`. */
   readonly state: object | undefined
-  /** Why the state cannot be converted to the shape of its class. */
+  /** Why the state cannot be converted to the shape of its class, and what to do. */
   readonly unfit: string | undefined
   /** Names the actor's newest record. */
   readonly record: string
@@ -59,7 +60,7 @@ export async function readStates(
     : persist(parts, { title: `${type}.states`, options, attempt }))
   return found.map(({ state, unfit }, n) => {
     if (unfit === undefined) return state
-    throw unusable(actors[n]!, `cannot be converted: ${unfit}. "mesh migrate ${type}" says what to do`)
+    throw unusable(actors[n]!, `cannot be converted: ${unfit}`)
   })
 }
 
@@ -107,11 +108,11 @@ export async function attemptStates(
     if (error instanceof TooLargeError) throw error
     return reasonOf(error)
   }
+  if (followed.info === undefined) checkKnown(parts, followed.type)
   let costMs = 0
   const read = actors.map((actor): ReadState => {
     const [incarnation, sequence, content] = found.get(actor)!
-    const unfit = own && content?.unfit
-    if (own && content && content.version > own.version) throw isNewer(actor, content.version, own.version)
+    const unfit = own && content && whyUnfit(actor, content, own)
     costMs += COST_MS.state + COST_MS.byte * (content?.state?.[0].length ?? 0)
     const state = content && unfit === undefined ? decodeState(parts, actor, content).state : undefined
     return { state, unfit, record: `${incarnation}.${sequence}` }
@@ -154,8 +155,13 @@ async function fetch(
 const unusable = (actor: ActorKey, why: string): Error =>
   new ActorUnavailableError(`the state of ${actor} ${why}`, `its state ${why}`, 0, { executed: 'no' })
 
-const isNewer = (actor: ActorKey, version: number, own: number): Error =>
-  unusable(
+/** Throws for a newer state that its host does not try to take back, because all others are like that, too. */
+function whyUnfit(actor: ActorKey, { version, unfit }: Content, own: TypeInfo): string | undefined {
+  if (version <= own.version) return unfit && `${unfit}. "mesh migrate ${own.name}" says what to do`
+  const advice = 'Read it at a peer with the newer class'
+  if (unfit !== undefined) return `${unfit}. ${advice}`
+  throw unusable(
     actor,
-    `has version ${version}, but this peer's class has version ${own}. Read it at a peer with the newer class. If that class has a static downgrade, its hosts can answer older peers, too`,
+    `has version ${version}, but this peer's class has version ${own.version}. ${advice}. If that class has a static downgrade, its hosts can answer older peers, too`,
   )
+}
