@@ -1,7 +1,8 @@
 // Changes and deletes indexed actors under crashes, partitions and deployments, with journals so small that compaction never
-// rests. Indexes, their counts, watches and a reader of the feed are compared with what calls say.
+// rests. Indexes, their counts, stored states, watches and a reader of the feed are compared with what calls say.
 
 import { isDeepStrictEqual } from 'node:util'
+import { CLAIM } from '../../node/actors/messages/query-requests.ts'
 import type { Runtime } from '../../node/actors/runtime.ts'
 import { Actor } from '../../node/api/actor.ts'
 import { type CountsPage, type IndexRow, index, unique } from '../../node/api/indexes.ts'
@@ -81,6 +82,8 @@ class IndexesRun extends AppRun {
   #watched: readonly IndexRow[] | undefined
   #watchedCounts: CountsPage['rows'] | undefined
   #stamp = 0
+  /** The share of claims that do not reach their replica, so that their owners ask another arbiter. */
+  readonly #lostClaims = pick(this.random, [0, 0, 0.3])
 
   constructor(seed: number, trace: Shown['trace']) {
     const random = seededRandom(~seed)
@@ -100,7 +103,13 @@ class IndexesRun extends AppRun {
     })
   }
 
-  protected appFor({ id }: SimPeer) {
+  protected appFor({ id, driver }: SimPeer) {
+    const { ask } = driver
+    const lossy: typeof ask = (to, request, ...rest) =>
+      request.kind === CLAIM.kind && this.random() < this.#lostClaims
+        ? Promise.reject(new Error('the claim was lost'))
+        : ask(to, request, ...rest)
+    Object.assign(driver, { ask: lossy })
     const isUpgraded = this.#started.has(id)
     const stamp = (): number => ++this.#stamp
     this.#started.add(id)
@@ -176,11 +185,26 @@ class IndexesRun extends AppRun {
       if (state === undefined || this.#abandoned.has(name)) continue
       this.#checkUnique([...this.#settled.values()])
       if (random() < 0.5) await this.ask((runtime) => runtime.index('User', 'marks').counts())
+      if (random() < 0.5) {
+        const [stored = NO_STATE] = await this.ask((runtime) => runtime.queries.states('User', [name]))
+        this.#compare(`the stored state of ${name} after its call`, stored, state)
+      }
       if (random() < 0.5) continue
-      const { rows } = await this.ask((runtime) => runtime.index('User', 'tags').page())
+      const rows = await (random() < 0.5
+        ? this.#rowsWithStates()
+        : this.ask(async (runtime) => (await runtime.index('User', 'tags').page()).rows))
       const own = rows.filter((row) => row.name === name)
       this.#compare(`the rows of ${name} after its call`, realRows(own), wantedRows('tags', [[name, state]]))
     }
+  }
+
+  /** [states-fit-rows], while other clients change their actors. */
+  async #rowsWithStates(): Promise<readonly IndexRow[]> {
+    const { rows } = await this.ask((runtime) => runtime.index('User', 'tags').page({ states: true }))
+    for (const row of rows)
+      if (!wantedRows('tags', [[row.name, row.state as State]]).includes(realRows([row])[0]!))
+        this.#wrong.push(`a row does not fit its state: ${JSON.stringify(row)}`)
+    return rows
   }
 
   /** Without `changes`, deletes the actor. Undefined if the address is taken. */
