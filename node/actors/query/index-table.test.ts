@@ -293,4 +293,16 @@ describe('the count of a large prefix', () => {
       expect(await keysIn(sorted)).toBe('')
     }
   })
+
+  test('[count-with-rows]: is not stored after its table was given up, and cleared for the next', async () => {
+    for (let ticks = 0; ticks < 120; ticks += 3) {
+      const { sorted, table, index, write } = await open()
+      await write(team('ada', 4 * STEP_ROWS - 1))
+      const counting = index.count(ADA).catch(() => {})
+      for (let tick = 0; tick < ticks; tick++) await null
+      table.end()
+      await Promise.all([sorted.clear(), counting])
+      expect(await keysIn(sorted)).toBe('')
+    }
+  })
 })

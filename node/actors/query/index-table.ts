@@ -146,7 +146,7 @@ export class IndexTable {
   /** `rest` is awaited between two writes. */
   async drop(index: StoredIndex, rest: (rows: number) => unknown): Promise<void> {
     index.title = ''
-    await this.#opened(index).counts.end()
+    await this.#opened(index).lock.write(async () => {}) // A count may be on its way [count-keeps-no-key].
     for (let from = `${index.n} `; ; ) {
       const rows = await this.#use((table) => table.range(from, `${index.n} ${BEYOND}`, SWEEP_ROWS))
       const own: Change = rows.length === 0 ? [`!${index.n}`] : [`!${index.n}`, encode(index)]
@@ -296,7 +296,8 @@ export class IndexTable {
   #opened(index: StoredIndex): OpenIndex {
     if (!this.#open.has(index)) {
       const lock = new ReadWriteLock()
-      this.#open.set(index, { lock, counts: new PrefixCounts(this.#table, `${index.n} c`, lock) })
+      const isOver = (): boolean => this.#isOver || index.title === ''
+      this.#open.set(index, { lock, counts: new PrefixCounts(this.#table, `${index.n} c`, lock, isOver) })
     }
     return this.#open.get(index)!
   }

@@ -47,26 +47,23 @@ export class PrefixCounts {
   readonly #start: string
   readonly #lock: ReadWriteLock
   readonly #tallies = new Map<string, Tally>()
-  #isOver = false
+  readonly #isOver: () => boolean
 
-  /** `start`: what its keys in the table begin with. The rows of the index are written only with `lock`. */
-  constructor(table: SortedTable, start: string, lock: ReadWriteLock) {
+  /**
+   * `start`: what its keys in the table begin with. The rows of the index are written only with `lock`. `isOver`: they are being
+   * deleted. A count that came after that would keep a key [count-keeps-no-key], or be taken for that of a later index.
+   */
+  constructor(table: SortedTable, start: string, lock: ReadWriteLock, isOver: () => boolean) {
     this.#table = table
     this.#start = start
     this.#lock = lock
+    this.#isOver = isOver
   }
 
   async load(): Promise<void> {
     const start = this.#start
     for (const [key, bytes] of await this.#table.range(start, start + BEYOND, Number.POSITIVE_INFINITY))
       this.#tallies.set(key.slice(start.length), { count: decode(bytes) as number, unread: undefined })
-  }
-
-  /** Resolves when it writes no more, so that the index can be deleted [count-keeps-no-key]. */
-  end(): Promise<void> {
-    return this.#lock.write(async () => {
-      this.#isOver = true
-    })
   }
 
   /** For one who has the lock, and is about to write these rows. Returns what to write with them [count-with-rows]. */
@@ -145,7 +142,7 @@ export class PrefixCounts {
       tally.unread = found.length < STEP_ROWS ? undefined : found.at(-1)![0] + END
       if (tally.unread !== undefined) return
       const change = this.#settle(prefix, tally)
-      if (!this.#isOver) await this.#table.write([change])
+      if (!this.#isOver()) await this.#table.write([change])
     }
     while (tally.unread !== undefined) await this.#lock.read(step)
   }
