@@ -139,7 +139,7 @@ export interface PreparedEntry {
   readonly tasks: readonly TaskQueueChange[]
   /** For the history. */
   readonly method: string
-  /** It adds or removes keys of an index. */
+  /** It adds, changes or removes rows of an index. */
   readonly movesRows: boolean
 }
 

@@ -730,11 +730,11 @@ export class Runtime {
         followActor: (...followed) => this.#subscriptions.follow(...followed),
         followIndex: ({ type, index, selection }, listener, relay) =>
           this.queries.index(type, index).follow(selection, listener, relay),
-        followState: (actor, isUntyped, ...watcher) => {
+        followState: (actor, info, ...watcher) => {
           const target = this.#target(typeOfActor(actor), nameOfActor(actor))
           const followChanges = (hear: Follower['hear']) =>
             this.#subscriptions.follow(target, CHANGES, hear, { onCost: undefined })
-          return this.queries.followState({ actor, isUntyped, followChanges }, ...watcher)
+          return this.queries.followState({ actor, info, followChanges }, ...watcher)
         },
       }),
       culprits: this.culprits,

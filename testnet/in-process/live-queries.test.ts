@@ -344,3 +344,37 @@ test('a list goes on through a deployment that changes all its classes, and adds
   await seen.watch.fresh()
   expect(seen.state).toMatchObject({ value: '1 by ~Lady', live: true })
 })
+
+test.each(['states', 'page'])(
+  'a query on an older host waits for a state of a newer version, and goes on after the deployment (%s)',
+  async (how) => {
+    class NewArticle extends Article {
+      static readonly version = 1
+      static migrate = (state: Article['state']) => ({ ...state, likes: 10 * state.likes })
+    }
+    const others = { Author, Article }
+    const peers = [{ actors: { Probe } }, { actors: others }, { actors: others }]
+    const mesh = await createTestMesh({ actors, peers, log: () => {} })
+    onTestFinished(() => mesh.close())
+    await mesh.actor(Article, 'one').publish('news', 'ada')
+    await mesh.actor(Article, 'one').like()
+    code = async ({ states, index }) =>
+      how === 'states'
+        ? (await states(Article, ['one']))[0]?.likes
+        : (await index(Article, 'byShelf').page({ states: true })).rows[0]?.state.likes
+    const watch = mesh.actor(Probe, 'x').watch.run()
+    let state: WatchState<unknown> | undefined
+    watch.subscribe((next) => {
+      state = next
+    })
+    await watch.fresh()
+    for (const peer of [1, 2]) await mesh.restart(peer, { actors: { Author, Article: NewArticle } })
+    await mesh.actor(NewArticle, 'one').like()
+    await mesh.advance('10s')
+    expect(state).toMatchObject({ value: 1, live: false, error: undefined })
+    await expect(watch.fresh()).rejects.toThrow('has version 1')
+    await mesh.restart(0, { actors: { Probe, Article: NewArticle } })
+    await watch.fresh()
+    expect(state).toMatchObject({ value: 11, live: true })
+  },
+)

@@ -82,10 +82,14 @@ export interface IndexKeys {
   readonly all: readonly string[]
   readonly added: readonly string[]
   readonly isChanged: boolean
+  /** Also true if only a value has changed. Only with `needsAll`. */
+  readonly movesRows: boolean
 }
 
 export const addedIn = (keys: readonly IndexKeys[]): readonly AddedKeys[] =>
   keys.flatMap(({ index, added }) => (added.length === 0 || !index.isUnique ? [] : { index, keys: added }))
+
+const areEqual = (a: Entries, b: Entries): boolean => Buffer.compare(encodeEntries(a), encodeEntries(b)) === 0
 
 interface Comparison {
   readonly work: ProposedChange['work'] | undefined
@@ -128,11 +132,8 @@ export function keysOf(
     if (has instanceof Error) return []
     const all = [...has.keys()]
     const added = all.filter((key) => !(had instanceof Map && had.has(key))) // [claim-added-keys]
-    return {
-      index,
-      all,
-      added,
-      isChanged: added.length > 0 || !(had instanceof Map && had.size === all.length),
-    }
+    const isChanged = added.length > 0 || !(had instanceof Map && had.size === all.length)
+    const movesRows = needsAll === true && (isChanged || (had instanceof Map && !areEqual(had, has)))
+    return { index, all, added, isChanged, movesRows }
   })
 }

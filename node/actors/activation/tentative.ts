@@ -22,7 +22,7 @@ export class Tentative {
   readonly tasks: TaskQueueChange[] = []
   /** Those in unique indexes, as of the last change. */
   keys: readonly IndexKeys[] = []
-  /** Whether a call has added or removed keys: of a unique index, and of any. Both stay true if a later call undoes that. */
+  /** Whether a call has changed the keys in a unique index, and any row of any index. Both stay true if a later call undoes that. */
   changesKeys = false
   movesRows = false
   readonly #parts: ActorParts
@@ -93,7 +93,7 @@ export class Tentative {
         needsAll: true,
       })
       this.keys = keys.filter(({ index }) => index.isUnique)
-      this.movesRows ||= keys.some(({ isChanged }) => isChanged)
+      this.movesRows ||= keys.some(({ movesRows }) => movesRows)
       this.changesKeys ||= this.keys.some(({ isChanged }) => isChanged)
     }
     this.#bytes = bytes

@@ -105,8 +105,8 @@ export interface WatchedReads {
   readonly waiting: number
   call(target: Target, query: Query, mustExist: boolean): Promise<Uint8Array>
   select(type: string, index: string, selection: Selection): Promise<Uint8Array>
-  /** `isUntyped`: the reader has named no class. */
-  state(actor: ActorKey, isUntyped: boolean): Promise<Uint8Array>
+  /** `info`: the class that the reader has named, if any. */
+  state(actor: ActorKey, info: TypeInfo | undefined): Promise<Uint8Array>
 }
 
 /** Throws for code that a transaction has left behind without committing. Its calls would take effect by themselves. */

@@ -84,11 +84,12 @@ export class Queries {
 
   /** For an input of live queries. */
   followState(
-    of: Omit<WatchedState, 'followed'> & Pick<Followed, 'isUntyped'>,
+    of: Omit<WatchedState, 'followed'> & Pick<Followed, 'info'>,
     listener: (state: WatchState<unknown>) => void,
     relay: Relay,
   ): Following {
-    const followed = { ...this.#followed(typeOfActor(of.actor)), isUntyped: of.isUntyped }
+    const { type, info = of.info } = this.#followed(typeOfActor(of.actor))
+    const followed = { type, info, isUntyped: of.info === undefined }
     return followState(this.#parts, { ...of, followed }, listener, relay)
   }
 

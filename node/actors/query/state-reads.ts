@@ -68,12 +68,12 @@ export async function readStates(
 export function watchedStates(
   { makeRef }: QueryParts,
   watched: WatchedReads,
-  { isUntyped }: Followed,
+  { info, isUntyped }: Followed,
   actors: readonly ActorKey[],
 ): Promise<readonly ReadState[]> {
   const read = async (actor: ActorKey): Promise<ReadState> => {
     const bytes = await watched
-      .state(actor, isUntyped)
+      .state(actor, isUntyped ? undefined : info)
       .catch((error: unknown) => Promise.reject(about(actor, error)))
     const { state, unfit } = decodeUser(bytes, makeRef) as Partial<ReadState>
     return { state, unfit, record: '' }

@@ -4,6 +4,7 @@
 // other read of states, so the same rules hold for its version, its encryption and who may see it.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
+import { ActorUnavailableError } from '../../api/errors.ts'
 import type { WatchState } from '../../api/watch.ts'
 import { Backoff, Debounce, sleep } from '../../ports/timing.ts'
 import type { Following, Relay } from '../watch/reader.ts'
@@ -20,6 +21,10 @@ export interface WatchedState {
   /** Gives another value whenever the actor may have changed. */
   readonly followChanges: (listener: Listener) => Following
 }
+
+/** A state of a newer version is unavailable only until the deployment has reached this host. An error would end the watch. */
+const whyToWait = (error: unknown): string | Promise<never> =>
+  error instanceof ActorUnavailableError ? error.message : Promise.reject(error)
 
 /** Its values are `{ state, unfit }`. */
 export function followState(
@@ -46,7 +51,7 @@ export function followState(
     const pause = new Backoff(...RETRY_MS)
     while (phase === 'loading' && (loaded !== heard.value || awaitingFresh.length > 0)) {
       const [change, awaited] = [heard.value, awaitingFresh.length]
-      const found = await attemptStates(parts, followed, [actor], onCost ? { onCost } : {})
+      const found = await attemptStates(parts, followed, [actor], onCost ? { onCost } : {}).catch(whyToWait)
       why = typeof found === 'string' ? found : ''
       if (typeof found === 'string') {
         if (phase === 'loading') stale.ask()

@@ -15,11 +15,17 @@ import type { Target } from '../call/target.ts'
 import type { Selection } from '../messages/query-requests.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { type InputValue, keyOfQuery, type Query } from '../messages/watch-frames.ts'
+import type { TypeInfo } from '../type/type-info.ts'
 import type { Following, Relay } from './reader.ts'
 import { LIVE_MS } from './subscription.ts'
 
 /** As often as a beat, so an input that is refused costs no more frames than one that is watched. */
 const AGAIN_MS = 2000
+/**
+ * What an input costs the mesh beside its method: to begin its watch, to ask for a fresh outcome, and for each heartbeat. With
+ * small methods, that is nearly all. Without a price, a user could keep the hosts busy by opening and refreshing large lists.
+ */
+export const INPUT_COST_MS = { begin: 0.25, ask: 0.05, beat: 0.02 } as const
 
 type Listener = (state: WatchState<unknown>) => void
 
@@ -27,7 +33,12 @@ export interface InputsInit {
   readonly clock: Clock
   readonly followActor: (target: Target, query: Query, listener: Listener, relay: Relay) => Following
   readonly followIndex: (of: SelectedIndex, listener: Listener, relay: Relay) => Following
-  readonly followState: (actor: ActorKey, isUntyped: boolean, listener: Listener, relay: Relay) => Following
+  readonly followState: (
+    actor: ActorKey,
+    info: TypeInfo | undefined,
+    listener: Listener,
+    relay: Relay,
+  ) => Following
 }
 
 export interface SelectedIndex {
@@ -95,11 +106,11 @@ export class Inputs {
     }
   }
 
-  ofState(actor: ActorKey, isUntyped: boolean): Source {
+  ofState(actor: ActorKey, info: TypeInfo | undefined): Source {
     return {
-      key: JSON.stringify([actor, isUntyped]),
+      key: JSON.stringify([actor, info?.version]),
       title: `the state of ${actor}`,
-      follow: (listener, relay) => this.#init.followState(actor, isUntyped, listener, relay),
+      follow: (listener, relay) => this.#init.followState(actor, info, listener, relay),
       valueOf: (value) => ({ value }),
       ifAbsent: { value: { state: undefined, unfit: undefined } },
     }
@@ -173,6 +184,7 @@ export class Input {
     const following = this.#following
     if (following === undefined) return this.#begin()
     this.#asked = this.#waiting.splice(0)
+    this.#charge(INPUT_COST_MS.ask)
     void following.fresh().then(() => this.#following === following && this.#answered())
   }
 
@@ -199,6 +211,7 @@ export class Input {
     this.#asked = [...(this.#asked ?? []), ...this.#waiting.splice(0)]
     const following = this.#source.follow(hear, { onCost: (ms) => this.#charge(ms) })
     this.#following = following
+    this.#charge(INPUT_COST_MS.begin)
   }
 
   #refusal(error: unknown): InputValue {

@@ -6,6 +6,7 @@ import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-
 import { Actor, index, type Watch, type WatchState } from '../../index.ts'
 import { CALL_SERVICE } from '../messages/frames.ts'
 import { readWatchFrame } from '../messages/watch-frames.ts'
+import { INPUT_COST_MS } from './inputs.ts'
 
 let work = (): void => {}
 const lingering = Promise.withResolvers<void>()
@@ -43,7 +44,7 @@ class Purse extends Actor<{ given: number; taken: number }> {
 class Till extends Purse {}
 
 class Books extends Actor<{ isOpen: boolean }> {
-  static readonly options = { readOnly: ['both', 'balanced', 'ifOpen', 'hanging', 'pair'] } as const
+  static readonly options = { readOnly: ['both', 'balanced', 'ifOpen', 'hanging', 'pair', 'young'] } as const
   override state = { isOpen: true }
   setOpen(isOpen: boolean): void {
     this.state.isOpen = isOpen
@@ -67,6 +68,12 @@ class Books extends Actor<{ isOpen: boolean }> {
   async pair(): Promise<[number, number]> {
     const { actor } = this.context
     return [await actor(Purse, 'x').given(), await actor(Till, 'x').taken()]
+  }
+  /** The till `y` does not exist at first. */
+  async young(isStored: boolean): Promise<unknown[]> {
+    const { actor, states } = this.context
+    const taken = isStored ? (await states(Till, ['y']))[0]?.taken : await actor(Till, 'y').taken()
+    return [await actor(Purse, 'x').given(), taken ?? 0]
   }
   async balanced(): Promise<number> {
     const [given, taken] = await this.pair()
@@ -149,6 +156,41 @@ test('[reads-wait-for-outcome]: an input that has voted proves nothing before it
   expect([seen.values, seen.last?.error]).toEqual([[1, 2], undefined])
 })
 
+test('[prepared-keys-hold-index]: a transaction that changes only the value of a row appears as a whole', async () => {
+  class Shelf extends Actor<{ books: number }> {
+    static readonly options = { readOnly: ['both'], transactions: ['add'] } as const
+    override state = { books: 0 }
+    async add(): Promise<void> {
+      this.state.books++
+      await this.context.actor(Stock, 'x').add()
+    }
+    async both(): Promise<number[]> {
+      return [this.state.books, (await this.context.index(Stock, 'all').get('x'))!.value]
+    }
+  }
+  class Stock extends Actor<{ books: number }> {
+    static readonly indexes = { all: index(({ books }: { books: number }, key) => ({ key, value: books })) }
+    override state = { books: 0 }
+    add(): void {
+      this.state.books++
+    }
+  }
+  const mesh = runtimeMesh()
+  for (const name of 'abc') await mesh.add(name, [Shelf, Stock])
+  const shelf = mesh.node('c').runtime.ref(Shelf, 'x')
+  await mesh.await(shelf.add())
+  for (const [key, host] of Object.entries({ 'Shelf/x': 'a', 'Stock/x': 'b' }))
+    if (mesh.hostOf(key) !== host) await mesh.await(mesh.move(key as ActorKey, host))
+  const seen = see(shelf.watch.both())
+  await mesh.clock.run(1000)
+  const stock = () => mesh.node('b').runtime.host.awake('Stock/x' as ActorKey)
+  const isLate = () => stock()?.branch?.isVoting === true
+  delay(mesh, 'a', ({ service }) => (service === CALL_SERVICE && isLate() ? 1000 : 0))
+  await mesh.await(shelf.add())
+  await mesh.clock.run(1000)
+  expect(seen.values).toEqual([1, 2].map((n) => [n, n]))
+})
+
 test('an input that a transaction has deleted proves nothing while its deletion lasts', async () => {
   const { mesh, purse, books, run } = await stage()
   const seen = see(books.watch.pair())
@@ -162,6 +204,19 @@ test('an input that a transaction has deleted proves nothing while its deletion 
     [1, 1],
     [2, 0],
   ])
+})
+
+test('a transaction that creates an input appears as a whole', async () => {
+  const { mesh, purse, books, run } = await stage()
+  const seen = [false, true].map((isStored) => see(books.watch.young(isStored)))
+  await run(1000)
+  const isVoting = (name: string) =>
+    mesh.node(name).runtime.host.awake('Till/y' as ActorKey)?.branch?.isVoting
+  delay(mesh, 'a', ({ service }) => (service === CALL_SERVICE && [...'bc'].some(isVoting) ? 1000 : 0))
+  await mesh.await(purse.give('y'))
+  await run(3000)
+  expect(mesh.hostOf('Till/y')).not.toBe('a')
+  expect(seen.map(({ values }) => values.join(' '))).toEqual(['1,0 2,1', '1,0 2,1'])
 })
 
 test('a busy input does not starve a query, which ends on the whole of the last transaction', async () => {
@@ -272,10 +327,37 @@ test('queries share their inputs and what these cost, and leave nothing behind',
   costs.fill(0)
   await mesh.await(watches[0]!.fresh())
   await run(3000)
-  expect(costs.map((ms) => ms > 0)).toEqual([true, false]) // Its query of the index.
+  expect(costs[0]! - costs[1]!).toBeGreaterThan(4 * INPUT_COST_MS.ask) // Both pay for the beats.
   for (const watch of watches) watch.close()
   await run(100)
   for (const name of 'abc') expect(mesh.node(name).runtime.watches).toEqual({ begun: 0, served: 0 })
+})
+
+test('each input has a price for its watch, its confirmations and its beats, although its method takes no time', async () => {
+  class Crowd extends Actor {
+    static readonly options = { readOnly: ['taken'] } as const
+    taken(): Promise<number[]> {
+      return Promise.all(Array.from({ length: 20 }, (_, n) => this.context.actor(Till, `${n}`).taken()))
+    }
+  }
+  const mesh = runtimeMesh()
+  const { runtime } = await mesh.add('a', [Till, Crowd])
+  const watch = runtime.ref(Crowd, 'x').watch.taken()
+  let costMs = 0
+  watch.relay((ms) => {
+    costMs += ms
+  })
+  const costOf = async (work: Promise<unknown>) => {
+    costMs = 0
+    await mesh.await(work)
+    await mesh.clock.run(1)
+    return costMs
+  }
+  expect(await costOf(see(watch).watch.fresh())).toBeGreaterThanOrEqual(20 * INPUT_COST_MS.begin)
+  expect(await costOf(watch.fresh())).toBeGreaterThanOrEqual(20 * INPUT_COST_MS.ask)
+  costMs = 0
+  await mesh.clock.run(11_000)
+  expect(costMs).toBeCloseTo(5 * 20 * INPUT_COST_MS.beat, 1)
 })
 
 test('[watch-lets-actor-sleep]: inputs fall asleep, a stored state starts no actor, and a start alone runs no query', async () => {

@@ -26,7 +26,7 @@ import type { Clock } from '../../ports/ports.ts'
 import { Signal, sleep } from '../../ports/timing.ts'
 import type { Place } from '../execute/footprint.ts'
 import type { Feed } from './feed.ts'
-import type { InputUser, Source } from './inputs.ts'
+import { INPUT_COST_MS, type InputUser, type Source } from './inputs.ts'
 import { type HeldInput, Reading, type ReadingParts } from './reading.ts'
 
 /** The least time between two runs. Faster than a person can see, and slow enough that a busy actor spends its time on calls. */
@@ -141,8 +141,10 @@ export class LiveQuery {
     })
   }
 
-  /** The input for which it waits may be away for long, and after a change the method may not need it any more. */
   beat(): void {
+    const shares = this.#held.values().reduce((sum, { input }) => sum + 1 / input.users.size, 0)
+    if (shares > 0) this.#owner.charge(this.#feed, shares * INPUT_COST_MS.beat)
+    // The input for which it waits may be away for long, and after a change the method may not need it any more.
     if (this.#phase !== 'working' || ++this.#beats < LATE_BEATS) return
     if (!this.#isOutdated && !this.#missed?.length) return
     if (this.#missed && this.#reading!.waiting > 0) this.#reading!.cancel()

@@ -11,6 +11,7 @@ import type { Target } from '../call/target.ts'
 import type { Selection } from '../messages/query-requests.ts'
 import { fromFrame } from '../messages/remote-error.ts'
 import type { Query } from '../messages/watch-frames.ts'
+import type { TypeInfo } from '../type/type-info.ts'
 import type { FeedLimits } from './feed.ts'
 import type { Input, Inputs, Outcome, Source } from './inputs.ts'
 import type { SharedStopwatch } from './stopwatch.ts'
@@ -104,8 +105,8 @@ export class Reading implements WatchedReads {
     return (await this.#read(this.#init.parts.inputs.ofIndex({ type, index, selection }))).bytes
   }
 
-  async state(actor: ActorKey, isUntyped: boolean): Promise<Uint8Array> {
-    return (await this.#read(this.#init.parts.inputs.ofState(actor, isUntyped))).bytes
+  async state(actor: ActorKey, info: TypeInfo | undefined): Promise<Uint8Array> {
+    return (await this.#read(this.#init.parts.inputs.ofState(actor, info))).bytes
   }
 
   async #read(source: Source): Promise<Outcome> {

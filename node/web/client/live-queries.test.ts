@@ -5,18 +5,19 @@ import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { createTestMesh } from '../../../testnet/in-process/index.ts'
 import { Article, Author, Views } from '../../actors/test-support/blog.ts'
-import { createGateway } from '../http/index.ts'
+import { createGateway, type UserBudget } from '../http/index.ts'
 import { type ClientWatch, createClient } from './index.ts'
 import { listening } from './test-support/balancer.ts'
 
 const SOON = { timeout: 30_000 }
 
-async function start() {
+async function start(budget: Partial<UserBudget> = {}) {
   const mesh = await createTestMesh({ actors: { Article, Author, Views } })
   onTestFinished(() => mesh.close())
   await mesh.actor(Article, 'one').publish('news', 'ada')
   const readers = new Set(['ada'])
   const gateway = createGateway(mesh.node, {
+    budget,
     user: ({ headers }) => ({ id: headers.get('authorization')!.slice('Bearer '.length) }),
     actors: (expose) => ({
       Author: expose(Author, { allow: () => true, methods: { rename: [z.string()] } }),
@@ -34,7 +35,7 @@ async function start() {
     onTestFinished(client.close)
     return client
   }
-  return { gateway, readers, clientOf }
+  return { mesh, gateway, readers, clientOf }
 }
 
 function opened<T>(watch: ClientWatch<T>): ClientWatch<T> {
@@ -63,4 +64,27 @@ test('the rule of the watched actor decides, also later', async () => {
   readers.clear()
   await gateway.recheck({ user: 'ada' })
   await expect.poll(() => ada!.state.error?.code, SOON).toBe('FORBIDDEN')
+})
+
+test('the inputs of a live query, at any depth, end it with 429 for its user alone', async () => {
+  const { mesh, gateway, readers, clientOf } = await start({ watchMsPerSecond: 10 })
+  readers.add('bob')
+  const modest = opened(clientOf('bob').actor('Views', 'all').watch.shelf('tales'))
+  await expect.poll(() => modest.state.live, SOON).toBe(true)
+  // The client would only wait and try again, so this user reads the events herself.
+  const args = JSON.stringify([['news', ...Array.from({ length: 20 }, (_, n) => `shelf ${n}`)]])
+  const headers = { authorization: 'Bearer ada', accept: 'text/event-stream' }
+  const url = `http://localhost/mesh/Views/all/shelves?args=${args}`
+  const response = await gateway.fetch(new Request(url, { headers }))
+  let events: string | undefined
+  void response.text().then((text) => {
+    events = text
+  })
+  for (let n = 0; events === undefined && n < 500; n++) {
+    await mesh.actor(Author, 'ada').rename(`Ada ${n}`)
+    await mesh.settle()
+  }
+  expect(events).toMatch(/one by Ada 0.*event: problem\n.*"status":429/s)
+  expect(events).toContain('your budget of watchMsPerSecond')
+  expect(modest.state).toMatchObject({ value: '', live: true })
 })
