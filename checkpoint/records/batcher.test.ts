@@ -188,6 +188,21 @@ describe('batcher', () => {
   )
 
   test.each([
+    { replicas: 'far', trips: [2, 40, 40, 41], blocks: 2 },
+    { replicas: 'busy', trips: [2, 30, 20], blocks: 1 },
+  ])('[paced-pipeline]: $replicas replicas get $blocks blocks within 10 ms', async ({ trips, blocks }) => {
+    const [journal, clock] = [new FakeJournal('J'), new FakeClock()]
+    const batcher = make([journal], [], clock)
+    for (const ms of [...trips, 0, 10]) {
+      batcher.mark(new Source('a').add(10))
+      await clock.pass(ms)
+      if (trips.includes(ms)) journal.acknowledge()
+      await settle()
+    }
+    expect(journal.blocks).toHaveLength(trips.length + blocks)
+  })
+
+  test.each([
     { bytes: 10, blocks: 32 },
     { bytes: 100_000, blocks: 4 },
   ])('[paced-pipeline]: silent replicas get $blocks blocks of $bytes bytes', async ({ bytes, blocks }) => {

@@ -4,6 +4,8 @@
 // away, a change that waited for the block before it would take two round trips. So the next block fills only for as long
 // as processors may be busy with those in flight: about 4 ms behind one change, and 80 ms behind 256. Near replicas
 // have answered by then, and get one large block at a time. Far ones get a block every few milliseconds.
+// Processors may be slower than that, or busy with other work. Distance makes all round trips equally long, but queues make
+// them vary. So the gap also grows with their jitter, because small blocks would only add to the load.
 //
 // - [take-records-late] Records are taken from an actor only when their block is formed, for the journal of that block.
 //   An actor's first record in a journal is unlike the others, and the journal may have rolled since the change was made.
@@ -64,6 +66,10 @@ export interface BatcherOptions {
 
 /** The gap between two blocks, and what each block and change in flight adds: about their processor time at three peers. */
 const GAP_MS = { least: 3, perBlock: 0.5, perChange: 0.3 }
+/** A gap is at least so many times the jitter, so that a block which waits in a queue usually ends it by its answer. */
+const GAP_PER_JITTER = 4
+/** Their median ignores one slow sync, and a link that has become slow. */
+const TIMED_TRIPS = 16
 /** With those gaps, this many blocks span 350 ms. If no answer has come by then, more would only queue. */
 const MOST_BLOCKS = 32
 /** Limit on bytes in flight, in full blocks. A call waits behind them on the link and on the disk. */
@@ -116,6 +122,9 @@ export class Batcher {
   #flight: Flight | undefined
   /** Runs while the next block keeps its gap [paced-pipeline]. */
   #gap: { cancel(): void } | undefined
+  /** The round trips of the last blocks, and the median of their differences from one to the next. */
+  readonly #trips: number[] = []
+  #jitterMs = 0
   #forming = false
   #dead = false
   /** Changes since the last block was formed. */
@@ -181,7 +190,8 @@ export class Batcher {
     const fullBlocks = Math.min(blocks, Math.round(bytes / blockBytes)) // A large record makes a larger block.
     if (blocks >= MOST_BLOCKS || fullBlocks >= MOST_FULL_BLOCKS) return Number.POSITIVE_INFINITY
     if (this.#rest.length > 0) return 0
-    return lastSentAt + GAP_MS.least + blocks * GAP_MS.perBlock + changes * GAP_MS.perChange - clock.now()
+    const expectedMs = GAP_MS.least + blocks * GAP_MS.perBlock + changes * GAP_MS.perChange
+    return lastSentAt + Math.max(expectedMs, GAP_PER_JITTER * this.#jitterMs) - clock.now()
   }
 
   #endGap(): void {
@@ -269,11 +279,19 @@ export class Batcher {
     flight.changes -= changes
     this.#endGap()
     if (this.#dead) return
+    this.#timed(clock.now() - at)
     // Lingering gains little for a large block, whose cost is mostly its bytes.
     if (bytes < blockBytes / 2) this.#awaitCallers(changes, clock.now() - at)
     for (const { done } of pieces)
       done?.source.acknowledged(done.sequence, flight.journal.key, index!, bytes, done.blocks)
     this.#schedule()
+  }
+
+  #timed(tripMs: number): void {
+    const trips = this.#trips
+    if (trips.push(tripMs) > TIMED_TRIPS) trips.shift()
+    const steps = trips.slice(1).map((each, n) => Math.abs(each - trips[n]!))
+    this.#jitterMs = steps.sort((a, b) => a - b)[(steps.length - 1) >> 1] ?? 0
   }
 
   /** Fills one block: first with parts that were left over, then with records of the actors in their turn. */
