@@ -230,7 +230,7 @@ export class ChangeFeed {
   /** [feed-misses-nothing] */
   async #goal(how: PassOptions): Promise<Goal & { readonly id: string }> {
     const { mesh } = this.#parts
-    // The sources rarely change, so their writers are asked while the head confirms them.
+    // The sources rarely change, so their writers are asked while a quorum confirms them.
     const guess = mesh.registry && this.#sourcesNow()
     const guessed = this.#tails(guess?.journals ?? [], how)
     guessed.catch(() => {})
@@ -319,7 +319,7 @@ export class ChangeFeed {
       ...before,
       read: advanced(before.read, unless.cut, order, offsetOf(block, entry + 1)),
     })
-    // A shard may have moved between the head's answer and the writer's. Its former owner lacks that record.
+    // A shard may have moved between the catch-up and the writer's answer. Its former owner lacks that record.
     if (mentions.some(([actor, epoch]) => (mesh.registry!.shards.of(actor)?.epoch ?? 0) < epoch))
       await mesh.catchUp(ANSWER_MS)
     for (let from = 0; from < mentions.length; from += NAMES_PER_BATCH) {
