@@ -281,7 +281,8 @@ describe('batcher', () => {
     async ({ bytes, blocks }) => {
       const journal = new FakeJournal('J')
       const failed: unknown[] = []
-      const batcher = make([journal], failed)
+      const clock = new FakeClock()
+      const batcher = make([journal], failed, clock)
       const source = new Source('a').add(bytes)
       batcher.mark(source)
       await settle()
@@ -291,7 +292,7 @@ describe('batcher', () => {
       for (let turn = 0; turn < 3; turn++) {
         batcher.mark(source.add(10))
         journal.acknowledge()
-        await settle()
+        await clock.pass(100) // Otherwise the gap alone would hold the next block back.
       }
       expect({ blocks: journal.blocks.length, failed: failed.length, acks: source.acks }).toEqual({
         blocks,
