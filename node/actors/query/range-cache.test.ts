@@ -62,3 +62,10 @@ test('[cached-range-is-current]: a write may begin in any microtask around the e
     expect(await cache.range('a', 'z', 5), `${microtasks}`).toHaveLength(1)
   }
 })
+
+test('a count that may stop early tells the table so', async () => {
+  const table = new MemoryTable()
+  const counts = vi.spyOn(table, 'count')
+  await new RangeCache(table, 1e6).count('a', 'z', 64)
+  expect(counts.mock.calls).toEqual([['a', 'z', 64]])
+})

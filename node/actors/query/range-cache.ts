@@ -70,8 +70,8 @@ export class RangeCache implements SortedTable {
   get(keys: readonly string[]): Promise<readonly (Uint8Array | undefined)[]> {
     return this.#table.get(keys)
   }
-  count(from: string, to: string): Promise<number> {
-    return this.#table.count(from, to)
+  count(from: string, to: string, enough?: number): Promise<number> {
+    return this.#table.count(from, to, enough)
   }
   purge(): Promise<void> {
     return this.#table.purge()
