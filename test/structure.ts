@@ -30,7 +30,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     registry: ['membership', 'logs', 'placement'],
     head: ['registry'],
   },
-  checkpoint: { store: [], records: ['store'] },
+  checkpoint: { store: [], records: ['store'], archive: ['records'] },
   node: {
     limits: [],
     ports: ['limits'],

@@ -10,7 +10,6 @@
 //
 // - [chained-backup-tags] A tag covers its frame and the tag before it. So no frame can be changed, dropped, moved, or
 //   taken from another backup. Nothing of a frame is used before its tag is checked.
-// - [keys-require-tags] A reader with keys takes only a backup with tags, because a forger can leave them out.
 
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { type FileHandle, open, realpath, rename, rm, stat } from 'node:fs/promises'

@@ -38,6 +38,8 @@ export type CipherPlace =
   | ({ readonly what: 'part'; readonly part: number; readonly parts: number } & RecordHead)
   /** A state on its way from the actor, or to it. */
   | { readonly what: 'sent'; readonly actor: ActorKey }
+  /** A part of an archive. */
+  | { readonly what: 'archived'; readonly label: string }
   /** An entry of encrypted-table.ts. */
   | { readonly what: 'table'; readonly key: string; readonly stamp: number }
 
@@ -115,6 +117,7 @@ const bytesOf = (place: CipherPlace): Uint8Array => Buffer.from(JSON.stringify(f
 
 function fieldsOf(place: CipherPlace): readonly unknown[] {
   if (place.what === 'sent') return [place.what, place.actor]
+  if (place.what === 'archived') return [place.what, place.label]
   if (place.what === 'table') return [place.what, place.key, place.stamp]
   return [
     ...[place.what, place.actor, place.incarnation, place.epoch, place.sequence, place.kind],
@@ -124,6 +127,7 @@ function fieldsOf(place: CipherPlace): readonly unknown[] {
 
 function textOf(place: CipherPlace): string {
   if (place.what === 'sent') return `the state that was sent for ${place.actor}`
+  if (place.what === 'archived') return 'a part of the archive'
   if (place.what === 'table') return `the table's entry ${place.key}`
   return `record ${place.sequence} of ${place.actor}, of its epoch ${place.epoch},`
 }

@@ -22,6 +22,7 @@ import {
   optional,
   type Reader,
   text,
+  tryRead,
   tuple,
   where,
 } from '../shapes.ts'
@@ -541,6 +542,14 @@ function decodeHeader(header: Uint8Array): readonly [at: number, readonly Header
   } catch (cause) {
     throw new UnreadableBlock(`a block whose header cannot be read: ${reasonOf(cause)}`, { cause })
   }
+}
+
+/** When the block was formed. Undefined if its header cannot be read. */
+export function stampOf(block: Uint8Array): number | undefined {
+  return tryRead(() => {
+    const length = new DataView(block.buffer, block.byteOffset, block.byteLength).getUint32(1)
+    return timed(decode(block.subarray(PREFIX_BYTES, PREFIX_BYTES + length)))[0]
+  }, block)
 }
 
 /** Returns everything in a block, including carried records. Throws {@link UnreadableBlock}. */

@@ -1,0 +1,188 @@
+// A part is the unit in which an archive is read: some bytes of an object, compressed and perhaps encrypted on their own.
+// Restoring one actor reads a few parts of objects with megabytes.
+//
+//     format (1 byte) · ID of the key (16 bytes, only with a key) · zstd, inside the cipher if there is a key
+//
+// - [parent-has-hash] Whatever points to a part has its hash, and nothing of a part is used before that is checked. So a
+//   manifest vouches for all that can be reached from it, and an object that is damaged, swapped or forged is named.
+// - [keys-require-tags] A reader with keys takes only parts that one of them has encrypted, because a forger can write plain ones.
+
+import { createHash } from 'node:crypto'
+import { promisify } from 'node:util'
+import { constants, zstdCompress, zstdCompressSync, zstdDecompress, zstdDecompressSync } from 'node:zlib'
+import { decode, encode } from '../records/codec.ts'
+import type { Keyring } from '../records/keyring.ts'
+import { bytes, count, type Reader, text, tryRead, tuple } from '../shapes.ts'
+import type { ObjectStore } from './object-store.ts'
+
+export type Part = readonly [object: string, offset: number, length: number, hash: Uint8Array]
+export const part = tuple<Part>(text(), count, count, bytes)
+
+const PLAIN = 1
+const ENCRYPTED = 2
+const KEY_ID_BYTES = 16
+/** A forger needs a second preimage, so half of SHA-256 is enough. */
+const HASH_BYTES = 16
+/** Below this size, the way to another thread costs more than the work. */
+const THREAD_BYTES = 16 * 1024
+/** Parts with no more than this between them are fetched with one request. */
+const SKIPPED_BYTES = 16 * 1024
+const FASTEST = { params: { [constants.ZSTD_c_compressionLevel]: 1 }, chunkSize: 128 * 1024 }
+
+const compressBeside = promisify(zstdCompress)
+const decompressBeside = promisify(zstdDecompress)
+
+/** An object of an archive cannot be used. */
+export class BadObject extends Error {
+  override name = 'BadObject'
+  readonly object: string
+  /** Follows the name of the object in a sentence. */
+  readonly why: string
+  /** Set if the object is sound, as far as anybody can tell without that key. */
+  readonly neededKey: string | undefined
+
+  constructor(object: string, why: string, neededKey?: string) {
+    super(`the object ${object} ${why}`)
+    this.object = object
+    this.why = why
+    this.neededKey = neededKey
+  }
+}
+
+export const hashOf = (content: Uint8Array): Uint8Array =>
+  createHash('sha256').update(content).digest().subarray(0, HASH_BYTES)
+
+export const hexOf = (content: Uint8Array): string => Buffer.from(content).toString('hex')
+
+export interface PartStoreOptions {
+  readonly keys?: Keyring | undefined
+  /** A simulation has to do without other threads, which would make it depend on real time. */
+  readonly isSimulated?: boolean | undefined
+}
+
+/** The objects below one path of a store. All names are relative to it. Methods also reject with StoreUnavailable. */
+export class PartStore {
+  readonly objects: ObjectStore
+  readonly path: string
+  readonly options: PartStoreOptions
+
+  /** `path` is empty, or ends with `/`. */
+  constructor(objects: ObjectStore, path: string, options: PartStoreOptions = {}) {
+    this.objects = objects
+    this.path = path
+    this.options = options
+  }
+
+  /** The stored form of a part. With a key, it can be unwrapped only with the same `label`. */
+  async wrap(content: Uint8Array, label = ''): Promise<Uint8Array> {
+    const { keys, isSimulated } = this.options
+    const packed =
+      isSimulated || content.length < THREAD_BYTES
+        ? zstdCompressSync(content, FASTEST)
+        : await compressBeside(content, FASTEST)
+    if (keys === undefined) return Buffer.concat([Uint8Array.of(PLAIN), packed])
+    const key = keys.present
+    const encrypted = key.encrypt({ what: 'archived', label }, packed)
+    return Buffer.concat([Uint8Array.of(ENCRYPTED), Buffer.from(key.keyId, 'hex'), encrypted])
+  }
+
+  /** The inverse of {@link wrap}. Rejects with BadObject. */
+  async unwrap(object: string, stored: Uint8Array, label = ''): Promise<Uint8Array> {
+    const packed = this.#decrypted(object, stored, label)
+    try {
+      return this.options.isSimulated || packed.length < THREAD_BYTES
+        ? zstdDecompressSync(packed)
+        : await decompressBeside(packed, { chunkSize: 256 * 1024 })
+    } catch {
+      throw this.bad(object, 'is damaged')
+    }
+  }
+
+  #decrypted(object: string, stored: Uint8Array, label: string): Uint8Array {
+    const { keys } = this.options
+    if (stored[0] === PLAIN) {
+      if (keys === undefined) return stored.subarray(1)
+      throw this.bad(object, 'was not written with an encryption key') // [keys-require-tags]
+    }
+    if (stored[0] !== ENCRYPTED) throw this.bad(object, 'is damaged, or this release cannot read it')
+    const id = hexOf(stored.subarray(1, 1 + KEY_ID_BYTES))
+    const key = keys?.ciphers.find(({ keyId }) => keyId === id)
+    if (key === undefined) throw new BadObject(this.path + object, `needs its encryption key (id ${id})`, id)
+    try {
+      return key.decrypt({ what: 'archived', label }, stored.subarray(1 + KEY_ID_BYTES))
+    } catch {
+      throw this.bad(object, 'was changed by somebody without its key')
+    }
+  }
+
+  /**
+   * Writes wrapped parts as one object. Its name is `stem` with a hash of its content, so two writers never disagree
+   * about an object, and a repeated upload does no harm.
+   */
+  async write(stem: string, wrapped: readonly Uint8Array[]): Promise<readonly Part[]> {
+    const hashes = wrapped.map(hashOf)
+    const object = `${stem}-${hexOf(hashOf(Buffer.concat(hashes))).slice(0, 16)}`
+    await this.objects.put(this.path + object, Buffer.concat(wrapped))
+    let end = 0
+    return wrapped.map(({ length }, n) => {
+      end += length
+      return [object, end - length, length, hashes[n]!]
+    })
+  }
+
+  /** Writes plain values as the parts of one object. */
+  async writeValues(stem: string, values: readonly unknown[]): Promise<readonly Part[]> {
+    const wrapped: Uint8Array[] = []
+    for (const value of values) wrapped.push(await this.wrap(encode(value)))
+    return this.write(stem, wrapped)
+  }
+
+  /** The values in those parts, all fetched at once. Rejects with BadObject. */
+  async read<Value>(parts: readonly Part[], reader: Reader<Value>): Promise<readonly Value[]> {
+    return (await Promise.all(runsOf(parts).map((run) => this.#readRun(run, reader)))).flat(1) as Value[]
+  }
+
+  async #readRun<Value>(run: readonly Part[], reader: Reader<Value>): Promise<Value[]> {
+    const [object, from] = run[0]!
+    const fetched = await this.objects.get(this.path + object, [from, endOf(run.at(-1)!) - from])
+    if (fetched === undefined) throw this.bad(object, 'is missing')
+    return Promise.all(
+      run.map(async ([, offset, length, hash]) => {
+        const stored = fetched.subarray(offset - from, offset - from + length)
+        if (stored.length < length) throw this.bad(object, 'has lost its end')
+        if (Buffer.compare(hashOf(stored), hash) !== 0) throw this.bad(object, 'is damaged or forged') // [parent-has-hash]
+        return this.valueIn(object, await this.unwrap(object, stored), reader)
+      }),
+    )
+  }
+
+  /** Decodes the content of a part. Throws BadObject. */
+  valueIn<Value>(object: string, content: Uint8Array, reader: Reader<Value>): Value {
+    const value = tryRead(() => reader(decode(content)), content)
+    if (value === undefined) throw this.bad(object, 'is damaged, or this release cannot read it')
+    return value
+  }
+
+  /** Removes all objects below that path, which ends with `/`. */
+  async removeAll(path: string): Promise<void> {
+    const found = await this.objects.list(this.path + path)
+    if (found.length > 0) await this.objects.remove(found.map(({ name }) => name))
+  }
+
+  bad(object: string, why: string): BadObject {
+    return new BadObject(this.path + object, why)
+  }
+}
+
+const endOf = ([, offset, length]: Part): number => offset + length
+
+function runsOf(parts: readonly Part[]): readonly (readonly Part[])[] {
+  const runs: Part[][] = []
+  for (const each of parts) {
+    const last = runs.at(-1)?.at(-1)
+    const skipped = last?.[0] === each[0] ? each[1] - endOf(last) : -1
+    if (skipped >= 0 && skipped <= SKIPPED_BYTES) runs.at(-1)!.push(each)
+    else runs.push([each])
+  }
+  return runs
+}

@@ -1,0 +1,336 @@
+// A log in an archive. Its blocks are uploaded as they come, in chunks. When it has ended, it gets an index:
+//
+//     logs/<key>/0-…       a chunk: frames of about 128 KiB, each a part with whole blocks
+//     logs/<key>/57-…      the next chunk, from block 57 on
+//     logs/<key>/pages-…   the table of all frames, and pages that list the blocks of each actor, in the order of the names
+//     logs/<key>/index-…   the first name of each page
+//
+// So the records of one actor cost the index, a page, the table and their own frames, however large the log is.
+// The format is the same in a bucket, in a backup file, and for the retained logs in a data directory.
+
+import type { ActorKey, LogKey } from '../mesh-types.ts'
+import { encode } from '../records/codec.ts'
+import { readEntries, stampOf, UnreadableBlock } from '../records/records.ts'
+import { bytes, count, type Fields, list, object, optional, text, tuple } from '../shapes.ts'
+import { type Part, type PartStore, part } from './parts.ts'
+
+/** Large enough to compress well, and small enough to be fetched for one record. */
+const FRAME_BYTES = 128 * 1024
+/** Bounds the memory of an upload, and what has to be repeated if it fails. */
+export const CHUNK_BYTES = 4 * 1024 * 1024
+const PAGE_BYTES = 32 * 1024
+/** What a scan fetches at once: enough requests to hide their latency, if the chunks are small. */
+const SCAN_FRAMES = 32
+
+/** `end`: the length of the log with this frame. `stamp`: that of its last block, or 0 if the log is no journal. */
+export type Frame = readonly [part: Part, end: number, stamp: number]
+const frame = tuple<Frame>(part, count, count)
+
+/** All that is needed to read a stored log. */
+export interface LogEntry {
+  readonly key: LogKey
+  /** In blocks. */
+  readonly length: number
+  /** What its objects take. */
+  readonly bytes: number
+  /** That of its last block. */
+  readonly stamp: number
+  /** Empty once it has an index. */
+  readonly frames: readonly Frame[]
+  readonly index?: Part | undefined
+}
+export const LOG_ENTRY: Fields<LogEntry> = {
+  key: text(),
+  length: count,
+  bytes: count,
+  stamp: count,
+  frames: list(frame),
+  index: optional(part),
+}
+
+export const emptyLog = (key: LogKey): LogEntry => ({ key, length: 0, bytes: 0, stamp: 0, frames: [] })
+/** All objects of a log are below this path. */
+export const pathOf = (key: LogKey): string => `logs/${key}/`
+
+interface Index {
+  readonly frames: Part
+  readonly pages: readonly (readonly [first: string, page: Part])[]
+  /** A block whose header cannot be read, and which may have records of anybody. */
+  readonly unreadable?: number | undefined
+}
+const index = object<Index>({ frames: part, pages: list(tuple(text(), part)), unreadable: optional(count) })
+
+/** An actor, and the blocks with any of its records, ascending. */
+export type NameBlocks = readonly [actor: ActorKey, blocks: readonly number[]]
+const page = list(tuple<NameBlocks>(text(), list(count)))
+const frameContent = list(bytes)
+
+/** The names from `from` on, up to but without `to`, in the order of JavaScript's strings. */
+export interface NameSpan {
+  readonly from: string
+  readonly to: string
+}
+
+/** Where the records of each actor are, in the blocks that were added. */
+class Names {
+  readonly blocks = new Map<ActorKey, number[]>()
+  unreadable: number | undefined
+  length = 0
+
+  /** Returns the stamp of the block, if that can be read. */
+  add(block: Uint8Array): number | undefined {
+    const at = this.length++
+    try {
+      const entries = readEntries(block)
+      for (const { actor } of entries) {
+        const known = this.blocks.get(actor)
+        if (known === undefined) this.blocks.set(actor, [at])
+        else if (known.at(-1) !== at) known.push(at)
+      }
+      return entries[0]?.at ?? stampOf(block)
+    } catch (error) {
+      if (!(error instanceof UnreadableBlock)) throw error
+      this.unreadable = at
+      return undefined
+    }
+  }
+}
+
+/** Writes a log, or continues one. It must not be used after a method has rejected, nor by two calls at once. */
+export class LogUpload {
+  readonly #store: PartStore
+  readonly #isJournal: boolean
+  #entry: LogEntry
+  /** Of the blocks that this upload has added. */
+  readonly #names = new Names()
+  readonly #begunAt: number
+  #stamp: number
+  #blocks: Uint8Array[] = []
+  #frameBytes = 0
+  #frames: (readonly [wrapped: Uint8Array, end: number, stamp: number])[] = []
+  #chunkBytes = 0
+
+  /** Only a journal has names and stamps. */
+  constructor(store: PartStore, entry: LogEntry, isJournal: boolean) {
+    this.#store = store
+    this.#entry = entry
+    this.#isJournal = isJournal
+    this.#stamp = entry.stamp
+    this.#begunAt = this.#names.length = entry.length
+  }
+
+  /** The number of blocks, with those that are not flushed yet. */
+  get length(): number {
+    return this.#names.length
+  }
+
+  /** Writes a chunk whenever one is full. */
+  async add(blocks: readonly Uint8Array[]): Promise<void> {
+    for (const block of blocks) {
+      if (this.#frameBytes + block.length > FRAME_BYTES) await this.#endFrame()
+      if (this.#chunkBytes >= CHUNK_BYTES) await this.flush()
+      if (this.#isJournal) this.#stamp = Math.max(this.#stamp, this.#names.add(block) ?? 0)
+      else this.#names.length++
+      this.#blocks.push(block)
+      this.#frameBytes += block.length
+    }
+  }
+
+  async #endFrame(): Promise<void> {
+    if (this.#blocks.length === 0) return
+    const wrapped = await this.#store.wrap(encode(this.#blocks, this.#frameBytes))
+    this.#frames.push([wrapped, this.length, this.#stamp])
+    this.#chunkBytes += this.#frameBytes
+    this.#blocks = []
+    this.#frameBytes = 0
+  }
+
+  /** Writes all that was added. */
+  async flush(): Promise<LogEntry> {
+    await this.#endFrame()
+    const [before, frames] = [this.#entry, this.#frames]
+    if (frames.length === 0) return before
+    const wrapped = frames.map(([each]) => each)
+    const parts = await this.#store.write(`${pathOf(before.key)}${before.length}`, wrapped)
+    this.#frames = []
+    this.#chunkBytes = 0
+    this.#entry = {
+      key: before.key,
+      length: this.length,
+      bytes: before.bytes + sizeOf(parts),
+      stamp: this.#stamp,
+      frames: [...before.frames, ...frames.map(([, end, stamp], n): Frame => [parts[n]!, end, stamp])],
+    }
+    return this.#entry
+  }
+
+  /**
+   * Writes the rest, and the index. That needs the blocks which the log had before this upload. `earlier` can supply the
+   * first of them more cheaply than the archive.
+   */
+  async finish(earlier: AsyncIterable<readonly Uint8Array[]> | readonly [] = []): Promise<LogEntry> {
+    const entry = await this.flush()
+    const names = this.#isJournal && this.#begunAt > 0 ? await this.#allNames(earlier) : this.#names
+    const pages = pagesOf(names.blocks)
+    const path = pathOf(entry.key)
+    const parts = await this.#store.writeValues(`${path}pages`, [entry.frames, ...pages])
+    const content: Index = {
+      frames: parts[0]!,
+      pages: pages.map((each, n) => [each[0]![0], parts[n + 1]!]),
+      unreadable: names.unreadable,
+    }
+    const root = await this.#store.writeValues(`${path}index`, [content])
+    return { ...entry, bytes: entry.bytes + sizeOf([...parts, ...root]), frames: [], index: root[0]! }
+  }
+
+  async #allNames(earlier: AsyncIterable<readonly Uint8Array[]> | readonly []): Promise<Names> {
+    const names = new Names()
+    const add = (blocks: readonly Uint8Array[]): void => {
+      for (const block of blocks.slice(0, this.#begunAt - names.length)) names.add(block)
+    }
+    for await (const blocks of earlier) add(blocks)
+    for await (const blocks of new StoredLog(this.#store, this.#entry).scan(names.length, this.#begunAt))
+      add(blocks)
+    for (const [actor, blocks] of this.#names.blocks)
+      names.blocks.set(actor, names.blocks.get(actor)?.concat(blocks) ?? blocks)
+    names.unreadable ??= this.#names.unreadable
+    return names
+  }
+}
+
+const sizeOf = (parts: readonly Part[]): number => parts.reduce((sum, [, , length]) => sum + length, 0)
+
+function pagesOf(names: ReadonlyMap<ActorKey, readonly number[]>): readonly (readonly NameBlocks[])[] {
+  const pages: NameBlocks[][] = []
+  let size = PAGE_BYTES
+  for (const actor of [...names.keys()].sort()) {
+    if (size >= PAGE_BYTES) [pages[pages.length], size] = [[], 0]
+    const blocks = names.get(actor)!
+    pages.at(-1)!.push([actor, blocks])
+    size += actor.length + 3 * blocks.length
+  }
+  return pages
+}
+
+/** Reads a stored log. It keeps the index and the table of frames, but no blocks. All methods reject with BadObject. */
+export class StoredLog {
+  readonly entry: LogEntry
+  readonly #store: PartStore
+  #index: Promise<Index> | undefined
+  #frames: Promise<readonly Frame[]> | undefined
+  #scanned: Promise<Names> | undefined
+
+  constructor(store: PartStore, entry: LogEntry) {
+    this.#store = store
+    this.entry = entry
+  }
+
+  /** Those blocks, which must be ascending. Their frames are all fetched at once. */
+  async read(indexes: readonly number[]): Promise<readonly Uint8Array[]> {
+    const frames = await this.frames()
+    const places = indexes.map((at) => this.#frameWith(frames, at))
+    const wanted = [...new Set(places)]
+    const read = await this.#store.read(
+      wanted.map((n) => frames[n]![0]),
+      frameContent,
+    )
+    const byFrame = new Map(wanted.map((n, at) => [n, read[at]!]))
+    return indexes.map((at, n) => byFrame.get(places[n]!)!.at(at - frames[places[n]!]![1])!)
+  }
+
+  /** The blocks from `from` up to `to`, a few megabytes at a time. The next ones are fetched meanwhile. */
+  async *scan(from = 0, to = this.entry.length): AsyncGenerator<readonly Uint8Array[]> {
+    if (from >= to) return
+    const frames = await this.frames()
+    const last = this.#frameWith(frames, to - 1)
+    const fetch = (first: number) => {
+      const some = frames.slice(first, Math.min(last + 1, first + SCAN_FRAMES))
+      const read = this.#store.read(
+        some.map(([each]) => each),
+        frameContent,
+      )
+      read.catch(() => {}) // It is awaited later, or not needed any more.
+      return read
+    }
+    let first = this.#frameWith(frames, from)
+    for (let next = fetch(first); first <= last; first += SCAN_FRAMES) {
+      const [current, begin] = [next, frames[first - 1]?.[1] ?? 0]
+      next = fetch(first + SCAN_FRAMES)
+      yield (await current).flat().slice(Math.max(0, from - begin), to - begin)
+    }
+  }
+
+  /** The number of blocks of a journal up to that stamp. */
+  async lengthAt(stamp: number): Promise<number> {
+    if (stamp >= this.entry.stamp) return this.entry.length
+    const frames = await this.frames()
+    const [first, end] = frames[firstWhere(frames, ([, , last]) => last > stamp)]!
+    const blocks = (await this.#store.read([first], frameContent))[0]!
+    return end - blocks.length + blocks.findIndex((block) => (stampOf(block) ?? 0) > stamp)
+  }
+
+  /** The actors of a journal in that span, in order, some at a time. Without an index, it reads the whole log once. */
+  async *names({ from, to }: NameSpan): AsyncGenerator<readonly NameBlocks[]> {
+    const inSpan = (rows: Iterable<NameBlocks>) => [...rows].filter(([actor]) => actor >= from && actor < to)
+    if (this.entry.index === undefined) {
+      this.#scanned ??= this.#scanNames()
+      const names = this.#readable(await this.#scanned)
+      return yield inSpan(names.blocks).sort(([a], [b]) => (a < b ? -1 : 1))
+    }
+    const { pages } = this.#readable(await this.#readIndex())
+    const first = Math.max(0, firstWhere(pages, ([name]) => name > from) - 1)
+    for (const [, each] of pages.slice(
+      first,
+      firstWhere(pages, ([name]) => name >= to),
+    ))
+      yield inSpan((await this.#store.read([each], page))[0]!)
+  }
+
+  /** All parts of the log. */
+  async parts(): Promise<readonly Part[]> {
+    const frames = (await this.frames()).map(([each]) => each)
+    if (this.entry.index === undefined) return frames
+    const content = await this.#readIndex()
+    return [...frames, content.frames, ...content.pages.map(([, each]) => each), this.entry.index]
+  }
+
+  frames(): Promise<readonly Frame[]> {
+    if (this.entry.index === undefined) return Promise.resolve(this.entry.frames)
+    this.#frames ??= this.#readIndex().then(
+      async ({ frames }) => (await this.#store.read([frames], list(frame)))[0]!,
+    )
+    return this.#frames
+  }
+
+  #readIndex(): Promise<Index> {
+    this.#index ??= this.#store.read([this.entry.index!], index).then(([content]) => content!)
+    return this.#index
+  }
+
+  async #scanNames(): Promise<Names> {
+    const names = new Names()
+    for await (const blocks of this.scan()) for (const block of blocks) names.add(block)
+    return names
+  }
+
+  #readable<Found extends Pick<Index, 'unreadable'>>(found: Found): Found {
+    if (found.unreadable === undefined) return found
+    throw this.#store.bad(pathOf(this.entry.key), `has a block that cannot be read (${found.unreadable})`)
+  }
+
+  #frameWith(frames: readonly Frame[], block: number): number {
+    if (block >= this.entry.length) throw this.#store.bad(pathOf(this.entry.key), `lacks block ${block}`)
+    return firstWhere(frames, ([, end]) => end > block)
+  }
+}
+
+/** A binary search. The length of the list if no item passes. */
+function firstWhere<Item>(items: readonly Item[], passes: (item: Item) => boolean): number {
+  let [low, high] = [0, items.length]
+  while (low < high) {
+    const middle = (low + high) >> 1
+    if (passes(items[middle]!)) high = middle
+    else low = middle + 1
+  }
+  return low
+}
