@@ -1,7 +1,7 @@
 // Disk use under a long load: three peers, one hundred actors of constant size, one million durable calls. The size of
 // a data directory must depend on the present state, not on the number of calls.
 //
-//   node bench/disk-use.ts [--calls 1000000] [--actors 100] [--state-kib 100] [--keeps-history] [--json]
+//   node bench/disk-use.ts [--calls 1000000] [--actors 100] [--state-kib 100] [--json]
 //
 // Exits with 1 if a peer ever needed more than docs/guarantees.md promises.
 
@@ -13,7 +13,6 @@ const { values } = parseArgs({
     calls: { type: 'string', default: '1000000' },
     actors: { type: 'string', default: '100' },
     'state-kib': { type: 'string', default: '100' },
-    'keeps-history': { type: 'boolean', default: false },
     json: { type: 'boolean', default: false },
   },
 })
@@ -23,7 +22,6 @@ try {
     calls: Number(values.calls),
     actors: Number(values.actors),
     stateKiB: Number(values['state-kib']),
-    keepsHistory: values['keeps-history'],
     say: (line) => void process.stderr.write(`${line}\n`),
     teardown: (end) => void ends.push(end),
   })

@@ -217,7 +217,6 @@ test('history, rewind and terminate', async () => {
     ' 7 2023-11-14T22:13:20.000Z alarm tick part of 8',
     'records 1 to 6 are not kept',
     'not all could be read: journal 1234 is open at shop-2, which does not answer',
-    'always kept: records from 3 on, and those since 2023-11-14T22:13:20.000Z',
     '',
   ])
   expect(JSON.parse((await cli(['history', 'Counter/a', '--json'], { node })).out)).toMatchObject({

@@ -1,6 +1,6 @@
 // `mesh history`: lists the records of an actor.
 
-import type { ActorHistory, HistoryPromised, HistoryRecord } from '../node/api/history.ts'
+import type { ActorHistory, HistoryRecord } from '../node/api/history.ts'
 import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { type Column, table, wrap } from './helpers/output.ts'
 import { parseRecord } from './helpers/parse.ts'
@@ -14,8 +14,7 @@ interface Options extends CommonOptions {
 export const historyCommand: CommandSpec = {
   usage: 'history <actor>',
   summary: 'List the records of an actor, newest first.',
-  details:
-    '<actor> is <type>/<name>. The option history of its type says how many records are kept for sure; older ones are listed as long as they exist.',
+  details: '<actor> is <type>/<name>. Records are listed as long as they exist.',
   options: (command) => {
     command
       .option('--limit <n>', 'number of records', '50')
@@ -35,7 +34,7 @@ export const historyCommand: CommandSpec = {
   },
 }
 
-function describe({ records, missing, unreadable, promised }: ActorHistory, nameOf: NameOf): string {
+function describe({ records, missing, unreadable }: ActorHistory, nameOf: NameOf): string {
   const listed = records.length === 0 ? 'no records\n' : table(records, columns(nameOf))
   return [
     listed,
@@ -43,18 +42,7 @@ function describe({ records, missing, unreadable, promised }: ActorHistory, name
       ({ from, to }) => `${from === to ? `record ${from} is` : `records ${from} to ${to} are`} not kept\n`,
     ),
     ...unreadable.map((why) => wrap(`not all could be read: ${why}`)),
-    promiseOf(promised),
   ].join('')
-}
-
-function promiseOf(promised: HistoryPromised | undefined): string {
-  if (promised === undefined) return ''
-  const { from, since } = promised
-  const kept = [
-    ...(from === undefined ? [] : [`from ${from} on`]),
-    ...(since === undefined ? [] : [`since ${new Date(since).toISOString()}`]),
-  ]
-  return wrap(`always kept: records ${kept.join(', and those ')}`)
 }
 
 const columns = (nameOf: NameOf): readonly Column<HistoryRecord>[] => [

@@ -13,20 +13,10 @@ export interface ClassOptions {
   readonly placement?: Placement
 }
 
-/** How much of an actor's history its type promises to keep. If both are set, both hold. */
-export interface KeptHistory {
-  /** Number of the newest records. 0: none. */
-  readonly records: number
-  /** The records of this many days. 0: none. */
-  readonly days: number
-}
-
 export interface TypeEntry {
   /** `hashed`: names share shards. `dedicated`: each has its own. `daemon`: the same, on the peer whose ID is the name. */
   readonly layout: 'hashed' | 'dedicated' | 'daemon'
   readonly options: ClassOptions
-  /** The registry remembers it, so that an erasure can keep the promise while no host has the class. */
-  readonly history?: KeptHistory
 }
 
 /**

@@ -113,7 +113,6 @@ export type {
   ActorHistory,
   HistoryKind,
   HistoryOptions,
-  HistoryPromised,
   HistoryRecord,
   RewindOptions,
 } from './api/history.ts'

@@ -5,13 +5,6 @@ import type { PeerId } from '../mesh/ids.ts'
 import type { ActorHistory } from '../node/api/history.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
-import { Ledger, WideLedger } from './ledger.ts'
-
-/** A ledger whose type promises its history. */
-class Kept extends Ledger {
-  static readonly actorName = 'Ledger'
-  static override readonly options = { ...Ledger.options, history: { records: 20 } }
-}
 
 const ref = (at: ActorMesh, from: PeerId, name: string) => at.runtimes.get(from)!.ref('Ledger', name)
 const history = (at: ActorMesh, from: PeerId, name = 'a'): Promise<ActorHistory> =>
@@ -97,61 +90,6 @@ test.each([
     expect(await code(at.mesh.await(ref(at, reader, 'a').rewind(undefined as never)))).toBe('BAD_INPUT')
   },
 )
-
-/** Checks that each addition has a record whose state can be read. */
-async function expectAll(at: ActorMesh, from: PeerId, tokens: readonly string[]): Promise<void> {
-  const { records } = await history(at, from)
-  const adds = records.filter(({ method }) => method === 'add').toReversed()
-  expect(adds).toHaveLength(tokens.length)
-  for (const [n, { record, restorable }] of adds.entries()) {
-    if (!restorable) continue
-    const { state } = await at.mesh.await(at.runtimes.get(from)!.stateOf(at.key('a'), record), 90_000)
-    expect(state).toMatchObject({ tokens: tokens.slice(0, n + 1) })
-  }
-}
-
-test('[carry-before-retire]: hosts die one after the other while a promised history is copied: all of it survives', async () => {
-  for (let moment = 0; moment < 6; moment++) {
-    const at = await meshOf(6, { seed: moment + 1, types: [Kept, WideLedger] })
-    const [zero] = at.ids as [PeerId]
-    // A former host would have a journal already, which could lose two replicas at once.
-    await at.call(zero, 'a', 'add', 'a1')
-    if (at.owner('a') === zero) await at.move('a', at.ids[1]!)
-    await at.settled('a')
-    const one = at.owner('a')
-    const tokens = ['a1']
-    const add = async (token: string): Promise<void> => {
-      await at.call(zero, 'a', 'add', token)
-      tokens.push(token)
-    }
-    for (const token of ['a2', 'a3']) await add(token)
-    at.mesh.kill(one)
-    await add('a4')
-    await at.mesh.clock.run(moment * 4)
-    const owner = at.owner('a', zero)
-    if (owner !== zero) {
-      at.mesh.kill(owner)
-      await add('a5')
-    }
-    await at.mesh.until('its old journals are given up', () => at.entry('a')!.segments.length === 0, 120_000)
-    await expectAll(at, zero, tokens)
-  }
-})
-
-test('[carry-before-retire]: an actor moves before its history is copied: all of it survives', async () => {
-  const at = await meshOf(5, { types: [Kept, WideLedger] })
-  const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
-  await at.place('a', one, 'a1')
-  await at.call(zero, 'a', 'add', 'a2')
-  const tokens = ['a1', 'a2']
-  for (const [n, to] of [two, three, one, two].entries()) {
-    await at.move('a', to)
-    await at.call(zero, 'a', 'add', `b${n}`)
-    tokens.push(`b${n}`)
-  }
-  await at.mesh.until('its old journals are given up', () => at.entry('a')!.segments.length === 0, 120_000)
-  await expectAll(at, zero, tokens)
-})
 
 test('a history is not empty because the records went to another journal while it was read', async () => {
   const at = await meshOf(3)

@@ -6,11 +6,11 @@ import type { ActorOptions } from '../node/api/actor-options.ts'
 import { meshOf } from './actor-stage.ts'
 import { WideLedger } from './ledger.ts'
 
-const KEPT: ActorOptions = { history: { records: 20 }, readOnly: ['all'] }
+const OPTIONS: ActorOptions = { readOnly: ['all'] }
 
 class Post extends Actor<Record<string, unknown>> {
   static readonly actorName = 'Ledger'
-  static readonly options: ActorOptions = KEPT
+  static readonly options: ActorOptions = OPTIONS
   override state: Record<string, unknown> = { title: '' }
   set(field: string, value: unknown): void {
     this.state[field] = value
@@ -30,10 +30,10 @@ class LikedPost extends Post {
   override state: Record<string, unknown> = { title: '', likes: 0 }
 }
 class LocalPost extends LikedPost {
-  static override readonly options: ActorOptions = { ...KEPT, reads: 'local' }
+  static override readonly options: ActorOptions = { ...OPTIONS, reads: 'local' }
 }
 class IsolatedPost extends LikedPost {
-  static override readonly options: ActorOptions = { ...KEPT, isolation: { worker: import.meta.url } }
+  static override readonly options: ActorOptions = { ...OPTIONS, isolation: { worker: import.meta.url } }
 }
 class IsolatedOlderPost extends Post {
   static override readonly options: ActorOptions = IsolatedPost.options
@@ -46,7 +46,7 @@ class MigratedPost extends LikedPost {
 }
 class OwnPost extends Actor {
   static readonly actorName = 'Ledger'
-  static readonly options: ActorOptions = KEPT
+  static readonly options: ActorOptions = OPTIONS
   #fields = { title: '', likes: 0 }
   all(): object {
     return this.#fields

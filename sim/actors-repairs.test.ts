@@ -116,22 +116,21 @@ test('a restore restarts an actor that has used up its restarts', async () => {
 })
 
 test('a restore migrates the earlier state if the present one cannot be migrated', async () => {
+  let failures = 0
   class Newer extends Touchy {
     static readonly version = 1
     static migrate({ tokens }: { tokens: string[] }): object {
-      if (tokens.includes('odd')) throw new RangeError('a bad state')
-      return { tokens: [...tokens, 'migrated'] }
+      if (!tokens.includes('odd')) return { tokens: [...tokens, 'migrated'] }
+      failures++
+      throw new RangeError('a bad state')
     }
   }
-  class Keeping extends Touchy {
-    static override readonly options: ActorOptions = { history: { records: 10 } }
-  }
-  Object.assign(Newer, { options: Keeping.options })
-  const { at, types, from } = await spoiled('odd', Keeping)
+  const { at, types, from } = await spoiled('odd', Touchy)
   types[0] = Newer
   for (const id of at.ids) at.mesh.kill(id)
   await at.mesh.await(Promise.all(at.ids.map((id) => at.mesh.start(id))))
-  expect(await code(at.mesh.await(at.send(from, 'a', 'all', [], 15_000)))).toBe('ACTOR_UNAVAILABLE')
+  at.send(from, 'a', 'all', [])
+  await at.mesh.until('its start has failed', () => failures > 0)
   const runtime = at.runtimes.get(from)!
   const record = await at.mesh.await(runtime.ref('Ledger', 'a').rewind({ record: 2 }))
   const { state } = await at.mesh.await(runtime.stateOf(at.key('a'), record))

@@ -231,18 +231,17 @@ describe.each([
     await expectAll()
   })
 
-  test('a promised record is restored through links that were carried', async () => {
-    const { at, say } = await stage({ idleMs }, { history: { records: 50 } })
-    for (const token of ['x', 'y', 'z']) {
-      await say(token)
-      await (token === 'x' ? restartOwner(at) : roll(at))
-    }
+  test('a record is restored through links in several journals', async () => {
+    const { at, say } = await stage({ idleMs })
+    await say('x')
+    await restartOwner(at)
+    for (const token of ['y', 'z']) await say(token)
     const ref = runtimeOf(at).ref('Ledger', 'a')
     const { records } = await at.mesh.await(ref.history())
-    const [z, y, x] = records.filter(({ method, restorable }) => method === 'add' && restorable)
-    for (const [n, { record }] of [x!, y!, z!].entries()) {
+    const [z, y] = records.filter(({ method, restorable }) => method === 'add' && restorable)
+    for (const [n, { record }] of [y!, z!].entries()) {
       await at.mesh.await(ref.rewind({ record }))
-      expect((await at.tokens(at.head, 'a')).slice(1)).toEqual(['x', 'y', 'z'].slice(0, n + 1))
+      expect((await at.tokens(at.head, 'a')).slice(1)).toEqual(['x', 'y', 'z'].slice(0, n + 2))
     }
   })
 

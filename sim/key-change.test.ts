@@ -19,10 +19,9 @@ class Watched extends Cipher {
   }
 }
 
-/** Has first arguments, and promises its history. */
-class Kept extends Ledger {
+/** Has first arguments. */
+class Worded extends Ledger {
   static readonly actorName = 'Ledger'
-  static override readonly options = { ...Ledger.options, history: { records: 500 } }
   readonly #word: string
   constructor(word = '') {
     super()
@@ -41,7 +40,7 @@ async function stage(options: ActorMeshOptions = {}) {
   const old = new Watched(new Uint8Array(32).fill(1))
   const keys = new Map<PeerId, readonly Cipher[]>([[KEYLESS, []]])
   const cipher = (id: PeerId) => keys.get(id) ?? old
-  const at = await meshOf(5, { types: [Kept, WideLedger], cipher, ...options })
+  const at = await meshOf(5, { types: [Worded, WideLedger], cipher, ...options })
   const keyed = at.others(KEYLESS)
   /** Resolves with the error if the mesh refuses the peer. */
   const restart = async (id: PeerId, ...given: Cipher[]): Promise<Error | undefined> => {
@@ -93,11 +92,10 @@ test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))(
     const first = at.runtimes.get(keyed[0]!)!
     const resting = ['rest-0', 'rest-1', 'rest-2', 'rest-3']
     for (const name of resting) {
-      await at.mesh.await(first.create(Kept, name, { init: [`word of ${name}`] }))
+      await at.mesh.await(first.create(Worded, name, { init: [`word of ${name}`] }))
       for (const token of ['one', 'two', 'three']) await at.call(KEYLESS, name, 'add', token)
     }
     await at.mesh.await(first.kv.put('k', 'v'))
-    const { records } = await at.mesh.await(first.ref(Kept, 'rest-1').history())
     expect(holding(at, old)).toEqual(expect.arrayContaining(keyed))
 
     // A peer without a key calls, and is spared. In odd seeds it is not the head, so that heads crash, too.
@@ -145,8 +143,6 @@ test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))(
     }
     const last = at.runtimes.get(keyed[0]!)!
     expect(await at.mesh.await(last.kv.get('k'))).toMatchObject({ value: 'v' })
-    await at.mesh.await(last.ref(Kept, 'rest-1').rewind({ record: records[1]!.record }))
-    expect(await at.tokens(caller, 'rest-1')).toEqual(['one', 'two'])
     expect(status()).toEqual({ keyId: NEW.keyId, stage: 'settled', actorsLeft: 0, detail: '' })
   },
 )
@@ -183,8 +179,8 @@ test('the change does not wait for a peer that was expelled', async () => {
 })
 
 test('[peer-has-all-keys], [old-key-until-retired]: an actor without an owner keeps the old key in use, and a peer that lacks a key is refused', async () => {
-  class Picky extends Kept {
-    static override readonly options = { ...Kept.options, labels: { gpu: 'yes' } }
+  class Picky extends Worded {
+    static override readonly options = { ...Worded.options, labels: { gpu: 'yes' } }
   }
   let labels: Record<string, string> = { gpu: 'yes' }
   const { at, old, keyed, restart, status, settled } = await stage({
@@ -215,7 +211,7 @@ test('an actor whose creation crosses the change of the key is created with the 
   at.mesh.freeze(creator)
   await restart(others.at(-1)!, NEW, old)
   await at.mesh.until('the change has begun', () => status().keyId === NEW.keyId)
-  const created = at.runtimes.get(creator)!.create(Kept, 'a', { init: ['first'] })
+  const created = at.runtimes.get(creator)!.create(Worded, 'a', { init: ['first'] })
   at.mesh.thaw(creator)
   await at.mesh.await(created)
   expect(await at.call(KEYLESS, 'a', 'word')).toBe('first')

@@ -439,10 +439,10 @@ test('changed options of a class reach its sleepers once all hosts have them', a
   await expectFilled(at, names)
 })
 
-test('a change of the key reaches the states, arguments and histories in cold segments', async () => {
+test('a change of the key reaches the states and arguments in cold segments', async () => {
   const [old, next] = [1, 2].map((n) => new Cipher(new Uint8Array(32).fill(n))) as [Cipher, Cipher]
   let keys = [old]
-  const { at, zero } = await stage({ cipher: () => keys, types: typesWith({ history: { records: 20 } }) }, 3)
+  const { at, zero } = await stage({ cipher: () => keys }, 3)
   for (const token of ['x', 'y']) await at.mesh.await(runtimeOf(at).ref('Ledger', 'b', 'mine').add!(token))
   const names = await fill(at)
   keys = [next, old]
@@ -455,33 +455,7 @@ test('a change of the key reaches the states, arguments and histories in cold se
   await restart(at, at.ids)
   await expectFilled(at, names)
   expect(await at.call(zero, 'b', 'word')).toBe('mine')
-  const ref = runtimeOf(at).ref('Ledger', 'b')
-  const { record } = (await at.mesh.await(ref.history())).records.findLast(({ restorable }) => restorable)!
-  await at.mesh.await(ref.rewind({ record: record + 1 }))
-  expect(await at.tokens(zero, 'b')).toEqual(['x'])
-})
-
-test('a promised history that is spread over cold segments outlasts their compaction', async () => {
-  const { at, zero } = await stage({ types: typesWith({ history: { records: 50 } }) })
-  const names: string[] = []
-  for (const token of ['s', 't', 'u']) {
-    await at.call(zero, 'a', 'add', token)
-    names.push(...(await fill(at, token)))
-  }
-  const adds = async () => {
-    const { records } = await at.mesh.await(runtimeOf(at).ref('Ledger', 'a').history())
-    return records
-      .filter(({ method, restorable }) => method === 'add' && restorable)
-      .map(({ record }) => record)
-  }
-  const before = await adds()
-  expect(before).toHaveLength(4)
-  const old = coldSegments(at)
-  await remove(at, names)
-  await loseOwner(at)
-  await expectRest(at)
-  expect(old.filter(({ key }) => !at.registry().journals.has(key)).length).toBeGreaterThan(1)
-  expect(await adds()).toEqual(before)
+  expect(await at.tokens(zero, 'b')).toEqual(['x', 'y'])
 })
 
 test('a list has each sleeper once, page by page, and wakes nobody', async () => {

@@ -22,7 +22,3 @@ export class Board extends Actor<{ slots: string[] }> {
     this.state.slots[n % this.state.slots.length] = token.padEnd(SLOT_CHARACTERS, '.')
   }
 }
-
-export class KeptBoard extends Board {
-  static readonly options = { history: { records: 1000 } } as const
-}

@@ -24,8 +24,6 @@ export interface DiskUsePlan {
   readonly actors: number
   /** State of each actor. */
   readonly stateKiB: number
-  /** The actors promise to keep their last thousand records. */
-  readonly keepsHistory: boolean
   readonly say: (line: string) => void
   readonly teardown: (end: () => Promise<void>) => void
   readonly settings?: TestPeerOptions['settings']
@@ -48,8 +46,7 @@ export interface DiskUse {
 }
 
 export async function runDiskUse(plan: DiskUsePlan): Promise<DiskUse> {
-  const { calls, actors, stateKiB, keepsHistory, say, teardown, settings } = plan
-  const type = keepsHistory ? 'KeptBoard' : 'Board'
+  const { calls, actors, stateKiB, say, teardown, settings } = plan
   let acknowledged = 0
   let failed = 0
   const net = await createTestnet(PEERS, {
@@ -63,7 +60,7 @@ export async function runDiskUse(plan: DiskUsePlan): Promise<DiskUse> {
   })
   const names = Array.from({ length: actors }, (_, i) => `board-${i}`)
   const states = await Promise.all(
-    names.map((name, i) => net.call(i % PEERS, type, name, 'fill', [stateKiB])),
+    names.map((name, i) => net.call(i % PEERS, 'Board', name, 'fill', [stateKiB])),
   )
   const live = states.reduce<number>((sum, bytes) => sum + Number(bytes), 0)
   const maximal = net.peers.map(() => 0)
@@ -76,7 +73,7 @@ export async function runDiskUse(plan: DiskUsePlan): Promise<DiskUse> {
   const since = performance.now()
   for (const { index } of net.peers)
     await net.load(index, {
-      type,
+      type: 'Board',
       method: 'put',
       names,
       perSecond: CALLS_PER_SECOND,
@@ -99,8 +96,7 @@ export async function runDiskUse(plan: DiskUsePlan): Promise<DiskUse> {
 
   const allowed = DISK_FACTOR * live + DISK_CONSTANT_BYTES
   return {
-    // Kept history comes on top. It is measured, but has no bound.
-    ok: keepsHistory || maximal.every((bytes) => bytes <= allowed),
+    ok: maximal.every((bytes) => bytes <= allowed),
     calls: acknowledged,
     failed,
     seconds: round(seconds),

@@ -10,7 +10,7 @@
 
 import type { ActorKey, LogKey } from '../mesh-types.ts'
 import { encode } from '../records/codec.ts'
-import { readEntries, stampOf, UnreadableBlock } from '../records/records.ts'
+import { readHeader, stampOf, UnreadableBlock } from '../records/records.ts'
 import { bytes, count, type Fields, list, object, optional, text, tuple } from '../shapes.ts'
 import { type Part, type PartStore, part } from './parts.ts'
 
@@ -81,7 +81,7 @@ class Names {
   add(block: Uint8Array): number | undefined {
     const at = this.length++
     try {
-      const entries = readEntries(block)
+      const entries = readHeader(block)
       for (const { actor } of entries) {
         const known = this.blocks.get(actor)
         if (known === undefined) this.blocks.set(actor, [at])

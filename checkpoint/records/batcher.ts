@@ -34,8 +34,6 @@ export interface BlockLog {
 
 /** One actor's queue of changes. */
 export interface RecordSource {
-  /** The total bytes that must fit into one journal together with these records. */
-  readonly room?: number
   /** The source has a large state to write, and no change [large-copies-yield]. */
   readonly isLargeCopy?: boolean
   /**
@@ -260,11 +258,7 @@ export class Batcher {
     flight.bytes += bytes
     flight.changes += changes
     const { part } = pieces[0]! // a part of a large record fills its block
-    const room = pieces.reduce(
-      (most, { done }) => Math.max(most, done?.source.room ?? 0),
-      part.parts * part.bytes.length,
-    )
-    journal.append(block, room, parts).then(
+    journal.append(block, part.parts * part.bytes.length, parts).then(
       (index) => {
         sent.index = index
         while (flight.sent[0]?.index !== undefined) this.#acknowledged(flight, flight.sent.shift()!) // [acks-in-order]

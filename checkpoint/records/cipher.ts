@@ -62,9 +62,8 @@ export class Cipher {
     this.keyId = this.#derive('key id', new Uint8Array()).toString('hex').slice(0, 32)
   }
 
-  /** `replaced`: the same text in the same place, under any key. Its random bytes are used again [no-nonce-reuse]. */
-  encrypt(place: CipherPlace, text: Uint8Array, replaced?: Uint8Array): Uint8Array {
-    const nonce = replaced?.subarray(1, 1 + NONCE_BYTES) ?? this.#random(NONCE_BYTES)
+  encrypt(place: CipherPlace, text: Uint8Array): Uint8Array {
+    const nonce = this.#random(NONCE_BYTES)
     const gcm = createCipheriv('aes-256-gcm', this.#keyOf(nonce), nonce.subarray(HALF_BYTES)) // [no-nonce-reuse]
     gcm.setAAD(bytesOf(place)) // [ciphertext-bound-to-place]
     const body = gcm.update(text)

@@ -10,9 +10,7 @@ import type { ActorEpoch } from './journal-index.ts'
 import { Keyring } from './keyring.ts'
 import { KEYS, VALUE } from './patches.ts'
 import { cut, type EncodedRecord, encodeBlock, PART_BYTES } from './records.ts'
-import { Reencryption } from './reencryption.ts'
 import { replay } from './replay.ts'
-import { atOnce } from './slices.ts'
 
 const J = logKey('J')
 const cipher = new Cipher(new Uint8Array(32).fill(1))
@@ -153,39 +151,4 @@ test('[record-uses-current-key]: a snapshot that was begun in slices before the 
   }
   expect(taken.length).toBe(1)
   expect(read(taken, newer)?.state).toEqual({ word: SECRET })
-})
-
-/** Each part in a block of its own, as a history carries them. */
-const piecesOf = (of: readonly EncodedRecord[], partBytes?: number): Uint8Array[] =>
-  of.flatMap((record) => cut(record, partBytes)).map((part) => encodeBlock([part]))
-
-function reencrypted(pieces: readonly Uint8Array[]): Uint8Array[] {
-  const reencryption = new Reencryption(new Keyring([newer, cipher], () => newer.keyId))
-  const head = { ...life(), sequence: 0, kind: 'carried' } as const
-  const ready = pieces.flatMap((body) => atOnce(reencryption.add({ head, body })))
-  return [...ready, ...reencryption.end()].map(({ body }) => body)
-}
-
-test.each<[string, () => Promise<Uint8Array[]>]>([
-  ['in one piece', async () => piecesOf(records())],
-  ['that were cut after their encryption', async () => piecesOf(records(), 20)],
-  ['with parts that were encrypted one by one', async () => piecesOf([await largeRecord(SECRET)])],
-])('carried records %s get the new key, and the same bytes each time', async (_, make) => {
-  const pieces = await make()
-  const carried = reencrypted(pieces)
-  expect(replay(life(), carried, undefined, newer)?.state).toMatchObject({ word: SECRET })
-  expect(() => replay(life(), carried, undefined, cipher)).toThrow()
-  expect(replay(life(), pieces, undefined, cipher)?.state).toMatchObject({ word: SECRET })
-  for (const again of [reencrypted(pieces), reencrypted(carried)])
-    expect(Buffer.concat(again).equals(Buffer.concat(carried))).toBe(true)
-})
-
-test('of an incomplete or damaged record, nothing under the old key is carried', () => {
-  const [snapshot] = records() as [EncodedRecord]
-  const damaged = { ...snapshot, body: snapshot.body.with(-1, snapshot.body.at(-1)! ^ 1) }
-  const text = Buffer.from(snapshot.body.subarray(30, 45))
-  for (const pieces of [piecesOf([snapshot], 50).slice(0, 1), piecesOf([damaged])]) {
-    expect(Buffer.concat(pieces).includes(text)).toBe(true)
-    expect(Buffer.concat(reencrypted(pieces)).includes(text)).toBe(false)
-  }
 })

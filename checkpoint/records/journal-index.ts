@@ -7,15 +7,7 @@
 import type { ActorKey, LogKey, RecordedLife, Tally } from '../mesh-types.ts'
 import type { LogStore } from '../store/port.ts'
 import { type Mark, Marks } from './marks.ts'
-import {
-  type AnyEntry,
-  type BlockEntry,
-  NEVER,
-  readEntries,
-  readHeader,
-  type Tags,
-  UnreadableBlock,
-} from './records.ts'
+import { type BlockEntry, NEVER, readHeader, type Tags, UnreadableBlock } from './records.ts'
 import type { Throttle } from './slices.ts'
 
 /** One incarnation of an actor in one epoch of its shard. */
@@ -74,11 +66,10 @@ export function livesIn(blocks: readonly Uint8Array[]): readonly RecordedLife[] 
   const lives = new Map<string, RecordedLife>()
   for (const block of blocks)
     try {
-      for (const { actor, epoch, kind, tags } of readEntries(block)) {
+      for (const { actor, epoch, kind, tags } of readHeader(block)) {
         const name = `${epoch} ${actor}`
         const isHashed = tags?.tally !== undefined || lives.get(name)?.isHashed === true
-        if (isHashed || tags?.base || (kind !== 'delta' && kind !== 'carried'))
-          lives.set(name, { actor, epoch, isHashed })
+        if (isHashed || tags?.base || kind !== 'delta') lives.set(name, { actor, epoch, isHashed })
       }
     } catch (error) {
       // The actors that may depend on such a block fail when they are read back. The others need not.
@@ -144,7 +135,6 @@ export class JournalIndex {
     let last: Mark | undefined
     let blocks: number[] | undefined
     for (const mark of this.#marks.of(actor, length)) {
-      if (mark.isCarried) continue
       if (last === undefined || !isSameLife(last, mark)) {
         if (!mark.endsRecord) continue
         last = mark
@@ -170,7 +160,7 @@ export class JournalIndex {
     return traces
   }
 
-  /** The blocks with any record of the name, its own or carried, ascending. */
+  /** The blocks with any record of the name, ascending. */
   blocks(actor: ActorKey, length: number): readonly number[] {
     return [...new Set(this.#marks.of(actor, length).map(({ block }) => block))].reverse()
   }
@@ -180,7 +170,7 @@ export class JournalIndex {
     const first = marks.at(-1)
     if (first === undefined || marks.some(({ incarnation }) => incarnation !== first.incarnation))
       return [null, null]
-    const isOneRecord = marks.every(({ sequence, isCarried }) => sequence === first.sequence && !isCarried)
+    const isOneRecord = marks.every(({ sequence }) => sequence === first.sequence)
     return [
       first.incarnation,
       isOneRecord && first.beginsLink && first.base === undefined ? first.sequence : null,
@@ -242,8 +232,8 @@ export class JournalIndex {
     from: number,
     to: number,
     isForState: boolean,
-  ): Promise<(readonly AnyEntry[])[] | undefined> {
-    const headers: (readonly AnyEntry[])[] = []
+  ): Promise<(readonly BlockEntry[])[] | undefined> {
+    const headers: (readonly BlockEntry[])[] = []
     while (from + headers.length < to) {
       const blocks = await this.#store.read(this.#journal, from + headers.length, to, SCAN_BYTES)
       if (blocks.length === 0) return undefined
@@ -259,9 +249,9 @@ export class JournalIndex {
     return headers
   }
 
-  #entriesOf(bytes: Uint8Array, block: number): readonly AnyEntry[] {
+  #entriesOf(bytes: Uint8Array, block: number): readonly BlockEntry[] {
     try {
-      return readEntries(bytes)
+      return readHeader(bytes)
     } catch (error) {
       if (block > (this.#unreadable?.block ?? -1)) this.#unreadable = { block, error }
       return []
@@ -272,9 +262,9 @@ export class JournalIndex {
 const isSameLife = (a: Mark, b: Mark): boolean => a.epoch === b.epoch && a.incarnation === b.incarnation
 
 /** No trace ends with the entry, because a whole delta follows it in its block. */
-const isContinued = ({ actor }: AnyEntry, next: AnyEntry | undefined): boolean =>
+const isContinued = ({ actor }: BlockEntry, next: BlockEntry | undefined): boolean =>
   next?.actor === actor && next.kind === 'delta' && next.parts === 1
 
 /** The index needs only the last of consecutive deltas in a block. */
-const isSuperseded = (entry: AnyEntry, next: AnyEntry | undefined): boolean =>
+const isSuperseded = (entry: BlockEntry, next: BlockEntry | undefined): boolean =>
   entry.kind === 'delta' && !entry.tags?.tally && !entry.tags?.base && isContinued(entry, next)

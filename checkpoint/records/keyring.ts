@@ -45,11 +45,6 @@ export class Keyring implements Keys {
     }
   }
 
-  /** Encrypts again under the current key, deterministically and at the same length. Throws like `decrypt`. */
-  reencrypt(place: CipherPlace, bytes: Uint8Array): Uint8Array {
-    return this.present.encrypt(place, this.decrypt(place, bytes), bytes)
-  }
-
   get present(): Cipher {
     const used = this.#used()
     return this.ciphers.find(({ keyId }) => keyId === used) ?? this.ciphers[0]!

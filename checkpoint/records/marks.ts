@@ -2,12 +2,11 @@
 // open. As objects they would prolong every garbage collection, so they are rows of numbers outside the heap.
 
 import type { ActorKey } from '../mesh-types.ts'
-import { ABSENCES, type AnyEntry, beginsLink, type Tags } from './records.ts'
+import { ABSENCES, type BlockEntry, beginsLink, type Tags } from './records.ts'
 
 /** A record in a block, or a part of one. */
-export interface Mark extends Pick<AnyEntry, 'incarnation' | 'epoch' | 'sequence'>, Tags {
+export interface Mark extends Pick<BlockEntry, 'incarnation' | 'epoch' | 'sequence'>, Tags {
   readonly block: number
-  readonly isCarried: boolean
   readonly beginsLink: boolean
   readonly endsRecord: boolean
 }
@@ -17,12 +16,11 @@ const ROWS_PER_CHUNK = 256
 const NONE = -1
 
 // The bits of one column. The absence is above them.
-const CARRIED = 1
-const BEGINS_LINK = 2
-const ENDS_RECORD = 4
-const WORKFLOWS = 8
-const HALTED = 16
-const ABSENCE_SHIFT = 5
+const BEGINS_LINK = 1
+const ENDS_RECORD = 2
+const WORKFLOWS = 4
+const HALTED = 8
+const ABSENCE_SHIFT = 4
 
 const offsetOf = (row: number): number => (row % ROWS_PER_CHUNK) * COLUMNS
 const given = (value: number): number | undefined => (value === NONE ? undefined : value)
@@ -38,7 +36,7 @@ export class Marks {
     return this.#oldest
   }
 
-  add(entry: AnyEntry, block: number, end: 'newest' | 'oldest'): void {
+  add(entry: BlockEntry, block: number, end: 'newest' | 'oldest'): void {
     const { actor, incarnation, epoch, sequence, tags } = entry
     const row = this.#rows++
     if (offsetOf(row) === 0) this.#chunks.push(new Float64Array(ROWS_PER_CHUNK * COLUMNS))
@@ -85,8 +83,7 @@ export class Marks {
   }
 }
 
-const flagsOf = ({ kind, part, parts, tags }: AnyEntry): number =>
-  (kind === 'carried' ? CARRIED : 0) |
+const flagsOf = ({ kind, part, parts, tags }: BlockEntry): number =>
   (beginsLink({ kind, part, tags }) ? BEGINS_LINK : 0) |
   (part >= parts - 1 ? ENDS_RECORD : 0) |
   (tags?.hasWorkflows ? WORKFLOWS : 0) |
@@ -101,7 +98,6 @@ function markAt(chunk: Float64Array, at: number): Mark {
     incarnation: chunk[at + 2]!,
     epoch: chunk[at + 3]!,
     sequence: chunk[at + 4]!,
-    isCarried: (flags & CARRIED) > 0,
     beginsLink: (flags & BEGINS_LINK) > 0,
     endsRecord: (flags & ENDS_RECORD) > 0,
     hasWorkflows: (flags & WORKFLOWS) > 0,

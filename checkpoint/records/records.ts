@@ -6,9 +6,6 @@
 // index or a history can be built without decoding a body. A body that is larger than a part is split into several
 // entries, in one block or in consecutive ones. A record counts only if all its parts are there, so a journal that is
 // cut in the middle of a record ends before it.
-//
-// A carried record contains the records that one actor had written into a block of an older journal, unchanged. Only
-// the actor's history uses it; no state is restored from it.
 
 import type { ActorKey, CallerId, Tally } from '../mesh-types.ts'
 import {
@@ -89,7 +86,7 @@ export type Base = readonly [order: number, epoch: number, sequence: number]
 export const base = tuple<Base>(count, count, count)
 
 /** Whether a link of a chain begins here (links.ts). */
-export const beginsLink = ({ kind, part, tags }: Pick<AnyEntry, 'kind' | 'part' | 'tags'>): boolean =>
+export const beginsLink = ({ kind, part, tags }: Pick<BlockEntry, 'kind' | 'part' | 'tags'>): boolean =>
   part === 0 && (kind !== 'delta' || tags?.base !== undefined)
 
 /** What an index needs to know of a record. It is in the header, because replicas need not have the key. */
@@ -172,7 +169,7 @@ export type Note = string | readonly FoldedChange[]
 
 /** A record ready to be put into a block. */
 export interface EncodedRecord {
-  readonly head: Omit<RecordHead, 'kind'> & { readonly kind: RecordKind | 'carried' }
+  readonly head: RecordHead
   readonly body: Uint8Array
   /** Replaces the body if the record was made in parts. */
   readonly parts?: readonly Uint8Array[]
@@ -213,7 +210,7 @@ type HeaderLine = [
   (Place | null)?,
   (Base | null)?,
 ]
-const KINDS: readonly EncodedRecord['head']['kind'][] = ['snapshot', 'delta', 'release', 'carried']
+const KINDS: readonly RecordKind[] = ['snapshot', 'delta', 'release']
 
 // Most actors do not have the last fields, which are left out then.
 
@@ -354,7 +351,7 @@ export function decodeDelta(body: Uint8Array): DeltaBody {
 }
 
 /** One part of a record, as a block contains it. */
-export type RecordPart = EncodedRecord['head'] & {
+export interface RecordPart extends RecordHead {
   readonly part: number
   readonly parts: number
   readonly bytes: Uint8Array
@@ -440,61 +437,6 @@ export class UnreadableBlock extends Error {
   override name = 'UnreadableBlock'
 }
 
-/**
- * Returns the records of a block without decoding their bodies, and without carried ones. Throws
- * {@link UnreadableBlock}.
- */
-export function readHeader(block: Uint8Array): readonly BlockEntry[] {
-  return readEntries(block).filter(isRecord)
-}
-
-/** The records of one actor in a block, and a block with nothing else, which other journals can carry. */
-export interface Piece {
-  readonly entries: readonly BlockEntry[]
-  readonly bytes: () => Uint8Array
-  /** The records come from an older journal. */
-  readonly isCarried: boolean
-}
-
-/** The records that a block has of each actor: those written there, and those that it carries from older journals. */
-export function piecesOf(block: Uint8Array): readonly Piece[] {
-  const entries = readEntries(block)
-  const carried = entries.flatMap((entry): readonly Piece[] => {
-    if (entry.kind !== 'carried') return []
-    const bytes = block.subarray(entry.offset, entry.offset + entry.length)
-    return [{ entries: readHeader(bytes), bytes: () => bytes, isCarried: true }]
-  })
-  const written = Map.groupBy(entries.filter(isRecord), ({ actor, incarnation }) => `${incarnation} ${actor}`)
-  return [
-    ...carried,
-    ...[...written.values()].map((own) => ({
-      entries: own,
-      bytes: () => blockOf(block, own),
-      isCarried: false,
-    })),
-  ]
-}
-
-/** The carried records of an actor in these blocks: blocks with nothing else in them, oldest first, without duplicates. */
-export function carriedIn(
-  blocks: readonly Uint8Array[],
-  { actor, incarnation }: ActorIdentity,
-): readonly Uint8Array[] {
-  const found = new Map<string, { readonly first: BlockEntry; readonly bytes: Uint8Array }>()
-  for (const block of blocks) {
-    for (const entry of readEntries(block)) {
-      if (entry.kind !== 'carried' || entry.actor !== actor || entry.incarnation !== incarnation) continue
-      const bytes = block.subarray(entry.offset, entry.offset + entry.length)
-      const [first] = readHeader(bytes)
-      if (first === undefined) throw new UnreadableBlock('a carried block without a record')
-      found.set(`${first.epoch} ${first.sequence} ${first.part}`, { first, bytes })
-    }
-  }
-  return [...found.values()]
-    .sort(({ first: a }, { first: b }) => a.sequence - b.sequence || a.part - b.part)
-    .map(({ bytes }) => bytes)
-}
-
 /** A block with only these records of another. */
 export function blockOf(block: Uint8Array, own: readonly BlockEntry[]): Uint8Array {
   const parts = own.map(
@@ -505,9 +447,6 @@ export function blockOf(block: Uint8Array, own: readonly BlockEntry[]): Uint8Arr
   )
   return encodeBlock(parts, own[0]!.at)
 }
-
-export type AnyEntry = Omit<BlockEntry, 'kind'> & EncodedRecord['head']
-const isRecord = (entry: AnyEntry): entry is BlockEntry => entry.kind !== 'carried'
 
 const folded = list(tuple(number, text(), nullable(text())))
 const note: Reader<unknown> = (value) => (typeof value === 'string' ? value : folded(value))
@@ -552,8 +491,8 @@ export function stampOf(block: Uint8Array): number | undefined {
   }, block)
 }
 
-/** Returns everything in a block, including carried records. Throws {@link UnreadableBlock}. */
-export function readEntries(block: Uint8Array): readonly AnyEntry[] {
+/** Returns the records of a block without decoding their bodies. Throws {@link UnreadableBlock}. */
+export function readHeader(block: Uint8Array): readonly BlockEntry[] {
   const version = block[0] ?? 0
   if (version !== VERSION)
     throw new UnreadableBlock(
@@ -564,7 +503,7 @@ export function readEntries(block: Uint8Array): readonly AnyEntry[] {
   let offset = PREFIX_BYTES + headerLength
   if (offset > block.length) throw new UnreadableBlock('a block shorter than its header')
   const [at, lines] = decodeHeader(block.subarray(PREFIX_BYTES, offset))
-  const entries = lines.map((line): AnyEntry => {
+  const entries = lines.map((line): BlockEntry => {
     const [
       actor,
       incarnation,

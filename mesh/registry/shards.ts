@@ -74,9 +74,7 @@ export function followClasses(table: RegistryTable): void {
   for (const type of new Set(hosts.flatMap(({ capabilities = {} }) => Object.keys(capabilities)))) {
     const classes = hosts.flatMap((host) => capabilityAt(host, type) ?? [])
     const { layout, options } = classes.find((each) => each.layout !== 'hashed') ?? classes[0]!
-    const history = longestHistory(classes)
-    const known = types.has(type) ? withHistory(types.get(type)!, history) : undefined
-    if (known) types.set(type, known)
+    const known = types.get(type)
     const used = shardsOfType(table, type)
     const staysDedicated = layout === 'hashed' && used.some(({ key }) => !isHashed(key)) // [shard-never-changes]
     const next: TypeEntry = { ...known, layout: staysDedicated ? 'dedicated' : layout, options }
@@ -85,7 +83,7 @@ export function followClasses(table: RegistryTable): void {
     )
     const isFirst = used.length === 0 && known?.layout !== layout
     if (canonical(known) === canonical(next) || !(isAgreed || isFirst)) continue
-    types.set(type, withHistory(next, history))
+    types.set(type, next)
     for (const shard of used) {
       if (shard.owner === null) table.shards.set(shard.key, asPlacedNext(table, shard))
       else if (shard.status.kind === 'running')
@@ -93,15 +91,6 @@ export function followClasses(table: RegistryTable): void {
     }
   }
 }
-
-function longestHistory(classes: readonly TypeEntry[]): TypeEntry['history'] {
-  const all = classes.flatMap(({ history }) => history ?? [])
-  const most = (of: 'records' | 'days'): number => Math.max(...all.map((each) => each[of]))
-  return all.length === 0 ? undefined : { records: most('records'), days: most('days') }
-}
-
-const withHistory = ({ history: _, ...type }: TypeEntry, history: TypeEntry['history']): TypeEntry =>
-  history ? { ...type, history } : type
 
 function optionsOf({ shards }: RegistryState, key: ActorKey, keyId: string | undefined): ShardOptions {
   const { layout, options } = shards.types.get(typeOfActor(key))!

@@ -607,7 +607,7 @@ export class Runtime {
       history: async (options) => {
         this.#checkOpen()
         checkHost(mesh, 'reading a history')
-        return history.list(await this.directory.entryOf(target.key), options, target.info?.history)
+        return history.list(await this.directory.entryOf(target.key), options)
       },
       rewind: async ({ record }, options) => {
         this.#checkOpen()

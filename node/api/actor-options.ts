@@ -128,13 +128,6 @@ export interface ActorOptions {
   readonly checkpoint?: CheckpointPolicy
   /** Other policies for some methods, by name: `{ pay: 'every-call' }`. */
   readonly checkpointPerMethod?: Readonly<Record<string, CheckpointPolicy>>
-  /**
-   * How much history the mesh promises to keep for `ref.history()` and `ref.rewind()`: the last `records` (1 to
-   * 1,000,000), the records of the last `days` (above 0, up to 3650), or both. The promise holds until the actor is
-   * stopped or deleted. These records are written again each time the actor gets another journal: after a recovery, a
-   * move, and when a journal has doubled (at least 16 MiB). Default: no promise, and no copies.
-   */
-  readonly history?: { readonly records?: number; readonly days?: number }
 }
 
 /** Options of `createActor`. */

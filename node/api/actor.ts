@@ -346,10 +346,7 @@ export interface RefMembers<Ref, Present = unknown> {
    * place yet. `hasActor` says whether it exists.
    */
   readonly status: () => ActorStatus | undefined
-  /**
-   * Lists the actor's durable records, newest first: those that its type promises to keep (option `history`), and older
-   * ones that still exist. Rejects with NOT_FOUND if the actor does not exist.
-   */
+  /** Lists the actor's durable records that still exist, newest first. Rejects with NOT_FOUND if the actor does not exist. */
   readonly history: (options?: HistoryOptions) => Promise<ActorHistory>
   /**
    * Gives the actor the state of an earlier record, by a call that waits its turn and takes effect once. Resolves with

@@ -58,7 +58,7 @@ type KeysIn<Options, Option extends string> =
 type UnknownKeys<Given, Known> = Exclude<Literal<keyof Given>, keyof Known>
 
 /** The options that may be objects with fixed names. */
-type Nested = 'replicas' | 'isolation' | 'retry' | 'checkpoint' | 'history'
+type Nested = 'replicas' | 'isolation' | 'retry' | 'checkpoint'
 
 type UnknownInnerKeys<Options> = {
   [K in keyof Options & Nested]-?: Options[K] extends object

@@ -64,16 +64,6 @@ export interface ActorHistory {
   readonly missing: readonly { readonly from: number; readonly to: number }[]
   /** Why parts of the log could not be read now. They may have some of the `missing` records. */
   readonly unreadable: readonly string[]
-  /** Undefined if its type promises nothing, or this peer does not know the type. */
-  readonly promised: HistoryPromised | undefined
-}
-
-/** The records that the mesh promises to keep: those that `from` or `since` includes. Older ones go with their journals. */
-export interface HistoryPromised {
-  /** Records from this number on. */
-  readonly from: number | undefined
-  /** Records written since then, in wall-clock milliseconds. */
-  readonly since: number | undefined
 }
 
 export interface RewindOptions {

@@ -307,7 +307,7 @@ export interface EraseOptions {
   readonly waitMs?: number
   /** Begins no erasure, and reports on the last one. */
   readonly check?: boolean | undefined
-  /** Rewrites all data, which also removes the overwritten values of living actors, unless their history is promised. */
+  /** Rewrites all data, which also removes the overwritten values of living actors. */
   readonly all?: boolean | undefined
 }
 

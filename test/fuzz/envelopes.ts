@@ -4,7 +4,7 @@
 import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
 import { Encoder } from 'cbor-x'
-import { readEntries } from '../../checkpoint/records/records.ts'
+import { readHeader } from '../../checkpoint/records/records.ts'
 import { type Entry, entriesBehind, entryHeader } from '../../checkpoint/store/entries.ts'
 import { decodePlain } from '../../node/net/transport/codec.ts'
 
@@ -78,7 +78,7 @@ export const frames =
 /** The header of a journal's block, and the bodies of its records. The header follows the lengths of changed bodies. */
 export const block: Envelope = (bytes) => {
   const header = bytes.subarray(5, 5 + bytes.readUInt32BE(1))
-  const bodies = readEntries(bytes).map(({ offset, length }) => bytes.subarray(offset, offset + length))
+  const bodies = readHeader(bytes).map(({ offset, length }) => bytes.subarray(offset, offset + length))
   const fitted = (parts: readonly Buffer[]): Buffer => {
     const [at, ...lines] = cbor.decode(header) as [number, ...unknown[][]]
     return cbor.encode([at, ...parts.map((part, n) => (lines[n] ?? lines.at(-1)!).with(7, part.length))])

@@ -7,7 +7,7 @@ import { VALUE } from './app.ts'
 const SLEEPERS = Array.from({ length: 60 }, (_, n) => `sleeper-${n}`)
 
 class Order extends Actor {
-  static readonly options = { history: { records: 100 }, retry: { attempts: 1 }, readOnly: ['values'] }
+  static readonly options = { retry: { attempts: 1 }, readOnly: ['values'] }
   override state = { values: [] as unknown[] }
   add(value: unknown) {
     return this.state.values.push(value)

@@ -9,7 +9,7 @@ import type { PeerNode } from './peer-node.ts'
 const ADDRESS = '12 Rue Morgue'
 
 class Customer extends Actor<{ address: string }> {
-  static readonly options: ActorOptions = { retry: { attempts: 1 }, idleMs: 1000, history: { records: 100 } }
+  static readonly options: ActorOptions = { retry: { attempts: 1 }, idleMs: 1000 }
   override state = { address: '' }
   move(address: string) {
     this.state.address = address
@@ -98,11 +98,10 @@ test('an idle mesh erases by itself: first the state, and after their time the a
   expect([await isInLogs(ADDRESS), await isInLogs('Customer/ada')]).toEqual([false, false])
 })
 
-test('an erasure needs no class, and keeps states, alarms and promised histories for its return', async () => {
+test('an erasure needs no class, and keeps states and alarms for its return', async () => {
   const { mesh, node, bob, move, isInLogs } = await stage()
   for (const address of ['Elm Street', 'Baker Street']) await bob.move(address)
   await bob.moveLater('Abbey Road')
-  const before = await bob.history()
   await move()
   await node.deleteActor(Customer, 'ada')
   await mesh.deploy({ actors: {} })
@@ -111,7 +110,6 @@ test('an erasure needs no class, and keeps states, alarms and promised histories
   expect(await isInLogs(ADDRESS)).toBe(false)
   await mesh.deploy({ actors: { Customer } })
   expect((await node.actorState(Customer, 'bob')).state).toEqual({ address: 'Baker Street' })
-  expect((await bob.history()).records).toEqual(expect.arrayContaining([...before.records]))
   await expect(move()).rejects.toMatchObject({ code: 'CALL_EXPIRED' })
   await mesh.advance('2 hours')
   expect((await node.actorState(Customer, 'bob')).state).toEqual({ address: 'Abbey Road' })

@@ -24,7 +24,7 @@ interface State {
 }
 
 class Plain extends Actor<State> {
-  static readonly options: ActorOptions = { idleMs: 1000, history: { records: 10 } }
+  static readonly options: ActorOptions = { idleMs: 1000 }
   override state: State = { owner: '', at: 0, tags: [], text: '' }
   set(changes: Partial<State>) {
     Object.assign(this.state, changes)

@@ -8,7 +8,7 @@ let ran: string[] = []
 const now = (): number => Date.now()
 
 class Board extends Actor<{ items: { owner: number; text: string }[]; clicks: number; zero: number }> {
-  static readonly options = { readOnly: ['mine', 'people'], history: { records: 100 } }
+  static readonly options = { readOnly: ['mine', 'people'] }
   override state = {
     items: Array.from({ length: 1000 }, (_, n) => ({ owner: n % 10, text: '' })),
     clicks: 0,

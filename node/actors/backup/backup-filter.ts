@@ -8,13 +8,13 @@ import { encode } from '../../../checkpoint/records/codec.ts'
 import { eraseAnswers } from '../../../checkpoint/records/erased.ts'
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import {
-  type AnyEntry,
+  type BlockEntry,
   encodeBlock,
   encodeSnapshot,
   isFreed,
   isTombstone,
   type RecordPart,
-  readEntries,
+  readHeader,
   UnreadableBlock,
 } from '../../../checkpoint/records/records.ts'
 import { replay } from '../../../checkpoint/records/replay.ts'
@@ -26,7 +26,7 @@ import { isExpired } from '../storage/read/passive.ts'
 import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
 import type { PlacedBlock } from './backed-up-actors.ts'
 
-type Version = Pick<AnyEntry, 'incarnation' | 'epoch' | 'sequence'>
+type Version = Pick<BlockEntry, 'incarnation' | 'epoch' | 'sequence'>
 
 const compare = (a: Version, b: Version): number =>
   a.incarnation - b.incarnation || a.epoch - b.epoch || a.sequence - b.sequence
@@ -51,7 +51,7 @@ export class BackupFilter {
   /** The first pass. */
   survey({ log, index, block }: PlacedBlock): void {
     for (const { actor, incarnation, epoch, sequence, kind, part, parts, tags } of entriesOf(block)) {
-      if (kind === 'carried' || part < parts - 1 || (kind === 'delta' && !tags?.tally)) continue
+      if (part < parts - 1 || (kind === 'delta' && !tags?.tally)) continue
       const shard = this.#table.shards.of(actor)
       if (!shard?.segments.some((each) => each.journal === log && index < each.length && epoch >= each.epoch))
         continue
@@ -79,12 +79,10 @@ export class BackupFilter {
   }
 
   /** [backup-omits-deleted] */
-  #isKept(entry: AnyEntry): boolean {
+  #isKept(entry: BlockEntry): boolean {
     const first = this.#firsts.get(entry.actor)
     if (entry.incarnation !== this.#incarnations.get(entry.actor)) return false
-    return (
-      first?.incarnation !== entry.incarnation || (entry.kind !== 'carried' && compare(entry, first) >= 0)
-    )
+    return first?.incarnation !== entry.incarnation || compare(entry, first) >= 0
   }
 
   #withoutResults(part: RecordPart): readonly RecordPart[] {
@@ -121,9 +119,9 @@ export class BackupFilter {
 }
 
 /** An unreadable block is copied as it is, so that the actors that may depend on it fail in the restored mesh, too. */
-function entriesOf(block: Uint8Array): readonly AnyEntry[] {
+function entriesOf(block: Uint8Array): readonly BlockEntry[] {
   try {
-    return readEntries(block)
+    return readHeader(block)
   } catch (error) {
     if (error instanceof UnreadableBlock) return []
     throw error

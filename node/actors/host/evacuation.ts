@@ -8,7 +8,7 @@
 import { eraseAnswers } from '../../../checkpoint/records/erased.ts'
 import { linksOf } from '../../../checkpoint/records/links.ts'
 import { isFreed, isTombstone } from '../../../checkpoint/records/records.ts'
-import { type ActorKey, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
+import type { ActorKey, LogKey } from '../../../mesh/ids.ts'
 import type { JournalClass } from '../../../mesh/log-types.ts'
 import { hasKey, hasLabels } from '../../../mesh/placement/candidates.ts'
 import { mayKeep } from '../../../mesh/placement/replicas.ts'
@@ -19,7 +19,6 @@ import { within } from '../../ports/timing.ts'
 import { ActivationLog } from '../activation/activation-log.ts'
 import { countActors, pagesOfNames, SHARDS_PER_COMMAND } from '../storage/compaction/compactor.ts'
 import { Forgetting } from '../storage/compaction/forgetting.ts'
-import { carryHistories, newKeyFor, type Promised } from '../storage/compaction/history-carrier.ts'
 import { type Use, useOf } from '../storage/compaction/uses.ts'
 import { isExpired } from '../storage/read/passive.ts'
 import { hasRecords, newestOf } from '../storage/read/restore.ts'
@@ -59,7 +58,6 @@ class Evacuation {
   readonly #shards: ReadonlyMap<ActorKey, ShardEntry>
   readonly #class: JournalClass
   readonly #forgetting: Forgetting
-  readonly #room = { bytes: 0 }
   /** One for each journal that it has written to, so that the remains of a failed portion never count. */
   #lentEpochs = 0
   #to: OpenJournal | undefined
@@ -101,12 +99,11 @@ class Evacuation {
 
   /** Resolves with the bytes of their states once the copies are listed, or with undefined if the journal was rolled. */
   async #copy(names: readonly ActorKey[]): Promise<number | undefined> {
-    const { mesh, reader, journals, clock, cipher, slicing, boot } = this.#init
+    const { mesh, journals, clock, boot } = this.#init
     const to = await this.#destination()
     const logs: ActivationLog[] = []
-    const promised: Promised[] = []
     try {
-      await Promise.all(names.map((name) => this.#choose(name, logs, promised)))
+      await Promise.all(names.map((name) => this.#choose(name, logs)))
       await Promise.all(logs.map((log) => log.loadIfReadable()))
       const written = Promise.all(logs.map((log) => this.#write(log)))
       while (!(await within(clock, written, LOOK_MS, undefined)) && !to.rolled)
@@ -114,17 +111,9 @@ class Evacuation {
     } finally {
       for (const log of logs) log.fail(new Error('its copy is over'))
     }
-    const newKey = cipher && newKeyFor(to.key, mesh.registry!, { keys: cipher, pause: slicing.pause })
-    const carriage = {
-      side: journals.side(this.#class),
-      from: this.#from.journal.key,
-      to: to.key,
-      newKey,
-      room: this.#room,
-    }
-    if (to.rolled || !(await carryHistories(reader, promised, carriage)) || to.rolled) return undefined
+    if (to.rolled) return undefined
 
-    const touched = new Set([...logs, ...promised].map(({ entry }) => mesh.registry!.shards.keyOf(entry.key)))
+    const touched = new Set(logs.map(({ entry }) => mesh.registry!.shards.keyOf(entry.key)))
     const shards = this.#epochs().filter(({ shard }) => touched.has(shard))
     if (shards.length > 0)
       await this.#command({ kind: 'copied', journal: to.key, length: journals.acknowledged(to.key)!, shards }) // [copied-means-acked]
@@ -141,16 +130,14 @@ class Evacuation {
     return this.#to
   }
 
-  /** Adds the name's log if its state needs the journal, and its history if its type has promised one. */
-  async #choose(name: ActorKey, logs: ActivationLog[], promised: Promised[]): Promise<void> {
+  /** Adds the name's log if its state needs the journal. */
+  async #choose(name: ActorKey, logs: ActivationLog[]): Promise<void> {
     const { mesh, reader, clock } = this.#init
-    const [from, type] = [this.#from.journal.key, typeOfActor(name)]
+    const from = this.#from.journal.key
     const shard = this.#shards.get(mesh.registry!.shards.keyOf(name))!
     const newest = await newestOf(reader, name, shard.segments, shard)
     if (newest === undefined) return
     const entry = entryIn({ ...shard, epoch: shard.epoch + this.#lentEpochs - 1 }, name, newest.incarnation)
-    const kept = mesh.registry!.shards.types.get(type)?.history
-    if (kept && !isTombstone(newest)) promised.push({ entry, kept })
     if (!linksOf(newest).some(({ journal }) => journal === from)) return
     if (isFreed(newest) && isExpired(newest, clock.wall())) {
       const others = shard.segments.filter(({ journal }) => journal !== from) // [tombstone-outlives-records]

@@ -1,7 +1,7 @@
 // Describes a class of actors for the runtime: its name, its checked options, and the methods that can be called.
 
 import { types } from 'node:util'
-import type { Capability, ClassOptions, KeptHistory, TypeEntry } from '../../../mesh/capabilities.ts'
+import type { Capability, ClassOptions, TypeEntry } from '../../../mesh/capabilities.ts'
 import { DEFAULT_REPLICAS } from '../../../mesh/log-types.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { Actor, COPY } from '../../api/actor.ts'
@@ -14,12 +14,11 @@ import { type RelaxedOf, relaxedOf } from './checkpoint-policy.ts'
 import { checkDurability } from './durability.ts'
 import { type IndexInfo, indexesOf } from './indexes.ts'
 import { type Isolation, isolationOf } from './isolation.ts'
-import { keptHistoryOf } from './kept-history.ts'
 import { checkLabels, placementOf } from './placement.ts'
 import { BUILT_IN, isReserved, RECEIPTS_TYPE, RESOLVE_WORKFLOW, SYSTEM_CALLS, TERMINATE } from './reserved.ts'
 import { type RetryPolicy, retryPolicyOf } from './retry-policy.ts'
 
-export interface TypeInfo extends Omit<TypeEntry, 'history'> {
+export interface TypeInfo extends TypeEntry {
   readonly name: string
   readonly type: ActorClass
   /** Failures in a row after which an actor is still started again; -1: no limit. */
@@ -49,8 +48,6 @@ export interface TypeInfo extends Omit<TypeEntry, 'history'> {
   readonly isolation: Isolation | undefined
   /** When the change of a method is written, if that is after its answer. */
   readonly relaxed: RelaxedOf
-  /** Undefined if no history is promised. */
-  readonly history: KeptHistory | undefined
   /** -1: until the time-out. */
   readonly maxRetries: number
   /** For sends and alarms whose method throws. */
@@ -80,6 +77,10 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
   if (isReserved(name) && !(BUILT_IN in type))
     throw new BadInputError(`${name} is a name of the mesh's own. Set static actorName to another one`)
   const input = type.options ?? {}
+  if ('history' in input)
+    throw new BadInputError(
+      `${name}.options.history does not exist, so remove it. The mesh keeps the history of the last day by itself, and the option archive of createNode keeps more`,
+    )
   checkNames(input, OPTIONS, `${name}.options`)
   const all = withoutGenerators(name, type, [...methodsOf(type)])
   const allMethods = new Set(all.filter((method) => !HOOKS.has(method)))
@@ -124,7 +125,6 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     indexes: indexesOf(name, type),
     isolation: isolationOf(name, type, input),
     relaxed: relaxedOf(name, input, allMethods),
-    history: keptHistoryOf(name, input),
     maxRetries: limit(name, 'maxRetries', input.maxRetries ?? -1, -1),
     retry: retryPolicyOf(`${name}.options.retry`, input.retry),
     daemon: input.daemon === true,
@@ -141,7 +141,6 @@ export const capabilityOf = ({
   layout,
   options,
   indexes,
-  history,
 }: TypeInfo): Capability => ({
   version,
   ...(type.downgrade && { canDowngrade: true }),
@@ -152,7 +151,6 @@ export const capabilityOf = ({
   }),
   layout,
   options,
-  ...(history && { history }),
 })
 
 /** Per-actor placement options need a shard per actor. The mesh's own actors get one too, if they are few, so that they spread evenly. */
@@ -273,7 +271,6 @@ const OPTIONS: Readonly<Record<keyof ActorOptions, true>> = {
   reads: true,
   checkpoint: true,
   checkpointPerMethod: true,
-  history: true,
   retry: true,
 }
 

@@ -411,7 +411,7 @@ describe('the life of the actor', () => {
   })
 
   test('a restore is a change like any other, also of a passivated actor', async () => {
-    const { mesh, room, host, run } = await stage(roomWith({ idleMs: 1000, history: { records: 100 } }))
+    const { mesh, room, host, run } = await stage(roomWith({ idleMs: 1000 }))
     const [{ record }] = (await mesh.await(room.history())).records as [{ record: number }] & object[]
     await mesh.await(room.post('second'))
     const seen = see(room.watch.count())
@@ -512,7 +512,7 @@ describe('the end', () => {
   })
 
   test('a watcher that comes after the state is good again does not get the earlier error', async () => {
-    const { mesh, at, room, host, run } = await stage(roomWith({ history: { records: 100 } }))
+    const { mesh, at, room, host, run } = await stage()
     const [{ record }] = (await mesh.await(room.history())).records as [{ record: number }] & object[]
     const early = see(room.watch.atMost(1))
     await run(100)

@@ -22,7 +22,7 @@ import {
   variants,
   WrongShape,
 } from '../../../checkpoint/shapes.ts'
-import type { Capability, KeptHistory, Migration } from '../../../mesh/capabilities.ts'
+import type { Capability, Migration } from '../../../mesh/capabilities.ts'
 import type { StoreId } from '../../../mesh/ids.ts'
 import { ANCESTORS_PER_PAGE, MAX_AUTHORS, NAMED_ANCESTORS } from '../../../mesh/lineage.ts'
 import type {
@@ -187,7 +187,6 @@ export const commands: Variants<Command, 'kind'> = {
             creates: types,
             indexes: optional(labels),
             consumers: optional(record(name, count)),
-            history: optional(object<KeptHistory>({ records: count, days: amount() })),
             layout: oneOf('hashed', 'dedicated', 'daemon'),
             options: classOptions,
           }),

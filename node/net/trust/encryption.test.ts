@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { Cipher, type CipherPlace } from '../../../checkpoint/records/cipher.ts'
-import { piecesOf, readHeader } from '../../../checkpoint/records/records.ts'
+import { readHeader } from '../../../checkpoint/records/records.ts'
 import { openHypercoreStore } from '../../../checkpoint/store/hypercore-store.ts'
 import type { MeshNode, NodeOptions } from '../../api/node.ts'
 import { Actor, createNode, type MeshError, restoreBackup } from '../../index.ts'
@@ -17,7 +17,6 @@ const OTHER_KEY = Buffer.alloc(32, 7).toString('base64')
 const mark = (what: string): string => `kJ9-${what}-x2Qv7Rt0`
 
 class Vault extends Actor<{ said: string[] }> {
-  static readonly options = { history: { records: 100 } }
   override state: { said: string[] }
   constructor(first = '') {
     super()
@@ -177,12 +176,8 @@ async function textsIn(dataDir: string): Promise<(readonly [CipherPlace, Uint8Ar
   for (const { key, class: logClass, dropped } of Object.values(store.hardState.logs)) {
     for (let index = 0; !dropped && index < (await store.length(key)); index++) {
       const [block] = (await store.read(key, index, index + 1)) as [Uint8Array]
-      for (const piece of logClass === 'registry' ? [] : piecesOf(block).map(({ bytes }) => bytes()))
-        for (const entry of readHeader(piece))
-          texts.push([
-            { what: 'record', ...entry },
-            piece.subarray(entry.offset, entry.offset + entry.length),
-          ])
+      for (const entry of logClass === 'registry' ? [] : readHeader(block))
+        texts.push([{ what: 'record', ...entry }, block.subarray(entry.offset, entry.offset + entry.length)])
     }
   }
   await store.close()
@@ -207,7 +202,6 @@ test('after a change of the key, the old one opens nothing in any log, and the n
   const vault = replica.actor(Vault, 'v').with({ timeoutMs: 45_000 })
   const status = () => replica.status().encryption
   await fill(nodes)
-  const [early] = (await vault.history()).records
   const backup = join(tempDir(), 'before')
   await nodes[0]!.backup(backup)
   const encryption = { key: newKey, previous: [oldKey] }
@@ -243,8 +237,6 @@ test('after a change of the key, the old one opens nothing in any log, and the n
   const again = a.actor(Vault, 'v').with({ timeoutMs: 45_000 })
   expect(await again.said()).toEqual(said)
   expect((await a.kv.get(mark('kv')))?.value).toBe(1)
-  await again.rewind({ record: early!.record })
-  expect(await again.said()).toEqual(said.slice(0, 4))
   await expect(a.restoreActor(backup, 'Vault', 'v')).rejects.toMatchObject({
     code: 'BAD_INPUT',
     message: expect.stringContaining(new Cipher(oldKey).keyId),
@@ -255,5 +247,4 @@ test('after a change of the key, the old one opens nothing in any log, and the n
   await restoreBackup(backup, dataDir, { encryption })
   const restored = await start({ dataDir, encryption })
   await vi.waitFor(() => expect(restored.status().encryption).toMatchObject(settled), 30_000)
-  expect(await restored.actor(Vault, 'v').said()).toEqual(said.slice(0, 4))
 })

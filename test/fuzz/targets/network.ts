@@ -239,7 +239,7 @@ const line = {
 const extent = { journal: log, order: 1, length: 3 }
 const upTo = { incarnation: 1, epoch: 1, sequence: 1 }
 const journalFrames = [
-  { ...extent, wanted: [{ actor: life.actor, upTo }] },
+  { ...extent, actor: life.actor, ...upTo },
   { ...extent, ...life, before: 9, limit: 5 },
   { ...extent, actors: [life.actor] },
   { ...extent, prefix: 'A/', after: '', limit: 5 },
@@ -253,7 +253,7 @@ const journalFrames = [
   { actor, epoch: 1 },
   { incarnation: 1, absence: 'stopped' },
   { journal: log, indexes: [1] },
-  [[1], 'why'],
+  [1],
   [args],
   [line],
 ]

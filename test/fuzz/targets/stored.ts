@@ -26,13 +26,12 @@ import type { KeyTableData } from '../../../checkpoint/records/key-table.ts'
 import { decodeLarge, encodeLarge } from '../../../checkpoint/records/large-snapshot.ts'
 import { ENTRIES, KEYS, PIECES, VALUE } from '../../../checkpoint/records/patches.ts'
 import {
-  carriedIn,
   cut,
   type EncodedRecord,
   encodeBlock,
   encodeDelta,
   encodeSnapshot,
-  piecesOf,
+  readHeader,
   UnreadableBlock,
 } from '../../../checkpoint/records/records.ts'
 import { type MakeRef, Reference } from '../../../checkpoint/records/reference.ts'
@@ -155,7 +154,6 @@ const blockOf = (records: readonly EncodedRecord[], partBytes?: number): Uint8Ar
 const blocks = [
   blockOf([snapshot, ...deltas]),
   blockOf([record(1, 'release', large)], 200),
-  blockOf([record(1, 'carried', blockOf(deltas)), snapshot]),
   blockOf([{ ...snapshot, tags: { absence: 'deleted', endedAt: 9 } }]),
 ]
 
@@ -268,10 +266,7 @@ export const stored: Targets = {
     envelope: envelopes.block,
     share: 50,
     refusal: UnreadableBlock,
-    read: (bytes) => {
-      carriedIn([bytes], life)
-      return piecesOf(bytes).map((piece) => piece.bytes())
-    },
+    read: readHeader,
   }),
   replay: target({
     seeds: blocks,

@@ -1,5 +1,5 @@
-// Copies live data from older journals into the current one: states, retained history and tombstones. compactor.ts says
-// when. A passivated actor is copied without being started. Of a chain whose snapshot stays, only deltas are copied.
+// Copies live data from older journals into the current one: states and tombstones. compactor.ts says when. A passivated
+// actor is copied without being started. Of a chain whose snapshot stays, only deltas are copied.
 //
 // - [copied-means-acked] A name counts as copied only when its copy is acknowledged, because the old journals are
 //   deleted afterwards.
@@ -10,22 +10,18 @@
 //   segment has a record of its name.
 
 import { type Link, linksOf } from '../../../../checkpoint/records/links.ts'
-import { isFreed, isTombstone } from '../../../../checkpoint/records/records.ts'
-import { type ActorKey, isHashed, type LogKey, typeOfActor } from '../../../../mesh/ids.ts'
+import { isFreed } from '../../../../checkpoint/records/records.ts'
+import { type ActorKey, isHashed, type LogKey } from '../../../../mesh/ids.ts'
 import type { JournalClass } from '../../../../mesh/log-types.ts'
 import { within } from '../../../ports/timing.ts'
-import { entryIn } from '../../type/actor-entry.ts'
 import { isExpired } from '../read/passive.ts'
 import { hasRecords } from '../read/restore.ts'
 import { Forgetting } from './forgetting.ts'
-import { carryHistories, newKeyFor, type Promised } from './history-carrier.ts'
 import type { CompactionParts, StoredName } from './parts.ts'
 import { restateSleeper } from './sleeper-copy.ts'
 
 /** Compaction goes on without an actor whose copy takes longer. That copy keeps running. */
 const PATIENCE_MS = 5000
-/** Each roll in between makes the next journal larger, so few tries are enough. */
-const MOST_TRIES = 8
 
 export class CompactionWriter {
   readonly forgetting: Forgetting
@@ -38,36 +34,23 @@ export class CompactionWriter {
     this.forgetting = new Forgetting(init)
   }
 
-  /**
-   * Copies the names out of `from`, and resolves with those that failed. Starts over if the current journal is rolled, so
-   * that one journal has a whole history. Rejects if nothing can be copied.
-   */
+  /** Copies the names out of `from`, and resolves with those that failed. Rejects if this boot may not write any more. */
   async copy(wanted: JournalClass, names: readonly ActorKey[], from: LogKey): Promise<ReadonlySet<ActorKey>> {
-    const { reader, journals, residents, mesh, cipher, slicing, clock } = this.#init
-    const room = { bytes: 0 }
-    for (let tries = 0; tries < MOST_TRIES; tries++) {
-      const journal = await journals.current(wanted)
-      const to = journal.key
-      const promised: Promised[] = []
-      const open = new Set(names)
-      const copy = async (key: ActorKey): Promise<void> => {
-        await residents.with(key, (resident) => this.#copyOne(resident, from, to, promised)) // [copy-latest-incarnation]
-        open.delete(key) // [copied-means-acked]
-      }
-      const copies: Promise<void>[] = []
-      for (const key of names) {
-        const turn = mesh.background.spend('compaction', 1)
-        if (turn) await turn // Without a pause, the names share their lookups and blocks.
-        copies.push(copy(key).catch(() => {}))
-      }
-      await within(clock, Promise.all(copies), PATIENCE_MS, undefined)
-      const failed = new Set(open)
-      const newKey = cipher && newKeyFor(to, mesh.registry!, { keys: cipher, pause: slicing.pause })
-      const carriage = { side: journals.side(wanted), from, to, newKey, room }
-      if (!journal.rolled && (await carryHistories(reader, promised, carriage)) && !journal.rolled)
-        return failed
+    const { journals, residents, mesh, clock } = this.#init
+    const { key: to } = await journals.current(wanted)
+    const open = new Set(names)
+    const copy = async (key: ActorKey): Promise<void> => {
+      await residents.with(key, (resident) => this.#copyOne(resident, from, to)) // [copy-latest-incarnation]
+      open.delete(key) // [copied-means-acked]
     }
-    throw new Error('no journal took the copies')
+    const copies: Promise<void>[] = []
+    for (const key of names) {
+      const turn = mesh.background.spend('compaction', 1)
+      if (turn) await turn // Without a pause, the names share their lookups and blocks.
+      copies.push(copy(key).catch(() => {}))
+    }
+    await within(clock, Promise.all(copies), PATIENCE_MS, undefined)
+    return new Set(open) // Copies that are late go on changing `open`.
   }
 
   /** [tombstone-outlives-records]. Throws SegmentUnreachable. */
@@ -80,12 +63,10 @@ export class CompactionWriter {
     return hasRecords(reader, key, others)
   }
 
-  async #copyOne(resident: StoredName, from: LogKey, to: LogKey, promised: Promised[]): Promise<void> {
-    const { types, mesh, residents } = this.#init
+  async #copyOne(resident: StoredName, from: LogKey, to: LogKey): Promise<void> {
+    const { mesh, residents } = this.#init
     const { key, shard, last, activation, journal: at, written } = resident
     if (last === undefined) return
-    const kept = types.find(typeOfActor(key))?.history
-    if (kept && !isTombstone(last)) promised.push({ entry: entryIn(shard, key, last.incarnation), kept })
     // A copy also erases the answers in memory, which the next snapshot would write again.
     const erases = activation !== undefined && mesh.registry!.erasure.answers === true
     const goes = ({ journal, epoch }: Link): boolean =>

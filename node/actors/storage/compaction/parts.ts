@@ -9,7 +9,6 @@ import type { Segment, ShardEntry } from '../../../../mesh/registry/types.ts'
 import type { MeshHandle } from '../../../driver/mesh-handle.ts'
 import type { RuntimeLimits } from '../../../limits/runtime-limits.ts'
 import type { Clock } from '../../../ports/ports.ts'
-import type { ActorTypes } from '../../type/known-types.ts'
 import type { JournalReader } from '../read/journal-reader.ts'
 import type { Passive } from '../read/passive.ts'
 import type { Newest } from '../read/restore.ts'
@@ -56,7 +55,6 @@ export interface CompactionParts {
   readonly boot: BootId
   readonly mesh: MeshHandle
   readonly clock: Clock
-  readonly types: ActorTypes
   readonly reader: JournalReader
   readonly journals: JournalWriter
   readonly cipher: Keyring | undefined

@@ -3,9 +3,7 @@
 // into the next journal, because it is small, or they keep overwriting it.
 
 import { linksOf } from '../../../../checkpoint/records/links.ts'
-import { type AnyEntry, isTombstone, readEntries } from '../../../../checkpoint/records/records.ts'
-import { typeOfActor } from '../../../../mesh/ids.ts'
-import { seemsPromised } from '../../type/kept-history.ts'
+import { type BlockEntry, isTombstone, readHeader } from '../../../../checkpoint/records/records.ts'
 import type { Extent } from '../index/cold-segment-index.ts'
 import type { CompactionWriter } from './compaction-writer.ts'
 import type { CompactionParts, StoredName } from './parts.ts'
@@ -20,15 +18,13 @@ export async function sleepingBytes(
   compactionWriter: CompactionWriter,
   { journal, length }: Extent,
 ): Promise<{ readonly needed: number; readonly share: number }> {
-  const { mesh, reader, residents, types, clock, boot, limits } = parts
+  const { mesh, reader, residents, clock, boot, limits } = parts
 
-  const isNeeded = (resident: StoredName, record: AnyEntry, block: number): boolean | Promise<boolean> => {
-    const { key, last, activation, newest, written } = resident
+  const isNeeded = (resident: StoredName, record: BlockEntry, block: number): boolean | Promise<boolean> => {
+    const { last, activation, newest, written } = resident
     if (last?.incarnation !== record.incarnation) return false
     const isInUse = activation !== undefined && clock.now() - activation.jobs.usedAt < IN_USE_MS
-    const isInChain =
-      record.kind !== 'carried' &&
-      linksOf(written).some((link) => link.journal === journal && link.blocks.includes(block))
+    const isInChain = linksOf(written).some((link) => link.journal === journal && link.blocks.includes(block))
     const rewritesSoon =
       activation?.log.now?.rewritesSoon ??
       (written?.before === undefined && record.length <= limits.smallBytes)
@@ -37,10 +33,7 @@ export async function sleepingBytes(
       return (
         isThere && record.sequence === last.sequence && compactionWriter.needsTombstone(resident, journal)
       )
-    if (isThere && (!rewritesSoon || newest === undefined || newest.wakeAt !== undefined)) return true
-    const kept = types.find(typeOfActor(key))?.history
-    const newer = last.sequence - record.sequence
-    return kept !== undefined && seemsPromised(kept, newer, clock.wall() - record.at)
+    return isThere && (!rewritesSoon || newest === undefined || newest.wakeAt !== undefined)
   }
 
   const blocks = Math.min(BLOCKS, length)
@@ -69,10 +62,10 @@ export async function sleepingBytes(
 }
 
 /** Records at equal distances in bytes, so a large one can be there several times. */
-function sampleOf(block: Uint8Array): readonly AnyEntry[] {
-  const entries = readEntries(block)
+function sampleOf(block: Uint8Array): readonly BlockEntry[] {
+  const entries = readHeader(block)
   const lineBytes = (entries[0]?.offset ?? 0) / entries.length
-  const sample: AnyEntry[] = []
+  const sample: BlockEntry[] = []
   let end = 0
   for (const entry of entries) {
     end += lineBytes + entry.length

@@ -2,10 +2,10 @@
 // with the name's newest record, wherever that is. So it needs neither the class, nor the key, nor a list of deletions.
 //
 // - [inspect-every-name] A journal is spared only if each name in it has just its living incarnation there. That includes
-//   carried history, and the names of shards that have dropped the journal.
+//   the names of shards that have dropped the journal.
 
 import type { Contents } from '../../../../checkpoint/records/journal-index.ts'
-import { isTombstone, readEntries } from '../../../../checkpoint/records/records.ts'
+import { isTombstone, readHeader } from '../../../../checkpoint/records/records.ts'
 import { type ActorKey, type LogKey, peerOfBoot } from '../../../../mesh/ids.ts'
 import { erasesHistory } from '../../type/reserved.ts'
 import type { CompactionParts } from '../compaction/parts.ts'
@@ -47,7 +47,7 @@ async function isErased(
   if (!hasOnlyNewest || newest.absence !== 'stopped') return true
   // A tombstone that keeps its name stays for ever. One that was written after its time has no answers.
   const [block] = await reader.blocksAt(journal, newest.blocks.slice(0, 1))
-  return !isExpired(newest, readEntries(block!)[0]!.at)
+  return !isExpired(newest, readHeader(block!)[0]!.at)
 }
 
 /** Compaction may have moved a tombstone into an open journal. Its length is asked after the segments are read. */

@@ -1,8 +1,6 @@
 // Reads one actor's history from a journal, newest record first. It reads backwards, block by block, from a length that
 // the caller guarantees. In a cold segment it reads only the blocks that the index names.
 //
-// A journal can also carry copies of an actor's older records, from other journals.
-//
 // An answer never contains anything at or beyond the requested length [read-only-committed].
 
 import type { ActorKey, CallerId, LogKey } from '../../../../checkpoint/mesh-types.ts'
@@ -10,9 +8,9 @@ import {
   type Base,
   type BlockEntry,
   beginsLink,
-  carriedIn,
   decodeDelta,
   type FoldedChange,
+  type RecordHead,
   type RecordKind,
   readHeader,
 } from '../../../../checkpoint/records/records.ts'
@@ -29,6 +27,9 @@ export interface HistoryRequest {
   /** At most this many, the newest of them. */
   readonly limit: number
 }
+
+/** Names one record. */
+export type RecordId = Omit<RecordHead, 'kind'>
 
 /** One record. */
 export interface HistoryLine {
@@ -66,28 +67,23 @@ export async function historyOf(
   const { actor, incarnation, length, before, limit } = request
   if ((await store.length(journal)) < length) return undefined
   const lines: HistoryLine[] = []
-  const carried: HistoryLine[] = []
   const parts = new Map<string, Parts>()
-  const look = (block: Uint8Array, found: HistoryLine[]): void => {
+  for await (const [, block] of newestFirst(store, journal, length, only)) {
+    if (block === undefined) return undefined
     for (const entry of readHeader(block).toReversed()) {
       if (entry.actor !== actor || entry.incarnation !== incarnation) continue
       if (entry.sequence >= before || lines.length >= limit) continue
       const key = `${entry.epoch} ${entry.sequence}`
       const { seen, bytes } = parts.get(key) ?? { seen: 0, bytes: 0 }
       const now = { seen: seen + 1, bytes: bytes + entry.length }
-      // A record does not count if its last parts are beyond the length, or if it is here a second time as a carried copy.
+      // A record does not count if its last parts are beyond the length.
       if (entry.part !== entry.parts - now.seen) continue
       parts.set(key, now)
-      if (entry.part === 0) found.push(lineOf(entry, now.bytes, block))
+      if (entry.part === 0) lines.push(lineOf(entry, now.bytes, block))
     }
-  }
-  for await (const [, block] of newestFirst(store, journal, length, only)) {
-    if (block === undefined) return undefined
-    look(block, lines)
-    for (const older of carriedIn([block], request).toReversed()) look(older, carried)
     if (lines.length >= limit) break
   }
-  return [...lines, ...carried].sort((a, b) => b.sequence - a.sequence).slice(0, limit)
+  return lines
 }
 
 /** All blocks below `length` with their indexes, or `only` those. A block is missing if the log was deleted meanwhile. */
@@ -145,31 +141,24 @@ function callerOf(entry: BlockEntry, block: Uint8Array): CallerId | null {
 export async function blocksUpTo(
   store: LogStore,
   journal: LogKey,
-  life: { readonly actor: ActorKey; readonly incarnation: number; readonly epoch: number },
-  { length, sequence }: { readonly length: number; readonly sequence: number },
+  { actor, incarnation, epoch, sequence, length }: RecordId & { readonly length: number },
   only?: readonly number[],
 ): Promise<readonly number[] | undefined> {
   if ((await store.length(journal)) < length) return undefined
   const wanted: number[] = []
-  const carried: { readonly at: number; readonly entry: BlockEntry }[] = []
   let found = false
   const isOwn = (entry: BlockEntry): boolean =>
-    entry.actor === life.actor &&
-    entry.incarnation === life.incarnation &&
-    entry.epoch === life.epoch &&
+    entry.actor === actor &&
+    entry.incarnation === incarnation &&
+    entry.epoch === epoch &&
     entry.sequence <= sequence
   for await (const [at, block] of newestFirst(store, journal, length, only)) {
     if (block === undefined) return undefined
-    for (const older of carriedIn([block], life))
-      for (const entry of readHeader(older)) if (isOwn(entry)) carried.push({ at, entry })
     const own = readHeader(block).filter(isOwn)
     found ||= own.some((entry) => entry.sequence === sequence && entry.part === entry.parts - 1)
     if (!found || own.length === 0) continue
     wanted.push(at)
     if (own.some(beginsLink)) return wanted.reverse()
   }
-  // Carried records are in no particular order.
-  const from = Math.max(...carried.flatMap(({ entry }) => (beginsLink(entry) ? [entry.sequence] : [])))
-  const needed = carried.flatMap(({ at, entry }) => (entry.sequence >= from ? [at] : []))
-  return [...new Set(needed)].toReversed()
+  return []
 }

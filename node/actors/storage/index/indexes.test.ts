@@ -94,16 +94,14 @@ test('the disk answers as memory did, and after a restart without reading the jo
   const answers = (indexes: Indexes) =>
     Promise.all([
       indexes.names(extent, range),
-      indexes.blocks(extent, { actor: key('a') }),
       indexes.summary(extent),
       indexes.find(extent, ['a', 'c', 'nobody'].map(key)),
       indexes.range(extent, range),
       indexes.due(extent, [1, key('c')], 2),
     ])
   const before = await answers(await follow())
-  expect(before.slice(0, 3)).toEqual([
+  expect(before.slice(0, 2)).toEqual([
     ['T/b1', 'T/b2'].map((name) => [name, [1, 1]]),
-    [0, 1],
     [['T shard 0', [[1, 4, 0]]]],
   ])
   coldSegment(extent)
@@ -118,6 +116,10 @@ test('the disk answers as memory did, and after a restart without reading the jo
   ])
   expect(await indexes.due(extent, [1000, key('a')], 3)).toEqual([[1000, 'T/b2']])
   expect(read).not.toHaveBeenCalled()
+  // A history reads only the blocks that the index names.
+  const record = { actor: key('b'), incarnation: 1, epoch: 1, sequence: 1 }
+  expect(await indexes.blocks({ ...extent, ...record })).toEqual([0])
+  expect(read.mock.calls).toEqual([[extent.journal, 0, 1]])
 })
 
 test.each([0, 1, 2, 3, 4, 5, 6, 7])(

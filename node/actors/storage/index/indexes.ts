@@ -32,8 +32,14 @@ import {
   startOf,
   timesOf,
 } from './cold-segment-index.ts'
-import { blocksUpTo, type HistoryLine, type HistoryRequest, historyOf } from './history-scan.ts'
-import type { Rows, Wanted } from './journal-requests.ts'
+import {
+  blocksUpTo,
+  type HistoryLine,
+  type HistoryRequest,
+  historyOf,
+  type RecordId,
+} from './history-scan.ts'
+import type { Rows } from './journal-requests.ts'
 
 const AGAIN_MS = 5000
 const AHEAD_EVERY_MS = 1000
@@ -225,11 +231,10 @@ export class Indexes {
     )
   }
 
-  /** The blocks with the wanted records, ascending. */
-  async blocks(extent: Extent, { actor, upTo }: Wanted): Promise<readonly number[] | undefined> {
-    if (upTo === undefined) return this.#blocksOf(extent, actor)
-    const only = await this.#inColdSegment(extent, actor)
-    return blocksUpTo(this.#init.store, extent.journal, { actor, ...upTo }, { ...extent, ...upTo }, only)
+  /** The blocks with the state as of a record, ascending. */
+  async blocks(request: Extent & RecordId): Promise<readonly number[] | undefined> {
+    const only = await this.#inColdSegment(request, request.actor)
+    return blocksUpTo(this.#init.store, request.journal, request, only)
   }
 
   async history(request: Extent & HistoryRequest): Promise<readonly HistoryLine[] | undefined> {
@@ -243,10 +248,7 @@ export class Indexes {
 
   /** The end of a recent journal is read faster than it is indexed. */
   async #inColdSegment(extent: Extent, actor: ActorKey): Promise<readonly number[] | undefined> {
-    return this.#coldExtent(extent.journal) && this.#blocksOf(extent, actor)
-  }
-
-  #blocksOf(extent: Extent, actor: ActorKey): Promise<readonly number[] | undefined> {
+    if (!this.#coldExtent(extent.journal)) return undefined
     return this.#answer(
       extent,
       // Blocks beyond the segment's length do not count [read-only-committed].

@@ -10,7 +10,7 @@ const upTo = { incarnation: 1, epoch: 1, sequence: 2 }
 const range = { ...extent, prefix: 'A/', after: '', limit: 5 }
 const trace = { ...upTo, order: 1, blocks: [0, 2], absence: 'deleted' }
 const rowsOf = (...traces: unknown[]) => ({ orders: [1], rows: [[actor, traces]] })
-const find = { ...extent, wanted: [{ actor }, { actor, upTo }] }
+const find = { ...extent, actor, ...upTo }
 const history = { ...extent, before: 9, limit: 5, actor: 'A/x', incarnation: 1 }
 const line = {
   ...{ sequence: 2, epoch: 1, kind: 'snapshot', at: 0, bytes: 9, method: 'm', caller: null },
@@ -19,13 +19,8 @@ const line = {
 
 /** Each reader, with a right value and wrong ones. */
 const readers: readonly (readonly [(value: unknown) => unknown, unknown, ...unknown[]])[] = [
-  [
-    FIND.body,
-    find,
-    { ...find, wanted: [{ actor, upTo: { ...upTo, sequence: 'two' } }] },
-    { ...find, wanted: [{ actor }, null] },
-  ],
-  [FIND.answer, [[0], 'unreadable'], [0], [[-1]], [null], 'unreadable'],
+  [FIND.body, find, { ...find, sequence: 'two' }, { ...extent, actor }],
+  [FIND.answer, [0, 2], [-1], [null], 'unreadable'],
   [TRACES.body, { ...extent, actors: [actor] }, { ...extent, actors: [1] }],
   [TRACES.answer, rowsOf(trace, { ...trace, wakeAt: 7 }), rowsOf({ ...trace, blocks: [-1] }), rowsOf(null)],
   [RANGE.body, range, { ...range, limit: -1 }],

@@ -1,6 +1,5 @@
 // Requests about the journals in a peer's store, and their answers. A peer sends them when it restores an actor.
 
-import type { ActorEpoch } from '../../../../checkpoint/records/journal-index.ts'
 import { absence, base, type FoldedChange } from '../../../../checkpoint/records/records.ts'
 import {
   anything,
@@ -27,13 +26,7 @@ import type {
   PlacedTrace,
   Summary,
 } from './cold-segment-index.ts'
-import type { HistoryLine, HistoryRequest } from './history-scan.ts'
-
-/** Any record of the name; or with `upTo`, those that the state of an incarnation needs as of one record. */
-export interface Wanted {
-  readonly actor: ActorKey
-  readonly upTo?: Omit<ActorEpoch, 'actor'> & { readonly sequence: number }
-}
+import type { HistoryLine, HistoryRequest, RecordId } from './history-scan.ts'
 
 /** The traces of some names in the journals with these opening orders. Traces in others do not count. */
 export interface Rows {
@@ -41,19 +34,12 @@ export interface Rows {
   readonly rows: readonly NameRow[]
 }
 
-/** The blocks with what one actor needs, ascending, or why they can't be told. */
-export type Found = readonly number[] | string
-
 const name = text()
 const journal = text<LogKey>()
 const identity = { actor: text<ActorKey>(), incarnation: count }
 const indexes = list(count)
 const { actor } = identity
 const extent = { journal, order: count, length: count }
-const wanted = object<Wanted>({
-  actor,
-  upTo: optional(object<NonNullable<Wanted['upTo']>>({ incarnation: count, epoch: count, sequence: count })),
-})
 const trace = object<PlacedTrace>({
   order: count,
   incarnation: count,
@@ -70,7 +56,6 @@ const trace = object<PlacedTrace>({
 const rows = object<Rows>({ orders: list(count), rows: list(tuple<NameRow>(actor, list(trace))) })
 const inRange = object<Extent & NameRange>({ ...extent, prefix: name, after: name, limit: count })
 const due = tuple<Due>(count, actor)
-const found: Reader<Found> = (value) => (typeof value === 'string' ? value : indexes(value))
 const caller = nullable(text<CallerId>())
 const change: Reader<FoldedChange> = (value) => {
   const [sequence, method, by] = list(anything, 3)(value)
@@ -88,11 +73,11 @@ const line = object<HistoryLine>({
   base: optional(base),
 })
 
-/** Which blocks below `length` have what each of these needs? Answered in the order of the request. */
+/** Which blocks below `length` does the state as of one record need? */
 export const FIND = requestType(
   'find',
-  object<Extent & { wanted: readonly Wanted[] }>({ ...extent, wanted: list(wanted) }),
-  list(found),
+  object<Extent & RecordId>({ ...identity, ...extent, epoch: count, sequence: count }),
+  indexes,
 )
 
 // The requests to a peer's indexes, which storage/index/indexes.ts explains. Callers may know which actors exist.

@@ -5,22 +5,20 @@
 // does [read-only-committed].
 //
 // An actor's records are in the journals of its class, at all the owners that it had. A journal exists as long as
-// any shard needs it. Records that the actor's type promises to keep are copied into the next journal
-// (history-carrier.ts); others may be gone. The reader reads its segments and all recent journals, and
-// sorts the records by number.
+// any shard needs it, so older records may be gone. The reader reads its segments and all recent journals, and sorts the
+// records by number.
 
 import { isError } from '../../../../checkpoint/realms.ts'
 import { headerOf } from '../../../../checkpoint/records/journal-index.ts'
 import type { Keyring } from '../../../../checkpoint/records/keyring.ts'
 import { type Link, linksOf } from '../../../../checkpoint/records/links.ts'
-import { type Base, beginsLink, carriedIn } from '../../../../checkpoint/records/records.ts'
+import { type Base, beginsLink } from '../../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../../checkpoint/records/reference.ts'
 import { replaying, type StoredState } from '../../../../checkpoint/records/replay.ts'
 import { inSlices } from '../../../../checkpoint/records/slices.ts'
 import type { TaskQueue } from '../../../../checkpoint/records/task-queue.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../../../checkpoint/store/port.ts'
-import type { KeptHistory } from '../../../../mesh/capabilities.ts'
 import { actorOfCaller, type BootId, type CallerId, type LogKey, peerOfBoot } from '../../../../mesh/ids.ts'
 import { knownNames } from '../../../../mesh/peer-names.ts'
 import { classKey } from '../../../../mesh/registry/class.ts'
@@ -33,7 +31,6 @@ import { sleep } from '../../../ports/timing.ts'
 import { cipherFor } from '../../messages/encryption.ts'
 import { textOf } from '../../messages/remote-error.ts'
 import type { ActorEntry } from '../../type/actor-entry.ts'
-import { promisedOf } from '../../type/kept-history.ts'
 import type { HistoryLine } from '../index/history-scan.ts'
 import { LENGTH } from '../index/journal-requests.ts'
 import type { JournalReader } from './journal-reader.ts'
@@ -87,12 +84,7 @@ export class HistoryReader {
     this.#init = init
   }
 
-  /** `kept`: what its type promises, if that is known. */
-  async list(
-    entry: ActorEntry,
-    options: HistoryOptions = {},
-    kept: KeptHistory | undefined = undefined,
-  ): Promise<ActorHistory> {
+  async list(entry: ActorEntry, options: HistoryOptions = {}): Promise<ActorHistory> {
     const limit = wholeNumber('limit', options.limit ?? DEFAULT_LIMIT, MAX_LIMIT)
     const before = wholeNumber('before', options.before ?? NO_BOUND, NO_BOUND)
     const behind = await this.#catchUp()
@@ -101,12 +93,10 @@ export class HistoryReader {
     const page = found.slice(0, limit)
     const restorable = await this.#restorable(entry, page)
     const records = page.flatMap((line) => recordsOf(line, isHidden, restorable.get(line.sequence)!))
-    const newest = options.before === undefined ? found : (await this.#read(entry, NO_BOUND, 1)).found
     return {
       records,
       missing: missingIn(records, options.before, found.length <= limit),
       unreadable: [...behind, ...unreadable],
-      promised: kept && promisedOf(kept, newest[0]?.sequence ?? 0, this.#init.clock.wall()),
     }
   }
 
@@ -200,11 +190,9 @@ export class HistoryReader {
     const life = { actor: entry.key, incarnation: entry.incarnation, epoch }
     const cipher = this.#cipherOf(entry)
     try {
-      const links = ((await this.#linksUpTo(entry, line)) ?? []).map(async ({ journal, blocks }) => {
-        const read = await this.#init.reader.blocksAt(journal, blocks)
-        return [...carriedIn(read, life), ...read]
-      })
-      const work = replaying(life, (await Promise.all(links)).flat(), makeRef, cipher, record)
+      const links = (await this.#linksUpTo(entry, line)) ?? []
+      const blocks = await this.#init.reader.read(links)
+      const work = replaying(life, blocks, makeRef, cipher, record)
       const restored = await inSlices(work, this.#init.pause)
       if (restored?.sequence !== record) return undefined
       const { state, version, fields, taskQueue, init } = restored
@@ -237,20 +225,16 @@ export class HistoryReader {
     const { reader } = this.#init
     const { key: actor, incarnation } = entry
     const { journal } = segment
-    const blocks = await reader.placesOf(segment, { actor, upTo: { incarnation, epoch, sequence } })
-    const beginningIn = (some: readonly Uint8Array[]) =>
-      some
-        .flatMap((block) => headerOf(block).get(actor) ?? [])
-        .findLast(
-          (each) =>
-            each.incarnation === incarnation &&
-            each.epoch === epoch &&
-            each.sequence <= sequence &&
-            beginsLink(each),
-        )
-    const first =
-      beginningIn(await reader.blocksAt(journal, blocks.slice(0, 1))) ??
-      beginningIn(carriedIn(await reader.blocksAt(journal, blocks), { actor, incarnation }))
+    const blocks = await reader.placesOf(segment, { actor, incarnation, epoch, sequence })
+    const first = (await reader.blocksAt(journal, blocks.slice(0, 1)))
+      .flatMap((block) => headerOf(block).get(actor) ?? [])
+      .findLast(
+        (each) =>
+          each.incarnation === incarnation &&
+          each.epoch === epoch &&
+          each.sequence <= sequence &&
+          beginsLink(each),
+      )
     const base = first?.tags?.base
     if (base === undefined) return first && [{ journal, blocks }]
     const line = base[2] < sequence ? await this.#lineAt(entry, base) : undefined
@@ -258,15 +242,12 @@ export class HistoryReader {
     return before && [...before, { journal, blocks }]
   }
 
-  /** A record is where it was written, or it has been carried into any other journal. */
+  /** Undefined if the record is gone. Throws if that is not known. */
   async #lineAt(entry: ActorEntry, [order, epoch, sequence]: Base): Promise<Found | undefined> {
-    const lineIn = ({ found }: Lines) =>
-      found.find((line) => line.epoch === epoch && line.sequence === sequence)
-    const original = this.#journalsOf(entry).filter((journal) => journal.order === order)
-    const there = await this.#readIn(original, entry, sequence + 1, 1, false)
-    const lines = lineIn(there) ? there : await this.#read(entry, sequence + 1, 1)
-    if (!lineIn(lines) && lines.unreadable.length > 0) throw new Error(lines.unreadable.join('; '))
-    return lineIn(lines)
+    const journals = this.#journalsOf(entry).filter((journal) => journal.order === order)
+    const { found, unreadable } = await this.#readIn(journals, entry, sequence + 1, 1, false)
+    if (unreadable.length > 0) throw new Error(unreadable.join('; '))
+    return found.find((line) => line.epoch === epoch && line.sequence === sequence)
   }
 
   /** This copy of the registry may lack a new journal. Resolves with the reason if the head cannot confirm that it is complete. */
@@ -333,7 +314,7 @@ export class HistoryReader {
         }
       }),
     )
-    // Carried records may still be in the older journal, too.
+    // A record that did not count, such as an uncommitted one of a loose read, shares its number with the one that did.
     const byNumber = new Map(found.flat().map((line) => [line.sequence, line]))
     return { found: [...byNumber.values()].sort((a, b) => b.sequence - a.sequence), unreadable }
   }

@@ -23,20 +23,18 @@ import type {
   PlacedTrace,
   Summary,
 } from '../index/cold-segment-index.ts'
-import type { HistoryLine, HistoryRequest } from '../index/history-scan.ts'
+import type { HistoryLine, HistoryRequest, RecordId } from '../index/history-scan.ts'
 import { type Indexes, IndexFailed } from '../index/indexes.ts'
 import {
   BLOCKS,
   DUE,
   FIND,
-  type Found,
   HISTORY,
   NAMES,
   RANGE,
   type Rows,
   SUMMARY,
   TRACES,
-  type Wanted,
 } from '../index/journal-requests.ts'
 import type { BlockCache } from './block-cache.ts'
 import { CombinedFetch, type Fetches, fetchOf } from './combined-fetch.ts'
@@ -84,9 +82,7 @@ export class JournalReader {
   readonly #cache: BlockCache
   /** Running fetches of blocks, by peer, which can be this one, and journal. */
   readonly #fetches: Fetches<number, Uint8Array> = new Map()
-  /** Running requests for the places of actors' records, by peer, journal, length and kind. */
-  readonly #finds: Fetches<Wanted, Found> = new Map()
-  /** The same for their traces. Undefined: this peer's own store cannot say. */
+  /** Running requests for the traces of actors, by peer, journal and length. Undefined: this peer's own store cannot say. */
   readonly #traces: Fetches<ActorKey, Traced | undefined> = new Map()
   /** When each replica last answered anything. */
   readonly #heardAt = new Map<PeerId, number>()
@@ -255,12 +251,18 @@ export class JournalReader {
     }).finally(() => timer.cancel())
   }
 
-  /** Resolves with the indexes of the blocks that have the wanted records, ascending. */
-  placesOf(segment: Extent, wanted: Wanted): Promise<readonly number[]> {
+  /** Resolves with the indexes of the blocks that the state as of a record needs, ascending. */
+  placesOf(segment: Extent, record: RecordId): Promise<readonly number[]> {
+    const request = { ...extentOf(segment), ...record }
     return this.fromCopy(
       segment.journal,
-      () => this.#indexes.blocks(segment, wanted),
-      (peer) => this.#find(peer, segment, wanted),
+      () => this.#indexes.blocks(request),
+      async (peer) => {
+        const { length } = segment
+        const found = await this.ask(peer, FIND, request)
+        if (found.some((index) => index >= length)) throw new Error(`named a block beyond ${length}`) // [read-only-committed]
+        return found
+      },
     )
   }
 
@@ -302,32 +304,6 @@ export class JournalReader {
     indexes: readonly number[] | undefined,
   ): Promise<readonly Uint8Array[]> | undefined {
     return indexes && this.#fetch(this.#mesh.self, journal, indexes)
-  }
-
-  async #find(peer: PeerId, { journal, order, length }: Extent, wanted: Wanted): Promise<readonly number[]> {
-    const finds = fetchOf(
-      this.#finds,
-      `${peer} ${journal} ${length} ${wanted.upTo?.sequence}`,
-      () =>
-        new CombinedFetch(
-          (asked) => this.#askPlaces(peer, { journal, order, length }, asked),
-          ASK_ACTORS,
-          this.#moment,
-        ),
-    )
-    const [found] = await finds.get([wanted])
-    if (typeof found === 'string') throw new Error(found)
-    if (found!.some((index) => index >= length)) throw new Error(`named a block beyond ${length}`) // [read-only-committed]
-    return found!
-  }
-
-  async #askPlaces(
-    peer: PeerId,
-    journal: Extent,
-    wanted: readonly Wanted[],
-  ): Promise<ReadonlyMap<Wanted, Found>> {
-    const answer = await this.ask(peer, FIND, { ...journal, wanted })
-    return new Map(answer.slice(0, wanted.length).map((found, n) => [wanted[n]!, found]))
   }
 
   /** A long chain comes bit by bit, so that no step takes long, and other actors get their blocks in between. */

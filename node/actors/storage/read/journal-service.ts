@@ -9,7 +9,6 @@ import {
   BLOCKS,
   DUE,
   FIND,
-  type Found,
   HISTORY,
   LENGTH,
   NAMES,
@@ -44,13 +43,7 @@ export function serveRestores(
   const limited = <Asked extends { readonly limit: number }>(asked: Asked): Asked =>
     asked.limit <= MAX_LINES ? asked : refuse(`answers with ${MAX_LINES} lines at most`)
 
-  mesh.answer(FIND, async (asked) => {
-    const found: Found[] = []
-    // An unreadable block fails only the actors that need it.
-    for (const wanted of asked.wanted)
-      found.push(await held(asked, indexes.blocks(asked, wanted).catch(String)))
-    return found
-  })
+  mesh.answer(FIND, (asked) => held(asked, indexes.blocks(asked)))
   mesh.answer(TRACES, (asked) => held(asked, indexes.find(asked, asked.actors)))
   mesh.answer(RANGE, (asked) => held(asked, indexes.range(asked, limited(asked))))
   mesh.answer(NAMES, (asked) => held(asked, indexes.names(asked, limited(asked))))

@@ -92,7 +92,6 @@ export class RecordCache {
   /** For each acknowledged block of this peer's journals, in their order. */
   written(journal: LogKey, block: number, parts: readonly RecordPart[]): void {
     for (const part of parts) {
-      if (part.kind === 'carried') continue
       const { actor, incarnation, epoch, sequence, bytes } = part
       const before = blocksBefore(part, journal, this.#actors.get(actor))
       if (

@@ -45,15 +45,6 @@ export interface JournalSide {
   /** The source has something to write. */
   readonly mark: (source: RecordSource) => void
   /**
-   * Writes records that come from no actor's log. Resolves with the last block, or undefined if `journal` is not the
-   * current one. `room`: as in {@link RecordSource}.
-   */
-  readonly carry: (
-    journal: LogKey,
-    records: readonly EncodedRecord[],
-    room?: number,
-  ) => Promise<number | undefined>
-  /**
    * Writes the record that `make` returns when a block is formed. Resolves with its place, or with undefined once it is
    * certain never to count.
    */
@@ -132,7 +123,6 @@ export class JournalWriter {
         congested: () => batcher.backlogBytes > MAX_BACKLOG_BYTES,
         confirm: () => this.confirm(wanted),
         mark: (source) => batcher.mark(source),
-        carry: (journal, records, room = 0) => this.#carry(wanted, batcher, journal, records, room),
         writeOnce: (make) => this.#writeOnce(batcher, make),
         baseOf: (actor, last) => this.#baseOf(wanted, actor, last),
       }
@@ -317,30 +307,6 @@ export class JournalWriter {
       const journal = await this.current(wanted)
       if (await this.#unlessRolled(journal, journal.confirm())) return
     }
-  }
-
-  async #carry(
-    wanted: JournalClass,
-    batcher: Batcher,
-    key: LogKey,
-    records: readonly EncodedRecord[],
-    room: number,
-  ): Promise<number | undefined> {
-    const journal = await this.current(wanted)
-    if (journal.key !== key) return undefined
-    let last = -1
-    const written = new Promise<void>((resolve) =>
-      batcher.mark({
-        room,
-        take: (present) => (present === key ? records : []),
-        acknowledged: (_sequence, _journal, index) => {
-          last = index
-          resolve()
-        },
-        cutOff: () => {}, // `#unlessRolled` notices it
-      }),
-    )
-    return (await this.#unlessRolled(journal, written)) ? last : undefined
   }
 
   async #writeOnce(batcher: Batcher, make: () => EncodedRecord | undefined): Promise<Placed | undefined> {

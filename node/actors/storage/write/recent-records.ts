@@ -41,8 +41,7 @@ export class RecentRecords {
 
   /** For each acknowledged block, in their order. */
   add(block: number, parts: readonly RecordPart[]): void {
-    const records = parts.filter(({ kind }) => kind !== 'carried')
-    for (const mention of lastOfEach(mentionsIn(this.#type, block, records))) this.#mentions.push(mention)
+    for (const mention of lastOfEach(mentionsIn(this.#type, block, parts))) this.#mentions.push(mention)
     if (this.#mentions.length <= 2 * LEAST_MENTIONS) return
     this.#from = this.#mentions.at(-LEAST_MENTIONS - 1)![4] + 1
     this.#mentions = this.#mentions.slice(-LEAST_MENTIONS)

@@ -145,7 +145,6 @@ const FAKE_HISTORY: ActorHistory = {
     },
   ],
   missing: [{ from: 1, to: 6 }],
-  promised: { from: 3, since: 1_700_000_000_000 },
   unreadable: ['journal 1234 is open at shop-2, which does not answer'],
 }
 
