@@ -22,6 +22,7 @@ const SIDE_BY_SIDE = [
 
 /** Those of them that take more than about ten seconds: many seeds or scenarios, many processes, large files, or the whole package. */
 const LONG_SIDE_BY_SIDE = [
+  'checkpoint/archive/bucket.test.ts',
   'checkpoint/store/{damage,hypercore-store,hypercore-store.crash}.test.ts',
   'sim/{half-broken,overload,scenarios,slow-take-over,storms,swarm}.test.ts',
   'sim/{consistent-cuts,damaged-disks,hand-over,keys,placement,recoveries,relays,rescue,shards,upgrades}.test.ts',

@@ -9,7 +9,7 @@ const DECLARATION = new RegExp(String.raw`^ *(?://|\*) +- ${NAME} `, 'gm')
 /** Neither a link, nor a selector of CSS. */
 const CITATION = new RegExp(String.raw`(?<!\w)${NAME}(?!\()`, 'g')
 /** A letter with a number. In quotes, it is data. */
-const CODE = /(?<=[ (`])(?!V8)[A-Z]\d{1,2}(?=[ ,.:;)`]|$)|(?<=')[A-Z]\d{1,2}(?=:? )/gm
+const CODE = /(?<=[ (`])(?!V8|S3\b)[A-Z]\d{1,2}(?=[ ,.:;)`]|$)|(?<=')(?!S3\b)[A-Z]\d{1,2}(?=:? )/gm
 
 const SOURCE = /^(mesh|checkpoint|node|testnet|sim|cli)\/.*\.(ts|txt)$/
 /** The reference of the API is made from docstrings. */

@@ -1,6 +1,16 @@
 // The port to the place where an archive is: a bucket, a directory, or a backup file. It has named objects that never change.
 //
 // Names are paths, such as `1/logs/3fa9/0-c2d1`: parts of lower-case letters, digits and `-`, with `/` between them.
+// The name of one object is never the path of another, because a directory could not hold both.
+
+/** Whatever else is in a bucket or a directory is not ours, and is ignored. */
+export const isObjectName = (name: string): boolean => /^[a-z0-9-]+(\/[a-z0-9-]+)*$/.test(name)
+
+/** A name may come from a forged object, and must not lead out of the archive. */
+export function checkedName(name: string): string {
+  if (!isObjectName(name)) throw new RangeError(`${JSON.stringify(name)} is not the name of an object`)
+  return name
+}
 
 /** `length` bytes from `offset` on. */
 export type ByteRange = readonly [offset: number, length: number]
@@ -42,14 +52,14 @@ export class MemoryObjects implements ObjectStore {
   isAway = false
 
   async put(name: string, bytes: Uint8Array): Promise<boolean> {
-    if (this.#objects().has(name)) return false
+    if (this.#objects().has(checkedName(name))) return false
     this.objects.set(name, Uint8Array.from(bytes))
     return true
   }
 
   async get(name: string, range?: ByteRange): Promise<Uint8Array | undefined> {
     return this.#objects()
-      .get(name)
+      .get(checkedName(name))
       ?.slice(range?.[0], range && range[0] + range[1])
   }
 
@@ -59,7 +69,7 @@ export class MemoryObjects implements ObjectStore {
   }
 
   async remove(names: readonly string[]): Promise<void> {
-    for (const name of names) this.#objects().delete(name)
+    for (const name of names) this.#objects().delete(checkedName(name))
   }
 
   async close(): Promise<void> {}

@@ -1,0 +1,74 @@
+// Where an archive is, as a person writes it.
+
+import { resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { type BucketPlace, badAddress, bucketPlaceOf } from './bucket-place.ts'
+import { DirectoryObjects } from './directory.ts'
+import type { ObjectStore } from './object-store.ts'
+
+export interface ArchiveAddress {
+  /**
+   * A directory, as a path or a `file://` URL, or a bucket: `s3://bucket/prefix`. For other stores than that of AWS, add
+   * `?endpoint=https://host`, and `&region=…` if they ask for one.
+   */
+  readonly url: string
+  /** For a bucket. By default, the AWS SDK finds them: in `AWS_ACCESS_KEY_ID` and its relatives, a profile, or a role. */
+  readonly credentials?: { accessKeyId: string; secretAccessKey: string; sessionToken?: string }
+}
+
+/** Returns the address in its normal form, which can be printed, and used as a `url`. Throws a RangeError with advice. */
+export function checkAddress(address: ArchiveAddress): string {
+  const place = placeOf(address)
+  return typeof place === 'string' ? place : place.address
+}
+
+/** Makes no request, and no directory. Rejects as {@link checkAddress} throws. */
+export async function openObjects(address: ArchiveAddress): Promise<ObjectStore> {
+  const place = placeOf(address)
+  if (typeof place === 'string') return new DirectoryObjects(place)
+  const { BucketObjects } = await import('./bucket.ts')
+  return new BucketObjects(place, address.credentials)
+}
+
+/** A bucket, or the absolute path of a directory. */
+function placeOf({ url, credentials }: ArchiveAddress): BucketPlace | string {
+  if (typeof url !== 'string' || url === '' || url !== url.trim() || url.includes('\0'))
+    throw badAddress('must be a directory or s3://bucket/prefix, with no spaces around it')
+  const scheme = /^([a-z][a-z0-9+.-]+):/i.exec(url)?.[1]?.toLowerCase() // One letter is a drive of Windows.
+  if (scheme === 's3') {
+    if (credentials !== undefined) checkCredentials(credentials)
+    return bucketPlaceOf(url)
+  }
+  if (scheme === 'gs')
+    throw badAddress(
+      'must use the S3 API of that store. Write s3://bucket/prefix?endpoint=https://storage.googleapis.com',
+    )
+  if (scheme !== undefined && scheme !== 'file')
+    throw badAddress(
+      'is neither a directory nor s3://. Write a bucket as s3://bucket/prefix?endpoint=https://host',
+    )
+  if (credentials !== undefined)
+    throw badAddress('is a directory, which takes no credentials. Remove them, or write s3://bucket/prefix')
+  if (/^~($|\/)/.test(url))
+    throw badAddress('begins with ~, which only a shell understands. Write the full path')
+  return resolve(scheme === 'file' ? pathOf(url) : url)
+}
+
+function pathOf(url: string): string {
+  const bad = badAddress('is no URL of a directory on this machine. Write file:///path, or only the path')
+  if (/[?#]/.test(url)) throw bad
+  try {
+    return fileURLToPath(url)
+  } catch {
+    throw bad
+  }
+}
+
+function checkCredentials(credentials: NonNullable<ArchiveAddress['credentials']>): void {
+  const { accessKeyId, secretAccessKey, sessionToken } = { ...credentials }
+  const given = [accessKeyId, secretAccessKey, ...(sessionToken === undefined ? [] : [sessionToken])]
+  if (given.some((text) => typeof text !== 'string' || !/^\S(.*\S)?$/.test(text)))
+    throw new RangeError(
+      'The credentials of the archive need an accessKeyId and a secretAccessKey: strings with no spaces or line breaks around them.',
+    )
+}

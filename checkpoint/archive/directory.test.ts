@@ -1,0 +1,63 @@
+import { createHash } from 'node:crypto'
+import { mkdir, readdir, stat, utimes, writeFile } from 'node:fs/promises'
+import { join, sep } from 'node:path'
+import { describe, expect, test } from 'vitest'
+import { temporaryDirectory } from '../store/test-support/temporary-directory.ts'
+import { DirectoryObjects } from './directory.ts'
+import { StoreUnavailable } from './object-store.ts'
+import { conformsToObjectStore, namesIn, textOf } from './test-support/conformance.ts'
+
+const BYTES = Buffer.from('bytes')
+
+describe.each([true, false])('a directory, with hard links: %s', (hasLinks) => {
+  conformsToObjectStore(async () => {
+    const path = join(await temporaryDirectory(), 'not', 'yet')
+    return () => new DirectoryObjects(path, { hasLinks })
+  })
+
+  test('only a put creates it; its files are private, and nothing stays after the last object', async () => {
+    const top = await temporaryDirectory()
+    const store = new DirectoryObjects(join(top, 'archive'), { hasLinks })
+    await Promise.all([store.get('a/b'), store.list(''), store.remove(['a/b'])])
+    expect(await readdir(top)).toEqual([])
+    for (const name of ['a/b/c', 'a/b/c', 'a/d']) await store.put(name, BYTES)
+    const modeOf = async (name: string) => (await stat(join(store.address, name))).mode & 0o777
+    expect(await Promise.all(['', 'a', 'a/b', 'a/b/c'].map(modeOf))).toEqual([0o700, 0o700, 0o700, 0o600])
+    await store.remove(['a/b/c'])
+    expect(await readdir(join(store.address, 'a'))).toEqual(['d'])
+    await store.remove(['a/d'])
+    expect(await readdir(store.address)).toEqual([])
+  })
+})
+
+test('foreign files stay; leftovers of writers go when they are old; neither is listed', async () => {
+  const path = await temporaryDirectory()
+  await mkdir(join(path, 'lost+found'))
+  for (const name of ['.DS_Store', 'lost+found/1', '.unfinished-old', '.unfinished-new'])
+    await writeFile(join(path, name), 'x')
+  for (const name of ['.DS_Store', '.unfinished-old']) await utimes(join(path, name), 1, 1)
+  const store = new DirectoryObjects(path)
+  expect(await namesIn(store)).toEqual([])
+  await store.put('a', BYTES)
+  expect((await readdir(path)).sort()).toEqual(['.DS_Store', '.unfinished-new', 'a', 'lost+found'])
+})
+
+test('without links, the claim of a killed writer is taken over', async () => {
+  const path = await temporaryDirectory()
+  const claim = join(path, `.unfinished-${createHash('sha256').update(`${sep}a`).digest('hex')}`)
+  await mkdir(claim)
+  await writeFile(join(claim, '.unfinished-killed'), 'other')
+  const store = new DirectoryObjects(path, { hasLinks: false })
+  expect(await store.put('a', BYTES)).toBe(true)
+  expect(textOf(await store.get('a'))).toBe('bytes')
+  expect((await readdir(path)).sort()).toEqual(['.unfinished-killed', 'a'])
+})
+
+test('a file in the place of the directory is no empty archive', async () => {
+  const path = join(await temporaryDirectory(), 'file')
+  await writeFile(path, '')
+  const store = new DirectoryObjects(path)
+  await expect(store.list('')).rejects.toThrow(StoreUnavailable)
+  await expect(store.get('a')).rejects.toThrow(StoreUnavailable)
+  await expect(store.put('a', BYTES)).rejects.toThrow('must be a directory')
+})

@@ -1,0 +1,236 @@
+// Objects as files below a directory, which several processes may share.
+//
+// An object is written and synced under a name that nobody lists, and then linked to its real name. A link fails if the
+// name is taken, whereas a rename would replace the other object. File systems without links take a longer way.
+
+import { createHash, randomUUID } from 'node:crypto'
+import { link, mkdir, readdir, rename, rm, rmdir, stat, unlink } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { codeOf, reasonOf } from '../store/errors.ts'
+import { openFile, syncDirectory, writeAll } from '../store/files.ts'
+import {
+  type ByteRange,
+  checkedName,
+  isObjectName,
+  type ObjectStore,
+  type StoredObject,
+  StoreUnavailable,
+} from './object-store.ts'
+import { type Deadline, PATIENCE_MS, TimedRequests } from './requests.ts'
+
+/** Begins the names of drafts and claims, which are all at the top. */
+const UNFINISHED = '.unfinished-'
+/** What has not changed for so long has no writer any more. If it has one after all, its put fails. */
+const ABANDONED_MS = 10 * 60_000
+/** A claim is held for two operations on files. */
+const CLAIM_MS = 500
+/** Half of the threads that Node.js has for files, so that the sync of a call finds a free one. */
+const LANES = 2
+const NO_LINKS = ['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EMLINK', 'EISDIR']
+const NOT_EMPTY = ['ENOTEMPTY', 'EEXIST']
+
+export class DirectoryObjects implements ObjectStore {
+  readonly address: string
+  readonly #requests: TimedRequests
+  #hasLinks: boolean
+  #sweptAt = Number.NEGATIVE_INFINITY
+
+  /** `path` is absolute, and is created by the first `put`. That finds out by itself if there are no hard links. */
+  constructor(path: string, { hasLinks = true } = {}) {
+    this.address = path
+    this.#hasLinks = hasLinks
+    this.#requests = new TimedRequests(
+      LANES,
+      PATIENCE_MS,
+      'its disk does not answer. Check the disk, or its mount',
+    )
+  }
+
+  async put(name: string, bytes: Uint8Array): Promise<boolean> {
+    const path = this.#pathOf(name)
+    return this.#run(async ({ expect }) => {
+      expect(bytes.length)
+      const created = await mkdir(this.address, { recursive: true, mode: 0o700 })
+      if (created !== undefined) await syncUpwards(dirname(this.address), dirname(created))
+      await this.#sweep()
+      const draft = this.#unfinished(randomUUID())
+      try {
+        await writeSynced(draft, bytes)
+        const isNew = await this.#publish(draft, path)
+        // Also if another writer has made the object or its directories: it may have been killed before its syncs.
+        await syncUpwards(dirname(path), this.address)
+        return isNew
+      } finally {
+        await rm(draft, { force: true })
+      }
+    })
+  }
+
+  async get(name: string, range?: ByteRange): Promise<Uint8Array | undefined> {
+    const path = this.#pathOf(name)
+    return this.#run(async ({ expect }) => {
+      const file = await unless(['ENOENT', 'EISDIR'], openFile(path, 'r'))
+      if (file === undefined) return undefined
+      try {
+        const found = await file.stat()
+        if (!found.isFile()) return undefined
+        const [offset, length] = range ?? [0, found.size]
+        const bytes = Buffer.allocUnsafeSlow(Math.max(0, Math.min(length, found.size - offset)))
+        expect(bytes.length)
+        let done = 0
+        for (let read = -1; done < bytes.length && read !== 0; done += read)
+          read = (await file.read(bytes, done, bytes.length - done, offset + done)).bytesRead
+        return bytes.subarray(0, done)
+      } finally {
+        await file.close()
+      }
+    })
+  }
+
+  async list(prefix: string): Promise<readonly StoredObject[]> {
+    const found: StoredObject[] = []
+    const paths = [prefix]
+    for (const path of paths) {
+      const directory = path === '' ? this.address : this.#pathOf(path.slice(0, -1))
+      for (const entry of (await this.#run(() => unless(['ENOENT'], readdir(directory)))) ?? []) {
+        if (!isObjectName(entry)) continue
+        const file = await this.#run(() => unless(['ENOENT'], stat(join(directory, entry))))
+        if (file?.isDirectory()) paths.push(`${path}${entry}/`)
+        else if (file?.isFile()) found.push({ name: path + entry, bytes: file.size })
+      }
+    }
+    return found.sort((one, other) => (one.name < other.name ? -1 : 1))
+  }
+
+  async remove(names: readonly string[]): Promise<void> {
+    const paths = names.map((name) => this.#pathOf(name))
+    for (const path of paths) await this.#run(() => unless(['ENOENT'], unlink(path)))
+    for (const directory of new Set(paths.map((path) => dirname(path))))
+      await this.#run(() => this.#prune(directory))
+    await this.#run(() => this.#sweep())
+  }
+
+  async close(): Promise<void> {
+    this.#requests.close()
+  }
+
+  /** Gives the draft its real name. False if that is taken. */
+  async #publish(draft: string, path: string): Promise<boolean> {
+    for (;;) {
+      try {
+        await mkdir(dirname(path), { recursive: true, mode: 0o700 })
+        if (!this.#hasLinks) return await this.#renameUnderClaim(draft, path)
+        await link(draft, path)
+        return true
+      } catch (error) {
+        if (codeOf(error) === 'EEXIST' && (await stat(path)).isFile()) return false
+        if (this.#hasLinks && NO_LINKS.includes(codeOf(error))) this.#hasLinks = false
+        // A removal has pruned the new directory while it was empty.
+        else if (codeOf(error) !== 'ENOENT' || !(await exists(draft))) throw error
+      }
+    }
+  }
+
+  /**
+   * Without links, writers take turns to look and then rename. The turn belongs to the one whose draft is in the claim, a
+   * directory for that name: a directory cannot be renamed over one that has a file.
+   *
+   * A writer may be killed during its turn. So whoever has waited long enough moves the other's draft back to where it was.
+   * That is safe even if the other was only slow, because its rename then fails, and it begins again.
+   */
+  async #renameUnderClaim(draft: string, path: string): Promise<boolean> {
+    const name = path.slice(this.address.length)
+    const claim = this.#unfinished(createHash('sha256').update(name).digest('hex'))
+    const own = `${draft}-claim`
+    const release = async (held: string): Promise<void> => {
+      await unless(['ENOENT'], rename(join(claim, held), join(this.address, held)))
+      await unless(['ENOENT', ...NOT_EMPTY], rmdir(claim))
+    }
+    await mkdir(own, { mode: 0o700 })
+    try {
+      await rename(draft, join(own, basename(draft)))
+      for (let since = performance.now(); !(await succeeds(NOT_EMPTY, rename(own, claim))); await sleep(5)) {
+        if (performance.now() - since < CLAIM_MS) continue
+        for (const held of (await unless(['ENOENT'], readdir(claim))) ?? []) await release(held)
+        since = performance.now()
+      }
+      if (await exists(path)) return false
+      await rename(join(claim, basename(draft)), path)
+      return true
+    } finally {
+      await release(basename(draft))
+      await rm(own, { recursive: true, force: true })
+    }
+  }
+
+  /** Removes the directory and those above it as far as they are empty, and makes all removals in them durable. */
+  async #prune(directory: string): Promise<void> {
+    let kept = directory
+    while (kept !== this.address && (await succeeds(NOT_EMPTY, unless(['ENOENT'], rmdir(kept)))))
+      kept = dirname(kept)
+    await unless(['ENOENT'], syncDirectory(kept))
+  }
+
+  /** Now and then, removes what killed writers have left. */
+  async #sweep(): Promise<void> {
+    if (performance.now() - this.#sweptAt < ABANDONED_MS) return
+    this.#sweptAt = performance.now()
+    for (const name of (await unless(['ENOENT'], readdir(this.address))) ?? []) {
+      const path = join(this.address, name)
+      const found = name.startsWith(UNFINISHED) ? await unless(['ENOENT'], stat(path)) : undefined
+      if (found && Date.now() - found.mtimeMs > ABANDONED_MS) await rm(path, { recursive: true, force: true })
+    }
+  }
+
+  #pathOf(name: string): string {
+    return join(this.address, checkedName(name))
+  }
+
+  #unfinished(id: string): string {
+    return join(this.address, UNFINISHED + id)
+  }
+
+  #run<Result>(work: (deadline: Deadline) => Promise<Result>): Promise<Result> {
+    return this.#requests.run((deadline) =>
+      work(deadline).catch((cause: unknown) => {
+        const advice = 'It must be a directory that this user can read and write, on a disk with free space'
+        throw new StoreUnavailable(`${reasonOf(cause)}. ${advice}`, { cause })
+      }),
+    )
+  }
+}
+
+async function writeSynced(path: string, bytes: Uint8Array): Promise<void> {
+  const file = await openFile(path, 'wx', 0o600)
+  try {
+    await writeAll(file, bytes, 0)
+    await file.sync()
+  } finally {
+    await file.close()
+  }
+}
+
+/** Syncs `directory`, `top`, and those between them. One that is gone has lost its objects to a removal. */
+async function syncUpwards(directory: string, top: string): Promise<void> {
+  await unless(['ENOENT'], syncDirectory(directory))
+  if (directory.length > top.length) await syncUpwards(dirname(directory), top)
+}
+
+/** Undefined if the operation fails with one of these codes. */
+async function unless<Result>(codes: readonly string[], operation: Promise<Result>) {
+  try {
+    return await operation
+  } catch (error) {
+    if (codes.includes(codeOf(error))) return undefined
+    throw error
+  }
+}
+
+const succeeds = async (codes: readonly string[], operation: Promise<unknown>): Promise<boolean> =>
+  (await unless(
+    codes,
+    operation.then(() => true),
+  )) ?? false
+
+const exists = (path: string): Promise<boolean> => succeeds(['ENOENT'], stat(path))
