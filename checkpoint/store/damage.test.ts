@@ -75,7 +75,7 @@ async function busyStore() {
     if (!isLast) {
       const cold = await newLog(store, proofs)
       await append(store, proofs, cold, ...Array(10).fill(900))
-      await store.archive(cold, proofs.size === 1 ? 10 : 12) // The second one stays unfinished.
+      await store.moveToFile(cold, proofs.size === 1 ? 10 : 12) // The second one stays unfinished.
     }
     const [one, other] = [await newLog(store, proofs), await newLog(store, proofs)]
     await append(store, proofs, one, ...Array(40).fill(900), 20_000, 20_000, 900)

@@ -1,5 +1,5 @@
 // The LogStore on a real disk: one corestore with the logs that are in use, a file with their newest blocks
-// (write-ahead-file.ts), a file for each archived log (segments.ts), one with all lengths (lengths-file.ts), and a journal
+// (write-ahead-file.ts), a file for each log that has ended (segments.ts), one with all lengths (lengths-file.ts), and a journal
 // with the hard state. opening.ts compares them.
 //
 // - [serial-log-operations] Operations on one log are serialized (turns.ts). Every promise about a log depends on this.
@@ -38,7 +38,7 @@ import { blockOf, decodeProof, type Proof, verifyProofs } from './hypercore-proo
 import type { LengthsFile } from './lengths-file.ts'
 import { type OpenFiles, type OpeningOptions, openFiles } from './opening.ts'
 import { writePlace } from './place.ts'
-import { type ArchiveOutcome, type LogStore, MAX_BLOCK_BYTES, type VerifiedBlock } from './port.ts'
+import { type LogStore, MAX_BLOCK_BYTES, type MoveOutcome, type VerifiedBlock } from './port.ts'
 import { isNoRoom, untilRoom } from './room.ts'
 import { replaceInUse } from './salvage.ts'
 import type { SegmentFile } from './segment-file.ts'
@@ -152,7 +152,7 @@ class HypercoreStore implements LogStore {
     const last = run.at(-1)
     if (last === undefined || run.some((proof, i) => proof.index !== held + i)) return held
     if (file !== undefined || (found === undefined && end !== undefined))
-      return untilRoom(() => this.#ingestArchived(log, run, end ?? 0))
+      return untilRoom(() => this.#ingestIntoFile(log, run, end ?? 0))
     const open = found ?? (await this.#remember(log, await this.#logs.adopt(keyOf(log), last)))
     while (this.#ahead.isFull) await this.#syncing.request()
     open.ingest(run)
@@ -164,7 +164,7 @@ class HypercoreStore implements LogStore {
     return open.length
   }
 
-  async #ingestArchived(log: LogKey, run: readonly Proof[], end: number): Promise<number> {
+  async #ingestIntoFile(log: LogKey, run: readonly Proof[], end: number): Promise<number> {
     const { index: held } = run[0]!
     let file = this.#segments.get(log)
     try {
@@ -242,7 +242,7 @@ class HypercoreStore implements LogStore {
     await this.#persisting.request()
   }
 
-  archive(log: LogKey, end: number): Promise<ArchiveOutcome> {
+  moveToFile(log: LogKey, end: number): Promise<MoveOutcome> {
     return this.#inTurn(log, async () => {
       this.#new.delete(log)
       const open = this.#segments.get(log) ? undefined : await this.#settled(log)

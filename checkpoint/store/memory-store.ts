@@ -203,7 +203,7 @@ class MemoryStore implements LogStore {
     await this.#persisting.request()
   }
 
-  async archive(log: LogKey): Promise<'done'> {
+  async moveToFile(log: LogKey): Promise<'done'> {
     await this.#inTurn(log, async () => this.#writable.delete(log))
     return 'done'
   }

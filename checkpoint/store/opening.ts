@@ -120,7 +120,7 @@ class Opening {
       if (length < (needed.get(log) ?? 0))
         repairs.push(`${path} was damaged. Some of its blocks must come from other peers.`)
     const inCorestore = new Map([...needed].filter(([log]) => segments.get(log) === undefined))
-    // A crash may have come before an archived log has left the corestore [finished-file-is-only-copy].
+    // A crash may have come before a log with a file has left the corestore [finished-file-is-only-copy].
     const unfinished = segments.all.filter(({ stage }) => stage !== 'finished')
     const replayed = [...blocks, ...unfinished.map(({ log }) => ({ log }))]
     const usable = await this.#loadIfSound(inCorestore, replayed)

@@ -17,7 +17,7 @@
 //  - `read`, `prove`, `hash` and `repair` reject with DamagedCopy if they meet a block that cannot be read. The store goes on, and
 //    deletes nothing: it may have the only copy. `repair` makes the blocks readable again.
 //  - The proof of a block may need the next block. If only that is damaged, `prove` names the block itself.
-//  - Archiving changes no answer about a log, except that nobody can append to it any more.
+//  - Moving to a file changes no answer about a log, except that nobody can append to it any more.
 //  - No bytes from a peer can make a method throw synchronously.
 
 import type { HardStatePatch, LogKey, StoreHardState } from '../mesh-types.ts'
@@ -27,7 +27,7 @@ export interface VerifiedBlock {
   readonly block: Uint8Array
 }
 
-export type ArchiveOutcome = 'done' | 'more' | 'no room'
+export type MoveOutcome = 'done' | 'more' | 'no room'
 
 export interface LogStore {
   /** The hard state at the opening. The user keeps its own copy up to date with what it persists. */
@@ -40,8 +40,8 @@ export interface LogStore {
   /** Appends one block (at most {@link MAX_BLOCK_BYTES}); resolves with the new length and the block's proof. */
   append(log: LogKey, block: Uint8Array): Promise<{ readonly length: number; readonly proof: Uint8Array }>
   /**
-   * Verifies and stores proofs. Resolves with the number of contiguous blocks. Creates the log if necessary: as an
-   * archived one, if it is known to have ended with `end` blocks.
+   * Verifies and stores proofs. Resolves with the number of contiguous blocks. Creates the log if necessary: as a
+   * file of its own, if it is known to have ended with `end` blocks.
    */
   ingest(log: LogKey, proofs: readonly Uint8Array[], end?: number): Promise<number>
   /**
@@ -69,13 +69,13 @@ export interface LogStore {
   /** Changes the hard state atomically and syncs. */
   persist(patch: HardStatePatch): Promise<void>
   /**
-   * Moves a log that has ended with `end` blocks to where it causes no more writes. Each call is one step of about
-   * {@link ARCHIVE_STEP_BYTES}. After `no room` or DamagedCopy, the log is as it was before the first step.
+   * Moves a log that has ended with `end` blocks to a file, where it causes no more writes. Each call is one step of about
+   * {@link MOVE_STEP_BYTES}. After `no room` or DamagedCopy, the log is as it was before the first step.
    */
-  archive(log: LogKey, end: number): Promise<ArchiveOutcome>
+  moveToFile(log: LogKey, end: number): Promise<MoveOutcome>
   /** Deletes all blocks of a log here, for good. */
   drop(log: LogKey): Promise<void>
-  /** Resolves when no file has bytes of the logs that were dropped before. It rewrites those that are not archived. */
+  /** Resolves when no file has bytes of the logs that were dropped before. It rewrites those that have no file of their own. */
   purge(): Promise<void>
   /** Sets the one listener that hears of every DamagedCopy error, and of damage that the store meets by itself. */
   onDamage(listener: (log: LogKey, index: number) => void): void
@@ -84,4 +84,4 @@ export interface LogStore {
 
 /** Hypercore takes blocks of up to 15 MB, including the frame around the batch. */
 export const MAX_BLOCK_BYTES = 14 * 1024 * 1024
-export const ARCHIVE_STEP_BYTES = 1024 * 1024
+export const MOVE_STEP_BYTES = 1024 * 1024

@@ -1,4 +1,4 @@
-// Archived logs: what they cost, and what is left of them after a crash or damage.
+// Logs in files of their own: what they cost, and what is left of them after a crash or damage.
 
 import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
@@ -37,9 +37,9 @@ async function written(store: LogStore, blocks: number, bytes: number) {
   return { log, proofs }
 }
 
-async function archive(store: LogStore, log: LogKey): Promise<void> {
+async function moveToFile(store: LogStore, log: LogKey): Promise<void> {
   const end = await store.length(log)
-  while ((await store.archive(log, end)) === 'more');
+  while ((await store.moveToFile(log, end)) === 'more');
 }
 
 async function oneLog(blocks = 40, bytes = 1000) {
@@ -81,7 +81,7 @@ async function syncedSizes(directory: string, how: 'sync' | 'datasync'): Promise
   return sizes
 }
 
-it('an archived log gives the same answers, also between the steps and after a restart', async () => {
+it('a log in a file gives the same answers, also between the steps and after a restart', async () => {
   const { directory, store, log } = await oneLog(700, 30)
   const hex = (list: readonly Uint8Array[]) => list.map((bytes) => Buffer.from(bytes).toString('hex'))
   const answers = (of: LogStore) =>
@@ -96,7 +96,7 @@ it('an archived log gives the same answers, also between the steps and after a r
       ]),
     )
   const before = await answers(store)
-  while ((await store.archive(log, 700)) === 'more') expect(await answers(store)).toEqual(before)
+  while ((await store.moveToFile(log, 700)) === 'more') expect(await answers(store)).toEqual(before)
   expect(await answers(store)).toEqual(before)
   await store.close()
   const recover = vi.spyOn(SegmentFile.prototype, 'recover')
@@ -106,7 +106,7 @@ it('an archived log gives the same answers, also between the steps and after a r
 })
 
 it.runIf(process.platform === 'linux')(
-  '[rewriting-follows-garbage]: storing, dropping and purging cost nothing for the other archived logs',
+  '[rewriting-follows-garbage]: storing, dropping and purging cost nothing for the other logs in files',
   async () => {
     const writtenBytes = () => Number(/wchar: (\d+)/.exec(readFileSync('/proc/self/io', 'utf8'))![1])
     // This log stays in the corestore, and has a block in many of its blob files.
@@ -117,12 +117,12 @@ it.runIf(process.platform === 'linux')(
       logs.push(await written(store, 25, 200_000))
       await store.append(slow, randomBytes(200_000))
       for (let more = 0; more < 25; more++) await store.append(logs[n]!.log, randomBytes(200_000))
-      await archive(store, logs[n]!.log)
+      await moveToFile(store, logs[n]!.log)
     }
     expect(writtenBytes() - before).toBeLessThan(3.4 * 60 * MB)
     await vi.waitFor(async () => expect(await bytesIn(directory)).toBeLessThan(80 * MB), 10_000)
     const gone = [logs[2]!, await written(store, 3, 100)]
-    await archive(store, gone[1]!.log)
+    await moveToFile(store, gone[1]!.log)
     before = writtenBytes()
     for (const { log } of gone) await store.drop(log)
     expect(await bytesIn(join(directory, 'segments'))).toBeLessThan(51 * MB)
@@ -135,7 +135,7 @@ it.runIf(process.platform === 'linux')(
   },
 )
 
-describe('archiving that is interrupted', () => {
+describe('a move to a file that is interrupted', () => {
   it('[file-before-removal], [finished-file-is-only-copy]: leaves one whole copy, wherever that was', async () => {
     const stop = () => {
       throw new Error('interrupted')
@@ -148,7 +148,7 @@ describe('archiving that is interrupted', () => {
     ]) {
       const { directory, store, log, proofs } = await oneLog()
       interrupt()
-      await expect(archive(store, log)).rejects.toThrow('interrupted')
+      await expect(moveToFile(store, log)).rejects.toThrow('interrupted')
       const killed = await afterKill(directory)
       const next = await open(killed)
       expect(next.repairs).toEqual([])
@@ -167,21 +167,21 @@ describe('archiving that is interrupted', () => {
     const { directory, store, log, proofs } = await oneLog(3, MB)
     const heard = vi.fn()
     store.onDamage(heard)
-    expect(await store.archive(log, 3)).toBe('more')
+    expect(await store.moveToFile(log, 3)).toBe('more')
     await damage((await segmentsOf(directory))[0]!)
-    await archive(store, log)
+    await moveToFile(store, log)
     await expectWhole(store, log, proofs)
     expect(heard).not.toHaveBeenCalled()
   })
 
   it('by a full disk or a drop leaves no draft', async () => {
     const { directory, store, log, proofs } = await oneLog(3, MB)
-    expect(await store.archive(log, 3)).toBe('more')
+    expect(await store.moveToFile(log, 3)).toBe('more')
     vi.spyOn(Segments.prototype, 'hasRoomFor').mockResolvedValueOnce(false)
-    expect(await store.archive(log, 3)).toBe('no room')
+    expect(await store.moveToFile(log, 3)).toBe('no room')
     expect(await segmentsOf(directory)).toEqual([])
     await expectWhole(store, log, proofs)
-    expect(await store.archive(log, 3)).toBe('more')
+    expect(await store.moveToFile(log, 3)).toBe('more')
     await store.drop(log)
     expect(await segmentsOf(directory)).toEqual([])
   })
@@ -258,14 +258,14 @@ describe('a copy of a log that has ended', () => {
 })
 
 describe('a damaged segment', () => {
-  async function archived() {
+  async function inFile() {
     const made = await oneLog()
-    await archive(made.store, made.log)
+    await moveToFile(made.store, made.log)
     return { ...made, path: (await segmentsOf(made.directory))[0]! }
   }
 
   it.each(['block', 'entry'])('[segment-reads-are-checked]: a bad %s costs one block', async (part) => {
-    const { store, log, proofs, path } = await archived()
+    const { store, log, proofs, path } = await inFile()
     await flip(path, (bytes) => (part === 'block' ? bytes.indexOf(proofs[20]!.subarray(-32)) : 20 * 88 + 30))
     const heard = vi.fn()
     store.onDamage(heard)
@@ -283,7 +283,7 @@ describe('a damaged segment', () => {
     ['zeroed', async (path: string) => writeFile(path, (await readFile(path)).fill(0))],
     ['deleted', (path: string) => rm(path)],
   ])('that is %s while in use has its old bytes after a repair', async (_, damage) => {
-    const { store, log, proofs, path } = await archived()
+    const { store, log, proofs, path } = await inFile()
     const sound = await readFile(path)
     await damage(path)
     for (let at = 0; at < 40; at += 7) await store.repair(log, proofs.slice(at, at + 7))
@@ -295,7 +295,7 @@ describe('a damaged segment', () => {
     ['emptied', (path: string) => truncate(path, 0), 0],
     ['deleted', (path: string) => rm(path), 0],
   ])('that is %s fails its reads, and owes its blocks after a start', async (_, damage, left) => {
-    const { directory, store, log, proofs, path } = await archived()
+    const { directory, store, log, proofs, path } = await inFile()
     await damage(path)
     await expect(store.read(log, 0, 40)).rejects.toMatchObject({ code: 'COPY_DAMAGED', index: left })
     await store.close()
@@ -307,7 +307,7 @@ describe('a damaged segment', () => {
   })
 
   it('that is cut gets no hole from a repair', async () => {
-    const { store, log, proofs, path } = await archived()
+    const { store, log, proofs, path } = await inFile()
     await truncate(path, 25_000)
     await expect(store.repair(log, proofs.slice(30))).rejects.toMatchObject({
       code: 'COPY_DAMAGED',
@@ -317,13 +317,13 @@ describe('a damaged segment', () => {
   })
 
   it('with the bytes of another log returns none of them', async () => {
-    const { store, log, path } = await archived()
-    await cp((await archived()).path, path)
+    const { store, log, path } = await inFile()
+    await cp((await inFile()).path, path)
     await expect(store.read(log, 5, 6)).rejects.toMatchObject({ code: 'COPY_DAMAGED' })
   })
 
   it('is not what a lost corestore leaves', async () => {
-    const { directory, store, log, proofs } = await archived()
+    const { directory, store, log, proofs } = await inFile()
     await store.close()
     await rm(join(directory, 'logs'), { recursive: true })
     await expectWhole(await open(directory), log, proofs)

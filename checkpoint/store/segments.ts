@@ -11,7 +11,7 @@ import type { LogKey } from '../mesh-types.ts'
 import { DamagedCopyError } from './errors.ts'
 import { syncDirectory } from './files.ts'
 import { decodeProof } from './hypercore-proof.ts'
-import { ARCHIVE_STEP_BYTES } from './port.ts'
+import { MOVE_STEP_BYTES } from './port.ts'
 import { SegmentFile } from './segment-file.ts'
 
 /** Tiny blocks take as long as a full step of large ones: a few milliseconds of the event loop. */
@@ -74,7 +74,7 @@ export class Segments {
     const draft = this.#drafts.get(log)!
     let proofs: readonly Buffer[] | undefined
     try {
-      proofs = await source.prove(draft.length, draft.length + STEP_BLOCKS, ARCHIVE_STEP_BYTES)
+      proofs = await source.prove(draft.length, draft.length + STEP_BLOCKS, MOVE_STEP_BYTES)
       if (proofs.length > 0) await draft.ingest(proofs.map(decodeProof))
     } catch (error) {
       await this.discardDraft(log)

@@ -25,7 +25,6 @@ import { BadInputError, DataDirectoryError, MeshUnavailableError, WrongKeyError 
 import type { Clock, Network, NetworkListener, ServiceFrame } from '../ports/ports.ts'
 import { NO_LIMIT_MS, within } from '../ports/timing.ts'
 import { Background } from '../scheduling/background.ts'
-import { Archiver } from './archiver.ts'
 import { CallFrames } from './call-frames.ts'
 import { CatchUps } from './catch-ups.ts'
 import {
@@ -41,6 +40,7 @@ import { Quota } from './quota.ts'
 import { Requests } from './requests.ts'
 import { isHost } from './rights.ts'
 import { Scrubber } from './scrubber.ts'
+import { SegmentMover } from './segment-mover.ts'
 import { runInStore } from './store-effects.ts'
 
 export interface DriverOptions
@@ -82,7 +82,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   #boot: BootId
   #timer: { cancel(): void } | undefined
   #scrubber: Scrubber | undefined
-  readonly #archiver: Archiver
+  readonly #mover: SegmentMover
   readonly #pending = new PendingAnswers()
   /** Separate from the others, because a rescue fences this boot and continues. */
   readonly #rescues = new PendingAnswers()
@@ -112,7 +112,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#options = options
     this.self = options.self
     this.background = new Background(options.clock, options.settings.journalMaxBytes)
-    this.#archiver = new Archiver(options.store, options.clock, this)
+    this.#mover = new SegmentMover(options.store, options.clock, this)
     this.quota = new Quota(options.self, (peer) => this.roleOf(peer))
     this.#door = options.door ?? doorWithoutKeys(() => this.registry)
     this.#boot = bootId(options.self, options.random.id())
@@ -161,7 +161,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#left?.(false)
     this.#stopAnnounced.resolve()
     this.#scrubber?.stop()
-    this.#archiver.stop()
+    this.#mover.stop()
     this.background.stop()
     this.#requests.stop()
     this.#failAll(new MeshUnavailableError('this node was closed'))
@@ -526,7 +526,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       case 'registry': {
         const { registry } = this
         if (!registry) return
-        this.#archiver.registryChanged()
+        this.#mover.registryChanged()
         for (const listener of this.#registryListeners) listener(registry)
         // Drops links to peers that lack a used feature. The next handshake tells them why.
         for (const [peer, linked] of this.#linked)

@@ -98,7 +98,7 @@ async function read(
           throw new BackupUnreadable(backup, 'it has blocks that it does not list')
         for (const block of blocks) await store.append(own, block)
         // At once, so that the corestore never has more than one journal of the backup.
-        if (length === ends.get(log)) while ((await store.archive(own, length)) === 'more');
+        if (length === ends.get(log)) while ((await store.moveToFile(own, length)) === 'more');
       },
     },
     keys,

@@ -233,8 +233,8 @@ describe('the file of a cold segment', () => {
   }
   const options = { actors: { Counter, Page }, settings: { shards: 1, journalMaxBytes: 65_536 } }
 
-  /** Writes until all peers have archived several segments. Returns the path of the first, within a data directory. */
-  async function archived(nodes: readonly MeshNode[]): Promise<string> {
+  /** Writes until all peers have moved several segments to files. Returns the path of the first, within a data directory. */
+  async function movedToFiles(nodes: readonly MeshNode[]): Promise<string> {
     const directory = join('store', 'segments')
     const seen = new Set<string>()
     for (let n = 0; ; n++) {
@@ -250,7 +250,7 @@ describe('the file of a cold segment', () => {
   test('is fetched again after any damage, even without the lengths', { timeout: 120_000 }, async () => {
     const nodes = await meshOf(3, options)
     const { dataDir } = nodes[2]!
-    const file = join(dataDir, await archived(nodes))
+    const file = join(dataDir, await movedToFiles(nodes))
     const sound = readFileSync(file)
     for (const alsoLost of [[], ['store/lengths']])
       for (const damage of DAMAGES) {
@@ -268,7 +268,7 @@ describe('the file of a cold segment', () => {
 
   test('[reported-copy-is-owed]: is missed, even without the lengths', async () => {
     const [node] = await meshOf(1, options)
-    const file = await archived([node])
+    const file = await movedToFiles([node])
     const { dataDir } = node
     await node.close()
     lose(dataDir, file, 'store/lengths')

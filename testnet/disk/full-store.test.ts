@@ -29,7 +29,7 @@ test.skipIf(!canMount()).each([300, 20_000, 200_000])(
         await store.persist({ logs: { [key]: { key, class: 'journal', order: n } } })
         for (const block of blocks) await store.append(key, block)
         await store.sync()
-        if (n % 2 === 0) while ((await store.archive(key, blocks.length)) === 'more');
+        if (n % 2 === 0) while ((await store.moveToFile(key, blocks.length)) === 'more');
         if (n % 3 === 0) written.set(key, blocks)
         else await store.drop(key)
         if (n % 5 === 0) await store.purge().catch((error) => expect(String(error)).toContain('no room'))

@@ -31,7 +31,7 @@ type Operation =
       readonly from: number
       readonly to: number
     }
-  | { readonly kind: 'archive'; readonly store: Side; readonly log: number; readonly end: number }
+  | { readonly kind: 'moveToFile'; readonly store: Side; readonly log: number; readonly end: number }
   | { readonly kind: 'drop'; readonly store: Side; readonly log: number }
   | { readonly kind: 'persist'; readonly store: Side; readonly peer: string; readonly address: string }
   | { readonly kind: 'sync'; readonly store: Side }
@@ -80,7 +80,10 @@ const operation = fc.oneof(
     weight: 4,
     arbitrary: fc.record({ kind: fc.constant('check' as const), store, log, from: position, to: position }),
   },
-  { weight: 2, arbitrary: fc.record({ kind: fc.constant('archive' as const), store, log, end: position }) },
+  {
+    weight: 2,
+    arbitrary: fc.record({ kind: fc.constant('moveToFile' as const), store, log, end: position }),
+  },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant('drop' as const), store, log }) },
   {
     weight: 1,
@@ -254,9 +257,9 @@ async function run(
       expect(texts(await open.read(key, from, to))).toEqual(held.slice(from, Math.max(from, to)))
       return
     }
-    case 'archive':
+    case 'moveToFile':
       mine.writable.delete(key)
-      while ((await open.archive(key, operation.end)) === 'more');
+      while ((await open.moveToFile(key, operation.end)) === 'more');
       return
     case 'drop':
       mine.held.delete(key)

@@ -41,7 +41,7 @@ const METHODS: readonly Method[] = [
   'verify',
   'sync',
   'purge',
-  'archive',
+  'moveToFile',
   'persist',
   'drop',
   'close',

@@ -1,9 +1,9 @@
 // Tells the store which of its logs are cold segments, so that it moves each into a file of its own (ADR 0069).
 //
-// - [archiving-keeps-up] Archiving is background work, until segments queue up for it. Then it does not rest, because the
+// - [moving-keeps-up] Moving is background work, until segments queue up for it. Then it does not rest, because the
 //   store's upkeep is cheap only while few logs are in the corestore.
 
-import { ARCHIVE_STEP_BYTES, type LogStore } from '../../checkpoint/store/port.ts'
+import { type LogStore, MOVE_STEP_BYTES } from '../../checkpoint/store/port.ts'
 import type { LogKey } from '../../mesh/ids.ts'
 import { coldLength } from '../../mesh/registry/cold-segments.ts'
 import type { Clock } from '../ports/ports.ts'
@@ -16,25 +16,25 @@ const AT_ONCE = 3
 const LOOK_MS = 50
 /** The pause after the store has met damage… */
 const RETRY_MS = 60_000
-/** …or had no room. That comes with the ballast, and only an archived log gives all its space back. */
+/** …or had no room. That comes with the ballast, and only a log in a file gives all its space back. */
 const NO_ROOM_MS = 2000
 
 type Mesh = Pick<MeshHandle, 'registry' | 'admitted' | 'background'>
 
-export class Archiver {
-  readonly #store: Pick<LogStore, 'archive'>
+export class SegmentMover {
+  readonly #store: Pick<LogStore, 'moveToFile'>
   readonly #mesh: Mesh
   readonly #look: Debounce
   readonly #retry: Debounce
   readonly #hurry: Signal
-  /** The cold segments that are archived, or will be. */
+  /** The cold segments that are in files, or will be. */
   readonly #known = new Set<LogKey>()
   readonly #waiting = new Set<LogKey>()
   readonly #postponed: LogKey[] = []
   #running = 0
   #stopped = false
 
-  constructor(store: Pick<LogStore, 'archive'>, clock: Clock, mesh: Mesh) {
+  constructor(store: Pick<LogStore, 'moveToFile'>, clock: Clock, mesh: Mesh) {
     this.#store = store
     this.#mesh = mesh
     this.#hurry = new Signal(clock)
@@ -72,22 +72,22 @@ export class Archiver {
     this.#running++
     for (const log of this.#waiting) {
       this.#waiting.delete(log)
-      await this.#archive(log)
+      await this.#move(log)
     }
     this.#running--
   }
 
-  async #archive(log: LogKey): Promise<void> {
+  async #move(log: LogKey): Promise<void> {
     for (;;) {
       const end = coldLength(this.#mesh.registry, log)
       if (end === undefined || this.#stopped) return
       // The store itself reports damage, and the next operation of the protocol finds a failed disk.
-      const outcome = await this.#store.archive(log, end).catch(() => 'failed')
+      const outcome = await this.#store.moveToFile(log, end).catch(() => 'failed')
       if (outcome === 'done' || this.#stopped) return
       if (outcome === 'no room') this.#retry.ask(NO_ROOM_MS)
       if (outcome !== 'more') break
-      if (this.#waiting.size > 0) continue // [archiving-keeps-up]
-      const turn = this.#mesh.background.spend('compaction', 0, ARCHIVE_STEP_BYTES)
+      if (this.#waiting.size > 0) continue // [moving-keeps-up]
+      const turn = this.#mesh.background.spend('compaction', 0, MOVE_STEP_BYTES)
       if (turn) await this.#hurry.unless(turn)
     }
     this.#postponed.push(log)

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import type { ArchiveOutcome } from '../../checkpoint/store/port.ts'
+import type { MoveOutcome } from '../../checkpoint/store/port.ts'
 import type { RegistryState } from '../../mesh/registry/types.ts'
 import { TestClock } from '../../testnet/in-process/test-support/clocks.ts'
 import { Background } from '../scheduling/background.ts'
-import { Archiver } from './archiver.ts'
+import { SegmentMover } from './segment-mover.ts'
 
 const STEPS = 16
 
@@ -19,38 +19,38 @@ function stage(segments: number) {
   const steps = new Map<string, number>()
   const store = {
     isFull: false,
-    archived: [] as string[],
-    async archive(log: string): Promise<ArchiveOutcome> {
+    moved: [] as string[],
+    async moveToFile(log: string): Promise<MoveOutcome> {
       if (this.isFull) return 'no room'
       steps.set(log, (steps.get(log) ?? 0) + 1)
       if (steps.get(log)! < STEPS) return 'more'
-      this.archived.push(log)
+      this.moved.push(log)
       return 'done'
     },
   }
   const background = new Background(clock, 1000)
   const registry = { journals } as unknown as RegistryState
-  const archiver = new Archiver(store, clock, { registry, admitted: true, background })
+  const mover = new SegmentMover(store, clock, { registry, admitted: true, background })
   background.called()
-  archiver.registryChanged()
-  return { clock, store, archiver }
+  mover.registryChanged()
+  return { clock, store, mover }
 }
 
-test('[archiving-keeps-up]: it rests for calls, unless segments queue up', async () => {
+test('[moving-keeps-up]: it rests for calls, unless segments queue up', async () => {
   const { clock, store } = stage(12)
   await clock.run(500)
-  expect(store.archived).toHaveLength(9)
+  expect(store.moved).toHaveLength(9)
   await clock.run(2000)
-  expect(store.archived).toHaveLength(12)
+  expect(store.moved).toHaveLength(12)
 })
 
-test('each cold segment is archived once, as soon as there is room', async () => {
-  const { clock, store, archiver } = stage(1)
+test('each cold segment is moved once, as soon as there is room', async () => {
+  const { clock, store, mover } = stage(1)
   store.isFull = true
   await clock.run(1000)
   store.isFull = false
   await clock.run(61_000)
-  archiver.registryChanged()
+  mover.registryChanged()
   await clock.run(1000)
-  expect(store.archived).toEqual(['1'])
+  expect(store.moved).toEqual(['1'])
 })
