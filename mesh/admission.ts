@@ -111,6 +111,7 @@ export class Admission {
       ...keyIdsOf(described),
       canHost,
       canKeep,
+      ...(described.canArchive && { canArchive: true }),
     }
     const wanted = JSON.stringify(entry)
     if (isKnown && this.#admittedAs === wanted) return

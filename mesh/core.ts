@@ -60,6 +60,7 @@ export interface CoreInit {
   readonly settings: MeshSettings
   readonly codec: Codec
   readonly random: Random
+  readonly stamp: () => number
   readonly door: Door
   /** For tests: see registry/validate.ts. */
   readonly validatesRegistry?: boolean | undefined
@@ -160,6 +161,14 @@ export class MeshCore {
   /** The committed registry, as far as this peer has applied it. */
   get registry(): RegistryState | undefined {
     return this.#parts.follower.state
+  }
+  /** The highest stamp of the commands that are applied here. */
+  get stamp(): number {
+    return this.#parts.follower.stamp
+  }
+  /** The committed blocks of the pointer's log, as far as they are applied here. */
+  get registryBlocks(): readonly Uint8Array[] {
+    return this.#parts.follower.blocks
   }
   get pointer(): Pointer | undefined {
     return this.#parts.pointers.current

@@ -49,6 +49,8 @@ export class Env {
   readonly settings: MeshSettings
   readonly codec: Codec
   readonly random: Random
+  /** Reads the hybrid logical clock, which is injected like the randomness. */
+  readonly stamp: () => number
   readonly door: Door
   /** Peers with an open stream, and the boot at its other end. */
   readonly connected = new Map<PeerId, BootId>()
@@ -69,6 +71,7 @@ export class Env {
     settings: MeshSettings
     codec: Codec
     random: Random
+    stamp: () => number
     door: Door
     opinions: PeerOpinions
   }) {
@@ -80,6 +83,7 @@ export class Env {
     this.settings = init.settings
     this.codec = init.codec
     this.random = init.random
+    this.stamp = init.stamp
     this.door = init.door
     this.relays = new Relays(this, init.opinions)
   }

@@ -12,7 +12,7 @@ export const ANCESTORS_PER_PAGE = 1024
 export const MAX_AUTHORS = 16
 
 /** Keys are random, so 48 bits distinguish two histories' logs at the same depth. */
-const markOf = (key: LogKey): string => key.slice(0, 12)
+export const markOf = (key: LogKey): string => key.slice(0, 12)
 
 /** The lineage of a mesh's first log. */
 export const NO_ANCESTORS: Lineage = { depth: 0, earlier: '', ancestors: [], authors: [] }

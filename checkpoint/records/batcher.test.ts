@@ -84,6 +84,7 @@ const names = (block: Uint8Array): string[] =>
 describe('batcher', () => {
   const make = (journals: FakeJournal[], failed: unknown[] = [], clock = new FakeClock()) =>
     new Batcher({
+      stamp: () => 0,
       journal: async () => journals.at(-1)!,
       failed: (cause) => failed.push(cause),
       clock,

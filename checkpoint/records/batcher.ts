@@ -29,7 +29,7 @@ import { cut, type EncodedRecord, encodeBlock, PART_BYTES, type RecordPart } fro
 export interface BlockLog {
   readonly key: LogKey
   readonly rolled: boolean
-  append(block: Uint8Array, recordBytes: number, parts: readonly RecordPart[]): Promise<number>
+  append(block: Uint8Array, recordBytes: number, parts: readonly RecordPart[], stamp: number): Promise<number>
 }
 
 /** One actor's queue of changes. */
@@ -54,10 +54,10 @@ export interface BatcherOptions {
   readonly failed: (cause: unknown) => void
   /** A block is closed beyond this size, which limits what a restore of one small actor has to fetch. */
   readonly blockBytes?: number
+  /** The stamp for a block that is being formed. */
+  readonly stamp: () => number
   readonly clock: {
     now(): number
-    /** For histories. */
-    wall(): number
     setTimer(delayMs: number, callback: () => void): { cancel(): void }
   }
 }
@@ -250,7 +250,8 @@ export class Batcher {
     if (pieces.length === 0) return
     const bytes = pieces.reduce((sum, piece) => sum + piece.part.bytes.length, 0)
     const parts = pieces.map((piece) => piece.part)
-    const block = encodeBlock(parts, Math.round(clock.wall()))
+    const stamp = this.#options.stamp()
+    const block = encodeBlock(parts, stamp)
     const sent: Sent = { pieces, bytes, changes, at: clock.now(), index: undefined }
     if (this.#flight?.journal !== journal) this.#flight = { journal, sent: [], bytes: 0, changes: 0 }
     const flight = this.#flight
@@ -258,7 +259,7 @@ export class Batcher {
     flight.bytes += bytes
     flight.changes += changes
     const { part } = pieces[0]! // a part of a large record fills its block
-    journal.append(block, part.parts * part.bytes.length, parts).then(
+    journal.append(block, part.parts * part.bytes.length, parts, stamp).then(
       (index) => {
         sent.index = index
         while (flight.sent[0]?.index !== undefined) this.#acknowledged(flight, flight.sent.shift()!) // [acks-in-order]

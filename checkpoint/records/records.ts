@@ -2,7 +2,7 @@
 //
 //     version (1 byte) · header length (4 bytes, big endian) · header (CBOR) · bodies, one after the other
 //
-// The header has the time when the block was formed, and for each record its actor, numbers, length and kind. So an
+// The header has the stamp of the block, and for each record its actor, numbers, length and kind. So an
 // index or a history can be built without decoding a body. A body that is larger than a part is split into several
 // entries, in one block or in consecutive ones. A record counts only if all its parts are there, so a journal that is
 // cut in the middle of a record ends before it.
@@ -187,7 +187,7 @@ export interface BlockEntry extends RecordHead {
   /** Only on the first part. */
   readonly note: Note | undefined
   readonly tags: Tags | undefined
-  /** When its host formed the block, in wall-clock milliseconds; 0: unknown. */
+  /** The stamp of its block (mesh/registry/stamps.ts); 0: unknown. */
   readonly at: number
 }
 
@@ -483,7 +483,7 @@ function decodeHeader(header: Uint8Array): readonly [at: number, readonly Header
   }
 }
 
-/** When the block was formed. Undefined if its header cannot be read. */
+/** Undefined if its header cannot be read. */
 export function stampOf(block: Uint8Array): number | undefined {
   return tryRead(() => {
     const length = new DataView(block.buffer, block.byteOffset, block.byteLength).getUint32(1)

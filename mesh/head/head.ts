@@ -158,7 +158,8 @@ export class Head {
     const name = `${issued.boot}#${issued.n}`
     if (this.#queued.has(name) || !this.#delegate.canDecide(issued.command)) return
     this.#queued.add(name)
-    this.#queue.push(issued)
+    const trusted = this.#env.isHost(from) ? (issued.stamp ?? 0) : 0 // [only-hosts-move-stamps]
+    this.#queue.push({ ...issued, stamp: Math.max(trusted, this.#env.stamp()) })
   }
 
   /** Permissions are checked at the append, because a new head has no table earlier. */

@@ -24,6 +24,7 @@ const gone = (name: string, order: number): LogHardState => ({
 
 function started(logs: readonly LogHardState[], journalLowWaterMark: number) {
   const env = new Env({
+    stamp: () => 0,
     self: peerId('a'),
     boot: bootId(peerId('a'), '1'),
     store: storeId('1'),

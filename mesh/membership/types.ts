@@ -30,6 +30,8 @@ export interface PeerDescription {
   readonly previousKeyIds?: readonly string[]
   readonly canHost: boolean
   readonly canKeep: boolean
+  /** It has the address of an archive; left out otherwise. */
+  readonly canArchive?: boolean
   /** Its store has a damaged copy that the mesh needs; left out if it has none. */
   readonly damaged?: boolean
   /** Its store is a copy that answers nothing before it is admitted [copied-store-needs-all]; left out otherwise. */

@@ -48,6 +48,7 @@ import {
   useShard,
   whyClassesConflict,
 } from './shards.ts'
+import { clockSetBack } from './stamps.ts'
 import type { RegistryTable } from './state.ts'
 import type {
   Command,
@@ -66,8 +67,9 @@ const reject = (why: RejectReason, detail: string): CommandResult => ({ ok: fals
 
 export function applyIssued(
   table: RegistryTable,
-  { boot, n, lowWaterMark, command }: IssuedCommand,
+  { boot, n, lowWaterMark, stamp = 0, command }: IssuedCommand,
 ): CommandResult {
+  table.stamp = Math.max(table.stamp, stamp)
   // A dead boot's deduplication state is gone, so this command may be a duplicate.
   if (table.boots.get(boot)?.status === 'dead')
     return reject('boot-dead', 'the mesh replaced this boot, and ignores its commands')
@@ -190,6 +192,11 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
       return compacted(table, command)
     case 'purged':
       return purged(table, peerOfBoot(issuer), command)
+    case 'clockSetBack':
+      return clockSetBack(table, command)
+    case 'succeed':
+      table.succeeds = command.timeline
+      return done
     case 'useKey':
       return useKey(table, command)
     case 'dropKey':

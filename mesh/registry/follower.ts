@@ -91,6 +91,10 @@ export class Follower {
   get state(): RegistryState | undefined {
     return this.#view
   }
+  /** Unlike that of `state`, it also follows the commands that nobody notices. */
+  get stamp(): number {
+    return this.#table?.stamp ?? 0
+  }
   get writer(): BootId | undefined {
     return this.#pointer?.writer
   }

@@ -169,7 +169,13 @@ export class Issuer {
     const lowWaterMark = this.#waiting.keys().next().value ?? waiting.n
     const sent = this.#env.trySend(to, {
       kind: 'cmd',
-      issued: { boot: this.#env.boot, n: waiting.n, lowWaterMark, command: waiting.command },
+      issued: {
+        boot: this.#env.boot,
+        n: waiting.n,
+        lowWaterMark,
+        stamp: this.#env.stamp(),
+        command: waiting.command,
+      },
     })
     if (!sent) return
     if (name) this.#env.large.sent(to, name)

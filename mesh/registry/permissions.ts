@@ -64,10 +64,12 @@ export const COMMAND_ROLES: Readonly<Record<Command['kind'], Role | 'head' | 'pr
   recover: 'head',
   assign: 'head',
   compacted: 'head',
+  clockSetBack: 'head',
   useKey: 'head',
   dropKey: 'head',
 
   invite: 'admin',
+  succeed: 'admin',
   withdraw: 'admin',
   rotate: 'admin',
   expel: 'admin',

@@ -11,6 +11,7 @@ import { ShardTable } from './shard-table.ts'
 import type {
   Access,
   BootEntry,
+  ClockStep,
   CommandResult,
   Erasure,
   KeyChange,
@@ -27,6 +28,9 @@ export interface Issued {
 
 export interface RegistryTable extends RegistryState {
   meshId: LogKey
+  stamp: number
+  clockSteps: readonly ClockStep[]
+  succeeds?: string | undefined
   keyId: string | undefined
   keyChange: KeyChange | undefined
   restoredFrom?: LogKey
@@ -67,6 +71,8 @@ export const noErasure = (at: number): Erasure => ({
 export function emptyRegistry(meshId: LogKey, shards = defaultMeshSettings.shards): RegistryTable {
   return {
     meshId,
+    stamp: 0,
+    clockSteps: [],
     keyId: undefined,
     keyChange: undefined,
     erasure: noErasure(0),
@@ -94,6 +100,9 @@ export function encodeRegistry(table: RegistryTable): unknown {
   const [journals, shards] = [[...table.journals.values()], [...table.shards.values()]]
   return {
     meshId: table.meshId,
+    ...(table.stamp > 0 && { stamp: table.stamp }),
+    ...(table.clockSteps.length > 0 && { clockSteps: table.clockSteps }),
+    ...(table.succeeds && { succeeds: table.succeeds }),
     ...(table.restoredFrom && { restoredFrom: table.restoredFrom }),
     ...(table.keyId === undefined ? {} : { keyId: table.keyId }),
     ...(table.keyChange && { keyChange: table.keyChange }),
@@ -138,6 +147,9 @@ export function copyRegistry({ journals, shards, ...rest }: RegistryTable): Regi
 
 type Encoded = {
   meshId: LogKey
+  stamp?: number
+  clockSteps?: ClockStep[]
+  succeeds?: string
   restoredFrom?: LogKey
   keyId?: string
   keyChange?: KeyChange
@@ -177,6 +189,9 @@ export function decodeRegistry(value: unknown, former?: RegistryTable): Registry
   }))
   return {
     meshId: encoded.meshId,
+    stamp: encoded.stamp ?? 0,
+    clockSteps: encoded.clockSteps ?? [],
+    ...(encoded.succeeds && { succeeds: encoded.succeeds }),
     ...(encoded.restoredFrom && { restoredFrom: encoded.restoredFrom }),
     keyId: encoded.keyId,
     keyChange: encoded.keyChange,

@@ -26,6 +26,8 @@ export interface PeerEntry {
   /** ID of the encryption key that it wants the mesh to use, and those of its other keys. */
   readonly keyId?: string
   readonly previousKeyIds?: readonly string[]
+  /** It has the address of an archive. */
+  readonly canArchive?: boolean
   readonly canHost: boolean
   readonly canKeep: boolean
   /** The peer is stopping, or has stopped: its shards move away. It stays a replica until it is replaced. */
@@ -336,8 +338,16 @@ export interface Access {
   readonly secrets: readonly string[]
 }
 
+/** From that stamp on, stamps are so far ahead of the time: stamps.ts. */
+export type ClockStep = readonly [from: number, aheadMs: number]
+
 export interface RegistryState {
   readonly meshId: LogKey
+  /** The highest stamp of all commands so far. */
+  readonly stamp: number
+  readonly clockSteps: readonly ClockStep[]
+  /** The ID of a timeline in an archive after which this mesh may begin its own, because that one's mesh is gone. */
+  readonly succeeds?: string | undefined
   /** If the mesh comes from a backup: its ID before the first restore, from which idempotency keys still follow. */
   readonly restoredFrom?: LogKey
   /** ID of the key that encrypts every actor's data; undefined if nothing is encrypted [one-mesh-key]. */
@@ -549,6 +559,10 @@ export type Command =
     }
   | { readonly kind: 'compacted'; readonly term: number }
   | { readonly kind: 'purged'; readonly round: number; readonly retains: boolean }
+  /** The mesh's time was set back, so that its stamps are now this far ahead. */
+  | { readonly kind: 'clockSetBack'; readonly aheadMs: number }
+  /** Sets {@link RegistryState.succeeds}. */
+  | { readonly kind: 'succeed'; readonly timeline: string }
   /** `useKey` begins a change to this key. `dropKey` ends a change from it. */
   | { readonly kind: 'useKey'; readonly keyId: string }
   | { readonly kind: 'dropKey'; readonly keyId: string }
@@ -558,6 +572,8 @@ export interface IssuedCommand {
   readonly boot: BootId
   readonly n: number
   readonly lowWaterMark: number
+  /** Not below that of anything which has caused the command [stamps-follow-causes]. */
+  readonly stamp?: number
   readonly command: Command
 }
 

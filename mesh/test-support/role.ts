@@ -46,6 +46,7 @@ export class Bench {
 
   constructor(self: string, others: readonly string[], nonce?: string) {
     this.env = new Env({
+      stamp: () => 0,
       self: peer(self),
       boot: boot(self, nonce),
       store: store(self),

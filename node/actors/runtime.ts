@@ -192,6 +192,7 @@ export class Runtime {
       // The actors of a test mesh share a clock of their own, which is never wrong.
       wall: () => (init.harness ? init.clock.wall() : mesh.settledWall()),
     }
+    mesh.stamps.follow(clock.wall)
     this.#mesh = mesh
     this.#clock = clock
     this.#statusOf = init.statusOf ?? (() => undefined)

@@ -10,11 +10,13 @@ import type { Packing, ServiceListener } from './mesh-handle.ts'
 export class CallFrames {
   readonly #network: () => Network | undefined
   readonly #relays: () => CallRelays | undefined
+  readonly #stamp: () => number
   readonly #services = new Map<string, { readonly listener: ServiceListener; readonly packing?: Packing }>()
   #sent = 0
 
   /** The network and the relays are undefined until the driver has started. */
-  constructor(network: () => Network | undefined, relays: () => CallRelays | undefined) {
+  constructor(network: () => Network | undefined, relays: () => CallRelays | undefined, stamp: () => number) {
+    this.#stamp = stamp
     this.#network = network
     this.#relays = relays
   }
@@ -29,7 +31,8 @@ export class CallFrames {
 
   send(to: PeerId, { service, body }: ServiceFrame, isLate: boolean): boolean {
     this.#sent++
-    const frame = { service, body: this.#services.get(service)?.packing?.pack(body) ?? body }
+    const packed = this.#services.get(service)?.packing?.pack(body) ?? body
+    const frame = { service, body: packed, stamp: this.#stamp() } // [stamps-follow-causes]
     const relay = this.#relays()?.to(to)
     if (relay !== undefined) return this.#put(relay, { ...frame, to })
     const around = isLate ? this.#relays()?.around(to) : undefined
@@ -62,7 +65,7 @@ export class CallFrames {
 
   #passOn(to: PeerId, from: BootId, { service, body }: ServiceFrame): void {
     this.#sent++
-    if (this.#put(to, { service, body, from })) return
+    if (this.#put(to, { service, body, from, stamp: this.#stamp() })) return
     this.#network()?.send(peerOfBoot(from), { kind: 'notRelayed', to })
   }
 }

@@ -27,6 +27,7 @@ import { NO_LIMIT_MS, within } from '../ports/timing.ts'
 import { Background } from '../scheduling/background.ts'
 import { CallFrames } from './call-frames.ts'
 import { CatchUps } from './catch-ups.ts'
+import { HybridClock } from './hybrid-clock.ts'
 import {
   Fenced,
   type MeshHandle,
@@ -71,6 +72,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   readonly self: PeerId
   readonly background: Background
   readonly quota: Quota
+  readonly stamps: HybridClock
   readonly #options: DriverOptions
   readonly #door: Door
   #core: MeshCore | undefined
@@ -93,6 +95,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   readonly #frames = new CallFrames(
     () => this.#network,
     () => this.#core?.relays,
+    () => this.stamps.read(),
   )
   readonly #requests: Requests
   readonly #catchUps: CatchUps
@@ -105,6 +108,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   #left: ((isFinished: boolean) => void) | undefined
   readonly #stopAnnounced = Promise.withResolvers<void>()
   #handedOver = false
+  #isRecordingStep = false
   #sent = 0
   #received = 0
 
@@ -114,6 +118,10 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.background = new Background(options.clock, options.settings.journalMaxBytes)
     this.#mover = new SegmentMover(options.store, options.clock, this)
     this.quota = new Quota(options.self, (peer) => this.roleOf(peer))
+    this.stamps = new HybridClock(() => this.settledWall(), {
+      stamp: () => this.#core?.stamp ?? 0,
+      steps: () => this.registry?.clockSteps ?? [],
+    })
     this.#door = options.door ?? doorWithoutKeys(() => this.registry)
     this.#boot = bootId(options.self, options.random.id())
     this.#requests = new Requests(this, options.clock)
@@ -145,6 +153,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       validatesRegistry: this.#options.validatesRegistry,
       codec: this.#options.codec,
       random,
+      stamp: () => this.stamps.read(),
     })
     store.onDamage((log, index) => this.#input({ type: 'damaged', log, index }))
     this.#scrubber = new Scrubber(store, clock, this.background, () => this.#core?.heldLogs ?? [])
@@ -257,7 +266,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   get pointer(): Pointer | undefined {
     return this.#core?.pointer ?? this.#options.store.hardState.pointer
   }
-  /** All ancestors of {@link pointer}, oldest first. */
+  get registryBlocks(): readonly Uint8Array[] {
+    return this.#core?.registryBlocks ?? []
+  }
   get ancestors(): readonly Ancestor[] {
     return this.#core?.ancestors ?? this.#options.store.hardState.ancestors ?? []
   }
@@ -419,6 +430,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   service(from: PeerId, boot: BootId, frame: ServiceFrame): void {
     this.#received++
     if (this.#stopped || this.roleOf(from) === undefined || this.#core?.ignores(from)) return
+    this.stamps.witness(frame.stamp ?? 0, isHost(this, from))
     // A relay can forge the frames that it forwards [relay-must-be-host].
     if (frame.from === undefined || (isHost(this, from) && this.roleOf(peerOfBoot(frame.from)) !== undefined))
       this.#frames.received(from, boot, frame)
@@ -477,8 +489,19 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#timer = this.#options.clock.setTimer(this.#options.settings.tickMs, () => {
       this.#input({ type: 'tick' })
       this.quota.follow(this.members())
+      if (this.isHead) this.#recordClockStep()
       if (!this.#stopped) this.#tick()
     })
+  }
+
+  #recordClockStep(): void {
+    const aheadMs = this.stamps.unrecordedAheadMs
+    if (aheadMs === undefined || this.#isRecordingStep) return
+    this.#isRecordingStep = true
+    const done = (): void => {
+      this.#isRecordingStep = false
+    }
+    this.command({ kind: 'clockSetBack', aheadMs }).then(done, done) // The next tick finds out whether it is still due.
   }
 
   #input(input: Input): void {

@@ -4,7 +4,7 @@
 import type { Reader } from '../../checkpoint/shapes.ts'
 import type { ActorKey, BootId, LogKey, PeerId } from '../../mesh/ids.ts'
 import type { Stoppable } from '../../mesh/invariant.ts'
-import type { JournalClass, LogHardState, Pointer } from '../../mesh/log-types.ts'
+import type { Ancestor, JournalClass, LogHardState, Pointer } from '../../mesh/log-types.ts'
 import type { Member } from '../../mesh/membership/types.ts'
 import type { HostCandidate } from '../../mesh/placement/fit.ts'
 import type { Role } from '../../mesh/registry/roles.ts'
@@ -12,6 +12,7 @@ import type { Command, CommandResult, RegistryState } from '../../mesh/registry/
 import type { MeshSettings } from '../../mesh/settings.ts'
 import type { ServiceFrame } from '../ports/ports.ts'
 import type { Background } from '../scheduling/background.ts'
+import type { HybridClock } from './hybrid-clock.ts'
 import type { Quota } from './quota.ts'
 
 /** How another peer can be reached now: over a link, not at all, or through other peers, where frames may get lost. */
@@ -75,6 +76,10 @@ export interface MeshHandle extends Stoppable {
   readonly registry: RegistryState | undefined
   /** The newest log of the registry that this peer knows, with its replicas. */
   readonly pointer: Pointer | undefined
+  /** All its ancestors, oldest first. */
+  readonly ancestors: readonly Ancestor[]
+  /** The committed blocks of that log, as far as they are applied here. */
+  readonly registryBlocks: readonly Uint8Array[]
   /** The logs whose blocks this store has not deleted. */
   readonly logsOnDisk: readonly LogHardState[]
   /** True once this boot is admitted in the registry. */
@@ -85,6 +90,7 @@ export interface MeshHandle extends Stoppable {
   readonly quota: Quota
   /** The mesh's time in wall-clock milliseconds. It follows a jump only after a while [follow-settled-time]. */
   settledWall(): number
+  readonly stamps: HybridClock
   members(): readonly Member[]
   /** As far as this peer knows; undefined for a peer that does not belong. */
   roleOf(peer: PeerId): Role | undefined

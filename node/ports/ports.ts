@@ -10,6 +10,8 @@ import type { MeshMessage } from '../../mesh/messages.ts'
 export type ServiceFrame = {
   readonly service: string
   readonly body: unknown
+  /** The sender's hybrid logical clock, which the driver adds. */
+  readonly stamp?: number
   /** The receiver should pass the frame on to this peer, to which the sender has no link (docs/adr/0010). */
   readonly to?: PeerId
   /** The frame was passed on, and comes from this boot. Never together with `to`, because there is only one hop. */

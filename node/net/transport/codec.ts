@@ -47,28 +47,33 @@ export const encodeMessage = (message: MeshMessage): Uint8Array | undefined => e
 export const encodeFacts = (list: readonly Fact[]): Uint8Array | undefined => encode(list)
 export const encodeService = (frame: ServiceFrame): Uint8Array | undefined =>
   isBytes(frame.body) && frame.to === undefined && frame.from === undefined
-    ? bytesFrame(frame.service, frame.body)
+    ? bytesFrame(frame, frame.body)
     : encode(frame)
 
+const STAMP_BYTES = 6
+
 /** See {@link readBytesFrame}. */
-function bytesFrame(service: string, body: Uint8Array): Uint8Array {
-  const bytes = Buffer.allocUnsafe(1 + service.length + body.length)
+function bytesFrame({ service, stamp = 0 }: ServiceFrame, body: Uint8Array): Uint8Array {
+  const bytes = Buffer.allocUnsafe(1 + service.length + STAMP_BYTES + body.length)
   bytes[0] = service.length
   for (let at = 0; at < service.length; at++) bytes[1 + at] = service.charCodeAt(at)
-  bytes.set(body, 1 + service.length)
+  bytes.set(body, bytes.writeUIntBE(stamp, 1 + service.length, STAMP_BYTES))
   return bytes
 }
 
 /**
- * A body of bytes is sent unchanged, after the name of its service and the length of that name. No CBOR object begins
- * with such a small byte.
+ * A body of bytes is sent unchanged, after the length of its service's name, that name, and the stamp. No CBOR object
+ * begins with such a small byte.
  */
 export function readBytesFrame(payload: Uint8Array): ServiceFrame | undefined {
   const length = payload[0] ?? 0
-  if (length === 0 || length > MAX_SERVICE_NAME || payload.length <= length) return undefined
+  if (length === 0 || length > MAX_SERVICE_NAME || payload.length <= length + STAMP_BYTES) return undefined
   let service = ''
   for (let at = 1; at <= length; at++) service += String.fromCharCode(payload[at]!)
-  return { service, body: asBuffer(payload, 1 + length) }
+  let stamp = 0
+  for (let at = 1; at <= STAMP_BYTES; at++) stamp = stamp * 256 + payload[length + at]!
+  const body = asBuffer(payload, 1 + length + STAMP_BYTES)
+  return stamp === 0 ? { service, body } : { service, body, stamp }
 }
 
 /**

@@ -21,6 +21,7 @@ import {
   type Variants,
   variants,
   WrongShape,
+  where,
 } from '../../../checkpoint/shapes.ts'
 import type { Capability, Migration } from '../../../mesh/capabilities.ts'
 import type { StoreId } from '../../../mesh/ids.ts'
@@ -126,6 +127,7 @@ const description = object<PeerDescription>({
   previousKeyIds,
   canHost: flag,
   canKeep: flag,
+  canArchive: optional(flag),
   release: optional(text(MAX_RELEASE_LENGTH)),
   damaged: optional(flag),
   torn: optional(flag),
@@ -198,6 +200,7 @@ export const commands: Variants<Command, 'kind'> = {
       previousKeyIds,
       canHost: flag,
       canKeep: flag,
+      canArchive: optional(flag),
     }),
     previous: list(boot, 10_000),
     stopped: optional(boot),
@@ -311,11 +314,20 @@ export const commands: Variants<Command, 'kind'> = {
   compacted: { term: count },
   purged: { round: count, retains: flag },
   dropKey: { keyId: anyKeyId },
+  clockSetBack: { aheadMs: count },
+  succeed: { timeline: text(64) },
 }
+/** Stamps take six bytes in a frame. */
+const MAX_STAMP = 2 ** 48 - 1
+const stamp = where<number>(
+  (value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) <= MAX_STAMP,
+  'a stamp',
+)
 export const issued = object<IssuedCommand>({
   boot,
   n: count,
   lowWaterMark: count,
+  stamp: optional(stamp),
   command: variants<Command, 'kind'>('kind', commands),
 })
 
@@ -440,7 +452,7 @@ export const messages: Variants<MeshMessage, 'kind'> = {
 export const meshMessage = variants<MeshMessage, 'kind'>('kind', messages)
 
 export const MAX_SERVICE_NAME = 64
-const content = { service: text(MAX_SERVICE_NAME, 1), body: anything }
+const content = { service: text(MAX_SERVICE_NAME, 1), body: anything, stamp: optional(stamp) }
 export const serviceFrame: Reader<ServiceFrame> = object<Omit<ServiceFrame, 'to' | 'from'>>(content)
 const passedOn = object<ServiceFrame>({ ...content, to: optional(peer), from: optional(boot) })
 /** A relayed frame names its receiver or its sender, never both. */

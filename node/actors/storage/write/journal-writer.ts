@@ -1,9 +1,12 @@
 // Writes the journals of this boot, with one batcher per journal class, and confirms for reads that they are not sealed.
+//
+// - [watermark-is-final] After a boot has named a watermark, no block up to that stamp becomes acknowledged. Otherwise a cut
+//   would have the effect of a record at another host, and lack the record.
 
 import { Batcher, type BlockLog, type RecordSource } from '../../../../checkpoint/records/batcher.ts'
 import { type Link, linksOf } from '../../../../checkpoint/records/links.ts'
 import type { Base, EncodedRecord, RecordPart } from '../../../../checkpoint/records/records.ts'
-import { type ActorKey, type LogKey, typeOfActor } from '../../../../mesh/ids.ts'
+import { type ActorKey, type BootId, type LogKey, typeOfActor } from '../../../../mesh/ids.ts'
 import type { JournalClass } from '../../../../mesh/log-types.ts'
 import { classKey, sameClass } from '../../../../mesh/registry/class.ts'
 import { isBeforeErasure, isDoomed } from '../../../../mesh/registry/erasure.ts'
@@ -34,6 +37,13 @@ export interface JournalWriterInit {
   readonly failed: (cause: unknown) => void
 }
 
+/** Every block of the boot up to `stamp` is acknowledged, and within these lengths unless its journal has ended. */
+export interface Watermark {
+  readonly boot: BootId
+  readonly stamp: number
+  readonly lengths: readonly (readonly [journal: LogKey, length: number])[]
+}
+
 type Placed = Pick<Link, 'journal' | 'blocks'>
 
 /** The journal functions that the actors of one class share. */
@@ -59,6 +69,8 @@ interface Written extends BlockLog {
   bytes: number
   /** Appended blocks that are not acknowledged yet. */
   underWay: number
+  /** Those of the blocks that are formed and not acknowledged, oldest first. */
+  readonly stamps: number[]
   /** By type: the acknowledged length up to its last record. */
   readonly ofType: Map<string, number>
   /** By type, once a reader of its changes has asked. */
@@ -98,6 +110,21 @@ export class JournalWriter {
     return new Map([...this.#written.values()].map(({ key, acknowledged }) => [key, acknowledged]))
   }
 
+  /** How far this boot's open journals are written. */
+  watermark(): Watermark {
+    const { registry, stamps, boot } = this.#init.mesh
+    // Blocks that a closed journal left out are never acknowledged there, because they are written again into the next one.
+    const open = [...this.#written.values()].filter(
+      ({ key }) => registry?.journals.get(key)?.status.kind === 'open',
+    )
+    const underWay = open.flatMap(({ stamps: [oldest] }) => (oldest === undefined ? [] : oldest - 1))
+    return {
+      boot,
+      stamp: Math.min(stamps.pass(), ...underWay), // [watermark-is-final]
+      lengths: open.map(({ key, acknowledged }) => [key, acknowledged]),
+    }
+  }
+
   goOn(): void {
     this.#pause.end()
   }
@@ -117,6 +144,7 @@ export class JournalWriter {
         journal: async () => this.#writtenOf(await this.current(wanted)),
         failed: this.#init.failed,
         clock: this.#init.clock,
+        stamp: () => this.#init.mesh.stamps.read(),
       })
       this.#batchers.push(batcher)
       side = {
@@ -218,7 +246,11 @@ export class JournalWriter {
       get rolled() {
         return journal.rolled
       },
-      append: (...block) => this.#pause.pass(() => this.#append(journal, written, ...block)),
+      append: (block, recordBytes, parts, stamp) => {
+        written.stamps.push(stamp)
+        return this.#pause.pass(() => this.#append(journal, written, block, recordBytes, parts))
+      },
+      stamps: [],
       acknowledged: 0,
       bytes: 0,
       underWay: 0,
@@ -246,6 +278,7 @@ export class JournalWriter {
     if (since !== undefined)
       blockAppended.publish({ peer: mesh.self, bytes, durationMs: clock.now() - since })
     written.underWay--
+    written.stamps.shift()
     written.acknowledged = Math.max(written.acknowledged, index + 1)
     this.#init.records.written(journal.key, index, parts)
     for (const type of new Set(parts.map(({ actor }) => typeOfActor(actor)))) {

@@ -124,6 +124,8 @@ export const commands = [
   { kind: 'compacted', term: 1 },
   { kind: 'purged', round: 2, retains: false },
   { kind: 'dropKey', keyId: 'decade' },
+  { kind: 'clockSetBack', aheadMs: 86_400_000 },
+  { kind: 'succeed', timeline: 'c0ffee' },
   { kind: 'notice', boot, notices: [{ actor: 'A/b', epoch: 1, status: 'running', text: '1 dead letter' }] },
   {
     kind: 'passed',
