@@ -49,7 +49,7 @@ export function nextKey(state: RegistryState): string | undefined {
 }
 
 /** Whether the journal with that opening order may have records under the old key. */
-export const isBeforeChange = ({ keyChange }: RegistryState, { order }: { order: number }): boolean =>
+const isBeforeChange = ({ keyChange }: RegistryState, { order }: { order: number }): boolean =>
   order < (keyChange?.order ?? 0)
 
 /** The peers that a change of the key waits for. One that is away can make its rows again from the logs. */

@@ -29,7 +29,7 @@ import type { HostInit } from './residents.ts'
 const LOOK_MS = 100
 /** Portions double while their states are smaller than this. */
 const PORTION_BYTES = 1024 * 1024
-/** Each roll in between makes the next journal larger, so few tries are enough. */
+/** After a roll, a portion is one actor, and a journal makes room for its state. So few tries are enough. */
 const MOST_TRIES = 8
 
 /** Leaves out shards whose key or labels this peer lacks: its disk gets a copy. Rejects if it was interrupted. */

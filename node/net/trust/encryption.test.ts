@@ -169,7 +169,7 @@ test('a wrong key does not open the disk either, because the stored ID is not th
   expect(await again.actor(Vault, 'v').said()).toEqual([mark('state')])
 })
 
-/** Every encrypted text in the logs of a stopped peer: records, and carried records. */
+/** Every encrypted text in the logs of a stopped peer. */
 async function textsIn(dataDir: string): Promise<(readonly [CipherPlace, Uint8Array])[]> {
   const store = await openHypercoreStore({ directory: join(dataDir, 'store'), random: realRandom.id })
   const texts: (readonly [CipherPlace, Uint8Array])[] = []
