@@ -22,12 +22,14 @@ export const eraseCommand: CommandSpec = {
   },
 }
 
-function textOf({ at, done, pending, retaining, shards }: EraseOutcome): string {
+function textOf({ at, done, purgeAt, pending, retaining, shards }: EraseOutcome): string {
   if (done) return `All peers have erased what was deleted before ${new Date(at).toISOString()}\n`
   const names = (peers: EraseOutcome['pending']): string =>
     peers.map(({ name }) => printable(name)).join(', ')
   const lines = [
     pending.length > 0 && `Not erased yet on ${names(pending)}. A peer that is away erases when it returns`,
+    purgeAt !== undefined &&
+      `The automatic erasure ends at ${new Date(purgeAt).toISOString()}, and keeps the last day's history until then. "mesh erase" ends it now`,
     shards.length > 0 &&
       `Shards that are not compacted yet: ${shards.length}, such as ${printable(shards[0]!)}. Each needs a host`,
     retaining.length > 0 &&

@@ -42,6 +42,7 @@ interface Options extends CommonOptions {
   readonly keep: boolean
   readonly memory?: string
   readonly diskReserve?: string
+  readonly retained?: string
   readonly metrics?: string
   readonly release?: string
   readonly http?: string
@@ -129,6 +130,10 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
         'refuse new data with less free space than this (default: MESH_DISK_RESERVE, or a tenth of the disk, up to 2GiB)',
       )
       .option(
+        '--retained <size>',
+        'what the history of the last day may take on the disk; 0 keeps none (default: MESH_RETAINED, or a tenth of the disk)',
+      )
+      .option(
         '--http <host:port>',
         'serve the gateway that the --actors module exports; a port alone is for this machine only',
       )
@@ -173,6 +178,7 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
 function nodeOptions(options: Options, log: NodeLog, { cwd, env }: Io): NodeOptions {
   const memory = options.memory ?? (env['MESH_MEMORY'] || undefined)
   const reserve = options.diskReserve ?? (env['MESH_DISK_RESERVE'] || undefined)
+  const retained = options.retained ?? (env['MESH_RETAINED'] || undefined)
   const { listen, announce, allow, deny, join, name, labels, resources, metrics, release } = options
   return {
     dataDir: options.dataDir,
@@ -191,6 +197,9 @@ function nodeOptions(options: Options, log: NodeLog, { cwd, env }: Io): NodeOpti
     }),
     ...(reserve !== undefined && {
       diskReserveBytes: parseBytes(reserve, options.diskReserve ? '--disk-reserve' : 'MESH_DISK_RESERVE', 0),
+    }),
+    ...(retained !== undefined && {
+      retainedBytes: parseBytes(retained, options.retained ? '--retained' : 'MESH_RETAINED', 0),
     }),
     joinTimeoutMs: options.joinTimeout ?? Number.POSITIVE_INFINITY,
     settings: {

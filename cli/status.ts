@@ -39,7 +39,7 @@ function describe(status: NodeStatus, consumers: readonly ConsumerStatus[], name
   const links = Object.entries({ missing, relayed: status.relayedLinks.length }).flatMap(([kind, n]) =>
     n > 0 ? `${n} ${kind}` : [],
   )
-  const { encryption } = status
+  const { encryption, retained } = status
   const lines = facts([
     ['peer', nameOf(status.peerId)],
     ['mesh', status.meshId || 'not reached yet'],
@@ -75,6 +75,14 @@ function describe(status: NodeStatus, consumers: readonly ConsumerStatus[], name
     ...(encryption ? ([['key', `id ${encryption.keyId}, ${encryption.stage}`]] as const) : []),
     ...(links.length > 0
       ? ([['links', `${links.join(', ')}: "mesh doctor" says which, and why`]] as const)
+      : []),
+    ...(retained
+      ? ([
+          [
+            'retained',
+            `${megabytes(retained.bytes)} of logs, since ${new Date(retained.since).toISOString()}`,
+          ],
+        ] as const)
       : []),
     ['up', duration(status.uptimeMs)],
     ['memory', `${megabytes(status.memory.rss)}, heap ${megabytes(status.memory.heapUsed)}`],

@@ -42,7 +42,7 @@ const peer = (name: string, more: Partial<MeasuredPeer>): MeasuredPeer => ({
   eventLoop: { p50Ms: 0, p99Ms: 3, maxMs: 40 },
   processor: 0.5,
   memory: { rss: 100 << 20, heapUsed: 50 << 20 },
-  disk: { used: { journals: 3 << 20, registry: 1 << 20, other: 1 << 20 }, free: 2 ** 30 },
+  disk: { used: { journals: 3 << 20, registry: 1 << 20, retained: 0, other: 1 << 20 }, free: 2 ** 30 },
   ...more,
 })
 

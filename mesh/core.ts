@@ -97,7 +97,7 @@ export class MeshCore {
       random: random.number,
     })
     const env = new Env({ ...init, store: hardState.storeId, copied: hardState.copied, opinions: membership })
-    const follower = new Follower(env, init.validatesRegistry)
+    const follower = new Follower(env, init.validatesRegistry, (journal, end) => logs.noteEnd(journal, end))
     const pointers = new PointerStore(env, hardState, (pointer, before) =>
       this.#leadership.moved(pointer, before),
     )

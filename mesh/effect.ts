@@ -3,7 +3,7 @@
 
 import type { RescueResult } from './head/rescue-result.ts'
 import type { BootId, LogKey, PeerId } from './ids.ts'
-import type { HardStatePatch, JournalClass } from './log-types.ts'
+import type { HardStatePatch, JournalClass, LogHardState } from './log-types.ts'
 import type { Fact } from './membership/types.ts'
 import type { MeshMessage } from './messages.ts'
 import type { Command, CommandResult, MoveCommand } from './registry/types.ts'
@@ -42,7 +42,8 @@ export type StoreEffect =
   | { readonly type: 'hash'; readonly op: number; readonly log: LogKey; readonly length: number }
   | { readonly type: 'sync'; readonly op: number }
   | { readonly type: 'persist'; readonly op: number; readonly patch: HardStatePatch }
-  | { readonly type: 'drop'; readonly op: number; readonly log: LogKey }
+  /** `retired`: the log was in use, so its blocks are a part of the past, which the driver may retain first. */
+  | { readonly type: 'drop'; readonly op: number; readonly log: LogKey; readonly retired?: LogHardState }
 
 /**
  * The results of store operations, by type of effect. Wrong proofs result in null. If a block is damaged, `prove` and

@@ -9,7 +9,7 @@ import type { Door } from './door.ts'
 import type { Effect, MeshEvent, StoreEffect, StoreResults } from './effect.ts'
 import type { BootId, LogKey, PeerId, StoreId } from './ids.ts'
 import { LargeMessages } from './large-messages.ts'
-import type { Copied, HardStatePatch, RecordedLife } from './log-types.ts'
+import type { Copied, HardStatePatch, LogHardState, RecordedLife } from './log-types.ts'
 import type { MeshMessage } from './messages.ts'
 import { allows } from './registry/roles.ts'
 import { type PeerOpinions, Relays } from './relays.ts'
@@ -163,6 +163,9 @@ export class Env {
   }
   drop(log: LogKey, then: () => void = () => {}): void {
     this.#operation<'drop'>((op) => ({ type: 'drop', op, log }), then)
+  }
+  dropRetired(retired: LogHardState, then: () => void): void {
+    this.#operation<'drop'>((op) => ({ type: 'drop', op, log: retired.key, retired }), then)
   }
 
   #operation<Type extends keyof StoreResults>(

@@ -73,6 +73,8 @@ export interface LogHardState {
   readonly promised?: Ballot
   readonly accepted?: { readonly ballot: Ballot; readonly successor: Successor }
   readonly retired?: boolean
+  /** The committed length of a retired journal, if this peer has learned it. The registry has forgotten it. */
+  readonly end?: number
   /** The log is retired, and its blocks are gone from this disk. */
   readonly dropped?: boolean
 }

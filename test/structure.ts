@@ -71,7 +71,8 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
   },
   'node/actors/storage': {
     index: [],
-    read: ['index'],
+    past: [],
+    read: ['index', 'past'],
     write: ['read'],
     compaction: ['write'],
     erasure: ['compaction'],

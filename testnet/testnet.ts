@@ -50,6 +50,7 @@ export type TestPeerOptions = Pick<
   | 'settings'
   | 'memoryBytes'
   | 'diskReserveBytes'
+  | 'retainedBytes'
   | 'mdns'
   | 'control'
   | 'listen'

@@ -111,6 +111,11 @@ export class DirectoryObjects implements ObjectStore {
     await this.#run(() => this.#sweep())
   }
 
+  /** Removes what killed writers have left, however recent. Only for a directory that has no writer at the moment. */
+  removeDrafts(): Promise<void> {
+    return this.#run(() => this.#removeUnfinished(Number.POSITIVE_INFINITY))
+  }
+
   async close(): Promise<void> {
     this.#requests.close()
   }
@@ -176,10 +181,14 @@ export class DirectoryObjects implements ObjectStore {
   async #sweep(): Promise<void> {
     if (performance.now() - this.#sweptAt < ABANDONED_MS) return
     this.#sweptAt = performance.now()
+    await this.#removeUnfinished(Date.now() - ABANDONED_MS)
+  }
+
+  async #removeUnfinished(before: number): Promise<void> {
     for (const name of (await unless(['ENOENT'], readdir(this.address))) ?? []) {
       const path = join(this.address, name)
       const found = name.startsWith(UNFINISHED) ? await unless(['ENOENT'], stat(path)) : undefined
-      if (found && Date.now() - found.mtimeMs > ABANDONED_MS) await rm(path, { recursive: true, force: true })
+      if (found && found.mtimeMs < before) await rm(path, { recursive: true, force: true })
     }
   }
 

@@ -172,5 +172,5 @@ const peerColumns = (nameOf: NameOf): readonly Column<PeerMetrics>[] => [
   { title: 'note', value: ({ missing = '' }) => missing },
 ]
 
-const usedBytes = ({ journals, registry, other }: MeasuredPeer['disk']['used']): number =>
-  journals + registry + other
+const usedBytes = (used: MeasuredPeer['disk']['used']): number =>
+  Object.values(used).reduce((sum, bytes) => sum + bytes, 0)

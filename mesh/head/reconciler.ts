@@ -8,7 +8,7 @@ import type { Force, LogMessage } from '../messages.ts'
 import type { Parts } from '../parts.ts'
 import { isExpelled } from '../registry/access.ts'
 import { isNeeded } from '../registry/apply.ts'
-import { isCompacted } from '../registry/erasure.ts'
+import { dueErasure, isCompacted } from '../registry/erasure.ts'
 import { isRewritten, nextKey } from '../registry/keys.ts'
 import { isMisplaced, needsOwner } from '../registry/owners.ts'
 import { journalsToEnd, needsRecovery } from '../registry/recover.ts'
@@ -468,13 +468,11 @@ export class Reconciler {
 
   #erase(state: RegistryState): void {
     const { wall, settings } = this.#parts.env
-    const { at, left, term, neededAt } = state.erasure
-    const since = left ? at : neededAt // What was left is tried again.
-    // A time in the future is from a wrong clock, and must not defer the next erasure for good.
-    const isDue = since !== undefined && Math.abs(wall - since) >= settings.eraseEveryMs
+    const { left, term } = state.erasure
+    const due = dueErasure(state, wall, settings.eraseEveryMs)
     const isRunning = left === undefined || this.#parts.follower.term < term
     if (isCompacted(state)) this.#issue('erase', { kind: 'compacted', term: 0 })
-    else if (isDue && !isRunning) this.#issue('erase', { kind: 'erase', at: 0 })
+    else if (due && !isRunning) this.#issue('erase', due)
   }
 
   #hasGrown(): boolean {

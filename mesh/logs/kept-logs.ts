@@ -30,6 +30,8 @@ export interface KeptLog {
   writesInFlight: number
   drained: (() => void)[]
   heardAt: number
+  /** The committed length of a journal that has ended, once this peer has seen it in the registry. */
+  end: number | undefined
   /** A running repair: the length to reach, its source, and the peers that wait for the answer. */
   repair:
     | { upTo: number; source: PeerId; asked: number; waiting: Set<PeerId>; goesOn?: () => boolean }
@@ -133,6 +135,12 @@ export class KeptLogs {
     if (log) log.length = Math.max(log.length, length)
   }
 
+  /** Notes the committed length of a journal that has ended. */
+  noteEnd(key: LogKey, length: number): void {
+    const log = this.#logs.get(key)
+    if (log) log.end = length
+  }
+
   /** Finishes work that a stop has interrupted: deletes blocks of retired logs, and logs to which nothing was ever appended. */
   tidy(): void {
     for (const { hardState } of this.#logs.values()) {
@@ -163,7 +171,7 @@ export class KeptLogs {
     if (!log || log.hardState.retired === true) return
     log.sealing = true
     const { key: logKey, class: logClass, order } = log.hardState
-    log.hardState = { key: logKey, class: logClass, order, retired: true }
+    log.hardState = { key: logKey, class: logClass, order, retired: true, ...(log.end && { end: log.end }) }
     log.repair = undefined
     this.#env.persist({ logs: { [key]: log.hardState } }, () => this.#dropBlocks(log.hardState))
   }
@@ -202,7 +210,7 @@ export class KeptLogs {
 
   #dropBlocks(hardState: LogHardState): void {
     invariant(hardState.retired === true, 'a log is retired before its blocks are deleted')
-    this.#env.drop(hardState.key, () => {
+    this.#env.dropRetired(hardState, () => {
       const dropped = { ...hardState, dropped: true }
       const log = this.#logs.get(hardState.key)
       if (log) log.hardState = dropped
@@ -245,6 +253,7 @@ function fresh(hardState: LogHardState): KeptLog {
     promising: undefined,
     writesInFlight: 0,
     drained: [],
+    end: undefined,
     heardAt: Number.NEGATIVE_INFINITY,
     repair: undefined,
   }

@@ -10,16 +10,28 @@
 //   its deletions with `erasable` before it hands a shard over. A host that is lost is assumed to have made some.
 // - [erasure-covers-all-journals] Step 2 ends only when every older journal is inspected, and no condemned one is left that
 //   could be compacted. One that nobody can copy does not hold up the others: steps 3 and 4 are repeated once it is gone.
+// - [purge-waits-for-promise] A purge removes the retained logs, too, and somebody may need the last day just then. So an
+//   automatic erasure begins a day early, and its purge waits until the promised time, when most of them have expired.
 // - [lent-epoch-has-one-writer] No owner ever has a lent epoch, and its copies are listed only if the shard has had no other
 //   writer since. Otherwise a copy would hide a newer state.
 
 import { type BootId, compareIds, type PeerId } from '../ids.ts'
 import { hasKey } from '../placement/candidates.ts'
 import type { RegistryTable } from './state.ts'
-import type { Command, CommandResult, JournalEntry, RegistryState, ShardEntry, ShardEpoch } from './types.ts'
+import type {
+  Command,
+  CommandResult,
+  Erasure,
+  JournalEntry,
+  RegistryState,
+  ShardEntry,
+  ShardEpoch,
+} from './types.ts'
 
 /** Replicas retire a registry log this many terms after its own. */
 export const TERMS_KEPT = 2
+/** Hosts keep a retired log for this long (node/driver/retained-logs.ts). */
+export const RETAINED_MS = 24 * 3600_000
 
 const done: CommandResult = { ok: true }
 type Of<Kind extends Command['kind']> = Command & { kind: Kind }
@@ -81,12 +93,42 @@ export function unpurgedPeers({ erasure, peers, access }: RegistryState): readon
   return [...unpurged]
 }
 
+/** The erasure that the head has to begin by itself at that time, if any [deletion-is-reported]. */
+export function dueErasure(
+  { erasure }: RegistryState,
+  wall: number,
+  everyMs: number,
+): Of<'erase'> | undefined {
+  const since = erasure.left ? erasure.at : erasure.neededAt // What was left is tried again.
+  if (since === undefined) return undefined
+  // A time in the future is from a wrong clock, and must not defer the next erasure for good.
+  if (erasure.left || wall < since)
+    return Math.abs(wall - since) >= everyMs ? { kind: 'erase', at: 0 } : undefined
+  const purgeAt = Math.floor(since + everyMs)
+  const isDue = wall >= purgeAt - Math.min(RETAINED_MS, everyMs / 7) // [purge-waits-for-promise]
+  return isDue ? { kind: 'erase', at: 0, purgeAt } : undefined
+}
+
+/** The time for which the purge of that peer still waits [purge-waits-for-promise]. One that is too far ahead is from a wrong clock. */
+export function deferredUntil(
+  { deferred }: Erasure,
+  peer: PeerId,
+  wall: number,
+  everyMs: number,
+): number | undefined {
+  if (deferred === undefined || deferred.except.includes(peer)) return undefined
+  return wall < deferred.until && deferred.until <= wall + everyMs + RETAINED_MS ? deferred.until : undefined
+}
+
 export function erasable(table: RegistryTable, { at }: { readonly at: number }): CommandResult {
   table.erasure = { ...table.erasure, neededAt: table.erasure.neededAt ?? at }
   return done
 }
 
-export function erase(table: RegistryTable, { at, answers, all }: Omit<Of<'erase'>, 'kind'>): CommandResult {
+export function erase(
+  table: RegistryTable,
+  { at, answers, all, purgeAt }: Omit<Of<'erase'>, 'kind'>,
+): CommandResult {
   const { round, term, rewriteBelow, condemned, answers: before } = table.erasure
   table.erasure = {
     at,
@@ -98,6 +140,7 @@ export function erase(table: RegistryTable, { at, answers, all }: Omit<Of<'erase
     term,
     purged: [],
     ...((answers ?? before) && { answers: true }),
+    ...(purgeAt !== undefined && { deferred: { until: purgeAt, except: unpurgedPeers(table) } }),
   }
   return done
 }

@@ -51,6 +51,7 @@ const commitText = (digest: string): string => `commits ${digest}`
 export class Follower {
   readonly #env: Env
   readonly #validates: boolean
+  readonly #onEnd: (journal: LogKey, length: number) => void
   #pointer: Pointer | undefined
   #table: RegistryTable | undefined
   /** Reads a new snapshot, while the table of the former term is still in use. */
@@ -77,7 +78,9 @@ export class Follower {
   /** The last host to connect while no head was heard, and when. Older links may be half-open. */
   #met: { readonly peer: PeerId; readonly at: number } | undefined
 
-  constructor(env: Env, validates = false) {
+  /** `onEnd` hears the committed length of each journal that the registry is about to forget. */
+  constructor(env: Env, validates = false, onEnd: (journal: LogKey, length: number) => void = () => {}) {
+    this.#onEnd = onEnd
     this.#validates = validates
     this.#env = env
     this.#reader = new BlockReader(env.codec)
@@ -213,6 +216,12 @@ export class Follower {
     this.#knownCommit = Math.max(this.#knownCommit, this.#blocks.length)
     if (!read) return []
     if ('table' in read) {
+      const before = this.#table
+      if (before)
+        this.#reportEnds(
+          before,
+          [...before.journals.keys()].filter((key) => !read.table.journals.has(key)),
+        )
       this.#table = read.table
       this.#stateTerm = this.term
       this.#snapshotBytes = this.#bytes
@@ -234,12 +243,25 @@ export class Follower {
     const isNews = table.boots.has(this.#env.boot) && hasSecret(table)
     // An owner drops only an empty shard, but dropping an unassigned one discards its actors.
     const isDiscard = command.kind === 'occupy' && table.shards.get(command.shard)?.owner === null
-    const result = applyIssued(table, issued)
+    const result = this.#applyTo(table, issued)
     // All peers compute the same table, so one check is enough.
     if (this.#validates && this.writer === this.#env.boot) validateRegistry(table)
     const isDeed = isDiscard || DEEDS.has(command.kind) || table.access !== access
     if (isNews && result.ok && isDeed) this.#env.event({ kind: 'deed', by: peerOfBoot(boot), command })
     return result
+  }
+
+  /** Only journals whose end is committed are retired, so that end counts even if this command is not committed. */
+  #applyTo(table: RegistryTable, issued: IssuedCommand): CommandResult {
+    if (issued.command.kind === 'retire') this.#reportEnds(table, issued.command.journals)
+    return applyIssued(table, issued)
+  }
+
+  #reportEnds({ journals }: RegistryTable, keys: readonly LogKey[]): void {
+    for (const key of keys) {
+      const status = journals.get(key)?.status
+      if (status !== undefined && status.kind !== 'open') this.#onEnd(key, status.length)
+    }
   }
 
   /**
@@ -255,7 +277,7 @@ export class Follower {
       const read = reader.next(block)
       if (!read) continue
       if ('table' in read) table = read.table
-      else if (table) for (const issued of read.commands) applyIssued(table, issued)
+      else if (table) for (const issued of read.commands) this.#applyTo(table, issued)
     }
     return table
   }

@@ -295,6 +295,8 @@ export interface Erasure {
   readonly left?: number
   /** The term at which the registry's logs from before are retired. */
   readonly term: number
+  /** The peers wait with their purge until then, except those that owe one for an earlier erasure [purge-waits-for-promise]. */
+  readonly deferred?: { readonly until: number; readonly except: readonly PeerId[] }
   /** Rises whenever all peers have to purge their files again. */
   readonly round: number
   /** `retains`: the peer has older logs that a rescue has left out. */
@@ -550,7 +552,13 @@ export type Command =
       readonly shards: readonly ShardEpoch[]
     }
   /** The steps of an erasure. The head sets `at` and `term`. */
-  | { readonly kind: 'erase'; readonly at: number; readonly answers?: true; readonly all?: true }
+  | {
+      readonly kind: 'erase'
+      readonly at: number
+      readonly answers?: true
+      readonly all?: true
+      readonly purgeAt?: number
+    }
   | {
       readonly kind: 'inspected'
       readonly round: number

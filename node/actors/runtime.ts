@@ -71,6 +71,7 @@ import { Queries } from './query/queries.ts'
 import { Eraser } from './storage/erasure/eraser.ts'
 import { headStart } from './storage/index/head-start.ts'
 import { Indexes } from './storage/index/indexes.ts'
+import { PastLogs } from './storage/past/past-logs.ts'
 import { BlockCache } from './storage/read/block-cache.ts'
 import { HistoryReader, type RecordedState } from './storage/read/history-reader.ts'
 import { JournalReader } from './storage/read/journal-reader.ts'
@@ -236,6 +237,7 @@ export class Runtime {
     })
     const acknowledged = (journal: LogKey): number | undefined => this.#hosting.journals.acknowledged(journal)
     serveRestores(mesh, { store, indexes, acknowledged })
+    const pastLogs = new PastLogs(mesh, store, clock)
     const history = new HistoryReader({ mesh, store, reader, acknowledged, cipher, pause, clock })
     const exchange = new Exchange(mesh, {
       receive: (frame, reply) => this.#hosting.host.receive(frame, reply),
@@ -281,6 +283,7 @@ export class Runtime {
       ...services,
       store,
       indexes,
+      pastLogs,
       reader,
       history,
       limits,

@@ -46,6 +46,7 @@ const VARIABLES: Readonly<Record<string, (text: string, name: string) => Partial
   MESH_SECRET: (secret) => ({ secret }),
   MESH_SECRET_FILE: (file, name) => ({ secret: readSecret(name, file, defaultLog) }),
   MESH_ENCRYPTION_KEY_FILE: (file, name) => ({ encryption: readKeys(name, file) }),
+  MESH_RETAINED: (text, name) => ({ retainedBytes: parseBytes(text, name, 0) }),
   MESH_DISK_RESERVE: (text, name) => ({ diskReserveBytes: parseBytes(text, name, 0) }),
   MESH_MEMORY: (text, name) => ({ memoryBytes: parseBytes(text, name, MIN_MEMORY_BYTES) }),
   MESH_METRICS: (metrics) => ({ metrics }),

@@ -54,7 +54,7 @@ export interface Totals {
 /** Bytes. */
 export interface DiskMetrics {
   /** By the data directory's content. */
-  readonly used: Readonly<Record<'journals' | 'registry' | 'other', number>>
+  readonly used: Readonly<Record<'journals' | 'registry' | 'retained' | 'other', number>>
   /** The free space of the file system for this peer, including its reserve. */
   readonly free: number
 }

@@ -124,6 +124,11 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
    */
   readonly diskReserveBytes?: number
   /**
+   * What the retired logs of the last day may take on this peer's disk. `history()` and `rewind()` read them
+   * (docs/guide/history.md). They give way when the disk gets short. 0 keeps none. Default: a tenth of the disk.
+   */
+  readonly retainedBytes?: number
+  /**
    * Encrypts what actors store (states, arguments, results, task queues) before it leaves this process. `key`: 32 random
    * bytes, 64 hex digits or base64. Every peer that runs actors needs the same key (`WRONG_KEY`). A peer without it
    * keeps replicas that it cannot read. A mesh needs the key from its first actor on. To change the key, restart
@@ -211,6 +216,11 @@ export interface NodeStatus {
   readonly migrations?: readonly MigrationStatus[]
   /** Of the index replicas on this peer; left out if all is well. `metrics()` has those of all peers. */
   readonly indexes?: readonly IndexNotice[]
+  /**
+   * The retired logs that this peer keeps for `history()` and `rewind()`: their size, and when the oldest was retired, in
+   * wall-clock milliseconds. They reach back at least so far. Left out if there is none.
+   */
+  readonly retained?: { readonly bytes: number; readonly since: number }
   /** Sentences for people about what is wrong, including the risks that are not intended. */
   readonly warnings: readonly string[]
   readonly uptimeMs: number
@@ -317,6 +327,8 @@ export interface EraseOutcome {
   readonly at: number
   /** All peers have finished, so the three lists are empty. */
   readonly done: boolean
+  /** When the peers will purge their files, in wall-clock milliseconds. Only while an automatic erasure waits for that time. */
+  readonly purgeAt?: number
   /** The peers that have not erased yet. One that is away does it when it returns. */
   readonly pending: readonly PeerRef[]
   /** The peers with logs from before a rescue, which the mesh never deletes. */

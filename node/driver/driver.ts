@@ -6,7 +6,7 @@ import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { Capabilities } from '../../mesh/capabilities.ts'
 import { type CoreInit, MeshCore } from '../../mesh/core.ts'
 import { type Door, doorWithoutKeys } from '../../mesh/door.ts'
-import type { Effect, MeshEvent } from '../../mesh/effect.ts'
+import type { Effect, MeshEvent, StoreEffect } from '../../mesh/effect.ts'
 import { whyTooOld } from '../../mesh/features.ts'
 import type { WaitingRecovery } from '../../mesh/head/recovery.ts'
 import type { RescueResult } from '../../mesh/head/rescue-result.ts'
@@ -39,6 +39,7 @@ import {
 import { PendingAnswers } from './pending-answers.ts'
 import { Quota } from './quota.ts'
 import { Requests } from './requests.ts'
+import { RetainedLogs, type RetentionOptions } from './retained-logs.ts'
 import { isHost } from './rights.ts'
 import { Scrubber } from './scrubber.ts'
 import { SegmentMover } from './segment-mover.ts'
@@ -47,6 +48,7 @@ import { runInStore } from './store-effects.ts'
 export interface DriverOptions
   extends Pick<CoreInit, 'self' | 'codec' | 'random' | 'settings' | 'found' | 'expect' | 'moved'> {
   readonly store: LogStore
+  readonly retention: RetentionOptions
   readonly clock: Clock
   /** Authenticates peers and knows their roles. Left out for peers in one process. */
   readonly door?: Door
@@ -73,6 +75,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   readonly background: Background
   readonly quota: Quota
   readonly stamps: HybridClock
+  readonly retained: RetainedLogs
   readonly #options: DriverOptions
   readonly #door: Door
   #core: MeshCore | undefined
@@ -121,6 +124,17 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.stamps = new HybridClock(() => this.settledWall(), {
       stamp: () => this.#core?.stamp ?? 0,
       steps: () => this.registry?.clockSteps ?? [],
+    })
+    this.retained = new RetainedLogs(options.retention, {
+      store: options.store,
+      clock: options.clock,
+      background: this.background,
+      settledWall: () => this.settledWall(),
+      mayRetain: () => {
+        const own = this.members().find(({ peer }) => peer === this.self)?.description
+        return own?.canHost === true && own.disk === undefined
+      },
+      warn: (text) => this.warning('RETENTION_FAILED', text),
     })
     this.#door = options.door ?? doorWithoutKeys(() => this.registry)
     this.#boot = bootId(options.self, options.random.id())
@@ -171,6 +185,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#stopAnnounced.resolve()
     this.#scrubber?.stop()
     this.#mover.stop()
+    void this.retained.stop()
     this.background.stop()
     this.#requests.stop()
     this.#failAll(new MeshUnavailableError('this node was closed'))
@@ -490,6 +505,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       this.#input({ type: 'tick' })
       this.quota.follow(this.members())
       if (this.isHead) this.#recordClockStep()
+      if (this.admitted) this.retained.expire()
       if (!this.#stopped) this.#tick()
     })
   }
@@ -595,15 +611,23 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       case 'leaveDone':
         this.#handedOver = effect.isFinished
         return this.#left?.(effect.isFinished)
+      case 'drop':
+        if (effect.retired === undefined) return this.#runInStore(effect)
+        void this.retained.retain(effect.retired).then(() => this.#stopped || this.#runInStore(effect)) // [retain-before-drop]
+        return
       default:
-        return runInStore(
-          this.#options.store,
-          effect,
-          this.registry,
-          (input) => this.#input(input),
-          (error) => this.fail(isError(error) ? error : new Error(String(error))),
-        )
+        return this.#runInStore(effect)
     }
+  }
+
+  #runInStore(effect: StoreEffect): void {
+    runInStore(
+      this.#options.store,
+      effect,
+      this.registry,
+      (input) => this.#input(input),
+      (error) => this.fail(isError(error) ? error : new Error(String(error))),
+    )
   }
 
   #opened(key: LogKey, journalClass: JournalClass): OpenJournal {

@@ -14,6 +14,7 @@ import type { ServiceFrame } from '../ports/ports.ts'
 import type { Background } from '../scheduling/background.ts'
 import type { HybridClock } from './hybrid-clock.ts'
 import type { Quota } from './quota.ts'
+import type { RetainedLogs } from './retained-logs.ts'
 
 /** How another peer can be reached now: over a link, not at all, or through other peers, where frames may get lost. */
 export type Way = 'link' | 'none' | 'forwarding'
@@ -88,6 +89,8 @@ export interface MeshHandle extends Stoppable {
   /** This peer's budget for work that no call waits for. */
   readonly background: Background
   readonly quota: Quota
+  /** The logs that this peer has kept after their retirement. */
+  readonly retained: RetainedLogs
   /** The mesh's time in wall-clock milliseconds. It follows a jump only after a while [follow-settled-time]. */
   settledWall(): number
   readonly stamps: HybridClock

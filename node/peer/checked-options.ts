@@ -58,6 +58,7 @@ const RULES: Readonly<Record<keyof NodeOptions, Rule>> = {
     (value) => typeof value === 'number' && Number.isFinite(value) && value >= MIN_MEMORY_BYTES,
     `a number of bytes, at least ${MIN_MEMORY_BYTES / 2 ** 20} * 2 ** 20`,
   ],
+  retainedBytes: [(value) => Number.isFinite(value) && (value as number) >= 0, 'a number of bytes'],
   diskReserveBytes: [(value) => Number.isFinite(value) && (value as number) >= 0, 'a number of bytes'],
   encryption: OBJECT,
   settings: OBJECT,

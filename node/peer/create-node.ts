@@ -1,8 +1,10 @@
 // Puts a peer together: data directory, identity, secret, network, protocol, actors, control socket. Every error that
 // it throws is in the catalogue (api/errors.ts). If it fails, it closes everything that it has opened.
 
+import { rm } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { resolve } from 'node:path'
+import { DirectoryObjects } from '../../checkpoint/archive/directory.ts'
 import { RocksTable } from '../../checkpoint/store/rocks-table.ts'
 import { peerId } from '../../mesh/ids.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
@@ -54,7 +56,7 @@ import { openDataDirectory } from './directory/data-directory.ts'
 import { watchDisk } from './directory/disk-probe.ts'
 import { storeIn } from './directory/own-store.ts'
 import { identityIn, meshOf, PeerFile } from './directory/peer-file.ts'
-import { Reserve } from './directory/reserve.ts'
+import { Reserve, retainedFor } from './directory/reserve.ts'
 import { join, onlyCalls, planJoining } from './joining.ts'
 import { DEFAULT_LISTEN, listenAgain } from './listening.ts'
 import { Node } from './node.ts'
@@ -88,6 +90,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
   }
   const watch = watchDisk(storeIn(dataDir), settings.diskTimeoutMs)
   const reserve = new Reserve(storeIn(dataDir), options.diskReserveBytes)
+  const retainedDir = resolve(dataDir, 'retained')
   const unwatch = watchStrayErrors()
   const undo: (() => unknown)[] = [
     unwatch,
@@ -97,6 +100,11 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
   ]
   try {
     await watch.wait(reserve.look())
+    if (reserve.space.level === 'exhausted') {
+      // The store may need their space to open [past-goes-first].
+      await watch.wait(rm(retainedDir, { recursive: true, force: true }).catch(() => {}))
+      await watch.wait(reserve.look())
+    }
     if (reserve.space.level === 'exhausted')
       logger.warn(
         { code: 'DISK_FULL' },
@@ -151,11 +159,18 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
         'COPIED',
         `${directory.path} was copied from a peer that was running or had crashed, so the last changes may be missing. A peer without others continues from it. In a mesh, the others treat it as a new disk and fill it again; if all peers were copied like this, start them with moved: true (--moved)`,
       )
+    const retainedObjects = new DirectoryObjects(retainedDir)
+    // An erasure would not find them. A folder that is damaged is reported when it is used.
+    await watch.wait(retainedObjects.removeDrafts().catch(() => {}))
     const authorizer = new Authorizer(credentials, identity)
     const driver: MeshDriver = new MeshDriver({
       codec: registryCodec,
       self,
       store,
+      retention: {
+        objects: retainedObjects,
+        mostBytes: () => options.retainedBytes ?? retainedFor(reserve.space),
+      },
       clock: realClock,
       random: realRandom,
       door: authorizer,
@@ -186,7 +201,8 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       driver.fail(error)
       if (!fatal) logger.error(error.message) // The peer was closing already.
     })
-    const finishFiles = () => watch.wait(Promise.all([authorizer.stop(), peerFile.idle()]))
+    const finishFiles = () =>
+      watch.wait(Promise.all([authorizer.stop(), peerFile.idle(), driver.retained.stop()]))
     undo.push(finishFiles, () => driver.stop())
     const wanted = options.listen?.length ? options.listen : DEFAULT_LISTEN
     const network = await listenAgain(directory, wanted, (listen) =>
@@ -298,7 +314,13 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       warn: (code, text) => driver.warning(code, text),
     })
     const disk = inTime(realClock, () =>
-      diskUse(directory.path, store, keptLogs(driver), reserve.space.freeBytes),
+      diskUse(
+        directory.path,
+        store,
+        keptLogs(driver),
+        driver.retained.status?.bytes ?? 0,
+        reserve.space.freeBytes,
+      ),
     )
     const actorView = new ActorView({ clock: realClock, driver, runtime })
     const metrics = new Metrics({
@@ -357,7 +379,12 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       await watch.wait(peerFile.save(undefined))
       await watch.wait(credentials.save())
     }
-    await watch.wait(reserve.keep((level) => driver.diskChanged(level)))
+    await watch.wait(
+      reserve.keep(
+        (level) => driver.diskChanged(level),
+        (bytes) => driver.retained.free(bytes),
+      ),
+    )
     await driver.start(network, description, runtime.capabilities)
     const over = new AbortController()
     undo.push(() => over.abort())

@@ -1,5 +1,6 @@
 // A whole mesh in one process, with the real core and driver, virtual time, and disks in memory.
 
+import { MemoryObjects } from '../../checkpoint/archive/object-store.ts'
 import { type Crash, MemoryDisk } from '../../checkpoint/store/memory-disk.ts'
 import { type MemoryOperation, openMemoryStore } from '../../checkpoint/store/memory-store.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
@@ -24,6 +25,8 @@ export interface SimPeer {
   readonly clock: PeerClock
   readonly driver: MeshDriver
   readonly store: LogStore
+  /** Where it retains logs. */
+  readonly retained: MemoryObjects
   readonly events: MeshEvent[]
   frozen: boolean
   readonly held: (() => void)[]
@@ -57,6 +60,8 @@ export interface SimOptions {
 /** Average duration of a sync in milliseconds. Each one takes between half and one and a half times this. */
 const SYNC_MS = 3
 const WRITE_MS = 0.4
+/** As on a small disk, because they are in memory. */
+const RETAINED_BYTES = 64 * 1024 * 1024
 
 /** A necessary event did not happen in time. The stack contains the state of the whole mesh. */
 export class NotInTime extends Error {
@@ -85,6 +90,10 @@ export class SimMesh {
   watchesDisks = false
   /** Peers for which a person has confirmed that the disk was moved. */
   readonly moved = new Set<PeerId>()
+  /** What each peer's retained logs may take. */
+  retainedBytes = RETAINED_BYTES
+  /** By peer and store, so that they last as long as the content of a disk. */
+  readonly #retained = new Map<string, MemoryObjects>()
   readonly #disks = new Map<PeerId, MemoryDisk>()
   readonly #starting = new Set<PeerId>()
   readonly #options: SimOptions
@@ -172,10 +181,14 @@ export class SimMesh {
     const events: MeshEvent[] = []
     const founding = this.#options.founding?.(id)
     const named = founding?.named.filter((other) => other !== id) ?? []
+    const folder = `${id} ${store.hardState.storeId}`
+    const retained = this.#retained.get(folder) ?? new MemoryObjects()
+    this.#retained.set(folder, retained)
     const driver = new MeshDriver({
       codec: registryCodec,
       self: id,
       store,
+      retention: { objects: retained, mostBytes: () => this.retainedBytes, isSimulated: true },
       clock,
       random: { id: () => randomHex(bootDraws), number: draws('chance') },
       settings: this.settings,
@@ -197,7 +210,7 @@ export class SimMesh {
         this.kill(id)
       },
     })
-    const peer: SimPeer = { id, disk, clock, driver, store, events, frozen: false, held: [] }
+    const peer: SimPeer = { id, disk, clock, driver, store, retained, events, frozen: false, held: [] }
     peer.clock.onStop = () => {
       alive = false
     }

@@ -307,7 +307,7 @@ export const commands: Variants<Command, 'kind'> = {
   tried: { boot, lostAt: optional(time), isCulprit: optional(oneOf(true)), works },
   useKey: { keyId: anyKeyId },
   erasable: { at: time },
-  erase: { at: time, answers: optional(oneOf(true)), all: optional(oneOf(true)) },
+  erase: { at: time, answers: optional(oneOf(true)), all: optional(oneOf(true)), purgeAt: optional(time) },
   inspected: { round: count, below: count, condemned: optional(log) },
   lend: { shards },
   copied: { journal: log, length: count, shards },

@@ -33,6 +33,7 @@ export async function diskUse(
   directory: string,
   store: LogStore,
   kept: LogsOnDisk,
+  retained: number,
   free: number,
 ): Promise<DiskMetrics> {
   const sizeOf = async (logs: readonly LogKey[]): Promise<number> =>
@@ -42,13 +43,13 @@ export async function diskUse(
     sizeOf(kept.journals),
     sizeOf(kept.registry),
   ])
-  const other = Math.max(0, all - journals - registry)
-  return { used: { journals, registry, other }, free }
+  const other = Math.max(0, all - journals - registry - retained)
+  return { used: { journals, registry, retained, other }, free }
 }
 
 /** Bounds the wait for a busy disk: a late reading is replaced by the previous one, or by zeros. */
 export function inTime(clock: Clock, read: () => Promise<DiskMetrics>): () => Promise<DiskMetrics> {
-  let last: DiskMetrics = { used: { journals: 0, registry: 0, other: 0 }, free: 0 }
+  let last: DiskMetrics = { used: { journals: 0, registry: 0, retained: 0, other: 0 }, free: 0 }
   let reading: Promise<DiskMetrics> | undefined
   return () => {
     reading ??= read()

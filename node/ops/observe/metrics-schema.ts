@@ -76,7 +76,7 @@ const metrics = object<Omit<MeasuredPeer, 'missing'>>({
   processor: number,
   memory: object({ rss: number, heapUsed: number }),
   disk: object({
-    used: object({ journals: number, registry: number, other: number }),
+    used: object({ journals: number, registry: number, retained: number, other: number }),
     free: number,
   }),
 })

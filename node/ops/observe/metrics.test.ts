@@ -20,7 +20,7 @@ class Gate extends Actor<{ passed: number }> {
   }
 }
 
-const NO_DISK = { used: { journals: 0, registry: 0, other: 0 }, free: 1 }
+const NO_DISK = { used: { journals: 0, registry: 0, retained: 0, other: 0 }, free: 1 }
 
 async function measuredMesh(): Promise<{ mesh: RuntimeMesh; metrics: ReadonlyMap<string, Metrics> }> {
   const mesh = runtimeMesh()

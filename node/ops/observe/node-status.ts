@@ -95,6 +95,7 @@ export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): 
     ...(rollOut !== undefined && { rollOut }),
     ...(migrations.length > 0 && { migrations }),
     ...indexNotices(runtime.queries.replicas.statuses, { peerId: driver.self, name }),
+    ...(driver.retained.status && { retained: driver.retained.status }),
     warnings: warnings.full,
     uptimeMs: Math.round(driver.now - startedAt),
     memory: { rss, heapUsed },

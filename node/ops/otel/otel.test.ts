@@ -231,7 +231,7 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
     risks: [],
     taskQueue: runtime.taskQueue,
     watches: runtime.watches,
-    disk: { used: { journals: 1, registry: 1, other: 1 }, free: 9 },
+    disk: { used: { journals: 1, registry: 1, retained: 0, other: 1 }, free: 9 },
   })
   const logger = pino({ enabled: false })
   const none = async () => undefined

@@ -10,6 +10,7 @@
 // Other programs know nothing of this. So a file of random bytes, the ballast, occupies a part of the reserve, as in
 // CockroachDB. It counts as space, and is given up when the disk is full.
 //
+// - [past-goes-first] Retained logs are given up before the disk counts as short, the oldest first.
 // - [ballast-outwaits-writer] The ballast is given up only once the free space has stopped falling. Otherwise the program
 //   that is filling the disk would get it.
 
@@ -41,6 +42,8 @@ const STEADY_MS = 300
 export interface Space {
   /** What the file system has left, with the ballast. */
   readonly freeBytes: number
+  /** The size of the file system. 0 if it tells none. */
+  readonly diskBytes: number
   readonly reserveBytes: number
   /** Undefined if there is enough. */
   readonly level: DiskLevel | undefined
@@ -49,6 +52,9 @@ export interface Space {
 /** The default: a tenth of the disk, within limits. */
 export const reserveFor = (diskBytes: number): number =>
   Math.floor(Math.min(Math.max(diskBytes / 10, LEAST_BYTES), MOST_BYTES, diskBytes / 2))
+
+/** What retained logs may take by default: a tenth of the disk, or 1 GiB if its size is unknown. */
+export const retainedFor = ({ diskBytes }: Space): number => Math.floor(diskBytes / 10) || 1024 * MIB
 
 const ballastFor = (reserveBytes: number): number =>
   Math.floor(Math.min(0.75 * reserveBytes, MOST_BALLAST_BYTES))
@@ -65,9 +71,11 @@ export class Reserve {
   readonly #directory: string
   readonly #ballast: string
   readonly #wantedBytes: number | undefined
-  #space: Space = { freeBytes: Number.MAX_SAFE_INTEGER, reserveBytes: 0, level: undefined }
+  #space: Space = { freeBytes: Number.MAX_SAFE_INTEGER, diskBytes: 0, reserveBytes: 0, level: undefined }
   /** Without the ballast, since that time. Before the first look, it counts as steady: a start needs the space at once. */
   #steady: { readonly bytes: number; readonly since: number } | undefined
+  /** Removes retained logs of that size, if there are any. */
+  #free: ((bytes: number) => Promise<void>) | undefined
   #changed: ((level: DiskLevel | undefined) => void) | undefined
   #timer: NodeJS.Timeout | undefined
   #looking: Promise<void> = Promise.resolve()
@@ -98,7 +106,12 @@ export class Reserve {
   }
 
   /** Call it once this process has locked the directory. Reports the level, and each change of it. */
-  async keep(changed: (level: DiskLevel | undefined) => void): Promise<void> {
+  async keep(
+    changed: (level: DiskLevel | undefined) => void,
+    free: (bytes: number) => Promise<void>,
+  ): Promise<void> {
+    this.#free = free
+    if (this.#space.level !== undefined) await this.look()
     this.#changed = changed
     if (this.#space.level !== undefined) changed(this.#space.level)
     await this.look()
@@ -109,7 +122,7 @@ export class Reserve {
     return this.look()
   }
 
-  async #measure(): Promise<void> {
+  async #measure(hasFreed = false): Promise<void> {
     const { blocks, bavail, bsize } = await statfs(this.#directory)
     if (blocks === 0) return // Some network file systems tell no size.
     const held = await stat(this.#ballast).then(
@@ -121,7 +134,11 @@ export class Reserve {
     const reserveBytes = this.#wantedBytes ?? reserveFor(blocks * bsize)
     const before = this.#space.level
     const level = levelOf(freeBytes, reserveBytes, before)
-    this.#space = { freeBytes, reserveBytes, level }
+    if (level !== undefined && this.#free && !hasFreed) {
+      await this.#free(LOW * ROOM_AGAIN * reserveBytes - freeBytes) // [past-goes-first]
+      return this.#measure(true)
+    }
+    this.#space = { freeBytes, diskBytes: blocks * bsize, reserveBytes, level }
     if (level !== before) this.#changed?.(level)
 
     const whole = ballastFor(reserveBytes)

@@ -2,13 +2,19 @@
 // whether a purge is due, so a peer that was away or has crashed makes up for it.
 //
 // - [purge-after-drop] A peer purges its files only after it has dropped the logs that the erasure has retired.
+// - [purge-covers-retained] The purge removes all retained logs from before the erasure. None comes later [retain-before-drop].
 
 import type { LogStore } from '../../../../checkpoint/store/port.ts'
 import { generationOf } from '../../../../mesh/generation.ts'
 import type { PeerId } from '../../../../mesh/ids.ts'
 import type { LogHardState } from '../../../../mesh/log-types.ts'
 import { knownNames } from '../../../../mesh/peer-names.ts'
-import { TERMS_KEPT, uncompactedShards, unpurgedPeers } from '../../../../mesh/registry/erasure.ts'
+import {
+  deferredUntil,
+  TERMS_KEPT,
+  uncompactedShards,
+  unpurgedPeers,
+} from '../../../../mesh/registry/erasure.ts'
 import type { Erasure } from '../../../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError } from '../../../api/errors.ts'
 import type { EraseOptions, EraseOutcome } from '../../../api/node.ts'
@@ -34,12 +40,15 @@ const DEFAULT_WAIT_MS = 10 * 60_000
 const LOOK_MS = 100
 /** The pause after a failed purge. Long, because a purge rewrites the whole store, and the disk may be full. */
 const RETRY_MS = 60_000
+/** A deferred purge looks at the clock this often, because that may be set. */
+const DEFERRED_MS = 10_000
 
 export class Eraser {
   readonly #init: EraserParts
   readonly #purgeRows: () => Promise<void>
   readonly #look: Debounce
   readonly #retry: Debounce
+  readonly #deferred: Debounce
   #isPurging = false
   #stopped = false
 
@@ -47,6 +56,7 @@ export class Eraser {
     this.#purgeRows = purgeRows
     this.#init = init
     this.#look = new Debounce(init.clock, LOOK_MS, () => this.registryChanged())
+    this.#deferred = new Debounce(init.clock, DEFERRED_MS, () => this.registryChanged())
     this.#retry = new Debounce(init.clock, RETRY_MS, () => this.#purgeEnded())
   }
 
@@ -67,7 +77,10 @@ export class Eraser {
         .some((each) => each.peer === peer && each.liveness !== 'dead' && each.liveness !== 'left')
     await pollUntil(
       clock,
-      () => unpurgedPeers(mesh.registry!).every(isAway),
+      () =>
+        unpurgedPeers(mesh.registry!).every(
+          (peer) => isAway(peer) || this.#deferredUntil(peer) !== undefined,
+        ),
       waitMs,
       () => this.#stopped,
     )
@@ -79,6 +92,8 @@ export class Eraser {
     const { registry } = mesh
     if (this.#isPurging || this.#stopped || !mesh.admitted || registry?.erasure.left === undefined) return
     if (!unpurgedPeers(registry).includes(mesh.self)) return
+    const until = this.#deferredUntil(mesh.self)
+    if (until !== undefined) return this.#deferred.ask(Math.min(until - mesh.settledWall(), DEFERRED_MS))
     const { erasure, journals } = registry
     const term = mesh.pointer!.term
     const old = mesh.logsOnDisk.filter((log) => isBefore(erasure, log) && !journals.has(log.key))
@@ -86,23 +101,30 @@ export class Eraser {
       retired === true || (logClass === 'registry' && generationOf(order) === generationOf(term))
     if (old.some(isAboutToGo))
       this.#look.ask() // [purge-after-drop]
-    else void this.#purge(erasure.round, old.length > 0)
+    else void this.#purge(erasure, old.length > 0)
   }
 
   stop(): void {
     this.#stopped = true
     this.#look.stop()
     this.#retry.stop()
+    this.#deferred.stop()
   }
 
-  async #purge(round: number, retains: boolean): Promise<void> {
+  #deferredUntil(peer: PeerId): number | undefined {
+    const { mesh } = this.#init
+    return deferredUntil(mesh.registry!.erasure, peer, mesh.settledWall(), mesh.settings.eraseEveryMs)
+  }
+
+  async #purge(erasure: Erasure, retains: boolean): Promise<void> {
     const { mesh, store, indexes, logger } = this.#init
     this.#isPurging = true
     try {
+      await mesh.retained.purge((log) => isBefore(erasure, log)) // [purge-covers-retained]
       await store.purge()
       await indexes.purge()
       await this.#purgeRows()
-      const result = await mesh.command({ kind: 'purged', round, retains })
+      const result = await mesh.command({ kind: 'purged', round: erasure.round, retains })
       if (!result.ok) throw new Error(result.detail)
       this.#purgeEnded()
     } catch (err) {
@@ -129,9 +151,14 @@ export class Eraser {
     const pending = unpurgedPeers(registry).map(named)
     const retaining = purged.flatMap(({ peer, retains }) => (retains ? named(peer) : []))
     const shards = uncompactedShards(registry).map(({ key }) => key)
-    return { at, done: left === 0 && pending.length + retaining.length === 0, pending, retaining, shards }
+    const done = left === 0 && pending.length + retaining.length === 0
+    const [purgeAt] = pending.flatMap(({ peerId }) => this.#deferredUntil(peerId) ?? [])
+    return { at, done, ...(purgeAt !== undefined && { purgeAt }), pending, retaining, shards }
   }
 }
 
-const isBefore = (erasure: Erasure, { class: logClass, order }: LogHardState): boolean =>
+const isBefore = (
+  erasure: Erasure,
+  { class: logClass, order }: Pick<LogHardState, 'class' | 'order'>,
+): boolean =>
   order >= 0 && (logClass === 'registry' ? order <= erasure.term - TERMS_KEPT : order < erasure.order)

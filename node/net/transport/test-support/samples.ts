@@ -117,7 +117,7 @@ export const commands = [
   { kind: 'noop' },
   { kind: 'useKey', keyId: 'c0ffee' },
   { kind: 'erasable', at: 1 },
-  { kind: 'erase', at: 1, answers: true, all: true },
+  { kind: 'erase', at: 1, answers: true, all: true, purgeAt: 2 },
   { kind: 'inspected', round: 1, below: 2, condemned: log },
   { kind: 'lend', shards: [{ shard, epoch: 1 }] },
   { kind: 'copied', journal: log, length: 2, shards: [{ shard, epoch: 2 }] },
