@@ -31,8 +31,9 @@ import {
   headBefore,
   manifestOf,
   type Proof,
-  SIGNATURE_BYTES,
+  type Signer,
   seamOf,
+  signerOf,
   treeOf,
   verifyProofs,
 } from './hypercore-proof.ts'
@@ -344,7 +345,7 @@ export class OpenLog {
   /** Changes when the corestore is replaced. */
   core: Hypercore
   readonly #shared: Shared
-  readonly #keyPair: KeyPair | undefined
+  readonly #signer: Signer | undefined
   readonly #publicKey: Buffer
   readonly #verifier: Verifier
   readonly #settling = new SharedRun(() => this.#settle())
@@ -357,7 +358,7 @@ export class OpenLog {
     this.#shared = shared
     shared.opened.add(this)
     this.#publicKey = writerOf(core)
-    this.#keyPair = keyPair
+    this.#signer = keyPair && signerOf(keyPair)
     this.#verifier = Verifier.fromManifest(manifestOf(this.#publicKey))
     const { length, roots, signature } = core.core.state
     this.#head = { length, roots, signature }
@@ -378,7 +379,7 @@ export class OpenLog {
   }
 
   get writable(): boolean {
-    return this.#keyPair !== undefined
+    return this.#signer !== undefined
   }
 
   /** True if hypercore has all blocks. */
@@ -388,13 +389,12 @@ export class OpenLog {
 
   /** Signs the next block and returns its proof. */
   append(block: Uint8Array): Buffer {
-    if (this.#keyPair === undefined) throw new Error('append to a log of another writer')
+    if (this.#signer === undefined) throw new Error('append to a log of another writer')
     const { length: index, roots, signature: seam } = this.#head
     const stored = Buffer.concat(seam === null ? [block] : [seam, block])
     const tree = treeOf(roots, index)
     tree.append(stored)
-    const signature = this.#verifier.sign(tree, this.#keyPair)
-    if (signature.byteLength !== SIGNATURE_BYTES) throw new Error('hypercore changed its signatures')
+    const signature = this.#signer.sign(tree)
     this.#head = { length: tree.length, roots: tree.roots, signature }
     this.#waiting.push(stored)
     return encodeProof({ publicKey: this.#publicKey, index, signature, roots, stored })

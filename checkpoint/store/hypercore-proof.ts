@@ -9,7 +9,7 @@
 // On the wire: version 1 byte, public key 32, index 6, signature 68, number of roots 1, roots (size 6, hash 32) each,
 // the block as stored. Integers are big-endian.
 
-import Hypercore from 'hypercore'
+import Hypercore, { type KeyPair } from 'hypercore'
 import { MerkleTreeBatch, type TreeNode } from 'hypercore/lib/merkle-tree.js'
 import Verifier from 'hypercore/lib/verifier.js'
 import { isBytes } from '../realms.ts'
@@ -47,6 +47,25 @@ export interface Head {
 export interface Writer {
   readonly publicKey: Buffer
   readonly verifier: Verifier
+}
+
+/** A writer that has its secret key. */
+export interface Signer {
+  readonly publicKey: Buffer
+  sign(tree: MerkleTreeBatch): Buffer
+}
+
+export function signerOf(keyPair: KeyPair): Signer {
+  const { publicKey } = keyPair
+  const verifier = Verifier.fromManifest(manifestOf(publicKey))
+  return {
+    publicKey,
+    sign(tree) {
+      const signature = verifier.sign(tree, keyPair)
+      if (signature.byteLength !== SIGNATURE_BYTES) throw new Error('hypercore changed its signatures')
+      return signature
+    },
+  }
 }
 
 export const manifestOf = (publicKey: Buffer) => ({ version: 1, signers: [{ publicKey }] })

@@ -37,7 +37,10 @@ describeLogStore('hypercore store', {
   runs: 15,
   disk: async () => {
     const directory = join(await temporaryDirectory(), 'store')
-    return { open: () => open(directory) }
+    return {
+      open: () => open(directory),
+      imports: async () => (await readdir(join(directory, 'segments'))).length,
+    }
   },
   // Each run takes seconds, because every crash ends a process and starts another.
   crashRuns: Number(process.env.STORE_RUNS ?? 2),

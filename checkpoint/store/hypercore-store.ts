@@ -34,11 +34,18 @@ import {
   type OpenLog,
   type Unreadable,
 } from './hypercore-logs.ts'
-import { blockOf, decodeProof, type Proof, verifyProofs } from './hypercore-proof.ts'
+import { blockOf, decodeProof, type Proof, signerOf, verifyProofs } from './hypercore-proof.ts'
+import { importSteps } from './import-steps.ts'
 import type { LengthsFile } from './lengths-file.ts'
 import { type OpenFiles, type OpeningOptions, openFiles } from './opening.ts'
 import { writePlace } from './place.ts'
-import { type LogStore, MAX_BLOCK_BYTES, type MoveOutcome, type VerifiedBlock } from './port.ts'
+import {
+  type ImportedLog,
+  type LogStore,
+  MAX_BLOCK_BYTES,
+  type MoveOutcome,
+  type VerifiedBlock,
+} from './port.ts'
 import { isNoRoom, untilRoom } from './room.ts'
 import { replaceInUse } from './salvage.ts'
 import type { SegmentFile } from './segment-file.ts'
@@ -122,6 +129,25 @@ class HypercoreStore implements LogStore {
       await this.#write(log, open, [proof])
       return { length: open.length, proof }
     })
+  }
+
+  async importLog(length: number, blocks: AsyncIterable<readonly Uint8Array[]>): Promise<ImportedLog> {
+    this.#assertOpen()
+    const { key, keyPair } = newLog()
+    const [log, signer] = [logKey(key.toString('hex')), signerOf(keyPair)]
+    try {
+      // It waits for its blocks outside a turn, so their errors are no failure of the disk, and `close` need not wait.
+      for await (const step of importSteps(length, blocks))
+        await this.#inTurn(log, () => this.#segments.importStep(log, length, signer, step))
+      return await this.#inTurn(log, async () => {
+        const file = await this.#segments.finishImport(log)
+        this.#lengths.written(log, length)
+        return { key: log, hash: await file.hash(length) }
+      })
+    } catch (error) {
+      await this.drop(log).catch(() => {}) // If the store has ended, its next start deletes the draft.
+      throw error
+    }
   }
 
   ingest(log: LogKey, proofs: readonly Uint8Array[], end?: number): Promise<number> {

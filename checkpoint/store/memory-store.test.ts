@@ -24,7 +24,7 @@ describeLogStore('memory store', {
   },
   disk: async () => {
     const disk = new MemoryDisk()
-    return { open: () => openMemoryStore({ disk, random }) }
+    return { open: () => openMemoryStore({ disk, random }), imports: async () => disk.writtenLogs.size }
   },
 })
 

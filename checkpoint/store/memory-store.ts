@@ -15,9 +15,10 @@ import {
   StoreError,
   StoreFailedError,
 } from './errors.ts'
+import { importSteps } from './import-steps.ts'
 import type { MemoryBlock, MemoryDisk, MemoryWrite } from './memory-disk.ts'
 import { chain, encodeMemoryProof, verifyMemoryProof } from './memory-proof.ts'
-import { type LogStore, MAX_BLOCK_BYTES, type VerifiedBlock } from './port.ts'
+import { type ImportedLog, type LogStore, MAX_BLOCK_BYTES, type VerifiedBlock } from './port.ts'
 import { SharedRun } from './shared-run.ts'
 import { Turns } from './turns.ts'
 
@@ -103,6 +104,22 @@ class MemoryStore implements LogStore {
       await this.#write('append', { kind: 'append', log, blocks: [appended] })
       return { length: index + 1, proof: encodeMemoryProof(log, index, before, appended) }
     })
+  }
+
+  async importLog(length: number, batches: AsyncIterable<readonly Uint8Array[]>): Promise<ImportedLog> {
+    const key = await this.createLog()
+    this.#writable.delete(key)
+    const blocks: MemoryBlock[] = []
+    let hash = ''
+    for await (const step of importSteps(length, batches)) {
+      for (const block of step) {
+        hash = chain(hash, block)
+        blocks.push({ block: new Uint8Array(block), hash })
+      }
+    }
+    await this.#inTurn(key, () => this.#write('append', { kind: 'append', log: key, blocks }))
+    await this.sync()
+    return { key, hash }
   }
 
   ingest(log: LogKey, proofs: readonly Uint8Array[]): Promise<number> {

@@ -12,7 +12,7 @@
 //    InvalidProof.
 //  - Writer keys exist in memory only. After `close` or a crash, a log can only grow by `ingest`.
 //  - A new log is not on the disk before its first block. Meanwhile its user stores hard state for it, so the disk never
-//    has a log without hard state, whenever the process ends.
+//    has a log without hard state, whenever the process ends. Only an imported log comes before its hard state.
 //  - A log that has fewer blocks at the opening than were synced has `owed` in its hard state.
 //  - `read`, `prove`, `hash` and `repair` reject with DamagedCopy if they meet a block that cannot be read. The store goes on, and
 //    deletes nothing: it may have the only copy. `repair` makes the blocks readable again.
@@ -27,6 +27,11 @@ export interface VerifiedBlock {
   readonly block: Uint8Array
 }
 
+export interface ImportedLog {
+  readonly key: LogKey
+  readonly hash: string
+}
+
 export type MoveOutcome = 'done' | 'more' | 'no room'
 
 export interface LogStore {
@@ -39,6 +44,14 @@ export interface LogStore {
   createLog(): Promise<LogKey>
   /** Appends one block (at most {@link MAX_BLOCK_BYTES}); resolves with the new length and the block's proof. */
   append(log: LogKey, block: Uint8Array): Promise<{ readonly length: number; readonly proof: Uint8Array }>
+  /**
+   * Makes a log with a new key that has ended with these `length` blocks, straight as a file of its own. Resolves with its
+   * key and its tree hash when it is synced. Several imports may run at once.
+   *
+   * Batches should be large, and are not used any more once the next is asked for. Rejects with what `blocks` throws, with
+   * BlockTooLarge, or with a RangeError if `length` is 0 or wrong. Then nothing of the log is left, and the store goes on.
+   */
+  importLog(length: number, blocks: AsyncIterable<readonly Uint8Array[]>): Promise<ImportedLog>
   /**
    * Verifies and stores proofs. Resolves with the number of contiguous blocks. Creates the log if necessary: as a
    * file of its own, if it is known to have ended with `end` blocks.
@@ -85,3 +98,5 @@ export interface LogStore {
 /** Hypercore takes blocks of up to 15 MB, including the frame around the batch. */
 export const MAX_BLOCK_BYTES = 14 * 1024 * 1024
 export const MOVE_STEP_BYTES = 1024 * 1024
+/** So many tiny blocks take as long as a full step of large ones: a few milliseconds of the event loop. */
+export const STEP_BLOCKS = 256

@@ -34,6 +34,7 @@ import {
   proofBytes,
   rootIndexes,
   SIGNATURE_BYTES,
+  type Signer,
   seamBytes,
   seamOf,
   treeOf,
@@ -59,7 +60,7 @@ const WINDOW_BYTES = 4 * 1024 * 1024
 const PAGE_BYTES = 4096
 const NO_DESCRIPTOR_PAUSE_MS = 100
 
-/** A draft is still being copied from another place in this store, and is deleted after a crash. */
+/** A draft is still being imported, or copied from another place in this store, and is deleted after a crash. */
 type Stage = 'draft' | 'growing' | 'finished'
 
 interface Entry {
@@ -193,6 +194,47 @@ export class SegmentFile {
       this.#length = head.length
       this.#bytes = end
     })
+  }
+
+  /**
+   * Signs the next blocks of a draft, and writes them. Nothing is synced before {@link commit}. Each block needs a signature,
+   * because a copy may end with any of them, and the next block begins with it. For small blocks, that sets the speed.
+   */
+  async append(blocks: readonly Uint8Array[], signer: Signer): Promise<void> {
+    if (this.#stage !== 'draft' || this.#length + blocks.length > this.capacity)
+      throw new Error('a segment cannot take these blocks')
+    const { publicKey } = signer
+    const tree = treeOf(this.#head?.roots ?? [], this.#length)
+    const entries = Buffer.allocUnsafe(blocks.length * ENTRY_BYTES)
+    // Laid out as in the file, each block follows its seam, and is hashed where it is.
+    const seam = seamBytes(this.#length)
+    const data = Buffer.allocUnsafe(
+      blocks.reduce((sum, block) => sum + block.byteLength + SIGNATURE_BYTES, seam),
+    )
+    let signature = this.#head?.signature ?? null
+    signature?.copy(data)
+    let at = seam
+    for (const [n, block] of blocks.entries()) {
+      const index = tree.length
+      data.set(block, at)
+      const stored = data.subarray(at - seamBytes(index), at + block.byteLength)
+      tree.append(stored)
+      signature = signer.sign(tree)
+      data.set(signature, at + block.byteLength)
+      const signed = { publicKey, index, stored, signature }
+      this.#encode(entries.subarray(n * ENTRY_BYTES), signed, this.#bytes + at - seam, tree.roots.at(-1)!)
+      at += block.byteLength + SIGNATURE_BYTES
+    }
+    await untilRoom(() =>
+      this.#use('r+', async (file) => {
+        await writeAll(file, data.subarray(seam), this.#bytes)
+        await writeAll(file, entries, this.#length * ENTRY_BYTES)
+      }),
+    )
+    release(data)
+    this.#head = { length: tree.length, roots: tree.roots, signature }
+    this.#length = tree.length
+    this.#bytes += at - seam
   }
 
   /** Writes a run of blocks that the file has anew, also if it is gone. Changes nothing else that can be read. */
@@ -332,7 +374,7 @@ export class SegmentFile {
     }
   }
 
-  #encode(into: Buffer, proof: Proof, start: number, root: Entry['root']): void {
+  #encode(into: Buffer, proof: Omit<Proof, 'roots'>, start: number, root: Entry['root']): void {
     const { index, stored, signature, publicKey } = proof
     into.writeUIntBE(start, AT.start, 6)
     into.writeUInt32BE(stored.byteLength - seamBytes(index), AT.bytes)

@@ -10,12 +10,11 @@ import { readdir, statfs } from 'node:fs/promises'
 import type { LogKey } from '../mesh-types.ts'
 import { DamagedCopyError } from './errors.ts'
 import { syncDirectory } from './files.ts'
-import { decodeProof } from './hypercore-proof.ts'
-import { MOVE_STEP_BYTES } from './port.ts'
+import { decodeProof, type Signer } from './hypercore-proof.ts'
+import { MOVE_STEP_BYTES, STEP_BLOCKS } from './port.ts'
+import { untilRoom } from './room.ts'
 import { SegmentFile } from './segment-file.ts'
 
-/** Tiny blocks take as long as a full step of large ones: a few milliseconds of the event loop. */
-const STEP_BLOCKS = 256
 /** A draft leaves this much of the disk to the writes that calls wait for. */
 const SPARE_BYTES = 16 * 1024 * 1024
 
@@ -85,6 +84,26 @@ export class Segments {
     if (draft.length < source.length) return undefined
     this.#drafts.delete(log)
     return this.#commit(draft)
+  }
+
+  /** Adds blocks to the draft of a new log, which will have `capacity` blocks. */
+  async importStep(
+    log: LogKey,
+    capacity: number,
+    signer: Signer,
+    blocks: readonly Uint8Array[],
+  ): Promise<void> {
+    if (!this.#drafts.has(log))
+      this.#drafts.set(log, await untilRoom(() => SegmentFile.draft(this.#directory, log, capacity)))
+    await this.#drafts.get(log)!.append(blocks, signer)
+  }
+
+  /** Makes the full draft of a new log a finished file, durably. */
+  async finishImport(log: LogKey): Promise<SegmentFile> {
+    const file = await this.#commit(this.#drafts.get(log)!)
+    this.#drafts.delete(log)
+    await file.finishIfFull()
+    return file
   }
 
   /** Rewrites a file for more blocks. A writer may have sent some beyond the end, and a rescue can make them count. */

@@ -93,7 +93,9 @@ export class DiskWatch {
           // `close` still reaches the store, which gives up its lock if the disk ever answers.
           if (this.#failure && name !== 'close') return Promise.reject(this.#failure)
           const result: unknown = member.apply(target, args)
-          return result instanceof Promise ? this.wait(result, name === 'purge') : result
+          return result instanceof Promise
+            ? this.wait(result, name === 'purge' || name === 'importLog')
+            : result
         }
       },
     })

@@ -12,7 +12,7 @@ import {
 } from '../../checkpoint/records/backup-file.ts'
 import type { Cipher } from '../../checkpoint/records/cipher.ts'
 import { openHypercoreStore } from '../../checkpoint/store/hypercore-store.ts'
-import type { LogStore } from '../../checkpoint/store/port.ts'
+import type { ImportedLog, LogStore } from '../../checkpoint/store/port.ts'
 import type { LogKey, PeerId } from '../../mesh/ids.ts'
 import { keysInUse } from '../../mesh/registry/keys.ts'
 import { decodeRegistry } from '../../mesh/registry/state.ts'
@@ -79,6 +79,7 @@ async function read(
 ): Promise<{ readonly head?: BackupHead; readonly peer?: PeerHead; readonly logs: NewLogs }> {
   const logs = new Map<LogKey, LogKey>()
   const found: { head?: BackupHead; peer?: PeerHead } = {}
+  const imports = new Map<LogKey, Import>()
   let ends = new Map<LogKey, number>()
   await readBackup(
     backup,
@@ -91,14 +92,13 @@ async function read(
         found.peer = value
       },
       piece: async ({ log, blocks }) => {
-        if (!logs.has(log)) logs.set(log, await store.createLog())
-        const own = logs.get(log)!
-        const length = (await store.length(own)) + blocks.length
-        if (length > (ends.get(log) ?? 0))
+        const end = ends.get(log) ?? 0
+        const own = imports.get(log) ?? new Import(store, end)
+        imports.set(log, own)
+        if (own.length + blocks.length > end)
           throw new BackupUnreadable(backup, 'it has blocks that it does not list')
-        for (const block of blocks) await store.append(own, block)
-        // At once, so that the corestore never has more than one journal of the backup.
-        if (length === ends.get(log)) while ((await store.moveToFile(own, length)) === 'more');
+        if (blocks.length > 0) await own.add(blocks)
+        if (own.length === end && blocks.length > 0) logs.set(log, await own.finish())
       },
     },
     keys,
@@ -110,10 +110,33 @@ async function read(
     (found.head && keysInUse(decodeRegistry(found.head.registry)).length > 0)
   if (isEncrypted && keys.length === 0)
     throw new BackupUnreadable(backup, 'it names an encryption key, but was not made with that key')
-  for (const [log, length] of found.head?.logs ?? [])
-    if (!logs.has(log) || (await store.length(logs.get(log)!)) !== length)
-      throw new BackupUnreadable(backup, 'a part of it is missing')
+  for (const [log] of found.head?.logs ?? [])
+    if (!logs.has(log)) throw new BackupUnreadable(backup, 'a part of it is missing')
   return { ...found, logs }
+}
+
+/** The file hands its blocks over, whereas the store asks for them. */
+class Import {
+  length = 0
+  readonly #writer: WritableStreamDefaultWriter<readonly Uint8Array[]>
+  readonly #done: Promise<ImportedLog>
+
+  constructor(store: LogStore, end: number) {
+    const { readable, writable } = new TransformStream<readonly Uint8Array[], readonly Uint8Array[]>()
+    this.#writer = writable.getWriter()
+    this.#done = store.importLog(end, readable)
+    this.#done.catch(() => {}) // The next call reports it.
+  }
+
+  async add(blocks: readonly Uint8Array[]): Promise<void> {
+    this.length += blocks.length
+    await Promise.race([this.#done, this.#writer.write(blocks).catch(() => this.#done)])
+  }
+
+  async finish(): Promise<LogKey> {
+    const [{ key }] = await Promise.all([this.#done, this.#writer.close().catch(() => {})])
+    return key
+  }
 }
 
 async function comeBack(

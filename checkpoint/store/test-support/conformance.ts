@@ -12,7 +12,12 @@ import { crashes, operations, runOperations, StoreModel } from './conformance-mo
 
 export interface ConformanceOptions {
   /** Makes an empty disk, which is removed when the test ends. */
-  readonly disk: () => Promise<StoreHarness>
+  readonly disk: () => Promise<
+    StoreHarness & {
+      /** The number of imported logs on the disk, finished or not. */
+      imports(): Promise<number>
+    }
+  >
   /** Number of random sequences. */
   readonly runs: number
   readonly crashableDisk: () => Promise<CrashableDisk>
@@ -183,6 +188,69 @@ export function describeLogStore(name: string, options: ConformanceOptions): voi
       const lengths = await Promise.all(proofs.map((proof) => replica.ingest(log, [proof])))
       expect(lengths).toEqual(proofs.map((_, i) => i + 1))
       await Promise.all([store.close(), replica.close()])
+    })
+  })
+
+  describe(`${name}: importing`, () => {
+    const numbered = (count: number) => Array.from({ length: count }, (_, n) => bytes(`${n},`.repeat(n % 7)))
+    async function* batchesOf(...batches: readonly (readonly Uint8Array[] | Error)[]) {
+      for (const batch of batches) {
+        if (batch instanceof Error) throw batch
+        yield batch
+      }
+    }
+
+    it('makes an ended log that others verify, ingest and repair from any block on', async () => {
+      const harness = await disk()
+      const first = await harness.open()
+      const blocks = [...numbered(600), Buffer.alloc(1_500_000, 'x'), bytes('last')]
+      const [{ key, hash }, other] = await Promise.all([
+        first.importLog(602, batchesOf(blocks.slice(0, 1), [], blocks.slice(1))),
+        first.importLog(1, batchesOf([bytes('other')])),
+      ])
+      await expect(first.append(key, bytes('x'))).rejects.toMatchObject({ code: 'NOT_WRITABLE' })
+      await first.close()
+      const [store, replica] = [await harness.open(), await empty()]
+      expect(store.repairs ?? []).toEqual([])
+      expect(texts(await store.read(other.key, 0, 9))).toEqual(['other'])
+      expect(await store.hash(key, 602)).toBe(hash)
+      const proofs = await store.prove(key, 0, 999)
+      for (const proof of proofs) await replica.verify(key, [proof])
+      for (const end of [1, 100, 257, 602]) expect(await replica.ingest(key, proofs.slice(0, end))).toBe(end)
+      expect(await replica.hash(key, 602)).toBe(hash)
+      expect(await store.repair(key, await replica.prove(key, 200, 300))).toBe(602)
+      expect(texts(await store.read(key, 0, 602))).toEqual(texts(blocks))
+      await Promise.all([store.close(), replica.close()])
+    })
+
+    it('leaves nothing of an import that fails, and goes on', async () => {
+      const harness = await disk()
+      const store = await harness.open()
+      const [three, broken] = [numbered(3), new Error('the download broke off')]
+      await expect(store.importLog(3, batchesOf(three, broken))).rejects.toBe(broken)
+      await expect(store.importLog(4, batchesOf(three))).rejects.toThrow('only 3')
+      await expect(store.importLog(3, batchesOf(three, three))).rejects.toThrow('more')
+      await expect(store.importLog(0, batchesOf())).rejects.toThrow(RangeError)
+      await expect(
+        store.importLog(4, batchesOf(three, [Buffer.alloc(MAX_BLOCK_BYTES + 1)])),
+      ).rejects.toMatchObject({ code: 'BLOCK_TOO_LARGE' })
+      expect(await harness.imports()).toBe(0)
+      await store.importLog(3, batchesOf(three))
+      expect(await harness.imports()).toBe(1)
+      await store.close()
+    })
+
+    it('closes while an import waits for its blocks', async () => {
+      const harness = await disk()
+      const store = await harness.open()
+      async function* interrupted() {
+        yield numbered(2)
+        await store.close()
+        yield numbered(2)
+      }
+      await expect(store.importLog(4, interrupted())).rejects.toMatchObject({ code: 'STORE_CLOSED' })
+      await (await harness.open()).close()
+      expect(await harness.imports()).toBe(0)
     })
   })
 
