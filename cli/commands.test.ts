@@ -400,6 +400,19 @@ test('an error is wrapped for a terminal, and is one line in a pipe', async () =
   expect(shown.err.replaceAll('\n  ', ' ')).toBe(piped.err)
 })
 
+test('resume says what will start, and asks only if the mesh is paused', async () => {
+  const node = await fakeNode()
+  expect(await cli(['resume'], { node })).toMatchObject({ code: 0, out: 'the mesh is not paused\n' })
+  node.currentStatus = { ...node.currentStatus, paused: true }
+  expect(await cli(['resume'], { node })).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('starts the alarms'),
+  })
+  expect(node.asked).toEqual([])
+  expect((await cli(['resume', '--yes'], { node })).code).toBe(0)
+  expect(node.asked).toEqual(['resume'])
+})
+
 test('erase names the peers that have not erased yet', async () => {
   const node = await fakeNode()
   expect(await cli(['erase'], { node })).toMatchObject({

@@ -52,6 +52,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Comm
   'Backups and lost disks': {
     backup: async () => (await import('./backup.ts')).backupCommand,
     restore: async () => (await import('./restore.ts')).restoreCommand,
+    resume: async () => (await import('./resume.ts')).resumeCommand,
     rescue: async () => (await import('./rescue.ts')).rescueCommand,
   },
   'Try it on this machine': {

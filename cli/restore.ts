@@ -51,7 +51,8 @@ async function restoreAll(run: Run): Promise<undefined> {
       ? `${dataDir} is peer ${restored.peerId} again: start it with "${start}", and it gets its data from the others\n`
       : `${dataDir} is a new mesh with ${restored.actors} actors, as of ${new Date(restored.at).toISOString()}. Start its first peer with
   ${start} --actors <module>
-and invite the others with "mesh invite": the mesh has a new secret.\n`,
+and invite the others with "mesh invite": the mesh has a new secret.
+It is paused: no alarm, job, workflow, consumer or daemon runs until "mesh resume".\n`,
   )
   return undefined
 }

@@ -7,6 +7,7 @@ import { cutRegistry } from '../mesh/registry/restored.ts'
 import { decodeRegistry, encodeRegistry } from '../mesh/registry/state.ts'
 import { foundRestoredMesh } from '../node/actors/backup/restored-store.ts'
 import { Runtime, type RuntimeInit } from '../node/actors/runtime.ts'
+import { resumeMesh } from '../node/actors/task-queue/pause.ts'
 import { ActorError, MeshError } from '../node/api/errors.ts'
 import { leave } from '../node/peer/leave.ts'
 import { rowsOf, SimMesh, type SimOptions, type SimPeer } from '../testnet/in-process/mesh.ts'
@@ -24,7 +25,7 @@ export const unless = <Result>(code: string, work: Promise<Result>): Promise<Res
 
 export const STOPS = ['crash', 'crash', 'crash of all', 'deployment', 'deployment'] as const
 
-export type App = Pick<RuntimeInit, 'types' | 'consumers'>
+export type App = Pick<RuntimeInit, 'types' | 'consumers' | 'jobs'>
 
 export interface AppRunInit extends Pick<SimOptions, 'seed' | 'settings' | 'wire'> {
   readonly random: () => number
@@ -91,7 +92,7 @@ export abstract class AppRun {
     }
   }
 
-  /** Takes a backup. The function that it resolves with destroys all peers and disks, and founds a new mesh from that. */
+  /** Takes a backup. The function that it resolves with destroys all peers and disks, and founds and resumes a new mesh. */
   protected async backUp(): Promise<() => Promise<void>> {
     const { mesh, peers } = this
     const { at, registry, lengths } = await this.ask(({ backups }) => backups.consistentCuts.take())
@@ -122,7 +123,18 @@ export abstract class AppRun {
         const { driver } = await mesh.begin(id)
         while (!driver.admitted) await this.pause(50)
       }
+      await this.whilePaused()
+      await this.resume()
     }
+  }
+
+  /** What happens between the start of a restored mesh and its resume. */
+  protected whilePaused(): Promise<void> {
+    return this.pause(this.random() * 1000)
+  }
+
+  protected resume(): Promise<void> {
+    return this.ask((_, id) => resumeMesh(this.mesh.peers.get(id)!.driver))
   }
 
   protected async shutDown(id: PeerId): Promise<void> {
@@ -144,12 +156,12 @@ export abstract class AppRun {
   }
 
   /** Tries peers until one answers, as a client behind a load balancer does. */
-  protected async ask<Result>(request: (runtime: Runtime) => Promise<Result>): Promise<Result> {
+  protected async ask<Result>(request: (runtime: Runtime, id: PeerId) => Promise<Result>): Promise<Result> {
     for (; ; await this.pause(100)) {
       const id = pick(this.random, this.peers)
       if (this.mesh.peers.get(id)?.driver.admitted !== true) continue
       try {
-        const asked = request(this.runtimes.get(id)!).then((result) => ({ result }))
+        const asked = request(this.runtimes.get(id)!, id).then((result) => ({ result }))
         const answer = await Promise.race([asked, this.#ends.get(id)!.promise])
         if (answer === undefined) continue
         this.history.operations++

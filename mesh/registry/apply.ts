@@ -201,6 +201,9 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
       return useKey(table, command)
     case 'dropKey':
       return dropKey(table, command)
+    case 'resume':
+      delete table.isPaused
+      return done
   }
 }
 

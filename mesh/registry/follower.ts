@@ -239,14 +239,15 @@ export class Follower {
   /** Emits audit events, such as for changed members or an accepted loss, from this boot's admission on. */
   #applyIssued(table: RegistryTable, issued: IssuedCommand): CommandResult {
     const { boot, command } = issued
-    const { access } = table
+    const { access, isPaused } = table
     const isNews = table.boots.has(this.#env.boot) && hasSecret(table)
     // An owner drops only an empty shard, but dropping an unassigned one discards its actors.
     const isDiscard = command.kind === 'occupy' && table.shards.get(command.shard)?.owner === null
     const result = this.#applyTo(table, issued)
     // All peers compute the same table, so one check is enough.
     if (this.#validates && this.writer === this.#env.boot) validateRegistry(table)
-    const isDeed = isDiscard || DEEDS.has(command.kind) || table.access !== access
+    const isDeed =
+      isDiscard || DEEDS.has(command.kind) || table.access !== access || table.isPaused !== isPaused
     if (isNews && result.ok && isDeed) this.#env.event({ kind: 'deed', by: peerOfBoot(boot), command })
     return result
   }

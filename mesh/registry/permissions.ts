@@ -58,6 +58,7 @@ export const COMMAND_ROLES: Readonly<Record<Command['kind'], Role | 'head' | 'pr
   inspected: 'host',
   lend: 'host',
   copied: 'host',
+  resume: 'host',
 
   retire: 'head',
   rekeep: 'head',

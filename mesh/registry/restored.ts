@@ -58,6 +58,7 @@ export function cutRegistry(table: RegistryTable, lengths: ReadonlyMap<LogKey, n
 export function restoreRegistry(table: RegistryTable, { meshId, replica, logs }: Restoration): void {
   table.restoredFrom ??= table.meshId
   table.meshId = meshId
+  table.isPaused = true // [paused-mesh-begins-nothing]
   const journals = [...table.journals.values()]
   const shared = sharing()
   table.journals.clear()

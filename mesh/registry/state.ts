@@ -34,6 +34,7 @@ export interface RegistryTable extends RegistryState {
   keyId: string | undefined
   keyChange: KeyChange | undefined
   restoredFrom?: LogKey
+  isPaused?: true
   erasure: Erasure
   usedFeatures: readonly string[]
   access: Access
@@ -104,6 +105,7 @@ export function encodeRegistry(table: RegistryTable): unknown {
     ...(table.clockSteps.length > 0 && { clockSteps: table.clockSteps }),
     ...(table.succeeds && { succeeds: table.succeeds }),
     ...(table.restoredFrom && { restoredFrom: table.restoredFrom }),
+    ...(table.isPaused && { isPaused: true }),
     ...(table.keyId === undefined ? {} : { keyId: table.keyId }),
     ...(table.keyChange && { keyChange: table.keyChange }),
     ...(table.usedFeatures.length === 0 ? {} : { usedFeatures: table.usedFeatures }),
@@ -151,6 +153,7 @@ type Encoded = {
   clockSteps?: ClockStep[]
   succeeds?: string
   restoredFrom?: LogKey
+  isPaused?: true
   keyId?: string
   keyChange?: KeyChange
   erasure: Erasure
@@ -193,6 +196,7 @@ export function decodeRegistry(value: unknown, former?: RegistryTable): Registry
     clockSteps: encoded.clockSteps ?? [],
     ...(encoded.succeeds && { succeeds: encoded.succeeds }),
     ...(encoded.restoredFrom && { restoredFrom: encoded.restoredFrom }),
+    ...(encoded.isPaused && { isPaused: true }),
     keyId: encoded.keyId,
     keyChange: encoded.keyChange,
     erasure: encoded.erasure,

@@ -352,6 +352,8 @@ export interface RegistryState {
   readonly succeeds?: string | undefined
   /** If the mesh comes from a backup: its ID before the first restore, from which idempotency keys still follow. */
   readonly restoredFrom?: LogKey
+  /** From a restore until the command `resume`. Meanwhile the mesh begins no work of the app by itself. */
+  readonly isPaused?: true
   /** ID of the key that encrypts every actor's data; undefined if nothing is encrypted [one-mesh-key]. */
   readonly keyId: string | undefined
   readonly keyChange: KeyChange | undefined
@@ -574,6 +576,8 @@ export type Command =
   /** `useKey` begins a change to this key. `dropKey` ends a change from it. */
   | { readonly kind: 'useKey'; readonly keyId: string }
   | { readonly kind: 'dropKey'; readonly keyId: string }
+  /** Ends the pause of a restored mesh. */
+  | { readonly kind: 'resume' }
 
 /** A command with its issuer's number. `lowWaterMark` is the issuer's lowest number without an answer. */
 export interface IssuedCommand {

@@ -51,7 +51,7 @@ export interface RoleOutcome extends RotateOutcome {
   readonly missingVotes: number
 }
 
-/** An audit event: a peer has changed the membership, or has ended an actor. */
+/** An audit event: a peer has changed the membership, has ended an actor, or has resumed the mesh. */
 export interface Audit {
   readonly action:
     | 'invite'
@@ -64,6 +64,7 @@ export interface Audit {
     | 'delete'
     | 'restart'
     | 'accept-loss'
+    | 'resume'
   readonly by: PeerRef
   /** A sentence, such as `laptop expelled shop-3`. */
   readonly text: string

@@ -210,6 +210,8 @@ export interface NodeStatus {
   readonly risks: readonly Risk[]
   /** The number of dead letters in the mesh. It may be a moment behind. */
   readonly deadLetters: number
+  /** The mesh was restored, and begins no work by itself until {@link MeshNode.resume}. */
+  readonly paused: boolean
   /** While live peers with the same classes run different releases, such as `1 of 3 on v2, 2 on v1`; left out otherwise. */
   readonly rollOut?: string
   /** The migrations that wait, run or have failed, and downgrades until their rollback is over. Left out if there is none. */
@@ -620,10 +622,16 @@ export interface MeshNode {
   /** The jobs that running hosts declare, sorted by name. Rejects like a call. */
   jobs(): Promise<readonly JobStatus[]>
   /**
-   * Begins a run of the job now, besides those of its calendar. Resolves when that is durable: {@link jobs} shows how it
-   * ends. Rejects with BAD_INPUT if no running host declares the job, or if a run of it is under way.
+   * Begins a run of the job now, besides those of its calendar, also in a paused mesh. Resolves when that is durable:
+   * {@link jobs} shows how it ends. Rejects with BAD_INPUT if no running host declares the job, or if a run of it is under way.
    */
   runJob(name: string): Promise<void>
+  /**
+   * Ends the pause of a restored mesh, on all peers and for good: its alarms, jobs, workflows, consumers and daemons start,
+   * and what is overdue runs once. Resolves when that is durable, also if the mesh was not paused. Rejects with ROLE_TOO_LOW
+   * below the role `host`, and with MESH_UNAVAILABLE if the mesh has no head.
+   */
+  resume(): Promise<void>
   /**
    * Makes a string with which one peer can join within a day, unless `options` say otherwise. Treat it like a password.
    * Rejects with ROLE_TOO_LOW unless this peer is an admin, and with MESH_UNAVAILABLE if the mesh has no head.

@@ -4,6 +4,7 @@ import { peerId } from '../../mesh/ids.ts'
 import { type MigrationStatus, migrationsIn } from '../../mesh/registry/migrations.ts'
 import type { Report } from '../../mesh/registry/types.ts'
 import { deleteType } from '../actors/admin/lifecycle.ts'
+import { resumeMesh } from '../actors/task-queue/pause.ts'
 import { refuseReserved } from '../actors/type/reserved.ts'
 import type { ActorClass, AnyActor, AnyRef, DeactivateReason, RefOf, StateOf } from '../api/actor.ts'
 import type { ActorPage, ActorQuery } from '../api/actor-list.ts'
@@ -202,6 +203,9 @@ export abstract class BaseNode {
   }
   runJob(name: string): Promise<void> {
     return this.#parts.runtime.jobs.run(name)
+  }
+  resume(): Promise<void> {
+    return resumeMesh(this.#parts.driver)
   }
 
   createActor(type: string | ActorClass, name: string, options?: CreateOptions): Promise<void> {

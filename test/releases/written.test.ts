@@ -19,6 +19,7 @@ afterAll(() => rmSync(PRESENT, { recursive: true }))
 async function startAndCheck(options: NodeOptions): Promise<void> {
   const node = await createNode(options)
   onTestFinished(() => node.close())
+  await node.resume()
   await check(node)
 }
 

@@ -155,3 +155,11 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses new data, because a disk is full."
           description: mesh status names the disk. Delete actors, free space or enlarge it.
+
+      - alert: ActorMeshPaused
+        expr: max by (job) (actor_mesh_paused) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The mesh is paused since its restore, so its alarms, jobs, workflows and consumers wait.
+          description: Run mesh resume, unless this is a copy that must not reach the outside.

@@ -90,6 +90,8 @@ export class Activation {
   #live: LiveActor | undefined
   /** The log's sequence number when the latest object began to serve. Undefined if none has. */
   #servedFrom: number | undefined
+  /** It needs an object once the mesh is resumed [pause-forgets-nothing]. */
+  #hasPausedWork = false
   /** The order that comes before everything else in the mailbox, as long as it is there. */
   #urgent: Job | undefined
   /** The answer for running calls if the object is killed. */
@@ -487,8 +489,13 @@ export class Activation {
     if (this.isLeaving) return
     this.#activator.loaded()
     if (this.log.now?.taskQueue.decisions.length) void this.#outcomes.delivered()
+    const { living } = this.log
+    if (living === undefined || living.wakeAt !== undefined) return
     // The actor was awake at its last owner, and may have work to do.
-    if (this.log.living !== undefined && this.log.living.wakeAt === undefined) this.#send('due')
+    const { sendCount, callCount, prepared } = living.taskQueue
+    const isHalfDone = sendCount + callCount > 0 || prepared !== undefined // [pause-splits-no-work]
+    this.#hasPausedWork = !isHalfDone && this.#init.services.taskQueue.isPaused(this.entry.key)
+    if (!this.#hasPausedWork) this.#send('due')
   }
 
   async #resolve(): Promise<undefined> {
@@ -575,6 +582,7 @@ export class Activation {
     signal.throwIfAborted()
     live.end()
     this.#live = undefined
+    this.#hasPausedWork = live.taskQueue.hasPausedWork
     // An `until` has to see that change, too. But hooks alone must not wake their actor again and again.
     const hasChanged = log.changed > changed && changed > this.#servedFrom!
     if (hasChanged && log.taskQueue.workflows.openNames().some(({ kind }) => kind === 'until'))
@@ -616,7 +624,8 @@ export class Activation {
     const { log: stored } = this.#situation()
     // The creating call was not retried, so discard the provisional actor.
     if (stored === 'provisional') return void log.commit(undefined, undefined, endOf(log))
-    const dueAt = stored === 'actor' && log.absence === undefined ? log.taskQueue.dueAt : NEVER // [due-time-from-tasks]
+    const tasksAt = this.#hasPausedWork ? 0 : log.taskQueue.dueAt
+    const dueAt = stored === 'actor' && log.absence === undefined ? tasksAt : NEVER // [due-time-from-tasks]
     const wakeAt = wakeTimeOf(dueAt)
     const isUnderWay = log.wakeAt === wakeAt && log.durable < log.sequence
     log.wakeAt = wakeAt

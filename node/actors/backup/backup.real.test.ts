@@ -323,6 +323,7 @@ test('a backup includes unsaved answered calls, alarms and the key-value store',
   const again = await start({ actors, dataDir })
   expect(await again.actor(Notes, 'b').all()).toEqual(['put off'])
   expect((await again.kv.get('key'))?.value).toEqual({ deep: [1] })
+  await again.resume()
   await vi.waitFor(async () => expect(await again.actor(Notes, 'a').all()).toEqual(['rung']), 20_000)
 })
 
@@ -489,6 +490,7 @@ test('a workflow goes on in a restored mesh, and in a deleted actor that is rest
   await restoreBackup(file, dataDir)
   for (const each of [node, await start({ dataDir, actors: { Order } })]) {
     await each.actor(Order, 'a').approve()
+    await each.resume()
     await hasNames(each, 0)
   }
   expect(done).toEqual(['charge', 'ship', 'ship'])

@@ -62,7 +62,7 @@ test('sends, alarms, steps and jobs keep their keys, and so does the work that t
   seen = new Map()
 
   await restoreBackup(file, join(directory, 'second'))
-  await start('second')
+  await (await start('second')).resume()
   await whenDone()
   expect(of(seen, false)).toEqual(of(before, false))
   expect(of(before, true)).toContainEqual(of(seen, true)[0])

@@ -50,7 +50,7 @@ test('[token-only-rises]: a restored mesh discards the copy, which has states fr
   await first.close()
 
   await restoreBackup(join(folder, 'backup'), join(folder, 'restored'))
-  await start('restored')
+  await (await start('restored')).resume()
   await expect.poll(copy, PATIENT).toEqual({ a: 'before' })
   expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b))
 })

@@ -93,6 +93,8 @@ export class DeclaredConsumers {
       const offer = chosenOffer(registry!, name)
       if (offer === undefined)
         return { name, type: types.get(name)!, peer: null, ...absent('all hosts that declare it are away') }
+      if (registry!.isPaused)
+        return { name, type: offer.type, peer: null, ...absent('the mesh is paused until "mesh resume"') }
       const peerId = offer.peer.peer
       const standing = await mesh
         .ask(peerId, STANDING, name, STATUS_MS)
@@ -116,9 +118,10 @@ export class DeclaredConsumers {
 
   registryChanged(): void {
     const { mesh } = this.#init
+    const mayRun = !this.#isEnding && !mesh.registry?.isPaused // [paused-mesh-begins-nothing]
     for (const consumer of this.declared) {
       const { name } = consumer
-      const isChosen = !this.#isEnding && chosenOffer(mesh.registry!, name)?.peer.boot === mesh.boot
+      const isChosen = mayRun && chosenOffer(mesh.registry!, name)?.peer.boot === mesh.boot
       const present = this.#runners.get(name)
       if (!isChosen) present?.finish()
       if (!isChosen || present !== undefined) continue

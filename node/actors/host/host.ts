@@ -94,6 +94,8 @@ export class Host {
   readonly #scan: Debounce
   /** True while calls from outside have to wait [drain-before-cut]. */
   #isQuiet = false
+  /** As of the last look through the registry. Before the first one, work may have had to wait. */
+  #wasPaused = true
   #over = false
   #isClosing = false
 
@@ -256,7 +258,10 @@ export class Host {
     let sends = 0
     let alarms = 0
     let late = 0
-    const lateBefore = this.#init.clock.wall() - ALARM_LATE_MS
+    // An alarm that waits for a resume is not late.
+    const lateBefore = this.#init.mesh.registry?.isPaused
+      ? -Infinity
+      : this.#init.clock.wall() - ALARM_LATE_MS
     for (const { log } of this.#activations.values()) {
       sends += log.now?.taskQueue.sendCount ?? 0
       alarms += log.now?.taskQueue.alarmCount ?? 1
@@ -622,6 +627,11 @@ export class Host {
     this.#init.watches.check()
     this.#residents.follow()
     for (const shard of registry.shards.values()) if (shard.owner === this.#init.boot) this.#serve(shard)
+    if (this.#wasPaused && !registry.isPaused) {
+      this.#init.wakeUps.resume() // [pause-forgets-nothing]
+      this.#waker.startOver()
+    }
+    this.#wasPaused = registry.isPaused === true
     this.#waker.look()
     this.#compactor.look()
     this.#inspector.look()

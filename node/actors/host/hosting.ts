@@ -20,6 +20,7 @@ import { plainError, toFrame } from '../messages/remote-error.ts'
 import { JournalWriter } from '../storage/write/journal-writer.ts'
 import { WakeUps } from '../task-queue/alarm-clock.ts'
 import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
+import { isPausedFor } from '../task-queue/pause.ts'
 import { StepPlaces } from '../task-queue/places.ts'
 import type { TaskQueueServices } from '../task-queue/services.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
@@ -113,7 +114,7 @@ export function makeHosting(init: HostingInit): Hosting {
   const wakeUps = new WakeUps(
     clock,
     (actor) => host.wake(actor),
-    () => mesh.quota.isFull,
+    (actor) => mesh.quota.isFull || isPausedFor(mesh.registry, actor),
   )
   const warn = ({ key }: Pick<ActorEntry, 'key'>, text: string, error: unknown): void =>
     logger.warn({ actor: key, err: plainError(toFrame(error)) }, text)
@@ -189,6 +190,7 @@ function taskQueueServices(init: HostingInit, wakeUps: WakeUps): TaskQueueServic
     wakeAt: (actor, at) => wakeUps.set(actor, at),
     places: new StepPlaces(clock, mesh.boot, reportUse),
     isDiskFull: () => mesh.quota.isFull,
+    isPaused: (actor) => isPausedFor(mesh.registry, actor),
     meshId: () => mesh.registry?.meshId ?? '',
     firstMeshId: () => firstMeshId(init),
     deadLetter: toDeadLetters('keep'),

@@ -223,9 +223,18 @@ export class Residents {
     return activation
   }
 
-  /** Starts the actor for its alarms or workflows. Resolves when it serves, or will not. */
+  /**
+   * Starts the actor for its alarms or workflows. Resolves when it serves, or will not. In a paused mesh it only loads an
+   * actor whose record does not say what it was doing, because that may be a send [pause-splits-no-work].
+   */
   async wake(resident: Pick<Resident, 'key' | 'shard' | 'newest'>): Promise<void> {
-    if (this.isOpen(resident.shard)) await this.activationOf(resident).wake()
+    const { key, shard, newest } = resident
+    if (!this.isOpen(shard)) return
+    if (!this.#init.taskQueue.isPaused(key)) await this.activationOf(resident).wake()
+    else if (newest !== undefined && newest.wakeAt === undefined)
+      await this.activationOf(resident)
+        .resolved()
+        .catch(() => {}) // It has left.
   }
 
   /** Drops what the registry has taken away, and what the index on disk has by now. */

@@ -25,6 +25,7 @@ export class Revisits {
   readonly #init: HostParts
   /** In their order. The first one is under way. */
   readonly #visits = new Set<Visit>()
+  #isRunning = false
   #stopped = false
 
   constructor(init: HostParts) {
@@ -32,7 +33,7 @@ export class Revisits {
   }
 
   get isBusy(): boolean {
-    return this.#visits.size > 0
+    return this.#isRunning
   }
 
   /** For an actor that was copied or converted, whose new record no longer shows that it came from a former owner. */
@@ -52,20 +53,30 @@ export class Revisits {
     })
   }
 
+  /** The visits wait while the mesh is paused. */
+  resume(): void {
+    if (!this.#isRunning) void this.#run()
+  }
+
   stop(): void {
     this.#stopped = true
     this.#visits.clear()
   }
 
   #add(visit: Visit): void {
-    if (!this.#stopped && this.#visits.add(visit).size === 1) void this.#run()
+    if (this.#stopped) return
+    this.#visits.add(visit)
+    this.resume()
   }
 
   async #run(): Promise<void> {
+    if (this.#init.mesh.registry?.isPaused) return
+    this.#isRunning = true
     for (const visit of this.#visits) {
       await visit().catch(() => this.#init.clock.setTimer(RETRY_MS, () => this.#add(visit))) // no replica answers
       this.#visits.delete(visit)
     }
+    this.#isRunning = false
   }
 
   async #start(key: ActorKey, isWanted: (resident: Resident) => boolean): Promise<void> {

@@ -98,6 +98,13 @@ export class Waker {
     this.#isSettling = false
   }
 
+  /** The pause of the mesh is over. The cursors have passed the actors that had to wait, so the next look begins anew. */
+  startOver(): void {
+    for (const journal of this.#cursors.keys()) this.#times.set(journal, undefined)
+    this.#cursors.clear()
+    this.#revisits.resume()
+  }
+
   resume(): void {
     this.#times.resume()
   }

@@ -42,6 +42,7 @@ export class Daemons {
   registryChanged(): void {
     const { mesh } = this.#init
     if (this.#types.length === 0 || this.#boot === mesh.boot || !mesh.admitted) return
+    if (mesh.registry?.isPaused) return // [paused-mesh-begins-nothing]
     this.#boot = mesh.boot
     for (const type of this.#types) void this.#make(type, mesh.boot)
   }

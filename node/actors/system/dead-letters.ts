@@ -523,6 +523,7 @@ export class DeadLetters {
   registryChanged(): void {
     const { mesh } = this.#init
     if (this.#offered === mesh.boot || !mesh.admitted || !isHost(mesh)) return
+    if (mesh.registry?.isPaused) return // [paused-mesh-begins-nothing]
     if (mesh.registry?.shards.get(DEAD_LETTERS)?.notices === undefined) return
     this.#offered = mesh.boot
     outside(() => this.#call('retryWith', [mesh.boot])).catch(() => {

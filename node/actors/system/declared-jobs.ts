@@ -59,6 +59,8 @@ interface Run {
   readonly job: Job
   /** Its time is that at which the run was due. */
   readonly seed: Seed
+  /** Somebody has asked for it. */
+  readonly isOrdered?: true
 }
 
 interface State {
@@ -88,7 +90,7 @@ export const jobLogOn = (clock: Clock, isOver: (host: BootId) => boolean): Actor
 
     /** `waitedFor` is the last answer to that host. During a roll-out, hosts can have different calendars. Returns the next time. */
     tick(id: string, job: Job, waitedFor: number | undefined, host: BootId): number | undefined {
-      this.#declare(id, job, host)
+      this.declare(id, job, host)
       const [known, now] = [this.state.jobs.get(id), clock.wall()]
       const calendar = `${job.cron} ${job.timeZone}`
       const lastAt = known !== undefined && known.lastAt < now + SET_BACK_MS ? known.lastAt : 0
@@ -111,7 +113,7 @@ export const jobLogOn = (clock: Clock, isOver: (host: BootId) => boolean): Actor
           `the run of ${id} from ${new Date(open.running.at).toISOString()} is still under way. "mesh explain ${job.actor}/${job.name ?? id}" says whether its actor answers`,
         )
       const seed = { id: hashOf(`job ${this.context.idempotencyKey}`), at: Math.floor(clock.wall()) }
-      this.#begin(id, { job, seed })
+      this.#begin(id, { job, seed, isOrdered: true })
     }
 
     /** The retry of a dead letter ends here too, although it is in no line. */
@@ -146,7 +148,8 @@ export const jobLogOn = (clock: Clock, isOver: (host: BootId) => boolean): Actor
       })
     }
 
-    #declare(id: string, job: Job, host: BootId): void {
+    /** The hosts of a paused mesh only do this, so that their jobs can be listed, and run by hand. */
+    declare(id: string, job: Job, host: BootId): void {
       const hosts = this.state.declared.get(id)
       if (hosts?.has(host)) return
       const others = [...(hosts ?? [])].filter(([other]) => !isOver(other))
@@ -174,7 +177,7 @@ const noSuchJob = (id: string, known: readonly JobStatus[]): BadInputError =>
     `no running host declares a job ${JSON.stringify(id)}. ${known.length > 0 ? `They declare ${known.map(({ name }) => name).join(', ')}` : 'Add it to the jobs of defineMesh'}`,
   )
 
-function sendRun(id: string, { job, seed }: Run): void {
+function sendRun(id: string, { job, seed, isOrdered }: Run): void {
   const { cron, timeZone, actor, name = id, method } = job
   const { key: target, init } = makeTarget(actor, name, undefined, [])
   // The built-in actor never runs in a worker, so it has the draft itself.
@@ -186,7 +189,7 @@ function sendRun(id: string, { job, seed }: Run): void {
     args: encode([new Date(seed.at)]),
     init,
     seed: { ...seed },
-    origin: { job: [id, cron, timeZone] },
+    origin: { job: [id, cron, timeZone], ...(isOrdered && { isOrdered }) },
     ...traceForLater(),
   })
 }
@@ -218,6 +221,7 @@ export class DeclaredJobs {
   readonly #waitsFor = new Map<string, number | undefined>()
   /** The boot under which this host has declared its jobs. */
   #boot: BootId | undefined
+  #wasPaused = false
   #declared: Promise<unknown> | undefined
   #asking = 0
 
@@ -241,8 +245,11 @@ export class DeclaredJobs {
   /** A peer that only calls, such as a script, may have another release than the mesh. So it runs no jobs. */
   registryChanged(): void {
     const { mesh } = this.#parts
-    if (this.#boot === mesh.boot || !mesh.admitted || !mesh.registry?.peers.get(mesh.self)?.canHost) return
+    if (!mesh.admitted || !mesh.registry?.peers.get(mesh.self)?.canHost) return
+    const isPaused = mesh.registry.isPaused === true
+    if (this.#boot === mesh.boot && this.#wasPaused === isPaused) return
     this.#boot = mesh.boot
+    this.#wasPaused = isPaused
     this.#declared = Promise.all(Object.keys(this.#jobs).map((id) => this.#tick(id)))
   }
 
@@ -280,6 +287,8 @@ export class DeclaredJobs {
     while (waitedFor !== undefined && this.#holdAlarm?.(waitedFor)) await this.#holdAlarm(waitedFor)
     this.#asking++
     try {
+      // [paused-mesh-begins-nothing]. The first tick after the resume makes up for all times [missed-job-runs-late].
+      if (mesh.registry?.isPaused) return void (await this.#call('declare', [id, this.#jobs[id], mesh.boot]))
       const nextAt = (await this.#call('tick', [id, this.#jobs[id], waitedFor, mesh.boot])) as
         | number
         | undefined

@@ -13,7 +13,7 @@ const LOOK_MS = 5000
 export class WakeUps<Key = ActorKey> {
   readonly #clock: Clock
   readonly #wake: (actor: Key, isSetBack: boolean) => void
-  readonly #isHeld: () => boolean
+  readonly #isHeld: (actor: Key) => boolean
   readonly #due = new Map<Key, number>()
   /** Difference between wall-clock and monotonic time. */
   #offset: number
@@ -21,8 +21,12 @@ export class WakeUps<Key = ActorKey> {
   /** When the timer will fire. */
   #next = Number.POSITIVE_INFINITY
 
-  /** While `isHeld`, nobody is woken, so the actors whose work has to wait take no memory. */
-  constructor(clock: Clock, wake: (actor: Key, isSetBack: boolean) => void, isHeld = () => false) {
+  /** An actor is not woken while it `isHeld`, so those whose work has to wait take no memory, and need no timer. */
+  constructor(
+    clock: Clock,
+    wake: (actor: Key, isSetBack: boolean) => void,
+    isHeld: (actor: Key) => boolean = () => false,
+  ) {
     this.#isHeld = isHeld
     this.#clock = clock
     this.#wake = wake
@@ -45,12 +49,12 @@ export class WakeUps<Key = ActorKey> {
       return
     }
     this.#due.set(actor, at)
-    if (at < this.#next) this.#arm(at)
+    if (at < this.#next && !this.#isHeld(actor)) this.#arm(at)
   }
 
   /** Call it when `isHeld` may have ended. */
   resume(): void {
-    if (Number.isFinite(this.#next)) this.#arm(this.#next)
+    if (this.#due.size > 0 && this.#next > 0) this.#arm(0)
   }
 
   stop(): void {
@@ -67,7 +71,6 @@ export class WakeUps<Key = ActorKey> {
   }
 
   #look(): void {
-    if (this.#isHeld()) return
     const now = this.#clock.wall()
     const offset = now - this.#clock.now()
     const isSetBack = offset <= this.#offset - STEP_MS
@@ -75,6 +78,7 @@ export class WakeUps<Key = ActorKey> {
     const due: Key[] = []
     let next = Number.POSITIVE_INFINITY
     for (const [actor, at] of this.#due) {
+      if (this.#isHeld(actor)) continue
       if (at <= now || isSetBack) due.push(actor)
       else next = Math.min(next, at)
     }

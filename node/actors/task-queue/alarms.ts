@@ -104,7 +104,8 @@ export class Alarms {
   }
 
   #due(): AlarmEntry | undefined {
-    const { log, services } = this.#init
+    const { log, services, actor } = this.#init
+    if (services.isPaused(actor)) return undefined // [paused-mesh-begins-nothing]
     if (services.isDiskFull()) return undefined // [promised-work-awaits-room]
     const wall = services.clock.wall()
     const first = this.#first()

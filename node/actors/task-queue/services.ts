@@ -41,6 +41,8 @@ export interface TaskQueueServices {
   readonly isLeaving: () => boolean
   /** No alarm and no step may begin [promised-work-awaits-room]. */
   readonly isDiskFull: () => boolean
+  /** The actor's alarms, workflows and runs of jobs wait for a resume [paused-mesh-begins-nothing]. */
+  readonly isPaused: (actor: ActorKey) => boolean
   readonly sendFailed: (event: SendFailed, follows?: string) => void
   readonly alarmFailed: (event: AlarmFailed) => void
 }

@@ -4,6 +4,7 @@ import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { isEnding } from '../../../checkpoint/records/records.ts'
 import {
   type AlarmEntry,
+  type SendEntry,
   sendLine,
   type TaskQueue,
   type TaskQueueChange,
@@ -17,6 +18,7 @@ import type { JournalSide } from '../storage/write/journal-writer.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { Alarms, afterRun, seedOfAlarm } from './alarms.ts'
+import { JOBS } from './failed-work.ts'
 import { OpenNumbers } from './open-numbers.ts'
 import { Outbox } from './outbox.ts'
 import type { TaskQueueServices } from './services.ts'
@@ -72,6 +74,8 @@ export class TaskQueueRunner {
   #outbox: Outbox | undefined
   #alarms: Alarms | undefined
   #workflows: WorkflowRunner | undefined
+  /** Defined if work waits for the resume of the mesh: all workflows, and these sends. */
+  #paused: SendEntry[] | undefined
   #hasStarted = false
   #stopped = false
   /** The highest task number from before this object started. */
@@ -98,7 +102,7 @@ export class TaskQueueRunner {
     if (this.#hasStarted || this.#init.log.absence !== undefined) return
     this.#hasStarted = true
     const { taskQueue } = this.#init.log
-    for (const entry of taskQueue.sends()) if (entry.n <= this.#before) this.#neededOutbox.add(entry)
+    for (const entry of taskQueue.sends()) if (entry.n <= this.#before) this.#send(entry)
     this.#resume()
   }
 
@@ -127,6 +131,36 @@ export class TaskQueueRunner {
     if (this.#isHeld) return true
     const isSent = this.#init.log.taskQueue.sendCount === 0 && (this.#outbox?.isQuiet ?? true)
     return isSent && this.#alarms?.isRinging !== true && this.#workflows?.isQuiet !== false
+  }
+
+  /** Work has waited for the resume of the mesh, and has not begun yet [pause-forgets-nothing]. */
+  get hasPausedWork(): boolean {
+    return this.#paused !== undefined
+  }
+
+  get #isPaused(): boolean {
+    return this.#services.isPaused(this.#init.entry.key)
+  }
+
+  /** The host wakes the actor when the mesh is resumed. */
+  #waitForResume(...sends: readonly SendEntry[]): void {
+    this.#paused = [...(this.#paused ?? []), ...sends]
+    this.arm()
+  }
+
+  #endPause(): void {
+    const sends = this.#paused
+    if (sends === undefined || this.#isPaused) return
+    this.#paused = undefined
+    for (const entry of sends) this.#send(entry)
+    if (this.#init.log.taskQueue.workflows.heads.length > 0) this.#followWorkflows()
+  }
+
+  /** The run of a job is a send, too. But it completes no change [pause-splits-no-work], and no other send waits for it. */
+  #send(entry: SendEntry): void {
+    const isByCalendar = this.#init.entry.key === JOBS && entry.origin?.job && !entry.origin.isOrdered
+    if (isByCalendar && this.#isPaused) this.#waitForResume(entry)
+    else this.#neededOutbox.add(entry)
   }
 
   get #isHeld(): boolean {
@@ -216,6 +250,7 @@ export class TaskQueueRunner {
   /** Something may be due. */
   ring(): void {
     if (this.#stopped || this.#isHeld) return
+    this.#endPause()
     this.#workflows?.ring()
     this.#neededAlarms.ring()
   }
@@ -226,6 +261,7 @@ export class TaskQueueRunner {
   }
 
   get #ringsAt(): number | undefined {
+    if (this.hasPausedWork) return 0
     const alarmAt = this.#alarms ? this.#alarms.dueAt : this.#init.log.taskQueue.first()?.at
     const at = Math.min(alarmAt ?? Infinity, this.#workflows?.dueAt ?? Infinity)
     return at === Infinity ? undefined : at
@@ -233,6 +269,7 @@ export class TaskQueueRunner {
 
   #followWorkflows(): void {
     if (this.#stopped || !this.#hasStarted) return
+    if (this.#isPaused) return this.#waitForResume() // [paused-mesh-begins-nothing]
     this.#workflows ??= this.#makeWorkflows()
     this.#workflows.follow()
   }
@@ -251,7 +288,7 @@ export class TaskQueueRunner {
     for (const [kind, n] of changes) {
       const entry = kind === 'send' ? this.#init.log.taskQueue.send(n) : undefined
       // Only now does every later owner know the send under this number [send-after-commit].
-      if (entry !== undefined && !this.#stopped) this.#neededOutbox.add(entry)
+      if (entry !== undefined && !this.#stopped) this.#send(entry)
     }
   }
 

@@ -316,6 +316,7 @@ export const commands: Variants<Command, 'kind'> = {
   dropKey: { keyId: anyKeyId },
   clockSetBack: { aheadMs: count },
   succeed: { timeline: text(64) },
+  resume: {},
 }
 /** Stamps take six bytes in a frame. */
 const MAX_STAMP = 2 ** 48 - 1

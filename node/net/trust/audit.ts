@@ -1,4 +1,4 @@
-// Turns committed commands into audit events: changes of membership, and actors that were ended.
+// Turns committed commands into audit events: changes of membership, actors that were ended, and the end of a pause.
 
 import type { MeshEvent } from '../../../mesh/effect.ts'
 import { isHashed, peerOfBoot } from '../../../mesh/ids.ts'
@@ -57,6 +57,8 @@ export function auditsOf(
         'accept-loss',
         `accepted the loss of what is missing of ${refOf(peerOfBoot(command.boot)).name}`,
       )
+    case 'resume':
+      return said('resume', 'resumed the mesh')
     default:
       return []
   }

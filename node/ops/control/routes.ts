@@ -55,6 +55,7 @@ export type ControlledNode = Pick<
   | 'terminateWorkflow'
   | 'jobs'
   | 'runJob'
+  | 'resume'
   | 'invite'
   | 'invites'
   | 'withdrawInvite'
@@ -285,6 +286,7 @@ export const ROUTES = {
   ),
   'POST /v1/jobs': operation({}, ORDER_MS, (node) => node.jobs()),
   'POST /v1/jobs/run': operation({ name: filled }, ORDER_MS, (node, { name }) => node.runJob(name)),
+  'POST /v1/resume': operation({}, ORDER_MS, (node) => node.resume()),
   'POST /v1/consumers': operation({}, ORDER_MS, (node) => node.consumers()),
   'POST /v1/consumers/reset': operation({ name: filled }, ORDER_MS, (node, { name }) =>
     node.resetConsumer(name),

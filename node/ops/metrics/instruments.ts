@@ -285,6 +285,13 @@ const OBSERVED: readonly Observed[] = [
     description: '1 while this peer refuses new data, because its disk or that of a replica is full.',
     values: ({ isDiskFull }) => [[Number(isDiskFull)]],
   },
+  {
+    name: 'actor_mesh.paused',
+    unit: '{state}',
+    description:
+      '1 from a restore until "mesh resume". Alarms, jobs, workflows, consumers and daemons wait meanwhile.',
+    values: ({ isPaused }) => [[Number(isPaused)]],
+  },
 ]
 
 /** Callers can name types and methods that do not exist. All of these count as one. */

@@ -36,6 +36,8 @@ export interface PeerState {
   readonly wrongClocks: number
   /** This peer refuses new data, because of its own disk or that of a replica. */
   readonly isDiskFull: boolean
+  /** The mesh was restored, and nobody has resumed it. */
+  readonly isPaused: boolean
   readonly actorsHere: number
   /** All actors of the mesh, by what the registry says about them. */
   readonly registered: ReadonlyMap<string, number>
@@ -111,6 +113,7 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
     memoryBytes: parts.memoryBytes,
     diskReserveBytes: parts.diskReserveBytes,
     isDiskFull: driver.quota.isFull,
+    isPaused: driver.registry?.isPaused === true,
     actorMemory: runtime.actorMemory,
   }
 }

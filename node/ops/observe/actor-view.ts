@@ -159,6 +159,7 @@ export class ActorView {
       reports: driver.registry?.reports ?? [],
       methods: await this.#methodsOf(chain[0]!),
       deadLetters: await this.#deadLettersOf(actor),
+      isPaused: driver.registry?.isPaused === true,
       now: this.#init.clock.wall(),
     })
     const workflows = await reading

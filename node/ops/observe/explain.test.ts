@@ -52,6 +52,7 @@ const known = (chain: readonly SeenActor[], more: Partial<Known> = {}): Known =>
   reports: [],
   methods: [],
   deadLetters: [],
+  isPaused: false,
   now: 100_000,
   ...more,
 })

@@ -43,6 +43,7 @@ export interface Known {
   readonly methods: readonly MethodMetrics[]
   /** Dead letters to and from the actor. */
   readonly deadLetters: readonly DeadLetter[]
+  readonly isPaused: boolean
   /** Wall-clock milliseconds. */
   readonly now: number
 }
@@ -52,6 +53,9 @@ type Lock = NonNullable<CallsNow['running'][number]['lock']>
 /** Shorter runs and waits are usual. */
 const LONG_MS = 1000
 const MOST_NAMED = 5
+/** Continues "the mesh". */
+export const PAUSED =
+  'is paused since its restore, so its alarms, jobs, workflows, consumers and daemons wait'
 const RETRY_OR_DROP =
   'Correct the cause of a dead letter. Then "mesh dead-letters retry <id>" runs it again; "mesh dead-letters drop <id>" deletes it.'
 
@@ -79,6 +83,7 @@ export function explain(known: Known): ActorExplained {
       first.sentence,
       ...behind.map(({ sentence }) => sentence),
       ...circle,
+      ...(known.isPaused ? [`The mesh ${PAUSED}.`] : []),
       ...deadLetters(known),
       ...failures(self!, known),
       ...place(self!, known),
@@ -88,6 +93,7 @@ export function explain(known: Known): ActorExplained {
     advice: [
       ...(root.advice ? [root.advice] : []),
       ...(known.deadLetters.length > 0 ? [RETRY_OR_DROP] : []),
+      ...(known.isPaused ? ['If the mesh is meant to work by itself, run "mesh resume".'] : []),
       ...moreReplicas(self!, known),
     ],
     status,

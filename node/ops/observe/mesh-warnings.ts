@@ -13,7 +13,7 @@ import { DEAD_LETTERS } from '../../actors/task-queue/failed-work.ts'
 import { isReserved } from '../../actors/type/reserved.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { live, missingRegistryReplicas } from '../../driver/presence.ts'
-import { count } from './explain.ts'
+import { count, PAUSED } from './explain.ts'
 import { roughly, type Warning } from './lasting-warnings.ts'
 import { migrationWarnings } from './migration-warnings.ts'
 import { isUnfit, type PlacedActor, partsOf } from './placed-actor.ts'
@@ -23,6 +23,14 @@ import { risksOf } from './risks.ts'
 const REACHING_MS = 5000
 /** A missing peer is often just being started. */
 const ALONE_MS = 10_000
+
+const PAUSE: Warning = {
+  key: 'paused',
+  code: 'PAUSED',
+  text: `the mesh ${PAUSED}. If it is meant to do that work, run "mesh resume" or node.resume()`,
+  over: 'the mesh is resumed',
+  afterMs: 0,
+}
 
 /** What is wrong with the mesh, as this peer sees it. */
 export function meshWarnings(driver: MeshDriver, uptimeMs: number): readonly Warning[] {
@@ -81,6 +89,7 @@ export function meshWarnings(driver: MeshDriver, uptimeMs: number): readonly War
       over: 'there are no dead letters any more',
     })
   return [
+    ...(registry?.isPaused ? [PAUSE] : []),
     ...warnings,
     ...busyPeers(driver),
     ...wrongClocks(driver),

@@ -92,6 +92,7 @@ export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): 
     ...(copying.length > 0 && { copying }),
     risks: risksOf(driver),
     deadLetters: countLetters(driver),
+    paused: registry?.isPaused === true,
     ...(rollOut !== undefined && { rollOut }),
     ...(migrations.length > 0 && { migrations }),
     ...indexNotices(runtime.queries.replicas.statuses, { peerId: driver.self, name }),

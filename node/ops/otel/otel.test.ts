@@ -220,6 +220,7 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
     memoryBytes: 0,
     diskReserveBytes: 0,
     isDiskFull: false,
+    isPaused: false,
     actorMemory: { used: 0, limit: 0 },
     warnings: 0,
     members: 3,

@@ -126,6 +126,7 @@ export const commands = [
   { kind: 'dropKey', keyId: 'decade' },
   { kind: 'clockSetBack', aheadMs: 86_400_000 },
   { kind: 'succeed', timeline: 'c0ffee' },
+  { kind: 'resume' },
   { kind: 'notice', boot, notices: [{ actor: 'A/b', epoch: 1, status: 'running', text: '1 dead letter' }] },
   {
     kind: 'passed',

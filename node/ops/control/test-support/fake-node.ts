@@ -42,6 +42,7 @@ export const FAKE_STATUS: NodeStatus = {
   actorsTotal: 2,
   countsComplete: true,
   deadLetters: 0,
+  paused: false,
   resources: { gpu: { offered: 2, used: 1 } },
   registryReplicas: 1,
   registrySafe: true,
@@ -254,6 +255,7 @@ export class FakeNode implements MeshNode {
   importActor = async (type: unknown, { name }: { name: string }): Promise<boolean> =>
     this.asked.push(`import ${type}/${name}`) > 0
   jobs = async () => []
+  resume = async (): Promise<void> => void this.asked.push('resume')
   runJob = async (name: string): Promise<void> => void this.asked.push(`run ${name}`)
   terminateWorkflow = async (type: unknown, name: string, id: string): Promise<void> =>
     void this.asked.push(`terminate ${type}/${name} ${id}`)

@@ -1,0 +1,28 @@
+// The pause of a restored mesh. Somebody restores last night's backup for staging. Its alarms are overdue, and would mail
+// the customers a second time. So the registry of a restored mesh says `isPaused`, until the command `resume`.
+//
+// - [paused-mesh-begins-nothing] No alarm, workflow, job, consumer or daemon of the app begins, and no actor gets an object
+//   only for one of them. No dead letter is retried unasked.
+// - [pause-splits-no-work] Sends, entered calls and prepared transactions go on. Each is the second half of a change, and
+//   without it money would be missing from the sum.
+// - [pause-forgets-nothing] An actor whose work has waited is due at once, also by the record with which it falls asleep.
+//   So the resume only has to wake those that are overdue, whichever peer has them by then.
+
+import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
+import type { RegistryState } from '../../../mesh/registry/types.ts'
+import { MeshUnavailableError } from '../../api/errors.ts'
+import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import { checkHost } from '../../driver/rights.ts'
+import { isReserved } from '../type/reserved.ts'
+import { JOBS } from './failed-work.ts'
+
+/** The mesh's own actors go on with their housekeeping, but the jobs are work of the app. */
+export const isPausedFor = (registry: RegistryState | undefined, actor: ActorKey): boolean =>
+  registry?.isPaused === true && (actor === JOBS || !isReserved(typeOfActor(actor)))
+
+/** Resolves when the end of the pause is committed. Rejects with ROLE_TOO_LOW or MESH_UNAVAILABLE. */
+export async function resumeMesh(mesh: MeshHandle): Promise<void> {
+  checkHost(mesh, 'resuming the mesh')
+  const result = await mesh.command({ kind: 'resume' })
+  if (!result.ok) throw new MeshUnavailableError(`the mesh was not resumed: ${result.detail}`)
+}

@@ -1,0 +1,221 @@
+// A restored mesh begins no work of the app until it is resumed, and then all that is overdue.
+
+import { expect, onTestFinished, test } from 'vitest'
+import { peerId } from '../mesh/ids.ts'
+import { Actor } from '../node/api/actor.ts'
+import type { Workflow } from '../node/api/workflow-types.ts'
+import { seededRandom } from '../testnet/random.ts'
+import { type App, AppRun } from './app-run.ts'
+
+const MINUTE = 60_000
+const SLEEPERS = Array.from({ length: 70 }, (_, n) => `sleeper-${n}`)
+
+/** What has happened outside the mesh. */
+let outside: string[] = []
+/** The actors that have got an object. */
+let started = new Set<string>()
+/** While it is set, the slow parts of the app do not end. */
+let isStuck = true
+const slowPart = (): Promise<void> => (isStuck ? new Promise(() => {}) : Promise.resolve())
+
+class Mailer extends Actor<{ isApproved: boolean }> {
+  override state = { isApproved: false }
+  protected override onActivate(): void {
+    started.add(this.context.name)
+  }
+  mail(what: string): void {
+    outside.push(`${what} of ${this.context.name}`)
+  }
+  remind(ms: number): void {
+    this.schedule.after(ms, this.mail, 'alarm')
+  }
+  repeat(): void {
+    this.schedule.every(MINUTE, this.mail, 'interval')
+  }
+  begin(how: string): void {
+    this.workflows.start('work', this._work, how)
+  }
+  approve(): void {
+    this.state.isApproved = true
+  }
+  async _work(flow: Workflow, how: string): Promise<void> {
+    if (how === 'sleep') await flow.sleep('sleep', MINUTE)
+    if (how === 'until') await flow.until('approval', () => this.state.isApproved)
+    await flow.step('mail', async () => {
+      await slowPart()
+      this.mail('step')
+    })
+  }
+  poll(): void {
+    if (isStuck) throw new Error('the supplier is down')
+    this.mail('job')
+  }
+}
+
+class Account extends Actor<{ balance: number }> {
+  override state = { balance: 10 }
+  protected override onActivate(): void {
+    if (isStuck && this.context.name === 'shop') throw new Error('its database is down')
+  }
+  pay(to: string): void {
+    this.state.balance--
+    void this.context.actor(Account, to).send.receive()
+  }
+  receive(): void {
+    this.state.balance++
+  }
+  balance(): number {
+    return this.state.balance
+  }
+}
+
+class Probe extends Actor {
+  static readonly options = { daemon: true } as const
+  protected override onActivate(): void {
+    outside.push('daemon')
+  }
+}
+
+class Listener extends Actor<{ calls: number }> {
+  static readonly options = { idleMs: 0 }
+  override state = { calls: 0 }
+  protected override onActivate(): void {
+    outside.push('listener')
+  }
+  listen(): void {
+    this.state.calls++
+  }
+}
+
+class Note extends Actor<{ text: string }> {
+  override state = { text: '' }
+  write(text: string): void {
+    this.state.text = text
+  }
+}
+
+/** Restores a backup with work of every kind, and lets a test act during the pause. */
+class Restore extends AppRun {
+  readonly #whilePaused: (run: Restore) => Promise<void>
+
+  constructor(size: number, whilePaused: (run: Restore) => Promise<void>) {
+    const peers = ['a', 'b', 'c'].slice(0, size).map(peerId)
+    const settings = { tickMs: 100, leaveTimeoutMs: 3000, shards: 4, journalMaxBlocks: 40 }
+    super({ seed: 1, random: seededRandom(1), trace: undefined, peers, limits: { idleMs: 1000 }, settings })
+    this.#whilePaused = whilePaused
+    onTestFinished(() => this.end())
+  }
+
+  override call = super.call
+  override ask = super.ask
+  override pause = super.pause
+
+  protected appFor(): App {
+    const cron = (calendar: string) => ({ cron: calendar, timeZone: 'UTC', actor: 'Mailer', method: 'poll' })
+    return {
+      types: { Mailer, Account, Probe, Listener, Note },
+      jobs: { often: cron('* * * * *'), yearly: cron('0 0 1 7 *') },
+      consumers: { copy: { actor: 'Note', reset() {}, handle: () => void outside.push('consumer') } },
+    }
+  }
+
+  /** Returns what has happened outside in the ten seconds after the resume. */
+  async play(): Promise<readonly string[]> {
+    isStuck = true
+    await this.begin()
+    await this.mesh.await(this.#play(), 20 * MINUTE)
+    expect(this.mesh.failures).toEqual([])
+    return outside
+  }
+
+  async #play(): Promise<void> {
+    await this.pause(MINUTE + 1000 - (this.mesh.peers.get(this.peers[0]!)!.clock.wall() % MINUTE))
+    for (const name of SLEEPERS) await this.call('Mailer', name, 'remind', MINUTE)
+    await this.call('Mailer', 'repeater', 'repeat')
+    for (const how of ['sleep', 'until', 'running']) await this.call('Mailer', how, 'begin', how)
+    await this.call('Account', 'ada', 'pay', 'shop')
+    await this.call('Listener', 'one', 'listen')
+    await this.call('Note', 'one', 'write', 'text')
+    await this.pause(3000)
+    const restore = await this.backUp()
+    outside = []
+    started = new Set()
+    const restored = restore() // It ends all peers at once.
+    isStuck = false
+    await restored
+    await this.pause(10_000)
+  }
+
+  protected override async whilePaused(): Promise<void> {
+    await this.pause(2 * MINUTE)
+    await this.#whilePaused(this)
+    expect(outside).toEqual([])
+    // No calendar and no interval has its next time while the test looks.
+    await this.pause(MINUTE + 30_000 - (this.mesh.peers.get(this.peers[0]!)!.clock.wall() % MINUTE))
+    expect(outside).toEqual([])
+  }
+
+  async strike(): Promise<void> {
+    for (const kind of ['crash', 'deployment', 'crash of all'] as const) {
+      await this.stop(kind, this.peers[0]!)
+      await this.pause(10_000)
+    }
+  }
+
+  /** No peer has a reason to look again by itself. */
+  get isAtRest(): boolean {
+    return this.runtimes
+      .values()
+      .every(({ host, jobs }) => Math.min(host.nextAlarmAt, jobs.nextAt) === Infinity)
+  }
+}
+
+/** The job runs twice: once for the run that was failing at the backup, and once for all times since. */
+const overdue = (peers: number): string[] => [
+  ...SLEEPERS.map((name) => `alarm of ${name}`),
+  ...Array.from({ length: peers }, () => 'daemon'),
+  ...['interval of repeater', 'step of sleep', 'step of running', 'job of often', 'job of often'],
+  ...['listener', 'consumer'],
+]
+
+test.each([1, 3])('[paused-mesh-begins-nothing], and wakes nobody for it, on %i peers', async (size) => {
+  const happened = await new Restore(size, async (run) => {
+    expect([...started]).toEqual([])
+    expect(run.isAtRest).toBe(true)
+    expect(await run.ask(({ consumers }) => consumers.list())).toMatchObject([
+      { phase: 'waiting', lagMs: null, why: expect.stringContaining('paused') },
+    ])
+  }).play()
+  expect(happened.toSorted()).toEqual(overdue(size).toSorted())
+})
+
+test('[pause-splits-no-work]: a send arrives, and a job runs if somebody asks for it', async () => {
+  await new Restore(1, async (run) => {
+    expect(await run.call('Account', 'shop', 'balance')).toBe(11)
+    expect(await run.call('Account', 'ada', 'balance')).toBe(9)
+    await run.ask(({ jobs }) => jobs.run('yearly'))
+    await run.pause(1000)
+    expect(outside.splice(0)).toEqual(['job of yearly'])
+  }).play()
+})
+
+test.each([
+  [1, 'sleep'],
+  [1, 'stops'],
+  [3, 'stops'],
+])(
+  '[pause-forgets-nothing]: what calls begin in the pause runs after it, on %i peers through %s',
+  async (size, what) => {
+    const happened = await new Restore(size, async (run) => {
+      await run.call('Mailer', 'new', 'begin', 'now')
+      await run.call('Mailer', 'new', 'remind', 0)
+      await run.call('Mailer', 'only', 'begin', 'now')
+      await run.call('Mailer', 'until', 'approve')
+      await run.call('Mailer', SLEEPERS[0]!, 'approve')
+      expect(await run.ask(async ({ taskQueue }) => taskQueue.late)).toBe(0)
+      if (what === 'stops') await run.strike()
+    }).play()
+    const begun = ['step of new', 'alarm of new', 'step of only', 'step of until']
+    expect(happened.toSorted()).toEqual([...overdue(size), ...begun].toSorted())
+  },
+)
