@@ -25,7 +25,7 @@ const LONG_SIDE_BY_SIDE = [
   'checkpoint/archive/bucket.test.ts',
   'checkpoint/store/{damage,hypercore-store,hypercore-store.crash}.test.ts',
   'sim/{half-broken,overload,scenarios,slow-take-over,storms,swarm}.test.ts',
-  'sim/{consistent-cuts,damaged-disks,hand-over,keys,placement,recoveries,relays,rescue,shards,upgrades}.test.ts',
+  'sim/{archive,consistent-cuts,damaged-disks,hand-over,keys,placement,recoveries,relays,rescue,shards,upgrades}.test.ts',
   'sim/actors-{blame,edges,existence,history,isolation,lifecycle,promises,repairs,sends,stops,task-queue}.test.ts',
   'mesh/membership/simulation.test.ts',
   'cli/bad-input.test.ts',

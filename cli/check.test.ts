@@ -5,13 +5,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import {
-  type BackupHead,
-  type BackupPiece,
-  readBackup,
-  writeBackup,
-} from '../checkpoint/records/backup-file.ts'
-import { decodeRegistry, encodeRegistry } from '../mesh/registry/state.ts'
+import { rewriteBackup } from '../node/actors/backup/test-support/rewrite.ts'
 import type { CheckReport } from '../node/actors/check/findings.ts'
 import { Actor, createNode, index, type NodeOptions, unique, type Workflow } from '../node/index.ts'
 import { cli, tempDir } from './test-support/run-cli.ts'
@@ -281,13 +275,11 @@ test('a backup needs no node, is compared with --old, and shows a migration that
     'Account.indexes.former removed 0 0',
   ])
 
-  const [heads, pieces]: [BackupHead[], BackupPiece[]] = [[], []]
-  await readBackup(file, { head: (it) => heads.push(it), piece: (it) => pieces.push(it), peer: () => {} })
-  const table = decodeRegistry(heads[0]!.registry)
   const counts = { progress: 0.5, read: 1, converted: 1, failed: 0, listed: 0 }
   const migration = { goal: 'g', hosts: 'h', version: 0, cursor: 'c', ...counts }
-  table.shards.types.set('Account', { ...table.shards.types.get('Account')!, migration })
-  await writeBackup(file, { ...heads[0]!, registry: encodeRegistry(table) }, pieces)
+  await rewriteBackup(file, file, ({ shards: { types } }) =>
+    types.set('Account', { ...types.get('Account')!, migration }),
+  )
   expect(linesOf(await check(next, '--backup', file))).toEqual(like(/^migration Account -: .*has not ended/))
   expect((await check(account(), '--backup', file)).ok).toBe(true)
 
@@ -295,7 +287,7 @@ test('a backup needs no node, is compared with --old, and shows a migration that
   expect(await mesh(next, '--backup', file)).toMatchObject({
     code: 2,
     out: '',
-    err: expect.stringContaining('cannot be checked: its end is missing'),
+    err: expect.stringContaining("can't be checked: it is damaged, or its end is missing"),
   })
   expect((await mesh(next)).code).toBe(3)
   expect((await mesh('process.exit(0)', '--backup', file)).code).toBe(8)

@@ -45,6 +45,17 @@ export type {
   RestartOptions,
   RetryOptions,
 } from './api/actor-options.ts'
+export type {
+  ArchiveAddress,
+  ArchiveGap,
+  ArchiveOptions,
+  ArchiveProblem,
+  ArchiveReach,
+  ArchiveStatus,
+  ArchiveVerified,
+  Progress,
+  VerifiedTimeline,
+} from './api/archive.ts'
 export type { CallOptions, CallSession } from './api/call-options.ts'
 export type {
   ActorActivated,
@@ -199,8 +210,10 @@ export type {
   RegistryRescue,
   RelayedLink,
   ResourceStatus,
+  RestoreOptions,
   RestoreOutcome,
   SendFailure,
+  VerifyOptions,
   WorkflowFailure,
 } from './api/node.ts'
 export type { Ends } from './api/pair-names.ts'
@@ -241,4 +254,4 @@ export type {
   WorkflowTimeline,
   WorkflowWait,
 } from './api/workflow-types.ts'
-export { createNode, restoreBackup } from './peer/on-demand.ts'
+export { createNode, restoreBackup, verifyArchive } from './peer/on-demand.ts'

@@ -6,6 +6,7 @@ import { anything } from '../checkpoint/shapes.ts'
 import { type ActorKey, actorKey, type BootId, type PeerId, peerOfBoot, typeOfActor } from '../mesh/ids.ts'
 import type { JournalEntry, RegistryState, ShardEntry } from '../mesh/registry/types.ts'
 import type { MeshSettings } from '../mesh/settings.ts'
+import type { ArchiveInit } from '../node/actors/archive/archiver.ts'
 import type { Frame } from '../node/actors/messages/frames.ts'
 import { Runtime } from '../node/actors/runtime.ts'
 import {
@@ -46,6 +47,7 @@ export interface ActorMeshOptions {
   readonly types?: ActorClasses | ((id: PeerId) => ActorClasses)
   /** How far the wall clock of a peer is ahead at its start, in milliseconds. */
   readonly aheadMs?: (id: PeerId) => number
+  readonly archive?: ArchiveInit
   readonly describe?: SimOptions['describe']
   /** The encryption key of a peer, or its keys with the newest first. Called at each start of the peer. */
   readonly cipher?: (id: PeerId) => Cipher | readonly Cipher[] | undefined
@@ -93,7 +95,12 @@ export class ActorMesh {
           seed: options.seed ?? 1,
           types: [KV_TYPE, LIMITS_TYPE, DEAD_LETTERS_TYPE, 'Ledger', 'WideLedger'],
           ...(options.settings ? { settings: options.settings } : {}),
-          describe: (id) => ({ ...options.describe?.(id), ...describeKeys(ciphersOf(options, id)) }),
+          ...(options.aheadMs && { aheadMs: options.aheadMs }),
+          describe: (id) => ({
+            ...(options.archive && { canArchive: true }),
+            ...options.describe?.(id),
+            ...describeKeys(ciphersOf(options, id)),
+          }),
           onStart: (peer) => self.#start(peer),
           capabilities: (id) => self.runtimes.get(id)!.capabilities,
         }),
@@ -220,7 +227,6 @@ export class ActorMesh {
   }
 
   #start(peer: SimPeer): void {
-    peer.clock.jump(this.#options.aheadMs?.(peer.id) ?? 0)
     const { types: given = [Ledger, WideLedger] } = this.#options
     const types = typeof given === 'function' ? given(peer.id) : given
     const threads = new SimThreads(types, peer.clock, seededRandom(this.#options.seed ?? 1))
@@ -233,6 +239,7 @@ export class ActorMesh {
       startThread: threads.start,
       limits: { idleMs: this.#options.idleMs ?? 0 },
       ciphers: ciphersOf(this.#options, peer.id),
+      archive: this.#options.archive,
       events: {
         sendFailed: (event) => void this.failed.push(event),
         alarmFailed: (event) => void this.failed.push(event),

@@ -1,16 +1,17 @@
 // A run of an app on a few simulated peers, each of which is host and caller, through crashes and deployments.
 
+import { MemoryObjects } from '../checkpoint/archive/object-store.ts'
 import { openMemoryStore } from '../checkpoint/store/memory-store.ts'
-import type { LogKey, PeerId } from '../mesh/ids.ts'
-import { isNeeded } from '../mesh/registry/apply.ts'
-import { cutRegistry } from '../mesh/registry/restored.ts'
-import { decodeRegistry, encodeRegistry } from '../mesh/registry/state.ts'
-import { foundRestoredMesh } from '../node/actors/backup/restored-store.ts'
+import type { PeerId } from '../mesh/ids.ts'
+import type { JournalEntry } from '../mesh/registry/types.ts'
+import { ArchiveReader, reachOf } from '../node/actors/archive/archive-reader.ts'
+import { lengthOf, type Moment } from '../node/actors/archive/moment.ts'
+import { foundRestoredMesh, type Restored } from '../node/actors/backup/restored-store.ts'
 import { Runtime, type RuntimeInit } from '../node/actors/runtime.ts'
 import { resumeMesh } from '../node/actors/task-queue/pause.ts'
 import { ActorError, MeshError } from '../node/api/errors.ts'
 import { leave } from '../node/peer/leave.ts'
-import { rowsOf, SimMesh, type SimOptions, type SimPeer } from '../testnet/in-process/mesh.ts'
+import { EPOCH, rowsOf, SimMesh, type SimOptions, type SimPeer } from '../testnet/in-process/mesh.ts'
 import { randomHex } from '../testnet/random.ts'
 import type { Shown } from './swarm/judge.ts'
 
@@ -27,7 +28,8 @@ export const STOPS = ['crash', 'crash', 'crash of all', 'deployment', 'deploymen
 
 export type App = Pick<RuntimeInit, 'types' | 'consumers' | 'jobs'>
 
-export interface AppRunInit extends Pick<SimOptions, 'seed' | 'settings' | 'wire'> {
+export interface AppRunInit extends Pick<SimOptions, 'seed' | 'settings' | 'wire' | 'aheadMs'> {
+  readonly hasArchive?: boolean
   readonly random: () => number
   readonly trace: Shown['trace']
   readonly peers: readonly PeerId[]
@@ -41,23 +43,29 @@ export abstract class AppRun {
   protected readonly random: () => number
   protected readonly peers: readonly PeerId[]
   protected readonly runtimes = new Map<PeerId, Runtime>()
+  protected readonly archive: MemoryObjects | undefined
   readonly #trace: Shown['trace']
   /** Each resolves when the current process of its peer ends. */
   readonly #ends = new Map<PeerId, PromiseWithResolvers<undefined>>()
 
-  constructor({ random, trace, peers, limits, ...options }: AppRunInit) {
+  constructor({ random, trace, peers, limits, hasArchive, ...options }: AppRunInit) {
     this.random = random
     this.peers = peers
     this.#trace = trace
+    this.archive = hasArchive ? new MemoryObjects() : undefined
+    const archive = this.archive && { objects: this.archive, retentionMs: 24 * 3600_000, isSimulated: true }
     this.mesh = new SimMesh({
       ...options,
-      describe: (id) => ({ types: this.runtimes.get(id)!.types }),
+      describe: (id) => ({ types: this.runtimes.get(id)!.types, ...(hasArchive && { canArchive: true }) }),
       capabilities: (id) => this.runtimes.get(id)!.capabilities,
       onStart: (peer) => {
         const { id, driver: mesh, store, clock } = peer
         const events = { passivated: () => this.count('passivation') }
         const app = this.appFor(peer)
-        this.runtimes.set(id, new Runtime({ ...app, mesh, store, clock, limits, events, rows: rowsOf(peer) }))
+        this.runtimes.set(
+          id,
+          new Runtime({ ...app, mesh, store, clock, limits, events, archive, rows: rowsOf(peer) }),
+        )
         this.#ends.set(id, Promise.withResolvers())
       },
     })
@@ -94,38 +102,45 @@ export abstract class AppRun {
 
   /** Takes a backup. The function that it resolves with destroys all peers and disks, and founds and resumes a new mesh. */
   protected async backUp(): Promise<() => Promise<void>> {
-    const { mesh, peers } = this
-    const { at, registry, lengths } = await this.ask(({ backups }) => backups.consistentCuts.take())
-    const table = decodeRegistry(structuredClone(registry))
-    const logs = [...lengths].filter(
-      ([log, length]) => length > 0 && isNeeded(table, table.journals.get(log)!),
+    const moment = await this.ask(({ backups }) => backups.consistentCuts.take())
+    const copies = ({ key }: JournalEntry) =>
+      [...this.mesh.disks.values()].map((disk) => disk.writtenLogs.get(key) ?? [])
+    const journals = new Map(
+      [...moment.registry.journals.values()].map((journal) => {
+        const whole = copies(journal).find(({ length }) => length >= lengthOf(journal))!
+        return [journal.key, whole.slice(0, lengthOf(journal)).map(({ block }) => block)]
+      }),
     )
-    const journals = logs.map(([log, length]) => {
-      const copies = [...mesh.disks.values()].map((disk) => disk.writtenLogs.get(log) ?? [])
-      return [log, copies.find((copy) => copy.length >= length)!.slice(0, length)] as const
-    })
-    cutRegistry(table, new Map(logs))
-    return async () => {
-      this.count('restore')
-      for (const id of peers) this.kill(id)
-      for (const id of peers) mesh.wipe(id)
-      const random = () => randomHex(this.random)
-      const store = await openMemoryStore({ disk: mesh.disks.get(peers[0]!)!, random })
-      const made = new Map<LogKey, LogKey>()
-      for (const [log, blocks] of journals) {
-        made.set(log, await store.createLog())
-        for (const { block } of blocks) await store.append(made.get(log)!, block)
-      }
-      await foundRestoredMesh(store, peers[0]!, { at, registry: encodeRegistry(table), logs }, made, random())
-      await store.close()
-      await this.pause(1000) // The messages of the old mesh die out.
-      for (const id of peers) {
-        const { driver } = await mesh.begin(id)
-        while (!driver.admitted) await this.pause(50)
-      }
-      await this.whilePaused()
-      await this.resume()
+    return () =>
+      this.#restore(moment, async function* ({ key }) {
+        yield journals.get(key)!
+      })
+  }
+
+  /** The same from the archive. `at` is a time of the virtual clock. Resolves with the one that it got. */
+  protected async restoreArchive(at: number): Promise<number> {
+    const reader = await ArchiveReader.open(this.archive!, { isSimulated: true })
+    const moment = await reader.moment(Math.max(EPOCH + at, reachOf(reader.catalog).oldest!))
+    await this.#restore(moment, (journal) => reader.log(journal.key).scan(0, lengthOf(journal)))
+    return moment.at - EPOCH
+  }
+
+  async #restore(moment: Moment, blocksOf: Restored['blocksOf']): Promise<void> {
+    const { mesh, peers } = this
+    this.count('restore')
+    for (const id of peers) this.kill(id)
+    for (const id of peers) mesh.wipe(id)
+    const random = () => randomHex(this.random)
+    const store = await openMemoryStore({ disk: mesh.disks.get(peers[0]!)!, random })
+    await foundRestoredMesh(store, { self: peers[0]!, moment, blocksOf, randomId: random() })
+    await store.close()
+    await this.pause(1000) // The messages of the old mesh die out.
+    for (const id of peers) {
+      const { driver } = await mesh.begin(id)
+      while (!driver.admitted) await this.pause(50)
     }
+    await this.whilePaused()
+    await this.resume()
   }
 
   /** What happens between the start of a restored mesh and its resume. */

@@ -4,18 +4,14 @@
 import { expect, test } from 'vitest'
 import { replay } from '../checkpoint/records/replay.ts'
 import type { PeerId } from '../mesh/ids.ts'
-import { cutRegistry } from '../mesh/registry/restored.ts'
-import { decodeRegistry } from '../mesh/registry/state.ts'
 import type { ConsistentCut } from '../node/actors/backup/consistent-cut.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf, watch } from './actor-stage.ts'
 import { Ledger, type LedgerState, WideLedger } from './ledger.ts'
 
 /** The content of the ledgers in a mesh that is made from that moment. */
-function tokensIn(at: ActorMesh, { registry, lengths }: ConsistentCut, name: string): readonly string[] {
-  const table = decodeRegistry(registry)
-  cutRegistry(table, lengths)
-  const { segments } = table.shards.of(at.key(name))!
+function tokensIn(at: ActorMesh, { registry }: ConsistentCut, name: string): readonly string[] {
+  const { segments } = registry.shards.of(at.key(name))!
   for (const { journal, length, epoch } of segments) {
     const copies = [...at.mesh.disks.values()].map((disk) => disk.writtenLogs.get(journal) ?? [])
     const blocks = copies.find((copy) => copy.length >= length)!.slice(0, length)
@@ -30,7 +26,7 @@ function tokensIn(at: ActorMesh, { registry, lengths }: ConsistentCut, name: str
 }
 
 test.each([61, 62, 63, 64])(
-  '[drain-before-cut] [no-append-during-cut] [registry-inside-cut]: what is there has all that it came from, seed %i',
+  '[drain-before-cut]: what is there has all that it came from, seed %i',
   async (seed) => {
     const at = await meshOf(5, { seed })
     const [zero, one, two, three] = at.ids
@@ -82,7 +78,7 @@ class Ledger2 extends Ledger {
 Object.defineProperty(Ledger2, 'name', { value: 'Ledger' })
 
 test.each([71, 72, 73])(
-  '[no-append-during-cut] [registry-inside-cut]: a call that goes on and an actor that moves leave nothing out, seed %i',
+  '[watermark-is-final]: a call that goes on and an actor that moves leave nothing out, seed %i',
   async (seed) => {
     const at = await meshOf(5, { seed, types: [Ledger2, WideLedger] })
     const [zero, one, two, three, four] = at.ids
@@ -90,8 +86,7 @@ test.each([71, 72, 73])(
     // One host is asked later than the others.
     const send = driver.sendService.bind(driver)
     driver.sendService = (to, frame) => {
-      if (to !== two || (frame.body as { body?: { step?: string } }).body?.step !== 'hold')
-        return send(to, frame)
+      if (to !== two || (frame.body as { kind?: string }).kind !== 'watermark') return send(to, frame)
       at.mesh.clock.set(300, () => send(to, frame))
       return true
     }

@@ -1,9 +1,8 @@
 // Replicas that are 40 ms away, with syncs of 5 ms.
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { JournalWriter } from '../node/actors/storage/write/journal-writer.ts'
 import { seededRandom } from '../testnet/random.ts'
 import { ActorMesh, type ActorMeshOptions } from './actor-mesh.ts'
 
@@ -82,19 +81,3 @@ test.each(Object.keys(FAULTS))(
     on.end()
   },
 )
-
-test('[acks-in-order]: an actor wakes with a change that a backup held back, and that was acknowledged with the next', async () => {
-  const side = vi.spyOn(JournalWriter.prototype, 'side')
-  onTestFinished(() => side.mockRestore())
-  const { on, host } = await farApart({ idleMs: 1000 })
-  const journals = side.mock.contexts.at(-1) as JournalWriter
-  await on.mesh.await(journals.hold())
-  const held = on.send(host, 'x', 'add', ['held'])
-  await on.mesh.clock.run(TRIP_MS)
-  FAULTS['a block is lost']!(on, host)
-  journals.goOn()
-  await on.mesh.await(Promise.all([held, on.send(host, 'x', 'add', ['next'])]))
-  await on.mesh.until('it sleeps', () => on.runtimes.get(host)!.live === 0)
-  expect((await on.tokens(host, 'x')).slice(1)).toEqual(['held', 'next'])
-  on.end()
-})

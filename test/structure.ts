@@ -66,7 +66,8 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     system: ['host'],
     consumer: ['query', 'system'],
     admin: ['system'],
-    backup: ['admin'],
+    archive: ['host'],
+    backup: ['admin', 'archive'],
     check: ['backup', 'consumer', 'kv'],
   },
   'node/actors/storage': {

@@ -6,6 +6,7 @@ import { type BucketPlace, badAddress, bucketPlaceOf } from './bucket-place.ts'
 import { DirectoryObjects } from './directory.ts'
 import type { ObjectStore } from './object-store.ts'
 
+/** Where an archive is. */
 export interface ArchiveAddress {
   /**
    * A directory, as a path or a `file://` URL, or a bucket: `s3://bucket/prefix`. For other stores than that of AWS, add

@@ -22,12 +22,14 @@ const PLAIN = 1
 const ENCRYPTED = 2
 const KEY_ID_BYTES = 16
 /** A forger needs a second preimage, so half of SHA-256 is enough. */
-const HASH_BYTES = 16
+export const HASH_BYTES = 16
 /** Below this size, the way to another thread costs more than the work. */
 const THREAD_BYTES = 16 * 1024
 /** Parts with no more than this between them are fetched with one request. */
 const SKIPPED_BYTES = 16 * 1024
 const FASTEST = { params: { [constants.ZSTD_c_compressionLevel]: 1 }, chunkSize: 128 * 1024 }
+/** Far above the largest block, and the catalog of a week of heavy writing. Without a key, a forger chooses the size. */
+const BOUNDED = { maxOutputLength: 256 * 1024 * 1024 }
 
 const compressBeside = promisify(zstdCompress)
 const decompressBeside = promisify(zstdDecompress)
@@ -41,11 +43,19 @@ export class BadObject extends Error {
   /** Set if the object is sound, as far as anybody can tell without that key. */
   readonly neededKey: string | undefined
 
-  constructor(object: string, why: string, neededKey?: string) {
+  /** It is not encrypted, although the reader has a key. */
+  readonly isPlain: boolean
+
+  constructor(
+    object: string,
+    why: string,
+    { neededKey, isPlain = false }: Partial<Pick<BadObject, 'neededKey' | 'isPlain'>> = {},
+  ) {
     super(`the object ${object} ${why}`)
     this.object = object
     this.why = why
     this.neededKey = neededKey
+    this.isPlain = isPlain
   }
 }
 
@@ -91,8 +101,8 @@ export class PartStore {
     const packed = this.#decrypted(object, stored, label)
     try {
       return this.options.isSimulated || packed.length < THREAD_BYTES
-        ? zstdDecompressSync(packed)
-        : await decompressBeside(packed, { chunkSize: 256 * 1024 })
+        ? zstdDecompressSync(packed, BOUNDED)
+        : await decompressBeside(packed, { ...BOUNDED, chunkSize: 256 * 1024 })
     } catch {
       throw this.bad(object, 'is damaged')
     }
@@ -102,12 +112,13 @@ export class PartStore {
     const { keys } = this.options
     if (stored[0] === PLAIN) {
       if (keys === undefined) return stored.subarray(1)
-      throw this.bad(object, 'was not written with an encryption key') // [keys-require-tags]
+      throw new BadObject(this.path + object, 'was not made with an encryption key', { isPlain: true }) // [keys-require-tags]
     }
     if (stored[0] !== ENCRYPTED) throw this.bad(object, 'is damaged, or this release cannot read it')
-    const id = hexOf(stored.subarray(1, 1 + KEY_ID_BYTES))
+    const id = keyIdIn(stored)
     const key = keys?.ciphers.find(({ keyId }) => keyId === id)
-    if (key === undefined) throw new BadObject(this.path + object, `needs its encryption key (id ${id})`, id)
+    if (key === undefined)
+      throw new BadObject(this.path + object, `needs its encryption key (id ${id})`, { neededKey: id })
     try {
       return key.decrypt({ what: 'archived', label }, stored.subarray(1 + KEY_ID_BYTES))
     } catch {
@@ -122,7 +133,13 @@ export class PartStore {
   async write(stem: string, wrapped: readonly Uint8Array[]): Promise<readonly Part[]> {
     const hashes = wrapped.map(hashOf)
     const object = `${stem}-${hexOf(hashOf(Buffer.concat(hashes))).slice(0, 16)}`
-    await this.objects.put(this.path + object, Buffer.concat(wrapped))
+    const [name, content] = [this.path + object, Buffer.concat(wrapped)]
+    // It may be there from an attempt that seemed to fail. Or it is damaged, and this is its repair.
+    const isThere = async () => content.equals((await this.objects.get(name)) ?? new Uint8Array())
+    if (!(await this.objects.put(name, content)) && !(await isThere())) {
+      await this.objects.remove([name])
+      await this.objects.put(name, content)
+    }
     let end = 0
     return wrapped.map(({ length }, n) => {
       end += length
@@ -151,13 +168,33 @@ export class PartStore {
         const stored = fetched.subarray(offset - from, offset - from + length)
         if (stored.length < length) throw this.bad(object, 'has lost its end')
         if (Buffer.compare(hashOf(stored), hash) !== 0) throw this.bad(object, 'is damaged or forged') // [parent-has-hash]
-        return this.valueIn(object, await this.unwrap(object, stored), reader)
+        return this.#valueIn(object, await this.unwrap(object, stored), reader)
       }),
     )
   }
 
-  /** Decodes the content of a part. Throws BadObject. */
-  valueIn<Value>(object: string, content: Uint8Array, reader: Reader<Value>): Value {
+  /**
+   * Writes an object to which nothing points, such as a manifest. It begins with its own hash, and a key binds it to its
+   * name. Resolves with that hash, or with undefined if the name is taken.
+   */
+  async putValue(object: string, value: unknown): Promise<Uint8Array | undefined> {
+    const stored = await this.wrap(encode(value), this.path + object)
+    const hash = hashOf(stored)
+    return (await this.objects.put(this.path + object, Buffer.concat([hash, stored]))) ? hash : undefined
+  }
+
+  /** Reads an object of {@link putValue}. Rejects with BadObject. */
+  async getValue<Value>(object: string, reader: Reader<Value>) {
+    const fetched = await this.objects.get(this.path + object)
+    if (fetched === undefined) throw this.bad(object, 'is missing')
+    const stored = fetched.subarray(HASH_BYTES)
+    const hash = hashOf(stored)
+    if (Buffer.compare(hash, fetched.subarray(0, HASH_BYTES)) !== 0) throw this.bad(object, 'is damaged')
+    const value = this.#valueIn(object, await this.unwrap(object, stored, this.path + object), reader)
+    return { value, hash, keyId: stored[0] === ENCRYPTED ? keyIdIn(stored) : undefined }
+  }
+
+  #valueIn<Value>(object: string, content: Uint8Array, reader: Reader<Value>): Value {
     const value = tryRead(() => reader(decode(content)), content)
     if (value === undefined) throw this.bad(object, 'is damaged, or this release cannot read it')
     return value
@@ -173,6 +210,8 @@ export class PartStore {
     return new BadObject(this.path + object, why)
   }
 }
+
+const keyIdIn = (stored: Uint8Array): string => hexOf(stored.subarray(1, 1 + KEY_ID_BYTES))
 
 const endOf = ([, offset, length]: Part): number => offset + length
 

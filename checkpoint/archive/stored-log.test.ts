@@ -69,7 +69,7 @@ describe('a stored log', () => {
     await expect(read(objects, finished, keyring())).rejects.toThrow('needs its encryption key')
     const plain = await stored()
     await expect(read(plain.objects, plain.finished, keyring())).rejects.toThrow(
-      'not written with an encryption',
+      'not made with an encryption',
     )
   })
 

@@ -11,7 +11,7 @@
 import type { ActorKey, LogKey } from '../mesh-types.ts'
 import { encode } from '../records/codec.ts'
 import { readHeader, stampOf, UnreadableBlock } from '../records/records.ts'
-import { bytes, count, type Fields, list, object, optional, text, tuple } from '../shapes.ts'
+import { anything, bytes, count, type Fields, list, object, optional, text, tuple } from '../shapes.ts'
 import { type Part, type PartStore, part } from './parts.ts'
 
 /** Large enough to compress well, and small enough to be fetched for one record. */
@@ -33,6 +33,8 @@ export interface LogEntry {
   readonly length: number
   /** What its objects take. */
   readonly bytes: number
+  /** What its blocks take when they are not compressed. */
+  readonly plainBytes: number
   /** That of its last block. */
   readonly stamp: number
   /** Empty once it has an index. */
@@ -43,12 +45,20 @@ export const LOG_ENTRY: Fields<LogEntry> = {
   key: text(),
   length: count,
   bytes: count,
+  plainBytes: count,
   stamp: count,
   frames: list(frame),
   index: optional(part),
 }
 
-export const emptyLog = (key: LogKey): LogEntry => ({ key, length: 0, bytes: 0, stamp: 0, frames: [] })
+export const emptyLog = (key: LogKey): LogEntry => ({
+  key,
+  length: 0,
+  bytes: 0,
+  plainBytes: 0,
+  stamp: 0,
+  frames: [],
+})
 /** All objects of a log are below this path. */
 export const pathOf = (key: LogKey): string => `logs/${key}/`
 
@@ -95,6 +105,8 @@ class Names {
     }
   }
 }
+
+type Source = (from: number, to: number) => AsyncIterable<readonly Uint8Array[]>
 
 /** Writes a log, or continues one. It must not be used after a method has rejected, nor by two calls at once. */
 export class LogUpload {
@@ -152,15 +164,16 @@ export class LogUpload {
     if (frames.length === 0) return before
     const wrapped = frames.map(([each]) => each)
     const parts = await this.#store.write(`${pathOf(before.key)}${before.length}`, wrapped)
-    this.#frames = []
-    this.#chunkBytes = 0
     this.#entry = {
       key: before.key,
       length: this.length,
       bytes: before.bytes + sizeOf(parts),
+      plainBytes: before.plainBytes + this.#chunkBytes,
       stamp: this.#stamp,
       frames: [...before.frames, ...frames.map(([, end, stamp], n): Frame => [parts[n]!, end, stamp])],
     }
+    this.#frames = []
+    this.#chunkBytes = 0
     return this.#entry
   }
 
@@ -168,7 +181,7 @@ export class LogUpload {
    * Writes the rest, and the index. That needs the blocks which the log had before this upload. `earlier` can supply the
    * first of them more cheaply than the archive.
    */
-  async finish(earlier: AsyncIterable<readonly Uint8Array[]> | readonly [] = []): Promise<LogEntry> {
+  async finish(earlier?: Source): Promise<LogEntry> {
     const entry = await this.flush()
     const names = this.#isJournal && this.#begunAt > 0 ? await this.#allNames(earlier) : this.#names
     const pages = pagesOf(names.blocks)
@@ -183,12 +196,12 @@ export class LogUpload {
     return { ...entry, bytes: entry.bytes + sizeOf([...parts, ...root]), frames: [], index: root[0]! }
   }
 
-  async #allNames(earlier: AsyncIterable<readonly Uint8Array[]> | readonly []): Promise<Names> {
+  async #allNames(earlier: Source | undefined): Promise<Names> {
     const names = new Names()
     const add = (blocks: readonly Uint8Array[]): void => {
       for (const block of blocks.slice(0, this.#begunAt - names.length)) names.add(block)
     }
-    for await (const blocks of earlier) add(blocks)
+    for await (const blocks of earlier?.(0, this.#begunAt) ?? []) add(blocks)
     for await (const blocks of new StoredLog(this.#store, this.#entry).scan(names.length, this.#begunAt))
       add(blocks)
     for (const [actor, blocks] of this.#names.blocks)
@@ -284,6 +297,11 @@ export class StoredLog {
       firstWhere(pages, ([name]) => name >= to),
     ))
       yield inSpan((await this.#store.read([each], page))[0]!)
+  }
+
+  /** Reads the parts that a scan leaves out. */
+  async checkIndex(): Promise<void> {
+    for (const [, each] of (await this.#readIndex()).pages) await this.#store.read([each], anything)
   }
 
   /** All parts of the log. */

@@ -21,6 +21,9 @@ class FakeJournal implements BlockLog {
   acknowledge(): void {
     this.#answers.shift()?.resolve(this.blocks.length - this.#answers.length - 1)
   }
+  acknowledgeLast(): void {
+    this.#answers.at(-1)?.resolve(this.blocks.length - 1)
+  }
   fail(): void {
     this.#answers.shift()?.reject(new Error('sealed'))
   }
@@ -61,7 +64,6 @@ class FakeClock {
   readonly timers = new Set<{ readonly at: number; readonly callback: () => void }>()
   #now = 0
   now = (): number => this.#now
-  wall = (): number => 0
   setTimer(delayMs: number, callback: () => void): { cancel(): void } {
     const timer = { at: this.#now + delayMs, callback }
     this.timers.add(timer)
@@ -107,6 +109,20 @@ describe('batcher', () => {
       expect(journal.blocks.flatMap(names).join(' ')).toMatch(/^a1 x1 b1 .*x2 .*d1/)
     },
   )
+
+  test('[acks-in-order]: an actor hears of its blocks in their order, however their promises settle', async () => {
+    const [journal, clock, source] = [new FakeJournal('J'), new FakeClock(), new Source('a')]
+    const batcher = make([journal], [], clock)
+    for (let n = 0; n < 2; n++) {
+      batcher.mark(source.add(10))
+      await clock.pass(10)
+    }
+    journal.acknowledgeLast()
+    await settle()
+    journal.acknowledge()
+    await settle()
+    expect(source.acks).toEqual(['1@J[0]', '2@J[1]'])
+  })
 
   /** A block with that many changes was acknowledged after `tripMs`, and one more change has come since. */
   async function afterBlock(changes: number, tripMs: number, bytes = 10) {

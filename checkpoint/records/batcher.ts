@@ -16,7 +16,7 @@
 // - [paced-pipeline] A block leaves at once if none is in flight, or if it is full. Any other keeps a gap to the one before
 //   it, which grows with the work in flight. Blocks and bytes in flight are limited.
 // - [acks-in-order] Actors hear of a journal's blocks in their order, because they list them for their next wake. The
-//   promises of blocks that are acknowledged together can settle in another order, for example after a backup's pause.
+//   promises of blocks that are acknowledged together can settle in another order.
 // - [linger-after-full-batch] After a block with many changes, the next one lingers for the callers that were just
 //   answered. Otherwise callers would split into two groups that take turns, with twice as many blocks.
 // - [large-copies-yield] Snapshots of large unchanged states alternate with all other records. After a loss there can be

@@ -90,11 +90,6 @@ export class Cipher {
     }
   }
 
-  /** The MAC of a backup's frame, chained to the previous frame's tag `before`. */
-  backupTag(before: Uint8Array, frame: Uint8Array): Uint8Array {
-    return this.#derive('backup', Buffer.concat([before, frame]))
-  }
-
   /** As a KeyObject: Node.js also accepts bytes, but is four times slower with them. */
   #keyOf(nonce: Uint8Array): KeyObject {
     return createSecretKey(this.#derive('text', nonce.subarray(0, HALF_BYTES)))

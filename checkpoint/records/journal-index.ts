@@ -83,6 +83,7 @@ export class JournalIndex {
   readonly #store: LogStore
   readonly #throttle: Throttle
   readonly #keep: KeepBlock | undefined
+  readonly #witness: ((stamp: number) => void) | undefined
   readonly #marks = new Marks()
   readonly #mayBeDue = new Set<ActorKey>()
   #sorted: readonly ActorKey[] = []
@@ -94,7 +95,15 @@ export class JournalIndex {
   #unreadable: { readonly block: number; readonly error: unknown } | undefined
   #reading: Promise<boolean> | undefined
 
-  constructor(journal: LogKey, store: LogStore, throttle: Throttle, keep?: KeepBlock) {
+  /** `witness` gets the stamp of each block that is read. */
+  constructor(
+    journal: LogKey,
+    store: LogStore,
+    throttle: Throttle,
+    keep?: KeepBlock,
+    witness?: (stamp: number) => void,
+  ) {
+    this.#witness = witness
     this.#journal = journal
     this.#store = store
     this.#throttle = throttle
@@ -242,6 +251,7 @@ export class JournalIndex {
         this.#lastBlockBytes = bytes.length
         if (isForState) this.#keep?.(this.#journal, block, bytes)
         const entries = this.#entriesOf(bytes, block)
+        this.#witness?.(entries[0]?.at ?? 0)
         headers.push(entries.filter((entry, n) => !isSuperseded(entry, entries[n + 1])))
         await this.#throttle(BLOCK_RECORDS + entries.length / 2, bytes.length)
       }

@@ -2,12 +2,10 @@
 
 import { once } from 'node:events'
 import { parentPort, workerData } from 'node:worker_threads'
-import { BackupUnreadable } from '../../checkpoint/records/backup-file.ts'
 import { Keyring } from '../../checkpoint/records/keyring.ts'
 import { actorsIn } from '../../node/actors/backup/backed-up-actors.ts'
 import { Release } from '../../node/actors/check/release.ts'
 import { KV_TYPE } from '../../node/actors/type/reserved.ts'
-import { BadInputError } from '../../node/api/errors.ts'
 import { CLOSE_SERVICES_MS } from '../../node/api/services.ts'
 import { ciphersOf } from '../../node/net/trust/encryption-key.ts'
 import { errorToWire } from '../../node/ops/control/wire.ts'
@@ -47,11 +45,7 @@ try {
   const [states] = await once(parentPort!, 'message')
   await tryAll(release, states, ciphers.length > 0 ? new Keyring(ciphers, () => undefined) : undefined)
 } catch (error) {
-  const told =
-    error instanceof BackupUnreadable
-      ? new BadInputError(`the backup cannot be checked: ${error.why}. ${error.advice}`, { cause: error })
-      : error
-  last = { t: 'failed', error: errorToWire(told) }
+  last = { t: 'failed', error: errorToWire(error) }
 }
 await within(realClock, Promise.allSettled([release?.close()]), CLOSE_SERVICES_MS, undefined)
 post(last)

@@ -18,6 +18,8 @@ export interface Restoration {
   readonly meshId: LogKey
   /** The sole replica of all restored logs. */
   readonly replica: Replica
+  /** See RegistryState. */
+  readonly succeeds?: string | undefined
   /** For each journal in the backup, the new log with its blocks. */
   readonly logs: ReadonlyMap<LogKey, { readonly key: LogKey; readonly length: number; readonly hash: string }>
 }
@@ -55,10 +57,14 @@ export function cutRegistry(table: RegistryTable, lengths: ReadonlyMap<LogKey, n
 }
 
 /** Edits the table of a backup in place. */
-export function restoreRegistry(table: RegistryTable, { meshId, replica, logs }: Restoration): void {
+export function restoreRegistry(
+  table: RegistryTable,
+  { meshId, replica, logs, succeeds }: Restoration,
+): void {
   table.restoredFrom ??= table.meshId
   table.meshId = meshId
   table.isPaused = true // [paused-mesh-begins-nothing]
+  table.succeeds = succeeds
   const journals = [...table.journals.values()]
   const shared = sharing()
   table.journals.clear()

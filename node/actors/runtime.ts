@@ -38,6 +38,7 @@ import { Directory } from './admin/directory.ts'
 import { importActor } from './admin/import.ts'
 import { order } from './admin/lifecycle.ts'
 import { OpenWorkflows } from './admin/open-workflows.ts'
+import { type ArchiveInit, Archiver } from './archive/archiver.ts'
 import { Backups } from './backup/backup.ts'
 import { CallNumbers } from './call/call-numbers.ts'
 import type { CallServices } from './call/call-services.ts'
@@ -136,6 +137,8 @@ export interface RuntimeInit {
   readonly consumers?: Readonly<Record<string, Consumer>> | undefined
   /** The keys that encrypt what actors store, the newest first. */
   readonly ciphers?: readonly Cipher[]
+  /** Where this peer backs the mesh up, if it becomes the archiver. */
+  readonly archive?: ArchiveInit | undefined
   readonly logger?: RuntimeLogger
   readonly events?: RuntimeEvents
   readonly limits?: Partial<RuntimeLimits>
@@ -171,6 +174,7 @@ export class Runtime {
   readonly workflows: OpenWorkflows
   /** Backups of the whole mesh. */
   readonly backups: Backups
+  readonly archiver: Archiver
   readonly eraser: Eraser
   readonly queries: Queries
   readonly culprits: Culprits
@@ -302,6 +306,7 @@ export class Runtime {
     this.directory = directory
     this.deadLetters = new DeadLetters(parts)
     this.workflows = new OpenWorkflows(parts)
+    this.archiver = new Archiver(parts, init.archive)
     this.backups = new Backups({ ...parts, directory, target: (...actor) => this.#appTarget(...actor) })
     const firstActors = async (type: string, limit: number) => {
       const { actors, unreadable } = await directory.list({ prefix: `${type}/`, after: '', limit })
@@ -566,6 +571,7 @@ export class Runtime {
     this.#subscriptions.close()
     this.#parts.indexes.stop()
     this.eraser.stop()
+    this.archiver.stop()
     this.jobs.stop()
     this.queries.stop()
   }
@@ -685,6 +691,7 @@ export class Runtime {
       this.deadLetters.registryChanged()
       this.queries.registryChanged()
       this.eraser.registryChanged()
+      this.archiver.registryChanged()
     })
     this.#mesh.quota.onChange(() => {
       if (this.#closed) return

@@ -8,6 +8,7 @@ import type { MeshSettings } from '../../mesh/settings.ts'
 import type { ActorClass, ActorClasses, AnyActor, AnyRef, RefOf, StateOf } from './actor.ts'
 import type { ActorPage, ActorQuery } from './actor-list.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from './actor-options.ts'
+import type { ArchiveGap, ArchiveOptions, ArchiveStatus, ArchiveVerified, Progress } from './archive.ts'
 import type { CallOptions } from './call-options.ts'
 import type { ConsumerStatus } from './consumers.ts'
 import type { DeadLetter, DeadLetterGroup, DeadLetterQuery, DeadLetterRetryOptions } from './dead-letters.ts'
@@ -45,6 +46,12 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
    * (`DATA_DIR_COPIED`, docs/operating/backup.md). Default false.
    */
   readonly moved?: boolean
+  /**
+   * Backs the mesh up continuously, so that any moment of the last week can be restored (docs/operating/backup.md). A text is
+   * the `url`: a directory, or `s3://bucket/prefix`. Give it to every peer that runs actors. Default: `MESH_ARCHIVE` of the
+   * environment, or none.
+   */
+  readonly archive?: string | ArchiveOptions
   /** A name for people, which need not be unique. Default: the host name and the end of the peer ID. */
   readonly name?: string
   /**
@@ -212,6 +219,8 @@ export interface NodeStatus {
   readonly deadLetters: number
   /** The mesh was restored, and begins no work by itself until {@link MeshNode.resume}. */
   readonly paused: boolean
+  /** How far the continuous backup has got. Left out if no archiver has reported to this peer. */
+  readonly archive?: ArchiveStatus
   /** While live peers with the same classes run different releases, such as `1 of 3 on v2, 2 on v1`; left out otherwise. */
   readonly rollOut?: string
   /** The migrations that wait, run or have failed, and downgrades until their rollback is over. Left out if there is none. */
@@ -360,9 +369,30 @@ export interface RestoreOutcome {
   /** ID of the new mesh's first peer, or of the restored peer. */
   readonly peerId: string
   readonly meshId: string
-  /** The time of the backup, in wall-clock milliseconds. */
+  /** The moment that it has, in wall-clock milliseconds: every call that was answered before, and none that began later. */
   readonly at: number
   readonly actors: number
+  /** Set if the archive has no moment at the wanted time, so that this one is earlier. */
+  readonly gap?: ArchiveGap
+}
+
+/** Options of `verifyArchive`. */
+export interface VerifyOptions extends Pick<NodeOptions, 'encryption'> {
+  /** Is called after every few megabytes. */
+  readonly onProgress?: ((progress: Progress) => void) | undefined
+}
+
+/** Options of `restoreBackup`. */
+export interface RestoreOptions extends VerifyOptions {
+  /** Restores the newest moment up to this time. A number is in milliseconds, like `Date.now()`. Default: the newest of all. */
+  readonly at?: Date | number | undefined
+  /** The number of a timeline. Only needed if two meshes have written to the address at the same time. */
+  readonly timeline?: number | undefined
+  /**
+   * The mesh that wrote the archive is gone for good, and the new one may go on at the same address, in a timeline of its own.
+   * Default false: it is a copy, and writes nothing there.
+   */
+  readonly takeOver?: boolean | undefined
 }
 
 /** The expected or actual result of a rescue of the registry (docs/adr/0009). */
@@ -708,6 +738,16 @@ export interface MeshNode {
    * if the file cannot be written, or if the mesh is encrypted and this peer lacks the key.
    */
   backup(file: string): Promise<BackupOutcome>
+  /**
+   * Reads the whole archive, and names each object that is missing, damaged or forged. The mesh then uploads again what it
+   * still uses. Rejects with BAD_INPUT if this peer lacks the option `archive`, and with MESH_UNAVAILABLE if the store is away.
+   */
+  verifyArchive(options?: Pick<VerifyOptions, 'onProgress'>): Promise<ArchiveVerified>
+  /**
+   * Lets this mesh go on at an address that has the archive of another one, which is gone for good. It begins a timeline of
+   * its own there, which restores then prefer. The older one is deleted after the retention. Needs the role `admin`.
+   */
+  takeOverArchive(): Promise<void>
   /**
    * Writes this peer's identity, the mesh's secret and the addresses of the others into a file, but no actors. {@link
    * restoreBackup} makes the same peer again, with an empty disk. Everybody who has the file can join, so treat it like

@@ -26,6 +26,10 @@ const OBJECT: Rule = [isObject, 'an object']
 const RULES: Readonly<Record<keyof NodeOptions, Rule>> = {
   dataDir: TEXT,
   moved: FLAG,
+  archive: [
+    (value) => isText(value) || isObject(value),
+    'a directory, s3://bucket/prefix, or an object with such a url',
+  ],
   name: TEXT,
   release: TEXT,
   listen: ADDRESSES,
@@ -68,8 +72,12 @@ const RULES: Readonly<Record<keyof NodeOptions, Rule>> = {
   metrics: [isText, "a text: an address such as '127.0.0.1:9464', or only a port"],
 }
 
+/** For functions that can be given the options of createNode, of which they use some. */
+export const withoutNodeOptions = (options: object): object =>
+  Object.fromEntries(Object.entries(options).filter(([name]) => !Object.hasOwn(RULES, name)))
+
 /** Options whose values no message may contain, because messages end up in logs. */
-const SECRETS: ReadonlySet<string> = new Set(['invite', 'secret', 'encryption', 'services'])
+const SECRETS: ReadonlySet<string> = new Set(['invite', 'secret', 'encryption', 'services', 'archive'])
 
 /** Throws BadInputError. An undefined option counts as missing. */
 export function checkOptions(options: NodeOptions): void {

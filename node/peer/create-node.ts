@@ -4,6 +4,7 @@
 import { rm } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { resolve } from 'node:path'
+import { openObjects } from '../../checkpoint/archive/address.ts'
 import { DirectoryObjects } from '../../checkpoint/archive/directory.ts'
 import { RocksTable } from '../../checkpoint/store/rocks-table.ts'
 import { peerId } from '../../mesh/ids.ts'
@@ -50,6 +51,7 @@ import {
   realRandom,
 } from '../ports/real-world.ts'
 import { within } from '../ports/timing.ts'
+import { archiveOf } from './archive-option.ts'
 import { checkOptions, settingsOf } from './checked-options.ts'
 import { defaultLog } from './default-log.ts'
 import { openDataDirectory } from './directory/data-directory.ts'
@@ -77,6 +79,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
   const memory = memoryBudget(options.memoryBytes, realMemoryLimits())
   if (options.memoryBytes !== undefined) collectWithin(options.memoryBytes)
   const ciphers = ciphersOf(options.encryption)
+  const archive = archiveOf(options)
   checkLastingNames(options.actors ?? {})
   const release = releaseOf(options.release ?? process.env['MESH_RELEASE'])
   const logger = options.logger ?? defaultLog
@@ -249,6 +252,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       jobs: options.jobs,
       consumers: options.consumers,
       ciphers,
+      archive: archive && { objects: await openObjects(archive), retentionMs: archive.retentionMs },
       // After a fatal error, the warnings about actors are only its consequences, and would hide it.
       logger: {
         info: logger.info.bind(logger),
@@ -296,6 +300,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       ...describeKeys(ciphers),
       canHost: options.host !== false,
       canKeep: options.keep !== false,
+      ...(archive && { canArchive: true }),
     }
     const startedAt = performance.now()
     const headChanges = new HeadChanges(driver)

@@ -14,6 +14,7 @@ export async function leave(driver: MeshDriver, runtime: Runtime): Promise<void>
   void driver.announceStop() // at once, because a process manager may not wait for the end
   await runtime.finishCalls(leaveTimeoutMs * (1 - HAND_OVER_SHARE))
   await runtime.queries.finish()
+  await runtime.archiver.flush() // If all peers stop, this is the last moment with a quorum.
   await driver.leave(driver.now - began)
   await runtime.finishMethods(began + leaveTimeoutMs - driver.now)
 }

@@ -1,11 +1,12 @@
 // A running peer, as its app sees it.
 
 import { resolve } from 'node:path'
-import { type PeerHead, writeBackup } from '../../checkpoint/records/backup-file.ts'
 import type { PeerDescription } from '../../mesh/membership/types.ts'
 import { keepsAnything } from '../../mesh/registry/copies.ts'
 import { allows, type Role } from '../../mesh/registry/roles.ts'
+import { type PeerBackup, writePeerBackup } from '../actors/backup/peer-backup.ts'
 import type { ActorClass, DeactivateReason } from '../api/actor.ts'
+import type { ArchiveVerified } from '../api/archive.ts'
 import { MeshUnavailableError } from '../api/errors.ts'
 import type {
   ExpelOptions,
@@ -17,7 +18,7 @@ import type {
   RotateOutcome,
 } from '../api/membership.ts'
 import type { PeerMetrics } from '../api/metrics.ts'
-import type { ActorsRescue, BackupOutcome, MeshNode, RegistryRescue } from '../api/node.ts'
+import type { ActorsRescue, BackupOutcome, MeshNode, RegistryRescue, VerifyOptions } from '../api/node.ts'
 import { encodeIdentity, type Identity } from '../net/transport/identity.ts'
 import type { LibP2pNetwork } from '../net/transport/index.ts'
 import type { Authorizer } from '../net/trust/authorizer.ts'
@@ -117,6 +118,12 @@ export class Node extends BaseNode implements MeshNode {
   async backup(file: string): Promise<BackupOutcome> {
     return this.#parts.runtime.backups.write(resolve(file))
   }
+  verifyArchive(options: Pick<VerifyOptions, 'onProgress'> = {}): Promise<ArchiveVerified> {
+    return this.#parts.runtime.archiver.verify(options.onProgress)
+  }
+  takeOverArchive(): Promise<void> {
+    return this.#parts.runtime.archiver.takeOver()
+  }
   async backupPeer(file: string): Promise<void> {
     const { identity, driver, authorizer } = this.#parts
     const { pointer } = driver
@@ -127,7 +134,7 @@ export class Node extends BaseNode implements MeshNode {
     const others = driver
       .members()
       .filter(({ peer }) => peer !== driver.self && allows(driver.roleOf(peer), 'keep'))
-    const head: PeerHead = {
+    const head: PeerBackup = {
       at: Date.now(),
       identity: encodeIdentity(identity),
       secret,
@@ -136,7 +143,7 @@ export class Node extends BaseNode implements MeshNode {
       ancestors: driver.ancestors,
       peers: Object.fromEntries(others.map(({ peer, description }) => [peer, description.addresses])),
     }
-    await writeBackup(resolve(file), head, [], this.#parts.runtime.backups.key)
+    await writePeerBackup(resolve(file), head, this.#parts.runtime.backups.keys)
   }
   async restoreActor(backup: string, type: ActorClass | string, name: string): Promise<void> {
     const { runtime } = this.#parts
@@ -212,6 +219,7 @@ export class Node extends BaseNode implements MeshNode {
     this.#unwatchLoop()
     metrics.stop()
     await Promise.all([runtime.finish(reason), driver.announceStop()])
+    await runtime.archiver.flush()
     runtime.close()
     driver.stop()
     this.#page?.close()

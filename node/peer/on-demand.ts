@@ -2,8 +2,9 @@
 // actors is imported at once.
 
 import type { ActorClasses } from '../api/actor.ts'
+import type { ArchiveAddress, ArchiveVerified } from '../api/archive.ts'
 import type { WithCheckedClasses } from '../api/class-checks.ts'
-import type { MeshNode, NodeOptions, RestoreOutcome } from '../api/node.ts'
+import type { MeshNode, NodeOptions, RestoreOptions, RestoreOutcome, VerifyOptions } from '../api/node.ts'
 import { importNative } from './platform/native.ts'
 
 /**
@@ -21,16 +22,27 @@ export async function createNode<Actors extends ActorClasses>(
 }
 
 /**
- * Makes the data directory `dataDir`, which must be empty or new, from a backup. Then start a node with it. From a
- * backup of a mesh (`node.backup`), the node is the first peer of a new mesh with a new secret, to which you can invite
- * others. From a backup of a peer (`node.backupPeer`), it is that peer, and returns to its mesh. Rejects with BAD_INPUT
- * if the backup is damaged or incomplete, and with DATA_DIR_IN_USE if the directory is not empty. Nothing is changed
- * then. The backup of an encrypted mesh needs `encryption`, and with that, only a backup made with such a key is taken.
+ * Makes the data directory `dataDir`, which must be empty or new, from an archive or a backup file. Then start a node with it.
+ * It is the first peer of a new mesh with a new secret, to which you can invite others. From a backup of a peer
+ * (`node.backupPeer`), it is that peer, and returns to its mesh. Rejects with BAD_INPUT if something that the moment needs is
+ * damaged or missing, with MESH_UNAVAILABLE if the bucket is away, and with DATA_DIR_IN_USE if the directory is not empty.
+ * Nothing is changed then. An encrypted mesh needs `encryption`, and with that, only what was made with such a key is taken.
  */
 export async function restoreBackup(
-  backup: string,
+  source: string | ArchiveAddress,
   dataDir: string,
-  options?: Pick<NodeOptions, 'encryption'>,
+  options?: RestoreOptions,
 ): Promise<RestoreOutcome> {
-  return (await importNative(() => import('./restoring.ts'))).restoreBackup(backup, dataDir, options)
+  return (await importNative(() => import('./restoring.ts'))).restoreBackup(source, dataDir, options)
+}
+
+/**
+ * Reads a whole archive or backup file, without a mesh, and names each object that is missing, damaged or forged. Rejects with
+ * BAD_INPUT if there is none or a key is missing, and with MESH_UNAVAILABLE if the bucket is away.
+ */
+export async function verifyArchive(
+  source: string | ArchiveAddress,
+  options?: VerifyOptions,
+): Promise<ArchiveVerified> {
+  return (await importNative(() => import('./restoring.ts'))).verifyArchive(source, options)
 }

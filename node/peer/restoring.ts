@@ -1,63 +1,95 @@
-// Makes a data directory from a backup. A backup of a mesh gives the first peer of a new mesh, in which every actor
-// continues from the consistent cut of the backup. The new mesh has a new secret and new identities, so it never mixes
-// with the old one. A backup of a peer gives the same peer with an empty disk, which gets its replicas from the others.
+// Makes a data directory from an archive or a backup file. It gives the first peer of a new mesh, in which every actor
+// continues from one moment. The new mesh has a new secret and new identities, so it never mixes with the old one.
+// A backup of a peer gives the same peer with an empty disk, which gets its replicas from the others.
 
 import { mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import {
-  type BackupHead,
-  BackupUnreadable,
-  type PeerHead,
-  readBackup,
-} from '../../checkpoint/records/backup-file.ts'
-import type { Cipher } from '../../checkpoint/records/cipher.ts'
+import { BackupFile } from '../../checkpoint/archive/backup-file.ts'
+import type { ObjectStore } from '../../checkpoint/archive/object-store.ts'
+import { idOf, Timelines } from '../../checkpoint/archive/timelines.ts'
+import { Keyring } from '../../checkpoint/records/keyring.ts'
 import { openHypercoreStore } from '../../checkpoint/store/hypercore-store.ts'
-import type { ImportedLog, LogStore } from '../../checkpoint/store/port.ts'
-import type { LogKey, PeerId } from '../../mesh/ids.ts'
-import { keysInUse } from '../../mesh/registry/keys.ts'
-import { decodeRegistry } from '../../mesh/registry/state.ts'
-import { foundRestoredMesh, type NewLogs } from '../actors/backup/restored-store.ts'
+import type { LogStore } from '../../checkpoint/store/port.ts'
+import type { PeerId } from '../../mesh/ids.ts'
+import type { JournalEntry } from '../../mesh/registry/types.ts'
+import { ArchiveReader, readSource, timeOption, Unrestorable } from '../actors/archive/archive-reader.ts'
+import { lengthOf } from '../actors/archive/moment.ts'
+import type { Blocks } from '../actors/archive/terms.ts'
+import { verifyObjects } from '../actors/archive/verification.ts'
+import { isPeerBackup, type PeerBackup, readPeerBackup } from '../actors/backup/peer-backup.ts'
+import { foundRestoredMesh } from '../actors/backup/restored-store.ts'
+import type { ArchiveAddress, ArchiveVerified } from '../api/archive.ts'
 import { BadInputError, DataDirectoryError } from '../api/errors.ts'
-import type { NodeOptions, RestoreOutcome } from '../api/node.ts'
+import type { NodeOptions, RestoreOptions, RestoreOutcome, VerifyOptions } from '../api/node.ts'
+import { checkNames } from '../api/option-names.ts'
 import { writeCheckedFile } from '../net/transport/checked-file.ts'
 import { createSecret, loadIdentity, peerIdOf, writeSecretFile } from '../net/transport/index.ts'
 import { writePrivateFile } from '../net/transport/private-file.ts'
 import { ciphersOf } from '../net/trust/encryption-key.ts'
 import { realRandom } from '../ports/real-world.ts'
+import { withoutNodeOptions } from './checked-options.ts'
 import { STRAYS, storeIn } from './directory/own-store.ts'
+
+function keysOf(encryption: NodeOptions['encryption']): Keyring | undefined {
+  const ciphers = ciphersOf(encryption)
+  return ciphers.length > 0 ? new Keyring(ciphers, () => undefined) : undefined
+}
+
+/** Apps call it through on-demand.ts, which describes it. */
+export async function verifyArchive(
+  source: string | ArchiveAddress,
+  options: VerifyOptions = {},
+): Promise<ArchiveVerified> {
+  checkNames(withoutNodeOptions(options), { encryption: true, onProgress: true }, 'options')
+  const keys = keysOf(options.encryption)
+  const { spoiled: _, ...verified } = await readSource(source, 'verified', async (objects) => {
+    if (await isPeerBackup(objects))
+      throw new Unrestorable('it is the backup of one peer', 'Restore it into a spare directory')
+    return verifyObjects(objects, { keys }, options)
+  })
+  return verified
+}
 
 /** Apps call it through on-demand.ts, which describes it. */
 export async function restoreBackup(
-  backup: string,
+  source: string | ArchiveAddress,
   dataDir: string,
-  { encryption }: Pick<NodeOptions, 'encryption'> = {},
+  options: RestoreOptions = {},
 ): Promise<RestoreOutcome> {
-  const keys = ciphersOf(encryption)
+  checkNames(
+    withoutNodeOptions(options),
+    { encryption: true, at: true, timeline: true, takeOver: true, onProgress: true },
+    'options',
+  )
+  const keys = keysOf(options.encryption)
+  const at = timeOption(options.at)
+  if (options.timeline !== undefined && !(Number.isSafeInteger(options.timeline) && options.timeline > 0))
+    throw new BadInputError(`timeline is ${options.timeline}: give its number, from 1`)
   const path = resolve(dataDir)
   await checkEmpty(path)
   const made = ['store.restoring', 'identity.key', 'mesh.secret', 'key.id'].map((name) => join(path, name))
   const [begun, identity, secret, keyId] = made as [string, string, string, string]
   try {
-    const store = await openHypercoreStore({ directory: begun, random: realRandom.id })
-    const { head, peer, logs } = await read(store, backup, keys).catch(async (error: unknown) => {
-      await store.close()
-      throw error
+    return await readSource(source, 'restored', async (objects) => {
+      const peer = (await isPeerBackup(objects)) ? await readPeerBackup(objects, keys) : undefined
+      if (peer?.keyId !== undefined && keys === undefined)
+        throw new Unrestorable('it names an encryption key, but was not made with that key')
+      if (peer) await writePrivateFile(identity, peer.identity)
+      if (peer?.keyId !== undefined) await writeCheckedFile(keyId, { ids: [peer.keyId] })
+      const self = peerIdOf(await loadIdentity(identity))
+      const store = await openHypercoreStore({ directory: begun, random: realRandom.id })
+      const filling = peer
+        ? comeBack(store, self, peer)
+        : fill(store, self, objects, keys, { ...options, at })
+      const restored = await filling.finally(() => store.close())
+      const own = peer ? peer.secret : createSecret()
+      if (own) await writeSecretFile(secret, own)
+      await rename(begun, storeIn(path)) // Before that there is nothing that a peer would start with.
+      return restored
     })
-    if (peer) await writePrivateFile(identity, peer.identity)
-    if (peer?.keyId !== undefined) await writeCheckedFile(keyId, { ids: [peer.keyId] })
-    const self = peerIdOf(await loadIdentity(identity))
-    const restored = await (peer
-      ? comeBack(store, self, peer)
-      : foundRestoredMesh(store, self, head!, logs, realRandom.id())
-    ).finally(() => store.close())
-    const own = peer ? peer.secret : createSecret()
-    if (own) await writeSecretFile(secret, own)
-    await rename(begun, storeIn(path)) // Before that there is nothing that a peer would start with.
-    return restored
-  } catch (cause) {
+  } catch (error) {
     for (const each of made) await rm(each, { recursive: true, force: true })
-    if (!(cause instanceof BackupUnreadable)) throw cause
-    throw new BadInputError(cause.message, { cause })
+    throw error
   }
 }
 
@@ -71,78 +103,52 @@ async function checkEmpty(path: string): Promise<void> {
     )
 }
 
-/** Reads the whole file, which must be complete, and puts the blocks into the store. */
-async function read(
+async function fill(
   store: LogStore,
-  backup: string,
-  keys: readonly Cipher[],
-): Promise<{ readonly head?: BackupHead; readonly peer?: PeerHead; readonly logs: NewLogs }> {
-  const logs = new Map<LogKey, LogKey>()
-  const found: { head?: BackupHead; peer?: PeerHead } = {}
-  const imports = new Map<LogKey, Import>()
-  let ends = new Map<LogKey, number>()
-  await readBackup(
-    backup,
-    {
-      head: (value) => {
-        found.head = value
-        ends = new Map(value.logs)
-      },
-      peer: (value) => {
-        found.peer = value
-      },
-      piece: async ({ log, blocks }) => {
-        const end = ends.get(log) ?? 0
-        const own = imports.get(log) ?? new Import(store, end)
-        imports.set(log, own)
-        if (own.length + blocks.length > end)
-          throw new BackupUnreadable(backup, 'it has blocks that it does not list')
-        if (blocks.length > 0) await own.add(blocks)
-        if (own.length === end && blocks.length > 0) logs.set(log, await own.finish())
-      },
-    },
-    keys,
-  )
-  if (!found.head && !found.peer) throw new BackupUnreadable(backup, 'a part of it is missing')
-  // Otherwise it would become an encrypted mesh that no key has vouched for.
-  const isEncrypted =
-    found.peer?.keyId !== undefined ||
-    (found.head && keysInUse(decodeRegistry(found.head.registry)).length > 0)
-  if (isEncrypted && keys.length === 0)
-    throw new BackupUnreadable(backup, 'it names an encryption key, but was not made with that key')
-  for (const [log] of found.head?.logs ?? [])
-    if (!logs.has(log)) throw new BackupUnreadable(backup, 'a part of it is missing')
-  return { ...found, logs }
-}
-
-/** The file hands its blocks over, whereas the store asks for them. */
-class Import {
-  length = 0
-  readonly #writer: WritableStreamDefaultWriter<readonly Uint8Array[]>
-  readonly #done: Promise<ImportedLog>
-
-  constructor(store: LogStore, end: number) {
-    const { readable, writable } = new TransformStream<readonly Uint8Array[], readonly Uint8Array[]>()
-    this.#writer = writable.getWriter()
-    this.#done = store.importLog(end, readable)
-    this.#done.catch(() => {}) // The next call reports it.
+  self: PeerId,
+  objects: ObjectStore,
+  keys: Keyring | undefined,
+  { at, timeline, takeOver, onProgress }: Omit<RestoreOptions, 'at'> & { readonly at: number | undefined },
+): Promise<RestoreOutcome> {
+  const isFile = objects instanceof BackupFile
+  if (isFile && (takeOver || timeline !== undefined))
+    throw new Unrestorable(
+      'it is a backup file, which has no timelines',
+      'Leave out the options for an archive',
+    )
+  const reader = await ArchiveReader.open(objects, { keys }, { at, timeline })
+  const moment = await reader.moment(at)
+  const last = takeOver ? (await new Timelines(objects, {}).all()).at(-1) : undefined
+  const bytesPerBlock = ({ key }: JournalEntry): number =>
+    reader.log(key).entry.bytes / reader.log(key).entry.length
+  const journals = [...moment.registry.journals.values()]
+  const totalBytes = Math.round(journals.reduce((sum, each) => sum + bytesPerBlock(each) * lengthOf(each), 0))
+  let doneBytes = 0
+  async function* blocksOf(journal: JournalEntry): Blocks {
+    const log = reader.log(journal.key)
+    // A file that is damaged anywhere has been handled badly, even if the damage is in an index that is not needed here.
+    if (isFile) await log.checkIndex()
+    for await (const blocks of log.scan(0, lengthOf(journal))) {
+      yield blocks
+      doneBytes += bytesPerBlock(journal) * blocks.length
+      onProgress?.({ doneBytes: Math.round(doneBytes), totalBytes })
+    }
   }
-
-  async add(blocks: readonly Uint8Array[]): Promise<void> {
-    this.length += blocks.length
-    await Promise.race([this.#done, this.#writer.write(blocks).catch(() => this.#done)])
-  }
-
-  async finish(): Promise<LogKey> {
-    const [{ key }] = await Promise.all([this.#done, this.#writer.close().catch(() => {})])
-    return key
-  }
+  const succeeds = last && idOf(last)
+  const restored = await foundRestoredMesh(store, {
+    self,
+    moment,
+    blocksOf,
+    succeeds,
+    randomId: realRandom.id(),
+  })
+  return { ...restored, ...(moment.gap && { gap: moment.gap }) }
 }
 
 async function comeBack(
   store: LogStore,
   self: PeerId,
-  { at, pointer, ancestors, peers }: PeerHead,
+  { at, pointer, ancestors, peers }: PeerBackup,
 ): Promise<RestoreOutcome> {
   await store.persist({ pointer, ancestors, peers })
   return { kind: 'peer', peerId: self, meshId: pointer.meshId, at, actors: 0 }

@@ -4,12 +4,14 @@
 import type { Runtime } from '../../node/actors/runtime.ts'
 import { ActorError, MeshError, PublicError } from '../../node/api/errors.ts'
 import { anomalies, notAtomic, type Operation } from '../../testnet/check/serializability.ts'
-import { nameOf, type SimPeer } from '../../testnet/in-process/mesh.ts'
+import { EPOCH, nameOf, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import { seededRandom } from '../../testnet/random.ts'
 import { AppRun, pick, STOPS, unless } from '../app-run.ts'
 import { judge, type SeedResult, type Shown } from '../swarm/judge.ts'
 import { isChained } from '../swarm/profile.ts'
 import { callSteps, type Plan, type Seen, TOLD, typesOf } from './app.ts'
+
+type Lists = ReadonlyMap<string, readonly string[]>
 
 const LISTS = ['a', 'b', 'c', 'd']
 const GUESTS = ['u', 'v', 'w', 'x']
@@ -17,6 +19,8 @@ const SEATS = ['1', '2']
 const CLIENTS = 4
 const OPERATIONS_PER_CLIENT = 6
 const END_MS = 240_000
+/** In seeds with an archive, clocks are ahead by up to this much. A transaction takes far less. */
+const SKEW_MS = 400
 /** No call may fail with these, whatever the faults are. */
 const NEVER = ['REENTRANT_CALL', 'TRANSACTION_ABORTED', 'TRANSACTION_LIMIT', 'BAD_STATE_CHANGE', 'BAD_INPUT']
 
@@ -31,6 +35,9 @@ class TransactionsRun extends AppRun {
   readonly #operations: Operation[] = []
   /** Those that an alarm or a send runs. Once it is stored, they have to commit in the end. */
   readonly #promised: Operation[] = []
+  /** When each committed one was answered, and when each began, by the virtual clock. */
+  readonly #answeredAt = new Map<Operation, number>()
+  readonly #beganAt = new Map<Operation, number>()
   readonly #telling = new Set<string>()
   readonly #migrates: boolean
   #ticks = 0
@@ -46,6 +53,7 @@ class TransactionsRun extends AppRun {
       limits: { idleMs: pick(random, [0, 40, 300]), ...(isChained(seed) && { smallBytes: 0 }) },
       settings: { tickMs: 100, leaveTimeoutMs: 3000, shards: 4, journalMaxBlocks: pick(random, [12, 1000]) },
       wire: random() < 0.1,
+      ...(seed % 3 === 0 && { hasArchive: true, aheadMs: () => Math.round(random() ** 2 * SKEW_MS) }),
     })
     this.#migrates = random() < 0.5
   }
@@ -72,11 +80,50 @@ class TransactionsRun extends AppRun {
   async #play(): Promise<void> {
     await Promise.all(SEATS.map((seat, n) => this.call('Guest', GUESTS[n]!, 'sit', seat)))
     const working = Promise.all([this.#passSeats(), ...Array.from({ length: CLIENTS }, () => this.#work())])
-    const backup = this.random() < 0.3 ? this.#backUpSoon() : undefined
-    await Promise.all([this.#strike(), working.finally(() => this.#endWork())])
+    const backup = !this.archive && this.random() < 0.3 ? this.#backUpSoon() : undefined
+    await Promise.all([this.#strike(), this.#takeArchiveAway(), working.finally(() => this.#endWork())])
     const restore = await backup
     await this.#check()
     if (restore !== undefined) await restore()
+    if (this.archive) await this.#restoreSomeMoment()
+  }
+
+  async #takeArchiveAway(): Promise<void> {
+    if (this.archive === undefined || this.random() < 0.5) return
+    await this.pause(this.random() * 1000)
+    this.count('outage of the archive')
+    this.archive.isAway = true
+    await this.pause(this.random() * 10_000)
+    this.archive.isAway = false
+  }
+
+  /** Around the answer to some operation, where a wrong cut is most likely to show. */
+  async #restoreSomeMoment(): Promise<void> {
+    const end = EPOCH + this.mesh.clock.now + SKEW_MS
+    const archived = () => [...this.runtimes.values()].map(({ archiver }) => archiver.status)
+    while (!archived().some((status) => status?.newest !== undefined && status.newest > end))
+      await this.pause(500)
+    const near = pick(this.random, [...this.#answeredAt.values(), ...this.#beganAt.values()])
+    const wanted = near + this.random() * SKEW_MS
+    const at = await this.restoreArchive(wanted)
+    const isInGap = archived().some((status) => status?.gaps.length)
+    if (at < wanted - 2 * SKEW_MS && !isInGap) this.#wrong.push(`the restore to ${wanted} has got ${at}`)
+    const lists = await this.#checkRestored((each) => this.#answeredAt.get(each)! + SKEW_MS < at)
+    for (const [{ id }, beganAt] of this.#beganAt)
+      if (beganAt > at + 1 && lists.values().some((list) => list.includes(id)))
+        this.#wrong.push(`after the restore to ${at}, there is ${id}, which began at ${beganAt}`)
+  }
+
+  /** `isPromised`: whether an operation that has committed must be there. */
+  async #checkRestored(isPromised: (operation: Operation) => boolean): Promise<Lists> {
+    const asRestored = this.#operations.map(
+      (each): Operation =>
+        each.outcome === 'committed' && !isPromised(each) ? { ...each, outcome: 'unknown' } : each,
+    )
+    const lists = await this.#delivered([])
+    this.#wrong.push(...notAtomic(asRestored, lists).map((text) => `after the restore, ${text}`))
+    await this.ask(this.#countSeats)
+    return lists
   }
 
   #endWork(): void {
@@ -159,6 +206,7 @@ class TransactionsRun extends AppRun {
     }
     let tries = 0
     this.#operations.push(operation)
+    this.#beganAt.set(operation, this.mesh.clock.now)
     if (tells && appends.length > 0) this.#telling.add(id)
     const seen = await this.ask(async (runtime) => {
       if (tries++ > 0 && options === undefined) return undefined
@@ -170,6 +218,7 @@ class TransactionsRun extends AppRun {
       })
     })
     this.say(`${JSON.stringify(plan)}: ${seen ? JSON.stringify(seen) : operation.outcome}`)
+    if (seen && kind !== 'later') this.#answeredAt.set(operation, this.mesh.clock.now)
     if (plan.throws) operation.outcome = 'failed'
     else if (seen && kind === 'later') this.#promised.push(operation)
     else if (seen) Object.assign(operation, { seen, outcome: 'committed', ended: this.#ticks++ })
@@ -217,18 +266,12 @@ class TransactionsRun extends AppRun {
     const restore = await this.backUp()
     return async () => {
       await restore()
-      const asRestored = this.#operations.map(
-        (each): Operation =>
-          each.outcome === 'committed' && !answered.has(each) ? { ...each, outcome: 'unknown' } : each,
-      )
-      const lists = await this.#lists()
-      this.#wrong.push(...notAtomic(asRestored, lists).map((text) => `after the restore, ${text}`))
-      await this.ask(this.#countSeats)
+      await this.#checkRestored((each) => answered.has(each))
     }
   }
 
   /** At one moment, because alarms may still be running. */
-  async #lists(): Promise<ReadonlyMap<string, readonly string[]>> {
+  async #lists(): Promise<Lists> {
     const read = (runtime: Runtime) =>
       Promise.all(
         [...LISTS, TOLD].map(
@@ -238,19 +281,18 @@ class TransactionsRun extends AppRun {
     return new Map(await this.ask((runtime) => runtime.transactions.run(() => read(runtime))))
   }
 
-  async #check(): Promise<void> {
-    const isIn = (lists: ReadonlyMap<string, readonly string[]>, { id, appends }: Operation): boolean =>
+  /** Waits for those operations and for all sends, each of which has to arrive once. */
+  async #delivered(promised: readonly Operation[]): Promise<Lists> {
+    const isIn = (lists: Lists, { id, appends }: Operation): boolean =>
       appends.every((list) => lists.get(list)!.includes(id))
-    const untold = (lists: ReadonlyMap<string, readonly string[]>): readonly Operation[] =>
+    const untold = (lists: Lists): readonly Operation[] =>
       this.#operations.filter(
         (each) => this.#telling.has(each.id) && isIn(lists, each) && !lists.get(TOLD)!.includes(each.id),
       )
     let lists = await this.#lists()
-    const isDone = (): boolean =>
-      this.#promised.every((each) => isIn(lists, each)) && untold(lists).length === 0
+    const isDone = (): boolean => promised.every((each) => isIn(lists, each)) && untold(lists).length === 0
     for (let ms = 100; ms < 60_000 && !isDone(); ms *= 2)
       lists = await this.pause(ms).then(() => this.#lists())
-    for (const each of this.#promised) each.outcome = 'committed'
     const told = lists.get(TOLD)!.toSorted()
     const wanted = this.#operations.filter((each) => this.#telling.has(each.id) && isIn(lists, each))
     if (
@@ -261,6 +303,12 @@ class TransactionsRun extends AppRun {
         .join()
     )
       this.#wrong.push(`the sends were ${told}`)
+    return lists
+  }
+
+  async #check(): Promise<void> {
+    const lists = await this.#delivered(this.#promised)
+    for (const each of this.#promised) each.outcome = 'committed'
     this.#wrong.push(...anomalies(this.#operations, new Map([...lists].filter(([name]) => name !== TOLD))))
     await this.ask(this.#countSeats)
     const { rows } = await this.ask((runtime) => runtime.index('Guest', 'seat').page())

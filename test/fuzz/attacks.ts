@@ -50,7 +50,7 @@ const ofCbor = {
 }
 
 const large = (pieces: readonly unknown[]): Buffer =>
-  frames(1, false)(hex('01')).join([[[], null, null, 0], ...pieces].map(cbor))
+  frames(1)(hex('01')).join([[[], null, null, 0], ...pieces].map(cbor))
 
 const part = { actor: 'A/b' as ActorKey, incarnation: 1, epoch: 2, part: 0, parts: 1 }
 function patched(patches: readonly unknown[], calls: readonly SettledCall[] = []): Buffer {
@@ -81,10 +81,7 @@ function overlapping(): Buffer {
     ...times(2000, [line('A/b', 100_000), line('A/c', -100_000)]).flat(),
     line('A/c', 100_000),
   ])
-  return joined(
-    frames(1, false)(Buffer.from(encodeBlock([]).subarray(0, 1))).join([header]),
-    Buffer.alloc(100_000),
-  )
+  return joined(frames(1)(Buffer.from(encodeBlock([]).subarray(0, 1))).join([header]), Buffer.alloc(100_000))
 }
 
 /** Headers with right checksums, each of which claims the rest of the file. */

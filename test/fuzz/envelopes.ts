@@ -2,7 +2,6 @@
 // behind them, as it would if somebody made it on purpose.
 
 import { createHash } from 'node:crypto'
-import { crc32 } from 'node:zlib'
 import { Encoder } from 'cbor-x'
 import { readHeader } from '../../checkpoint/records/records.ts'
 import { type Entry, entriesBehind, entryHeader } from '../../checkpoint/store/entries.ts'
@@ -54,21 +53,17 @@ export const entries: Envelope = (bytes) => {
   }
 }
 
-/** After `skipped` bytes, frames that begin with their length, and maybe with their checksum. */
+/** After `skipped` bytes, frames that begin with their length. */
 export const frames =
-  (skipped: number, hasChecksum: boolean): Envelope =>
+  (skipped: number): Envelope =>
   (bytes) => {
     const parts: Buffer[] = []
     for (let at = skipped; at < bytes.length; at += parts.at(-1)!.length) {
       const length = bytes.readUInt32BE(at)
-      at += hasChecksum ? 8 : 4
+      at += 4
       parts.push(bytes.subarray(at, at + length))
     }
-    const framed = (part: Buffer): Buffer[] => [
-      uint32(part.length),
-      ...(hasChecksum ? [uint32(crc32(part))] : []),
-      part,
-    ]
+    const framed = (part: Buffer): Buffer[] => [uint32(part.length), part]
     return {
       parts,
       join: (changed) => Buffer.concat([bytes.subarray(0, skipped), ...changed.flatMap(framed)]),

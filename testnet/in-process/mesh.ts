@@ -48,6 +48,8 @@ export interface SimOptions {
   readonly founding?: (
     id: PeerId,
   ) => { readonly expect: number; readonly named: readonly PeerId[] } | undefined
+  /** How far the wall clock of a peer is ahead. It is asked at each start. Default 0. */
+  readonly aheadMs?: (id: PeerId) => number
   /** Additional parts of a peer's description. */
   readonly describe?: (id: PeerId) => Partial<Omit<PeerDescription, 'store' | 'addresses'>>
   /** The capabilities of the actors that `onStart` adds to the peer. */
@@ -57,6 +59,8 @@ export interface SimOptions {
   readonly onEvent?: (peer: PeerId, event: MeshEvent) => void
 }
 
+/** The wall-clock time at which the virtual clock begins. */
+export const EPOCH = 1_700_000_000_000
 /** Average duration of a sync in milliseconds. Each one takes between half and one and a half times this. */
 const SYNC_MS = 3
 const WRITE_MS = 0.4
@@ -154,7 +158,7 @@ export class SimMesh {
       else run()
     }
     let alive = true
-    const clock = new PeerClock(this.clock, schedule, 1_700_000_000_000)
+    const clock = new PeerClock(this.clock, schedule, EPOCH + (this.#options.aheadMs?.(id) ?? 0))
     const starts = (this.#starts.get(id) ?? 0) + 1
     this.#starts.set(id, starts)
     const draws = (what: string) => this.#draws(`${what} of start ${starts} of ${id}`)

@@ -205,6 +205,8 @@ export class PeerNode extends BaseNode implements MeshNode {
   readonly removePeer = missing('removePeer')
   readonly expel = missing('expel')
   readonly backup = missing('backup')
+  readonly verifyArchive = missing('verifyArchive')
+  readonly takeOverArchive = missing('takeOverArchive')
   readonly backupPeer = missing('backupPeer')
   readonly restoreActor = missing('restoreActor')
   readonly rescueRegistry = missing('rescueRegistry')

@@ -5,10 +5,10 @@
 // join. The partitions wait in a temporary file, still encrypted, and only one at a time is in memory.
 
 import { randomBytes } from 'node:crypto'
-import { type FileHandle, open, rm, stat } from 'node:fs/promises'
+import { type FileHandle, open, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { type BackupHead, BackupUnreadable, readBackup } from '../../../checkpoint/records/backup-file.ts'
+import type { ObjectStore } from '../../../checkpoint/archive/object-store.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { headerOf } from '../../../checkpoint/records/journal-index.ts'
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
@@ -17,12 +17,13 @@ import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { type Replayed, replaying } from '../../../checkpoint/records/replay.ts'
 import { inSlices } from '../../../checkpoint/records/slices.ts'
 import { type ActorKey, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
-import { keysInUse } from '../../../mesh/registry/keys.ts'
-import { decodeRegistry } from '../../../mesh/registry/state.ts'
 import type { RegistryState, ShardEntry } from '../../../mesh/registry/types.ts'
+import { ArchiveReader, readSource, Unrestorable } from '../archive/archive-reader.ts'
+import { lengthOf } from '../archive/moment.ts'
 import { cipherFor } from '../messages/encryption.ts'
 import { brokenChain, newestFirst } from '../storage/read/restore.ts'
 import { type ActorEntry, entryIn } from '../type/actor-entry.ts'
+import { isPeerBackup } from './peer-backup.ts'
 
 /** The decoded headers of small records take some times as much memory. */
 const PARTITION_BYTES = 16 * 1024 * 1024
@@ -41,38 +42,11 @@ export interface Replayer {
   readonly pause: () => Promise<void>
 }
 
-/** Calls back with the registry, and then with each block. Rejects with BackupUnreadable, maybe after some blocks. */
-export async function readBlocks(
-  file: string,
-  cipher: Keyring | undefined,
-  onHead: (registry: RegistryState, at: BackupHead['at']) => unknown,
-  onBlock: (block: PlacedBlock) => unknown,
-): Promise<RegistryState> {
-  let registry: RegistryState | undefined
-  const lengths = new Map<LogKey, number>()
-  await readBackup(
-    file,
-    {
-      peer: () => {
-        throw new BackupUnreadable(file, 'it is the backup of one peer and has no actors')
-      },
-      head: (head) => {
-        registry = decodeRegistry(head.registry)
-        const missing = keysInUse(registry).find((id) => cipher?.has(id) !== true)
-        if (missing === undefined) return onHead(registry, head.at)
-        const why = `it also needs another encryption key (id ${missing})`
-        throw new BackupUnreadable(file, why, undefined, 'Give that key as a previous one')
-      },
-      piece: async ({ log, blocks }) => {
-        const from = lengths.get(log) ?? 0
-        lengths.set(log, from + blocks.length)
-        for (const [n, block] of blocks.entries()) await onBlock({ log, index: from + n, block })
-      },
-    },
-    cipher?.ciphers,
-  )
-  if (registry === undefined) throw new BackupUnreadable(file, 'a part of it is missing')
-  return registry
+/** The newest moment of a backup. Rejects like ArchiveReader. */
+export async function momentIn(objects: ObjectStore, keys: Keyring | undefined) {
+  if (await isPeerBackup(objects)) throw new Unrestorable('it is the backup of one peer and has no actors')
+  const reader = await ArchiveReader.open(objects, { keys })
+  return { reader, moment: await reader.moment() }
 }
 
 /**
@@ -112,7 +86,7 @@ export async function newestIn(
 
 export interface ActorsWanted extends Replayer {
   readonly isWanted: (type: string) => boolean
-  readonly onHead?: (registry: RegistryState, at: BackupHead['at']) => void
+  readonly onHead?: (registry: RegistryState, at: number) => void
   /** Is awaited after each piece of work. */
   readonly spend: (records: number, bytes: number) => unknown
   /** Where the partitions wait. Default: beside the backup. */
@@ -126,17 +100,35 @@ export async function* actorsIn(
   wanted: ActorsWanted,
 ): AsyncGenerator<readonly [ActorKey, Replayed | Error]> {
   const { isWanted, onHead = () => {}, spend, directory = dirname(file) } = wanted
-  const { size } = await stat(file).catch(() => ({ size: 0 })) // The reader says what is wrong.
-  const count = Math.ceil(size / (wanted.partitionBytes ?? PARTITION_BYTES))
-  const partitions = await Partitions.open(directory, count)
+  const { registry, partitions } = await readSource(file, 'checked', async (objects) => {
+    const { reader, moment } = await momentIn(objects, wanted.cipher)
+    onHead(moment.registry, moment.at)
+    const journals = [...moment.registry.journals.values()]
+    const size = journals.reduce((sum, { key }) => sum + reader.log(key).entry.plainBytes, 0)
+    const partitions = await Partitions.open(
+      directory,
+      Math.ceil(size / (wanted.partitionBytes ?? PARTITION_BYTES)),
+    )
+    try {
+      for (const journal of journals) {
+        let index = 0
+        for await (const blocks of reader.log(journal.key).scan(0, lengthOf(journal)))
+          for (const block of blocks) {
+            const records = readHeader(block).filter(({ actor }) => isWanted(typeOfActor(actor)))
+            for (const [n, its] of Map.groupBy(records, ({ actor }) => crc32(actor) % partitions.count))
+              await partitions.add(n, { log: journal.key, index, block: blockOf(block, its) })
+            index++
+            await spend(records.length, block.length)
+          }
+      }
+    } catch (error) {
+      await partitions.close()
+      throw error
+    }
+    return { registry: moment.registry, partitions }
+  })
   try {
-    const registry = await readBlocks(file, wanted.cipher, onHead, async ({ log, index, block }) => {
-      const records = readHeader(block).filter(({ actor }) => isWanted(typeOfActor(actor)))
-      for (const [partition, its] of Map.groupBy(records, ({ actor }) => crc32(actor) % count))
-        await partitions.add(partition, { log, index, block: blockOf(block, its) })
-      await spend(records.length, block.length)
-    })
-    for (let partition = 0; partition < count; partition++) {
+    for (let partition = 0; partition < partitions.count; partition++) {
       const byActor = new Map<ActorKey, PlacedBlock[]>()
       for await (const placed of partitions.take(partition)) {
         const actors = headerOf(placed.block)
@@ -177,6 +169,10 @@ class Partitions {
   private constructor(file: FileHandle, count: number) {
     this.#file = file
     this.#all = Array.from({ length: count }, () => ({ written: [], waiting: [], bytes: 0 }))
+  }
+
+  get count(): number {
+    return this.#all.length
   }
 
   async add(n: number, placed: PlacedBlock): Promise<void> {

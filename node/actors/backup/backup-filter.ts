@@ -31,6 +31,21 @@ type Version = Pick<BlockEntry, 'incarnation' | 'epoch' | 'sequence'>
 const compare = (a: Version, b: Version): number =>
   a.incarnation - b.incarnation || a.epoch - b.epoch || a.sequence - b.sequence
 
+/**
+ * Adds the tallies in a block to the counts of their shards, because the owners may not have reported them yet. Returns the
+ * records that count, apart from deltas without a tally.
+ */
+export function countActors(table: RegistryTable, { log, index, block }: PlacedBlock): readonly BlockEntry[] {
+  return entriesOf(block).filter(({ actor, epoch, kind, part, parts, tags }) => {
+    if (part < parts - 1 || (kind === 'delta' && !tags?.tally)) return false
+    const shard = table.shards.of(actor)
+    if (!shard?.segments.some((each) => each.journal === log && index < each.length && epoch >= each.epoch))
+      return false
+    if (tags?.tally) counted(table, { kind: 'counted', shards: [{ shard: shard.key, tally: tags.tally }] })
+    return true
+  })
+}
+
 export class BackupFilter {
   readonly #table: RegistryTable
   readonly #keys: Keyring | undefined
@@ -49,15 +64,9 @@ export class BackupFilter {
   }
 
   /** The first pass. */
-  survey({ log, index, block }: PlacedBlock): void {
-    for (const { actor, incarnation, epoch, sequence, kind, part, parts, tags } of entriesOf(block)) {
-      if (part < parts - 1 || (kind === 'delta' && !tags?.tally)) continue
-      const shard = this.#table.shards.of(actor)
-      if (!shard?.segments.some((each) => each.journal === log && index < each.length && epoch >= each.epoch))
-        continue
-      // The record may be left out, and its owner may not have reported the tally yet.
-      if (tags?.tally)
-        counted(this.#table, { kind: 'counted', shards: [{ shard: shard.key, tally: tags.tally }] })
+  survey(placed: PlacedBlock): void {
+    // The records with the tallies may be left out.
+    for (const { actor, incarnation, epoch, sequence, kind, tags } of countActors(this.#table, placed)) {
       if (kind === 'delta') continue
       this.#incarnations.set(actor, Math.max(incarnation, this.#incarnations.get(actor) ?? 0))
       if (!isTombstone(tags) && actor !== DEAD_LETTERS) continue

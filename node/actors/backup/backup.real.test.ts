@@ -14,17 +14,17 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
-import {
-  type BackupHead,
-  type BackupPiece,
-  readBackup,
-  writeBackup,
-} from '../../../checkpoint/records/backup-file.ts'
+import { Keyring } from '../../../checkpoint/records/keyring.ts'
+import type { RegistryTable } from '../../../mesh/registry/state.ts'
 import type { MeshNode, NodeOptions } from '../../api/node.ts'
 import { Actor, createNode, restoreBackup, type Workflow } from '../../index.ts'
 import { ciphersOf } from '../../net/trust/encryption-key.ts'
+import { contentOf, rewriteBackup } from './test-support/rewrite.ts'
 
 const OPENING = 1000
+
+const keysOf = (encryption: NodeOptions['encryption']): Keyring | undefined =>
+  encryption && new Keyring(ciphersOf(encryption), () => undefined)
 
 /** Accounts that send each other money, by calls and by sends. */
 class Account extends Actor<{ balance: number; moves: string[] }> {
@@ -167,7 +167,7 @@ test('encrypted data stays encrypted, and needs its key after the restore', asyn
   await node.actor(Account, 'a').pay('a-word-that-nobody-else-uses', 'b', 1)
   const file = join(tempDir(), 'mesh.backup')
   await node.backup(file)
-  expect(readFileSync(file).includes('a-word-that-nobody-else-uses')).toBe(false)
+  expect((await contentOf(file, keysOf(encryption))).includes('a-word-that-nobody-else-uses')).toBe(false)
   expect(readFileSync(file).includes(readFileSync(join(node.dataDir, 'mesh.secret')).subarray(0, 43))).toBe(
     false,
   )
@@ -184,14 +184,10 @@ test('a plain backup does not pass for an encrypted one', async () => {
   await other.actor(Account, 'a').receive('forged', 1)
   const [plain, named] = [join(tempDir(), 'plain'), join(tempDir(), 'named')]
   await other.backup(plain)
-  const [heads, pieces]: [BackupHead[], BackupPiece[]] = [[], []]
-  await readBackup(plain, {
-    head: (head) => heads.push(head),
-    piece: (piece) => pieces.push(piece),
-    peer() {},
-  })
-  const registry = { ...(heads[0]!.registry as object), keyId: real.status().encryption!.keyId }
-  await writeBackup(named, { ...heads[0]!, registry }, pieces)
+  const nameKey = (table: RegistryTable): void => {
+    table.keyId = real.status().encryption!.keyId
+  }
+  await rewriteBackup(plain, named, nameKey)
   const dataDir = tempDir()
   for (const file of [plain, named]) {
     await expect(restoreBackup(file, dataDir, { encryption })).rejects.toThrow(
@@ -203,7 +199,7 @@ test('a plain backup does not pass for an encrypted one', async () => {
   expect(readdirSync(dataDir)).toEqual([])
 
   // Even if a plain actor gets into the registry of an encrypted mesh, its records are not believed.
-  await writeBackup(named, { ...heads[0]!, registry }, pieces, ciphersOf(encryption)[0])
+  await rewriteBackup(plain, named, nameKey, keysOf(encryption))
   await restoreBackup(named, dataDir, { encryption })
   const restored = await start({ dataDir, encryption })
   await expect(restored.actor(Account, 'a').with({ timeoutMs: 8000 }).look()).rejects.toThrow(
@@ -533,7 +529,12 @@ test.each([false, true])(
     await node.actor(Profile, 'again').set('new')
     const [file, dataDir] = [join(tempDir(), 'backup'), tempDir()]
     expect(await node.backup(file)).toMatchObject({ actors: 2 }) // with that of the dead letters
-    expect([hasSecret(file), readFileSync(file).includes('Profile/large')]).toEqual([false, false])
+    const content = await contentOf(file, keysOf(options.encryption))
+    expect([secret, 'Profile/large', 'Profile/again'].map((each) => content.includes(each))).toEqual([
+      false,
+      false,
+      true,
+    ])
     expect(files().length > 0).toBe(!isEncrypted)
     expect(await node.erase()).toMatchObject({ done: true })
     expect(files()).toEqual([])

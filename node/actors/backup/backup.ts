@@ -1,29 +1,33 @@
-// Writes a backup of the whole mesh. It finds a consistent cut (consistent-cut.ts), and then copies all journals up to
+// Writes a backup of the whole mesh: an archive with one moment, in one file. It finds a consistent cut (consistent-cut.ts), and then copies all journals up to
 // that cut while calls continue, without the deleted actors (backup-filter.ts).
 
-import type { BackupHead, BackupPiece } from '../../../checkpoint/records/backup-file.ts'
-import { BackupUnreadable, writeBackup } from '../../../checkpoint/records/backup-file.ts'
-import type { Cipher } from '../../../checkpoint/records/cipher.ts'
-import { headerOf } from '../../../checkpoint/records/journal-index.ts'
+import { BackupFile } from '../../../checkpoint/archive/backup-file.ts'
+import { type ArchivedLog, Catalog } from '../../../checkpoint/archive/catalog.ts'
+import { PartStore } from '../../../checkpoint/archive/parts.ts'
+import { emptyLog, LogUpload } from '../../../checkpoint/archive/stored-log.ts'
+import { decode, encode } from '../../../checkpoint/records/codec.ts'
+import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import type { Replayed } from '../../../checkpoint/records/replay.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
-import type { ActorKey, LogKey } from '../../../mesh/ids.ts'
-import { isNeeded } from '../../../mesh/registry/apply.ts'
-import { cutRegistry } from '../../../mesh/registry/restored.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import { knownNames } from '../../../mesh/peer-names.ts'
+import { snapshotBlocks } from '../../../mesh/registry/blocks.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
-import { decodeRegistry, encodeRegistry, type RegistryTable } from '../../../mesh/registry/state.ts'
+import type { JournalEntry } from '../../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
 import type { BackupOutcome } from '../../api/node.ts'
 import { checkHost } from '../../driver/rights.ts'
 import { toSend, wrapped } from '../activation/system-calls.ts'
 import type { Directory } from '../admin/directory.ts'
+import { readSource } from '../archive/archive-reader.ts'
+import { lengthOf, type Moment } from '../archive/moment.ts'
+import { type Blocks, blocksOf } from '../archive/terms.ts'
 import type { Target } from '../call/target.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
-import { textOf } from '../messages/remote-error.ts'
 import { setTo } from '../task-queue/alarms.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { RESTORE } from '../type/reserved.ts'
-import { newestIn, type PlacedBlock, readBlocks } from './backed-up-actors.ts'
+import { momentIn, newestIn, type PlacedBlock } from './backed-up-actors.ts'
 import { BackupFilter } from './backup-filter.ts'
 import { ConsistentCuts, KEEP_MS } from './consistent-cut.ts'
 
@@ -36,15 +40,16 @@ export interface BackupsInit extends RuntimeParts {
 export class Backups {
   readonly #init: BackupsInit
   readonly consistentCuts: ConsistentCuts
+  #keptAt = Number.NEGATIVE_INFINITY
 
   constructor(init: BackupsInit) {
     this.#init = init
     this.consistentCuts = new ConsistentCuts(init)
   }
 
-  /** The key that authenticates what this peer writes. */
-  get key(): Cipher | undefined {
-    return this.#init.cipher?.present
+  /** They encrypt and authenticate what this peer writes. */
+  get keys(): Keyring | undefined {
+    return this.#init.cipher
   }
 
   async write(file: string): Promise<BackupOutcome> {
@@ -57,17 +62,13 @@ export class Backups {
   }
 
   async #write(file: string): Promise<BackupOutcome> {
-    const { at, registry, lengths, busy } = await this.consistentCuts.take()
-    const table = decodeRegistry(registry)
-    if (table.keyId !== undefined && this.key === undefined)
+    const { busy, ...moment } = await this.consistentCuts.take()
+    const { at, registry: table } = moment
+    if (table.keyId !== undefined && this.keys === undefined)
       throw new BadInputError(
         'this mesh is encrypted, and its key protects a backup from changes. Make the backup on a peer that has the key',
       )
-    const logs = [...lengths].filter(
-      ([log, length]) => length > 0 && isNeeded(table, table.journals.get(log)!),
-    )
-    const names = new Map([...table.peers.values()].map(({ peer, name }) => [peer, name]))
-    const bytes = await this.#copy(file, table, { at, logs }).catch((cause: unknown) => {
+    const bytes = await this.#copy(file, moment).catch((cause: unknown) => {
       const failed = `writing the backup to ${file} failed: ${reasonOf(cause)}`
       if (cause instanceof MeshUnavailableError)
         throw new MeshUnavailableError(`${failed}. Try again`, { cause })
@@ -78,25 +79,22 @@ export class Backups {
       at,
       actors: livingIn(table.shards.values()),
       bytes,
-      busy: busy.map((peer) => ({ peerId: peer, name: names.get(peer) ?? '' })),
+      busy: busy.map((peer) => ({ peerId: peer, name: knownNames(this.#init.mesh)(peer) })),
     }
   }
 
-  async #copy(
-    file: string,
-    table: RegistryTable,
-    { at, logs }: Omit<BackupHead, 'registry'>,
-  ): Promise<number> {
-    cutRegistry(table, new Map(logs))
-    const filter = new BackupFilter(table, this.#init.cipher, at)
-    for await (const { log, from, blocks } of this.#scan(logs))
-      for (const [n, block] of blocks.entries()) filter.survey({ log, index: from + n, block })
-    return writeBackup(
-      file,
-      { at, registry: encodeRegistry(table), logs },
-      this.#filtered(logs, filter),
-      this.key,
-    )
+  async #copy(file: string, moment: Moment): Promise<number> {
+    const filter = new BackupFilter(moment.registry, this.keys, moment.at)
+    for (const journal of moment.registry.journals.values()) {
+      let index = 0
+      for await (const blocks of this.#scan(journal))
+        for (const block of blocks) filter.survey({ log: journal.key, index: index++, block })
+    }
+    const scan = (journal: JournalEntry): Blocks => this.#scan(journal)
+    async function* filtered(journal: JournalEntry): Blocks {
+      for await (const blocks of scan(journal)) yield blocks.map((block) => filter.filter(block))
+    }
+    return writeMoment(file, moment, filtered, this.keys)
   }
 
   /** Restores the actor's state from the backup. If the actor was deleted since, its alarms and workflows come back too. */
@@ -125,19 +123,17 @@ export class Backups {
       throw new BadInputError(
         'this mesh is encrypted, and only its key shows that a backup is genuine. Restore the actor on a peer that has the key',
       )
-    const blocks: PlacedBlock[] = []
-    let journals: ReadonlySet<LogKey> | undefined
-    const backedUp = await readBlocks(
-      file,
-      cipher,
-      ({ shards }) => {
-        journals = new Set(shards.of(actor)?.segments.map(({ journal }) => journal))
-      },
-      (placed) => journals?.has(placed.log) && headerOf(placed.block).has(actor) && blocks.push(placed),
-    ).catch((cause: unknown) => {
-      throw new BadInputError(cause instanceof BackupUnreadable ? cause.message : textOf(cause), { cause })
+    const { shard, blocks } = await readSource(file, 'restored', async (objects) => {
+      const { reader, moment } = await momentIn(objects, cipher)
+      const shard = moment.registry.shards.of(actor)
+      const blocks: PlacedBlock[] = []
+      for (const log of new Set(shard?.segments.map(({ journal }) => journal)))
+        for await (const rows of reader.log(log).names({ from: actor, to: `${actor}\0` }))
+          for (const [, indexes] of rows)
+            for (const [n, block] of (await reader.log(log).read(indexes)).entries())
+              blocks.push({ log, index: indexes[n]!, block })
+      return { shard, blocks }
     })
-    const shard = backedUp.shards.of(actor)
     const found = await (shard && newestIn(blocks, actor, shard, this.#init))?.catch((cause: unknown) => {
       throw new BadInputError(`the state of ${actor} in ${file} cannot be read: ${reasonOf(cause)}`, {
         cause,
@@ -148,27 +144,50 @@ export class Backups {
     return found
   }
 
-  async *#filtered(logs: BackupHead['logs'], filter: BackupFilter): AsyncGenerator<BackupPiece> {
-    for await (const { log, blocks } of this.#scan(logs))
-      yield { log, blocks: blocks.map((block) => filter.filter(block)) }
-  }
-
-  async *#scan(logs: BackupHead['logs']): AsyncGenerator<BackupPiece & { readonly from: number }> {
-    const { clock, reader, mesh } = this.#init
-    let keptAt = clock.now()
-    for (const [log, length] of logs)
-      for (let from = 0; from < length; ) {
-        if (clock.now() - keptAt > KEEP_MS / 3) {
-          this.consistentCuts.keepJournals()
-          keptAt = clock.now()
-        }
-        const blocks = await reader.scan(log, from, length)
-        if (blocks.length === 0)
-          throw new MeshUnavailableError(`journal ${log.slice(0, 8)} was deleted meanwhile`)
-        const bytes = blocks.reduce((sum, { length }) => sum + length, 0)
-        await mesh.background.spend('backup', blocks.length, bytes)
-        yield { log, from, blocks }
-        from += blocks.length
+  async *#scan(journal: JournalEntry): Blocks {
+    const { clock, mesh } = this.#init
+    let length = 0
+    for await (const blocks of blocksOf(this.#init, journal.key, 0, lengthOf(journal))) {
+      if (clock.now() - this.#keptAt > KEEP_MS / 3) {
+        this.consistentCuts.keepJournals()
+        this.#keptAt = clock.now()
       }
+      await mesh.background.spend(
+        'backup',
+        blocks.length,
+        blocks.reduce((sum, block) => sum + block.length, 0),
+      )
+      length += blocks.length
+      yield blocks
+    }
+    if (length < lengthOf(journal))
+      throw new MeshUnavailableError(`journal ${journal.key.slice(0, 8)} was deleted meanwhile`)
   }
+}
+
+/** Resolves with the size of the file in bytes. */
+export function writeMoment(
+  file: string,
+  { stamp, registry: table }: Moment,
+  blocksIn: (journal: JournalEntry) => Blocks,
+  keys: Keyring | undefined,
+): Promise<number> {
+  return BackupFile.write(file, async (objects) => {
+    const store = new PartStore(objects, '', { keys })
+    const logs: ArchivedLog[] = []
+    for (const journal of table.journals.values()) {
+      const upload = new LogUpload(store, emptyLog(journal.key), true)
+      for await (const blocks of blocksIn(journal)) await upload.add(blocks)
+      logs.push({ ...(await upload.finish()), class: 'journal', order: journal.order })
+    }
+    // The registry is a log with nothing but a snapshot.
+    const { meshId, clockSteps } = table
+    const upload = new LogUpload(store, emptyLog(meshId), false)
+    await upload.add(snapshotBlocks(table, { encode, decode }))
+    const blocks = upload.length
+    logs.push({ ...(await upload.flush()), class: 'registry', order: 1, begunAt: table.stamp })
+    const spans = [{ from: stamp, to: { stamp, order: 1, blocks } }]
+    const position = { mark: meshId, depth: 0, generation: 0, blocks }
+    await new Catalog(store).commit({ meshId, clockSteps, spans, position }, logs)
+  })
 }

@@ -3,15 +3,8 @@
 // - [drain-before-cut] First the hosts begin no new calls from outside, and wait until the running ones end, with the
 //   calls that these make. So a call that changes several actors is in the backup as a whole. Peers with calls that
 //   take too long are named: the backup has these calls as if the hosts had died at that moment.
-// - [no-append-during-cut] Then no host appends anything until all hosts have told how long their journals are. Nothing
-//   leaves an actor before its record is acknowledged [output-gate], so the journals have everything that their records
-//   depend on.
-// - [writer-reports-length] An open journal counts only if the boot that writes it has answered. A peer that has just
-//   restarted knows nothing of its former journals, and the backup would have them as empty.
-// - [registry-inside-cut] The registry is copied while all hosts still hold: it has every journal, and every command
-//   that the records depend on. Otherwise it names journals and owners that the backup does not have.
-// - [backup-hold-expires] A hold ends by itself after a time, even if the peer that asked for it is lost. A consistent
-//   cut that took longer is not used.
+//   The cut is then a stamp that is taken while all hosts still hold (archive/moment.ts).
+// - [backup-hold-expires] A hold ends by itself after a time, even if the peer that asked for it is lost.
 // - [one-cut-at-a-time] Concurrent backups all ask the same peer first, which acts as their lock. The losers pause no host
 //   until the winner is done.
 // - [ask-all-before-hold] No host is held before all hosts have answered, so a peer that hangs holds up no calls.
@@ -19,15 +12,16 @@
 //   then hold those only briefly. They hold them for longer only in a second round, and only while calls are half done.
 //   Where slow calls of several actors overlap, nothing else helps.
 
-import { count, flag, list, object, oneOf, optional, text, tuple } from '../../../checkpoint/shapes.ts'
-import { type BootId, compareIds, type LogKey, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
+import { flag, object, oneOf, optional, text } from '../../../checkpoint/shapes.ts'
+import { compareIds, type PeerId } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
-import { encodeRegistry, type RegistryTable } from '../../../mesh/registry/state.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { requestType, SilentPeer } from '../../driver/mesh-handle.ts'
 import { sleep, within } from '../../ports/timing.ts'
 import type { Unfinished } from '../activation/activity.ts'
+import { type Moment, momentAt, pastOfMesh } from '../archive/moment.ts'
+import { watermarkBeyond } from '../archive/watermark.ts'
 import type { Hosting } from '../host/hosting.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
@@ -48,7 +42,7 @@ export const KEEP_MS = 30_000
 const PATIENCE_MS = 60_000
 const AGAIN_MS = 500
 
-type Step = 'begin' | 'wait' | 'quiet' | 'drain' | 'hold' | 'go-on' | 'keep' | 'done'
+type Step = 'begin' | 'wait' | 'quiet' | 'drain' | 'go-on' | 'keep' | 'done'
 
 interface Request {
   readonly step: Step
@@ -58,31 +52,18 @@ interface Request {
 interface Answer {
   /** False: some calls are still running. */
   readonly quiet?: boolean
-  /** The boot whose journals have these lengths. */
-  readonly boot?: BootId
-  readonly lengths?: readonly (readonly [LogKey, number])[]
 }
 
 const CONSISTENT_CUT = requestType(
   'cut',
   object<Request>({
-    step: oneOf('begin', 'wait', 'quiet', 'drain', 'hold', 'go-on', 'keep', 'done'),
+    step: oneOf('begin', 'wait', 'quiet', 'drain', 'go-on', 'keep', 'done'),
     by: text(),
   }),
-  object<Answer>({
-    quiet: optional(flag),
-    boot: optional(text<BootId>()),
-    lengths: optional(list(tuple<readonly [LogKey, number]>(text(), count))),
-  }),
+  object<Answer>({ quiet: optional(flag) }),
 )
 
-export interface ConsistentCut {
-  /** Wall-clock milliseconds. */
-  readonly at: number
-  /** Encoded as in its own snapshots (state.ts). */
-  readonly registry: unknown
-  /** Length of each journal at the consistent cut, in blocks. */
-  readonly lengths: ReadonlyMap<LogKey, number>
+export interface ConsistentCut extends Moment {
   /** Peers with calls that were still running. */
   readonly busy: readonly PeerId[]
 }
@@ -106,9 +87,8 @@ export class ConsistentCuts {
       try {
         return await this.#take()
       } catch (error) {
-        if (this.#init.closed() || clock.now() >= until) throw error
-      } finally {
         this.#notifyAll('go-on')
+        if (this.#init.closed() || clock.now() >= until) throw error
       }
       await sleep(clock, AGAIN_MS)
     }
@@ -125,36 +105,23 @@ export class ConsistentCuts {
   }
 
   async #take(): Promise<ConsistentCut> {
-    const { mesh, clock } = this.#init
+    const { mesh } = this.#init
     await mesh.catchUp()
     const peers = peersOf(mesh.registry)
     await this.#ask(peers[0]!, 'begin', QUIET_MS) // [one-cut-at-a-time]
     await Promise.all(peers.map((peer) => this.#ask(peer, 'begin', QUIET_MS))) // [ask-all-before-hold]
+    await Promise.all(peers.map((peer) => this.#ask(peer, 'keep', QUIET_MS)))
     const round = async (step: Step): Promise<readonly Answer[]> => {
       await Promise.all(peers.map((peer) => this.#ask(peer, 'wait', 2 * QUIET_MS))) // [long-call-holds-nobody]
       return Promise.all(peers.map((peer) => this.#ask(peer, step, 2 * QUIET_MS)))
     }
     const first = await round('quiet')
     const quiet = first.every((answer) => answer.quiet) ? first : await round('drain')
-    const since = clock.now()
-    const held = await Promise.all(peers.map((peer) => this.#ask(peer, 'hold', HOLD_MS)))
-    await mesh.catchUp(HOLD_MS)
-    const state = mesh.registry!
-    const registry = encodeRegistry(state as RegistryTable) // [registry-inside-cut]
-    const at = clock.wall()
-    if (clock.now() - since >= HOLD_MS)
-      throw new MeshUnavailableError('the mesh is too busy for a backup. Try again later') // [backup-hold-expires]
-    const reported = new Map(held.flatMap(({ lengths = [] }) => lengths))
-    const lengths = new Map<LogKey, number>()
-    for (const { key, boot, status } of state.journals.values()) {
-      // [writer-reports-length]
-      if (status.kind === 'open' && !held.some((answer) => answer.boot === boot))
-        throw new MeshUnavailableError(
-          `the actors of ${this.#nameOf(peerOfBoot(boot))} are not recovered yet. Start that peer again, or try again when "mesh status" has no warnings`,
-        )
-      lengths.set(key, status.kind === 'open' ? (reported.get(key) ?? 0) : status.length)
-    }
-    return { at, registry, lengths, busy: peers.filter((_, i) => quiet[i]!.quiet !== true) }
+    const stamp = mesh.stamps.pass()
+    this.#notifyAll('go-on')
+    const moment = await momentAt(pastOfMesh(this.#init, await watermarkBeyond(this.#init, stamp)), stamp)
+    if (moment.stamp < stamp) throw new MeshUnavailableError('a host was recovered just now. Try again')
+    return { ...moment, busy: peers.filter((_, i) => quiet[i]!.quiet !== true) }
   }
 
   #notifyAll(step: Step): void {
@@ -177,7 +144,7 @@ export class ConsistentCuts {
 
   async #answer({ step, by }: Request): Promise<Answer> {
     const { mesh, clock, hosting } = this.#init
-    const { host, journals } = hosting()
+    const { host } = hosting()
     if (step === 'keep' || step === 'done') {
       mesh.keepJournals(by, step === 'keep' ? KEEP_MS : 0)
       return {}
@@ -188,23 +155,18 @@ export class ConsistentCuts {
     const goOn = (): void => {
       this.#held = undefined
       host.goOn()
-      journals.goOn()
     }
     if (step === 'go-on') {
       goOn()
       return {}
     }
-    const end = clock.setTimer(step === 'hold' ? HOLD_MS : 2 * QUIET_MS + HOLD_MS, goOn) // [backup-hold-expires]
+    const end = clock.setTimer(2 * QUIET_MS + HOLD_MS, goOn) // [backup-hold-expires]
     this.#held = { by, end }
     if (step === 'begin') return {}
     if (step === 'wait') {
       host.goOn()
       await this.#whileAny(host, ({ forMs }, waitedMs) => forMs >= waitedMs && forMs < QUIET_MS)
       return {}
-    }
-    if (step === 'hold') {
-      mesh.keepJournals(by, KEEP_MS)
-      return { boot: mesh.boot, lengths: [...(await journals.hold())] }
     }
     return { quiet: await this.#quiet(host, step === 'drain') }
   }

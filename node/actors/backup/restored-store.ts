@@ -1,6 +1,6 @@
-// Turns a store with the journals of a backup into that of the only peer of a new mesh.
+// Turns an empty store into that of the only peer of a new mesh, which continues from a moment of another.
 
-import type { BackupHead } from '../../../checkpoint/records/backup-file.ts'
+import { inParallel } from '../../../checkpoint/archive/in-parallel.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import { firstOf } from '../../../mesh/generation.ts'
@@ -10,28 +10,46 @@ import type { LogHardState, Pointer } from '../../../mesh/log-types.ts'
 import { snapshotBlocks } from '../../../mesh/registry/blocks.ts'
 import { restoreRegistry } from '../../../mesh/registry/restored.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
-import { decodeRegistry } from '../../../mesh/registry/state.ts'
+import type { JournalEntry } from '../../../mesh/registry/types.ts'
 import type { RestoreOutcome } from '../../api/node.ts'
+import { lengthOf, type Moment } from '../archive/moment.ts'
+import type { Blocks } from '../archive/terms.ts'
+import { countActors } from './backup-filter.ts'
 
-/** For each journal of a backup, the log with its blocks here. The old key has not signed the filtered blocks. */
-export type NewLogs = ReadonlyMap<LogKey, LogKey>
+/** Downloads, the threads that decompress, and the disk all have work then. Each holds some megabytes. */
+const IMPORTS_AT_ONCE = 4
+
+export interface Restored {
+  readonly self: PeerId
+  /** Its registry is used up. */
+  readonly moment: Moment
+  blocksOf(journal: JournalEntry): Blocks
+  /** See RegistryState. */
+  readonly succeeds?: string | undefined
+  readonly randomId: string
+}
 
 export async function foundRestoredMesh(
   store: LogStore,
-  self: PeerId,
-  head: BackupHead,
-  made: NewLogs,
-  randomId: string,
+  { self, moment: { at, registry: table }, blocksOf, succeeds, randomId }: Restored,
 ): Promise<RestoreOutcome> {
-  const ends = new Map<LogKey, { readonly key: LogKey; readonly length: number; readonly hash: string }>()
-  for (const [log, length] of head.logs) {
-    const key = made.get(log)!
-    ends.set(log, { key, length, hash: await store.hash(key, length) })
+  // The owners have counted the actors of cold segments already.
+  async function* counted(journal: JournalEntry): Blocks {
+    let index = 0
+    for await (const blocks of blocksOf(journal)) {
+      if (!journal.coldSegment)
+        for (const block of blocks) countActors(table, { log: journal.key, index: index++, block })
+      yield blocks
+    }
   }
-  const table = decodeRegistry(head.registry)
+  // The logs get new keys: a journal that is cut or filtered is not the one that its writer has signed.
+  const imported = await inParallel([...table.journals.values()], IMPORTS_AT_ONCE, async (journal) => {
+    const length = lengthOf(journal)
+    return [journal.key, { ...(await store.importLog(length, counted(journal))), length }] as const
+  })
   const key = await store.createLog()
   const replica = { peer: self, store: store.hardState.storeId }
-  restoreRegistry(table, { meshId: key, replica, logs: ends })
+  restoreRegistry(table, { meshId: key, replica, logs: new Map(imported), succeeds })
   const term = firstOf(table.lostOrders.length)
   const hardState = (log: LogKey, logClass: LogHardState['class'], order: number): LogHardState => ({
     key: log,
@@ -53,5 +71,5 @@ export async function foundRestoredMesh(
   }
   const all = [hardState(key, 'registry', term), ...logs]
   await store.persist({ pointer, logs: Object.fromEntries(all.map((each) => [each.key, each])) })
-  return { kind: 'mesh', peerId: self, meshId: key, at: head.at, actors: livingIn(table.shards.values()) }
+  return { kind: 'mesh', peerId: self, meshId: key, at, actors: livingIn(table.shards.values()) }
 }

@@ -133,11 +133,13 @@ export const whyStranded = ({ mesh }: QueryParts, { key, owner }: ShardEntry): s
 
 /** Undefined if this store lacks the blocks. */
 export async function scan(
-  { store }: QueryParts,
+  { mesh, store }: QueryParts,
   { journal, type, from, to }: ScanRequest,
 ): Promise<Scanned | undefined> {
   const blocks = await store.read(journal, from, Math.min(to, from + SCAN_BLOCKS), SCAN_BYTES)
-  const mentions = lastOfEach(blocks.flatMap((block, n) => mentionsIn(type, from + n, readHeader(block))))
+  const headers = blocks.map(readHeader)
+  mesh.stamps.witness(headers.at(-1)?.[0]?.at ?? 0) // [stamps-follow-causes]
+  const mentions = lastOfEach(headers.flatMap((header, n) => mentionsIn(type, from + n, header)))
   return blocks.length === 0 ? undefined : { to: from + blocks.length, mentions }
 }
 

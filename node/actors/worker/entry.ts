@@ -64,4 +64,5 @@ const onlyOutside = (name: string) => async (): Promise<never> => {
 }
 export const createNode = onlyOutside('createNode')
 export const restoreBackup = onlyOutside('restoreBackup')
+export const verifyArchive = onlyOutside('verifyArchive')
 export { index, unique } from '../../api/indexes.ts'

@@ -93,6 +93,7 @@ export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): 
     risks: risksOf(driver),
     deadLetters: countLetters(driver),
     paused: registry?.isPaused === true,
+    ...(runtime.archiver.status && { archive: runtime.archiver.status }),
     ...(rollOut !== undefined && { rollOut }),
     ...(migrations.length > 0 && { migrations }),
     ...indexNotices(runtime.queries.replicas.statuses, { peerId: driver.self, name }),

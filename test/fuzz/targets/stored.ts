@@ -7,12 +7,10 @@ import { join } from 'node:path'
 import { inspect } from 'node:util'
 import Hypercore from 'hypercore'
 import Verifier from 'hypercore/lib/verifier.js'
-import {
-  BackupUnreadable,
-  type PeerHead,
-  readBackup,
-  writeBackup,
-} from '../../../checkpoint/records/backup-file.ts'
+import { Catalog } from '../../../checkpoint/archive/catalog.ts'
+import { MemoryObjects } from '../../../checkpoint/archive/object-store.ts'
+import { hashOf, PartStore } from '../../../checkpoint/archive/parts.ts'
+import { emptyLog, LogUpload } from '../../../checkpoint/archive/stored-log.ts'
 import type { CallTableData } from '../../../checkpoint/records/call-table.ts'
 import { Cipher } from '../../../checkpoint/records/cipher.ts'
 import {
@@ -53,11 +51,12 @@ import { SegmentFile } from '../../../checkpoint/store/segment-file.ts'
 import { readAhead } from '../../../checkpoint/store/write-ahead-file.ts'
 import type { ActorKey, BootId, LogKey, StoreId } from '../../../mesh/ids.ts'
 import type { Pointer } from '../../../mesh/log-types.ts'
-import { encodeRegistry } from '../../../mesh/registry/state.ts'
+import { reachOf, readSource } from '../../../node/actors/archive/archive-reader.ts'
+import { type PeerBackup, readPeerBackup, writePeerBackup } from '../../../node/actors/backup/peer-backup.ts'
+import { BadInputError } from '../../../node/api/errors.ts'
 import * as samples from '../../../node/net/transport/test-support/samples.ts'
 import * as envelopes from '../envelopes.ts'
 import { type Targets, target } from '../target.ts'
-import { registry } from './network.ts'
 
 const log = samples.log as LogKey
 const boot = samples.boot as BootId
@@ -218,7 +217,7 @@ const ofPeer = {
   pointer,
   ancestors: pointer?.lineage.ancestors,
   peers,
-} as PeerHead
+} as PeerBackup
 
 const segment = await SegmentFile.draft(
   tmpdir(),
@@ -227,32 +226,33 @@ const segment = await SegmentFile.draft(
 )
 await segment.ingest(signed.slice(0, 1))
 
-const backups = [
-  await written((file) =>
-    writeBackup(file, { at: 1, registry: encodeRegistry(registry), logs: [[log, 4]] }, [
-      { log, blocks: proofs },
-    ]),
-  ),
-  await written((file) => writeBackup(file, ofPeer, [])),
-]
-const taggedBackup = await written((file) => writeBackup(file, ofPeer, [{ log, blocks: proofs }], cipher))
-const backupTarget = (seeds: typeof backups, keys: readonly Cipher[]) =>
-  target({
-    seeds,
-    envelope: envelopes.frames(seeds[0]!.indexOf('\n') + 1, true),
-    share: 10,
-    refusal: BackupUnreadable,
-    read: (bytes) =>
-      readBackup(
-        asFile(bytes),
-        {
-          head: ({ logs }) => new Map(logs),
-          peer: ({ identity, secret = none }) => Buffer.concat([identity, secret]),
-          piece: (piece) => Buffer.concat(piece.blocks),
-        },
-        keys,
-      ),
-  })
+const backup = await written((file) => writePeerBackup(file, ofPeer, undefined))
+
+const FIRST_MANIFEST = 'manifests/0000000001'
+const archive = new PartStore(new MemoryObjects(), '')
+const upload = new LogUpload(archive, emptyLog(log), true)
+await upload.add(blocks)
+await new Catalog(archive).commit(
+  {
+    meshId: log,
+    clockSteps: [[5, 1]],
+    spans: [
+      { from: 1, to: { stamp: 9, order: 1, blocks: 1 } },
+      { from: 12, gap: 'lost' },
+    ],
+    position: { mark: log, depth: 0, generation: 0, blocks: 1 },
+  },
+  [{ ...(await upload.flush()), class: 'journal', order: 1 }],
+)
+const manifest = encode((await archive.getValue(FIRST_MANIFEST, (value) => value)).value)
+
+/** Without a key, anybody can give a manifest the right hash. */
+async function readManifest(content: Uint8Array): Promise<unknown> {
+  const store = new PartStore(new MemoryObjects(), '')
+  const wrapped = await store.wrap(content)
+  await store.objects.put(FIRST_MANIFEST, Buffer.concat([hashOf(wrapped), wrapped]))
+  return reachOf(await Catalog.read(store))
+}
 
 export const stored: Targets = {
   values: target({
@@ -276,7 +276,7 @@ export const stored: Targets = {
   }),
   'large-snapshots': target({
     seeds: [large],
-    envelope: envelopes.frames(1, false),
+    envelope: envelopes.frames(1),
     share: 50,
     refusal: Error,
     read: (bytes) => atOnce(decodeLarge([bytes.subarray(0, 50), bytes.subarray(50)], makeRef)).state,
@@ -327,6 +327,11 @@ export const stored: Targets = {
     },
     check: (read) => deepStrictEqual(read, proofs.slice(0, 1)),
   }),
-  backups: backupTarget(backups, []),
-  'tagged-backups': backupTarget([taggedBackup], [cipher]),
+  backups: target({
+    seeds: [backup],
+    share: 10,
+    refusal: BadInputError,
+    read: (bytes) => readSource(asFile(bytes), 'read', (objects) => readPeerBackup(objects, undefined)),
+  }),
+  manifests: target({ seeds: [copy(manifest)], share: 30, read: readManifest }),
 }

@@ -7,6 +7,7 @@
 import type { Contents } from '../../../../checkpoint/records/journal-index.ts'
 import { isTombstone, readHeader } from '../../../../checkpoint/records/records.ts'
 import { type ActorKey, type LogKey, peerOfBoot } from '../../../../mesh/ids.ts'
+import { timeOf } from '../../../../mesh/registry/stamps.ts'
 import { erasesHistory } from '../../type/reserved.ts'
 import type { CompactionParts } from '../compaction/parts.ts'
 import type { Extent } from '../index/cold-segment-index.ts'
@@ -35,7 +36,7 @@ export async function hasErasedData(parts: InspectionParts, extent: Extent): Pro
 }
 
 async function isErased(
-  { reader }: InspectionParts,
+  { mesh, reader }: InspectionParts,
   { journal }: Extent,
   actor: ActorKey,
   [incarnation, onlySnapshot]: Contents,
@@ -47,7 +48,7 @@ async function isErased(
   if (!hasOnlyNewest || newest.absence !== 'stopped') return true
   // A tombstone that keeps its name stays for ever. One that was written after its time has no answers.
   const [block] = await reader.blocksAt(journal, newest.blocks.slice(0, 1))
-  return !isExpired(newest, readHeader(block!)[0]!.at)
+  return !isExpired(newest, timeOf(mesh.registry!.clockSteps, readHeader(block!)[0]!.at))
 }
 
 /** Compaction may have moved a tombstone into an open journal. Its length is asked after the segments are read. */

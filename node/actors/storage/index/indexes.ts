@@ -314,8 +314,9 @@ export class Indexes {
   }
 
   #recentOf(journal: LogKey): JournalIndex {
-    const { store, keep } = this.#init
-    const index = this.#recent.get(journal) ?? new JournalIndex(journal, store, this.#throttle, keep)
+    const { mesh, store, keep } = this.#init
+    const witness = (stamp: number): void => mesh.stamps.witness(stamp) // [stamps-follow-causes]
+    const index = this.#recent.get(journal) ?? new JournalIndex(journal, store, this.#throttle, keep, witness)
     this.#recent.set(journal, index)
     return index
   }

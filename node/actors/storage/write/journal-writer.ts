@@ -18,14 +18,11 @@ import type { Mention, Tail } from '../../messages/query-requests.ts'
 import { erasesHistory } from '../../type/reserved.ts'
 import type { RecordCache } from '../read/record-cache.ts'
 import { DeletionReport } from './deletion-report.ts'
-import { Pause } from './pause.ts'
 import { RecentRecords } from './recent-records.ts'
 
 /** If more bytes of one class are on their way to the replicas, actors stop executing calls. */
 const MAX_BACKLOG_BYTES = 64 * 1024 * 1024
 
-/** An append takes a few milliseconds. */
-const HOLD_LOOK_MS = 2
 /** Closing a rolled journal takes a tick and a command. */
 const CLOSE_LOOK_MS = 50
 
@@ -67,8 +64,6 @@ export interface JournalSide {
 interface Written extends BlockLog {
   acknowledged: number
   bytes: number
-  /** Appended blocks that are not acknowledged yet. */
-  underWay: number
   /** Those of the blocks that are formed and not acknowledged, oldest first. */
   readonly stamps: number[]
   /** By type: the acknowledged length up to its last record. */
@@ -87,27 +82,11 @@ export class JournalWriter {
   readonly #written = new Map<LogKey, Written>()
   /** By type, for the readers of its changes. */
   readonly #recorded = new Map<string, Signal>()
-  readonly #pause = new Pause()
   #stopped = false
 
   constructor(init: JournalWriterInit) {
     this.#init = init
     this.deletions = new DeletionReport(init)
-  }
-
-  /**
-   * Appends nothing more until {@link goOn}. Resolves with the length of each open journal once all of it is
-   * acknowledged [no-append-during-cut], or once appending continues anyway.
-   */
-  async hold(): Promise<ReadonlyMap<LogKey, number>> {
-    this.#pause.begin()
-    const isOpen = (key: LogKey): boolean =>
-      this.#init.mesh.registry?.journals.get(key)?.status.kind === 'open'
-    // Blocks that a closed journal left out are never acknowledged there, because they are written again into the next one.
-    const isUnderWay = (): boolean =>
-      [...this.#written.values()].some(({ key, underWay }) => underWay > 0 && isOpen(key))
-    while (this.#pause.isOn && isUnderWay()) await sleep(this.#init.clock, HOLD_LOOK_MS)
-    return new Map([...this.#written.values()].map(({ key, acknowledged }) => [key, acknowledged]))
   }
 
   /** How far this boot's open journals are written. */
@@ -123,10 +102,6 @@ export class JournalWriter {
       stamp: Math.min(stamps.pass(), ...underWay), // [watermark-is-final]
       lengths: open.map(({ key, acknowledged }) => [key, acknowledged]),
     }
-  }
-
-  goOn(): void {
-    this.#pause.end()
   }
 
   /** Begins to open the first journal of a class, which takes a round trip, before there is a record for it. */
@@ -246,14 +221,10 @@ export class JournalWriter {
       get rolled() {
         return journal.rolled
       },
-      append: (block, recordBytes, parts, stamp) => {
-        written.stamps.push(stamp)
-        return this.#pause.pass(() => this.#append(journal, written, block, recordBytes, parts))
-      },
+      append: (...block) => this.#append(journal, written, ...block),
       stamps: [],
       acknowledged: 0,
       bytes: 0,
-      underWay: 0,
       ofType: new Map(),
       recent: new Map(),
     }
@@ -267,17 +238,17 @@ export class JournalWriter {
     block: Uint8Array,
     recordBytes: number,
     parts: readonly RecordPart[],
+    stamp: number,
   ): Promise<number> {
     const { clock, mesh } = this.#init
     this.deletions.note(parts)
-    written.underWay++
+    written.stamps.push(stamp)
     const bytes = block.length
     written.bytes += bytes
     const since = blockAppended.hasSubscribers ? clock.now() : undefined
     const index = await journal.append(block, recordBytes)
     if (since !== undefined)
       blockAppended.publish({ peer: mesh.self, bytes, durationMs: clock.now() - since })
-    written.underWay--
     written.stamps.shift()
     written.acknowledged = Math.max(written.acknowledged, index + 1)
     this.#init.records.written(journal.key, index, parts)
@@ -329,7 +300,6 @@ export class JournalWriter {
 
   stop(): void {
     this.#stopped = true
-    this.#pause.end()
     for (const batcher of this.#batchers) batcher.stop()
     for (const recorded of this.#recorded.values()) recorded.raise()
     for (const wake of [...this.#rolled]) wake()

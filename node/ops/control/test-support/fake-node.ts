@@ -314,6 +314,13 @@ export class FakeNode implements MeshNode {
     this.asked.push(`backup ${file}`)
     return { file, at: 0, actors: 2, bytes: 1000, busy: [] }
   }
+  async verifyArchive() {
+    this.asked.push('verify the archive')
+    return { address: '/archive', timelines: [], problems: [] }
+  }
+  async takeOverArchive(): Promise<void> {
+    this.asked.push('take the archive over')
+  }
   async backupPeer(file: string): Promise<void> {
     this.asked.push(`backup of this peer ${file}`)
   }

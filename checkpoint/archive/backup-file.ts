@@ -1,0 +1,139 @@
+// A backup file is an archive in one piece: the same objects, one after the other, and a table of them.
+//
+//     magic · objects · table (CBOR: name and size of each) · its length (4 bytes, big endian) · its hash (16 bytes)
+//
+// The hash at the end shows that the file is complete. All else is vouched for by its manifest, as in any archive.
+
+import { randomBytes } from 'node:crypto'
+import { type FileHandle, open, realpath, rename, rm, stat } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { decode, encode } from '../records/codec.ts'
+import { count, list, text, tryRead, tuple } from '../shapes.ts'
+import { openFile, syncDirectory } from '../store/files.ts'
+import type { ByteRange, ObjectStore, StoredObject } from './object-store.ts'
+import { HASH_BYTES, hashOf } from './parts.ts'
+
+const MAGIC = Buffer.from('ACTOR-MESH BACKUP 3\n')
+const END_BYTES = 4 + HASH_BYTES
+
+type Line = readonly [name: string, bytes: number]
+const table = list(tuple<Line>(text(), count))
+
+/** The file is no backup, or its end is missing. The message is a clause, such as "its end is missing". */
+export class NoBackup extends Error {
+  override name = 'NoBackup'
+}
+
+export class BackupFile implements ObjectStore {
+  readonly address: string
+  readonly #handle: FileHandle
+  readonly #places = new Map<string, ByteRange>()
+  #size = MAGIC.length
+
+  private constructor(address: string, handle: FileHandle) {
+    this.address = address
+    this.#handle = handle
+  }
+
+  /**
+   * Has `fill` put the objects, one at a time. The file gets its name only when it is complete and synced. Resolves with its
+   * size in bytes. If several backups are written to the same name at the same time, the last complete one stays.
+   */
+  static async write(name: string, fill: (objects: ObjectStore) => Promise<unknown>): Promise<number> {
+    const file = await replaceable(name)
+    const begun = `${file}.${randomBytes(4).toString('hex')}.part`
+    const handle = await openFile(begun, 'wx+', 0o600)
+    try {
+      const backup = new BackupFile(name, handle)
+      await handle.writeFile(MAGIC)
+      await fill(backup)
+      const lines = encode([...backup.#places].map(([each, [, length]]): Line => [each, length]))
+      const end = Buffer.concat([lines, Buffer.alloc(4), hashOf(lines)])
+      end.writeUInt32BE(lines.length, lines.length)
+      await handle.writeFile(end)
+      await handle.sync()
+      await handle.close()
+      await rename(begun, file)
+      await syncDirectory(dirname(file))
+      return backup.#size + end.length
+    } catch (error) {
+      await handle.close().catch(() => {})
+      await rm(begun, { force: true })
+      throw error
+    }
+  }
+
+  /** For reading. Rejects with NoBackup, or with the error of the file system. */
+  static async open(file: string): Promise<BackupFile> {
+    const backup = new BackupFile(file, await open(file, 'r'))
+    try {
+      await backup.#readTable()
+      return backup
+    } catch (error) {
+      await backup.close()
+      throw error
+    }
+  }
+
+  async #readTable(): Promise<void> {
+    const { size } = await this.#handle.stat()
+    if (!(await this.#read(0, MAGIC.length)).equals(MAGIC))
+      throw new NoBackup('it is not a backup, or this release cannot read it')
+    const damaged = new NoBackup('it is damaged, or its end is missing')
+    const end = await this.#read(size - END_BYTES, END_BYTES)
+    const from = size - END_BYTES - end.readUInt32BE(0)
+    if (from < MAGIC.length) throw damaged
+    const lines = await this.#read(from, end.readUInt32BE(0))
+    if (!end.subarray(4).equals(hashOf(lines))) throw damaged
+    for (const [name, length] of tryRead(() => table(decode(lines)), lines) ?? []) this.#add(name, length)
+    if (this.#size !== from) throw damaged
+  }
+
+  async put(name: string, bytes: Uint8Array): Promise<boolean> {
+    if (this.#places.has(name)) return false
+    this.#add(name, bytes.length)
+    await this.#handle.writeFile(bytes)
+    return true
+  }
+
+  async get(name: string, [offset, length]: ByteRange = [0, this.#size]): Promise<Uint8Array | undefined> {
+    const place = this.#places.get(name)
+    return place && this.#read(place[0] + offset, Math.max(0, Math.min(length, place[1] - offset)))
+  }
+
+  async list(prefix: string): Promise<readonly StoredObject[]> {
+    const names = [...this.#places.keys()].filter((name) => name.startsWith(prefix))
+    return names.sort().map((name) => ({ name, bytes: this.#places.get(name)![1] }))
+  }
+
+  async remove(): Promise<void> {
+    throw new Error('nothing can be removed from a backup file')
+  }
+
+  close(): Promise<void> {
+    return this.#handle.close()
+  }
+
+  #add(name: string, length: number): void {
+    this.#places.set(name, [this.#size, length])
+    this.#size += length
+  }
+
+  async #read(position: number, length: number): Promise<Buffer> {
+    const bytes = Buffer.allocUnsafe(length)
+    for (let done = 0; done < length; ) {
+      const { bytesRead } = await this.#handle.read(bytes, done, length - done, position + done)
+      if (bytesRead === 0) return bytes.subarray(0, done)
+      done += bytesRead
+    }
+    return bytes
+  }
+}
+
+/** Follows symbolic links to the file, so that they stay. Throws for a device or a directory, which a backup would replace. */
+async function replaceable(name: string): Promise<string> {
+  const there = await stat(name).catch(() => undefined)
+  if (there === undefined) return name
+  if (!there.isFile()) throw new Error('it is not a file. Give the name of a new one')
+  return realpath(name)
+}

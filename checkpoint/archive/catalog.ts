@@ -1,0 +1,260 @@
+// The catalog says which logs an archive has, and which moments can be restored from them. It is the sum of its manifests:
+//
+//     manifests/0000000512    a base: the whole catalog
+//     manifests/0000000513    what has changed, and the hash of manifest 512
+//     manifests/0000000514    …
+//
+// - [manifest-commits] An object counts only once a manifest leads to it. So whenever an upload is cut short, the archive is
+//   whole as of its last manifest.
+// - [one-manifest-per-number] A manifest is written only if its number is free. Of two peers that both take themselves for the
+//   archiver, one therefore fails, and has to read what the other has written.
+
+import type { ClockStep } from '../../mesh/registry/types.ts'
+import type { LogKey } from '../mesh-types.ts'
+import { bytes, count, list, object, oneOf, optional, text, tuple } from '../shapes.ts'
+import { inParallel } from './in-parallel.ts'
+import { BadObject, type PartStore } from './parts.ts'
+import { LOG_ENTRY, type LogEntry } from './stored-log.ts'
+
+/** A new archiver reads up to this many manifests, and a restore too. */
+const BASE_EVERY = 256
+const READS_AT_ONCE = 32
+
+export interface ArchivedLog extends LogEntry {
+  readonly class: 'journal' | 'registry'
+  /** A journal's opening order. The logs of the registry are numbered as they come. */
+  readonly order: number
+  /** Of a registry log: the stamp of its snapshot. */
+  readonly begunAt?: number | undefined
+  /** No moment from this stamp on needs it. */
+  readonly retiredAt?: number | undefined
+}
+
+/** All blocks up to `stamp`, and the commands up to it in the first `blocks` of the registry log with that order. */
+export interface Cut {
+  readonly stamp: number
+  readonly order: number
+  readonly blocks: number
+}
+
+/** Any stamp from `from` up to `to` can be restored. Without `to`, the upload has not got so far yet. */
+export interface Span {
+  readonly from: number
+  readonly to?: Cut | undefined
+  /** Why the time between the span before and this one is missing. */
+  readonly gap?: string | undefined
+}
+
+/** How far the registry is archived, with all that it has retired. `depth` and `generation` are those of its pointer. */
+export interface Position {
+  readonly mark: string
+  readonly depth: number
+  readonly generation: number
+  readonly blocks: number
+}
+
+export interface Summary {
+  readonly meshId: string
+  /** Oldest first. */
+  readonly spans: readonly Span[]
+  readonly clockSteps: readonly ClockStep[]
+  readonly position: Position
+}
+
+/** The first `kept` frames are those that the catalog has already. */
+type Change = ArchivedLog & { readonly kept: number }
+
+interface Manifest extends Summary {
+  readonly base: number
+  readonly previous: Uint8Array
+  readonly logs: readonly Change[]
+  readonly removed: readonly LogKey[]
+}
+
+const manifest = object<Manifest>({
+  meshId: text(),
+  spans: list(
+    object<Span>({
+      from: count,
+      to: optional(object<Cut>({ stamp: count, order: count, blocks: count })),
+      gap: optional(text()),
+    }),
+  ),
+  clockSteps: list(tuple(count, count)),
+  position: object<Position>({ mark: text(), depth: count, generation: count, blocks: count }),
+  base: count,
+  previous: bytes,
+  logs: list(
+    object<Change>({
+      ...LOG_ENTRY,
+      class: oneOf('journal', 'registry'),
+      order: count,
+      begunAt: optional(count),
+      retiredAt: optional(count),
+      kept: count,
+    }),
+  ),
+  removed: list(text()),
+})
+
+const nameOf = (n: number): string => `manifests/${String(n).padStart(10, '0')}`
+
+/** A manifest from before a change of the key is only a fallback. */
+const unlessOldKey = (error: unknown) => (error instanceof BadObject ? undefined : Promise.reject(error))
+
+/** The numbers of the manifests that exist, ascending. */
+export async function manifestsIn({ objects, path }: PartStore): Promise<readonly number[]> {
+  const found = await objects.list(`${path}manifests/`)
+  return found.flatMap(({ name }) => /\/(\d{10})$/.exec(name)?.slice(1).map(Number) ?? [])
+}
+
+export class Catalog {
+  readonly store: PartStore
+  readonly logs = new Map<LogKey, ArchivedLog>()
+  /** Undefined if no manifest was read or written. */
+  summary: Summary | undefined
+  /** The manifests that kept it from being the newest state. */
+  readonly problems: BadObject[] = []
+  /** The highest number in use. */
+  newest = 0
+  /** Undefined if the next manifest has to be one. */
+  #base: number | undefined
+  #hash: Uint8Array = new Uint8Array()
+  #keyId: string | undefined
+
+  constructor(store: PartStore) {
+    this.store = store
+  }
+
+  /** Reads as far as the manifests are sound. Rejects with BadObject only if a key is missing. */
+  static async read(store: PartStore): Promise<Catalog> {
+    const catalog = new Catalog(store)
+    const numbers = await manifestsIn(store)
+    catalog.newest = numbers.at(-1) ?? 0
+    let below = Number.POSITIVE_INFINITY
+    for (const n of numbers.toReversed()) {
+      if (n >= below || catalog.summary !== undefined) continue
+      const last = await catalog.#fetch(n)
+      if (last instanceof BadObject) catalog.problems.push(last)
+      else {
+        below = Math.min(n, last.value.base)
+        await catalog.#readFrom(below, n)
+      }
+    }
+    if (catalog.problems.length > 0) catalog.#base = undefined
+    return catalog
+  }
+
+  async #readFrom(base: number, last: number): Promise<void> {
+    // Without a key, a forger chooses the numbers.
+    const numbers = Array.from({ length: Math.min(last - base, BASE_EVERY) + 1 }, (_, n) => base + n)
+    const all = await inParallel(numbers, READS_AT_ONCE, (n) => this.#fetch(n))
+    for (const [at, read] of all.entries()) {
+      if (read instanceof BadObject) return void this.problems.push(read)
+      const next = all[at + 1]
+      const isDisowned =
+        next && !(next instanceof BadObject) && Buffer.compare(next.value.previous, read.hash) !== 0
+      if (isDisowned || read.value.base !== base) {
+        const why = `does not fit ${nameOf(isDisowned ? base + at + 1 : last)}: one of them is forged, or from elsewhere`
+        return void this.problems.push(this.store.bad(nameOf(base + at), why))
+      }
+      this.#apply(read.value, read.hash)
+      this.#keyId = read.keyId
+    }
+  }
+
+  #fetch(n: number) {
+    return this.store.getValue(nameOf(n), manifest).catch((error: unknown) => {
+      if (error instanceof BadObject && error.neededKey === undefined) return error
+      throw error
+    })
+  }
+
+  #apply({ base, previous: _, logs, removed, ...summary }: Manifest, hash: Uint8Array): void {
+    for (const { kept, ...log } of logs) {
+      const before = this.logs.get(log.key)?.frames.slice(0, kept) ?? []
+      this.logs.set(log.key, { ...log, frames: before.concat(log.frames) })
+    }
+    for (const key of removed) this.logs.delete(key)
+    this.summary = summary
+    this.#base = base
+    this.#hash = hash
+  }
+
+  /** Whether the next manifest is a base. */
+  get isBaseDue(): boolean {
+    return this.isBaseWanted || this.newest + 1 - this.#base! >= BASE_EVERY
+  }
+
+  /** The manifests on which the next one builds. */
+  get chain(): readonly number[] {
+    const base = this.#base ?? this.newest + 1
+    return Array.from({ length: this.newest + 1 - base }, (_, n) => base + n)
+  }
+
+  /** Whether a base is needed even if nothing has changed. One after a change of the key lets the peers do without the old key. */
+  get isBaseWanted(): boolean {
+    return this.#base === undefined || this.#keyId !== this.store.options.keys?.keyId
+  }
+
+  /** Has the next manifest be a base, because an earlier one is damaged. */
+  beginAnew(): void {
+    this.#base = undefined
+  }
+
+  /** Writes the next manifest [manifest-commits]. False if somebody else has [one-manifest-per-number]. */
+  async commit(
+    summary: Summary,
+    changed: readonly ArchivedLog[],
+    removed: readonly LogKey[] = [],
+  ): Promise<boolean> {
+    const n = this.newest + 1
+    const isBase = this.isBaseDue
+    const all = new Map([...(isBase ? this.logs : []), ...changed.map((log) => [log.key, log] as const)])
+    const logs = [...all.values()].map((log): Change => {
+      const { frames: known = [] } = (!isBase && this.logs.get(log.key)) || {}
+      const kept = log.frames[known.length - 1] === known.at(-1) ? known.length : 0
+      return { ...log, frames: log.frames.slice(kept), kept }
+    })
+    const keyId = this.store.options.keys?.keyId
+    const value: Manifest = {
+      ...summary,
+      base: isBase ? n : this.#base!,
+      previous: this.#hash,
+      logs,
+      removed,
+    }
+    const hash = await this.store.putValue(nameOf(n), value)
+    if (hash === undefined) return false
+    this.#apply(value, hash)
+    this.newest = n
+    this.#keyId = keyId
+    return true
+  }
+
+  async removeManifestsBelow(first: number): Promise<void> {
+    const old = (await manifestsIn(this.store)).filter((n) => n < first)
+    if (old.length > 0) await this.store.objects.remove(old.map((n) => this.store.path + nameOf(n)))
+  }
+
+  /** Reads each manifest, also those before the base. `known`: the number of one that was certainly written. */
+  async verifyManifests(
+    known: number,
+  ): Promise<{ readonly count: number; readonly problems: readonly BadObject[] }> {
+    const numbers = await manifestsIn(this.store)
+    const holes = numbers.flatMap((n, at) => (at > 0 && numbers[at - 1] !== n - 1 ? n - 1 : []))
+    const wanted = [...numbers, ...holes, ...(known > (numbers.at(-1) ?? 0) ? [known] : [])]
+    const read = await inParallel(wanted, READS_AT_ONCE, (n) => this.#fetch(n).catch(unlessOldKey))
+    // The archiver may have removed the oldest ones meanwhile.
+    const [oldest = 0] = await manifestsIn(this.store)
+    const problems = read.filter(
+      (each, at): each is BadObject => each instanceof BadObject && wanted[at]! >= oldest,
+    )
+    return { count: numbers.length, problems }
+  }
+
+  /** Whether the log is only waiting for its removal. */
+  isExpired({ retiredAt }: ArchivedLog): boolean {
+    return retiredAt !== undefined && retiredAt <= (this.summary?.spans[0]?.from ?? 0)
+  }
+}

@@ -1,0 +1,92 @@
+// One address can have the archives of several meshes, one after the other. When a mesh has lost all disks and is restored,
+// the new one goes on at the same address, but in a timeline of its own, as in PostgreSQL:
+//
+//     timelines/1    1/manifests/…    1/logs/…      the first mesh
+//     timelines/2    2/manifests/…    2/logs/…      its successor
+//
+// - [own-timeline-only] A mesh writes only into a timeline that it has begun. It begins one after another's only if a
+//   person has said that the other mesh is gone. Otherwise a copy for staging would pass for the newest state.
+
+import { count, object, text } from '../shapes.ts'
+import { manifestsIn } from './catalog.ts'
+import type { ObjectStore } from './object-store.ts'
+import { PartStore, type PartStoreOptions } from './parts.ts'
+
+/** It is not encrypted, so that a peer without the key sees whose archive it is. The manifests vouch for `meshId`. */
+interface Marker {
+  readonly meshId: string
+  /** When it began, in wall-clock milliseconds. */
+  readonly at: number
+  /** The newest manifest of the timeline before it, at that time. */
+  readonly after: number
+}
+const marker = object<Marker>({ meshId: text(), at: count, after: count })
+
+export interface Timeline extends Marker {
+  readonly number: number
+}
+
+/** It differs from that of any timeline at another address, too. */
+export const idOf = ({ number, meshId, at }: Timeline): string => `${number} ${meshId.slice(0, 16)} ${at}`
+
+const markerOf = (number: number): string => `timelines/${number}`
+
+export class Timelines {
+  readonly #objects: ObjectStore
+  readonly #options: PartStoreOptions
+  readonly #markers: PartStore
+
+  constructor(objects: ObjectStore, options: PartStoreOptions) {
+    this.#objects = objects
+    this.#options = options
+    this.#markers = new PartStore(objects, '', { ...options, keys: undefined })
+  }
+
+  /** Oldest first. Rejects with BadObject. */
+  async all(): Promise<readonly Timeline[]> {
+    const found = await this.#objects.list('timelines/')
+    const numbers = found.flatMap(({ name }) => /^timelines\/(\d+)$/.exec(name)?.slice(1).map(Number) ?? [])
+    const read = async (number: number) => ({
+      ...(await this.#markers.getValue(markerOf(number), marker)).value,
+      number,
+    })
+    const next = Math.max(0, ...numbers) + 1
+    // Otherwise the loss of a marker would hide its timeline.
+    if ((await this.#newestOf({ number: next })) > 0) numbers.push(next)
+    return Promise.all(numbers.sort((a, b) => a - b).map(read))
+  }
+
+  storeOf({ number }: Pick<Timeline, 'number'>): PartStore {
+    return new PartStore(this.#objects, `${number}/`, this.#options)
+  }
+
+  /** Begins the timeline after `last`. Undefined if another peer or mesh was faster. */
+  async begin(last: Timeline | undefined, own: Omit<Marker, 'after'>): Promise<Timeline | undefined> {
+    const after = last ? await this.#newestOf(last) : 0
+    const number = (last?.number ?? 0) + 1
+    const value = { ...own, after }
+    return (await this.#markers.putValue(markerOf(number), value)) && { ...value, number }
+  }
+
+  /** A rule of the bucket that deletes old objects takes the marker first, and so does emptying the bucket. */
+  async isThere({ number }: Timeline): Promise<boolean> {
+    return (await this.#objects.get(markerOf(number))) !== undefined
+  }
+
+  /** Whether its mesh has written nothing since the next timeline began. */
+  async hasEnded(timeline: Timeline, all: readonly Timeline[]): Promise<boolean> {
+    const next = all.find(({ number }) => number > timeline.number)
+    return next !== undefined && (await this.#newestOf(timeline)) <= next.after
+  }
+
+  /** Its manifests go first, so that what is left is never taken for an archive. Its marker goes last, so that this is repeated. */
+  async remove(timeline: Timeline): Promise<void> {
+    await this.storeOf(timeline).removeAll('manifests/')
+    await this.storeOf(timeline).removeAll('logs/')
+    await this.#objects.remove([markerOf(timeline.number)])
+  }
+
+  async #newestOf(timeline: Pick<Timeline, 'number'>): Promise<number> {
+    return (await manifestsIn(this.storeOf(timeline))).at(-1) ?? 0
+  }
+}

@@ -1,0 +1,259 @@
+// Reads an archive or a backup file, without a mesh: chooses the timeline, and finds a moment in it.
+//
+// - [restore-never-guesses] If the newest state may be in a manifest that cannot be read, or in either of two timelines,
+//   the reader refuses, and says how to choose.
+
+import { stat } from 'node:fs/promises'
+import { isDate } from 'node:util/types'
+import { checkAddress, openObjects } from '../../../checkpoint/archive/address.ts'
+import { BackupFile, NoBackup } from '../../../checkpoint/archive/backup-file.ts'
+import { Catalog, type Cut, type Span } from '../../../checkpoint/archive/catalog.ts'
+import { type ObjectStore, StoreUnavailable } from '../../../checkpoint/archive/object-store.ts'
+import { BadObject, PartStore, type PartStoreOptions } from '../../../checkpoint/archive/parts.ts'
+import { pathOf, StoredLog } from '../../../checkpoint/archive/stored-log.ts'
+import { type Timeline, Timelines } from '../../../checkpoint/archive/timelines.ts'
+import { reasonOf } from '../../../checkpoint/store/errors.ts'
+import type { LogKey } from '../../../mesh/ids.ts'
+import { keysInUse } from '../../../mesh/registry/keys.ts'
+import { stampAt, timeOf } from '../../../mesh/registry/stamps.ts'
+import type { ArchiveAddress, ArchiveGap, ArchiveReach } from '../../api/archive.ts'
+import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
+import { lengthOf, type Moment, MomentGone, momentAt, type Past } from './moment.ts'
+
+/** The range of a Date. */
+const MOST_TIME = 8.64e15
+const GIVE_KEY = 'Give that key, first or as a previous one (--encryption-key-file, or the option encryption)'
+
+/** The archive or the backup file does not have what was asked for, or must not be trusted. */
+export class Unrestorable extends Error {
+  override name = 'Unrestorable'
+  readonly advice: string
+  /** `why` is a clause, and `advice` a sentence without its full stop. */
+  constructor(why: string, advice = 'Use another backup') {
+    super(why)
+    this.advice = advice
+  }
+}
+
+/** The error that an app gets. `done` completes "cannot be". Errors of other causes stay as they are. */
+export function userErrorOf(address: string, done: string, cause: unknown): unknown {
+  const failed = `${address} can't be ${done}: ${reasonOf(cause)}. Nothing was changed`
+  if (cause instanceof StoreUnavailable) return new MeshUnavailableError(failed, { executed: 'no', cause })
+  const advice = adviceFor(cause)
+  return advice === undefined ? cause : new BadInputError(`${failed}. ${advice}.`, { cause })
+}
+
+function adviceFor(error: unknown): string | undefined {
+  if (error instanceof Unrestorable) return error.advice
+  if (error instanceof NoBackup) return 'Use another backup'
+  if (!(error instanceof BadObject || error instanceof MomentGone)) return undefined
+  if (error instanceof BadObject && error.neededKey) return GIVE_KEY
+  if (error instanceof BadObject && error.isPlain)
+    return 'If it should be encrypted, do not trust it. If not, leave the key out'
+  return '"mesh archive verify" names all such objects. Put them back, or use another time or backup'
+}
+
+/** Opens a backup file, a directory or a bucket. Rejects with an error for {@link userErrorOf}, or with BAD_INPUT. */
+export async function openSource(source: string | ArchiveAddress): Promise<ObjectStore> {
+  const address = typeof source === 'string' ? { url: source } : { ...source }
+  const place = checkedAddress(address)
+  if (!(await stat(place).catch(() => undefined))?.isFile()) return openObjects(address)
+  return BackupFile.open(place).catch((error: unknown) =>
+    Promise.reject(error instanceof NoBackup ? error : new NoBackup(reasonOf(error))),
+  )
+}
+
+/** The address in its normal form. Throws BadInputError. */
+export function checkedAddress(address: ArchiveAddress): string {
+  try {
+    return checkAddress(address)
+  } catch (cause) {
+    throw new BadInputError(reasonOf(cause))
+  }
+}
+
+/** Has `read` use a backup file, a directory or a bucket, and gives its errors advice. `done` completes "can't be". */
+export async function readSource<Result>(
+  source: string | ArchiveAddress,
+  done: string,
+  read: (objects: ObjectStore) => Promise<Result>,
+): Promise<Result> {
+  const address = checkedAddress(typeof source === 'string' ? { url: source } : { ...source })
+  try {
+    const objects = await openSource(source)
+    return await read(objects).finally(() => objects.close())
+  } catch (error) {
+    throw userErrorOf(address, done, error)
+  }
+}
+
+/** The option `at`, in wall-clock milliseconds. Throws BadInputError. */
+export function timeOption(at: Date | number | undefined): number | undefined {
+  const time = isDate(at) ? at.getTime() : at
+  if (time === undefined || (typeof time === 'number' && Math.abs(time) <= MOST_TIME)) return time
+  throw new BadInputError(`at is ${String(at)}: give a Date, or milliseconds like those of Date.now()`)
+}
+
+export const NOTHING_THERE = [
+  'there is no such file, and no archive at that address',
+  'Check the address',
+] as const
+
+export interface FoundMoment extends Moment {
+  /** Set if the wanted time is in it. */
+  readonly gap: ArchiveGap | undefined
+}
+
+/** Its methods reject with an error for {@link userErrorOf}. */
+export class ArchiveReader {
+  readonly catalog: Catalog
+  /** Undefined for a backup file. */
+  readonly timeline: Timeline | undefined
+  readonly #logs = new Map<LogKey, StoredLog>()
+
+  constructor(catalog: Catalog, timeline?: Timeline) {
+    this.catalog = catalog
+    this.timeline = timeline
+  }
+
+  static async of(store: PartStore, timeline?: Timeline): Promise<ArchiveReader> {
+    const catalog = await Catalog.read(store)
+    const { summary, problems } = catalog
+    if (summary === undefined && problems.length > 0) throw problems[0]
+    if (summary && timeline && summary.meshId !== timeline.meshId)
+      throw new BadObject(`timelines/${timeline.number}`, 'names another mesh than its manifests')
+    return new ArchiveReader(catalog, timeline)
+  }
+
+  /** The timeline with that number, or else the one that has that time, or else the newest. */
+  static async open(
+    objects: ObjectStore,
+    options: PartStoreOptions,
+    {
+      at = Number.POSITIVE_INFINITY,
+      timeline,
+    }: { readonly at?: number | undefined; readonly timeline?: number | undefined } = {},
+  ): Promise<ArchiveReader> {
+    if (objects instanceof BackupFile) return ArchiveReader.of(new PartStore(objects, '', options))
+    const timelines = new Timelines(objects, options)
+    if (timeline !== undefined) {
+      const all = await timelines.all().catch(() => [])
+      return ArchiveReader.of(
+        timelines.storeOf({ number: timeline }),
+        all.find(({ number }) => number === timeline),
+      )
+    }
+    const all = await timelines.all().catch((error: unknown) => {
+      if (!(error instanceof BadObject)) throw error
+      throw new Unrestorable(error.message, 'Put it back, or choose a timeline by its number (--timeline)')
+    })
+    if (all.length === 0) throw new Unrestorable(...NOTHING_THERE)
+    for (const each of all.slice(0, -1))
+      if (!(await timelines.hasEnded(each, all))) throw ambiguous(each, all) // [restore-never-guesses]
+    let oldest: ArchiveReader | undefined
+    for (const each of all.toReversed()) {
+      const reader = await ArchiveReader.of(timelines.storeOf(each), each)
+      const since = reachOf(reader.catalog).oldest
+      if (since !== undefined && since <= at) return reader
+      if (since !== undefined || oldest === undefined) oldest = reader
+    }
+    return oldest!
+  }
+
+  /** The newest moment up to that time, in wall-clock milliseconds. All its logs are listed, but not read yet. */
+  async moment(at = Number.POSITIVE_INFINITY): Promise<FoundMoment> {
+    const { summary, problems } = this.catalog
+    const { oldest, newest, gaps } = reachOf(this.catalog)
+    if (summary === undefined || oldest === undefined || newest === undefined)
+      throw problems[0] ?? new Unrestorable('it has no moment: its first upload has never ended')
+    if (problems.length > 0 && at > newest)
+      throw new Unrestorable(
+        problems[0]!.message,
+        `Put it back, or restore the last moment before it (--at ${iso(newest)})`,
+      ) // [restore-never-guesses]
+    const stamp = stampAt(summary.clockSteps, Math.floor(at))
+    const span = summary.spans.findLast(({ from, to }) => to !== undefined && from <= stamp)
+    if (span === undefined)
+      throw new Unrestorable(
+        `it has no moment up to ${iso(at)}`,
+        `Choose one from ${iso(oldest)} to ${iso(newest)}`,
+      )
+    const moment = await this.momentIn(span, Math.min(stamp, span.to!.stamp))
+    return { ...moment, gap: gaps.find(({ from, to }) => from < at && at < to) }
+  }
+
+  async momentIn({ from, to }: Span, stamp: number): Promise<Moment> {
+    const moment = await momentAt(this.#pastUpTo(to!), stamp)
+    if (moment.stamp < from)
+      throw new Unrestorable('it has no consistent cut at that time', 'Choose a later one')
+    for (const journal of moment.registry.journals.values()) this.log(journal.key, lengthOf(journal))
+    const { keys } = this.catalog.store.options
+    const missing = keysInUse(moment.registry).find((id) => keys?.has(id) !== true)
+    if (missing === undefined) return moment
+    // Without a key, it would become an encrypted mesh that no key has vouched for.
+    if (keys === undefined)
+      throw new Unrestorable('it names an encryption key, but was not made with that key')
+    throw new Unrestorable(
+      `it also needs another encryption key (id ${missing})`,
+      'Give that key as a previous one',
+    )
+  }
+
+  /** Throws BadObject unless the archive has that many blocks of the log. */
+  log(key: LogKey, length = 0): StoredLog {
+    const entry = this.catalog.logs.get(key)
+    if (entry === undefined || entry.length < length)
+      throw this.catalog.store.bad(pathOf(key), `has ${entry?.length ?? 0} of its ${length} blocks`)
+    return this.#logs.get(key) ?? this.#logs.set(key, new StoredLog(this.catalog.store, entry)).get(key)!
+  }
+
+  journals(): readonly { readonly order: number; readonly log: StoredLog }[] {
+    return [...this.catalog.logs.values()]
+      .filter((log) => log.class === 'journal' && !this.catalog.isExpired(log))
+      .map(({ key, order }) => ({ order, log: this.log(key) }))
+  }
+
+  #pastUpTo(cut: Cut): Past {
+    return {
+      terms: (stamp) =>
+        [...this.catalog.logs.values()]
+          .filter((log) => log.class === 'registry' && log.order <= cut.order && log.begunAt! <= stamp)
+          .sort((a, b) => b.order - a.order)
+          .slice(0, 1)
+          .map((log) => {
+            const length = log.order === cut.order ? cut.blocks : log.length
+            return { mark: log.key, length, blocks: (from) => this.log(log.key, length).scan(from, length) }
+          }),
+      lengthAt: async (journal, stamp) =>
+        lengthOf(journal) === 0 && !this.catalog.logs.has(journal.key)
+          ? 0
+          : this.log(journal.key, lengthOf(journal)).lengthAt(stamp),
+    }
+  }
+}
+
+const iso = (time: number): string => new Date(time).toISOString()
+
+function ambiguous({ number }: Timeline, all: readonly Timeline[]): Unrestorable {
+  const listed = all.map((each) => `${each.number} (mesh ${each.meshId.slice(0, 8)}, since ${iso(each.at)})`)
+  return new Unrestorable(
+    `timeline ${number} was still written after the next one had begun, so two meshes have used this address`,
+    `Choose one with --timeline: ${listed.join(', ')}`,
+  )
+}
+
+export function reachOf(
+  { summary, logs }: Catalog,
+  spans: readonly Span[] = summary?.spans ?? [],
+): ArchiveReach {
+  const time = (stamp: number): number => timeOf(summary!.clockSteps, stamp)
+  const whole = spans.flatMap(({ from, to, gap = '' }) =>
+    to ? { from: time(from), to: time(to.stamp), gap } : [],
+  )
+  return {
+    oldest: whole[0]?.from,
+    newest: whole.at(-1)?.to,
+    gaps: whole.slice(1).map(({ from, gap }, n) => ({ from: whole[n]!.to, to: from, why: gap })),
+    bytes: logs.values().reduce((sum, { bytes }) => sum + bytes, 0),
+  }
+}

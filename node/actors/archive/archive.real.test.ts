@@ -1,0 +1,213 @@
+// A mesh with a directory as its archive, as an app uses it.
+
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { afterEach, expect, test, vi } from 'vitest'
+import type { MeshNode, NodeOptions } from '../../api/node.ts'
+import { Actor, createNode, restoreBackup, verifyArchive } from '../../index.ts'
+
+class Notes extends Actor<{ all: string[] }> {
+  override state = { all: [] as string[] }
+  add(note: string): void {
+    this.state.all.push(note)
+  }
+  list(): readonly string[] {
+    return [...this.state.all]
+  }
+}
+
+const open: MeshNode[] = []
+const dirs: string[] = []
+afterEach(async () => {
+  await Promise.all(open.splice(0).map((node) => node.close()))
+  for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true, force: true })
+})
+
+function tempDir(): string {
+  dirs.push(mkdtempSync(join(tmpdir(), 'archive-')))
+  return dirs.at(-1)!
+}
+
+async function start(options: Partial<NodeOptions>): Promise<MeshNode> {
+  open.push(await createNode({ dataDir: tempDir(), actors: { Notes }, ...options }))
+  return open.at(-1)!
+}
+
+const notes = (node: MeshNode) => node.actor(Notes, 'ada')
+const objectsIn = (archive: string): readonly string[] =>
+  (readdirSync(archive, { recursive: true }) as string[])
+    .filter((name) => statSync(join(archive, name)).isFile())
+    .sort()
+const archived = (node: MeshNode, time = Date.now()) =>
+  vi.waitFor(() => expect(node.status().archive?.newest).toBeGreaterThan(time), 20_000)
+const refused = (node: MeshNode, whose: string) =>
+  vi.waitFor(() => expect(node.status().archive?.problem).toContain(whose), 20_000)
+
+/** An archive whose mesh has been closed. Resolves with a time between its two notes. */
+async function filled(archive: string, options: Partial<NodeOptions> = {}): Promise<number> {
+  const node = await start({ archive, ...options })
+  await notes(node).add('good')
+  await archived(node)
+  const between = Date.now()
+  await sleep(5)
+  await notes(node).add('bad')
+  await node.close()
+  return between
+}
+
+async function restoredNotes(...[source, options]: [string, Parameters<typeof restoreBackup>[2]?]) {
+  const dataDir = tempDir()
+  await restoreBackup(source, dataDir, options)
+  const node = await start({ dataDir, ...(options?.encryption && { encryption: options.encryption }) })
+  return notes(node).list()
+}
+
+test('a mesh that was closed is restored with its last call, or to a time, and says which', async () => {
+  const archive = tempDir()
+  const between = await filled(archive)
+  expect(await restoredNotes(archive)).toEqual(['good', 'bad'])
+  expect(await restoredNotes(archive, { at: new Date(between) })).toEqual(['good'])
+  const onProgress = vi.fn()
+  expect(await restoreBackup(archive, tempDir(), { at: between, onProgress })).toMatchObject({
+    at: between,
+    actors: 1,
+  })
+  expect(onProgress.mock.lastCall![0].doneBytes).toBe(onProgress.mock.lastCall![0].totalBytes)
+  await expect(restoreBackup(archive, tempDir(), { at: between - 3600_000 })).rejects.toThrow(
+    'Choose one from',
+  )
+  await expect(restoreBackup(archive, tempDir(), { at: new Date('soon') })).rejects.toThrow('give a Date')
+  await expect(restoreBackup(join(archive, 'typo'), tempDir())).rejects.toThrow('no archive at that address')
+})
+
+test('with a key, the store sees no name, and nothing that was made without the key is taken', async () => {
+  const [archive, plain, encryption] = [tempDir(), tempDir(), { key: '7'.repeat(64) }]
+  await filled(archive, { encryption })
+  await filled(plain)
+  const isReadable = (where: string): boolean =>
+    objectsIn(where).some((name) => readFileSync(join(where, name)).includes('Notes'))
+  expect([isReadable(archive), isReadable(plain)]).toEqual([false, true])
+  expect(await restoredNotes(archive, { encryption })).toEqual(['good', 'bad'])
+  await expect(restoreBackup(archive, tempDir())).rejects.toThrow('needs its encryption key')
+  await expect(restoreBackup(plain, tempDir(), { encryption })).rejects.toThrow(
+    'not made with an encryption key',
+  )
+})
+
+test('[parent-has-hash] [restore-never-guesses]: each object is named if it is missing, damaged or from another mesh', async () => {
+  const [archive, other, dataDir] = [tempDir(), tempDir(), tempDir()]
+  await Promise.all([filled(archive), filled(other)])
+  const names = objectsIn(archive)
+  const kindOf = (name: string): string => name.split('/').slice(0, 2).join()
+  const newest = names.findLast((name) => name.includes('manifests/'))
+  expect(await verifyArchive(archive)).toMatchObject({
+    problems: [],
+    timelines: [{ objects: names.length - 1 }],
+  })
+  for (const name of names) {
+    const [file, content] = [join(archive, name), readFileSync(join(archive, name))]
+    const foreign = objectsIn(other).findLast((each) => kindOf(each) === kindOf(name))!
+    // Only a running mesh knows that there was a later manifest.
+    const missing = name === newest ? [] : [undefined]
+    for (const spoiled of [
+      content.with(-1, content.at(-1)! ^ 1),
+      readFileSync(join(other, foreign)),
+      ...missing,
+    ]) {
+      if (spoiled) writeFileSync(file, spoiled)
+      else rmSync(file)
+      expect(JSON.stringify((await verifyArchive(archive)).problems)).toContain(
+        name.replace('1/manifests', 'manifests'),
+      )
+      await expect(restoreBackup(archive, dataDir)).rejects.toMatchObject({ code: 'BAD_INPUT' })
+      expect(readdirSync(dataDir)).toEqual([])
+    }
+    writeFileSync(file, content)
+  }
+})
+
+test('a running mesh misses its newest manifest, and uploads again what is damaged', async () => {
+  const archive = tempDir()
+  const node = await start({ archive })
+  await notes(node).add('good')
+  await archived(node)
+  const last = objectsIn(archive).findLast((name) => name.includes('manifests/'))!
+  rmSync(join(archive, last))
+  expect((await node.verifyArchive()).problems).toEqual([{ object: last, why: 'is missing' }])
+  const chunks = objectsIn(archive).filter((name) => name.includes('logs/'))
+  for (const name of chunks) writeFileSync(join(archive, name), 'spoiled')
+  expect((await node.verifyArchive()).problems.length).toBeGreaterThanOrEqual(chunks.length)
+  await archived(node)
+  expect((await node.verifyArchive()).problems).toEqual([])
+  expect(await restoredNotes(archive)).toEqual(['good'])
+})
+
+test('[own-timeline-only]: a restored mesh writes nothing at the address of its origin, until it takes over', async () => {
+  const [archive, dataDir] = [tempDir(), tempDir()]
+  const between = await filled(archive)
+  const before = objectsIn(archive)
+  await restoreBackup(archive, dataDir)
+  const copy = await start({ dataDir, archive })
+  await notes(copy).add('of the copy')
+  await refused(copy, 'it has the archive of the mesh')
+  expect(objectsIn(archive)).toEqual(before)
+
+  await copy.takeOverArchive()
+  await archived(copy)
+  expect(objectsIn(archive).filter((name) => name.startsWith('1/'))).toEqual(
+    before.filter((name) => name.startsWith('1/')),
+  )
+  expect(await restoredNotes(archive)).toEqual(['good', 'bad', 'of the copy'])
+  expect(await restoredNotes(archive, { at: between })).toEqual(['good'])
+})
+
+test('the timeline of a predecessor expires, unless its mesh lives on, and then a restore asks which one is meant', async () => {
+  const archive = tempDir()
+  const successor = async (retentionDays: number): Promise<MeshNode> => {
+    const dataDir = tempDir()
+    await restoreBackup(archive, dataDir, { takeOver: true })
+    const node = await start({ dataDir, archive: { url: archive, retentionDays } })
+    await archived(node)
+    return node
+  }
+  await filled(archive)
+  const second = await successor(1 / 86_400)
+  await vi.waitFor(() => expect(readdirSync(archive).sort()).toEqual(['2', 'timelines']), 20_000)
+  await successor(7)
+  await notes(second).add('still here')
+  await archived(second)
+  await expect(restoreBackup(archive, tempDir())).rejects.toThrow('two meshes have used this address')
+  expect(await restoredNotes(archive, { timeline: 2 })).toEqual(['good', 'bad', 'still here'])
+})
+
+test('[timeline-follows-lineage]: an old copy of the disk does not write over what came later', async () => {
+  const [archive, dataDir, copy] = [tempDir(), tempDir(), tempDir()]
+  await filled(archive, { dataDir })
+  cpSync(dataDir, copy, { recursive: true })
+  await filled(archive, { dataDir })
+  rmSync(dataDir, { recursive: true })
+  const old = await start({ dataDir: copy, archive, moved: true })
+  await notes(old).add('of the copy')
+  await refused(old, 'a newer state of this mesh')
+  expect(await restoredNotes(archive)).toEqual(['good', 'bad', 'good', 'bad'])
+  await old.takeOverArchive()
+  await archived(old)
+  expect(await restoredNotes(archive)).toEqual(['good', 'bad', 'of the copy'])
+})
+
+test('the option is checked before anything is opened, and shows no secret', async () => {
+  const dataDir = tempDir()
+  for (const [archive, advice] of [
+    [join(dataDir, 'backups'), 'would be lost with it'],
+    [{ url: tempDir(), retentionDays: 0 }, 'a number above 0'],
+    [{ url: tempDir(), days: 3 }, 'retentionDays'],
+    ['s3://me:hunter2@bucket/prefix', 'archive'],
+  ] as const) {
+    const error = await start({ dataDir, archive: archive as string }).catch((thrown) => thrown)
+    expect(error).toMatchObject({ code: 'BAD_INPUT', message: expect.stringContaining(advice) })
+    expect(error.message).not.toContain('hunter2')
+  }
+  expect(readdirSync(dataDir)).toEqual([])
+})

@@ -1,0 +1,298 @@
+// One peer's part in the continuous backup (ADR 0076). Of the peers that have the option `archive`, the one with the lowest
+// ID is the archiver. Every two seconds it takes a watermark, uploads up to that (timeline-writer.ts), and tells the others
+// how far it has got. Nothing that a call needs waits for any of this.
+
+import type { Catalog, Span } from '../../../checkpoint/archive/catalog.ts'
+import type { ObjectStore } from '../../../checkpoint/archive/object-store.ts'
+import { BadObject } from '../../../checkpoint/archive/parts.ts'
+import type { StoredLog } from '../../../checkpoint/archive/stored-log.ts'
+import { idOf, Timelines } from '../../../checkpoint/archive/timelines.ts'
+import { anything, count, list, object, optional, text } from '../../../checkpoint/shapes.ts'
+import { reasonOf } from '../../../checkpoint/store/errors.ts'
+import { compareIds, type LogKey, type PeerId } from '../../../mesh/ids.ts'
+import { hasKey } from '../../../mesh/placement/candidates.ts'
+import { roleIn } from '../../../mesh/registry/access.ts'
+import { allows } from '../../../mesh/registry/roles.ts'
+import type { PeerEntry, RegistryState } from '../../../mesh/registry/types.ts'
+import type { ArchiveGap, ArchiveStatus, ArchiveVerified, Progress } from '../../api/archive.ts'
+import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
+import { outside } from '../../api/running-call.ts'
+import { requestType } from '../../driver/mesh-handle.ts'
+import { checkHost } from '../../driver/rights.ts'
+import { Signal } from '../../ports/timing.ts'
+import type { RuntimeParts } from '../host/runtime-parts.ts'
+import { ArchiveReader, reachOf, userErrorOf } from './archive-reader.ts'
+import { ForeignArchive, Overtaken, TimelineWriter } from './timeline-writer.ts'
+import { verifyObjects } from './verification.ts'
+import { serveWatermarks, takeWatermark } from './watermark.ts'
+
+/** With a manifest and an object for each busy host, that is a request a second for one host, and less for each of several. */
+const ROUND_MS = 2000
+/** The pause after a round that could not end, because a host or the head was just changing. */
+const SOON_MS = 250
+/** The pause after finding an archive that this mesh must not write. Only a person changes that. */
+const REFUSED_MS = 60_000
+/** How long a peer that stops waits for its last changes to be uploaded. */
+const FLUSH_MS = 3000
+const GAPS_TOLD = 10
+
+const status = object<ArchiveStatus>({
+  address: text(),
+  archiver: text(),
+  timeline: optional(count),
+  manifest: optional(count),
+  oldest: optional(count),
+  newest: optional(count),
+  gaps: list(object<ArchiveGap>({ from: count, to: count, why: text() })),
+  bytes: count,
+  problem: optional(text()),
+})
+/** Tells a peer how far the archiver has got. */
+const ARCHIVED = requestType('archived', status, anything)
+/** Asks for a round now, in which these logs are uploaded again. It is answered when that has ended. */
+const ARCHIVE_NOW = requestType(
+  'archiveNow',
+  object<{ repair?: readonly LogKey[] }>({ repair: optional(list(text())) }),
+  status,
+)
+
+export interface ArchiveInit {
+  readonly objects: ObjectStore
+  readonly retentionMs: number
+  readonly isSimulated?: boolean
+}
+
+const isLive = ({ boots }: RegistryState, { boot }: PeerEntry): boolean => boots.get(boot)?.status === 'live'
+
+/** A peer that leaves goes on only if no other one can. */
+export const archiverOf = (registry: RegistryState): PeerEntry | undefined =>
+  [...registry.peers.values()]
+    .filter((each) => each.canArchive && (each.canHost || each.canKeep) && isLive(registry, each))
+    .filter((each) => hasKey(each, registry.keyId) && allows(roleIn(registry, each.peer), 'host'))
+    .sort((a, b) => Number(a.leaving) - Number(b.leaving) || compareIds(a.peer, b.peer))[0]
+
+export class Archiver {
+  /** Undefined until an archiver has reported. It stays when there is none any more. */
+  status: ArchiveStatus | undefined
+  readonly #parts: RuntimeParts
+  readonly #archive: ArchiveInit | undefined
+  readonly #wake: Signal
+  #writer: TimelineWriter | undefined
+  /** {@link RegistryState.succeeds} when the writer was opened. */
+  #succeeds: string | undefined
+  #isRunning = false
+  #toldAt = Number.NEGATIVE_INFINITY
+  /** They wait for a round that begins after their request. */
+  #waiting: (() => void)[] = []
+  #repair: readonly LogKey[] | undefined
+
+  constructor(parts: RuntimeParts, archive: ArchiveInit | undefined) {
+    const { mesh, clock } = parts
+    this.#parts = parts
+    this.#archive = archive
+    this.#wake = new Signal(clock)
+    serveWatermarks(parts)
+    mesh.answer(ARCHIVED, (told) => this.#hear(told))
+    mesh.answer(ARCHIVE_NOW, async ({ repair }) => {
+      if (!this.#isRunning) throw new Error('is not the archiver')
+      if (repair) this.#repair = [...(this.#repair ?? []), ...repair]
+      await new Promise<void>((resolve) => {
+        this.#waiting.push(resolve)
+        this.#wake.raise()
+      })
+      return this.status!
+    })
+  }
+
+  /** Whether this peer has the option. */
+  get isSet(): boolean {
+    return this.#archive !== undefined
+  }
+
+  registryChanged(): void {
+    if (!this.#isRunning && this.#isArchiver) void outside(() => this.#run())
+  }
+
+  stop(): void {
+    this.#wake.raise()
+    void this.#archive?.objects.close()
+  }
+
+  /** Resolves when all that was answered so far is uploaded, or after a few seconds. Never rejects. */
+  async flush(): Promise<void> {
+    if (this.status?.problem === undefined) await this.#askForRound({}, FLUSH_MS).catch(() => {})
+  }
+
+  /** The archive of this mesh, as of its last manifest. Undefined if this peer lacks the option. Rejects like ArchiveReader. */
+  async open(): Promise<ArchiveReader | undefined> {
+    if (this.#archive === undefined) return undefined
+    const own = (await this.#timelines.all()).filter(
+      ({ meshId }) => meshId === this.#parts.mesh.registry?.meshId,
+    )
+    const timeline = own.find(({ number }) => number === this.status?.timeline) ?? own.at(-1)
+    return timeline && ArchiveReader.of(this.#timelines.storeOf(timeline), timeline)
+  }
+
+  /** For histories. Rejects with StoreUnavailable or BadObject. */
+  readonly journals = async (): Promise<readonly { readonly order: number; readonly log: StoredLog }[]> => {
+    const reader = this.#writer ? new ArchiveReader(this.#writer.catalog) : await this.open()
+    return reader?.journals() ?? []
+  }
+
+  /** Reads the whole archive. The archiver uploads again what is damaged, as far as the mesh still uses it. */
+  async verify(onProgress?: (progress: Progress) => void): Promise<ArchiveVerified> {
+    const { objects } = this.#required('verifying the archive')
+    const { timeline, manifest } = this.status ?? {}
+    const { spoiled, ...verified } = await verifyObjects(objects, this.#options, {
+      onProgress,
+      timeline,
+      manifest,
+    }).catch((error: unknown) => Promise.reject(userErrorOf(objects.address, 'verified', error)))
+    if (verified.problems.length > 0) await this.#askForRound({ repair: spoiled }, FLUSH_MS).catch(() => {})
+    return verified
+  }
+
+  /** Lets this mesh begin a timeline after the newest one at its address. */
+  async takeOver(): Promise<void> {
+    const { mesh } = this.#parts
+    const { objects } = this.#required('taking the archive over')
+    const last = await this.#timelines.all().then(
+      (all) => all.at(-1),
+      (error: unknown) => Promise.reject(userErrorOf(objects.address, 'taken over', error)),
+    )
+    const isOwn =
+      last === undefined || (last.number === this.status?.timeline && last.meshId === mesh.registry?.meshId)
+    if (isOwn) return
+    const result = await mesh.command({ kind: 'succeed', timeline: idOf(last) })
+    if (!result.ok) throw new BadInputError(`the archive was not taken over: ${result.detail}`)
+    await this.#askForRound({}, FLUSH_MS).catch(() => {})
+  }
+
+  #required(what: string): ArchiveInit {
+    checkHost(this.#parts.mesh, what)
+    if (this.#archive !== undefined) return this.#archive
+    throw new BadInputError(`${what} needs its address. Use a peer that has the option archive (--archive)`)
+  }
+
+  get #options() {
+    return { keys: this.#parts.cipher, isSimulated: this.#archive!.isSimulated }
+  }
+
+  get #timelines(): Timelines {
+    return new Timelines(this.#archive!.objects, this.#options)
+  }
+
+  get #isArchiver(): boolean {
+    const { mesh, closed } = this.#parts
+    return this.isSet && !closed() && mesh.admitted && archiverOf(mesh.registry!)?.boot === mesh.boot
+  }
+
+  async #askForRound(request: { repair?: readonly LogKey[] }, timeoutMs: number): Promise<void> {
+    const { mesh } = this.#parts
+    const archiver = mesh.registry && archiverOf(mesh.registry)
+    if (archiver) this.#hear(await mesh.ask(archiver.peer, ARCHIVE_NOW, request, timeoutMs))
+  }
+
+  /** A new archiver that cannot read the archive knows less than the one before it. */
+  #hear(told: ArchiveStatus): void {
+    const known = told.timeline === undefined && told.address === this.status?.address ? this.status : told
+    this.status = { ...known, archiver: told.archiver, problem: told.problem }
+  }
+
+  async #run(): Promise<void> {
+    const { clock } = this.#parts
+    this.#isRunning = true
+    let waiting: (() => void)[] = []
+    for (let attempt = 1; this.#isArchiver; ) {
+      const since = clock.now()
+      waiting = [...waiting, ...this.#waiting.splice(0)]
+      const outcome = await this.#round(attempt)
+      attempt = outcome === 'again' ? attempt + 1 : 1
+      const isSoon = outcome === 'again' && attempt * SOON_MS <= ROUND_MS
+      if (!isSoon) for (const answer of waiting.splice(0)) answer()
+      const pauseMs = isSoon ? SOON_MS : outcome === 'refused' ? REFUSED_MS : ROUND_MS
+      if (this.#waiting.length === 0 && this.#isArchiver)
+        await this.#wake.wait(Math.max(0, since + pauseMs - clock.now()))
+    }
+    for (const answer of [...waiting, ...this.#waiting.splice(0)]) answer()
+    this.#writer = undefined
+    this.#isRunning = false
+  }
+
+  /** `attempt`: 1, unless the rounds before it have ended with `again`. */
+  async #round(attempt: number): Promise<'done' | 'again' | 'refused'> {
+    // A deployment fails a round or two, which is nobody's problem.
+    const lasting = (problem: string): string | undefined =>
+      attempt * SOON_MS > ROUND_MS ? problem : this.status?.problem
+    try {
+      const watermark = await takeWatermark(this.#parts)
+      const writer = await this.#openWriter(watermark.terms)
+      if (this.#repair) writer.repair(this.#repair)
+      this.#repair = undefined
+      await writer.advance(watermark)
+      const { awaited } = watermark
+      this.#tell(
+        awaited && lasting(`it waits for the journal of ${awaited}, which neither answers nor is recovered`),
+      )
+      return awaited === undefined && writer.restorable.at(-1)?.to ? 'done' : 'again'
+    } catch (error) {
+      const isRefused = error instanceof ForeignArchive || error instanceof BadObject
+      if (isRefused || error instanceof Overtaken) this.#writer = undefined
+      if (error instanceof ForeignArchive) this.status = undefined
+      const isPassing = error instanceof Overtaken || error instanceof MeshUnavailableError
+      this.#tell(isPassing ? lasting(reasonOf(error)) : problemOf(error))
+      return isRefused ? 'refused' : isPassing ? 'again' : 'done'
+    }
+  }
+
+  async #openWriter(terms: Parameters<typeof TimelineWriter.open>[1]): Promise<TimelineWriter> {
+    const { mesh, clock } = this.#parts
+    const { succeeds } = mesh.registry!
+    if (this.#writer && succeeds === this.#succeeds) return this.#writer
+    this.#writer = undefined
+    this.#succeeds = succeeds
+    const goOn = (): void => {
+      if (!this.#isArchiver) throw new Overtaken()
+      if (clock.now() - this.#toldAt > 2 * ROUND_MS) this.#tell(undefined)
+    }
+    const { retentionMs } = this.#archive!
+    this.#writer = await TimelineWriter.open(
+      { ...this.#parts, timelines: this.#timelines, retentionMs, goOn },
+      terms,
+    )
+    return this.#writer
+  }
+
+  #tell(problem: string | undefined): void {
+    const { mesh, clock, closed } = this.#parts
+    if (closed()) return
+    const writer = this.#writer
+    const known = writer && { ...toldOf(writer.catalog, writer.restorable), timeline: writer.timeline.number }
+    this.#hear({
+      address: this.#archive!.objects.address,
+      archiver: mesh.self,
+      gaps: [],
+      bytes: 0,
+      ...known,
+      problem,
+    })
+    this.#toldAt = clock.now()
+    const others: PeerId[] = [...mesh.registry!.peers.values()]
+      .filter(
+        (each) => each.peer !== mesh.self && (each.canHost || each.canKeep) && isLive(mesh.registry!, each),
+      )
+      .map(({ peer }) => peer)
+    for (const peer of others) mesh.ask(peer, ARCHIVED, this.status!, ROUND_MS).catch(() => {}) // The next round tells it again.
+  }
+}
+
+function toldOf(catalog: Catalog, spans: readonly Span[]) {
+  const reach = reachOf(catalog, spans)
+  return { ...reach, gaps: reach.gaps.slice(-GAPS_TOLD), manifest: catalog.newest }
+}
+
+function problemOf(error: unknown): string {
+  if (!(error instanceof BadObject)) return reasonOf(error)
+  const advice = error.neededKey ? 'Give the peers that key as a previous one' : 'Put it back'
+  return `${error.message}. ${advice}, or give the mesh another address`
+}

@@ -1,0 +1,438 @@
+// Brings the timeline of a mesh up to a watermark, again and again. One round, after a roll and a quiet moment:
+//
+//     replays the registry from where the catalog ends    open B, close A at 912 blocks, retire A
+//     uploads what the catalog lacks                       A from block 880 on, with its index; B up to block 35; the commands
+//     writes a manifest                                    "any stamp up to the watermark can be restored"
+//
+// A round after an outage of hours is the same, only longer, and finds the retired logs among the retained ones. So does the
+// first round of another peer, because all that has to be known is in the catalog.
+//
+// - [span-needs-all-logs] A span of restorable moments grows only after each log is uploaded that the registry has had
+//   since. If one is gone, the span ends, and the next one begins where that log is not needed any more.
+// - [position-follows-uploads] The catalog's position passes the retirement of a journal only when that is uploaded, or known to be
+//   gone. Otherwise the next archiver would never hear of it.
+// - [timeline-follows-lineage] A mesh that lacks something which its timeline has comes from an old copy of its disks. It
+//   writes nothing, because that would mix two histories.
+// - [horizon-before-removal] A log is removed only after a manifest has given up the moments that need it.
+
+import {
+  type ArchivedLog,
+  Catalog,
+  manifestsIn,
+  type Position,
+  type Span,
+  type Summary,
+} from '../../../checkpoint/archive/catalog.ts'
+import { inParallel } from '../../../checkpoint/archive/in-parallel.ts'
+import {
+  CHUNK_BYTES,
+  emptyLog,
+  type LogEntry,
+  LogUpload,
+  pathOf,
+  StoredLog,
+} from '../../../checkpoint/archive/stored-log.ts'
+import { idOf, type Timeline, type Timelines } from '../../../checkpoint/archive/timelines.ts'
+import type { LogKey } from '../../../mesh/ids.ts'
+import { stampAt } from '../../../mesh/registry/stamps.ts'
+import type { JournalEntry } from '../../../mesh/registry/types.ts'
+import type { RuntimeParts } from '../host/runtime-parts.ts'
+import { type Blocks, blocksOf, RegistryReplay, type Term, type Terms } from './terms.ts'
+import type { MeshWatermark } from './watermark.ts'
+
+/** Enough for the journals of a usual mesh, and to fill a link with a long round trip. Each holds a chunk in memory. */
+const UPLOADS_AT_ONCE = 4
+/** A long round commits after this much, so that a restart does not repeat it all. */
+const COMMIT_BYTES = 64 * 1024 * 1024
+/** While it writes, it makes sure this often that nobody has emptied the store. */
+const CHECK_MS = 60_000
+/** Logs expire in batches. */
+const EXPIRY_MS = 10 * 60_000
+
+const NOT_RETAINED = 'logs were retired before they could be uploaded, and no host had retained them'
+const RESCUED = 'the registry was rescued'
+
+/** The address has the archive of another mesh, or of another history of this one. The message says what to do. */
+export class ForeignArchive extends Error {
+  override name = 'ForeignArchive'
+  constructor(whose: string) {
+    super(
+      `it has the archive of ${whose}, so this mesh writes nothing there. If this is a copy, give it another address or none. If the other one is gone for good, run "mesh archive take-over"`,
+    )
+  }
+}
+const ANOTHER_HISTORY = 'a newer state of this mesh than its disks have'
+
+/** Another peer has written the next manifest, so this writer is out of date. */
+export class Overtaken extends Error {
+  override name = 'Overtaken'
+}
+
+/** What a round wants the archive to have of one log. */
+interface Wanted extends Pick<ArchivedLog, 'key' | 'class' | 'order' | 'begunAt'> {
+  readonly length: number
+  readonly hasEnded: boolean
+  blocks(from: number, to: number): Blocks
+  /** The stamp from which the mesh did without it. */
+  readonly unneededAt?: number | undefined
+  readonly isCold?: boolean
+}
+
+export interface TimelineWriterInit extends RuntimeParts {
+  readonly timelines: Timelines
+  readonly retentionMs: number
+  /** A long round has made progress. Throws if this peer is not the archiver any more. */
+  readonly goOn: () => void
+}
+
+export class TimelineWriter {
+  readonly timeline: Timeline
+  readonly catalog: Catalog
+  /** Those of the last round that has ended. At rest, they grow without a manifest. */
+  restorable: readonly Span[]
+  readonly #init: TimelineWriterInit
+  /** As the next manifest will say. */
+  #spans: readonly Span[]
+  #position: Position
+  #replay = new RegistryReplay()
+  #depth: number
+  /** Why no moment before the next complete snapshot, or the end of the replay, can be restored. */
+  #break: { readonly why: string; readonly upTo: 'snapshot' | 'end' } | undefined
+  /** The logs that the replay has passed since the position. */
+  readonly #passed = new Map<LogKey, Wanted>()
+  /** Uploaded, but in no manifest yet. */
+  readonly #changed = new Map<LogKey, ArchivedLog>()
+  readonly #uploads = new Map<LogKey, LogUpload>()
+  /** Logs whose objects are damaged, and which are uploaded again if the mesh still uses them. */
+  readonly #spoiled = new Set<LogKey>()
+  /** The next manifest replaces all earlier ones, some of which may be damaged. */
+  #isRepairing = false
+  #uncommittedBytes = 0
+  #committing: Promise<unknown> = Promise.resolve()
+  #checkedAt: number
+  #expiredAt = Number.NEGATIVE_INFINITY
+  /** The timelines at this address, as far as they are not known to be removed. */
+  #all: readonly Timeline[]
+
+  /** Rejects with ForeignArchive [own-timeline-only], Overtaken, BadObject or StoreUnavailable. */
+  static async open(init: TimelineWriterInit, terms: Terms): Promise<TimelineWriter> {
+    const { mesh, clock, timelines } = init
+    const { meshId, succeeds } = mesh.registry!
+    const all = await timelines.all()
+    const last = all.at(-1)
+    const begin = async (): Promise<TimelineWriter> => {
+      const begun = await timelines.begin(last, { meshId, at: Math.round(clock.wall()) })
+      if (begun === undefined) throw new Overtaken()
+      return new TimelineWriter(init, terms, [...all, begun], begun, new Catalog(timelines.storeOf(begun)))
+    }
+    if (last === undefined || idOf(last) === succeeds) return begin()
+    const own = all.filter((each) => each.meshId === meshId)
+    for (const timeline of own.toReversed()) {
+      const catalog = await Catalog.read(timelines.storeOf(timeline))
+      // A person may still mend it, so nothing is written over it. But the backup has to go on.
+      if (catalog.summary === undefined && catalog.problems.length > 0 && timeline === last) return begin()
+      if (continues(terms, catalog.summary?.position))
+        return new TimelineWriter(init, terms, all, timeline, catalog)
+    }
+    throw new ForeignArchive(own.length > 0 ? ANOTHER_HISTORY : `the mesh ${last.meshId.slice(0, 8)}`)
+  }
+
+  private constructor(
+    init: TimelineWriterInit,
+    terms: Terms,
+    all: readonly Timeline[],
+    timeline: Timeline,
+    catalog: Catalog,
+  ) {
+    this.#init = init
+    this.#all = all
+    this.timeline = timeline
+    this.catalog = catalog
+    this.#checkedAt = init.clock.now()
+    const { position, spans = [] } = catalog.summary ?? {}
+    this.restorable = this.#spans = spans
+    const goesOn = position?.generation === terms.generation
+    this.#position = goesOn ? position : positionOf(terms)
+    this.#depth = this.#position.depth
+    if (!goesOn) this.#break = { why: RESCUED, upTo: 'end' }
+    init.mesh.stamps.witness((newestCut(spans)?.stamp ?? 0) + 1)
+  }
+
+  /** Has those logs uploaded again, and the next manifest repeat the whole catalog. */
+  repair(logs: readonly LogKey[]): void {
+    for (const key of logs) this.#spoiled.add(key)
+    this.catalog.beginAnew()
+    this.#isRepairing = true
+  }
+
+  /** One round. After ForeignArchive or Overtaken, the writer is of no more use. After other errors, it goes on where it was. */
+  async advance({ stamp, lengths, terms }: MeshWatermark): Promise<void> {
+    if (terms.generation !== this.#position.generation) throw new Overtaken()
+    await this.#replayAll(terms)
+    const table = this.#replay.table!
+    const journals = [...table.journals.values()].map((journal) =>
+      this.#wantedOf(journal, lengths.get(journal.key)),
+    )
+    const wanted = [...this.#passed.values(), ...journals]
+    if (this.catalog.summary === undefined) await this.#commit() // [position-follows-uploads]
+    const due = wanted.filter((log) => this.#isDue(log))
+    if (due.length > 0) await this.#checkStore()
+    await inParallel(due, UPLOADS_AT_ONCE, (log) => this.#upload(log))
+
+    const inUse = new Set([terms.at(terms.depth)!.mark, ...table.journals.keys()])
+    this.#retireAllBut(inUse)
+    this.#passed.clear()
+    this.#spoiled.clear()
+    this.#position = positionOf(terms) // [position-follows-uploads]
+    const newest = this.#extendSpan(stamp, terms)
+    const committed = this.catalog.summary!
+    const isBehind =
+      (newestCut(committed.spans)?.stamp ?? -1) < Math.min(newest, newestCut(this.#spans)?.stamp ?? -1)
+    const isNewSpan = committed.spans.at(-1)?.to === undefined && this.#spans.at(-1)?.to !== undefined
+    if (this.#changed.size > 0 || isBehind || isNewSpan || this.catalog.isBaseWanted) await this.#commit()
+    this.restorable = this.#spans
+    await this.#expire()
+  }
+
+  async #replayAll(terms: Terms): Promise<void> {
+    for (;;) {
+      const term = terms.at(this.#depth)!
+      const replay = this.#replay
+      const known = this.#depth === this.#position.depth ? this.#position.blocks : 0
+      for await (const blocks of this.#blocksOfTerm(term, replay.length))
+        for (const block of blocks)
+          for (const journal of replay.add(block))
+            if (replay.length > known)
+              this.#passed.set(journal.key, { ...this.#wantedOf(journal), unneededAt: replay.table!.stamp })
+      const isNewest = this.#depth === terms.depth
+      if (replay.table) this.#passTerm(term, replay, isNewest)
+      if (replay.length < term.length) this.#break = { why: NOT_RETAINED, upTo: 'snapshot' }
+      if (isNewest && !replay.table) throw new Error('the mesh is changing its head')
+      if (isNewest) return
+      this.#depth++
+      this.#replay = new RegistryReplay()
+    }
+  }
+
+  #passTerm(
+    { mark: key, blocks }: Term,
+    { table, begunAt, length }: RegistryReplay,
+    isNewest: boolean,
+  ): void {
+    if (this.#break) this.#beginSpan(this.#break.upTo === 'end' ? table!.stamp : begunAt, this.#break.why)
+    this.#break = undefined
+    const known = this.#entryOf(key) ?? this.#passed.get(key)
+    const orders = (): number[] =>
+      [...this.catalog.logs.values(), ...this.#changed.values(), ...this.#passed.values()].flatMap((log) =>
+        log.class === 'registry' ? log.order : [],
+      )
+    const order = known?.order ?? Math.max(0, ...orders()) + 1
+    this.#passed.set(key, { key, class: 'registry', order, begunAt, length, hasEnded: !isNewest, blocks })
+  }
+
+  /** From the mesh, or else from the archive. */
+  async *#blocksOfTerm(term: Term, from: number): Blocks {
+    let next = from
+    for await (const blocks of term.blocks(from)) {
+      next += blocks.length
+      yield blocks
+    }
+    const entry = this.#entryOf(term.mark)
+    if (entry) yield* new StoredLog(this.catalog.store, entry).scan(next, Math.min(entry.length, term.length))
+  }
+
+  #wantedOf({ key, order, status, coldSegment }: JournalEntry, acknowledged = 0): Wanted {
+    const isOpen = status.kind === 'open'
+    const mayBeShorter = isOpen || (status.kind === 'sealed' && status.loss !== undefined)
+    if (!mayBeShorter && (this.#entryOf(key)?.length ?? 0) > status.length)
+      throw new ForeignArchive(ANOTHER_HISTORY) // [timeline-follows-lineage]
+    return {
+      key,
+      class: 'journal',
+      order,
+      length: isOpen ? acknowledged : status.length,
+      hasEnded: !isOpen,
+      isCold: coldSegment !== undefined,
+      blocks: (from, to) => blocksOf(this.#init, key, from, to),
+    }
+  }
+
+  #entryOf(key: LogKey): ArchivedLog | undefined {
+    return this.#changed.get(key) ?? this.catalog.logs.get(key)
+  }
+
+  #isDue({ key, length, hasEnded }: Wanted): boolean {
+    const entry = this.#entryOf(key)
+    if (entry === undefined) return length > 0
+    // A rescue can bring back a journal that was retired.
+    return (
+      entry.length < length ||
+      (hasEnded && !entry.index) ||
+      this.#spoiled.has(key) ||
+      entry.retiredAt !== undefined
+    )
+  }
+
+  async #upload(log: Wanted): Promise<void> {
+    const { key, order, begunAt, length, hasEnded } = log
+    const { mesh, goOn } = this.#init
+    const known = this.#entryOf(key)
+    const isInUse = log.class === 'journal' ? log.unneededAt === undefined : !hasEnded
+    // An accepted loss can shorten a journal, and a rescue can make it longer again.
+    const isAnew =
+      !known || (isInUse && (this.#spoiled.has(key) || (known.index !== undefined && known.length < length)))
+    const entry = isAnew ? emptyLog(key) : known
+    const keep = (uploaded: LogEntry): void =>
+      void this.#changed.set(key, { ...uploaded, class: log.class, order, begunAt, retiredAt: undefined })
+    if (entry.index && entry.length < length) this.#lose(log)
+    if (entry.index) return keep(entry)
+    const upload =
+      (!isAnew && this.#uploads.get(key)) || new LogUpload(this.catalog.store, entry, log.class === 'journal')
+    this.#uploads.delete(key) // It is of no use after a failure.
+    this.#spoiled.delete(key)
+    keep(entry)
+    let unflushed = 0
+    for await (const blocks of log.blocks(upload.length, length)) {
+      goOn()
+      const bytes = blocks.reduce((sum, block) => sum + block.length, 0)
+      // Only old data can wait. New data comes at the pace of the calls, and its upload has to keep up with that.
+      if (log.isCold && newestCut(this.#spans) === undefined)
+        await mesh.background.spend('backup', blocks.length, bytes)
+      await upload.add(blocks)
+      this.#uncommittedBytes += bytes
+      unflushed += bytes
+      if (unflushed < CHUNK_BYTES / 2) continue
+      unflushed = 0
+      keep(await upload.flush())
+      if (this.#uncommittedBytes >= COMMIT_BYTES) await this.#commit()
+    }
+    if (upload.length < length) this.#lose(log)
+    keep(await (hasEnded ? upload.finish(log.blocks) : upload.flush()))
+    if (!hasEnded) this.#uploads.set(key, upload)
+  }
+
+  /** [span-needs-all-logs] */
+  #lose({ key, unneededAt }: Wanted): void {
+    // The next replay finds out when.
+    if (unneededAt === undefined && !this.#passed.has(key))
+      throw new Error(`journal ${key.slice(0, 8)} was retired meanwhile`)
+    this.#beginSpan(unneededAt ?? this.#replay.table!.stamp, NOT_RETAINED)
+  }
+
+  #beginSpan(from: number, why: string): void {
+    const ended = this.#spans.filter(({ to }) => to !== undefined)
+    const { from: pending = 0, gap = why } = this.#spans.find(({ to }) => to === undefined) ?? {}
+    const after = (newestCut(ended)?.stamp ?? -1) + 1
+    this.#spans = [...ended, { from: Math.max(from, pending, after), ...(ended.length > 0 && { gap }) }]
+  }
+
+  #retireAllBut(inUse: ReadonlySet<LogKey>): void {
+    // Beyond each watermark so far, so no cut up to those can need the log.
+    const retiredAt = this.#init.mesh.stamps.read()
+    for (const log of [...this.catalog.logs.values(), ...this.#changed.values()]) {
+      if (log.retiredAt !== undefined || inUse.has(log.key)) continue
+      this.#changed.set(log.key, { ...this.#entryOf(log.key)!, retiredAt })
+      this.#uploads.delete(log.key)
+    }
+  }
+
+  /** Returns the highest stamp in the archive. */
+  #extendSpan(stamp: number | undefined, terms: Terms): number {
+    const table = this.#replay.table!
+    let [newest, sealed] = [table.stamp, 0]
+    for (const { key, status } of table.journals.values()) {
+      const last = this.#entryOf(key)?.stamp ?? 0
+      newest = Math.max(newest, last)
+      if (status.kind === 'sealed') sealed = Math.max(sealed, last) // [moment-has-sealed-ends]
+    }
+    this.#init.mesh.stamps.witness(newest)
+    const span = this.#spans.at(-1)!
+    if (stamp === undefined || stamp < Math.max(span.from, span.to?.stamp ?? 0, sealed)) return newest
+    const { mark, length: blocks } = terms.at(terms.depth)!
+    this.#spans = this.#spans.with(-1, { ...span, to: { stamp, order: this.#entryOf(mark)!.order, blocks } })
+    return newest
+  }
+
+  #commit(removed: readonly LogKey[] = []): Promise<void> {
+    const commit = async (): Promise<void> => {
+      const { catalog } = this
+      const { meshId, clockSteps } = this.#replay.table!
+      const summary: Summary = { meshId, clockSteps, spans: this.#spans, position: this.#position }
+      const [changed, isBase, [formerBase]] = [[...this.#changed.values()], catalog.isBaseDue, catalog.chain]
+      this.#uncommittedBytes = 0
+      if (!(await catalog.commit(summary, changed, removed))) throw new Overtaken()
+      for (const log of changed) if (this.#changed.get(log.key) === log) this.#changed.delete(log.key)
+      // The former base stays, in case the new one gets damaged.
+      if (isBase && formerBase !== undefined) await catalog.removeManifestsBelow(formerBase)
+      else if (isBase && this.#isRepairing) await catalog.removeManifestsBelow(catalog.newest)
+      if (isBase) this.#isRepairing = false
+    }
+    const done = this.#committing.then(commit)
+    this.#committing = done.catch(() => {})
+    return done
+  }
+
+  /** Otherwise it would go on building on what a person or a rule of the bucket has deleted, and report that all is well. */
+  async #checkStore(): Promise<void> {
+    const { clock, timelines } = this.#init
+    if (clock.now() - this.#checkedAt < CHECK_MS) return
+    const present = new Set(await manifestsIn(this.catalog.store))
+    const [base] = this.catalog.chain
+    if (!this.catalog.chain.every((n) => present.has(n))) this.catalog.beginAnew()
+    if (!(await timelines.isThere(this.timeline))) {
+      // If the first manifests are gone too, all was deleted, and only what has been written since is left.
+      if (!present.has(base ?? 0)) await timelines.remove(this.timeline)
+      throw new Overtaken()
+    }
+    this.#checkedAt = clock.now()
+  }
+
+  async #expire(): Promise<void> {
+    const { clock, retentionMs, timelines } = this.#init
+    const { catalog } = this
+    const [now, newest] = [clock.wall(), newestCut(this.#spans)]
+    if (newest === undefined || Math.abs(now - this.#expiredAt) < Math.min(EXPIRY_MS, retentionMs / 10))
+      return
+    const horizon = Math.min(
+      newest.stamp,
+      stampAt(this.#replay.table!.clockSteps, Math.floor(now - retentionMs)),
+    )
+    const expired = [...catalog.logs.values()].flatMap(({ key, retiredAt = Infinity }) =>
+      retiredAt <= horizon ? key : [],
+    )
+    if (expired.length > 0) {
+      this.#spans = spansFrom(this.#spans, horizon)
+      await this.#commit() // [horizon-before-removal]
+      await inParallel(expired, UPLOADS_AT_ONCE, (key) => catalog.store.removeAll(pathOf(key)))
+      await this.#commit(expired)
+    }
+    for (const [n, former] of this.#all.entries()) {
+      const isDue = former.number < this.timeline.number && this.#all[n + 1]!.at <= now - retentionMs
+      if (isDue && (await timelines.hasEnded(former, this.#all))) await timelines.remove(former)
+    }
+    this.#all = this.#all.filter(
+      (each, n, all) => each.number >= this.timeline.number || all[n + 1]!.at > now - retentionMs,
+    )
+    this.#expiredAt = now
+  }
+}
+
+const newestCut = (spans: readonly Span[]) => spans.findLast(({ to }) => to !== undefined)?.to
+
+function spansFrom(spans: readonly Span[], horizon: number): readonly Span[] {
+  const [first, ...later] = spans.filter(({ to }) => to === undefined || to.stamp >= horizon)
+  return [{ from: Math.max(first!.from, horizon), to: first!.to }, ...later]
+}
+
+function positionOf(terms: Terms): Position {
+  const { depth, generation } = terms
+  const { mark, length: blocks } = terms.at(depth)!
+  return { mark, depth, generation, blocks }
+}
+
+/** [timeline-follows-lineage]. A rescue gives up a part of the history on purpose. */
+function continues(terms: Terms, position: Position | undefined): boolean {
+  if (position === undefined || position.generation < terms.generation) return true
+  const term = terms.at(position.depth)
+  return term?.mark === position.mark && term.length >= position.blocks
+}

@@ -1,0 +1,75 @@
+// The public types of the archive: the continuous backup of a mesh (docs/operating/backup.md).
+
+import type { ArchiveAddress } from '../../checkpoint/archive/address.ts'
+
+export type { ArchiveAddress }
+
+/** The option `archive` of `createNode`. */
+export interface ArchiveOptions extends ArchiveAddress {
+  /** How far back the mesh can be restored. The newest state is always kept. Default 7; fractions are allowed. */
+  readonly retentionDays?: number
+}
+
+/** A time from which no moment can be restored. Both ends can. Wall-clock milliseconds. */
+export interface ArchiveGap {
+  readonly from: number
+  readonly to: number
+  readonly why: string
+}
+
+/** Which moments an archive has. Times are wall-clock milliseconds. */
+export interface ArchiveReach {
+  /** Undefined until the first upload is complete. */
+  readonly oldest?: number | undefined
+  /** Every call that was answered before it is in the archive. Undefined until the first upload is complete. */
+  readonly newest?: number | undefined
+  /** Oldest first. A status has only the last ten. */
+  readonly gaps: readonly ArchiveGap[]
+  /** What its logs take. */
+  readonly bytes: number
+}
+
+/** The archive of a running mesh, as its archiver has last reported it. */
+export interface ArchiveStatus extends ArchiveReach {
+  /** Without credentials. */
+  readonly address: string
+  /** ID of the peer that uploads. */
+  readonly archiver: string
+  /** The number of the mesh's timeline at that address. Undefined until it has one. */
+  readonly timeline?: number | undefined
+  /** The number of its newest manifest. */
+  readonly manifest?: number | undefined
+  /** Why the upload does not get on, and what to do. */
+  readonly problem?: string | undefined
+}
+
+/** An object of an archive that cannot be used. */
+export interface ArchiveProblem {
+  /** Its name below the address. */
+  readonly object: string
+  /** Follows the name in a sentence, such as "is missing". */
+  readonly why: string
+}
+
+/** What a verification has found in the timeline of one mesh. */
+export interface VerifiedTimeline extends ArchiveReach {
+  /** 0 for a backup file. */
+  readonly timeline: number
+  readonly meshId: string
+  readonly objects: number
+}
+
+/** The result of reading a whole archive. */
+export interface ArchiveVerified {
+  readonly address: string
+  /** Oldest first. */
+  readonly timelines: readonly VerifiedTimeline[]
+  /** Empty if all that it claims can be restored. */
+  readonly problems: readonly ArchiveProblem[]
+}
+
+/** How far a restore or a verification has come. Bytes are counted as they are stored, and the total is an estimate. */
+export interface Progress {
+  readonly doneBytes: number
+  readonly totalBytes: number
+}

@@ -1,0 +1,34 @@
+// The option `archive` of createNode.
+
+import { isAbsolute, relative, resolve } from 'node:path'
+import { checkedAddress } from '../actors/archive/archive-reader.ts'
+import type { ArchiveOptions } from '../api/archive.ts'
+import { BadInputError } from '../api/errors.ts'
+import type { NodeOptions } from '../api/node.ts'
+import { checkNames } from '../api/option-names.ts'
+
+const DAY_MS = 24 * 3600_000
+
+export interface CheckedArchive extends ArchiveOptions {
+  readonly retentionMs: number
+}
+
+/** Undefined if there is none. Throws BadInputError. */
+export function archiveOf({
+  archive = process.env['MESH_ARCHIVE'] || undefined,
+  dataDir,
+}: NodeOptions): CheckedArchive | undefined {
+  if (archive === undefined) return undefined
+  const options = typeof archive === 'string' ? { url: archive } : archive
+  checkNames(options, { url: true, credentials: true, retentionDays: true }, 'options of archive')
+  const { retentionDays = 7 } = options
+  if (!(typeof retentionDays === 'number' && retentionDays > 0))
+    throw new BadInputError(`retentionDays of archive is ${retentionDays}: give a number above 0, such as 30`)
+  const url = checkedAddress(options)
+  const below = relative(resolve(dataDir), url)
+  if (isAbsolute(url) && !below.startsWith('..') && !isAbsolute(below))
+    throw new BadInputError(
+      `the archive ${url} is in the data directory, and would be lost with it. Choose a directory on another disk, or a bucket`,
+    )
+  return { ...options, url, retentionMs: retentionDays * DAY_MS }
+}

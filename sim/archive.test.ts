@@ -1,0 +1,308 @@
+// The continuous backup under wrong clocks, slow disks, deployments and outages. A moment is read straight from the archive,
+// so that hundreds of them can be judged.
+
+import { expect, test, vi } from 'vitest'
+import { MemoryObjects } from '../checkpoint/archive/object-store.ts'
+import { stampOf } from '../checkpoint/records/records.ts'
+import type { PeerId } from '../mesh/ids.ts'
+import { ArchiveReader, reachOf } from '../node/actors/archive/archive-reader.ts'
+import { lengthOf } from '../node/actors/archive/moment.ts'
+import { verifyObjects } from '../node/actors/archive/verification.ts'
+import { newestIn, type PlacedBlock } from '../node/actors/backup/backed-up-actors.ts'
+import { leave } from '../node/peer/leave.ts'
+import { EPOCH } from '../testnet/in-process/mesh.ts'
+import type { ActorMesh, ActorMeshOptions } from './actor-mesh.ts'
+import { meshOf } from './actor-stage.ts'
+import type { LedgerState } from './ledger.ts'
+
+const SIMULATED = { isSimulated: true }
+const DAY_MS = 86_400_000
+
+async function archivedMesh(peers: number, options: ActorMeshOptions = {}, retentionMs = 7 * DAY_MS) {
+  const objects = new MemoryObjects()
+  const at = await meshOf(peers, { ...options, archive: { objects, retentionMs, ...SIMULATED } })
+  const now = (): number => Math.floor(EPOCH + at.mesh.clock.now)
+  const status = () => at.runtimes.get(at.others()[0]!)!.archiver.status!
+  return {
+    at,
+    objects,
+    now,
+    status,
+    open: () => ArchiveReader.open(objects, SIMULATED),
+    caughtUp: (time = now()) =>
+      at.mesh.until('the archive has caught up', () => (status()?.newest ?? 0) > time),
+  }
+}
+
+/** The tokens of those ledgers in a restore to that time. */
+async function restored(at: ActorMesh, reader: ArchiveReader, time: number | undefined, ...names: string[]) {
+  const moment = await reader.moment(time)
+  const blocks: PlacedBlock[] = []
+  for (const journal of moment.registry.journals.values()) {
+    let index = 0
+    for await (const some of reader.log(journal.key).scan(0, lengthOf(journal)))
+      for (const block of some) blocks.push({ log: journal.key, index: index++, block })
+  }
+  expect(blocks.filter(({ block }) => stampOf(block)! > moment.stamp)).toEqual([])
+  const replayer = { makeRef: () => undefined, cipher: undefined, pause: async () => {} }
+  const tokensOf = async (name: string): Promise<readonly string[]> => {
+    const shard = moment.registry.shards.of(at.key(name))
+    const found = shard && (await newestIn(blocks, at.key(name), shard, replayer))
+    return (found?.state as LedgerState | undefined)?.tokens ?? []
+  }
+  return { ...moment, tokens: await Promise.all(names.map(tokensOf)) }
+}
+
+/** The tokens that `b` has received although `a` has not sent them. */
+const uncaused = ([a, b]: readonly (readonly string[])[]): readonly string[] =>
+  b!.filter((token) => token.endsWith('.sent') && !a!.includes(token.replace('.sent', '')))
+
+async function deploy(at: ActorMesh): Promise<void> {
+  for (const id of at.ids) {
+    const runtime = at.runtimes.get(id)!
+    await at.mesh.await(leave(at.mesh.peers.get(id)!.driver, runtime))
+    at.mesh.kill(id)
+    runtime.close()
+    const { driver } = await at.mesh.start(id)
+    await at.mesh.until(`${id} is back`, () => driver.admitted)
+  }
+}
+
+/** Adds tokens to `a`, and returns when each was answered. */
+async function write({ at, now }: { at: ActorMesh; now: () => number }, prefix: string, count: number) {
+  const times: [token: string, time: number][] = []
+  for (let n = 0; n < count; n++) {
+    await at.call(at.others()[0]!, 'a', 'add', `${prefix}${n}`)
+    times.push([`${prefix}${n}`, now() + 1])
+    await at.mesh.clock.run(30)
+  }
+  return times
+}
+
+test('[stamps-follow-causes]: no moment has a send without its sender, although the receiver has a slow clock', async () => {
+  const { at, now, caughtUp, open } = await archivedMesh(3, {
+    aheadMs: (id) => (id === 'peer-02' ? -3000 : 0),
+  })
+  const [, one, two] = at.ids as [PeerId, PeerId, PeerId]
+  await at.place('a', one, 'a')
+  await at.place('b', two, 'b')
+  const since = now()
+  for (let n = 0; n < 30; n++) await at.call(one, 'a', 'post', `${n}`, 'Ledger', 'b')
+  const until = now() + 50
+  await caughtUp(until)
+  const reader = await open()
+  for (let time = since; time < until; time += 3)
+    expect(uncaused((await restored(at, reader, time, 'a', 'b')).tokens)).toEqual([])
+  expect((await restored(at, reader, undefined, 'b')).tokens[0]).toHaveLength(31)
+})
+
+test('[watermark-is-final]: the newest moment has every block up to it, also one that was on its way', async () => {
+  const { at, open } = await archivedMesh(3)
+  const [zero, one] = at.ids as [PeerId, PeerId]
+  await at.place('a', one, 'a')
+  for (const id of at.ids) at.mesh.diskSlowness.set(id, 100)
+  const seen: Awaited<ReturnType<typeof restored>>[] = []
+  for (let n = 0; n < 40; n++) {
+    await at.call(zero, 'a', 'add', `${n}`)
+    seen.push(await restored(at, await open(), undefined, 'a'))
+  }
+  await at.mesh.clock.run(5000)
+  const reader = await open()
+  for (const { at: time, tokens } of seen)
+    expect((await restored(at, reader, time, 'a')).tokens).toEqual(tokens)
+})
+
+test('[moment-has-sealed-ends]: a recovery that is stamped before the last blocks of its host is in no moment without them', async () => {
+  const { at, now, caughtUp, open } = await archivedMesh(3)
+  const [zero, , two] = at.ids as [PeerId, PeerId, PeerId]
+  await at.place('a', two, 'a')
+  const { driver } = at.mesh.peers.get(two)!
+  driver.sendService = () => false // Nobody hears its clock.
+  const ahead = now() + 8000
+  driver.stamps.witness(ahead)
+  await at.call(two, 'a', 'add', 'ahead')
+  const since = now()
+  at.mesh.kill(two)
+  await at.call(zero, 'a', 'add', 'after')
+  await caughtUp(ahead + 100)
+  const reader = await open()
+  for (let time = since; time < ahead; time += 250)
+    expect((await restored(at, reader, time, 'a')).tokens).toEqual([['a']])
+  expect((await restored(at, reader, undefined, 'a')).tokens).toEqual([['a', 'ahead', 'after']])
+})
+
+test.each([1, 3])(
+  '[position-follows-uploads]: after an outage with a deployment of %i peers, each moment of it is there',
+  async (peers) => {
+    const mesh = await archivedMesh(peers, { settings: { journalMaxBlocks: 8 } })
+    const { at, objects, status } = mesh
+    const times = await write(mesh, 'before', 10)
+    objects.isAway = true
+    times.push(...(await write(mesh, 'away', 30)))
+    await deploy(at)
+    times.push(...(await write(mesh, 'deployed', 30)))
+    await at.mesh.clock.run(3000)
+    for (const { archiver } of at.runtimes.values())
+      expect(archiver.status!.problem).toContain('does not answer')
+    objects.isAway = false
+    // It fails again half-way, and another process goes on.
+    const put = vi.spyOn(objects, 'put')
+    await at.mesh.until('it uploads', () => put.mock.calls.length > 3)
+    objects.isAway = true
+    await deploy(at)
+    objects.isAway = false
+    await mesh.caughtUp()
+    expect(status()).toMatchObject({ gaps: [], problem: undefined })
+    const reader = await mesh.open()
+    for (const [n, [, time]] of times.entries())
+      expect((await restored(at, reader, time, 'a')).tokens).toEqual([
+        times.slice(0, n + 1).map(([token]) => token),
+      ])
+  },
+)
+
+test('[span-needs-all-logs]: what was retired in an outage and not retained is a gap with a name', async () => {
+  const mesh = await archivedMesh(3, { settings: { journalMaxBlocks: 8 } })
+  const { at, objects, status } = mesh
+  at.mesh.retainedBytes = 0
+  await deploy(at)
+  const before = await write(mesh, 'before', 2)
+  await mesh.caughtUp()
+  objects.isAway = true
+  const away = await write(mesh, 'away', 60)
+  objects.isAway = false
+  await mesh.caughtUp()
+  const [, time] = away[20]!
+  expect(status().gaps.at(-1)).toMatchObject({ why: expect.stringContaining('no host had retained') })
+  const reader = await mesh.open()
+  expect(await restored(at, reader, time, 'a')).toMatchObject({
+    gap: status().gaps.at(-1),
+    tokens: [before.map(([token]) => token)],
+  })
+  expect((await restored(at, reader, undefined, 'a')).tokens[0]).toHaveLength(62)
+  expect((await verifyObjects(objects, SIMULATED)).problems).toEqual([])
+})
+
+test('each byte is uploaded once, with few requests, and with none at rest', async () => {
+  const mesh = await archivedMesh(3)
+  const { at, objects, status, now } = mesh
+  await write(mesh, 'first', 1)
+  await mesh.caughtUp()
+  const spies = (['put', 'get', 'list', 'remove'] as const).map((method) => vi.spyOn(objects, method))
+  const requests = (): number => spies.reduce((sum, spy) => sum + spy.mock.calls.length, 0)
+  const since = now()
+  await write(mesh, 'busy', 600)
+  expect(requests() / ((now() - since) / 1000)).toBeLessThan(1.3)
+  await at.mesh.clock.run(10_000)
+  const atRest = requests()
+  await at.mesh.clock.run(120_000)
+  expect(requests()).toBe(atRest)
+  expect(now() - status().newest!).toBeLessThan(5000)
+  const chunks = [...objects.objects].filter(([name]) => name.includes('/logs/'))
+  expect(chunks.reduce((sum, [, { length }]) => sum + length, 0)).toBe(status().bytes)
+})
+
+test('[horizon-before-removal]: old logs expire, also at rest, and the oldest moment is whole at any time', async () => {
+  const mesh = await archivedMesh(1, { settings: { journalMaxBlocks: 8 } }, 20_000)
+  const { at, objects, now } = mesh
+  const remove = objects.remove.bind(objects)
+  const seen: (readonly unknown[])[] = []
+  objects.remove = async (names) => {
+    await remove(names)
+    seen.push((await verifyObjects(objects, SIMULATED)).problems)
+  }
+  await write(mesh, 'old', 60)
+  await at.mesh.clock.run(10_000)
+  const [[, recent]] = (await write(mesh, 'recent', 30)) as [[string, number]]
+  await at.mesh.clock.run(14_000)
+  const reader = await mesh.open()
+  expect(now() - reachOf(reader.catalog).oldest!).toBeGreaterThanOrEqual(20_000)
+  expect((await restored(at, reader, recent, 'a')).tokens[0]!.at(-1)).toBe('recent0')
+  await expect(reader.moment(recent - 11_000)).rejects.toThrow('has no moment up to')
+  await at.mesh.clock.run(20_000)
+  const journals = new Set(
+    [...objects.objects.keys()].flatMap((name) => /logs\/(\w{64})/.exec(name)?.[1] ?? []),
+  )
+  expect([...journals].filter((key) => !at.registry().journals.has(key as never))).toEqual([])
+  expect((await restored(at, await mesh.open(), undefined, 'a')).tokens[0]).toHaveLength(90)
+  expect(seen.length).toBeGreaterThan(3)
+  expect(seen.flat()).toEqual([])
+})
+
+test('the only machine is a day ahead and then corrected: later moments are found by the right time', async () => {
+  const mesh = await archivedMesh(1)
+  const { at } = mesh
+  const { clock } = at.live[0]!
+  const times = await write(mesh, 'right', 2)
+  clock.jump(DAY_MS)
+  await at.mesh.clock.run(20_000)
+  await write(mesh, 'ahead', 2)
+  clock.jump(-DAY_MS)
+  await at.mesh.clock.run(20_000)
+  times.push(...(await write(mesh, 'corrected', 2)))
+  await at.mesh.clock.run(5000)
+  const reader = await mesh.open()
+  for (const [token, time] of times) {
+    const moment = await restored(at, reader, time, 'a')
+    expect([moment.tokens[0]!.at(-1), moment.at]).toEqual([token, time])
+  }
+})
+
+test('[one-manifest-per-number]: an archiver that was frozen in a round finds that it has been replaced', async () => {
+  const mesh = await archivedMesh(3)
+  const { at, objects } = mesh
+  const [zero] = at.ids as [PeerId]
+  await write(mesh, 'first', 2)
+  const put = objects.put.bind(objects)
+  const thawed = Promise.withResolvers<void>()
+  objects.put = async (name, bytes) => {
+    if (!name.includes('manifests/')) return put(name, bytes)
+    objects.put = put
+    at.mesh.freeze(zero)
+    await thawed.promise
+    return put(name, bytes)
+  }
+  await at.mesh.until('it is frozen', () => at.mesh.peers.get(zero)!.frozen)
+  await at.call(at.ids[1]!, 'a', 'add', 'second')
+  await at.mesh.until(
+    'another one archives',
+    () => at.runtimes.get(at.ids[1]!)!.archiver.status!.archiver !== zero,
+  )
+  at.mesh.thaw(zero)
+  thawed.resolve()
+  await write(mesh, 'third', 1)
+  await mesh.caughtUp()
+  expect((await verifyObjects(objects, SIMULATED)).problems).toEqual([])
+  expect((await restored(at, await mesh.open(), undefined, 'a')).tokens).toEqual([
+    ['first0', 'first1', 'second', 'third0'],
+  ])
+})
+
+test('a store that somebody has emptied is noticed, and filled again', async () => {
+  const mesh = await archivedMesh(1)
+  await write(mesh, 'first', 2)
+  await mesh.caughtUp()
+  mesh.objects.objects.clear()
+  await write(mesh, 'second', 2)
+  await mesh.at.mesh.clock.run(60_000)
+  await write(mesh, 'third', 2)
+  await mesh.caughtUp()
+  expect((await restored(mesh.at, await mesh.open(), undefined, 'a')).tokens[0]).toHaveLength(6)
+})
+
+test('a long run keeps two bases, and a damaged one leaves the moments of the other', async () => {
+  const mesh = await archivedMesh(1)
+  const { at, objects } = mesh
+  for (let n = 0; n < 530; n++) {
+    await at.call(at.ids[0]!, 'a', 'add', `${n}`)
+    await at.mesh.await(at.runtimes.get(at.ids[0]!)!.archiver.flush())
+  }
+  const manifests = (await objects.list('1/manifests/')).map(({ name }) => name)
+  expect(manifests[0]).toBe('1/manifests/0000000257')
+  objects.objects.delete('1/manifests/0000000513')
+  const reader = await mesh.open()
+  await expect(reader.moment()).rejects.toThrow('1/manifests/0000000513 is missing')
+  expect((await restored(at, reader, reachOf(reader.catalog).newest, 'a')).tokens[0]!.length).toBeGreaterThan(
+    500,
+  )
+})
