@@ -10,6 +10,7 @@ import {
   parseDuration,
   parseLabels,
   parseResources,
+  parseTime,
 } from './parse.ts'
 
 test.each([
@@ -121,3 +122,16 @@ test.each([
 test.each(['512', '100MiB', 'much', ''])('size %j is refused', (text) => {
   expect(() => parseBytes(text, '--memory', 2 ** 28)).toThrow('at least 256MiB')
 })
+
+test.each([
+  ['2026-03-01T14:30:00Z', Date.UTC(2026, 2, 1, 14, 30)],
+  ['2026-03-01T14:30:05.250+02:00', Date.UTC(2026, 2, 1, 12, 30, 5, 250)],
+  ['2026-03-01 14:30', new Date(2026, 2, 1, 14, 30).getTime()],
+  ['15m', 10_000_000 - 900_000],
+  ['2h', 10_000_000 - 7_200_000],
+])('the time %j', (text, time) => expect(parseTime(text, '--at', 10_000_000)).toBe(time))
+
+test.each(['2026-03-01', '2026-02-30T10:00Z', '2026-03-01T25:00', '14:30', '15', 'noon', '100 years'])(
+  'the time %j is refused',
+  (text) => expect(() => parseTime(text, '--at', 10_000_000)).toThrow('is not a time'),
+)

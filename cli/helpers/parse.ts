@@ -98,6 +98,24 @@ export function parseLongDuration(text: string, flag: string): number {
   return ms
 }
 
+const ISO_TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:?\d\d)?$/
+
+/**
+ * `2026-03-01T14:30:00Z`, `2026-03-01 14:30` (local time), or `15m` (so long before `now`) → milliseconds since 1970.
+ * A date alone is refused, because it might mean the beginning of that day or its end.
+ */
+export function parseTime(text: string, flag: string, now = Date.now()): number {
+  const day = ISO_TIME.exec(text)?.[1]
+  // `Date.parse` takes February 30 for a day in March.
+  const isDay = day !== undefined && new Date(day).toJSON()?.startsWith(day)
+  const ago = /\d$/.test(text) ? Number.NaN : msOf(text)
+  const time = isDay ? Date.parse(text.replace(' ', 'T')) : Math.floor(now - ago)
+  if (time >= 0) return time
+  throw new UsageError(
+    `${flag}: "${text}" is not a time; write for example 2026-03-01T14:30:00Z, 2026-03-01T14:30 for local time, or 15m for so long ago`,
+  )
+}
+
 export function parseCount(text: string, flag: string, min: number, max: number): number {
   const n = /^\d+$/.test(text) ? Number(text) : Number.NaN
   if (!(n >= min && n <= max))
