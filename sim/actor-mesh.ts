@@ -12,10 +12,9 @@ import { Runtime } from '../node/actors/runtime.ts'
 import {
   BLOCKS,
   DUE,
-  FIND,
-  HISTORY,
   LENGTH,
   NAMES,
+  PLACES,
   RANGE,
   SUMMARY,
   TRACES,
@@ -54,10 +53,9 @@ export interface ActorMeshOptions {
 }
 
 const JOURNAL_REQUESTS: ReadonlySet<object> = new Set([
-  FIND,
   BLOCKS,
   LENGTH,
-  HISTORY,
+  PLACES,
   TRACES,
   NAMES,
   RANGE,

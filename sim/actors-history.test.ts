@@ -75,7 +75,7 @@ test.each([
     const at = await meshOf(5)
     await at.place('a', at.ids[1]!, 'a1')
     const [reader] = at.others(...at.replicas('a')) as [PeerId]
-    const record = numbers(await history(at, reader))[0]!
+    const record = numbers(await history(at, at.ids[1]!))[0]! // The reader would keep the blocks.
     const spies = at
       .replicas('a')
       .map((peer) => vi.spyOn(at.mesh.peers.get(peer)!.store, 'prove').mockImplementation(prove))

@@ -5,6 +5,7 @@ import { Cipher } from '../checkpoint/records/cipher.ts'
 import type { Command } from '../mesh/registry/types.ts'
 import type { ActorClasses } from '../node/api/actor.ts'
 import type { EraseOptions } from '../node/api/node.ts'
+import { isOnDisks } from '../testnet/in-process/mesh.ts'
 import { meshOf } from './actor-stage.ts'
 import { Ledger, WideLedger } from './ledger.ts'
 
@@ -44,12 +45,7 @@ async function stage(cipher?: Cipher) {
     rewritten: () => cold.filter(({ key }) => !at.registry().shards.isListed(key)).length,
     erase: (options?: EraseOptions) => mesh.await(runtime().eraser.erase(options), 120_000),
     remove: (name: string) => mesh.await(runtime().delete('Ledger', name)),
-    async isStored(text: string): Promise<boolean> {
-      const reads = at.live.flatMap(({ driver, store }) =>
-        driver.logsOnDisk.map(({ key }) => store.read(key, 0, 2 ** 20)),
-      )
-      return (await mesh.await(Promise.all(reads))).flat().some((block) => Buffer.from(block).includes(text))
-    },
+    isStored: (text: string) => mesh.await(isOnDisks(at.live, text)),
     async expectAllBut(...gone: string[]): Promise<void> {
       const names = NAMES.filter((name) => !gone.includes(name))
       const read = await mesh.await(Promise.all(names.map((name) => at.send(at.head, name, 'all'))))

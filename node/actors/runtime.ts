@@ -75,6 +75,7 @@ import { Indexes } from './storage/index/indexes.ts'
 import { PastLogs } from './storage/past/past-logs.ts'
 import { BlockCache } from './storage/read/block-cache.ts'
 import { HistoryReader, type RecordedState } from './storage/read/history-reader.ts'
+import { type ArchivedJournals, JournalCopies } from './storage/read/journal-copies.ts'
 import { JournalReader } from './storage/read/journal-reader.ts'
 import { serveRestores } from './storage/read/journal-service.ts'
 import { RecordCache } from './storage/read/record-cache.ts'
@@ -146,6 +147,8 @@ export interface RuntimeInit {
   readonly pause?: () => Promise<void>
   /** For actors with isolation. Default: a worker thread for each. */
   readonly startThread?: StartThread
+  /** For histories. Default: there is no archive. */
+  readonly archivedJournals?: ArchivedJournals
   readonly harness?: Harness
   /** Answers `status()` of references. Without it, they return undefined. */
   readonly statusOf?: (actor: ActorKey) => ActorStatus | undefined
@@ -242,7 +245,9 @@ export class Runtime {
     const acknowledged = (journal: LogKey): number | undefined => this.#hosting.journals.acknowledged(journal)
     serveRestores(mesh, { store, indexes, acknowledged })
     const pastLogs = new PastLogs(mesh, store, clock)
-    const history = new HistoryReader({ mesh, store, reader, acknowledged, cipher, pause, clock })
+    const { archivedJournals = async () => [] } = init
+    const copies = new JournalCopies({ reader, pastLogs, archivedJournals, clock })
+    const history = new HistoryReader({ mesh, store, reader, copies, acknowledged, cipher, pause, clock })
     const exchange = new Exchange(mesh, {
       receive: (frame, reply) => this.#hosting.host.receive(frame, reply),
       cancel: (frame) => this.#hosting.host.cancel(frame),
@@ -288,6 +293,7 @@ export class Runtime {
       store,
       indexes,
       pastLogs,
+      journalCopies: copies,
       reader,
       history,
       limits,
@@ -388,6 +394,9 @@ export class Runtime {
   /** Number of waiting sends and alarms of the actors here. */
   get taskQueue(): Readonly<Record<'sends' | 'alarms' | 'late', number>> {
     return this.#hosting.host.taskQueue
+  }
+  get journalCopies(): JournalCopies {
+    return this.#parts.journalCopies
   }
   /** The actors of the current boot. */
   get host(): Hosting['host'] {

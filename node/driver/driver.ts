@@ -130,6 +130,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       clock: options.clock,
       background: this.background,
       settledWall: () => this.settledWall(),
+      meshId: () => this.pointer?.meshId,
       mayRetain: () => {
         const own = this.members().find(({ peer }) => peer === this.self)?.description
         return own?.canHost === true && own.disk === undefined

@@ -21,7 +21,7 @@ import {
   StoredLog,
 } from '../../checkpoint/archive/stored-log.ts'
 import { decode, encode } from '../../checkpoint/records/codec.ts'
-import { count, object, oneOf, tryRead } from '../../checkpoint/shapes.ts'
+import { count, object, oneOf, text, tryRead } from '../../checkpoint/shapes.ts'
 import { DamagedCopyError, reasonOf } from '../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { LogKey } from '../../mesh/ids.ts'
@@ -41,6 +41,8 @@ const OVERHEAD_BYTES = 16 * 1024
 const CHECKSUM_BYTES = 16
 
 export interface RetainedLog extends LogEntry {
+  /** A data directory may be used for another mesh, whose journals have the same orders and names. */
+  readonly meshId: LogKey
   readonly class: LogClass
   /** A journal's opening order; a registry log's term. */
   readonly order: number
@@ -49,6 +51,7 @@ export interface RetainedLog extends LogEntry {
 }
 export const retainedLog = object<RetainedLog>({
   ...LOG_ENTRY,
+  meshId: text(),
   class: oneOf('registry', 'journal'),
   order: count,
   retiredAt: count,
@@ -67,6 +70,7 @@ export interface RetainingPeer {
   readonly background: Background
   /** A clock that jumps ahead for a moment must not let all logs expire [follow-settled-time]. */
   readonly settledWall: () => number
+  readonly meshId: () => LogKey | undefined
   /** The peer can host, and its disk is not short. */
   readonly mayRetain: () => boolean
   readonly warn: (text: string) => void
@@ -118,7 +122,7 @@ export class RetainedLogs {
   /** The oldest first. */
   async list(): Promise<readonly RetainedLog[]> {
     await this.#load()
-    return [...this.#logs.values()]
+    return [...this.#logs.values()].filter(({ meshId }) => meshId === this.#peer.meshId())
   }
 
   /** Its methods reject with BadObject if it is damaged, or has expired meanwhile. */
@@ -150,7 +154,8 @@ export class RetainedLogs {
     const { store, background, settledWall, mayRetain } = this.#peer
     const { objects, mostBytes } = this.#options
     const goesOn = (): boolean => !this.#stopped && mostBytes() > 0 && mayRetain()
-    if (this.#logs.has(key) || order < 0 || !goesOn()) return
+    const meshId = this.#peer.meshId()
+    if (this.#logs.has(key) || meshId === undefined || order < 0 || !goesOn()) return
     const held = await store.length(key)
     const length = logClass === 'journal' ? Math.min(held, end) : held // [retain-only-committed]
     const upload = new LogUpload(this.#parts, emptyLog(key), logClass === 'journal')
@@ -169,7 +174,13 @@ export class RetainedLogs {
       await upload.add(blocks)
     }
     if (upload.length === 0) return
-    const log = { ...(await upload.finish()), class: logClass, order, retiredAt: Math.floor(settledWall()) }
+    const log = {
+      ...(await upload.finish()),
+      meshId,
+      class: logClass,
+      order,
+      retiredAt: Math.floor(settledWall()),
+    }
     if (!goesOn() || sizeOf(log) > mostBytes()) return
     const descriptor = encode(log)
     await objects.put(descriptorOf(key), Buffer.concat([hashOf(descriptor), descriptor]))
@@ -193,12 +204,15 @@ export class RetainedLogs {
     })
   }
 
-  /** Removes the logs that are too old, or too many. Call it often, once this peer has compared its clock with the others. */
+  /** Removes the logs that are too old, too many, or of another mesh. Call it often, once this peer has compared its clock with the others. */
   expire(): void {
     void this.#load()
     const before = this.#peer.settledWall() - RETAINED_MS
     const mostBytes = this.#options.mostBytes()
-    this.#removeOldest(({ retiredAt }) => retiredAt <= before || this.#bytes > mostBytes)
+    this.#removeOldest(
+      ({ meshId, retiredAt }) =>
+        meshId !== this.#peer.meshId() || retiredAt <= before || this.#bytes > mostBytes,
+    )
   }
 
   /** Removes the oldest logs, until that many bytes are free or none is left. Never rejects. */

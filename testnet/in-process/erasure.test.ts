@@ -3,7 +3,9 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
+import type { EraseOutcome } from '../../node/api/node.ts'
 import { createTestMesh } from './index.ts'
+import { isOnDisks } from './mesh.ts'
 import type { PeerNode } from './peer-node.ts'
 
 const ADDRESS = '12 Rue Morgue'
@@ -34,11 +36,9 @@ async function stage() {
   onTestFinished(() => mesh.close())
   const peerOf = (n: number) => (mesh.peer(n) as PeerNode).peer
   const isInLogs = async (text: string): Promise<boolean> => {
-    const reads = mesh.peers
-      .map(peerOf)
-      .flatMap(({ driver, store }) => driver.logsOnDisk.map(({ key }) => store.read(key, 0, 2 ** 20)))
+    const found = isOnDisks(mesh.peers.map(peerOf), text)
     await mesh.advance(500)
-    return (await Promise.all(reads)).flat().some((block) => Buffer.from(block).includes(text))
+    return found
   }
   const ada = mesh.actor(Customer, 'ada')
   const move = () => ada.with({ idempotencyKey: 'move' }).move(ADDRESS)
@@ -85,7 +85,8 @@ test('an idle mesh erases by itself: first the state, and after their time the a
       const ahead = clock.wall() - clock.now() + driver.settings.eraseEveryMs
       vi.spyOn(clock, 'wall').mockImplementation(() => clock.now() + ahead)
     }
-    while ((await node.erase({ check: true })).at === at) await mesh.advance('1 second')
+    const isOver = (outcome: EraseOutcome) => outcome.at !== at && outcome.done
+    while (!isOver(await node.erase({ check: true }))) await mesh.advance('1 second')
   }
   await move()
   await ada.move('Elm Street')

@@ -342,6 +342,18 @@ export class SimMesh {
   }
 }
 
+/** Whether a block of any log that these peers hold or retain has that text. Needs virtual time. */
+export async function isOnDisks(peers: readonly SimPeer[], text: string): Promise<boolean> {
+  const held = peers.flatMap(({ driver, store }) =>
+    driver.logsOnDisk.map(({ key }) => store.read(key, 0, 2 ** 20)),
+  )
+  const blocks = (await Promise.all(held)).flat()
+  for (const { retained } of peers.map(({ driver }) => driver))
+    for (const log of await retained.list())
+      for await (const some of retained.open(log).scan()) blocks.push(...some)
+  return blocks.some((block) => Buffer.from(block).includes(text))
+}
+
 const rowTables = new WeakMap<MemoryDisk, MemoryTable>()
 
 /** The table for the rows of a peer's indexes, which lasts as long as its disk. */

@@ -24,10 +24,9 @@ import { readWatchFrame } from '../../../node/actors/messages/watch-frames.ts'
 import {
   BLOCKS,
   DUE,
-  FIND,
-  HISTORY,
   LENGTH,
   NAMES,
+  PLACES,
   RANGE,
   SUMMARY,
   TRACES,
@@ -226,21 +225,11 @@ const callFrames = [
   ].map((answer) => ({ kind: 'answer', token, answer })),
 ]
 
-const line = {
-  sequence: 1,
-  epoch: 1,
-  kind: 'delta',
-  at: 1,
-  bytes: 1,
-  method: 'm',
-  caller: null,
-  folded: [[1, 'm', boot]],
-}
 const extent = { journal: log, order: 1, length: 3 }
 const upTo = { incarnation: 1, epoch: 1, sequence: 1 }
 const journalFrames = [
   { ...extent, actor: life.actor, ...upTo },
-  { ...extent, ...life, before: 9, limit: 5 },
+  { ...extent, from: 'A/', to: 'B/', limit: 5 },
   { ...extent, actors: [life.actor] },
   { ...extent, prefix: 'A/', after: '', limit: 5 },
   { ...extent, after: [1, life.actor], limit: 5 },
@@ -255,13 +244,12 @@ const journalFrames = [
   { journal: log, indexes: [1] },
   [1],
   [args],
-  [line],
+  [[life.actor, [1, 2]]],
 ]
 const journalReaders = [
-  FIND,
   BLOCKS,
   LENGTH,
-  HISTORY,
+  PLACES,
   TRACES,
   RANGE,
   NAMES,

@@ -16,6 +16,7 @@ import type { CommandResult, JournalEntry, RegistryState } from '../../../mesh/r
 import type { MeshSettings } from '../../../mesh/settings.ts'
 import { Runtime, type RuntimeInit } from '../../../node/actors/runtime.ts'
 import type { MeshDriver } from '../../../node/driver/driver.ts'
+import { describeKeys } from '../../../node/net/trust/encryption-key.ts'
 import { sleep } from '../../../node/ports/timing.ts'
 import { SimMesh, type SimPeer } from '../mesh.ts'
 import { ExactClock } from './clocks.ts'
@@ -37,7 +38,10 @@ export interface RuntimeNode {
   readonly runtime: Runtime
 }
 
-export type NodeInit = Pick<RuntimeInit, 'limits' | 'events' | 'logger' | 'heapUsed' | 'jobs' | 'rows'>
+export type NodeInit = Pick<
+  RuntimeInit,
+  'limits' | 'events' | 'logger' | 'heapUsed' | 'jobs' | 'rows' | 'archivedJournals' | 'ciphers'
+>
 
 /** Makes a mesh without peers that ends with its test. The test fails if a peer has failed. */
 export function runtimeMesh(seed = 1): RuntimeMesh {
@@ -61,7 +65,10 @@ export class RuntimeMesh extends SimMesh {
       steady: true,
       settings: SETTINGS,
       onStart: (peer) => this.#started(peer),
-      describe: (id) => ({ types: this.node(id).runtime.types }),
+      describe: (id) => ({
+        types: this.node(id).runtime.types,
+        ...describeKeys(this.#given.get(id)!.ciphers ?? []),
+      }),
       capabilities: (id) => this.node(id).runtime.capabilities,
     })
     this.network.maxDelayMs = 0

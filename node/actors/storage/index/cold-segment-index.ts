@@ -11,6 +11,7 @@
 // - [only-complete-index] The rows of a cold segment count only while they are complete. Its `a` row is written before
 //   the first of them, and deleted after the last, so the remains of a crash are found.
 
+import type { NameBlocks, NameSpan } from '../../../../checkpoint/archive/stored-log.ts'
 import type { ActorKey, LogKey, Tally } from '../../../../checkpoint/mesh-types.ts'
 import { decode, encode } from '../../../../checkpoint/records/codec.ts'
 import type { Contents, JournalIndex, Trace } from '../../../../checkpoint/records/journal-index.ts'
@@ -47,6 +48,11 @@ export type NameRow = readonly [actor: ActorKey, traces: readonly PlacedTrace[]]
 export interface NameRange {
   readonly prefix: string
   readonly after: string
+  readonly limit: number
+}
+
+/** The first `limit` names of a span. */
+export interface NamePage extends NameSpan {
   readonly limit: number
 }
 
@@ -171,9 +177,10 @@ export class ColdSegmentIndex {
     return rows.map(([key, value]) => [key.slice(start.length) as ActorKey, (decode(value) as NameLine)[1]])
   }
 
-  async blocks(order: number, actor: ActorKey): Promise<readonly number[]> {
-    const [value] = await this.#table.get([within('j', order) + actor])
-    return value === undefined ? [] : (decode(value) as NameLine)[0]
+  async places(order: number, { from, to, limit }: NamePage): Promise<readonly NameBlocks[]> {
+    const start = within('j', order)
+    const rows = await this.#table.range(start + from, start + to, limit)
+    return rows.map(([key, value]) => [key.slice(start.length) as ActorKey, (decode(value) as NameLine)[0]])
   }
 
   async due(order: number, [at, actor]: Due, limit: number): Promise<readonly Due[]> {

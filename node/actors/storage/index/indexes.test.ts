@@ -115,11 +115,8 @@ test('the disk answers as memory did, and after a restart without reading the jo
     [1000, 'T/a'],
   ])
   expect(await indexes.due(extent, [1000, key('a')], 3)).toEqual([[1000, 'T/b2']])
+  expect(await indexes.places(extent, { from: key('b'), to: key('b1'), limit: 9 })).toEqual([['T/b', [0]]])
   expect(read).not.toHaveBeenCalled()
-  // A history reads only the blocks that the index names.
-  const record = { actor: key('b'), incarnation: 1, epoch: 1, sequence: 1 }
-  expect(await indexes.blocks({ ...extent, ...record })).toEqual([0])
-  expect(read.mock.calls).toEqual([[extent.journal, 0, 1]])
 })
 
 test.each([0, 1, 2, 3, 4, 5, 6, 7])(

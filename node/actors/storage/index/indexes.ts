@@ -9,6 +9,7 @@
 // - [awaited-index-does-not-rest] Indexing is background work, except while a call or an alarm may be waiting for it.
 //   Memory waits for it, too, if a cold segment has very many names: they leave memory only when they are on disk.
 
+import type { NameBlocks } from '../../../../checkpoint/archive/stored-log.ts'
 import { JournalIndex, type KeepBlock } from '../../../../checkpoint/records/journal-index.ts'
 import { UnreadableBlock } from '../../../../checkpoint/records/records.ts'
 import type { Throttle } from '../../../../checkpoint/records/slices.ts'
@@ -26,19 +27,13 @@ import {
   type Due,
   type Extent,
   type NameContents,
+  type NamePage,
   type NameRange,
   type NameRow,
   type Summary,
   startOf,
   timesOf,
 } from './cold-segment-index.ts'
-import {
-  blocksUpTo,
-  type HistoryLine,
-  type HistoryRequest,
-  historyOf,
-  type RecordId,
-} from './history-scan.ts'
 import type { Rows } from './journal-requests.ts'
 
 const AGAIN_MS = 5000
@@ -231,29 +226,21 @@ export class Indexes {
     )
   }
 
-  /** The blocks with the state as of a record, ascending. */
-  async blocks(request: Extent & RecordId): Promise<readonly number[] | undefined> {
-    const only = await this.#inColdSegment(request, request.actor)
-    return blocksUpTo(this.#init.store, request.journal, request, only)
-  }
-
-  async history(request: Extent & HistoryRequest): Promise<readonly HistoryLine[] | undefined> {
-    return historyOf(
-      this.#init.store,
-      request.journal,
-      request,
-      await this.#inColdSegment(request, request.actor),
-    )
-  }
-
-  /** The end of a recent journal is read faster than it is indexed. */
-  async #inColdSegment(extent: Extent, actor: ActorKey): Promise<readonly number[] | undefined> {
-    if (!this.#coldExtent(extent.journal)) return undefined
+  /** The first names of a span with any record in that very journal, each with the blocks of its records. */
+  places(extent: Extent, page: NamePage): Promise<readonly NameBlocks[] | undefined> {
+    const { order, length } = extent
     return this.#answer(
       extent,
       // Blocks beyond the segment's length do not count [read-only-committed].
-      async (disk) => (await disk.blocks(extent.order, actor)).filter((block) => block < extent.length),
-      (index) => index.blocks(actor, extent.length),
+      async (disk) =>
+        (await disk.places(order, page)).map(
+          ([actor, blocks]) => [actor, blocks.filter((at) => at < length)] as const,
+        ),
+      (index) => {
+        const first = placeOf(index.names, page.from)
+        const names = index.names.slice(first, first + page.limit).filter((name) => name < page.to)
+        return names.map((actor) => [actor, index.blocks(actor, length)] as const)
+      },
     )
   }
 

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { tryRead } from '../../../../checkpoint/shapes.ts'
-import { BLOCKS, DUE, FIND, HISTORY, LENGTH, NAMES, RANGE, SUMMARY, TRACES } from './journal-requests.ts'
+import { BLOCKS, DUE, LENGTH, NAMES, PLACES, RANGE, SUMMARY, TRACES } from './journal-requests.ts'
 
 const actor = 'A/x'
 const extent = { journal: 'j', order: 1, length: 3 }
@@ -10,17 +10,12 @@ const upTo = { incarnation: 1, epoch: 1, sequence: 2 }
 const range = { ...extent, prefix: 'A/', after: '', limit: 5 }
 const trace = { ...upTo, order: 1, blocks: [0, 2], absence: 'deleted' }
 const rowsOf = (...traces: unknown[]) => ({ orders: [1], rows: [[actor, traces]] })
-const find = { ...extent, actor, ...upTo }
-const history = { ...extent, before: 9, limit: 5, actor: 'A/x', incarnation: 1 }
-const line = {
-  ...{ sequence: 2, epoch: 1, kind: 'snapshot', at: 0, bytes: 9, method: 'm', caller: null },
-  folded: [[2, 'm', 'b']],
-}
+const page = { ...extent, from: 'A/', to: 'B/', limit: 5 }
 
 /** Each reader, with a right value and wrong ones. */
 const readers: readonly (readonly [(value: unknown) => unknown, unknown, ...unknown[]])[] = [
-  [FIND.body, find, { ...find, sequence: 'two' }, { ...extent, actor }],
-  [FIND.answer, [0, 2], [-1], [null], 'unreadable'],
+  [PLACES.body, page, { ...page, limit: -1 }, { ...page, to: null }],
+  [PLACES.answer, [[actor, [0, 2]]], [[actor, [-1]]], [null], 'unreadable'],
   [TRACES.body, { ...extent, actors: [actor] }, { ...extent, actors: [1] }],
   [TRACES.answer, rowsOf(trace, { ...trace, wakeAt: 7 }), rowsOf({ ...trace, blocks: [-1] }), rowsOf(null)],
   [RANGE.body, range, { ...range, limit: -1 }],
@@ -32,21 +27,6 @@ const readers: readonly (readonly [(value: unknown) => unknown, unknown, ...unkn
   [BLOCKS.answer, [new Uint8Array(1)], ['proof']],
   [LENGTH.body, 'j', 7],
   [LENGTH.answer, 3, -1],
-  [
-    HISTORY.body,
-    history,
-    { ...history, limit: -1 },
-    { ...history, before: 1.5 },
-    { ...history, incarnation: null },
-  ],
-  [
-    HISTORY.answer,
-    [line, { ...line, kind: 'delta', caller: 'b', folded: [] }],
-    [null],
-    [{ ...line, kind: 'other' }],
-    [{ ...line, folded: [[1]] }],
-    [{ ...line, at: -1 }],
-  ],
 ]
 
 test('requests and answers of this release are read, and others are refused', () => {

@@ -1,32 +1,30 @@
 // Requests about the journals in a peer's store, and their answers. A peer sends them when it restores an actor.
 
-import { absence, base, type FoldedChange } from '../../../../checkpoint/records/records.ts'
+import type { NameBlocks } from '../../../../checkpoint/archive/stored-log.ts'
+import { absence, base } from '../../../../checkpoint/records/records.ts'
 import {
-  anything,
   bytes,
   count,
   flag,
   list,
   nullable,
   object,
-  oneOf,
   optional,
-  type Reader,
   text,
   tuple,
 } from '../../../../checkpoint/shapes.ts'
-import type { ActorKey, CallerId, LogKey } from '../../../../mesh/ids.ts'
+import type { ActorKey, LogKey } from '../../../../mesh/ids.ts'
 import { requestType } from '../../../driver/mesh-handle.ts'
 import type {
   Due,
   Extent,
   NameContents,
+  NamePage,
   NameRange,
   NameRow,
   PlacedTrace,
   Summary,
 } from './cold-segment-index.ts'
-import type { HistoryLine, HistoryRequest, RecordId } from './history-scan.ts'
 
 /** The traces of some names in the journals with these opening orders. Traces in others do not count. */
 export interface Rows {
@@ -36,9 +34,8 @@ export interface Rows {
 
 const name = text()
 const journal = text<LogKey>()
-const identity = { actor: text<ActorKey>(), incarnation: count }
 const indexes = list(count)
-const { actor } = identity
+const actor = text<ActorKey>()
 const extent = { journal, order: count, length: count }
 const trace = object<PlacedTrace>({
   order: count,
@@ -56,29 +53,6 @@ const trace = object<PlacedTrace>({
 const rows = object<Rows>({ orders: list(count), rows: list(tuple<NameRow>(actor, list(trace))) })
 const inRange = object<Extent & NameRange>({ ...extent, prefix: name, after: name, limit: count })
 const due = tuple<Due>(count, actor)
-const caller = nullable(text<CallerId>())
-const change: Reader<FoldedChange> = (value) => {
-  const [sequence, method, by] = list(anything, 3)(value)
-  return [count(sequence), name(method), caller(by)]
-}
-const line = object<HistoryLine>({
-  sequence: count,
-  epoch: count,
-  kind: oneOf('snapshot', 'delta', 'release'),
-  at: count,
-  bytes: count,
-  method: name,
-  caller,
-  folded: list(change),
-  base: optional(base),
-})
-
-/** Which blocks below `length` does the state as of one record need? */
-export const FIND = requestType(
-  'find',
-  object<Extent & RecordId>({ ...identity, ...extent, epoch: count, sequence: count }),
-  indexes,
-)
 
 // The requests to a peer's indexes, which storage/index/indexes.ts explains. Callers may know which actors exist.
 export const TRACES = requestType(
@@ -93,6 +67,11 @@ export const NAMES = requestType(
   'names',
   inRange,
   list(tuple<NameContents>(actor, tuple(nullable(count), nullable(count)))),
+)
+export const PLACES = requestType(
+  'places',
+  object<Extent & NamePage>({ ...extent, from: name, to: name, limit: count }),
+  list(tuple<NameBlocks>(actor, indexes)),
 )
 export const SUMMARY = requestType(
   'summary',
@@ -114,14 +93,3 @@ export const BLOCKS = requestType(
 
 /** To the writer of an open journal: how much of it is acknowledged? */
 export const LENGTH = requestType('length', journal, count)
-
-export const HISTORY = requestType(
-  'history',
-  object<HistoryRequest & Extent>({
-    ...identity,
-    ...extent,
-    before: count,
-    limit: count,
-  }),
-  list(line),
-)

@@ -4,6 +4,7 @@ import { describe, expect, test, vi } from 'vitest'
 import { StoreUnavailable } from '../../../../checkpoint/archive/object-store.ts'
 import { peerId } from '../../../../mesh/ids.ts'
 import { RETAINED_MS } from '../../../../mesh/registry/erasure.ts'
+import { isOnDisks } from '../../../../testnet/in-process/mesh.ts'
 import { runtimeMesh } from '../../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../../api/actor.ts'
 import { PastLogs } from './past-logs.ts'
@@ -153,6 +154,18 @@ describe('retaining', () => {
     )
   })
 
+  test('the logs of another mesh are removed', async () => {
+    const [former, { mesh, peer }] = [await stage('b'), await stage('a')]
+    await former.retire()
+    const { objects } = peer('a').retained
+    mesh.crash('a')
+    for (const [name, bytes] of former.peer('b').retained.objects) objects.set(name, bytes)
+    await mesh.restart('a')
+    await mesh.untilTrue(
+      () => ![...former.peer('b').retained.objects.keys()].some((name) => objects.has(name)),
+    )
+  })
+
   test('[retention-never-harms]: if the folder fails, the store drops its logs, and the peer warns once', async () => {
     const { peer, write, retire } = await stage('a')
     peer('a').retained.isAway = true
@@ -203,5 +216,68 @@ describe('bounds', () => {
     expect(peer('a').driver.retained.status).toEqual(status)
     await mesh.clock.run(60_000)
     expect(peer('a').retained.objects.size).toBe(0)
+  })
+})
+
+describe('an automatic erasure', () => {
+  const HOUR_MS = 3600_000
+
+  /** The erasure for a deleted secret has begun an hour ago, and has retired a journal with recent history. */
+  async function begun(
+    names: string,
+    before: (staged: Awaited<ReturnType<typeof stage>>) => Promise<void> = async () => {},
+  ) {
+    const staged = await stage(names)
+    const { mesh, write, setClocks } = staged
+    const { runtime } = mesh.node('a')
+    const pass = async (hours: number): Promise<void> => {
+      setClocks(hours * HOUR_MS)
+      await mesh.clock.run(30_000)
+    }
+    await before(staged)
+    for (const [line, hours] of [
+      ['long ago', 143],
+      ['the secret', 0],
+    ] as const) {
+      await mesh.await(runtime.ref(Diary, `${hours}`).write(line))
+      await mesh.await(runtime.delete(Diary, `${hours}`))
+      await mesh.clock.run(2000)
+      await pass(hours)
+    }
+    for (const line of ['an earlier line', 'newest']) await write(line)
+    await pass(2)
+    return {
+      ...staged,
+      pass,
+      erase: (check: boolean) => mesh.await(runtime.eraser.erase({ check })),
+      isStored: (text: string) => mesh.await(isOnDisks([...mesh.peers.values()], text)),
+    }
+  }
+
+  test('[purge-waits-for-promise]: leaves the last day until the promised time, and nothing after it', async () => {
+    const { pass, erase, isStored } = await begun('a')
+    await pass(21)
+    expect(await erase(true)).toMatchObject({ done: false, purgeAt: expect.any(Number), shards: [] })
+    expect([await isStored('an earlier line'), await isStored('the secret')]).toEqual([true, true])
+    await pass(2)
+    expect(await erase(true)).toMatchObject({ done: true })
+    expect([await isStored('an earlier line'), await isStored('the secret')]).toEqual([false, false])
+  })
+
+  test('[purge-covers-retained]: is ended at once by one that a person orders', async () => {
+    const { erase, isStored } = await begun('a')
+    expect(await isStored('the secret')).toBe(true)
+    expect(await erase(false)).toMatchObject({ done: true })
+    expect([await isStored('an earlier line'), await isStored('the secret')]).toEqual([false, false])
+  })
+
+  test('does not defer the purge of a peer that has missed an earlier one', async () => {
+    const { mesh, erase } = await begun('abc', async ({ mesh }) => {
+      mesh.crash('c')
+      await mesh.await(mesh.node('a').runtime.eraser.erase())
+    })
+    await mesh.restart('c')
+    await mesh.clock.run(30_000)
+    expect((await erase(true)).pending.map(({ name }) => name).sort()).toEqual(['a', 'b'])
   })
 })

@@ -133,6 +133,7 @@ describe('history', () => {
 
   test('continues over several hosts, and names the records that were removed with their journals', async () => {
     const mesh = await peers('abcde')
+    mesh.retainedBytes = 0
     for (const line of ['1', '2', '3']) await mesh.await(diary(mesh, 'a').write(line))
     const first = host(mesh)
     const [at] = others(mesh, first)
@@ -167,7 +168,10 @@ describe('history', () => {
     mesh.node(owner).peer.sendService = () => true // its answers are lost, but nobody recovers it
     const { records, missing, unreadable } = await mesh.await(diary(mesh, at!).history())
     expect({ records, missing }).toEqual({ records: [], missing: [] })
-    expect(unreadable).toEqual([expect.stringContaining(`is open at ${owner}`)])
+    expect(unreadable).toEqual([
+      expect.stringContaining(`is open at ${owner}`),
+      `retired logs may be at ${owner}, which does not answer`,
+    ])
   })
 
   test('fails at a closed node, like everything else', async () => {

@@ -4,15 +4,15 @@
 // Only acknowledged blocks are read. For an open journal, its writer says how many there are; for others, the registry
 // does [read-only-committed].
 //
-// An actor's records are in the journals of its class, at all the owners that it had. A journal exists as long as
-// any shard needs it, so older records may be gone. The reader reads its segments and all recent journals, and sorts the
-// records by number.
+// An actor's records are in the journals of its class, at all the owners that it had. The reader begins with the segments of
+// its shard and all recent journals. What these lack may be in other cold segments, in retained journals, or in the archive,
+// where history-search.ts looks for it.
 
 import { isError } from '../../../../checkpoint/realms.ts'
 import { headerOf } from '../../../../checkpoint/records/journal-index.ts'
 import type { Keyring } from '../../../../checkpoint/records/keyring.ts'
-import { type Link, linksOf } from '../../../../checkpoint/records/links.ts'
-import { type Base, beginsLink } from '../../../../checkpoint/records/records.ts'
+import { linksOf } from '../../../../checkpoint/records/links.ts'
+import type { Base } from '../../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../../checkpoint/records/reference.ts'
 import { replaying, type StoredState } from '../../../../checkpoint/records/replay.ts'
 import { inSlices } from '../../../../checkpoint/records/slices.ts'
@@ -22,7 +22,7 @@ import type { LogStore } from '../../../../checkpoint/store/port.ts'
 import { actorOfCaller, type BootId, type CallerId, type LogKey, peerOfBoot } from '../../../../mesh/ids.ts'
 import { knownNames } from '../../../../mesh/peer-names.ts'
 import { classKey } from '../../../../mesh/registry/class.ts'
-import type { JournalEntry, Segment } from '../../../../mesh/registry/types.ts'
+import type { JournalEntry } from '../../../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError } from '../../../api/errors.ts'
 import type { ActorHistory, HistoryKind, HistoryOptions, HistoryRecord } from '../../../api/history.ts'
 import { type MeshHandle, SilentPeer } from '../../../driver/mesh-handle.ts'
@@ -31,8 +31,16 @@ import { sleep } from '../../../ports/timing.ts'
 import { cipherFor } from '../../messages/encryption.ts'
 import { textOf } from '../../messages/remote-error.ts'
 import type { ActorEntry } from '../../type/actor-entry.ts'
-import type { HistoryLine } from '../index/history-scan.ts'
 import { LENGTH } from '../index/journal-requests.ts'
+import {
+  type HistoryLine,
+  type HistoryRequest,
+  linkUpTo,
+  type RecordId,
+  type RecordLink,
+} from './history-scan.ts'
+import { type Found, HistorySearch, type Lines, linesIn, pageOf } from './history-search.ts'
+import type { Copies, JournalCopies, JournalCopy } from './journal-copies.ts'
 import type { JournalReader } from './journal-reader.ts'
 import { newestOf, openSegments } from './restore.ts'
 
@@ -50,6 +58,7 @@ export interface HistoryReaderInit {
   readonly mesh: MeshHandle
   readonly store: LogStore
   readonly reader: JournalReader
+  readonly copies: JournalCopies
   readonly acknowledged: (journal: LogKey) => number | undefined
   readonly cipher: Keyring | undefined
   readonly clock: Clock
@@ -65,13 +74,9 @@ export interface RecordedState extends StoredState {
   readonly init: Uint8Array | undefined
 }
 
-interface Found extends HistoryLine {
-  readonly segment: Segment
-}
-
-interface Lines {
-  readonly found: readonly Found[]
-  readonly unreadable: readonly string[]
+interface LiveLines extends Lines {
+  /** The opening orders of the journals that could be read. */
+  readonly orders: readonly number[]
 }
 
 /** A busy mesh may change its journals all the time, and the reader needs an answer in the end. */
@@ -88,10 +93,10 @@ export class HistoryReader {
     const limit = wholeNumber('limit', options.limit ?? DEFAULT_LIMIT, MAX_LIMIT)
     const before = wholeNumber('before', options.before ?? NO_BOUND, NO_BOUND)
     const behind = await this.#catchUp()
-    const { found, unreadable } = await this.#read(entry, before, limit + 1)
+    const { found, unreadable, search } = await this.#read(entry, before, limit + 1)
     const isHidden = entry.options.keyId !== undefined
     const page = found.slice(0, limit)
-    const restorable = await this.#restorable(entry, page)
+    const restorable = await this.#restorable(entry, page, search)
     const records = page.flatMap((line) => recordsOf(line, isHidden, restorable.get(line.sequence)!))
     return {
       records,
@@ -103,10 +108,13 @@ export class HistoryReader {
   /** The state as of one record. Throws BAD_INPUT if the record is gone, and MESH_UNAVAILABLE if it cannot be read now. */
   async stateAt(entry: ActorEntry, record: number, makeRef: MakeRef): Promise<RecordedState> {
     wholeNumber('record', record, NO_BOUND)
-    const known = await this.#stateIn(entry, record, makeRef)
-    if (known.state !== undefined) return known.state
+    const stateIn = ([line]: readonly Found[], search?: HistorySearch) =>
+      line?.sequence === record ? this.#stateOf(entry, line, makeRef, search) : undefined
+    const known = await stateIn((await this.#readLive(entry, record + 1, 1)).found)
+    if (known !== undefined) return known
     const behind = await this.#catchUp()
-    const { state, unreadable } = await this.#stateIn(entry, record, makeRef)
+    const { found, unreadable, search } = await this.#read(entry, record + 1, 1)
+    const state = await stateIn(found, search)
     if (state !== undefined) return state
     const reasons = [...behind, ...unreadable]
     if (reasons.length > 0)
@@ -132,7 +140,7 @@ export class HistoryReader {
     // If a segment cannot be read, a search of the others may still find an older state. It also reports why.
     const indexed = await this.#lookUp(entry, makeRef).catch(() => undefined)
     if (indexed !== undefined) return { ...indexed, doubts: [...behind, ...indexed.doubts] }
-    const { found, unreadable } = await this.#read(entry, NO_BOUND, 1, true)
+    const { found, unreadable } = await this.#readLive(entry, NO_BOUND, 1, true)
     const doubts = [...behind, ...unreadable]
     const state = found[0] && (await this.#stateOf(entry, found[0], makeRef))
     if (state !== undefined) return { ...state, doubts }
@@ -175,25 +183,18 @@ export class HistoryReader {
     return { state, version, fields, taskQueue, init, record, at, doubts }
   }
 
-  async #stateIn(
+  async #stateOf(
     entry: ActorEntry,
-    record: number,
+    line: Found,
     makeRef: MakeRef,
-  ): Promise<{ readonly state: RecordedState | undefined; readonly unreadable: readonly string[] }> {
-    const { found, unreadable } = await this.#read(entry, record + 1, 1)
-    const line = found.find(({ sequence }) => sequence === record)
-    return { state: line && (await this.#stateOf(entry, line, makeRef)), unreadable }
-  }
-
-  async #stateOf(entry: ActorEntry, line: Found, makeRef: MakeRef): Promise<RecordedState | undefined> {
+    search = this.#search(entry),
+  ): Promise<RecordedState | undefined> {
     const { epoch, sequence: record, at } = line
     const life = { actor: entry.key, incarnation: entry.incarnation, epoch }
     const cipher = this.#cipherOf(entry)
     try {
-      const links = (await this.#linksUpTo(entry, line)) ?? []
-      const blocks = await this.#init.reader.read(links)
-      const work = replaying(life, blocks, makeRef, cipher, record)
-      const restored = await inSlices(work, this.#init.pause)
+      const blocks = (await this.#chainUpTo(entry, line, search)) ?? []
+      const restored = await inSlices(replaying(life, blocks, makeRef, cipher, record), this.#init.pause)
       if (restored?.sequence !== record) return undefined
       const { state, version, fields, taskQueue, init } = restored
       return { state, version, fields, taskQueue, init, record, at }
@@ -206,10 +207,15 @@ export class HistoryReader {
   }
 
   /** By record of a page: whether its chain is still there. A delta can outlast the journal with its snapshot. */
-  async #restorable(entry: ActorEntry, page: readonly Found[]): Promise<ReadonlyMap<number, boolean>> {
+  async #restorable(
+    entry: ActorEntry,
+    page: readonly Found[],
+    search: HistorySearch,
+  ): Promise<ReadonlyMap<number, boolean>> {
     const known = new Map<number, boolean>()
     // What is out of reach for the moment is not gone.
-    const isKept = (line: Found): Promise<boolean> => this.#linksUpTo(entry, line).then(Boolean, () => true)
+    const isKept = (line: Found): Promise<boolean> =>
+      this.#chainUpTo(entry, line, search).then(Boolean, () => true)
     for (const line of page.toReversed()) {
       const { kind, sequence, base } = line
       known.set(sequence, kind !== 'delta' || (known.get(base?.[2] ?? sequence - 1) ?? (await isKept(line))))
@@ -218,36 +224,44 @@ export class HistoryReader {
   }
 
   /** The blocks with the state as of a record, oldest first. Undefined if some are gone. Throws if that is not known. */
-  async #linksUpTo(
-    entry: ActorEntry,
-    { segment, epoch, sequence }: Pick<Found, 'segment' | 'epoch' | 'sequence'>,
-  ): Promise<readonly Pick<Link, 'journal' | 'blocks'>[] | undefined> {
-    const { reader } = this.#init
-    const { key: actor, incarnation } = entry
-    const { journal } = segment
-    const blocks = await reader.placesOf(segment, { actor, incarnation, epoch, sequence })
-    const first = (await reader.blocksAt(journal, blocks.slice(0, 1)))
-      .flatMap((block) => headerOf(block).get(actor) ?? [])
-      .findLast(
-        (each) =>
-          each.incarnation === incarnation &&
-          each.epoch === epoch &&
-          each.sequence <= sequence &&
-          beginsLink(each),
+  async #chainUpTo(
+    { key: actor, incarnation }: ActorEntry,
+    line: Found,
+    search: HistorySearch,
+  ): Promise<readonly Uint8Array[] | undefined> {
+    const links: RecordLink[] = []
+    for (let next: Base | undefined = [line.copy.order, line.epoch, line.sequence]; next !== undefined; ) {
+      const [order, epoch, sequence]: Base = next
+      const record = { actor, incarnation, epoch, sequence }
+      const link: RecordLink | undefined = await this.#linkIn(
+        order,
+        record,
+        search,
+        links.length === 0 ? line.copy : undefined,
       )
-    const base = first?.tags?.base
-    if (base === undefined) return first && [{ journal, blocks }]
-    const line = base[2] < sequence ? await this.#lineAt(entry, base) : undefined
-    const before = line && (await this.#linksUpTo(entry, line))
-    return before && [...before, { journal, blocks }]
+      if (link === undefined || (link.base?.[2] ?? 0) >= sequence) return undefined
+      links.push(link)
+      next = link.base
+    }
+    return links.reverse().flatMap(({ blocks }) => blocks)
   }
 
-  /** Undefined if the record is gone. Throws if that is not known. */
-  async #lineAt(entry: ActorEntry, [order, epoch, sequence]: Base): Promise<Found | undefined> {
-    const journals = this.#journalsOf(entry).filter((journal) => journal.order === order)
-    const { found, unreadable } = await this.#readIn(journals, entry, sequence + 1, 1, false)
-    if (unreadable.length > 0) throw new Error(unreadable.join('; '))
-    return found.find((line) => line.epoch === epoch && line.sequence === sequence)
+  /** `known`: the copy in which the record was found, whose length need not be asked for again. */
+  async #linkIn(
+    order: number,
+    record: RecordId,
+    search: HistorySearch,
+    known: JournalCopy | undefined,
+  ): Promise<RecordLink | undefined> {
+    const live = () => this.#init.mesh.registry?.journals.values().find((journal) => journal.order === order)
+    const journal = live()
+    if (journal === undefined) return search.linkIn(order, record)
+    try {
+      return await linkUpTo(known ?? this.#copyOf(journal, await this.#lengthOf(journal)), record)
+    } catch (error) {
+      if (live() !== undefined) throw error
+      return search.linkIn(order, record) // It was retired meanwhile.
+    }
   }
 
   /** This copy of the registry may lack a new journal. Resolves with the reason if the head cannot confirm that it is complete. */
@@ -268,44 +282,81 @@ export class HistoryReader {
     }
   }
 
-  /** Newest first. `isLoose`: if a writer does not answer, reads all that this peer has of its journal. */
-  async #read(entry: ActorEntry, before: number, limit: number, isLoose = false): Promise<Lines> {
+  /** The records in all sources. */
+  async #read(
+    entry: ActorEntry,
+    before: number,
+    limit: number,
+  ): Promise<Lines & { readonly search: HistorySearch }> {
     for (let tries = 1; ; tries++) {
-      const journals = this.#journalsOf(entry)
-      const lines = await this.#readIn(journals, entry, before, limit, isLoose)
+      const { found, unreadable, orders } = await this.#readLive(entry, before, limit)
+      const others = this.#journalsOf(entry).others
+      const search = this.#search(entry)
+      // The newest record is always live. One with a higher number was lost with its host.
+      const below = before === NO_BOUND && found.length > 0 ? found[0]!.sequence + 1 : before
+      const past = await search.complete(found, orders, requestOf(entry, below, limit))
+      const wasRetired = others.some(({ key }) => !this.#init.mesh.registry!.journals.has(key))
+      if (!wasRetired || past.unreadable.length === 0 || tries === MOST_READS)
+        return { found: past.found, unreadable: [...unreadable, ...past.unreadable], search }
+    }
+  }
+
+  /** The cold segments of other shards come with this peer's retained journals, because both are of any age. */
+  #search(entry: ActorEntry): HistorySearch {
+    const [here, ...further] = this.#init.copies.retired()
+    const others = this.#journalsOf(entry).others
+    const nearest = async (): Promise<Copies> => {
+      const { copies, unreadable } = await here()
+      const cold = others.flatMap((each) =>
+        each.status.kind === 'open' ? [] : this.#copyOf(each, each.status.length),
+      )
+      return { copies: [...cold, ...copies], unreadable }
+    }
+    return new HistorySearch([nearest, ...further])
+  }
+
+  /** `isLoose`: if a writer does not answer, reads all that this peer has of its journal. */
+  async #readLive(entry: ActorEntry, before: number, limit: number, isLoose = false): Promise<LiveLines> {
+    for (let tries = 1; ; tries++) {
+      const journals = this.#journalsOf(entry).own
+      const lines = await this.#readIn(journals, requestOf(entry, before, limit), isLoose)
       if ((lines.found.length > 0 && lines.unreadable.length === 0) || tries === MOST_READS) return lines
       // A move, a roll or a recovery takes the records to other journals while they are read.
-      const now = this.#journalsOf(entry)
+      const now = this.#journalsOf(entry).own
       const isSame = ({ key, status }: JournalEntry, n: number): boolean =>
         key === journals[n]!.key && status.kind === journals[n]!.status.kind
       if (now.length === journals.length && now.every(isSame)) return lines
     }
   }
 
-  #journalsOf({ key, options }: ActorEntry): readonly JournalEntry[] {
+  /** The live journals that may have records of the actor. `others` are cold segments which its shard does not need. */
+  #journalsOf({ key, options }: ActorEntry): Readonly<Record<'own' | 'others', readonly JournalEntry[]>> {
     const wanted = classKey(options.class)
-    const all = [...(this.#init.mesh.registry?.journals.values() ?? [])]
-    const segments = new Set(this.#init.mesh.registry?.shards.of(key)?.segments.map(({ journal }) => journal))
-    return all.filter(
-      (journal) => segments.has(journal.key) || (!journal.coldSegment && classKey(journal.class) === wanted),
+    const { registry } = this.#init.mesh
+    const segments = new Set(registry?.shards.of(key)?.segments.map(({ journal }) => journal))
+    const { own = [], others = [] } = Object.groupBy(
+      [...(registry?.journals.values() ?? [])].filter(
+        (journal) => segments.has(journal.key) || classKey(journal.class) === wanted,
+      ),
+      (journal) => (segments.has(journal.key) || !journal.coldSegment ? 'own' : 'others'),
     )
+    return { own, others }
   }
 
   async #readIn(
     journals: readonly JournalEntry[],
-    entry: ActorEntry,
-    before: number,
-    limit: number,
+    request: HistoryRequest,
     isLoose: boolean,
-  ): Promise<Lines> {
+  ): Promise<LiveLines> {
     const unreadable: string[] = []
+    const orders: number[] = []
     const found = await Promise.all(
       journals.map(async (journal): Promise<readonly Found[]> => {
         try {
           const length = await (isLoose ? this.#looseLengthOf(journal, unreadable) : this.#lengthOf(journal))
-          const segment = { ...journal, journal: journal.key, length, epoch: 0 }
-          const lines = await this.#linesOf(segment, entry, before, limit)
-          return lines.map((line) => ({ ...line, segment }))
+          const lines = await linesIn(this.#copyOf(journal, length), request)
+          orders.push(journal.order)
+          return lines
         } catch (error) {
           const { cause } = Object(error)
           if (cause instanceof SilentPeer && !cause.isConnected) await this.#recovered(journal)
@@ -314,9 +365,11 @@ export class HistoryReader {
         }
       }),
     )
-    // A record that did not count, such as an uncommitted one of a loose read, shares its number with the one that did.
-    const byNumber = new Map(found.flat().map((line) => [line.sequence, line]))
-    return { found: [...byNumber.values()].sort((a, b) => b.sequence - a.sequence), unreadable }
+    return { found: pageOf(found.flat(), request.limit), unreadable, orders }
+  }
+
+  #copyOf({ key: journal, order }: JournalEntry, length: number): JournalCopy {
+    return this.#init.copies.live({ journal, order, length })
   }
 
   /** Resolves when the journal is no longer open, so that it can be read again, or when that takes too long. */
@@ -350,17 +403,18 @@ export class HistoryReader {
       })
     }
   }
-
-  async #linesOf(
-    { journal, order, length }: Segment,
-    { key: actor, incarnation }: ActorEntry,
-    before: number,
-    limit: number,
-  ): Promise<readonly HistoryLine[]> {
-    if (length === 0) return []
-    return this.#init.reader.history({ journal, order, length, actor, incarnation, before, limit })
-  }
 }
+
+const requestOf = (
+  { key: actor, incarnation }: ActorEntry,
+  before: number,
+  limit: number,
+): HistoryRequest => ({
+  actor,
+  incarnation,
+  before,
+  limit,
+})
 
 function wholeNumber(name: string, value: number, most: number): number {
   if (Number.isSafeInteger(value) && value >= 1 && value <= most) return value

@@ -4,6 +4,7 @@
 //
 // - [read-only-committed] Only blocks below the length in the registry are read, wherever they come from.
 
+import type { NameBlocks } from '../../../../checkpoint/archive/stored-log.ts'
 import { isError } from '../../../../checkpoint/realms.ts'
 import type { Link } from '../../../../checkpoint/records/links.ts'
 import { DamagedCopyError } from '../../../../checkpoint/store/errors.ts'
@@ -19,23 +20,13 @@ import type {
   Due,
   Extent,
   NameContents,
+  NamePage,
   NameRange,
   PlacedTrace,
   Summary,
 } from '../index/cold-segment-index.ts'
-import type { HistoryLine, HistoryRequest, RecordId } from '../index/history-scan.ts'
 import { type Indexes, IndexFailed } from '../index/indexes.ts'
-import {
-  BLOCKS,
-  DUE,
-  FIND,
-  HISTORY,
-  NAMES,
-  RANGE,
-  type Rows,
-  SUMMARY,
-  TRACES,
-} from '../index/journal-requests.ts'
+import { BLOCKS, DUE, NAMES, PLACES, RANGE, type Rows, SUMMARY, TRACES } from '../index/journal-requests.ts'
 import type { BlockCache } from './block-cache.ts'
 import { CombinedFetch, type Fetches, fetchOf } from './combined-fetch.ts'
 import type { RecordCache } from './record-cache.ts'
@@ -150,8 +141,18 @@ export class JournalReader {
     )
   }
 
-  history(request: Extent & HistoryRequest): Promise<readonly HistoryLine[]> {
-    return this.#fromIndex(HISTORY, request, () => this.#indexes.history(request))
+  places(extent: Extent, page: NamePage): Promise<readonly NameBlocks[]> {
+    const { journal, length } = extent
+    return this.fromCopy(
+      journal,
+      () => this.#indexes.places(extent, page),
+      async (peer) => {
+        const found = await this.ask(peer, PLACES, { ...extentOf(extent), ...page })
+        if (found.some(([, blocks]) => blocks.some((index) => index >= length)))
+          throw new Error(`named a block beyond ${length}`) // [read-only-committed]
+        return found
+      },
+    )
   }
 
   #fromIndex<Body extends Extent, Answer>(
@@ -249,21 +250,6 @@ export class JournalReader {
       }
       askNext()
     }).finally(() => timer.cancel())
-  }
-
-  /** Resolves with the indexes of the blocks that the state as of a record needs, ascending. */
-  placesOf(segment: Extent, record: RecordId): Promise<readonly number[]> {
-    const request = { ...extentOf(segment), ...record }
-    return this.fromCopy(
-      segment.journal,
-      () => this.#indexes.blocks(request),
-      async (peer) => {
-        const { length } = segment
-        const found = await this.ask(peer, FIND, request)
-        if (found.some((index) => index >= length)) throw new Error(`named a block beyond ${length}`) // [read-only-committed]
-        return found
-      },
-    )
   }
 
   /** Some blocks of a journal, in the order asked. */

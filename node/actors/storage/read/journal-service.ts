@@ -5,23 +5,13 @@ import type { LogKey } from '../../../../mesh/ids.ts'
 import type { MeshHandle } from '../../../driver/mesh-handle.ts'
 import type { Extent } from '../index/cold-segment-index.ts'
 import type { Indexes } from '../index/indexes.ts'
-import {
-  BLOCKS,
-  DUE,
-  FIND,
-  HISTORY,
-  LENGTH,
-  NAMES,
-  RANGE,
-  SUMMARY,
-  TRACES,
-} from '../index/journal-requests.ts'
+import { BLOCKS, DUE, LENGTH, NAMES, PLACES, RANGE, SUMMARY, TRACES } from '../index/journal-requests.ts'
 import { runsOf } from './runs.ts'
 
 /** Size of the proofs in one answer. A large restore needs many answers, and other frames can pass between them. */
 const ANSWER_BYTES = 4 * 1024 * 1024
 
-/** Records on one page of a history, or names on one of an index. */
+/** Names on one page of an index. */
 const MAX_LINES = 2000
 
 export interface RestoreSide {
@@ -43,13 +33,12 @@ export function serveRestores(
   const limited = <Asked extends { readonly limit: number }>(asked: Asked): Asked =>
     asked.limit <= MAX_LINES ? asked : refuse(`answers with ${MAX_LINES} lines at most`)
 
-  mesh.answer(FIND, (asked) => held(asked, indexes.blocks(asked)))
   mesh.answer(TRACES, (asked) => held(asked, indexes.find(asked, asked.actors)))
   mesh.answer(RANGE, (asked) => held(asked, indexes.range(asked, limited(asked))))
   mesh.answer(NAMES, (asked) => held(asked, indexes.names(asked, limited(asked))))
   mesh.answer(SUMMARY, (asked) => held(asked, indexes.summary(asked, true)))
   mesh.answer(DUE, (asked) => held(asked, indexes.due(asked, asked.after, limited(asked).limit)))
-  mesh.answer(HISTORY, (asked) => held(asked, indexes.history(limited(asked))))
+  mesh.answer(PLACES, (asked) => held(asked, indexes.places(asked, limited(asked))))
   mesh.answer(LENGTH, (journal) => acknowledged(journal) ?? refuse('does not write it'))
   mesh.answer(BLOCKS, async ({ journal, indexes: wanted }) => {
     const proofs: Uint8Array[] = []

@@ -1,0 +1,129 @@
+// Reads one actor's records from one journal, the newest first. It reads only the blocks that the journal's index names.
+
+import type { ActorKey, CallerId } from '../../../../checkpoint/mesh-types.ts'
+import { headerOf } from '../../../../checkpoint/records/journal-index.ts'
+import {
+  type Base,
+  type BlockEntry,
+  beginsLink,
+  decodeDelta,
+  type FoldedChange,
+  type RecordHead,
+  type RecordKind,
+} from '../../../../checkpoint/records/records.ts'
+import type { JournalCopy } from './journal-copies.ts'
+
+/** Asks for the records of one incarnation, through all its owners. */
+export interface HistoryRequest {
+  readonly actor: ActorKey
+  readonly incarnation: number
+  /** Only records with lower numbers. */
+  readonly before: number
+  /** At most this many, the newest of them. */
+  readonly limit: number
+}
+
+/** Names one record. */
+export type RecordId = Omit<RecordHead, 'kind'>
+
+/** One record. */
+export interface HistoryLine {
+  readonly sequence: number
+  readonly epoch: number
+  readonly kind: RecordKind
+  /** Wall-clock milliseconds; 0: unknown. */
+  readonly at: number
+  /** Size of its body. */
+  readonly bytes: number
+  /** The method that made it; empty if there was no call. */
+  readonly method: string
+  /** Null if there was no call, or if the caller cannot be read here. */
+  readonly caller: CallerId | null
+  /** The changes that a snapshot contains, including its own. */
+  readonly folded: readonly FoldedChange[]
+  readonly base?: Base | undefined
+}
+
+/** What one journal has of the state as of a record. */
+export interface RecordLink {
+  /** In their order, from a snapshot on, or from the delta that names `base`. */
+  readonly blocks: readonly Uint8Array[]
+  readonly base: Base | undefined
+}
+
+/** Each read has twice as many blocks as the one before, up to this number. */
+const READ_BLOCKS = 32
+
+export async function historyOf(copy: JournalCopy, request: HistoryRequest): Promise<readonly HistoryLine[]> {
+  const lines: HistoryLine[] = []
+  const parts = new Map<string, { readonly seen: number; readonly bytes: number }>()
+  for await (const [block, entries] of newestFirst(copy, request))
+    for (const entry of entries.toReversed()) {
+      const key = `${entry.epoch} ${entry.sequence}`
+      const { seen, bytes } = parts.get(key) ?? { seen: 0, bytes: 0 }
+      const now = { seen: seen + 1, bytes: bytes + entry.length }
+      // A record does not count if its last parts are beyond the length.
+      if (entry.part !== entry.parts - now.seen) continue
+      parts.set(key, now)
+      if (entry.part === 0 && lines.push(lineOf(entry, now.bytes, block)) >= request.limit) return lines
+    }
+  return lines
+}
+
+/** Undefined if the journal does not have the record, or lacks an earlier one of its link. */
+export async function linkUpTo(copy: JournalCopy, record: RecordId): Promise<RecordLink | undefined> {
+  const { epoch, sequence } = record
+  const blocks: Uint8Array[] = []
+  for await (const [block, entries] of newestFirst(copy, { ...record, before: sequence + 1 })) {
+    const own = entries.filter((entry) => entry.epoch === epoch)
+    const endsRecord = own.some((entry) => entry.sequence === sequence && entry.part === entry.parts - 1)
+    if (blocks.length === 0 ? !endsRecord : own.length === 0) continue
+    blocks.push(block)
+    const first = own.findLast(beginsLink)
+    if (first !== undefined) return { blocks: blocks.reverse(), base: first.tags?.base }
+  }
+  return undefined
+}
+
+/** The blocks with the actor's records below `before`, each with these. */
+async function* newestFirst(
+  copy: JournalCopy,
+  { actor, incarnation, before }: Omit<HistoryRequest, 'limit'>,
+): AsyncGenerator<readonly [Uint8Array, readonly BlockEntry[]]> {
+  const ownIn = (block: Uint8Array) =>
+    (headerOf(block).get(actor) ?? []).filter((entry) => entry.incarnation === incarnation)
+  let places: readonly number[] = []
+  for await (const [row] of copy.names({ from: actor, to: `${actor}\0` })) places = row?.[1] ?? places
+  let end = places.length
+  // The numbers rise through a journal, so a binary search skips the later records of a busy actor.
+  for (let low = 0, probe = end - 1; end - low > 2; probe = (low + end) >> 1) {
+    const [first] = ownIn((await copy.read([places[probe]!]))[0]!)
+    if (first === undefined) break
+    if (first.sequence < before) low = probe
+    else end = probe
+  }
+  for (let some = 2; end > 0; end -= some, some = Math.min(2 * some, READ_BLOCKS))
+    for (const block of (await copy.read(places.slice(Math.max(0, end - some), end))).toReversed())
+      yield [block, ownIn(block).filter(({ sequence }) => sequence < before)]
+}
+
+function lineOf(entry: BlockEntry, bytes: number, block: Uint8Array): HistoryLine {
+  const { sequence, epoch, kind, at, note, tags } = entry
+  const common = { sequence, epoch, kind, at, bytes, ...(tags?.base && { base: tags.base }) }
+  if (typeof note === 'string' || kind === 'delta')
+    return { ...common, method: String(note ?? ''), caller: callerOf(entry, block), folded: [] }
+  const folded = note ?? []
+  const own = folded.find(([each]) => each === sequence)
+  return { ...common, method: own?.[1] ?? '', caller: own?.[2] ?? null, folded }
+}
+
+/** The caller of a delta is in its body. If the record has several parts, they are not put together just for that. */
+function callerOf(entry: BlockEntry, block: Uint8Array): CallerId | null {
+  if (entry.parts > 1) return null
+  try {
+    const { calls } = decodeDelta(block.subarray(entry.offset, entry.offset + entry.length))
+    return calls[0]?.caller ?? null
+  } catch {
+    return null
+  }
+}

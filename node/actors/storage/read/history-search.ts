@@ -1,0 +1,140 @@
+// Looks for the records of one actor in the journals that its shard no longer needs, for one request. There may be thousands,
+// some of them in a bucket. So it reads the nearest source first, the newest journal first, and only while something is missing:
+//
+//     the page so far     90 89 88 · · · 70 69 · · ·
+//     in the journal      └── 12 ──┘     └─ 9 ─┘
+//
+// If 88 and 70 have the same epoch, one boot has written all between them, so only the journals from 9 to 12 can have these.
+// Otherwise any journal can, as for those below 69.
+
+import { BadObject } from '../../../../checkpoint/archive/parts.ts'
+import { UnreadableBlock } from '../../../../checkpoint/records/records.ts'
+import { reasonOf } from '../../../../checkpoint/store/errors.ts'
+import {
+  type HistoryLine,
+  type HistoryRequest,
+  historyOf,
+  linkUpTo,
+  type RecordId,
+  type RecordLink,
+} from './history-scan.ts'
+import type { CopySource, JournalCopy } from './journal-copies.ts'
+
+/** The search begins with one journal, and then reads more and more at once, to hide the latency of a bucket. */
+const MOST_AT_ONCE = 16
+
+export interface Found extends HistoryLine {
+  readonly copy: JournalCopy
+}
+
+export interface Lines {
+  /** The newest first. */
+  readonly found: readonly Found[]
+  readonly unreadable: readonly string[]
+}
+
+/** The lowest and the highest opening order of the journals that may have missing records. */
+type Gap = readonly [least: number, most: number]
+const ANYWHERE: Gap = [0, Number.POSITIVE_INFINITY]
+
+export const linesIn = async (copy: JournalCopy, request: HistoryRequest): Promise<readonly Found[]> =>
+  (await historyOf(copy, request)).map((line) => ({ ...line, copy }))
+
+/** The newest lines. After an accepted loss, a later epoch uses the numbers of the lost records again, and those do not count. */
+export function pageOf(lines: readonly Found[], limit: number): readonly Found[] {
+  const page: Found[] = []
+  for (const line of lines.toSorted((a, b) => a.sequence - b.sequence || b.epoch - a.epoch)) {
+    const { sequence = 0, epoch = 0 } = page.at(-1) ?? {}
+    if (line.sequence > sequence && line.epoch >= epoch) page.push(line)
+  }
+  return page.reverse().slice(0, limit)
+}
+
+function gapsIn(page: readonly Found[], { before, limit }: HistoryRequest): readonly Gap[] {
+  const gaps: Gap[] = []
+  let [lowest, above]: [number, Found?] = [before]
+  for (const line of page) {
+    if (line.sequence < lowest - 1)
+      gaps.push(above?.epoch === line.epoch ? [line.copy.order, above.copy.order] : ANYWHERE)
+    lowest = Math.min(line.sequence, ...line.folded.map(([sequence]) => sequence))
+    above = line
+  }
+  return page.length < limit && lowest > 1 ? [...gaps, ANYWHERE] : gaps
+}
+
+export class HistorySearch {
+  readonly #sources: readonly CopySource[]
+  /** The sources that have not answered, with the reasons. They are not asked again. */
+  readonly #away = new Map<string, unknown>()
+
+  constructor(sources: readonly CopySource[]) {
+    this.#sources = sources
+  }
+
+  /** Completes a page. `skipped`: the opening orders of the journals that it was read from. */
+  async complete(
+    begun: readonly Found[],
+    skipped: readonly number[],
+    request: HistoryRequest,
+  ): Promise<Lines> {
+    let found = begun
+    /** By opening order. A copy may lack its end, so a longer one is read, too. */
+    const lengths = new Map(skipped.map((order) => [order, Number.POSITIVE_INFINITY]))
+    const failures: (readonly [JournalCopy, string])[] = []
+    const unreadable: string[] = []
+    const isWanted = ({ order, length }: JournalCopy): boolean =>
+      length > (lengths.get(order) ?? 0) &&
+      gapsIn(found, request).some(([least, most]) => least <= order && order <= most)
+    const read = async (copies: readonly JournalCopy[]): Promise<void> => {
+      for (const copy of copies.toSorted((a, b) => b.length - a.length))
+        try {
+          if (!isWanted(copy)) return
+          const lines = await this.#from(copy, () => linesIn(copy, request))
+          found = pageOf([...found, ...lines], request.limit)
+          lengths.set(copy.order, copy.length)
+        } catch (error) {
+          failures.push([copy, reasonOf(error)])
+        }
+    }
+    const isComplete = (): boolean => gapsIn(found, request).length === 0
+
+    for (const source of this.#sources) {
+      if (isComplete()) break
+      const listed = await source()
+      unreadable.push(...listed.unreadable)
+      const journals = [...Map.groupBy(listed.copies, ({ order }) => order)].sort(([a], [b]) => b - a)
+      for (let some = 1; journals.length > 0 && !isComplete(); some = Math.min(2 * some, MOST_AT_ONCE))
+        await Promise.all(journals.splice(0, some).map(([, copies]) => read(copies)))
+    }
+    const reasons = failures.flatMap(([copy, reason]) => (isWanted(copy) ? reason : []))
+    return { found, unreadable: isComplete() ? [] : [...new Set([...unreadable, ...reasons])] }
+  }
+
+  /** The link of a record in the journal with that opening order. Undefined if it is gone. Throws if that is not known. */
+  async linkIn(order: number, record: RecordId): Promise<RecordLink | undefined> {
+    const reasons: string[] = []
+    for (const source of this.#sources) {
+      const { copies, unreadable } = await source()
+      reasons.push(...unreadable)
+      for (const copy of copies.filter((each) => each.order === order))
+        try {
+          const link = await this.#from(copy, () => linkUpTo(copy, record))
+          if (link !== undefined) return link
+        } catch (error) {
+          reasons.push(reasonOf(error))
+        }
+    }
+    if (reasons.length > 0) throw new Error(reasons.join('; '))
+    return undefined
+  }
+
+  async #from<Result>({ source }: JournalCopy, read: () => Promise<Result>): Promise<Result> {
+    if (this.#away.has(source)) throw this.#away.get(source)
+    try {
+      return await read()
+    } catch (error) {
+      if (!(error instanceof BadObject || error instanceof UnreadableBlock)) this.#away.set(source, error)
+      throw error
+    }
+  }
+}
