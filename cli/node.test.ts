@@ -31,6 +31,17 @@ test('it says what it is doing before the node is up', async () => {
   await vi.waitFor(() => expect(run.out()).toBe('starting a peer in a, to join a mesh\n'))
 })
 
+test('the archive comes from flags or variables, and the start says where it is', async () => {
+  const env = { MESH_ARCHIVE: '/mnt/archive', MESH_ARCHIVE_DAYS: '30' }
+  const byVariables = await started([], { env })
+  expect(byVariables.options.archive).toEqual({ url: '/mnt/archive', retentionDays: 30 })
+  expect(byVariables.run.out()).toMatch(/archive +\/mnt\/archive, for 30 days\n/)
+  const byFlags = await started(['--archive', 's3://shop/mesh/', '--archive-days', '0.5'], { env })
+  expect(byFlags.options.archive).toEqual({ url: 's3://shop/mesh/', retentionDays: 0.5 })
+  expect(byFlags.run.out()).toMatch(/archive +s3:\/\/shop\/mesh, for 0.5 days\n/)
+  expect((await started()).options).not.toHaveProperty('archive')
+})
+
 test('flags become options', async () => {
   const dir = tempDir()
   writeFileSync(join(dir, 'secret'), 'hush\n', { mode: 0o600 })

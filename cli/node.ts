@@ -2,10 +2,11 @@
 
 import { resolve } from 'node:path'
 import { Option } from 'commander'
-import { inviteIn, LEAVE_TIMEOUT_MS, parseBytes } from '../node/adapters/environment.ts'
+import { archiveIn, inviteIn, LEAVE_TIMEOUT_MS, parseBytes } from '../node/adapters/environment.ts'
 import { readKeys, readSecret } from '../node/adapters/secret-files.ts'
 import type { MeshNode, NodeOptions } from '../node/api/node.ts'
 import { MIN_MEMORY_BYTES } from '../node/limits/memory-budget.ts'
+import { archiveOf, type CheckedArchive } from '../node/peer/archive-option.ts'
 import { type CommandSpec, type CommonOptions, collect, type Run } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
@@ -43,6 +44,8 @@ interface Options extends CommonOptions {
   readonly memory?: string
   readonly diskReserve?: string
   readonly retained?: string
+  readonly archive?: string
+  readonly archiveDays?: string
   readonly metrics?: string
   readonly release?: string
   readonly http?: string
@@ -134,6 +137,11 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
         'what the history of the last day may take on the disk; 0 keeps none (default: MESH_RETAINED, or a tenth of the disk)',
       )
       .option(
+        '--archive <address>',
+        'back the mesh up continuously to a directory, or to s3://bucket/prefix; give all hosts the same (default: MESH_ARCHIVE)',
+      )
+      .option('--archive-days <n>', 'how far back it can be restored (default: MESH_ARCHIVE_DAYS, or 7)')
+      .option(
         '--http <host:port>',
         'serve the gateway that the --actors module exports; a port alone is for this machine only',
       )
@@ -159,7 +167,7 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
       await node.close()
       throw error
     })
-    reportStart(run, options, node, Object.keys(app?.actors ?? {}), log)
+    reportStart(run, options, node, Object.keys(app?.actors ?? {}), archiveOf(wanted), log)
     if (gateway !== undefined) log.command.info(`the gateway is at ${gateway.url}`)
     if (options.invite !== undefined)
       log.command.warn(
@@ -201,6 +209,7 @@ function nodeOptions(options: Options, log: NodeLog, { cwd, env }: Io): NodeOpti
     ...(retained !== undefined && {
       retainedBytes: parseBytes(retained, options.retained ? '--retained' : 'MESH_RETAINED', 0),
     }),
+    ...archiveIn(env, options),
     joinTimeoutMs: options.joinTimeout ?? Number.POSITIVE_INFINITY,
     settings: {
       leaveTimeoutMs: options.leaveTimeout ?? LEAVE_TIMEOUT_MS,
@@ -244,6 +253,7 @@ function reportStart(
   options: Options,
   node: MeshNode,
   names: readonly string[],
+  archive: CheckedArchive | undefined,
   log: NodeLog,
 ): void {
   const status = node.status()
@@ -257,6 +267,7 @@ function reportStart(
         addresses,
         types: names,
         dataDir: node.dataDir,
+        ...(archive && { archive: archive.url }),
       },
       'up',
     )
@@ -267,6 +278,7 @@ function reportStart(
         types: names,
         env: run.io.env,
         isVerbose: options.verbose,
+        archive,
       }),
     )
   }

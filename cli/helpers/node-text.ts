@@ -4,6 +4,7 @@ import { shortId } from '../../mesh/peer-names.ts'
 import { actorsIn } from '../../mesh/registry/reports.ts'
 import { allows } from '../../mesh/registry/roles.ts'
 import type { ActorRecovered, MemberStatus, MeshNode, NodeEvents, NodeOptions } from '../../node/api/node.ts'
+import type { CheckedArchive } from '../../node/peer/archive-option.ts'
 import { FENCED_TEXT } from '../../node/peer/node-events.ts'
 import { count, facts, shortAddress } from './output.ts'
 
@@ -49,9 +50,10 @@ export interface StartText {
   readonly env: Env
   /** Shows the whole peer ID. */
   readonly isVerbose: boolean
+  readonly archive?: CheckedArchive | undefined
 }
 
-export function startText({ node, types, env, isVerbose }: StartText): string {
+export function startText({ node, types, env, isVerbose, archive }: StartText): string {
   const status = node.status()
   const addresses = node.members().find((member) => member.self)?.addresses ?? []
   const next = nextDataDir(node.members(), node.dataDir)
@@ -72,6 +74,9 @@ export function startText({ node, types, env, isVerbose }: StartText): string {
       ),
       ['actors', types.join(', ') || none],
       ['data', node.dataDir],
+      ...(archive
+        ? [['archive', `${archive.url}, for ${count(archive.retentionDays, 'day')}`] as const]
+        : []),
     ],
     '  ',
   )

@@ -62,7 +62,29 @@ export function optionsIn(env: Environment): NodeOptions {
     )
   const invite = inviteIn(env)
   const given = Object.entries(VARIABLES).map(([name, read]) => (env[name] ? read(env[name], name) : {}))
-  return Object.assign({ dataDir: dataDirIn(env), ...(invite !== undefined && { invite }) }, ...given)
+  return Object.assign(
+    { dataDir: dataDirIn(env), ...(invite !== undefined && { invite }) },
+    archiveIn(env),
+    ...given,
+  )
+}
+
+/** The flags of `mesh node` win over the variables. Throws BadInputError. */
+export function archiveIn(
+  env: Environment,
+  flags: { readonly archive?: string; readonly archiveDays?: string } = {},
+): Pick<NodeOptions, 'archive'> {
+  const url = flags.archive ?? (env['MESH_ARCHIVE'] || undefined)
+  const days = flags.archiveDays ?? (env['MESH_ARCHIVE_DAYS'] || undefined)
+  if (days === undefined) return url === undefined ? {} : { archive: { url } }
+  const name = flags.archiveDays === undefined ? 'MESH_ARCHIVE_DAYS' : '--archive-days'
+  if (!/^\d+(\.\d+)?$/.test(days) || Number(days) === 0)
+    throw new BadInputError(`${name}: "${days}" is not a number of days; write for example 30`)
+  if (url === undefined)
+    throw new BadInputError(
+      `${name} is set, but there is no archive. Give its address in MESH_ARCHIVE or with --archive`,
+    )
+  return { archive: { url, retentionDays: Number(days) } }
 }
 
 /** `512MiB`, `2Gi`, `1.5GB`, or a number of bytes as Kubernetes passes it → bytes. */

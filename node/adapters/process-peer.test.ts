@@ -156,6 +156,8 @@ test('a peer waits for the others that it expects, and a signal ends that', asyn
 
 test.each([
   [{ MESH_EXPECT: 'three' }, 'not a number of peers'],
+  [{ MESH_ARCHIVE: '/mnt/archive', MESH_ARCHIVE_DAYS: '7d' }, 'not a number of days'],
+  [{ MESH_ARCHIVE_DAYS: '7' }, 'there is no archive'],
   [{ MESH_JOIN: '' }, 'MESH_JOIN is empty'],
   [{ MESH_INVITE: '' }, 'MESH_INVITE is empty'],
   [{ MESH_SECRET: 'a', MESH_SECRET_FILE: 'b' }, 'unset one'],

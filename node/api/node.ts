@@ -48,8 +48,7 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
   readonly moved?: boolean
   /**
    * Backs the mesh up continuously, so that any moment of the last week can be restored (docs/operating/backup.md). A text is
-   * the `url`: a directory, or `s3://bucket/prefix`. Give it to every peer that runs actors. Default: `MESH_ARCHIVE` of the
-   * environment, or none.
+   * the `url`: a directory, or `s3://bucket/prefix`. Give it to every peer that runs actors. Default: none.
    */
   readonly archive?: string | ArchiveOptions
   /** A name for people, which need not be unique. Default: the host name and the end of the peer ID. */

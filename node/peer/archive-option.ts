@@ -10,14 +10,12 @@ import { checkNames } from '../api/option-names.ts'
 const DAY_MS = 24 * 3600_000
 
 export interface CheckedArchive extends ArchiveOptions {
+  readonly retentionDays: number
   readonly retentionMs: number
 }
 
 /** Undefined if there is none. Throws BadInputError. */
-export function archiveOf({
-  archive = process.env['MESH_ARCHIVE'] || undefined,
-  dataDir,
-}: NodeOptions): CheckedArchive | undefined {
+export function archiveOf({ archive, dataDir }: NodeOptions): CheckedArchive | undefined {
   if (archive === undefined) return undefined
   const options = typeof archive === 'string' ? { url: archive } : archive
   checkNames(options, { url: true, credentials: true, retentionDays: true }, 'options of archive')
@@ -30,5 +28,5 @@ export function archiveOf({
     throw new BadInputError(
       `the archive ${url} is in the data directory, and would be lost with it. Choose a directory on another disk, or a bucket`,
     )
-  return { ...options, url, retentionMs: retentionDays * DAY_MS }
+  return { ...options, url, retentionDays, retentionMs: retentionDays * DAY_MS }
 }

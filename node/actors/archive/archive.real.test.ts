@@ -82,6 +82,12 @@ test('a mesh that was closed is restored with its last call, or to a time, and s
   await expect(restoreBackup(join(archive, 'typo'), tempDir())).rejects.toThrow('no archive at that address')
 })
 
+test('a test or a tool does not write into the archive that its environment names', async () => {
+  vi.stubEnv('MESH_ARCHIVE', tempDir())
+  const node = await start({}).finally(() => vi.unstubAllEnvs())
+  await expect(node.verifyArchive()).rejects.toThrow('needs its address')
+})
+
 test('with a key, the store sees no name, and nothing that was made without the key is taken', async () => {
   const [archive, plain, encryption] = [tempDir(), tempDir(), { key: '7'.repeat(64) }]
   await filled(archive, { encryption })
