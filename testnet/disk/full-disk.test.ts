@@ -1,6 +1,7 @@
 // Real processes, each on a small file system of its own. No peer may stop, and every actor is read back.
 
 import { hash } from 'node:crypto'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { temporaryDirectory } from '../../checkpoint/store/test-support/temporary-directory.ts'
@@ -135,6 +136,29 @@ onDisks(
     await mesh.recovers()
   },
 )
+
+onDisks('[past-goes-first]: retained logs give way to another program, and no call is refused', async () => {
+  const dir = await temporaryDirectory()
+  const teardowns: (() => Promise<void>)[] = []
+  onTestFinished(() => teardowns[0]?.())
+  const disk = new SmallDisk(join(dir, 'peer-0'), 400)
+  const net = await createTestnet(1, {
+    dir,
+    actors: ACTORS,
+    teardown: (end) => teardowns.push(end),
+    peer: () => SCALED_DOWN,
+  })
+  let calls = 0
+  const fill = () => net.call(0, 'Doc', `${calls % AT_A_TIME}`, 'fill', [`${calls++}`])
+  const retainedMib = async () => ((await net.status(0)).status.retained?.bytes ?? 0) / 2 ** 20
+  const grown = () => Promise.all(Array.from({ length: AT_A_TIME }, fill)).then(retainedMib)
+  await expect.poll(grown, PATIENCE).toBeGreaterThan(20)
+  // With the ballast, that leaves less than the reserve.
+  await writeFile(join(disk.path, 'foreign'), Buffer.alloc((Math.floor(disk.freeMib) - 4) * 2 ** 20))
+  await expect.poll(retainedMib, PATIENCE).toBe(0)
+  await expect.poll(() => disk.freeMib, PATIENCE).toBeGreaterThan(20)
+  await fill()
+})
 
 onDisks('one full disk of three: it counts in a failover, and a larger disk ends the state', async () => {
   const mesh = await meshOn(400, 400, 55)
