@@ -2,11 +2,12 @@
 
 import { resolve } from 'node:path'
 import { Option } from 'commander'
+import { checkAddress } from '../checkpoint/archive/address.ts'
 import { archiveIn, inviteIn, LEAVE_TIMEOUT_MS, parseBytes } from '../node/adapters/environment.ts'
 import { readKeys, readSecret } from '../node/adapters/secret-files.ts'
+import type { ArchiveOptions } from '../node/api/archive.ts'
 import type { MeshNode, NodeOptions } from '../node/api/node.ts'
 import { MIN_MEMORY_BYTES } from '../node/limits/memory-budget.ts'
-import { archiveOf, type CheckedArchive } from '../node/peer/archive-option.ts'
 import { type CommandSpec, type CommonOptions, collect, type Run } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
@@ -156,7 +157,12 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
     const page = pageFolder(options, options.dataDir, run.io.cwd)
     const log = nodeLog(run.io, options)
     const invite = await inviteOf(options, run.io, log)
-    const wanted = { ...nodeOptions(options, log, run.io), ...(invite !== undefined && { invite }) }
+    const archive = archiveIn(run.io.env, options)
+    const wanted = {
+      ...nodeOptions(options, log, run.io),
+      ...(archive && { archive }),
+      ...(invite !== undefined && { invite }),
+    }
     if (!options.json) run.io.out(startingText(wanted))
     const app = options.actors === undefined ? undefined : await loadActors(options.actors, run.io.cwd)
     const serve = options.http === undefined ? undefined : await loadGateway(options.http, app, page)
@@ -167,7 +173,7 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
       await node.close()
       throw error
     })
-    reportStart(run, options, node, Object.keys(app?.actors ?? {}), archiveOf(wanted), log)
+    reportStart(run, options, node, Object.keys(app?.actors ?? {}), archive, log)
     if (gateway !== undefined) log.command.info(`the gateway is at ${gateway.url}`)
     if (options.invite !== undefined)
       log.command.warn(
@@ -209,7 +215,6 @@ function nodeOptions(options: Options, log: NodeLog, { cwd, env }: Io): NodeOpti
     ...(retained !== undefined && {
       retainedBytes: parseBytes(retained, options.retained ? '--retained' : 'MESH_RETAINED', 0),
     }),
-    ...archiveIn(env, options),
     joinTimeoutMs: options.joinTimeout ?? Number.POSITIVE_INFINITY,
     settings: {
       leaveTimeoutMs: options.leaveTimeout ?? LEAVE_TIMEOUT_MS,
@@ -253,7 +258,7 @@ function reportStart(
   options: Options,
   node: MeshNode,
   names: readonly string[],
-  archive: CheckedArchive | undefined,
+  archive: ArchiveOptions | undefined,
   log: NodeLog,
 ): void {
   const status = node.status()
@@ -267,7 +272,7 @@ function reportStart(
         addresses,
         types: names,
         dataDir: node.dataDir,
-        ...(archive && { archive: archive.url }),
+        ...(archive && { archive: checkAddress(archive) }),
       },
       'up',
     )

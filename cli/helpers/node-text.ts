@@ -1,10 +1,11 @@
 // The texts of `mesh node`: at the start, how to add a peer, and for events.
 
+import { checkAddress } from '../../checkpoint/archive/address.ts'
 import { shortId } from '../../mesh/peer-names.ts'
 import { actorsIn } from '../../mesh/registry/reports.ts'
 import { allows } from '../../mesh/registry/roles.ts'
+import { type ArchiveOptions, RETENTION_DAYS } from '../../node/api/archive.ts'
 import type { ActorRecovered, MemberStatus, MeshNode, NodeEvents, NodeOptions } from '../../node/api/node.ts'
-import type { CheckedArchive } from '../../node/peer/archive-option.ts'
 import { FENCED_TEXT } from '../../node/peer/node-events.ts'
 import { count, facts, shortAddress } from './output.ts'
 
@@ -50,8 +51,11 @@ export interface StartText {
   readonly env: Env
   /** Shows the whole peer ID. */
   readonly isVerbose: boolean
-  readonly archive?: CheckedArchive | undefined
+  readonly archive?: ArchiveOptions | undefined
 }
+
+const archiveText = (archive: ArchiveOptions): string =>
+  `${checkAddress(archive)}, for ${count(archive.retentionDays ?? RETENTION_DAYS, 'day')}`
 
 export function startText({ node, types, env, isVerbose, archive }: StartText): string {
   const status = node.status()
@@ -74,9 +78,7 @@ export function startText({ node, types, env, isVerbose, archive }: StartText): 
       ),
       ['actors', types.join(', ') || none],
       ['data', node.dataDir],
-      ...(archive
-        ? [['archive', `${archive.url}, for ${count(archive.retentionDays, 'day')}`] as const]
-        : []),
+      ...(archive ? [['archive', archiveText(archive)] as const] : []),
     ],
     '  ',
   )

@@ -1,5 +1,6 @@
 // The settings of a deployment, from environment variables. They are named after the flags of `mesh node`.
 
+import type { ArchiveOptions } from '../api/archive.ts'
 import { BadInputError } from '../api/errors.ts'
 import type { NodeOptions } from '../api/node.ts'
 import { MIN_MEMORY_BYTES } from '../limits/memory-budget.ts'
@@ -61,10 +62,11 @@ export function optionsIn(env: Environment): NodeOptions {
       'MESH_JOIN is empty. Set it to addresses of peers, or unset it to found a mesh or return to one',
     )
   const invite = inviteIn(env)
+  const archive = archiveIn(env)
   const given = Object.entries(VARIABLES).map(([name, read]) => (env[name] ? read(env[name], name) : {}))
   return Object.assign(
     { dataDir: dataDirIn(env), ...(invite !== undefined && { invite }) },
-    archiveIn(env),
+    archive && { archive },
     ...given,
   )
 }
@@ -73,10 +75,10 @@ export function optionsIn(env: Environment): NodeOptions {
 export function archiveIn(
   env: Environment,
   flags: { readonly archive?: string; readonly archiveDays?: string } = {},
-): Pick<NodeOptions, 'archive'> {
+): ArchiveOptions | undefined {
   const url = flags.archive ?? (env['MESH_ARCHIVE'] || undefined)
   const days = flags.archiveDays ?? (env['MESH_ARCHIVE_DAYS'] || undefined)
-  if (days === undefined) return url === undefined ? {} : { archive: { url } }
+  if (days === undefined) return url === undefined ? undefined : { url }
   const name = flags.archiveDays === undefined ? 'MESH_ARCHIVE_DAYS' : '--archive-days'
   if (!/^\d+(\.\d+)?$/.test(days) || Number(days) === 0)
     throw new BadInputError(`${name}: "${days}" is not a number of days; write for example 30`)
@@ -84,7 +86,7 @@ export function archiveIn(
     throw new BadInputError(
       `${name} is set, but there is no archive. Give its address in MESH_ARCHIVE or with --archive`,
     )
-  return { archive: { url, retentionDays: Number(days) } }
+  return { url, retentionDays: Number(days) }
 }
 
 /** `512MiB`, `2Gi`, `1.5GB`, or a number of bytes as Kubernetes passes it → bytes. */

@@ -4,6 +4,9 @@ import type { ArchiveAddress } from '../../checkpoint/archive/address.ts'
 
 export type { ArchiveAddress }
 
+/** The default of `retentionDays`. */
+export const RETENTION_DAYS = 7
+
 /** The option `archive` of `createNode`. */
 export interface ArchiveOptions extends ArchiveAddress {
   /** How far back the mesh can be restored. The newest state is always kept. Default 7; fractions are allowed. */

@@ -2,7 +2,7 @@
 
 import { isAbsolute, relative, resolve } from 'node:path'
 import { checkedAddress } from '../actors/archive/archive-reader.ts'
-import type { ArchiveOptions } from '../api/archive.ts'
+import { type ArchiveOptions, RETENTION_DAYS } from '../api/archive.ts'
 import { BadInputError } from '../api/errors.ts'
 import type { NodeOptions } from '../api/node.ts'
 import { checkNames } from '../api/option-names.ts'
@@ -10,7 +10,6 @@ import { checkNames } from '../api/option-names.ts'
 const DAY_MS = 24 * 3600_000
 
 export interface CheckedArchive extends ArchiveOptions {
-  readonly retentionDays: number
   readonly retentionMs: number
 }
 
@@ -19,7 +18,7 @@ export function archiveOf({ archive, dataDir }: NodeOptions): CheckedArchive | u
   if (archive === undefined) return undefined
   const options = typeof archive === 'string' ? { url: archive } : archive
   checkNames(options, { url: true, credentials: true, retentionDays: true }, 'options of archive')
-  const { retentionDays = 7 } = options
+  const { retentionDays = RETENTION_DAYS } = options
   if (!(typeof retentionDays === 'number' && retentionDays > 0))
     throw new BadInputError(`retentionDays of archive is ${retentionDays}: give a number above 0, such as 30`)
   const url = checkedAddress(options)
@@ -28,5 +27,5 @@ export function archiveOf({ archive, dataDir }: NodeOptions): CheckedArchive | u
     throw new BadInputError(
       `the archive ${url} is in the data directory, and would be lost with it. Choose a directory on another disk, or a bucket`,
     )
-  return { ...options, url, retentionDays, retentionMs: retentionDays * DAY_MS }
+  return { ...options, url, retentionMs: retentionDays * DAY_MS }
 }
