@@ -270,6 +270,7 @@ describe.each([
 
 test('a history does not offer a delta whose base is gone', async () => {
   const { at, cold, say } = await stage({})
+  at.mesh.retainedBytes = 0
   await say('x')
   const offered = async () => {
     const { records } = await at.mesh.await(runtimeOf(at).ref('Ledger', 'a').history({ limit: 2 }))

@@ -51,6 +51,8 @@ test('[key-change-needs-all], [old-key-until-retired]: commands that come at the
   apply({ kind: 'dropKey', keyId: 'old' })
   expect(keysInUse(decodeRegistry(encodeRegistry(table)))).toEqual(['new', 'old'])
   apply({ kind: 'retire', journals: [journal] })
+  for (const peer of table.peers.keys())
+    purged(table, peer, { kind: 'purged', round: table.erasure.round, retains: false })
   apply({ kind: 'dropKey', keyId: 'old' })
   expect(table.shards.get(actor)!.options.keyId).toBe('new')
   expect(keysInUse(table)).toEqual(['new'])
@@ -58,7 +60,7 @@ test('[key-change-needs-all], [old-key-until-retired]: commands that come at the
   expect(keysInUse(table)).toEqual(['newer', 'new'])
 })
 
-test('[old-key-until-retired]: the old key stays until each running host of an index has purged its rows', () => {
+test('[old-key-until-retired]: the old key stays until each running peer has purged its files', () => {
   const { table, apply, admit } = mesh(withClasses({ T: { indexes: { mine: 'x' } } }))
   for (const name of ['a', 'b']) admit(name, ['new', 'old'])
   apply({ kind: 'useKey', keyId: 'new' })

@@ -5,7 +5,8 @@
 // - [key-change-needs-all] The mesh takes another key only when every peer with keys names it first, and no other
 //   change is running. Otherwise a peer that is admitted lacks the mesh's key.
 // - [old-key-until-retired] The old key is in use until every journal from before the change is retired. An erasure
-//   sees to that. Running hosts of indexes must also have purged their files, which gives their rows the new key.
+//   sees to that. Running peers must also have purged their files, which removes their retained logs, and gives the rows of
+//   their indexes the new key.
 
 import { hasKey } from '../placement/candidates.ts'
 import { sameClass } from './class.ts'
@@ -52,18 +53,18 @@ export function nextKey(state: RegistryState): string | undefined {
 const isBeforeChange = ({ keyChange }: RegistryState, { order }: { order: number }): boolean =>
   order < (keyChange?.order ?? 0)
 
-/** The peers that a change of the key waits for. One that is away can make its rows again from the logs. */
-export function peersWithOldRows(state: RegistryState): readonly PeerEntry[] {
+/** The peers that a change of the key waits for. One that is away purges when it returns, and can make its rows again. */
+export function peersWithOldFiles(state: RegistryState): readonly PeerEntry[] {
   const unpurged = unpurgedPeers(state)
-  return peersWithKeys(state)
-    .filter(({ peer, boot }) => unpurged.includes(peer) && state.boots.get(boot)?.status === 'live')
-    .filter(({ capabilities = {} }) => Object.values(capabilities).some(({ indexes }) => indexes))
+  return [...state.peers.values()].filter(
+    ({ peer, boot }) => unpurged.includes(peer) && state.boots.get(boot)?.status === 'live',
+  )
 }
 
 /** A change is running, and nothing that the registry names has the old key any more [old-key-until-retired]. */
 export const isRewritten = (state: RegistryState): boolean =>
   state.keyChange !== undefined &&
-  peersWithOldRows(state).length === 0 &&
+  peersWithOldFiles(state).length === 0 &&
   ![...state.journals.values()].some((journal) => isBeforeChange(state, journal))
 
 /** The shards that a change of the key waits for. */

@@ -5,7 +5,7 @@ import { isBytes } from '../../../checkpoint/realms.ts'
 import { CIPHER_KEY_BYTES, Cipher } from '../../../checkpoint/records/cipher.ts'
 import { list, object, text } from '../../../checkpoint/shapes.ts'
 import type { KeyIds } from '../../../mesh/placement/candidates.ts'
-import { actorsWithOldKey, peersWithKeys, peersWithOldRows } from '../../../mesh/registry/keys.ts'
+import { actorsWithOldKey, peersWithKeys, peersWithOldFiles } from '../../../mesh/registry/keys.ts'
 import { sizeOf } from '../../../mesh/registry/shard-table.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
 import { BadInputError, WrongKeyError } from '../../api/errors.ts'
@@ -111,13 +111,13 @@ export function encryptionStatus(registry: RegistryState): EncryptionStatus | un
       owner === null ? `${key} (has no owner)` : key,
     )
     const actorsLeft = left.reduce((sum, shard) => sum + Math.max(1, sizeOf(shard)), 0)
-    const indexing = peersWithOldRows(registry).map(({ name }) => name)
-    const rows = indexing.length === 0 ? '' : `. The rows of indexes follow on ${named(indexing)}`
+    const purging = peersWithOldFiles(registry).map(({ name }) => name)
+    const where = purging.length === 0 ? '' : ` on ${named(purging)}`
     const work =
       left.length === 0
-        ? 'all actors have the new key, and the logs with the old one are being deleted'
+        ? `all actors have the new key, and the files with the old one are being deleted${where}`
         : `actors are being written again, ${actorsLeft} to go: ${named(names)}`
-    const detail = `${work}${rows}. Keep the old key (id ${keyChange.from})`
+    const detail = `${work}. Keep the old key (id ${keyChange.from})`
     return { keyId, stage: 'rewriting', actorsLeft, detail }
   }
   const peers = peersWithKeys(registry)
