@@ -44,7 +44,7 @@ const LONG_MESHES = [
   'node/actors/*/{backup,hostile-workers,index-files,isolation,type-names}.real.test.ts',
   'node/web/client/browser.test.ts',
   'node/net/trust/{roles,trust}.test.ts',
-  'testnet/{backup,culprits,faults,history,isolation,kv,live-list,missing-links,task-queue,testnet,upgrade}.test.ts',
+  'testnet/{archive,backup,culprits,faults,history,isolation,kv,live-list,missing-links,task-queue,testnet,upgrade}.test.ts',
   'testnet/{disk,packets}/*.test.ts',
 ]
 

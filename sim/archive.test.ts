@@ -3,6 +3,8 @@
 
 import { expect, test, vi } from 'vitest'
 import { MemoryObjects } from '../checkpoint/archive/object-store.ts'
+import { Cipher } from '../checkpoint/records/cipher.ts'
+import { Keyring } from '../checkpoint/records/keyring.ts'
 import { stampOf } from '../checkpoint/records/records.ts'
 import type { PeerId } from '../mesh/ids.ts'
 import { ArchiveReader, reachOf } from '../node/actors/archive/archive-reader.ts'
@@ -44,7 +46,11 @@ async function restored(at: ActorMesh, reader: ArchiveReader, time: number | und
       for (const block of some) blocks.push({ log: journal.key, index: index++, block })
   }
   expect(blocks.filter(({ block }) => stampOf(block)! > moment.stamp)).toEqual([])
-  const replayer = { makeRef: () => undefined, cipher: undefined, pause: async () => {} }
+  const replayer = {
+    makeRef: () => undefined,
+    cipher: reader.catalog.store.options.keys,
+    pause: async () => {},
+  }
   const tokensOf = async (name: string): Promise<readonly string[]> => {
     const shard = moment.registry.shards.of(at.key(name))
     const found = shard && (await newestIn(blocks, at.key(name), shard, replayer))
@@ -122,7 +128,11 @@ test('[moment-has-sealed-ends]: a recovery that is stamped before the last block
   driver.stamps.witness(ahead)
   await at.call(two, 'a', 'add', 'ahead')
   const since = now()
+  // The head reads the journal only after its recovery, as one that is no replica would.
+  const unaware = vi.spyOn(at.mesh.peers.get(zero)!.driver.stamps, 'witness').mockReturnValue()
   at.mesh.kill(two)
+  await at.recovered(driver.boot)
+  unaware.mockRestore()
   await at.call(zero, 'a', 'add', 'after')
   await caughtUp(ahead + 100)
   const reader = await open()
@@ -181,6 +191,76 @@ test('[span-needs-all-logs]: what was retired in an outage and not retained is a
   })
   expect((await restored(at, reader, undefined, 'a')).tokens[0]).toHaveLength(62)
   expect((await verifyObjects(objects, SIMULATED)).problems).toEqual([])
+})
+
+test('a history reaches into the archive on any peer, and does without it while that is away', async () => {
+  const mesh = await archivedMesh(3, { settings: { journalMaxBlocks: 8 } })
+  const { at, objects } = mesh
+  await write(mesh, 'old', 40)
+  await mesh.caughtUp()
+  for (const { driver } of at.live) await at.mesh.await(driver.retained.free(Number.MAX_SAFE_INTEGER))
+  const ledgerAt = (id: PeerId) => at.runtimes.get(id)!.ref('Ledger', 'a')
+  for (const id of at.ids)
+    expect(await at.mesh.await(ledgerAt(id).history({ limit: 1000 }))).toMatchObject({ missing: [] })
+  objects.isAway = true
+  const { missing, unreadable } = await at.mesh.await(ledgerAt(at.ids[1]!).history({ limit: 1000 }))
+  expect([missing.length, unreadable]).toEqual([1, [expect.stringContaining('may be in the archive')]])
+  objects.isAway = false
+  await at.mesh.await(ledgerAt(at.ids[1]!).rewind({ record: 3 }))
+  expect(await at.tokens(at.ids[1]!, 'a')).toEqual(['old0', 'old1'])
+})
+
+test('what was erased leaves the archive after the retention', async () => {
+  const mesh = await archivedMesh(3, {}, 60_000)
+  const { at, objects } = mesh
+  const runtime = at.runtimes.get(at.ids[0]!)!
+  await at.call(at.ids[0]!, 'b', 'add', 'a secret')
+  await write(mesh, 'stays', 2)
+  await at.mesh.await(runtime.delete('Ledger', 'b'))
+  expect(await at.mesh.await(runtime.eraser.erase())).toMatchObject({ done: true })
+  await mesh.caughtUp()
+  const hasSecret = async (): Promise<boolean> => {
+    const reader = await mesh.open()
+    const blocks: Uint8Array[] = []
+    for (const key of reader.catalog.logs.keys())
+      for await (const some of reader.log(key).scan()) blocks.push(...some)
+    const strays = [...objects.objects.keys()].filter(
+      (name) => name.includes('logs/') && !reader.catalog.logs.has(name.split('/')[2] as never),
+    )
+    expect(strays).toEqual([])
+    return Buffer.concat(blocks).includes('a secret')
+  }
+  expect(await hasSecret()).toBe(true)
+  await at.mesh.clock.run(75_000)
+  expect(await hasSecret()).toBe(false)
+  expect((await restored(at, await mesh.open(), undefined, 'a')).tokens).toEqual([['stays0', 'stays1']])
+})
+
+test('after a change of the key, the newest moment and the archiver need only the new one', async () => {
+  const [older, newer] = [1, 2].map((n) => new Cipher(Buffer.alloc(32, n))) as [Cipher, Cipher]
+  let ciphers = [older]
+  const mesh = await archivedMesh(3, { cipher: () => ciphers })
+  const { at, objects, status } = mesh
+  await write(mesh, 'old', 3)
+  await mesh.caughtUp()
+  const before = mesh.now()
+  ciphers = [newer, older]
+  await deploy(at)
+  await at.mesh.until(
+    'the key has changed',
+    () => at.registry().keyId === newer.keyId && !at.registry().keyChange,
+  )
+  await mesh.caughtUp()
+  ciphers = [newer]
+  await deploy(at)
+  await write(mesh, 'new', 1)
+  await mesh.caughtUp()
+  expect(status()).toMatchObject({ gaps: [], problem: undefined, timeline: 1 })
+  const readerWith = (...keys: Cipher[]) =>
+    ArchiveReader.open(objects, { ...SIMULATED, keys: new Keyring(keys, () => undefined) })
+  expect((await restored(at, await readerWith(newer), undefined, 'a')).tokens[0]).toHaveLength(4)
+  await expect(restored(at, await readerWith(newer), before, 'a')).rejects.toThrow(older.keyId)
+  expect((await restored(at, await readerWith(newer, older), before, 'a')).tokens[0]).toHaveLength(3)
 })
 
 test('each byte is uploaded once, with few requests, and with none at rest', async () => {

@@ -147,7 +147,7 @@ export interface RuntimeInit {
   readonly pause?: () => Promise<void>
   /** For actors with isolation. Default: a worker thread for each. */
   readonly startThread?: StartThread
-  /** For histories. Default: there is no archive. */
+  /** For histories. Default: those of `archive`. */
   readonly archivedJournals?: ArchivedJournals
   readonly harness?: Harness
   /** Answers `status()` of references. Without it, they return undefined. */
@@ -245,7 +245,7 @@ export class Runtime {
     const acknowledged = (journal: LogKey): number | undefined => this.#hosting.journals.acknowledged(journal)
     serveRestores(mesh, { store, indexes, acknowledged })
     const pastLogs = new PastLogs(mesh, store, clock)
-    const { archivedJournals = async () => [] } = init
+    const { archivedJournals = () => this.archiver.journals() } = init
     const copies = new JournalCopies({ reader, pastLogs, archivedJournals, clock })
     const history = new HistoryReader({ mesh, store, reader, copies, acknowledged, cipher, pause, clock })
     const exchange = new Exchange(mesh, {
@@ -320,7 +320,11 @@ export class Runtime {
       return actors.map(({ key }) => key)
     }
     this.queries = new Queries({ ...parts, firstActors }, init.rows ?? new MemoryTable())
-    this.eraser = new Eraser(parts, () => this.queries.replicas.purge())
+    this.eraser = new Eraser({
+      ...parts,
+      purgeRows: () => this.queries.replicas.purge(),
+      flushArchive: (timeoutMs) => this.archiver.flush(timeoutMs),
+    })
     this.culprits = new Culprits(mesh, clock)
     this.services = init.services
     this.jobs = new DeclaredJobs(parts, init.jobs ?? {}, init.harness?.holdAlarm)

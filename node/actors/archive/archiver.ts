@@ -5,7 +5,6 @@
 import type { Catalog, Span } from '../../../checkpoint/archive/catalog.ts'
 import type { ObjectStore } from '../../../checkpoint/archive/object-store.ts'
 import { BadObject } from '../../../checkpoint/archive/parts.ts'
-import type { StoredLog } from '../../../checkpoint/archive/stored-log.ts'
 import { idOf, Timelines } from '../../../checkpoint/archive/timelines.ts'
 import { anything, count, list, object, optional, text } from '../../../checkpoint/shapes.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
@@ -21,6 +20,7 @@ import { requestType } from '../../driver/mesh-handle.ts'
 import { checkHost } from '../../driver/rights.ts'
 import { Signal } from '../../ports/timing.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
+import type { ArchivedJournals } from '../storage/read/journal-copies.ts'
 import { ArchiveReader, reachOf, userErrorOf } from './archive-reader.ts'
 import { ForeignArchive, Overtaken, TimelineWriter } from './timeline-writer.ts'
 import { verifyObjects } from './verification.ts'
@@ -118,9 +118,9 @@ export class Archiver {
     void this.#archive?.objects.close()
   }
 
-  /** Resolves when all that was answered so far is uploaded, or after a few seconds. Never rejects. */
-  async flush(): Promise<void> {
-    if (this.status?.problem === undefined) await this.#askForRound({}, FLUSH_MS).catch(() => {})
+  /** Resolves when all that was answered so far is uploaded, or after that time. Never rejects. */
+  async flush(timeoutMs = FLUSH_MS): Promise<void> {
+    if (this.status?.problem === undefined) await this.#askForRound({}, timeoutMs).catch(() => {})
   }
 
   /** The archive of this mesh, as of its last manifest. Undefined if this peer lacks the option. Rejects like ArchiveReader. */
@@ -134,7 +134,7 @@ export class Archiver {
   }
 
   /** For histories. Rejects with StoreUnavailable or BadObject. */
-  readonly journals = async (): Promise<readonly { readonly order: number; readonly log: StoredLog }[]> => {
+  readonly journals: ArchivedJournals = async () => {
     const reader = this.#writer ? new ArchiveReader(this.#writer.catalog) : await this.open()
     return reader?.journals() ?? []
   }

@@ -32,10 +32,15 @@ interface EraserParts {
   readonly store: LogStore
   readonly indexes: Indexes
   readonly logger: RuntimeLogger
+  readonly purgeRows: () => Promise<void>
+  /** Waits for the archiver for that long at most. Never rejects. */
+  readonly flushArchive: (timeoutMs: number) => Promise<void>
 }
 
 /** Enough to rewrite a few gigabytes. */
 const DEFAULT_WAIT_MS = 10 * 60_000
+/** The archiver may be behind by what the erasure has just rewritten. */
+const ARCHIVE_MS = 30_000
 /** Dropping a log takes a few syncs, and no event reports its end. */
 const LOOK_MS = 100
 /** The pause after a failed purge. Long, because a purge rewrites the whole store, and the disk may be full. */
@@ -45,15 +50,13 @@ const DEFERRED_MS = 10_000
 
 export class Eraser {
   readonly #init: EraserParts
-  readonly #purgeRows: () => Promise<void>
   readonly #look: Debounce
   readonly #retry: Debounce
   readonly #deferred: Debounce
   #isPurging = false
   #stopped = false
 
-  constructor(init: EraserParts, purgeRows: () => Promise<void>) {
-    this.#purgeRows = purgeRows
+  constructor(init: EraserParts) {
     this.#init = init
     this.#look = new Debounce(init.clock, LOOK_MS, () => this.registryChanged())
     this.#deferred = new Debounce(init.clock, DEFERRED_MS, () => this.registryChanged())
@@ -117,13 +120,14 @@ export class Eraser {
   }
 
   async #purge(erasure: Erasure, retains: boolean): Promise<void> {
-    const { mesh, store, indexes, logger } = this.#init
+    const { mesh, store, indexes, logger, purgeRows, flushArchive } = this.#init
     this.#isPurging = true
     try {
+      await flushArchive(ARCHIVE_MS) // Otherwise each erasure would leave a gap there.
       await mesh.retained.purge((log) => isBefore(erasure, log)) // [purge-covers-retained]
       await store.purge()
       await indexes.purge()
-      await this.#purgeRows()
+      await purgeRows()
       const result = await mesh.command({ kind: 'purged', round: erasure.round, retains })
       if (!result.ok) throw new Error(result.detail)
       this.#purgeEnded()

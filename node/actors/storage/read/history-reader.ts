@@ -22,6 +22,7 @@ import type { LogStore } from '../../../../checkpoint/store/port.ts'
 import { actorOfCaller, type BootId, type CallerId, type LogKey, peerOfBoot } from '../../../../mesh/ids.ts'
 import { knownNames } from '../../../../mesh/peer-names.ts'
 import { classKey } from '../../../../mesh/registry/class.ts'
+import { timeOf } from '../../../../mesh/registry/stamps.ts'
 import type { JournalEntry } from '../../../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError } from '../../../api/errors.ts'
 import type { ActorHistory, HistoryKind, HistoryOptions, HistoryRecord } from '../../../api/history.ts'
@@ -97,7 +98,9 @@ export class HistoryReader {
     const isHidden = entry.options.keyId !== undefined
     const page = found.slice(0, limit)
     const restorable = await this.#restorable(entry, page, search)
-    const records = page.flatMap((line) => recordsOf(line, isHidden, restorable.get(line.sequence)!))
+    const records = page.flatMap((line) =>
+      recordsOf({ ...line, at: this.#timeOf(line.at) }, isHidden, restorable.get(line.sequence)!),
+    )
     return {
       records,
       missing: missingIn(records, options.before, found.length <= limit),
@@ -180,7 +183,7 @@ export class HistoryReader {
     )
     const { state, version, fields, taskQueue, init, sequence: record } = (await inSlices(work, pause))!
     const { at } = headerOf(blocks.at(-1)!).get(actor)![0]!
-    return { state, version, fields, taskQueue, init, record, at, doubts }
+    return { state, version, fields, taskQueue, init, record, at: this.#timeOf(at), doubts }
   }
 
   async #stateOf(
@@ -197,7 +200,7 @@ export class HistoryReader {
       const restored = await inSlices(replaying(life, blocks, makeRef, cipher, record), this.#init.pause)
       if (restored?.sequence !== record) return undefined
       const { state, version, fields, taskQueue, init } = restored
-      return { state, version, fields, taskQueue, init, record, at }
+      return { state, version, fields, taskQueue, init, record, at: this.#timeOf(at) }
     } catch (cause) {
       throw new MeshUnavailableError(
         `record ${record} of ${entry.key} cannot be read now: ${reasonOf(cause)}. Try again later, or choose another record`,
@@ -272,6 +275,10 @@ export class HistoryReader {
     } catch (error) {
       return [`the newest records may be missing, because this peer could not ask the head: ${textOf(error)}`]
     }
+  }
+
+  #timeOf(stamp: number): number {
+    return timeOf(this.#init.mesh.registry!.clockSteps, stamp)
   }
 
   #cipherOf(entry: ActorEntry): Keyring | undefined {

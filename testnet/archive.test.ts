@@ -1,0 +1,130 @@
+// A bank on three processes backs itself up to a real S3 server, through kills, deployments and an outage. Then all its
+// disks are deleted, and it is restored to random moments.
+
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { pino } from 'pino'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { hasSeaweed, startSeaweed } from '../checkpoint/archive/test-support/seaweed.ts'
+import { createNode, restoreBackup, verifyArchive } from '../node/index.ts'
+import { ControlClient } from '../node/ops/control/client.ts'
+import { seededRandom } from './random.ts'
+import { Account, OPENING } from './test-support/bank.ts'
+import { createTestnet } from './testnet.ts'
+
+const PEERS = [0, 1, 2]
+const NAMES = Array.from({ length: 12 }, (_, n) => `${n}`)
+const MOMENTS = 20
+const encryption = { key: '7'.repeat(64) }
+
+interface Payment {
+  readonly id: string
+  readonly beganAt: number
+  answeredAt?: number
+}
+
+test.skipIf(!hasSeaweed)(
+  'restores to random moments have the right sum, each call that was answered before, and none that began later',
+  async () => {
+    const bucket = await startSeaweed()
+    onTestFinished(() => bucket.stop())
+    const archive = { url: bucket.url('bank'), credentials: bucket.credentials }
+    const net = await createTestnet(PEERS.length, {
+      teardown: onTestFinished,
+      actors: new URL('./test-support/bank.ts', import.meta.url).href,
+      // Small journals, so that many come and go during the outage.
+      peer: () => ({ archive, encryption, control: true, settings: { journalMaxBlocks: 500 } }),
+    })
+    const statusAt = (peer: number) => new ControlClient(join(net.dir, `peer-${peer}`)).send('GET /v1/status')
+    const caughtUp = (time = Date.now()) =>
+      net.waitUntil(
+        'the archive has caught up',
+        async () => ((await statusAt(1)).archive?.newest ?? 0) > time,
+      )
+    await caughtUp()
+
+    const payments: Payment[] = []
+    let isOver = false
+    const client = async (index: number): Promise<void> => {
+      const random = seededRandom(index)
+      const draw = (below: number): number => Math.floor(random() * below)
+      for (let n = 0; !isOver; n++) {
+        const from = draw(NAMES.length)
+        const to = (from + 1 + draw(NAMES.length - 1)) % NAMES.length
+        const payment: Payment = { id: `${index}-${n}`, beganAt: Date.now() }
+        payments.push(payment)
+        try {
+          const args = [payment.id, NAMES[to], 1 + draw(50)]
+          await net.call(draw(PEERS.length), 'Account', NAMES[from]!, draw(2) ? 'pay' : 'post', args)
+          payment.answeredAt = Date.now()
+        } catch {
+          // Its peer is down, so nobody knows whether it has happened.
+        }
+        await sleep(20)
+      }
+    }
+    const answered = (): number => payments.filter(({ answeredAt }) => answeredAt).length
+    const work = (more = 150, until = answered() + more) =>
+      net.waitUntil('calls go on', () => answered() > until)
+    const crash = async (peer: number): Promise<void> => {
+      await net.kill(peer)
+      await work()
+      await net.start(peer)
+      await net.settled()
+    }
+    const since = Date.now()
+    const clients = Array.from({ length: 6 }, (_, index) => client(index))
+    await work()
+    await crash(net.headOf(await net.settled())) // The head has the lowest ID, so it is the archiver, too.
+    await net.deploy()
+    bucket.setOutage('refusing')
+    await work()
+    await net.waitUntil('it warns', async () => (await statusAt(2)).archive?.problem !== undefined)
+    await crash(1)
+    await net.deploy()
+    bucket.setOutage(undefined)
+    await caughtUp()
+    await work(400)
+    await Promise.all(PEERS.map((peer) => net.kill(peer)))
+    isOver = true
+    await Promise.all(clients)
+    for (const peer of PEERS) rmSync(join(net.dir, `peer-${peer}`), { recursive: true })
+
+    const { problems, timelines } = await verifyArchive(archive, { encryption })
+    expect([problems, timelines.map(({ gaps }) => gaps)]).toEqual([[], [[]]])
+    const newest = timelines[0]!.newest!
+    const random = seededRandom(since)
+    const times = Array.from({ length: MOMENTS }, () => Math.round(since + random() * (newest - since)))
+    for (const at of [undefined, ...times]) {
+      const dataDir = mkdtempSync(join(tmpdir(), 'restored-'))
+      onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }))
+      const moment = (await restoreBackup(archive, dataDir, { at, encryption })).at
+      expect(moment).toBe(at ?? newest)
+      const node = await createNode({
+        dataDir,
+        actors: { Account },
+        encryption,
+        logger: pino({ level: 'silent' }),
+      })
+      onTestFinished(() => node.close())
+      const paid = await vi.waitFor(async () => {
+        const all = await node.transaction(() =>
+          Promise.all(NAMES.map((name) => node.actor(Account, name).look())),
+        )
+        expect(all.reduce((sum, { balance }) => sum + balance, 0)).toBe(OPENING * NAMES.length)
+        return all.flatMap((account) => account.paid)
+      }, 20_000)
+      await node.close()
+      const present = new Set(paid)
+      expect(paid).toHaveLength(present.size)
+      // A stamp is a whole millisecond, and a watermark moves the clock on by one.
+      expect(
+        payments.filter(({ id, answeredAt = Infinity }) => answeredAt < moment - 2 && !present.has(id)),
+      ).toEqual([])
+      expect(payments.filter(({ id, beganAt }) => beganAt > moment && present.has(id))).toEqual([])
+    }
+  },
+  420_000,
+)
