@@ -246,9 +246,8 @@ test('after a change of the key, the newest moment and the archiver need only th
   const before = mesh.now()
   ciphers = [newer, older]
   await deploy(at)
-  await at.mesh.until(
-    'the key has changed',
-    () => at.registry().keyId === newer.keyId && !at.registry().keyChange,
+  await at.mesh.until('the key has changed', () =>
+    at.live.every(({ driver: { registry } }) => registry?.keyId === newer.keyId && !registry.keyChange),
   )
   await mesh.caughtUp()
   ciphers = [newer]

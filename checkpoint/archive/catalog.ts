@@ -14,7 +14,7 @@ import type { LogKey } from '../mesh-types.ts'
 import { bytes, count, list, object, oneOf, optional, text, tuple } from '../shapes.ts'
 import { inParallel } from './in-parallel.ts'
 import { BadObject, type PartStore } from './parts.ts'
-import { LOG_ENTRY, type LogEntry } from './stored-log.ts'
+import { LOG_ENTRY, type LogEntry, storedStamp } from './stored-log.ts'
 
 /** A new archiver reads up to this many manifests, and a restore too. */
 const BASE_EVERY = 256
@@ -76,7 +76,7 @@ const manifest = object<Manifest>({
   spans: list(
     object<Span>({
       from: count,
-      to: optional(object<Cut>({ stamp: count, order: count, blocks: count })),
+      to: optional(object<Cut>({ stamp: storedStamp, order: count, blocks: count })),
       gap: optional(text()),
     }),
   ),

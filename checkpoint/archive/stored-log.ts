@@ -11,7 +11,7 @@
 import type { ActorKey, LogKey } from '../mesh-types.ts'
 import { encode } from '../records/codec.ts'
 import { readHeader, stampOf, UnreadableBlock } from '../records/records.ts'
-import { anything, bytes, count, type Fields, list, object, optional, text, tuple } from '../shapes.ts'
+import { anything, bytes, count, type Fields, list, object, optional, text, tuple, where } from '../shapes.ts'
 import { type Part, type PartStore, part } from './parts.ts'
 
 /** Large enough to compress well, and small enough to be fetched for one record. */
@@ -25,6 +25,12 @@ const SCAN_FRAMES = 32
 /** `end`: the length of the log with this frame. `stamp`: that of its last block, or 0 if the log is no journal. */
 export type Frame = readonly [part: Part, end: number, stamp: number]
 const frame = tuple<Frame>(part, count, count)
+
+/** The archiver moves its clock up to these. Without a key a forger chooses them, and must not use up all stamps. */
+export const storedStamp = where<number>(
+  (value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) < 2 ** 47,
+  'a stamp',
+)
 
 /** All that is needed to read a stored log. */
 export interface LogEntry {
@@ -46,7 +52,7 @@ export const LOG_ENTRY: Fields<LogEntry> = {
   length: count,
   bytes: count,
   plainBytes: count,
-  stamp: count,
+  stamp: storedStamp,
   frames: list(frame),
   index: optional(part),
 }

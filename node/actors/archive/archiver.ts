@@ -225,8 +225,8 @@ export class Archiver {
     const lasting = (problem: string): string | undefined =>
       attempt * SOON_MS > ROUND_MS ? problem : this.status?.problem
     try {
+      const writer = await this.#openWriter()
       const watermark = await takeWatermark(this.#parts)
-      const writer = await this.#openWriter(watermark.terms)
       if (this.#repair) writer.repair(this.#repair)
       this.#repair = undefined
       await writer.advance(watermark)
@@ -245,7 +245,7 @@ export class Archiver {
     }
   }
 
-  async #openWriter(terms: Parameters<typeof TimelineWriter.open>[1]): Promise<TimelineWriter> {
+  async #openWriter(): Promise<TimelineWriter> {
     const { mesh, clock } = this.#parts
     const { succeeds } = mesh.registry!
     if (this.#writer && succeeds === this.#succeeds) return this.#writer
@@ -256,10 +256,12 @@ export class Archiver {
       if (clock.now() - this.#toldAt > 2 * ROUND_MS) this.#tell(undefined)
     }
     const { retentionMs } = this.#archive!
-    this.#writer = await TimelineWriter.open(
-      { ...this.#parts, timelines: this.#timelines, retentionMs, goOn },
-      terms,
-    )
+    this.#writer = await TimelineWriter.open({
+      ...this.#parts,
+      timelines: this.#timelines,
+      retentionMs,
+      goOn,
+    })
     return this.#writer
   }
 

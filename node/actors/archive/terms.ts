@@ -1,6 +1,7 @@
 // The past of the registry. Each term has a log that begins with a snapshot, and the pointer says how much of each earlier
 // log counts. Replaying one gives the table as it was at any stamp.
 
+import { StoreUnavailable } from '../../../checkpoint/archive/object-store.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { generationOf } from '../../../mesh/generation.ts'
 import type { LogKey } from '../../../mesh/ids.ts'
@@ -12,6 +13,8 @@ import type { RegistryTable } from '../../../mesh/registry/state.ts'
 import type { JournalEntry } from '../../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
+
+const CATCH_UP_MS = 3000
 
 /** Blocks in their order, some at a time. They end early if the rest is gone. */
 export type Blocks = AsyncIterable<readonly Uint8Array[]>
@@ -26,7 +29,7 @@ export interface Term {
 
 type Sources = Pick<RuntimeParts, 'mesh' | 'reader' | 'pastLogs'>
 
-/** Committed blocks of any log that the mesh has or retains. Rejects if a peer that may have them is out of reach. */
+/** Committed blocks of any log that the mesh has or retains. Rejects with MESH_UNAVAILABLE if a peer that may have them is out of reach. */
 export async function* blocksOf(
   { mesh, reader, pastLogs }: Sources,
   log: LogKey,
@@ -38,12 +41,17 @@ export async function* blocksOf(
     const live =
       isLive() &&
       (await reader.scan(log, next, to).catch((error) => (isLive() ? Promise.reject(error) : false)))
-    const blocks = live || (await pastLogs.scan(log, next, to))
+    const blocks = live || (await pastLogs.scan(log, next, to).catch(asUnavailable))
     if (blocks.length === 0) return
     next += blocks.length
     yield blocks
   }
 }
+
+const asUnavailable = (cause: unknown): Promise<never> =>
+  Promise.reject(
+    cause instanceof StoreUnavailable ? new MeshUnavailableError(cause.message, { cause }) : cause,
+  )
 
 /** All terms of the mesh, as this peer knew them when the object was made. */
 export class Terms {
@@ -81,6 +89,12 @@ export class Terms {
   *newestFirst(): Iterable<Term> {
     for (let depth = this.depth; depth >= 0; depth--) yield this.at(depth)!
   }
+}
+
+/** The terms with every command that was committed before the call. Rejects with MESH_UNAVAILABLE. */
+export async function presentTerms(sources: Sources): Promise<Terms> {
+  await sources.mesh.catchUp(CATCH_UP_MS)
+  return new Terms(sources)
 }
 
 /** Replays one log of the registry, up to a stamp. */

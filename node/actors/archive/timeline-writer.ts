@@ -36,8 +36,9 @@ import { idOf, type Timeline, type Timelines } from '../../../checkpoint/archive
 import type { LogKey } from '../../../mesh/ids.ts'
 import { stampAt } from '../../../mesh/registry/stamps.ts'
 import type { JournalEntry } from '../../../mesh/registry/types.ts'
+import { MeshUnavailableError } from '../../api/errors.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
-import { type Blocks, blocksOf, RegistryReplay, type Term, type Terms } from './terms.ts'
+import { type Blocks, blocksOf, presentTerms, RegistryReplay, type Term, type Terms } from './terms.ts'
 import type { MeshWatermark } from './watermark.ts'
 
 /** Enough for the journals of a usual mesh, and to fill a link with a long round trip. Each holds a chunk in memory. */
@@ -115,7 +116,7 @@ export class TimelineWriter {
   #all: readonly Timeline[]
 
   /** Rejects with ForeignArchive [own-timeline-only], Overtaken, BadObject or StoreUnavailable. */
-  static async open(init: TimelineWriterInit, terms: Terms): Promise<TimelineWriter> {
+  static async open(init: TimelineWriterInit): Promise<TimelineWriter> {
     const { mesh, clock, timelines } = init
     const { meshId, succeeds } = mesh.registry!
     const all = await timelines.all()
@@ -123,7 +124,13 @@ export class TimelineWriter {
     const begin = async (): Promise<TimelineWriter> => {
       const begun = await timelines.begin(last, { meshId, at: Math.round(clock.wall()) })
       if (begun === undefined) throw new Overtaken()
-      return new TimelineWriter(init, terms, [...all, begun], begun, new Catalog(timelines.storeOf(begun)))
+      return new TimelineWriter(
+        init,
+        await presentTerms(init),
+        [...all, begun],
+        begun,
+        new Catalog(timelines.storeOf(begun)),
+      )
     }
     if (last === undefined || idOf(last) === succeeds) return begin()
     const own = all.filter((each) => each.meshId === meshId)
@@ -131,6 +138,7 @@ export class TimelineWriter {
       const catalog = await Catalog.read(timelines.storeOf(timeline))
       // A person may still mend it, so nothing is written over it. But the backup has to go on.
       if (catalog.summary === undefined && catalog.problems.length > 0 && timeline === last) return begin()
+      const terms = await presentTerms(init) // Only now, because the former archiver may have written a moment ago.
       if (continues(terms, catalog.summary?.position))
         return new TimelineWriter(init, terms, all, timeline, catalog)
     }
@@ -165,7 +173,7 @@ export class TimelineWriter {
     this.#isRepairing = true
   }
 
-  /** One round. After ForeignArchive or Overtaken, the writer is of no more use. After other errors, it goes on where it was. */
+  /** One round, up to a watermark that was taken after {@link open}. After ForeignArchive or Overtaken, the writer is of no more use. After other errors, it goes on where it was. */
   async advance({ stamp, lengths, terms }: MeshWatermark): Promise<void> {
     if (terms.generation !== this.#position.generation) throw new Overtaken()
     await this.#replayAll(terms)
@@ -207,7 +215,7 @@ export class TimelineWriter {
       const isNewest = this.#depth === terms.depth
       if (replay.table) this.#passTerm(term, replay, isNewest)
       if (replay.length < term.length) this.#break = { why: NOT_RETAINED, upTo: 'snapshot' }
-      if (isNewest && !replay.table) throw new Error('the mesh is changing its head')
+      if (isNewest && !replay.table) throw new MeshUnavailableError('the mesh is changing its head')
       if (isNewest) return
       this.#depth++
       this.#replay = new RegistryReplay()
@@ -315,7 +323,7 @@ export class TimelineWriter {
   #lose({ key, unneededAt }: Wanted): void {
     // The next replay finds out when.
     if (unneededAt === undefined && !this.#passed.has(key))
-      throw new Error(`journal ${key.slice(0, 8)} was retired meanwhile`)
+      throw new MeshUnavailableError(`journal ${key.slice(0, 8)} was retired meanwhile`)
     this.#beginSpan(unneededAt ?? this.#replay.table!.stamp, NOT_RETAINED)
   }
 

@@ -13,11 +13,10 @@ import { requestType } from '../../driver/mesh-handle.ts'
 import { Backoff, sleep } from '../../ports/timing.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import type { Watermark } from '../storage/write/journal-writer.ts'
-import { Terms } from './terms.ts'
+import { presentTerms, type Terms } from './terms.ts'
 
 /** A host answers from memory. One that takes longer is about to be recovered. */
 const ANSWER_MS = 1500
-const CATCH_UP_MS = 3000
 /** By then a block is acknowledged, or its journal is rolled or recovered. */
 const ACKNOWLEDGED_MS = 10_000
 
@@ -56,13 +55,13 @@ export async function takeWatermark(parts: RuntimeParts): Promise<MeshWatermark>
     [...new Set(writers().map(peerOfBoot))].map((peer) => mesh.ask(peer, WATERMARK, null, ANSWER_MS)),
   )
   const answers = asked.flatMap((each) => (each.status === 'fulfilled' ? each.value : []))
-  await mesh.catchUp(CATCH_UP_MS) // [ask-before-catch-up]
+  const terms = await presentTerms(parts) // [ask-before-catch-up]
   const silent = writers().find((boot) => !answers.some((answer) => answer.boot === boot))
   return {
     stamp: silent ? undefined : Math.min(own, ...answers.map(({ stamp }) => stamp)),
     awaited: silent && knownNames(mesh)(peerOfBoot(silent)),
     lengths: new Map(answers.flatMap(({ lengths }) => lengths)),
-    terms: new Terms(parts),
+    terms,
   }
 }
 
