@@ -50,6 +50,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Comm
     'rotate-secret': async () => (await import('./rotate-secret.ts')).rotateSecretCommand,
   },
   'Backups and lost disks': {
+    archive: async () => (await import('./archive.ts')).archiveCommand,
     backup: async () => (await import('./backup.ts')).backupCommand,
     restore: async () => (await import('./restore.ts')).restoreCommand,
     resume: async () => (await import('./resume.ts')).resumeCommand,

@@ -4,6 +4,7 @@ import { withNames } from '../mesh/peer-names.ts'
 import type { ConsumerStatus } from '../node/api/consumers.ts'
 import type { NodeStatus } from '../node/api/node.ts'
 import { measuredPeers } from '../node/ops/observe/summary.ts'
+import { archiveFacts } from './helpers/archive-text.ts'
 import type { CommandSpec } from './helpers/command.ts'
 import { consumerLine } from './helpers/consumer-line.ts'
 import { migrationText } from './helpers/migration-text.ts'
@@ -84,6 +85,7 @@ function describe(status: NodeStatus, consumers: readonly ConsumerStatus[], name
           ],
         ] as const)
       : []),
+    ...(status.archive ? archiveFacts(status.archive) : ([['archive', 'none']] as const)),
     ['up', duration(status.uptimeMs)],
     ['memory', `${megabytes(status.memory.rss)}, heap ${megabytes(status.memory.heapUsed)}`],
     ['messages', `${status.messages.sent} sent, ${status.messages.received} received`],

@@ -62,7 +62,8 @@ async function pictureOf(run: Run, now: Sample, before: Sample): Promise<string>
     run,
     now.peers.map(({ peer }) => peer),
   )
-  return topText(now, before, { order, nameOf, isWhole })
+  const { archive } = await run.services.control(run.options().dataDir).send('GET /v1/status')
+  return topText(now, before, { order, nameOf, isWhole, archive })
 }
 
 const parseOrder = (text: string): Order => parseNames(text, '--sort', ORDERS)[0]!

@@ -26,7 +26,7 @@ export function inviteCommandLine(invite: string, env: Env, actors?: string, dat
   return `MESH_INVITE=${invite} ${invocation(env)} node ${where}${actors ? ` --actors ${quote(actors)}` : ''}`
 }
 
-const quote = (text: string): string =>
+export const quote = (text: string): string =>
   /^[\w./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`
 
 const isLoopback = (address: string): boolean =>

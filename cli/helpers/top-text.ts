@@ -1,8 +1,10 @@
 // What `mesh top` shows: methods, busy actors and peers, as three tables.
 
 import { withNames } from '../../mesh/peer-names.ts'
+import type { ArchiveStatus } from '../../node/api/archive.ts'
 import type { BusyActor, MeasuredPeer, MethodMetrics, PeerMetrics } from '../../node/api/metrics.ts'
 import { errorsOf, measuredPeers, methodsOf, quantileMs } from '../../node/ops/observe/summary.ts'
+import { newestText } from './archive-text.ts'
 import { type Column, count, duration, megabytes, table, wrap } from './output.ts'
 import type { NameOf } from './peers.ts'
 
@@ -21,6 +23,7 @@ export interface TopOptions {
   readonly nameOf: NameOf
   /** Show every method and actor. */
   readonly isWhole: boolean
+  readonly archive?: ArchiveStatus | undefined
 }
 
 /** Rows of a table that has to fit on a screen. */
@@ -47,6 +50,7 @@ export function topText(now: Sample, before: Sample, options: TopOptions): strin
     section('no actor has calls now', actors.slice(0, most), actors.length, actorColumns),
     table(now.peers, peerColumns(nameOf)),
   ]
+  if (options.archive) parts.push(`newest moment in the archive: ${newestText(options.archive)}\n`)
   const errors = lastErrors(methods, isWhole)
   if (errors.length > 0) parts.push(errors.join(''))
   const warnings = new Set(measuredPeers(now.peers).flatMap((peer) => peer.warnings))

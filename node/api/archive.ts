@@ -42,6 +42,8 @@ export interface ArchiveStatus extends ArchiveReach {
   readonly timeline?: number | undefined
   /** The number of its newest manifest. */
   readonly manifest?: number | undefined
+  /** While the first upload runs: the share of the blocks that it has sent, from 0 to 1. */
+  readonly firstUpload?: number | undefined
   /** Why the upload does not get on, and what to do. */
   readonly problem?: string | undefined
 }
@@ -69,6 +71,8 @@ export interface ArchiveVerified {
   readonly timelines: readonly VerifiedTimeline[]
   /** Empty if all that it claims can be restored. */
   readonly problems: readonly ArchiveProblem[]
+  /** Set if the store has let one object be written twice, so that archivers can overwrite each other. Only a running mesh tries that. */
+  readonly ignoresConditions?: true
 }
 
 /** How far a restore or a verification has come. Bytes are counted as they are stored, and the total is an estimate. */

@@ -31,6 +31,7 @@ import { checkKeyOf, ciphersOf, describeKeys, rememberKeys } from '../net/trust/
 import { offerMetrics } from '../ops/metrics/offer.ts'
 import { peerState } from '../ops/metrics/peer-state.ts'
 import { ActorView } from '../ops/observe/actor-view.ts'
+import { ArchiveWarnings } from '../ops/observe/archive-warnings.ts'
 import { consumerWarnings } from '../ops/observe/consumer-warnings.ts'
 import { diskUse, inTime, keptLogs } from '../ops/observe/disk-use.ts'
 import { HeadChanges } from '../ops/observe/head-changes.ts'
@@ -304,6 +305,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     }
     const startedAt = performance.now()
     const headChanges = new HeadChanges(driver)
+    const archiveWarnings = new ArchiveWarnings(driver, runtime.archiver)
     const warnings = new Warnings({
       background: driver.background,
       runtime,
@@ -312,6 +314,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
         ...meshWarnings(driver, performance.now() - startedAt),
         ...classWarnings(runtime.queries, name),
         ...headChanges.warnings(performance.now()),
+        ...archiveWarnings.look(performance.now()),
         ...consumerWarnings(runtime.consumers.standings),
       ],
       roomBytes: () => reserve.space.freeBytes - reserve.space.reserveBytes,

@@ -163,3 +163,26 @@ groups:
         annotations:
           summary: The mesh is paused since its restore, so its alarms, jobs, workflows and consumers wait.
           description: Run mesh resume, unless this is a copy that must not reach the outside.
+
+      - alert: ActorMeshArchiveBehind
+        expr: min by (job) (actor_mesh_archive_age_seconds) > 60
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: The newest moment that the archive can restore is {{ $value | humanizeDuration }} old.
+          description: mesh status says why. Calls go on, but the loss of all disks would take all changes since then.
+
+      - alert: ActorMeshArchiveFailing
+        expr: max by (job) (actor_mesh_archive_failing) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: The mesh cannot write its archive.
+          description: mesh archive names the problem, and what to do.
+
+      - alert: ActorMeshArchiveGap
+        expr: max by (job) (actor_mesh_archive_gaps) > max by (job) (actor_mesh_archive_gaps offset 1h)
+        labels: { severity: warning }
+        annotations:
+          summary: The archive has a new gap, from which no moment can be restored.
+          description: mesh archive says when, and why. With a larger --retained, the hosts bridge longer outages of the store.

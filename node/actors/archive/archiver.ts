@@ -6,9 +6,9 @@ import type { Catalog, Span } from '../../../checkpoint/archive/catalog.ts'
 import type { ObjectStore } from '../../../checkpoint/archive/object-store.ts'
 import { BadObject } from '../../../checkpoint/archive/parts.ts'
 import { idOf, Timelines } from '../../../checkpoint/archive/timelines.ts'
-import { anything, count, list, object, optional, text } from '../../../checkpoint/shapes.ts'
+import { anything, count, list, number, object, optional, text } from '../../../checkpoint/shapes.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
-import { compareIds, type LogKey, type PeerId } from '../../../mesh/ids.ts'
+import { compareIds, type LogKey } from '../../../mesh/ids.ts'
 import { hasKey } from '../../../mesh/placement/candidates.ts'
 import { roleIn } from '../../../mesh/registry/access.ts'
 import { allows } from '../../../mesh/registry/roles.ts'
@@ -45,6 +45,7 @@ const status = object<ArchiveStatus>({
   newest: optional(count),
   gaps: list(object<ArchiveGap>({ from: count, to: count, why: text() })),
   bytes: count,
+  firstUpload: optional(number),
   problem: optional(text()),
 })
 /** Tells a peer how far the archiver has got. */
@@ -64,10 +65,14 @@ export interface ArchiveInit {
 
 const isLive = ({ boots }: RegistryState, { boot }: PeerEntry): boolean => boots.get(boot)?.status === 'live'
 
+/** The live ones. Each is told how far the archiver has got. */
+export const hostsAndKeepers = (registry: RegistryState): readonly PeerEntry[] =>
+  [...registry.peers.values()].filter((each) => (each.canHost || each.canKeep) && isLive(registry, each))
+
 /** A peer that leaves goes on only if no other one can. */
 export const archiverOf = (registry: RegistryState): PeerEntry | undefined =>
-  [...registry.peers.values()]
-    .filter((each) => each.canArchive && (each.canHost || each.canKeep) && isLive(registry, each))
+  hostsAndKeepers(registry)
+    .filter((each) => each.canArchive)
     .filter((each) => hasKey(each, registry.keyId) && allows(roleIn(registry, each.peer), 'host'))
     .sort((a, b) => Number(a.leaving) - Number(b.leaving) || compareIds(a.peer, b.peer))[0]
 
@@ -107,6 +112,11 @@ export class Archiver {
   /** Whether this peer has the option. */
   get isSet(): boolean {
     return this.#archive !== undefined
+  }
+
+  /** That of this peer's option, without credentials. */
+  get address(): string | undefined {
+    return this.#archive?.objects.address
   }
 
   registryChanged(): void {
@@ -149,7 +159,24 @@ export class Archiver {
       manifest,
     }).catch((error: unknown) => Promise.reject(userErrorOf(objects.address, 'verified', error)))
     if (verified.problems.length > 0) await this.#askForRound({ repair: spoiled }, FLUSH_MS).catch(() => {})
-    return verified
+    // [own-timeline-only]
+    const own = verified.timelines.findLast(({ meshId }) => meshId === this.#parts.mesh.registry?.meshId)
+    const ignoresConditions =
+      own !== undefined && own.timeline === timeline && (await this.#overwrites(own.timeline))
+    return { ...verified, ...(ignoresConditions && { ignoresConditions }) }
+  }
+
+  /** Puts one name twice. It is among the logs, so that a leftover goes with its timeline. */
+  async #overwrites(timeline: number): Promise<boolean> {
+    const { objects } = this.#archive!
+    const name = `${timeline}/logs/probe-${this.#parts.mesh.stamps.pass()}`
+    const put = () => objects.put(name, Uint8Array.of(0))
+    // A store that takes no writes is reported by the archiver, and must not spoil the result of the reading.
+    const overwrites = await put()
+      .then(put)
+      .catch(() => false)
+    await objects.remove([name]).catch(() => {})
+    return overwrites
   }
 
   /** Lets this mesh begin a timeline after the newest one at its address. */
@@ -276,15 +303,12 @@ export class Archiver {
       gaps: [],
       bytes: 0,
       ...known,
+      ...(known && known.newest === undefined && { firstUpload: writer.progress }),
       problem,
     })
     this.#toldAt = clock.now()
-    const others: PeerId[] = [...mesh.registry!.peers.values()]
-      .filter(
-        (each) => each.peer !== mesh.self && (each.canHost || each.canKeep) && isLive(mesh.registry!, each),
-      )
-      .map(({ peer }) => peer)
-    for (const peer of others) mesh.ask(peer, ARCHIVED, this.status!, ROUND_MS).catch(() => {}) // The next round tells it again.
+    const others = hostsAndKeepers(mesh.registry!).filter(({ peer }) => peer !== mesh.self)
+    for (const { peer } of others) mesh.ask(peer, ARCHIVED, this.status!, ROUND_MS).catch(() => {}) // The next round tells it again.
   }
 }
 

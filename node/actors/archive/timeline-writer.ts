@@ -108,6 +108,8 @@ export class TimelineWriter {
   readonly #spoiled = new Set<LogKey>()
   /** The next manifest replaces all earlier ones, some of which may be damaged. */
   #isRepairing = false
+  /** What the last round has wanted. */
+  #wanted: readonly Wanted[] = []
   #uncommittedBytes = 0
   #committing: Promise<unknown> = Promise.resolve()
   #checkedAt: number
@@ -166,6 +168,16 @@ export class TimelineWriter {
     init.mesh.stamps.witness((newestCut(spans)?.stamp ?? 0) + 1)
   }
 
+  /** The share of the last round's blocks that is in the store, from 0 to 1. */
+  get progress(): number {
+    let [done, all] = [0, 0]
+    for (const { key, length } of this.#wanted) {
+      done += Math.min(length, this.#entryOf(key)?.length ?? 0)
+      all += length
+    }
+    return done / Math.max(1, all)
+  }
+
   /** Has those logs uploaded again, and the next manifest repeat the whole catalog. */
   repair(logs: readonly LogKey[]): void {
     for (const key of logs) this.#spoiled.add(key)
@@ -182,6 +194,7 @@ export class TimelineWriter {
       this.#wantedOf(journal, lengths.get(journal.key)),
     )
     const wanted = [...this.#passed.values(), ...journals]
+    this.#wanted = wanted
     if (this.catalog.summary === undefined) await this.#commit() // [position-follows-uploads]
     const due = wanted.filter((log) => this.#isDue(log))
     if (due.length > 0) await this.#checkStore()

@@ -1,6 +1,7 @@
 // Requests to a running node over its control socket. Errors are ControlErrors with the node's code.
 
 import type { RunningRows } from '../../actors/check/rows.ts'
+import type { ArchiveVerified, Progress } from '../../api/archive.ts'
 import type { KvChange } from '../../api/kv.ts'
 import { type AnswerOf, OPERATIONS, type RequestOf, type Route } from './routes.ts'
 import { ControlSocket } from './socket.ts'
@@ -12,6 +13,8 @@ import {
   type KvWatchRequest,
   ROWS_ROUTE,
   type RowsRequest,
+  VERIFY_ROUTE,
+  type VerifyLine,
   type WatchLine,
 } from './wire.ts'
 
@@ -58,6 +61,17 @@ export class ControlClient {
   /** Resolves after the last line. */
   rows(asked: RowsRequest, onLine: (line: RunningRows) => void): Promise<void> {
     return this.#follow(ROWS_ROUTE, asked, onLine, new AbortController().signal)
+  }
+
+  /** Has no time limit. */
+  async verifyArchive(onProgress: (progress: Progress) => void): Promise<ArchiveVerified> {
+    let verified: ArchiveVerified | undefined
+    const heard = (line: VerifyLine): void => {
+      if ('doneBytes' in line) onProgress(line)
+      else verified = line
+    }
+    await this.#follow(VERIFY_ROUTE, {}, heard, new AbortController().signal)
+    return verified!
   }
 
   #follow<Change>(

@@ -74,6 +74,8 @@ export type ControlledNode = Pick<
   | 'erase'
   | 'backup'
   | 'backupPeer'
+  | 'verifyArchive'
+  | 'takeOverArchive'
   | 'restoreActor'
   | 'importActor'
   | 'rescueRegistry'
@@ -322,6 +324,7 @@ export const ROUTES = {
   ),
   'POST /v1/backup': operation({ file }, COPY_MS, (node, { file }) => node.backup(file)),
   'POST /v1/backup-peer': operation({ file }, ANSWER_MS, (node, { file }) => node.backupPeer(file)),
+  'POST /v1/archive/take-over': operation({}, GIVE_UP_MS, (node) => node.takeOverArchive()),
   'POST /v1/restore-actor': operation({ ...actor, file }, COPY_MS, (node, { file, type, name }) =>
     node.restoreActor(file, type, name),
   ),

@@ -2,7 +2,9 @@
 
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
+import { Readable } from 'node:stream'
 import { count, flag, list, object, optional, text } from '../../../checkpoint/shapes.ts'
+import type { Progress } from '../../api/archive.ts'
 import type { KeyValueStore } from '../../api/kv.ts'
 import type { ActorName } from '../../api/status.ts'
 import { RECORD } from '../../api/watch.ts'
@@ -10,7 +12,7 @@ import { toLine } from './lines.ts'
 import { toReadable } from './readable.ts'
 import type { ControlledNode } from './routes.ts'
 import { bodyOf } from './serve.ts'
-import { type ChangesRequest, errorToWire, type RowsRequest } from './wire.ts'
+import { type ChangesRequest, errorToWire, type RowsRequest, type VerifyLine } from './wire.ts'
 
 const watch = object<{ readonly key?: string; readonly prefix?: string; readonly after?: number }>({
   key: optional(text()),
@@ -56,6 +58,25 @@ export function streamRows(rowsIn: RowsIn, body: unknown, response: ServerRespon
     (signal) => rowsIn(file, types, signal),
     (line) => line,
   )
+}
+
+export function streamVerification(node: ControlledNode, response: ServerResponse): Promise<void> {
+  const begin = (signal: AbortSignal): AsyncIterable<VerifyLine> => {
+    const lines = new Readable({ objectMode: true, read() {} })
+    const onProgress = (progress: Progress): void => {
+      signal.throwIfAborted() // Nobody waits for the rest, and a bucket charges for it.
+      if (lines.readableLength === 0) lines.push(progress)
+    }
+    node.verifyArchive({ onProgress }).then(
+      (verified) => {
+        lines.push(verified)
+        lines.push(null)
+      },
+      (error: Error) => lines.destroy(error),
+    )
+    return lines
+  }
+  return stream(response, begin, (line) => line)
 }
 
 /** Ends with the watch, or when nobody listens any more. The last line says how it has ended. */

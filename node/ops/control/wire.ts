@@ -1,6 +1,7 @@
 // What client and server of the control socket share besides the table of routes.ts: the watch, whose answer has no end,
 // and errors. These carry their stable code, so that the command line can choose its exit code and say what to do.
 
+import type { ArchiveVerified, Progress } from '../../api/archive.ts'
 import { toReadable } from './readable.ts'
 
 /** Limits a call's arguments and result. Larger values belong in an app, not on a command line. */
@@ -26,6 +27,11 @@ export interface RowsRequest {
   readonly file: string
   readonly types: readonly string[]
 }
+
+/** Its lines are those of a watch, because it can take hours: the progress again and again, and then the result. */
+export const VERIFY_ROUTE = 'POST /v1/archive/verify'
+
+export type VerifyLine = Progress | ArchiveVerified
 
 export const KV_WATCH_ROUTE = 'POST /v1/kv/watch'
 

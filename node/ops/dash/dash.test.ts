@@ -62,6 +62,7 @@ beforeAll(async () => {
   node = await createNode({
     dataDir: join(directory, 'data'),
     name: 'berlin',
+    archive: join(directory, 'archive'),
     release: 'example.com/shop/web:1.20.3',
     actors: { Note, Brittle },
     consumers: { search: { actor: 'Note', reset() {}, handle() {} } },
@@ -127,6 +128,12 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
 
   const see = (text: string) => page.getByText(text).first().waitFor()
   const open = (view: string) => page.getByRole('link', { name: view, exact: true }).click()
+
+  test('it shows the newest moment of the archive', PATIENCE, async () => {
+    const archive = page.locator('section', { hasText: 'Newest moment' }).last()
+    await archive.getByText(/\d s ago/).waitFor()
+    expect(await archive.textContent()).toContain(join(directory, 'archive'))
+  })
 
   test('it shows what fails, live, and each view', PATIENCE, async () => {
     await see('2 actors with 1 copy') // The one that runs the consumer is the mesh's own.

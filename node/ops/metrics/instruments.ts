@@ -3,6 +3,7 @@
 
 import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { Standing } from '../../actors/consumer/declared-consumers.ts'
+import type { ArchiveStatus } from '../../api/archive.ts'
 import type { ChannelMessages } from '../../api/channels.ts'
 import { TIME_BOUNDS_MS } from '../../api/metrics.ts'
 import { ByMethod } from '../observe/by-method.ts'
@@ -41,6 +42,13 @@ const ofMigrations =
   (field: 'progress' | 'failed'): Observed['values'] =>
   ({ migrations }) =>
     migrations.map((migration) => [migration[field], { 'actor_mesh.actor.type': migration.type }])
+
+const ofArchive =
+  (value: (archive: ArchiveStatus, now: number) => number | undefined): Observed['values'] =>
+  ({ archive, now }) => {
+    const found = archive && value(archive, now)
+    return found === undefined ? [] : [[found]]
+  }
 
 const OBSERVED: readonly Observed[] = [
   {
@@ -291,6 +299,42 @@ const OBSERVED: readonly Observed[] = [
     description:
       '1 from a restore until "mesh resume". Alarms, jobs, workflows, consumers and daemons wait meanwhile.',
     values: ({ isPaused }) => [[Number(isPaused)]],
+  },
+  {
+    name: 'actor_mesh.archive.age',
+    unit: 's',
+    description: 'Age of the newest moment that the archive can restore. It also stays low at rest.',
+    values: ofArchive(({ newest }, now) => newest && Math.max(0, now - newest) / 1000),
+  },
+  {
+    name: 'actor_mesh.archive.newest_timestamp',
+    unit: 's',
+    description: 'The newest moment that the archive can restore, since 1970.',
+    values: ofArchive(({ newest }) => newest && newest / 1000),
+  },
+  {
+    name: 'actor_mesh.archive.oldest_timestamp',
+    unit: 's',
+    description: 'The oldest moment that the archive can restore, since 1970.',
+    values: ofArchive(({ oldest }) => oldest && oldest / 1000),
+  },
+  {
+    name: 'actor_mesh.archive.size',
+    unit: 'By',
+    description: 'What the logs of this mesh take in the archive.',
+    values: ofArchive(({ bytes }) => bytes),
+  },
+  {
+    name: 'actor_mesh.archive.gaps',
+    unit: '{gap}',
+    description: 'Times between those two moments that cannot be restored. It counts up to ten.',
+    values: ofArchive(({ gaps }) => gaps.length),
+  },
+  {
+    name: 'actor_mesh.archive.failing',
+    unit: '{state}',
+    description: '1 while the archiver reports a problem, such as a store that refuses.',
+    values: ofArchive(({ problem }) => Number(problem !== undefined)),
   },
 ]
 

@@ -9,6 +9,7 @@ import type { ReplicaStatus } from '../../actors/query/index-service.ts'
 import type { Verdict } from '../../actors/query/trials.ts'
 import type { Runtime } from '../../actors/runtime.ts'
 import { isCounted } from '../../actors/type/reserved.ts'
+import type { ArchiveStatus } from '../../api/archive.ts'
 import type { BackgroundMetrics, DiskMetrics } from '../../api/metrics.ts'
 import type { Risk } from '../../api/status.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
@@ -38,6 +39,10 @@ export interface PeerState {
   readonly isDiskFull: boolean
   /** The mesh was restored, and nobody has resumed it. */
   readonly isPaused: boolean
+  /** Undefined until an archiver has reported. */
+  readonly archive: ArchiveStatus | undefined
+  /** The mesh's time, in wall-clock milliseconds. */
+  readonly now: number
   readonly actorsHere: number
   /** All actors of the mesh, by what the registry says about them. */
   readonly registered: ReadonlyMap<string, number>
@@ -73,10 +78,13 @@ export interface MeasuredNode {
 }
 
 export interface PeerStateParts {
-  readonly driver: Pick<MeshDriver, 'boot' | 'members' | 'registry' | 'isHead' | 'quota' | 'background'>
+  readonly driver: Pick<
+    MeshDriver,
+    'boot' | 'members' | 'registry' | 'isHead' | 'quota' | 'background' | 'wall'
+  >
   readonly runtime: Pick<
     Runtime,
-    'activity' | 'taskQueue' | 'watches' | 'actorMemory' | 'queries' | 'consumers'
+    'activity' | 'taskQueue' | 'watches' | 'actorMemory' | 'queries' | 'consumers' | 'archiver'
   >
   readonly memoryBytes: number
   readonly diskReserveBytes: number
@@ -114,6 +122,8 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
     diskReserveBytes: parts.diskReserveBytes,
     isDiskFull: driver.quota.isFull,
     isPaused: driver.registry?.isPaused === true,
+    archive: runtime.archiver.status,
+    now: driver.wall,
     actorMemory: runtime.actorMemory,
   }
 }

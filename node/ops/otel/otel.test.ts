@@ -221,6 +221,8 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
     diskReserveBytes: 0,
     isDiskFull: false,
     isPaused: false,
+    archive: { address: '/archive', archiver: peer.self, oldest: 1000, newest: 7000, gaps: [], bytes: 5 },
+    now: 9500,
     actorMemory: { used: 0, limit: 0 },
     warnings: 0,
     members: 3,
@@ -254,6 +256,7 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
   })
   expect(first.get('rpc.client.call.duration')?.dataPoints).toHaveLength(1)
   expect(first.get('actor_mesh.members')?.dataPoints).toMatchObject([{ attributes: {}, value: 3 }])
+  expect(first.get('actor_mesh.archive.age')?.dataPoints).toMatchObject([{ value: 2.5 }])
   end()
   await call()
   expect((await read()).get('rpc.server.call.duration')?.dataPoints).toMatchObject([{ value: { count: 1 } }])

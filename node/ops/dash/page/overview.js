@@ -16,7 +16,7 @@ import {
 } from './mesh.js'
 import { Migrations } from './migrations.js'
 import { PeerCard } from './peers.js'
-import { duration, plural, rate, sentence } from './words.js'
+import { bytes, duration, plural, rate, sentence, time } from './words.js'
 
 const SHOWN = 10
 /** Shorter calls are over before anybody has read their line. */
@@ -37,6 +37,7 @@ export function Overview({ mesh }) {
       <${Chart} title="Average time in a method" times=${times} values=${ms} colour="#14a89a" inWords=${duration} />
       <${Chart} title="Errors a second" times=${times} values=${errors} colour="#e5484d" inWords=${rate} />
     </div>
+    <${Archive} archive=${mesh.status.archive} />
     <${Consumers} mesh=${mesh} />
     <${Methods} mesh=${mesh} />
     <${ActorLines} title="Long work" actors=${workingActors(mesh)} />`
@@ -104,6 +105,30 @@ function Verdict({ mesh, showsLetters }) {
     </div>
     ${warnings.map((text) => html`<p key=${text} class="warning"><${Linked} text=${text} mesh=${mesh} /></p>`)}
     ${notes.map(({ text }) => html`<p key=${text} class="soft">${sentence(text)}</p>`)}
+  </section>`
+}
+
+/** Which moments the continuous backup can restore. Its troubles are among the warnings. */
+function Archive({ archive }) {
+  if (!archive) return null
+  const { address, newest, oldest, firstUpload, gaps } = archive
+  const none =
+    firstUpload === undefined ? 'none yet' : `none yet: ${Math.floor(100 * firstUpload)} % are uploaded`
+  const age = () => duration(Math.max(1000, Date.now() - newest))
+  return html`<section>
+    <div class="row spread"><h2>Archive</h2><span class="soft">${address}</span></div>
+    <table>
+      <thead><tr><th>Newest moment</th><th>Oldest moment</th><th class="number">Size</th><th class="number">Gaps</th></tr></thead>
+      <tbody>
+        <tr>
+          <td>${newest === undefined ? none : html`${time(newest)} <span class="soft">${age()} ago</span>`}</td>
+          <td>${time(oldest)}</td>
+          <td class="number">${bytes(archive.bytes)}</td>
+          <td class="number">${gaps.length}</td>
+        </tr>
+        ${gaps.map(({ from, to, why }) => html`<tr key=${from}><td colspan="4" class="soft detail">A gap from ${time(from)} to ${time(to)}: ${why}.</td></tr>`)}
+      </tbody>
+    </table>
   </section>`
 }
 

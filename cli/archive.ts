@@ -1,0 +1,124 @@
+// `mesh archive`: shows the continuous backup, verifies it, and lets a mesh go on at the address of a former one.
+
+import { isAbsolute } from 'node:path'
+import type { ArchiveVerified, VerifiedTimeline } from '../node/api/archive.ts'
+import { verifyArchive } from '../node/peer/on-demand.ts'
+import {
+  archiveFacts,
+  encryptionOf,
+  gapText,
+  iso,
+  type KeyOptions,
+  size,
+  sourceOf,
+  withProgress,
+} from './helpers/archive-text.ts'
+import type { CommandSpec, Run } from './helpers/command.ts'
+import { confirm } from './helpers/confirm.ts'
+import { UsageError } from './helpers/errors.ts'
+import { EXIT } from './helpers/exit-codes.ts'
+import { count, facts, wrap } from './helpers/output.ts'
+import { peerNames } from './helpers/peers.ts'
+
+const NONE =
+  'No archiver has reported to this peer. To back the mesh up continuously, start its hosts with --archive <directory or s3://bucket/prefix>.'
+const UNCONDITIONAL =
+  "warning: this store ignores conditional writes (If-None-Match). So two peers or two meshes can overwrite each other's manifests, for example when the archiver changes. Use a store or a version of it that supports them"
+
+const verifyCommand: CommandSpec = {
+  usage: 'verify [address]',
+  summary: 'Read a whole archive or backup file, and name each bad object.',
+  details:
+    'Without an address, the running peer reads its own archive, and the mesh uploads again what is damaged and still in use. With a directory, s3://bucket/prefix or a backup file, no mesh is needed. It exits with 1 if an object is missing, damaged or forged.',
+  options: (command) => {
+    command.option('--encryption-key-file <file>', 'with an address: the key, as for "mesh node"')
+  },
+  async run(run) {
+    const [address] = run.args
+    const { dataDir, encryptionKeyFile } = run.options<KeyOptions>()
+    const isGiven = typeof address === 'string'
+    if (!isGiven && encryptionKeyFile !== undefined)
+      throw new UsageError(
+        'the running node uses its own keys. Leave --encryption-key-file out, or give an address',
+      )
+    const verified = await withProgress(run, 'verifying', (onProgress) =>
+      isGiven
+        ? verifyArchive(sourceOf(run, address), { ...encryptionOf(run), onProgress })
+        : run.services.control(dataDir).verifyArchive(onProgress),
+    )
+    run.print(verified, () => verifiedText(verified, !isGiven))
+    return verified.problems.length > 0 ? EXIT.failed : EXIT.ok
+  },
+}
+
+const takeOverCommand: CommandSpec = {
+  usage: 'take-over',
+  summary: 'Let this mesh go on at an address that has the archive of another one.',
+  details:
+    'Use it only if the other mesh is gone for good. This mesh begins a timeline of its own there, and a restore then gives its state.',
+  destroys: true,
+  async run(run) {
+    await confirm(
+      run,
+      'makes this mesh the successor of the one whose archive is at its address. Restores then give the state of this mesh, and the former timeline is deleted after the retention. The other mesh must be gone for good',
+    )
+    await run.services.control(run.options().dataDir).send('POST /v1/archive/take-over')
+    return show(run)
+  },
+}
+
+export const archiveCommand: CommandSpec = {
+  usage: 'archive',
+  summary: 'Show or verify the continuous backup.',
+  details: 'Without a subcommand, it shows which moments of the running mesh can be restored.',
+  subcommands: [verifyCommand, takeOverCommand],
+  run: show,
+}
+
+async function show(run: Run): Promise<undefined> {
+  const { archive, members } = await run.services.control(run.options().dataDir).send('GET /v1/status')
+  if (archive === undefined) {
+    run.print(null, () => wrap(NONE))
+    return undefined
+  }
+  const { address, timeline, problem } = archive
+  const archiver = (await peerNames(run, []))(archive.archiver)
+  const note = `note: unless all hosts share that directory, only the one on ${archiver} is current`
+  run.print(
+    archive,
+    () =>
+      facts([
+        ...archiveFacts(archive),
+        ['archiver', `${archiver}${timeline === undefined ? '' : `, in timeline ${timeline}`}`],
+        ...(problem === undefined ? [] : [['problem', problem] as const]),
+      ]) + (isAbsolute(address) && members > 1 ? wrap(note, '  ', '') : ''),
+  )
+  return undefined
+}
+
+function verifiedText(
+  { address, timelines, problems, ignoresConditions }: ArchiveVerified,
+  isRunning: boolean,
+): string {
+  const advice = isRunning
+    ? 'The mesh uploads again what it still uses: verify once more in a minute. Moments that need the others cannot be restored until you put them back'
+    : 'Moments that need them cannot be restored until you put them back. If the mesh runs, "mesh archive verify" without an address has it upload again what it still uses'
+  return [
+    ...timelines.map(timelineText),
+    ...problems.map(({ object, why }) => `bad: ${object} ${why}\n`),
+    ignoresConditions ? wrap(UNCONDITIONAL, '  ', '') : '',
+    problems.length === 0
+      ? `${address} is sound\n`
+      : wrap(`${address} has ${count(problems.length, 'bad object')}. ${advice}.`),
+  ].join('')
+}
+
+function timelineText({ timeline, meshId, oldest, newest, gaps, objects, bytes }: VerifiedTimeline): string {
+  const title = timeline === 0 ? 'backup' : `timeline ${timeline}`
+  const moments =
+    oldest === undefined || newest === undefined ? 'none' : `from ${iso(oldest)} to ${iso(newest)}`
+  return `${title} of mesh ${meshId.slice(0, 8)}: ${count(objects, 'object')}, ${size(bytes)}\n${facts(
+    [['moments', moments], ...gaps.map((gap) => ['gap', gapText(gap)] as const)],
+    '  ',
+  )}`
+}

@@ -1,0 +1,75 @@
+// What the commands say about an archive, and how they read its address.
+
+import { resolve } from 'node:path'
+import { readKeys } from '../../node/adapters/secret-files.ts'
+import type { ArchiveGap, ArchiveStatus, Progress } from '../../node/api/archive.ts'
+import type { NodeOptions } from '../../node/api/node.ts'
+import type { CommonOptions, Run } from './command.ts'
+import { duration, megabytes } from './output.ts'
+
+const REWRITE_MS = 200
+const PLAIN_MS = 10_000
+
+export interface KeyOptions extends CommonOptions {
+  readonly encryptionKeyFile?: string
+}
+
+export function encryptionOf(run: Run): Pick<NodeOptions, 'encryption'> {
+  const file = run.options<KeyOptions>().encryptionKeyFile
+  return file === undefined
+    ? {}
+    : { encryption: readKeys('--encryption-key-file', resolve(run.io.cwd, file)) }
+}
+
+/** A path becomes absolute. Whatever has a scheme stays as it is, and is checked when it is opened. */
+export const sourceOf = ({ io }: Run, text: string): string =>
+  /^[a-z][a-z0-9+.-]+:/i.test(text) ? text : resolve(io.cwd, text)
+
+export const iso = (time: number): string => new Date(time).toISOString()
+
+export const size = (bytes: number): string =>
+  bytes < 1e6 ? `${Math.ceil(bytes / 1e3)} kB` : megabytes(bytes)
+
+export const gapText = ({ from, to, why }: ArchiveGap): string => `from ${iso(from)} to ${iso(to)}: ${why}`
+
+/** The newest moment with its age, or why there is none. */
+export function newestText({ newest, firstUpload }: ArchiveStatus): string {
+  if (newest !== undefined) return `${iso(newest)} (${duration(Math.max(0, Date.now() - newest))} ago)`
+  return firstUpload === undefined
+    ? 'none yet'
+    : `none yet, the first upload is at ${Math.floor(100 * firstUpload)} %`
+}
+
+/** For `facts`. */
+export function archiveFacts(archive: ArchiveStatus): readonly (readonly [string, string])[] {
+  const { address, bytes, oldest, gaps } = archive
+  return [
+    ['archive', `${address}, ${size(bytes)}`],
+    ['  newest', newestText(archive)],
+    ...(oldest === undefined ? [] : [['  oldest', iso(oldest)] as const]),
+    ...gaps.map((gap) => ['  gap', gapText(gap)] as const),
+  ]
+}
+
+/** Shows how far the work is: in one line on a terminal, else now and then on stderr, and not at all with --json. */
+export async function withProgress<Result>(
+  run: Run,
+  doing: string,
+  work: (onProgress: (progress: Progress) => void) => Promise<Result>,
+): Promise<Result> {
+  const { io } = run
+  if (run.options().json) return work(() => {})
+  let shownAt = io.isTty ? Number.NEGATIVE_INFINITY : performance.now()
+  let isShown = false
+  const erase = (): void => void (isShown && io.steer('\u001b[1A\u001b[J'))
+  return work(({ doneBytes, totalBytes }) => {
+    if (performance.now() - shownAt < (io.isTty ? REWRITE_MS : PLAIN_MS)) return
+    shownAt = performance.now()
+    const percent = Math.min(100, Math.floor((100 * doneBytes) / Math.max(1, totalBytes)))
+    const line = `${doing}: ${size(doneBytes)} of ${size(totalBytes)} (${percent} %)\n`
+    if (!io.isTty) return io.err(line)
+    erase()
+    io.out(line)
+    isShown = true
+  }).finally(erase)
+}

@@ -1,0 +1,158 @@
+// Warns when the continuous backup does not do its job. Each host and keeper judges by what it has heard from the archiver.
+//
+// A store that refuses is reported by the archiver within a round. One that hangs is not, because the archiver is stuck
+// in its request. So the age of the newest moment counts, too. That moment also advances while the mesh is at rest.
+
+import type { RegistryState } from '../../../mesh/registry/types.ts'
+import { type Archiver, archiverOf, hostsAndKeepers } from '../../actors/archive/archiver.ts'
+import type { ArchiveStatus } from '../../api/archive.ts'
+import type { MeshDriver } from '../../driver/driver.ts'
+import type { Warning } from './lasting-warnings.ts'
+
+/** Far longer than a round, a change of the archiver, or the recovery of a host. */
+const BEHIND_MS = 30_000
+/** Longer than a deployment usually takes from one peer to the next. */
+const MIXED_MS = 120_000
+/** How long a gap is news. */
+const NEW_GAP_MS = 3600_000
+
+/** These texts have no ages, so that they are the same on all peers, and `mesh status` shows each once. */
+const iso = (time: number): string => new Date(time).toISOString()
+
+export class ArchiveWarnings {
+  readonly #mesh: Pick<MeshDriver, 'registry' | 'self' | 'wall'>
+  readonly #archiver: Pick<Archiver, 'status' | 'address'>
+  /**
+   * When the archive was last known to be current. It never falls: a new archiver begins with the time of the last manifest,
+   * which is old in a mesh at rest.
+   */
+  #currentAt = Number.NEGATIVE_INFINITY
+  #newest: number | undefined
+  /** When this peer first saw that its mesh has an archive, in wall-clock milliseconds. */
+  #since: number | undefined
+  /** When the hosts last had the same settings, or one of them was replaced. */
+  #agreedAt = Number.NEGATIVE_INFINITY
+  #boots = ''
+  /** When each gap was first seen, by its beginning. */
+  #gapsSeenAt = new Map<number, number>()
+
+  constructor(
+    mesh: Pick<MeshDriver, 'registry' | 'self' | 'wall'>,
+    archiver: Pick<Archiver, 'status' | 'address'>,
+  ) {
+    this.#mesh = mesh
+    this.#archiver = archiver
+  }
+
+  /** To be called every second or so; `now` in monotonic milliseconds. */
+  look(now: number): readonly Warning[] {
+    const { registry, self, wall } = this.#mesh
+    const { status } = this.#archiver
+    const isTold = registry !== undefined && hostsAndKeepers(registry).some(({ peer }) => peer === self)
+    if (!isTold || (status === undefined && archiverOf(registry) === undefined)) {
+      this.#since = undefined
+      return []
+    }
+    if (this.#since === undefined) [this.#since, this.#currentAt, this.#agreedAt] = [wall, now, now]
+    if (status?.newest !== undefined && status.newest !== this.#newest)
+      this.#currentAt = Math.max(this.#currentAt, now - Math.max(0, wall - status.newest))
+    this.#newest = status?.newest
+    const isLate = now - this.#currentAt > BEHIND_MS
+    return [
+      ...behind(registry, status, isLate),
+      ...(isLate ? firstUpload(status) : []),
+      ...this.#newGaps(status, this.#since, now),
+      ...this.#disagreements(registry, now),
+    ]
+  }
+
+  #newGaps(status: ArchiveStatus | undefined, since: number, now: number): readonly Warning[] {
+    const gaps = (status?.gaps ?? []).filter(({ to }) => to > since - NEW_GAP_MS)
+    this.#gapsSeenAt = new Map(gaps.map(({ from }) => [from, this.#gapsSeenAt.get(from) ?? now]))
+    return gaps
+      .filter(({ from }) => now - this.#gapsSeenAt.get(from)! < NEW_GAP_MS)
+      .map(({ from, to, why }) => ({
+        key: `archive gap ${from}`,
+        code: 'ARCHIVE_GAP',
+        text: `the archive has a gap from ${iso(from)} to ${iso(to)}, because ${why}. The moments before and after it can be restored`,
+        over: 'the gap in the archive is no news any more. "mesh archive" lists it until it expires',
+      }))
+  }
+
+  #disagreements(registry: RegistryState, now: number): readonly Warning[] {
+    const { status, address } = this.#archiver
+    const peers = hostsAndKeepers(registry).filter(({ leaving }) => !leaving)
+    const lacking = peers.filter(({ canHost, canArchive }) => canHost && !canArchive).map(({ name }) => name)
+    const texts: string[] = []
+    if (lacking.length > 0 && archiverOf(registry) !== undefined)
+      texts.push(
+        `the option archive (--archive) is missing on ${lacking.sort().join(', ')}. The backup stops whenever no peer with that option runs: give it to all hosts`,
+      )
+    if (address !== undefined && status !== undefined && address !== status.address)
+      texts.push(
+        `${registry.peers.get(this.#mesh.self)!.name} has the archive ${address}, but the archiver writes to ${status.address}, and only that one is current. Give all peers the same address`,
+      )
+    if (this.#isDeploying(registry) || texts.length === 0) this.#agreedAt = now
+    return (now - this.#agreedAt > MIXED_MS ? texts : []).map((text) => ({
+      key: 'archive settings',
+      code: 'ARCHIVE_DIFFERS',
+      text,
+      over: 'the hosts have the same archive, or are being replaced',
+    }))
+  }
+
+  /** A deployment that adds or changes the option passes through a mixture. */
+  #isDeploying(registry: RegistryState): boolean {
+    const boots = hostsAndKeepers(registry)
+      .map(({ boot }) => boot)
+      .join()
+    const hasChanged = boots !== this.#boots
+    this.#boots = boots
+    return hasChanged
+  }
+}
+
+function behind(
+  registry: RegistryState,
+  status: ArchiveStatus | undefined,
+  isLate: boolean,
+): readonly Warning[] {
+  const why = whyBehind(archiverOf(registry)?.name, status, isLate)
+  if (why === undefined) return []
+  const reach =
+    status?.newest === undefined ? 'has no moment of this mesh' : `has nothing after ${iso(status.newest)}`
+  return [
+    {
+      key: 'archive',
+      code: 'ARCHIVE_BEHIND',
+      text: `the archive ${status ? `${status.address} ` : ''}${reach}: ${why}`,
+      over: 'the archive is written again',
+    },
+  ]
+}
+
+function whyBehind(
+  archiver: string | undefined,
+  status: ArchiveStatus | undefined,
+  isLate: boolean,
+): string | undefined {
+  if (archiver === undefined)
+    return isLate
+      ? 'no live peer can write it. Start a host with the option archive (--archive). If you have removed that on purpose, a restart of this peer ends the warning'
+      : undefined
+  if (status?.problem !== undefined) return status.problem
+  if (!isLate || status?.firstUpload !== undefined) return undefined
+  return `${archiver} is catching up, or its store is slow or does not answer. Calls go on. If that lasts, check the store, and the network to it`
+}
+
+const firstUpload = (status: ArchiveStatus | undefined): readonly Warning[] =>
+  status?.firstUpload === undefined
+    ? []
+    : [
+        {
+          key: 'first upload',
+          code: 'ARCHIVE_BEGINS',
+          text: `the first upload to the archive ${status.address} is at ${Math.floor(100 * status.firstUpload)} %. Nothing can be restored from it until that is complete`,
+          over: 'the first upload to the archive has ended',
+        },
+      ]
