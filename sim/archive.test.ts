@@ -8,9 +8,12 @@ import { Keyring } from '../checkpoint/records/keyring.ts'
 import { stampOf } from '../checkpoint/records/records.ts'
 import type { PeerId } from '../mesh/ids.ts'
 import { ArchiveReader, reachOf } from '../node/actors/archive/archive-reader.ts'
+import type { ArchiveInit } from '../node/actors/archive/archiver.ts'
 import { lengthOf } from '../node/actors/archive/moment.ts'
 import { verifyObjects } from '../node/actors/archive/verification.ts'
 import { newestIn, type PlacedBlock } from '../node/actors/backup/backed-up-actors.ts'
+import { ArchiveWarnings } from '../node/ops/observe/archive-warnings.ts'
+import { LastingWarnings, type Warning } from '../node/ops/observe/lasting-warnings.ts'
 import { leave } from '../node/peer/leave.ts'
 import { EPOCH } from '../testnet/in-process/mesh.ts'
 import type { ActorMesh, ActorMeshOptions } from './actor-mesh.ts'
@@ -63,8 +66,8 @@ async function restored(at: ActorMesh, reader: ArchiveReader, time: number | und
 const uncaused = ([a, b]: readonly (readonly string[])[]): readonly string[] =>
   b!.filter((token) => token.endsWith('.sent') && !a!.includes(token.replace('.sent', '')))
 
-async function deploy(at: ActorMesh): Promise<void> {
-  for (const id of at.ids) {
+async function deploy(at: ActorMesh, ids = at.ids): Promise<void> {
+  for (const id of ids) {
     const runtime = at.runtimes.get(id)!
     await at.mesh.await(leave(at.mesh.peers.get(id)!.driver, runtime))
     at.mesh.kill(id)
@@ -174,6 +177,7 @@ test.each([1, 3])(
 test('[span-needs-all-logs]: what was retired in an outage and not retained is a gap with a name', async () => {
   const mesh = await archivedMesh(3, { settings: { journalMaxBlocks: 8 } })
   const { at, objects, status } = mesh
+  const { texts } = watchWarnings(at)
   at.mesh.retainedBytes = 0
   await deploy(at)
   const before = await write(mesh, 'before', 2)
@@ -191,6 +195,8 @@ test('[span-needs-all-logs]: what was retired in an outage and not retained is a
   })
   expect((await restored(at, reader, undefined, 'a')).tokens[0]).toHaveLength(62)
   expect((await verifyObjects(objects, SIMULATED)).problems).toEqual([])
+  await at.mesh.clock.run(2000)
+  for (const id of at.ids) expect(texts(id)).toMatch(/^the archive has a gap from .+ no host had retained/)
 })
 
 test('a history reaches into the archive on any peer, and does without it while that is away', async () => {
@@ -384,4 +390,131 @@ test('a long run keeps two bases, and a damaged one leaves the moments of the ot
   expect((await restored(at, reader, reachOf(reader.catalog).newest, 'a')).tokens[0]!.length).toBeGreaterThan(
     500,
   )
+})
+
+/** Has each running peer look at the archive every second. `shown` has the code of every warning that any status has had. */
+function watchWarnings(at: ActorMesh) {
+  const watchers = new WeakMap<object, readonly [ArchiveWarnings, LastingWarnings]>()
+  const present = new Map<PeerId, readonly Warning[]>()
+  const logs = new Map(at.ids.map((id) => [id, [] as string[]]))
+  const shown = new Set<string>()
+  const look = (): void => {
+    const { now } = at.mesh.clock
+    for (const { id, driver } of at.live) {
+      const { archiver } = at.runtimes.get(id)!
+      if (!watchers.has(archiver))
+        watchers.set(archiver, [new ArchiveWarnings(driver, archiver), new LastingWarnings()])
+      const [warnings, lasting] = watchers.get(archiver)!
+      present.set(id, warnings.look(now))
+      for (const { code } of present.get(id)!) shown.add(code)
+      logs
+        .get(id)!
+        .push(...lasting.toReport(present.get(id)!, now).map(({ code, text }) => `${code} ${text}`))
+    }
+    at.mesh.clock.set(1000, look)
+  }
+  look()
+  const texts = (id: PeerId): string =>
+    present
+      .get(id)!
+      .map(({ text }) => text)
+      .join('\n')
+  return { logs, shown, texts }
+}
+
+/** Holds back the puts whose names match, until the returned function is called. */
+function hangPuts(objects: MemoryObjects, names = /./): () => void {
+  const { promise, resolve } = Promise.withResolvers<void>()
+  const put = objects.put.bind(objects)
+  objects.put = async (name, bytes) => {
+    if (names.test(name)) await promise
+    return put(name, bytes)
+  }
+  return resolve
+}
+
+test.each([1, 3])(
+  '%i peers do not warn of their archive at rest, or in a deployment after it',
+  async (peers) => {
+    const mesh = await archivedMesh(peers)
+    const { shown } = watchWarnings(mesh.at)
+    await write(mesh, 'a', 3)
+    await mesh.at.mesh.clock.run(120_000)
+    await deploy(mesh.at)
+    await mesh.at.mesh.clock.run(40_000)
+    expect([...shown]).toEqual([])
+  },
+)
+
+test.each([
+  ['refuses', 6000, 'it does not answer'],
+  ['hangs', 35_000, 'its store is slow or does not answer'],
+])('each peer warns once of a store that %s, and says when that is over', async (how, withinMs, why) => {
+  const mesh = await archivedMesh(3)
+  const { at, objects } = mesh
+  const { logs } = watchWarnings(at)
+  await mesh.caughtUp()
+  const release = hangPuts(objects, how === 'hangs' ? /./ : /^$/)
+  objects.isAway = how === 'refuses'
+  await write(mesh, 'a', 1)
+  await at.mesh.clock.run(withinMs)
+  const warning = expect.stringMatching(`^ARCHIVE_BEHIND the archive memory has nothing after .+${why}`)
+  for (const log of logs.values()) expect(log).toEqual([warning])
+  await at.mesh.clock.run(60_000)
+  release()
+  objects.isAway = false
+  await at.mesh.clock.run(15_000)
+  for (const log of logs.values())
+    expect(log).toEqual([warning, 'ARCHIVE_BEHIND over: the archive is written again'])
+})
+
+test('a long first upload is a warning with its progress', async () => {
+  const options: { archive?: ArchiveInit } = {}
+  const at = await meshOf(1, options)
+  const { logs, shown } = watchWarnings(at)
+  await at.call(at.head, 'a', 'add', 'old')
+  await at.mesh.clock.run(40_000)
+  expect([...shown]).toEqual([])
+  const objects = new MemoryObjects()
+  const release = hangPuts(objects, /logs/)
+  options.archive = { objects, retentionMs: DAY_MS, ...SIMULATED }
+  await deploy(at)
+  await at.mesh.clock.run(35_000)
+  release()
+  await at.mesh.clock.run(15_000)
+  expect(logs.get(at.head)).toEqual([
+    expect.stringMatching(/^ARCHIVE_BEGINS the first upload to the archive memory is at \d\d? %/),
+    expect.stringMatching(/^ARCHIVE_BEGINS over/),
+  ])
+})
+
+test('hosts warn if they differ in their archives, and if none can write it any more', async () => {
+  const archive = { objects: new MemoryObjects(), retentionMs: DAY_MS, ...SIMULATED }
+  const options: { archive?: ArchiveInit } = { archive }
+  const at = await meshOf(3, options)
+  const { texts, shown } = watchWarnings(at)
+  const [first, second, third] = at.ids as [PeerId, PeerId, PeerId]
+  options.archive = { ...archive, objects: Object.assign(new MemoryObjects(), { address: 'elsewhere' }) }
+  await deploy(at, [second])
+  delete options.archive
+  await deploy(at, [third])
+  await at.mesh.clock.run(60_000)
+  expect([...shown]).toEqual([])
+  await at.mesh.clock.run(65_000)
+  expect(texts(first)).toContain(`is missing on ${at.registry().peers.get(third)!.name}.`)
+  expect(texts(second)).toContain('has the archive elsewhere, but the archiver writes to memory')
+  await deploy(at, [second, first])
+  await at.mesh.clock.run(35_000)
+  expect(texts(third)).toMatch(/^the archive memory has nothing after \S+ no live peer can write it[^\n]+$/)
+})
+
+test('a verification finds a store that ignores conditional writes, and leaves nothing in it', async () => {
+  const { at, objects, caughtUp } = await archivedMesh(1)
+  const verify = () => at.mesh.await(at.runtimes.get(at.head)!.archiver.verify())
+  await caughtUp()
+  expect(await verify()).not.toHaveProperty('ignoresConditions')
+  objects.put = async (name, bytes) => Boolean(objects.objects.set(name, bytes))
+  const names = [...objects.objects.keys()]
+  expect(await verify()).toMatchObject({ problems: [], ignoresConditions: true })
+  expect([...objects.objects.keys()]).toEqual(names)
 })
