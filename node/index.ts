@@ -16,6 +16,7 @@
 /** @internal Left out of the declarations. */
 import '#node-version'
 
+export type { ArchiveAddress } from '../checkpoint/archive/address.ts'
 export type { MigrationStatus } from '../mesh/registry/migrations.ts'
 export type { Role } from '../mesh/registry/roles.ts'
 export type { Report } from '../mesh/registry/types.ts'
@@ -46,7 +47,6 @@ export type {
   RetryOptions,
 } from './api/actor-options.ts'
 export type {
-  ArchiveAddress,
   ArchiveGap,
   ArchiveOptions,
   ArchiveProblem,
