@@ -1,6 +1,7 @@
 // Encryption at rest on real disks: which data the files of each peer contain, and which keys are accepted.
 
-import { createReadStream, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
@@ -60,9 +61,11 @@ async function filesWith(dir: string, text: string): Promise<string[]> {
   for (const entry of readdirSync(dir, { recursive: true, withFileTypes: true })) {
     if (!entry.isFile()) continue
     const path = join(entry.parentPath, entry.name)
-    const chunks: Buffer[] = []
-    for await (const chunk of createReadStream(path)) chunks.push(chunk as Buffer)
-    if (Buffer.concat(chunks).includes(text)) found.push(path)
+    // A running peer deletes files at any time.
+    const content = await readFile(path).catch((error) =>
+      error.code === 'ENOENT' ? '' : Promise.reject(error),
+    )
+    if (content.includes(text)) found.push(path)
   }
   return found
 }
