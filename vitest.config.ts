@@ -39,7 +39,7 @@ const LONG_SIDE_BY_SIDE = [
 
 /** Small meshes that start many processes or threads. Each start takes a second or two. */
 const LONG_MESHES = [
-  'cli/{check,membership,migrate,node-http,process,rescue,testnet,testnet-background}.test.ts',
+  'cli/{check,membership,migrate,node-http,process,rescue,self-restore,testnet,testnet-background}.test.ts',
   'examples/{basket,chat,examples,tracker,tutorial,workflows}.test.ts',
   'node/actors/*/{backup,hostile-workers,index-files,isolation,type-names}.real.test.ts',
   'node/web/client/browser.test.ts',

@@ -40,6 +40,11 @@ test('the archive comes from flags or variables, and the start says where it is'
   expect(byFlags.options.archive).toEqual({ url: 's3://shop/mesh/', retentionDays: 0.5 })
   expect(byFlags.run.out()).toMatch(/archive +s3:\/\/shop\/mesh, for 0.5 days\n/)
   expect((await started()).options).not.toHaveProperty('archive')
+  for (const restoring of [
+    await started(['--archive-restore'], { env }),
+    await started([], { env: { ...env, MESH_ARCHIVE_RESTORE: '1' } }),
+  ])
+    expect(restoring.options.archive).toMatchObject({ restore: true })
 })
 
 test('flags become options', async () => {

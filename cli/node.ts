@@ -47,6 +47,7 @@ interface Options extends CommonOptions {
   readonly retained?: string
   readonly archive?: string
   readonly archiveDays?: string
+  readonly archiveRestore?: boolean
   readonly metrics?: string
   readonly release?: string
   readonly http?: string
@@ -142,6 +143,10 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
         'back the mesh up continuously to a directory, or to s3://bucket/prefix; give all hosts the same (default: MESH_ARCHIVE)',
       )
       .option('--archive-days <n>', 'how far back it can be restored (default: MESH_ARCHIVE_DAYS, or 7)')
+      .option(
+        '--archive-restore',
+        'if there is no mesh but the archive has one, restore it instead of refusing to start (default: MESH_ARCHIVE_RESTORE)',
+      )
       .option(
         '--http <host:port>',
         'serve the gateway that the --actors module exports; a port alone is for this machine only',

@@ -4,6 +4,7 @@ import { statSync } from 'node:fs'
 import { checkAddress } from '../checkpoint/archive/address.ts'
 import type { RestoreOutcome } from '../node/api/node.ts'
 import { restoreBackup } from '../node/peer/on-demand.ts'
+import { quote } from '../node/peer/shell-quote.ts'
 import {
   encryptionOf,
   gapText,
@@ -16,7 +17,6 @@ import { argument, type CommandSpec, type CommonOptions, type Run } from './help
 import { confirm } from './helpers/confirm.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
-import { quote } from './helpers/node-text.ts'
 import { count, duration, wrap } from './helpers/output.ts'
 import { parseCount, parseTime } from './helpers/parse.ts'
 import { findActor } from './helpers/peers.ts'
@@ -101,7 +101,7 @@ function restoredText(restored: RestoreOutcome, address: string, options: Option
     `${dataDir} is a new mesh with ${count(restored.actors, 'actor')}, as of ${iso(restored.at)}.\n`,
     earlierText(restored, options.at),
     `Start its first peer with\n  ${start} --actors <module>${takeOver ? ` --archive ${quote(address)}` : ''}\n`,
-    'and invite the others with "mesh invite": the mesh has a new secret.\n',
+    'and invite the others with "mesh invite", or give them the mesh.secret of that directory.\n',
     'It is paused: no alarm, job, workflow, consumer or daemon runs until "mesh resume".\n',
     isFile ? '' : wrap(ofArchive),
   ].join('')

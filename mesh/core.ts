@@ -10,7 +10,7 @@ import { Divergence } from './divergence.ts'
 import type { Door } from './door.ts'
 import type { Effect } from './effect.ts'
 import { type Codec, Env, type Random } from './env.ts'
-import { Founding } from './founding.ts'
+import { Founding, type FoundingStage } from './founding.ts'
 import { Leadership } from './head/leadership.ts'
 import { Plan } from './head/plan.ts'
 import type { WaitingRecovery } from './head/recovery.ts'
@@ -55,6 +55,8 @@ export interface CoreInit {
   readonly found: boolean
   /** Found a mesh together with others, if so many are there and none of them knows one. */
   readonly expect?: number | undefined
+  /** As the founder, it has to prepare, and founds the mesh only at the input `found`. */
+  readonly prepares?: boolean | undefined
   /** The operator says that the store was copied and that its original will never run again. */
   readonly moved?: boolean | undefined
   readonly settings: MeshSettings
@@ -88,7 +90,7 @@ export class MeshCore {
 
   constructor(init: CoreInit) {
     const { self, boot, startedAt, description, hardState, settings, random } = init
-    this.#found = init.found
+    this.#found = init.found && !init.prepares
     this.#offer = description
     const membership = new Membership({
       self: initialFact(self, boot, startedAt, description),
@@ -136,8 +138,8 @@ export class MeshCore {
       applied: () => this.#registryMoved(),
       fence: () => this.#fence(),
     })
-    if (init.expect !== undefined)
-      this.#founding = new Founding(parts, init.expect, hardState.vote, () => this.#leadership.found())
+    const found = init.prepares ? undefined : () => this.#leadership.found()
+    if (init.expect !== undefined) this.#founding = new Founding(parts, init.expect, hardState.vote, found)
     this.#journals = new Journals(parts, () => this.#fence())
     this.#leaving = new Leaving({ ...parts, leadership: this.#leadership, journals: this.#journals })
     this.#addresses = new Addresses(parts, hardState.peers)
@@ -217,6 +219,9 @@ export class MeshCore {
   /** Why the expected peers have founded no mesh yet. */
   get whyNotFounded(): string | undefined {
     return this.#founding?.waitingFor
+  }
+  get foundingStage(): FoundingStage | undefined {
+    return this.#parts.pointers.current ? undefined : this.#founding?.stage
   }
 
   /** The logs in this store. */
@@ -324,6 +329,12 @@ export class MeshCore {
         return input.result === 'accepted' ? this.#member({ type: 'accepted', boot: input.boot }) : undefined
       case 'named':
         return this.#founding?.named(input.peers)
+      case 'prepared':
+        return this.#founding?.prepared()
+      case 'found': {
+        const { current, isMoving } = this.#parts.pointers
+        return current || isMoving ? undefined : this.#leadership.found(input.succeeds)
+      }
       case 'describe':
         this.#offer = { ...this.#offer, ...input.description }
         this.#describe()

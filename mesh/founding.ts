@@ -8,6 +8,9 @@
 //   not answer.
 // - [vote-stays-until-withdrawal] A vote is taken back only when its candidate has given up for good. Silence proves
 //   nothing: it may have founded.
+// - [no-vote-is-held-while-preparing] A founder may have to prepare, and a restore can take an hour. If it vanished with the
+//   votes in that time, the others would wait for ever. So the winner gives them back, and says that it is chosen. While
+//   it can be reached, no other peer stands. When it has prepared, it has to win again.
 
 import type { Env } from './env.ts'
 import { compareIds, type PeerId, type StoreId } from './ids.ts'
@@ -18,12 +21,22 @@ import type { Parts } from './parts.ts'
 import { snapshotBlocks } from './registry/blocks.ts'
 import { emptyRegistry, noErasure } from './registry/state.ts'
 
-/** The founder's log 0 has one replica: itself. Its key is the identity of the mesh. */
-export function foundMesh(env: Env, logs: KeptLogs, then: (log: ChosenLog, length: number) => void): void {
+/** The founder's log 0 has one replica: itself. Its key is the identity of the mesh. `succeeds`: see RegistryState. */
+export function foundMesh(
+  env: Env,
+  logs: KeptLogs,
+  succeeds: string | undefined,
+  then: (log: ChosenLog, length: number) => void,
+): void {
   env.createLog((key) => {
     const replicas = [{ peer: env.self, store: env.store }]
     const blocks = snapshotBlocks(
-      { ...emptyRegistry(key, env.settings.shards), replicas, erasure: noErasure(Math.floor(env.wall)) },
+      {
+        ...emptyRegistry(key, env.settings.shards),
+        replicas,
+        succeeds,
+        erasure: noErasure(Math.floor(env.wall)),
+      },
       env.codec,
     )
     const first: ChosenLog = {
@@ -50,7 +63,11 @@ export function foundMesh(env: Env, logs: KeptLogs, then: (log: ChosenLog, lengt
 
 interface Voter extends Vote {
   readonly store: StoreId
+  readonly isChosen?: true | undefined
 }
+
+/** Of a founder that has to prepare: it may do that now, or it has won again and may found. Or another peer is chosen. */
+export type FoundingStage = 'chosen' | 'elected' | 'another is chosen'
 
 const isSame = (one: Candidacy | undefined, other: Candidacy): boolean =>
   one?.store === other.store && one.n === other.n
@@ -59,7 +76,10 @@ const isSame = (one: Candidacy | undefined, other: Candidacy): boolean =>
 export class Founding {
   readonly #parts: Parts
   readonly #expect: number
-  readonly #found: () => void
+  /** Undefined if the founder has to prepare. Then it is for the node to found the mesh. */
+  readonly #found: (() => void) | undefined
+  /** [no-vote-is-held-while-preparing]. It is not stored: a peer that starts again has prepared nothing. */
+  #turn: 'none' | 'preparing' | 'prepared' | 'elected' = 'none'
   readonly #heard = new Map<PeerId, Voter>()
   /** Undefined while some address does not answer. */
   #named: readonly PeerId[] | undefined
@@ -70,7 +90,7 @@ export class Founding {
   /** When this peer's candidacy ends, or the pause after one. Rivals without a link to each other may have split the votes. */
   #dueAt = 0
 
-  constructor(parts: Parts, expect: number, stored: Vote | undefined, found: () => void) {
+  constructor(parts: Parts, expect: number, stored: Vote | undefined, found: (() => void) | undefined) {
     this.#parts = parts
     this.#expect = expect
     this.#vote = stored ?? { n: 0 }
@@ -84,12 +104,30 @@ export class Founding {
 
   heard(from: PeerId, voter: Voter): void {
     const before = this.#heard.get(from)
-    if (before?.store !== voter.store || before.n < voter.n) this.#heard.set(from, voter)
+    if (before?.store !== voter.store || before.n <= voter.n) this.#heard.set(from, voter)
   }
 
-  /** Why there is no mesh yet, although all addresses answer. */
+  get stage(): FoundingStage | undefined {
+    if (this.#turn === 'none') return this.#otherChosen() && 'another is chosen'
+    if (this.#turn === 'elected') return 'elected'
+    // Preparing may fail at once and end the peer, so the others must have their votes back before it begins.
+    const { store } = this.#parts.env
+    const holdsVotes = [this.#vote, ...this.#voters().values()].some((vote) => vote.for?.store === store)
+    return this.#turn === 'preparing' && holdsVotes ? undefined : 'chosen'
+  }
+
+  prepared(): void {
+    if (this.#turn !== 'preparing') return
+    this.#turn = 'prepared'
+    this.#dueAt = 0
+  }
+
+  /** Why there is no mesh yet, although all addresses answer. Empty while this peer prepares it. */
   get waitingFor(): string {
     const { env } = this.#parts
+    if (this.#turn === 'preparing') return ''
+    const other = this.#otherChosen()
+    if (other) return `${other} is chosen to found the mesh, and reads the archive first. Its log says more`
     const votes = [this.#vote, ...this.#voters().values()]
     const away = votes.find(({ for: chosen }) => chosen && !env.reaches(chosen.peer))?.for
     if (away)
@@ -104,6 +142,7 @@ export class Founding {
     const { env, pointers } = this.#parts
     if (pointers.current || pointers.isMoving || this.#isBusy) return // [found-with-all-votes]
     if (env.now - this.#toldAt >= env.settings.resendMs) this.#tell()
+    if (this.#turn === 'preparing') return
     const chosen = this.#vote.for
     if (chosen === undefined) this.#choose()
     else if (chosen.store === env.store) this.#count(chosen)
@@ -115,20 +154,32 @@ export class Founding {
     const voters = [...this.#voters().keys()]
     if (!this.#includesNamed(voters)) return
     const best = this.#bestRival()
+    const mayStand = this.#turn === 'prepared' || !this.#otherChosen() // [no-vote-is-held-while-preparing]
     if (best) this.#cast(best)
-    else if (voters.length + 1 >= this.#expect && env.now >= this.#dueAt)
+    else if (mayStand && voters.length + 1 >= this.#expect && env.now >= this.#dueAt)
       this.#cast({ peer: env.self, store: env.store, n: this.#vote.n + 1 })
   }
 
   #count(own: Candidacy): void {
     const { env } = this.#parts
     const ayes = [...this.#heard].flatMap(([peer, vote]) => (isSame(vote.for, own) ? peer : []))
-    if (ayes.length + 1 >= this.#expect && this.#includesNamed(ayes)) {
-      this.#isBusy = true // [vote-stays-until-withdrawal]: it never gives up now
-      return this.#found()
-    }
+    if (ayes.length + 1 >= this.#expect && this.#includesNamed(ayes)) return this.#win()
     const rival = this.#bestRival()
     if (env.now >= this.#dueAt || (rival && compareIds(rival.peer, env.self) < 0)) this.#cast(undefined)
+  }
+
+  #win(): void {
+    if (this.#found === undefined && this.#turn === 'none') {
+      this.#turn = 'preparing'
+      return this.#cast(undefined) // [no-vote-is-held-while-preparing]
+    }
+    this.#turn = 'elected'
+    this.#isBusy = true // [vote-stays-until-withdrawal]: it never gives up now
+    this.#found?.()
+  }
+
+  #otherChosen(): PeerId | undefined {
+    return [...this.#voters()].find(([, { isChosen }]) => isChosen)?.[0]
   }
 
   /** [found-with-all-votes] */
@@ -169,6 +220,7 @@ export class Founding {
   #tell(): void {
     const { env } = this.#parts
     this.#toldAt = env.now
-    for (const peer of env.connected.keys()) env.send(peer, { kind: 'vote', store: env.store, ...this.#vote })
+    const own = { store: env.store, ...this.#vote, ...(this.#turn !== 'none' && { isChosen: true as const }) }
+    for (const peer of env.connected.keys()) env.send(peer, { kind: 'vote', ...own })
   }
 }

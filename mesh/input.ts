@@ -49,6 +49,10 @@ export type Input =
   | { readonly type: 'probed'; readonly boot: BootId; readonly result: ProbeResult }
   /** The other peers behind the addresses to join; undefined while one of these does not answer [found-with-all-votes]. */
   | { readonly type: 'named'; readonly peers: readonly PeerId[] | undefined }
+  /** The chosen founder has prepared, and stands again [no-vote-is-held-while-preparing]. */
+  | { readonly type: 'prepared' }
+  /** A founder that had to prepare founds the mesh. `succeeds`: see RegistryState. */
+  | { readonly type: 'found'; readonly succeeds: string | undefined }
   /** The fields that have changed. */
   | { readonly type: 'describe'; readonly description: Partial<PeerDescription> }
   | { readonly type: 'load'; readonly load: number }

@@ -145,7 +145,7 @@ export interface JournalCopy {
 
 export type RegistryMessage =
   /** The sender is in no mesh yet, and helps to found one. */
-  | ({ readonly kind: 'vote'; readonly store: StoreId } & Vote)
+  | ({ readonly kind: 'vote'; readonly store: StoreId; readonly isChosen?: true } & Vote)
   /** `diverged`: the sender refuses the receiver's history, which the two pointers alone may not show. */
   | { readonly kind: 'pointer'; readonly pointer: Pointer; readonly diverged?: true }
   /** Asks for the ancestors of the receiver's pointer with depths `from` ≤ depth < `upTo`. */

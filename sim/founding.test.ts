@@ -1,12 +1,14 @@
 // Identical peers found one mesh (mesh/founding.ts).
 
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { nameOf, SimMesh } from '../testnet/in-process/mesh.ts'
 
 const peers = (count: number): readonly PeerId[] => Array.from({ length: count }, (_, index) => nameOf(index))
-const meshOf = (seed: number, named: () => readonly PeerId[]): SimMesh =>
-  new SimMesh({ seed, founding: () => ({ expect: 3, named: named() }) })
+const meshOf = (seed: number, named: () => readonly PeerId[], prepares = false): SimMesh =>
+  new SimMesh({ seed, founding: () => ({ expect: 3, named: named(), prepares }) })
+const chosenIn = (mesh: SimMesh): readonly PeerId[] =>
+  [...mesh.peers.values()].flatMap(({ id, driver }) => (driver.foundingStage === 'chosen' ? id : []))
 const meshesIn = ({ disks }: SimMesh): number =>
   new Set([...disks.values()].flatMap(({ durablePointer }) => durablePointer?.meshId ?? [])).size
 
@@ -22,11 +24,25 @@ async function startAll(mesh: SimMesh, ids: readonly PeerId[]): Promise<void> {
   await mesh.await(Promise.all(ids.filter((id) => !mesh.peers.has(id)).map((id) => mesh.begin(id))))
 }
 
+/** As the nodes do, if founders have to prepare. */
+function prepareAndFound(mesh: SimMesh): void {
+  for (const { driver } of mesh.peers.values()) {
+    if (driver.foundingStage === 'chosen') driver.prepared()
+    if (driver.foundingStage !== 'elected' || founders.has(driver)) continue
+    founders.add(driver)
+    driver.found()
+  }
+}
+const founders = new WeakSet()
+
 async function endsAsOneMesh(mesh: SimMesh, ids: readonly PeerId[]): Promise<void> {
   mesh.network.heal()
   await startAll(mesh, ids)
   const areIn = () => ids.every((id) => mesh.peers.get(id)!.driver.admitted)
-  await mesh.until('all are admitted', () => meshesIn(mesh) > 1 || areIn())
+  await mesh.until('all are admitted', () => {
+    prepareAndFound(mesh)
+    return meshesIn(mesh) > 1 || areIn()
+  })
   expect([meshesIn(mesh), mesh.failures]).toEqual([1, []])
 }
 
@@ -71,16 +87,41 @@ test('[one-durable-vote], [vote-stays-until-withdrawal]: voters wait for a found
   await endsAsOneMesh(mesh, peers(5))
 })
 
+test('[no-vote-is-held-while-preparing]: any peer may lose its disk while the chosen one prepares', async () => {
+  for (const isChosenLost of [true, false])
+    for (let seed = 1; seed <= 5; seed++) {
+      let ids = peers(3)
+      const mesh = meshOf(seed, () => ids, true)
+      await startAll(mesh, ids)
+      await mesh.until('one is chosen', () => chosenIn(mesh).length > 0)
+      const [chosen] = chosenIn(mesh)
+      const written = vi.fn()
+      mesh.onDiskOperation = written
+      await mesh.clock.run(30_000)
+      expect(written).not.toHaveBeenCalled() // Nobody stands or votes.
+      expect([chosenIn(mesh), meshesIn(mesh)]).toEqual([[chosen], 0])
+      const others = ids.filter((id) => id !== chosen)
+      const lost = isChosenLost ? chosen! : others[0]!
+      mesh.kill(lost)
+      ids = peers(4).filter((id) => id !== lost)
+      // The simulator reads the addresses only at a start.
+      for (const id of ids) mesh.kill(id)
+      await endsAsOneMesh(mesh, ids)
+    }
+})
+
 test.each([
-  ['three peers', 3, true],
-  ['six peers behind one name', 6, true],
-  ['five peers whose name lists nobody', 5, false],
+  ['three peers', 3, true, false],
+  ['six peers behind one name', 6, true, false],
+  ['five peers whose name lists nobody', 5, false, false],
+  ['three peers that have to prepare', 3, true, true],
+  ['five peers that have to prepare, and whose name lists nobody,', 5, false, true],
 ])(
   '%s found one mesh through cuts, power failures, and lost or late messages',
-  async (_, count, areNamed) => {
+  async (_, count, areNamed, prepares) => {
     for (let seed = 1; seed <= 25; seed++) {
       const ids = peers(count)
-      const mesh = meshOf(seed, () => (areNamed ? ids : []))
+      const mesh = meshOf(seed, () => (areNamed ? ids : []), prepares)
       const { random, network } = mesh
       const fates = [{ lost: true }, { lateMs: 700 }, { againMs: 1500 }] as const
       network.chaos = () => fates[Math.floor(random() * 20)]
@@ -95,6 +136,7 @@ test.each([
           )
         await startAll(mesh, ids)
         await mesh.clock.run(random() * 600)
+        prepareAndFound(mesh)
         for (const id of ids) if (random() < 0.1) mesh.kill(id, true)
       }
       network.chaos = () => undefined

@@ -5,7 +5,7 @@
 //     timelines/2    2/manifests/…    2/logs/…      its successor
 //
 // - [own-timeline-only] A mesh writes only into a timeline that it has begun. It begins one after another's only if a
-//   person has said that the other mesh is gone. Otherwise a copy for staging would pass for the newest state.
+//   person has said that the other mesh is gone, or if that has no moment. Otherwise a copy for staging would pass for the newest state.
 
 import { count, object, text } from '../shapes.ts'
 import { manifestsIn } from './catalog.ts'
@@ -44,8 +44,7 @@ export class Timelines {
 
   /** Oldest first. Rejects with BadObject. */
   async all(): Promise<readonly Timeline[]> {
-    const found = await this.#objects.list('timelines/')
-    const numbers = found.flatMap(({ name }) => /^timelines\/(\d+)$/.exec(name)?.slice(1).map(Number) ?? [])
+    const numbers = await this.numbers()
     const read = async (number: number) => ({
       ...(await this.#markers.getValue(markerOf(number), marker)).value,
       number,
@@ -54,6 +53,12 @@ export class Timelines {
     // Otherwise the loss of a marker would hide its timeline.
     if ((await this.#newestOf({ number: next })) > 0) numbers.push(next)
     return Promise.all(numbers.sort((a, b) => a - b).map(read))
+  }
+
+  /** Those that have a marker. A rule of the bucket that deletes old objects takes it first, and so does emptying the bucket. */
+  async numbers(): Promise<number[]> {
+    const found = await this.#objects.list('timelines/')
+    return found.flatMap(({ name }) => /^timelines\/(\d+)$/.exec(name)?.slice(1).map(Number) ?? [])
   }
 
   storeOf({ number }: Pick<Timeline, 'number'>): PartStore {
@@ -66,11 +71,6 @@ export class Timelines {
     const number = (last?.number ?? 0) + 1
     const value = { ...own, after }
     return (await this.#markers.putValue(markerOf(number), value)) && { ...value, number }
-  }
-
-  /** A rule of the bucket that deletes old objects takes the marker first, and so does emptying the bucket. */
-  async isThere({ number }: Timeline): Promise<boolean> {
-    return (await this.#objects.get(markerOf(number))) !== undefined
   }
 
   /** Whether its mesh has written nothing since the next timeline began. */

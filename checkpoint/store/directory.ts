@@ -57,7 +57,7 @@ export async function prepareDirectory(path: string): Promise<StoreDirectory> {
 }
 
 /** Corestore has a lock of its own, but holds it only while it is open, and a damaged one does not open. */
-export async function lockDirectory({ path }: StoreDirectory): Promise<FDLock> {
+export async function lockDirectory({ path }: Pick<StoreDirectory, 'path'>): Promise<FDLock> {
   const lock = new FDLock(await promisify(open)(join(path, 'lock'), 'a', 0o600))
   await lock.ready()
   return lock

@@ -72,6 +72,7 @@ export async function openHypercoreStore(options: HypercoreStoreOptions): Promis
 class HypercoreStore implements LogStore {
   readonly hardState: StoreHardState
   readonly repairs: readonly string[]
+  readonly orphans: readonly LogKey[]
   readonly #files: OpenFiles
   readonly #logs: HypercoreLogs
   readonly #journal: HardStateJournal
@@ -98,6 +99,7 @@ class HypercoreStore implements LogStore {
 
   constructor(files: OpenFiles, options: HypercoreStoreOptions) {
     this.repairs = files.repairs
+    this.orphans = files.orphans
     this.#logs = files.logs
     this.#journal = files.journal
     this.#ahead = files.ahead

@@ -56,6 +56,7 @@ export interface OpenFiles {
   /** Close it last. */
   readonly lock: Closable
   readonly repairs: readonly string[]
+  readonly orphans: readonly LogKey[]
   readonly unreadable: Unreadable
 }
 
@@ -159,7 +160,8 @@ class Opening {
     )
     this.#keep(ahead)
     for (const file of unfinished) await file.finishIfFull()
-    return { directory, logs, segments, journal, lengths, wal, ahead, lock, repairs, unreadable }
+    const orphans = [...held.keys()].filter((log) => found.hardState.logs[log] === undefined)
+    return { directory, logs, segments, journal, lengths, wal, ahead, lock, repairs, orphans, unreadable }
   }
 
   /** Makes the files of a new store, or finishes that. The hard state comes last: without it, nothing was ever promised. */

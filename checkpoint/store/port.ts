@@ -39,6 +39,8 @@ export interface LogStore {
   readonly hardState: StoreHardState
   /** Damage that the opening has found and dealt with, as sentences for a person. */
   readonly repairs?: readonly string[]
+  /** The logs that it had at its opening, but of which the hard state knows nothing. An interrupted restore leaves such logs. */
+  readonly orphans?: readonly LogKey[]
 
   /** Creates a log with a new key pair, writable until `close`. It is only in memory until its first `append`. */
   createLog(): Promise<LogKey>

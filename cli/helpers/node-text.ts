@@ -7,6 +7,7 @@ import { allows } from '../../mesh/registry/roles.ts'
 import { type ArchiveOptions, RETENTION_DAYS } from '../../node/api/archive.ts'
 import type { ActorRecovered, MemberStatus, MeshNode, NodeEvents, NodeOptions } from '../../node/api/node.ts'
 import { FENCED_TEXT } from '../../node/peer/node-events.ts'
+import { quote } from '../../node/peer/shell-quote.ts'
 import { count, facts, shortAddress } from './output.ts'
 
 type Env = Readonly<Record<string, string | undefined>>
@@ -25,9 +26,6 @@ export function inviteCommandLine(invite: string, env: Env, actors?: string, dat
   const where = dataDir === undefined ? LISTEN_FOR_ALL : `--data-dir ${quote(dataDir)}`
   return `MESH_INVITE=${invite} ${invocation(env)} node ${where}${actors ? ` --actors ${quote(actors)}` : ''}`
 }
-
-export const quote = (text: string): string =>
-  /^[\w./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`
 
 const isLoopback = (address: string): boolean =>
   /^\/ip4\/127\./.test(address) || address.startsWith('/ip6/::1/') || /^\/dns[46]?\/localhost\//.test(address)

@@ -100,9 +100,9 @@ export class Leadership {
   }
 
   /** Makes this peer the head of a new mesh. */
-  found(): void {
+  found(succeeds?: string): void {
     const { env, logs } = this.#parts
-    foundMesh(env, logs, (log, length) => this.#chosen(log, length))
+    foundMesh(env, logs, succeeds, (log, length) => this.#chosen(log, length))
   }
   /** This head begins a new term, for example because its own copy of its log is damaged. */
   renew(): void {

@@ -74,19 +74,27 @@ export function optionsIn(env: Environment): NodeOptions {
 /** The flags of `mesh node` win over the variables. Throws BadInputError. */
 export function archiveIn(
   env: Environment,
-  flags: { readonly archive?: string; readonly archiveDays?: string } = {},
+  flags: { readonly archive?: string; readonly archiveDays?: string; readonly archiveRestore?: boolean } = {},
 ): ArchiveOptions | undefined {
   const url = flags.archive ?? (env['MESH_ARCHIVE'] || undefined)
   const days = flags.archiveDays ?? (env['MESH_ARCHIVE_DAYS'] || undefined)
-  if (days === undefined) return url === undefined ? undefined : { url }
-  const name = flags.archiveDays === undefined ? 'MESH_ARCHIVE_DAYS' : '--archive-days'
-  if (!/^\d+(\.\d+)?$/.test(days) || Number(days) === 0)
-    throw new BadInputError(`${name}: "${days}" is not a number of days; write for example 30`)
-  if (url === undefined)
-    throw new BadInputError(
-      `${name} is set, but there is no archive. Give its address in MESH_ARCHIVE or with --archive`,
-    )
-  return { url, retentionDays: Number(days) }
+  const daysName = flags.archiveDays === undefined ? 'MESH_ARCHIVE_DAYS' : '--archive-days'
+  if (days !== undefined && (!/^\d+(\.\d+)?$/.test(days) || Number(days) === 0))
+    throw new BadInputError(`${daysName}: "${days}" is not a number of days; write for example 30`)
+  const restore = flags.archiveRestore === true || isOn(env, 'MESH_ARCHIVE_RESTORE')
+  if (url !== undefined)
+    return { url, ...(days !== undefined && { retentionDays: Number(days) }), ...(restore && { restore }) }
+  if (days === undefined && !restore) return undefined
+  const restoreName = flags.archiveRestore ? '--archive-restore' : 'MESH_ARCHIVE_RESTORE'
+  throw new BadInputError(
+    `${restore ? restoreName : daysName} is set, but there is no archive. Give its address in MESH_ARCHIVE or with --archive`,
+  )
+}
+
+function isOn(env: Environment, name: string): boolean {
+  const text = env[name] || '0'
+  if (/^(1|true|0|false)$/.test(text)) return text === '1' || text === 'true'
+  throw new BadInputError(`${name}: "${text}" is neither on nor off; write 1 or 0`)
 }
 
 /** `512MiB`, `2Gi`, `1.5GB`, or a number of bytes as Kubernetes passes it → bytes. */

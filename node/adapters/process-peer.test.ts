@@ -158,6 +158,8 @@ test.each([
   [{ MESH_EXPECT: 'three' }, 'not a number of peers'],
   [{ MESH_ARCHIVE: '/mnt/archive', MESH_ARCHIVE_DAYS: '7d' }, 'not a number of days'],
   [{ MESH_ARCHIVE_DAYS: '7' }, 'there is no archive'],
+  [{ MESH_ARCHIVE_RESTORE: '1' }, 'there is no archive'],
+  [{ MESH_ARCHIVE: '/mnt/archive', MESH_ARCHIVE_RESTORE: 'no' }, 'write 1 or 0'],
   [{ MESH_JOIN: '' }, 'MESH_JOIN is empty'],
   [{ MESH_INVITE: '' }, 'MESH_INVITE is empty'],
   [{ MESH_SECRET: 'a', MESH_SECRET_FILE: 'b' }, 'unset one'],

@@ -11,6 +11,11 @@ export const RETENTION_DAYS = 7
 export interface ArchiveOptions extends ArchiveAddress {
   /** How far back the mesh can be restored. The newest state is always kept. Default 7; fractions are allowed. */
   readonly retentionDays?: number
+  /**
+   * A peer that would found a mesh, although the archive has one, restores its newest moment and takes the archive over. The
+   * mesh is then paused. Default false: it rejects with DATA_DIR_EMPTY. Never give it to a copy with the address of its origin.
+   */
+  readonly restore?: boolean
 }
 
 /** A time from which no moment can be restored. Both ends can. Wall-clock milliseconds. */
@@ -44,6 +49,8 @@ export interface ArchiveStatus extends ArchiveReach {
   readonly manifest?: number | undefined
   /** While the first upload runs: the share of the blocks that it has sent, from 0 to 1. */
   readonly firstUpload?: number | undefined
+  /** The number of a timeline that another mesh has begun after this one's. The upload goes on, and a warning has advice. */
+  readonly laterTimeline?: number | undefined
   /** Why the upload does not get on, and what to do. */
   readonly problem?: string | undefined
 }

@@ -304,8 +304,9 @@ export type DataDirectoryCode =
   | 'DATA_DIR_UNREADABLE'
   | 'DATA_DIR_OTHER_MESH'
   | 'DATA_DIR_TOO_NEW'
+  | 'DATA_DIR_EMPTY'
 
-/** The data directory is in use, a copy, unreadable, of another mesh or of a newer release: its code says which. */
+/** The data directory is in use, a copy, unreadable, of another mesh, of a newer release, or in need of a restore: its code says which. */
 export class DataDirectoryError extends MeshError {
   override name = 'DataDirectoryError'
   declare readonly code: DataDirectoryCode

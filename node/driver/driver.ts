@@ -8,6 +8,7 @@ import { type CoreInit, MeshCore } from '../../mesh/core.ts'
 import { type Door, doorWithoutKeys } from '../../mesh/door.ts'
 import type { Effect, MeshEvent, StoreEffect } from '../../mesh/effect.ts'
 import { whyTooOld } from '../../mesh/features.ts'
+import type { FoundingStage } from '../../mesh/founding.ts'
 import type { WaitingRecovery } from '../../mesh/head/recovery.ts'
 import type { RescueResult } from '../../mesh/head/rescue-result.ts'
 import { type ActorKey, type BootId, bootId, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
@@ -46,7 +47,10 @@ import { SegmentMover } from './segment-mover.ts'
 import { runInStore } from './store-effects.ts'
 
 export interface DriverOptions
-  extends Pick<CoreInit, 'self' | 'codec' | 'random' | 'settings' | 'found' | 'expect' | 'moved'> {
+  extends Pick<
+    CoreInit,
+    'self' | 'codec' | 'random' | 'settings' | 'found' | 'expect' | 'prepares' | 'moved'
+  > {
   readonly store: LogStore
   readonly retention: RetentionOptions
   readonly clock: Clock
@@ -145,7 +149,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
 
   /** Begins to take part. Messages that the network delivered earlier were kept. */
   async start(network: Network, description: PeerDescription, capabilities: Capabilities): Promise<void> {
-    const { store, clock, random, settings, found, expect, moved, self } = this.#options
+    const { store, clock, random, settings, found, expect, prepares, moved, self } = this.#options
     this.#network = network
     const { hardState } = store
     const lengths = new Map<LogKey, number>()
@@ -162,6 +166,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       lengths,
       found,
       expect,
+      prepares,
       moved,
       settings,
       door: this.#door,
@@ -236,6 +241,12 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   }
   named(peers: readonly PeerId[] | undefined): void {
     this.#input({ type: 'named', peers })
+  }
+  prepared(): void {
+    this.#input({ type: 'prepared' })
+  }
+  found(succeeds?: string): void {
+    this.#input({ type: 'found', succeeds })
   }
   load(actors: number): void {
     this.#input({ type: 'load', load: actors })
@@ -323,6 +334,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   }
   recoveries(): ReadonlyMap<BootId, WaitingRecovery> {
     return this.#core?.recoveries() ?? new Map()
+  }
+  get foundingStage(): FoundingStage | undefined {
+    return this.#core?.foundingStage
   }
   whyNotFounded(): string | undefined {
     return this.#core?.whyNotFounded

@@ -17,10 +17,16 @@ export interface CheckedArchive extends ArchiveOptions {
 export function archiveOf({ archive, dataDir }: NodeOptions): CheckedArchive | undefined {
   if (archive === undefined) return undefined
   const options = typeof archive === 'string' ? { url: archive } : archive
-  checkNames(options, { url: true, credentials: true, retentionDays: true }, 'options of archive')
+  checkNames(
+    options,
+    { url: true, credentials: true, retentionDays: true, restore: true },
+    'options of archive',
+  )
   const { retentionDays = RETENTION_DAYS } = options
   if (!(typeof retentionDays === 'number' && retentionDays > 0))
     throw new BadInputError(`retentionDays of archive is ${retentionDays}: give a number above 0, such as 30`)
+  if (options.restore !== undefined && typeof options.restore !== 'boolean')
+    throw new BadInputError(`restore of archive is ${JSON.stringify(options.restore)}: give true or false`)
   const url = checkedAddress(options)
   const below = relative(resolve(dataDir), url)
   if (isAbsolute(url) && !below.startsWith('..') && !isAbsolute(below))

@@ -17,7 +17,7 @@ import { checkLastingNames } from '../actors/type/type-names.ts'
 import { threadsEnded } from '../actors/worker/thread.ts'
 import type { Audit } from '../api/membership.ts'
 import type { MeshNode, NodeOptions } from '../api/node.ts'
-import { CLOSE_SERVICES_MS, openServices } from '../api/services.ts'
+import { CLOSE_SERVICES_MS, type OpenServices, openServices } from '../api/services.ts'
 import { MeshDriver } from '../driver/driver.ts'
 import { live, majorityHasRoom } from '../driver/presence.ts'
 import { isHost } from '../driver/rights.ts'
@@ -60,6 +60,7 @@ import { watchDisk } from './directory/disk-probe.ts'
 import { storeIn } from './directory/own-store.ts'
 import { identityIn, meshOf, PeerFile } from './directory/peer-file.ts'
 import { Reserve, retainedFor } from './directory/reserve.ts'
+import { firstMoment, foundOrRestore } from './founder.ts'
 import { join, onlyCalls, planJoining } from './joining.ts'
 import { DEFAULT_LISTEN, listenAgain } from './listening.ts'
 import { Node } from './node.ts'
@@ -72,7 +73,10 @@ import { watchProcess } from './watchdog.ts'
 const LEAST_HANG_MS = 1000
 
 /** Apps call it through on-demand.ts, which describes it. */
-export async function createNode(options: NodeOptions): Promise<MeshNode> {
+export const createNode = (options: NodeOptions): Promise<MeshNode> => start(options)
+
+/** `restored`: the peer has just restored its mesh, and starts again with the services that it has opened before. */
+async function start(options: NodeOptions, restored?: OpenServices): Promise<MeshNode> {
   checkOptions(options)
   const settings = settingsOf(options.settings, options.expect)
   if (options.resources !== undefined) checkResources(options.resources, 'resources of createNode')
@@ -86,7 +90,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
   const logger = options.logger ?? defaultLog
   const warnFile = (text: string) => logger.warn(text)
   const dataDir = resolve(options.dataDir)
-  const { services, close } = await openServices(options.services)
+  const { services, close } = restored ?? (await openServices(options.services))
   const closeServices = async (): Promise<void> => {
     const closing = close().catch((err) => logger.warn({ err }, 'the services have failed to close'))
     const [isLate] = await Promise.all([within(realClock, closing, CLOSE_SERVICES_MS, true), threadsEnded()])
@@ -119,6 +123,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       writeBufferBytes: memory.writeBufferBytes,
       moved: options.moved === true,
       isJoining: options.invite !== undefined || options.mdns === true || (options.join ?? []).length > 0,
+      archive: archive?.url,
       warn: warnFile,
     })
     // Closes the store even if it opens only after the disk watch has timed out.
@@ -131,7 +136,9 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       at.length > 0 ? [peerId(peer)] : [],
     )
     const credentials = await watch.wait(Credentials.open(directory, neighbours, warnFile))
-    const joining = planJoining(options, directory, credentials, warnFile)
+    const joining = planJoining(options, directory, credentials, archive?.url, warnFile)
+    const mayFound = joining.kind === 'found' || joining.kind === 'vote'
+    const prepares = mayFound && (archive !== undefined || directory.wasRestoring)
     const identity = await watch.wait(identityIn(dataDir, directory.record, warnFile))
     const peerFile = new PeerFile(dataDir, identity, directory.record)
     const self = peerIdOf(identity)
@@ -181,6 +188,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       settings,
       found: joining.kind === 'found',
       expect: joining.kind === 'vote' ? options.expect : undefined,
+      prepares,
       moved: options.moved,
       onEvent: (event) => {
         if (fatal) return
@@ -381,7 +389,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     const endMetrics = await offerMetrics({ peer: self, name, readiness, state }, options.metrics, logger)
     undo.push(endMetrics)
     void node.closed.then(endMetrics)
-    if (joining.kind === 'found' || joining.kind === 'vote') {
+    if (mayFound) {
       // Saved before the mesh exists. After a crash, peer.json lets the peer still found it, and the secret lets others
       // join.
       await watch.wait(peerFile.save(undefined))
@@ -395,17 +403,31 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     )
     await driver.start(network, description, runtime.capabilities)
     const over = new AbortController()
-    undo.push(() => over.abort())
-    const { joinTimeoutMs: timeoutMs } = options
-    const joined = join(joining, {
-      driver,
-      network,
-      credentials,
-      logger,
-      capabilities: runtime.capabilities,
-      timeoutMs,
-      signal: over.signal,
-    })
+    const parts = { driver, logger, signal: over.signal }
+    const isVoted = joining.kind === 'vote'
+    const founding = prepares && foundOrRestore({ ...parts, options, archive, directory, isVoted })
+    undo.push(
+      () => founding,
+      () => over.abort(),
+    )
+    const joinMesh = async (): Promise<void> => {
+      if (!isVoted && (await founding)) return
+      await join(joining, {
+        ...parts,
+        network,
+        credentials,
+        capabilities: runtime.capabilities,
+        archive: archive?.url,
+        timeoutMs: options.joinTimeoutMs,
+      })
+      if (restored) await firstMoment(runtime.archiver, logger, over.signal) // [restored-peer-awaits-moment]
+    }
+    const joined = joinMesh()
+    const hasRestored = await Promise.race([founding, joined.then(() => founding), failed.promise])
+    if (hasRestored) {
+      await undoAll(undo.splice(0).filter((step) => step !== closeServices))
+      return await start(options, { services, close })
+    }
     await Promise.race([joined, failed.promise])
     await watch.wait(credentials.save())
     // Before the app can call an actor, the directory must know that it is a member's [lost-store-never-founds].
@@ -431,7 +453,11 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     if (fatal) throw fatal // The caller could not listen for it yet.
     return node
   } catch (error) {
-    for (const step of undo.reverse()) await Promise.resolve(step()).catch(() => {})
+    await undoAll(undo)
     throw meshErrorOf(error)
   }
+}
+
+async function undoAll(steps: readonly (() => unknown)[]): Promise<void> {
+  for (const step of steps.toReversed()) await Promise.resolve(step()).catch(() => {})
 }

@@ -1,6 +1,7 @@
 // How a peer gets into a mesh. With an empty directory and no peer to join, it founds one. Otherwise it joins one for
 // the first time, or returns to the mesh of its directory. A member that has lost its store rejoins.
 // With `expect`, it joins a mesh if there is one, and otherwise votes on a founder (mesh/founding.ts).
+// A founder with an archive looks there first (founder.ts).
 
 import { existsSync } from 'node:fs'
 import { isError } from '../../checkpoint/realms.ts'
@@ -29,7 +30,7 @@ import { SigningKey } from '../net/transport/secret.ts'
 import type { Credentials } from '../net/trust/credentials.ts'
 import { until } from '../ports/real-world.ts'
 import type { DataDirectory } from './directory/data-directory.ts'
-import { storeIsGone, WITHOUT_ANY_STORE } from './directory/own-store.ts'
+import { storeIsGone, withoutAnyStore } from './directory/own-store.ts'
 
 export interface Joining {
   readonly kind: 'found' | 'join' | 'vote' | 'return' | 'rejoin'
@@ -58,6 +59,7 @@ export function planJoining(
   options: NodeOptions,
   directory: DataDirectory,
   credentials: Credentials,
+  archive: string | undefined,
   warn: (text: string) => void,
 ): Joining {
   const invite = options.invite === undefined ? undefined : decodeInvite(options.invite)
@@ -83,14 +85,14 @@ export function planJoining(
     credentials.give(given, invite)
     if (pointer) return { kind: 'return', meshId: known, addresses }
     addresses.push(...(mesh?.addresses.filter(readAddress) ?? [])) // other peers have chosen them
-    if (addresses.length === 0 && options.mdns !== true) throw storeIsGone(directory.path)
+    if (addresses.length === 0 && options.mdns !== true) throw storeIsGone(directory.path, archive)
     warn(
       `the store in ${directory.path} is empty, although this peer is a member of mesh ${known.slice(0, 8)}. It rejoins with a new disk, and gets its copies from the others`,
     )
     return { kind: 'rejoin', meshId: known, addresses }
   }
   const toJoin = addresses.length > 0 || (options.mdns === true && (given ?? invite) !== undefined)
-  if (!toJoin && directory.wasMember) throw storeIsGone(directory.path) // [lost-store-never-founds]: in a new mesh, callers would get empty actors in place of theirs
+  if (!toJoin && directory.wasMember) throw storeIsGone(directory.path, archive) // [lost-store-never-founds]: in a new mesh, callers would get empty actors in place of theirs
   if ((!toJoin || options.expect !== undefined) && options.host === false && options.keep === false)
     throw new BadInputError(
       'a peer that neither hosts nor keeps cannot found a mesh. Give it an invite, or the secret and an address to join, without "expect"',
@@ -128,7 +130,9 @@ export interface JoiningParts {
   readonly credentials: Credentials
   readonly logger: Logger
   readonly capabilities: Capabilities
-  /** For a first join. */
+  /** The address of the archive, for advice. */
+  readonly archive: string | undefined
+  /** For a first join. The time in which a founder prepares does not count. */
   readonly timeoutMs: number | undefined
   /** Aborted if the start has failed for another reason. */
   readonly signal: AbortSignal
@@ -138,7 +142,7 @@ export interface JoiningParts {
 export async function join({ kind, addresses }: Joining, parts: JoiningParts): Promise<void> {
   const { driver, network, credentials, logger, timeoutMs = JOIN_TIMEOUT_MS, signal } = parts
   let refusal: unknown
-  const reporting = reportWhy(() => whyNotYet(kind, driver, network), logger)
+  const reporting = reportWhy(() => whyNotYet(kind, parts), logger)
   const contact =
     addresses.length === 0
       ? undefined
@@ -158,8 +162,13 @@ export async function join({ kind, addresses }: Joining, parts: JoiningParts): P
   }
   const calling = kind === 'vote' ? callTheRoll(driver, network) : undefined
   const hasJoined = (): boolean => driver.admitted && credentials.version > 0
+  let since = performance.now()
+  const isLate = (): boolean => {
+    if (driver.foundingStage !== undefined) since = performance.now()
+    return performance.now() - since > timeoutMs
+  }
   try {
-    await until(() => hasJoined() || refusal !== undefined || signal.aborted, timeoutMs)
+    await until(() => hasJoined() || refusal !== undefined || signal.aborted || isLate(), Infinity)
   } finally {
     clearInterval(calling)
     clearInterval(reporting)
@@ -167,7 +176,7 @@ export async function join({ kind, addresses }: Joining, parts: JoiningParts): P
   if (refusal !== undefined) throw refusal
   if (!hasJoined())
     throw new JoinFailedError(
-      whyNotYet(kind, driver, network) || 'the mesh has lost its head during the start. Try again',
+      whyNotYet(kind, parts) || 'the mesh has lost its head during the start. Try again',
     )
   await until(() => hasCopies(driver), SPREAD_MS)
 }
@@ -205,12 +214,12 @@ function whyNotFounded(driver: MeshDriver, network: LibP2pNetwork): string {
 const isStop = (error: Error): boolean => error instanceof TransportError && error.code === 'STOPPED'
 
 /** Empty if there is nothing to report. */
-function whyNotYet(kind: Joining['kind'], driver: MeshDriver, network: LibP2pNetwork): string {
+function whyNotYet(kind: Joining['kind'], { driver, network, archive }: JoiningParts): string {
   const isReached = network.connected().length > 0
   if (isReached && driver.admitted) return ''
   if (kind === 'vote' && driver.pointer === undefined) return whyNotFounded(driver, network)
   if (kind === 'rejoin' && driver.pointer === undefined)
-    return `this peer has lost its store, and ${isReached ? 'so have the peers that answer' : 'no other member answers'}. Start a member that has its store. If none has, stop all peers, and ${WITHOUT_ANY_STORE}`
+    return `this peer has lost its store, and ${isReached ? 'so have the peers that answer' : 'no other member answers'}. Start a member that has its store. If none has, stop all peers, and ${withoutAnyStore(archive)}`
   if (isReached && driver.pointer === undefined)
     return 'the peers that answer are in no mesh yet, and wait to join one as well. Start all of them with "expect", or one without an invite or address, so that it founds the mesh'
   if (isReached)

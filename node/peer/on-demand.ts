@@ -13,7 +13,8 @@ import { importNative } from './platform/native.ts'
  * replicas that let the mesh survive a lost peer. A returning peer with classes that need dedicated shards waits up to five
  * seconds for the head to accept them; a later refusal closes the node. Rejects with DATA_DIR_IN_USE,
  * DATA_DIR_COPIED, DATA_DIR_UNREADABLE, DATA_DIR_OTHER_MESH, DATA_DIR_TOO_NEW, WRONG_SECRET, WRONG_KEY, PORT_IN_USE,
- * JOIN_FAILED, UNSUPPORTED_PLATFORM or BAD_INPUT.
+ * JOIN_FAILED, UNSUPPORTED_PLATFORM or BAD_INPUT. A founder rejects with DATA_DIR_EMPTY if its `archive` has a mesh, and with
+ * MESH_UNAVAILABLE if it cannot read that. With `restore`, it rejects like {@link restoreBackup} instead of the former.
  */
 export async function createNode<Actors extends ActorClasses>(
   options: WithCheckedClasses<NodeOptions, Actors>,
@@ -22,8 +23,9 @@ export async function createNode<Actors extends ActorClasses>(
 }
 
 /**
- * Makes the data directory `dataDir`, which must be empty or new, from an archive or a backup file. Then start a node with it.
- * It is the first peer of a new mesh with a new secret, to which you can invite others. From a backup of a peer
+ * Makes the data directory `dataDir`, from an archive or a backup file. Then start a node with it. It must be empty or new,
+ * or have only what a refused start or an interrupted restore has left.
+ * It is the first peer of a new mesh with a new secret, or that of the refused start, to which you can invite others. From a backup of a peer
  * (`node.backupPeer`), it is that peer, and returns to its mesh. Rejects with BAD_INPUT if something that the moment needs is
  * damaged or missing, with MESH_UNAVAILABLE if the bucket is away, and with DATA_DIR_IN_USE if the directory is not empty.
  * Nothing is changed then. An encrypted mesh needs `encryption`, and with that, only what was made with such a key is taken.

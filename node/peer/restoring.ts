@@ -1,23 +1,25 @@
 // Makes a data directory from an archive or a backup file. It gives the first peer of a new mesh, in which every actor
-// continues from one moment. The new mesh has a new secret and new identities, so it never mixes with the old one.
+// continues from one moment. The new mesh has a new ID and new identities, so it never mixes with the old one.
 // A backup of a peer gives the same peer with an empty disk, which gets its replicas from the others.
+//
+// A restore holds the lock of the store, as a peer does, and writes the pointer last. Until then the directory is in no mesh.
 
-import { mkdir, readdir, rename, rm } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { mkdir, readdir, rm } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { BackupFile } from '../../checkpoint/archive/backup-file.ts'
 import type { ObjectStore } from '../../checkpoint/archive/object-store.ts'
 import { idOf, Timelines } from '../../checkpoint/archive/timelines.ts'
 import { Keyring } from '../../checkpoint/records/keyring.ts'
-import { openHypercoreStore } from '../../checkpoint/store/hypercore-store.ts'
+import { lockDirectory } from '../../checkpoint/store/directory.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
-import type { PeerId } from '../../mesh/ids.ts'
 import type { JournalEntry } from '../../mesh/registry/types.ts'
 import { ArchiveReader, readSource, timeOption, Unrestorable } from '../actors/archive/archive-reader.ts'
 import { lengthOf } from '../actors/archive/moment.ts'
 import type { Blocks } from '../actors/archive/terms.ts'
 import { verifyObjects } from '../actors/archive/verification.ts'
 import { isPeerBackup, type PeerBackup, readPeerBackup } from '../actors/backup/peer-backup.ts'
-import { foundRestoredMesh } from '../actors/backup/restored-store.ts'
+import { foundRestoredMesh, type Restored } from '../actors/backup/restored-store.ts'
 import type { ArchiveAddress, ArchiveVerified } from '../api/archive.ts'
 import { BadInputError, DataDirectoryError } from '../api/errors.ts'
 import type { NodeOptions, RestoreOptions, RestoreOutcome, VerifyOptions } from '../api/node.ts'
@@ -28,9 +30,17 @@ import { writePrivateFile } from '../net/transport/private-file.ts'
 import { ciphersOf } from '../net/trust/encryption-key.ts'
 import { realRandom } from '../ports/real-world.ts'
 import { withoutNodeOptions } from './checked-options.ts'
-import { STRAYS, storeIn } from './directory/own-store.ts'
+import {
+  asRestore,
+  hasBegun,
+  openOwnStore,
+  STRAYS,
+  storeIn,
+  tidyAfterRestore,
+} from './directory/own-store.ts'
+import { IDENTITY_FILE, PEER_FILE, PeerFile, readMembership } from './directory/peer-file.ts'
 
-function keysOf(encryption: NodeOptions['encryption']): Keyring | undefined {
+export function keysOf(encryption: NodeOptions['encryption']): Keyring | undefined {
   const ciphers = ciphersOf(encryption)
   return ciphers.length > 0 ? new Keyring(ciphers, () => undefined) : undefined
 }
@@ -66,49 +76,89 @@ export async function restoreBackup(
   if (options.timeline !== undefined && !(Number.isSafeInteger(options.timeline) && options.timeline > 0))
     throw new BadInputError(`timeline is ${options.timeline}: give its number, from 1`)
   const path = resolve(dataDir)
-  await checkEmpty(path)
-  const made = ['store.restoring', 'identity.key', 'mesh.secret', 'key.id'].map((name) => join(path, name))
-  const [begun, identity, secret, keyId] = made as [string, string, string, string]
+  const isNew = await checkUnused(path)
+  const store = await openOwnStore(path, { moved: false, hasOthers: false, warn: () => {} })
+  if (store.hardState.pointer !== undefined) {
+    await store.close()
+    throw notEmpty(path, 'the store of a mesh')
+  }
   try {
-    return await readSource(source, 'restored', async (objects) => {
-      const peer = (await isPeerBackup(objects)) ? await readPeerBackup(objects, keys) : undefined
-      if (peer?.keyId !== undefined && keys === undefined)
-        throw new Unrestorable('it names an encryption key, but was not made with that key')
-      if (peer) await writePrivateFile(identity, peer.identity)
-      if (peer?.keyId !== undefined) await writeCheckedFile(keyId, { ids: [peer.keyId] })
-      const self = peerIdOf(await loadIdentity(identity))
-      const store = await openHypercoreStore({ directory: begun, random: realRandom.id })
-      const filling = peer
-        ? comeBack(store, self, peer)
-        : fill(store, self, objects, keys, { ...options, at })
-      const restored = await filling.finally(() => store.close())
-      const own = peer ? peer.secret : createSecret()
-      if (own) await writeSecretFile(secret, own)
-      await rename(begun, storeIn(path)) // Before that there is nothing that a peer would start with.
-      return restored
+    await tidyAfterRestore(path, store)
+    const restored = await readSource(source, 'restored', async (objects) => {
+      if (!(await isPeerBackup(objects)))
+        return asRestore(path, () => beginMesh(path, store, objects, { ...options, keys, at }))
+      if (!isNew) throw notEmpty(path, 'the files of another peer')
+      return comeBack(path, store, await readPeerBackup(objects, keys), keys)
     })
+    await store.close()
+    return restored
   } catch (error) {
-    for (const each of made) await rm(each, { recursive: true, force: true })
+    await store.close().catch(() => {})
+    if (isNew) await empty(path).catch(() => {})
     throw error
   }
 }
 
-async function checkEmpty(path: string): Promise<void> {
+const notEmpty = (path: string, what: string): DataDirectoryError =>
+  new DataDirectoryError(
+    'DATA_DIR_IN_USE',
+    `${path} is not empty (it has ${what}), and a backup needs a new directory. Choose one with --data-dir`,
+  )
+
+const namesIn = async (path: string): Promise<readonly string[]> =>
+  (await readdir(path)).filter((name) => !STRAYS.has(name))
+
+/** True if it is empty, and false if it has only what a refused start or an interrupted restore has left. */
+async function checkUnused(path: string): Promise<boolean> {
   await mkdir(path, { recursive: true, mode: 0o700 })
-  const found = (await readdir(path)).find((name) => !STRAYS.has(name))
-  if (found !== undefined)
-    throw new DataDirectoryError(
-      'DATA_DIR_IN_USE',
-      `${path} is not empty (it has ${found}), and a backup needs a new directory. Choose one with --data-dir`,
-    )
+  const [found] = await namesIn(path)
+  if (found === undefined) return true
+  if (hasBegun(path) && !(await readMembership(path, () => {})).wasMember) return false
+  throw notEmpty(path, found)
 }
 
-async function fill(
+/** Rejects if another process has begun to use the directory. */
+async function empty(path: string): Promise<void> {
+  const lock = await lockDirectory({ path: storeIn(path) })
+  const remove = (name: string) => rm(join(path, name), { recursive: true, force: true })
+  try {
+    for (const name of ['mesh.secret', 'key.id', PEER_FILE, IDENTITY_FILE, 'store']) await remove(name)
+  } finally {
+    await lock.close()
+  }
+}
+
+export interface Filling
+  extends Omit<RestoreOptions, 'at' | 'encryption'>,
+    Pick<Restored, 'self' | 'beforeFounding'> {
+  readonly keys: Keyring | undefined
+  readonly at?: number | undefined
+}
+
+async function beginMesh(
+  path: string,
   store: LogStore,
-  self: PeerId,
   objects: ObjectStore,
-  keys: Keyring | undefined,
-  { at, timeline, takeOver, onProgress }: Omit<RestoreOptions, 'at'> & { readonly at: number | undefined },
+  filling: Omit<Filling, 'self'>,
+): Promise<RestoreOutcome> {
+  const identity = await loadIdentity(join(path, IDENTITY_FILE))
+  const peerFile = new PeerFile(path, identity, undefined)
+  const beforeFounding = async (): Promise<void> => {
+    await peerFile.save(undefined) // Without it, an identity and a secret would pass for those of a member.
+    // A refused start has left the secret that it was given, and will be given it again.
+    const secret = join(path, 'mesh.secret')
+    if (!existsSync(secret)) await writeSecretFile(secret, createSecret())
+  }
+  const restored = await fill(store, objects, { ...filling, self: peerIdOf(identity), beforeFounding })
+  await peerFile.save({ id: restored.meshId, addresses: [] }) // [lost-store-never-founds]
+  return restored
+}
+
+/** Makes a store that is in no mesh that of the first peer of a restored one. Rejects like ArchiveReader. */
+export async function fill(
+  store: LogStore,
+  objects: ObjectStore,
+  { self, keys, at, timeline, takeOver, onProgress, beforeFounding }: Filling,
 ): Promise<RestoreOutcome> {
   const isFile = objects instanceof BackupFile
   if (isFile && (takeOver || timeline !== undefined))
@@ -140,16 +190,24 @@ async function fill(
     moment,
     blocksOf,
     succeeds,
+    beforeFounding,
     randomId: realRandom.id(),
   })
   return { ...restored, ...(moment.gap && { gap: moment.gap }) }
 }
 
 async function comeBack(
+  path: string,
   store: LogStore,
-  self: PeerId,
-  { at, pointer, ancestors, peers }: PeerBackup,
+  { at, pointer, ancestors, peers, identity, secret, keyId }: PeerBackup,
+  keys: Keyring | undefined,
 ): Promise<RestoreOutcome> {
+  if (keyId !== undefined && keys === undefined)
+    throw new Unrestorable('it names an encryption key, but was not made with that key')
+  await writePrivateFile(join(path, IDENTITY_FILE), identity)
+  const self = peerIdOf(await loadIdentity(join(path, IDENTITY_FILE)))
+  if (keyId !== undefined) await writeCheckedFile(join(path, 'key.id'), { ids: [keyId] })
+  if (secret) await writeSecretFile(join(path, 'mesh.secret'), secret)
   await store.persist({ pointer, ancestors, peers })
   return { kind: 'peer', peerId: self, meshId: pointer.meshId, at, actors: 0 }
 }

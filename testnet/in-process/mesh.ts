@@ -47,7 +47,7 @@ export interface SimOptions {
   /** For a peer that votes on a founder: how many it expects, and who is behind its addresses. */
   readonly founding?: (
     id: PeerId,
-  ) => { readonly expect: number; readonly named: readonly PeerId[] } | undefined
+  ) => { readonly expect: number; readonly named: readonly PeerId[]; readonly prepares?: boolean } | undefined
   /** How far the wall clock of a peer is ahead. It is asked at each start. Default 0. */
   readonly aheadMs?: (id: PeerId) => number
   /** Additional parts of a peer's description. */
@@ -198,6 +198,7 @@ export class SimMesh {
       settings: this.settings,
       found,
       expect: founding?.expect,
+      prepares: founding?.prepares,
       moved: this.moved.has(id),
       onEvent: (event) => {
         events.push(event)

@@ -155,6 +155,8 @@ export class ArchiveReader {
       const reader = await ArchiveReader.of(timelines.storeOf(each), each)
       const since = reachOf(reader.catalog).oldest
       if (since !== undefined && since <= at) return reader
+      // Its moments may be in the manifests that cannot be read [restore-never-guesses].
+      if (since === undefined && reader.catalog.problems.length > 0 && each.at <= at) return reader
       if (since !== undefined || oldest === undefined) oldest = reader
     }
     return oldest!

@@ -46,6 +46,7 @@ const status = object<ArchiveStatus>({
   gaps: list(object<ArchiveGap>({ from: count, to: count, why: text() })),
   bytes: count,
   firstUpload: optional(number),
+  laterTimeline: optional(count),
   problem: optional(text()),
 })
 /** Tells a peer how far the archiver has got. */
@@ -304,6 +305,7 @@ export class Archiver {
       bytes: 0,
       ...known,
       ...(known && known.newest === undefined && { firstUpload: writer.progress }),
+      laterTimeline: writer?.later,
       problem,
     })
     this.#toldAt = clock.now()

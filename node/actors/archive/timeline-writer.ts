@@ -45,7 +45,7 @@ import type { MeshWatermark } from './watermark.ts'
 const UPLOADS_AT_ONCE = 4
 /** A long round commits after this much, so that a restart does not repeat it all. */
 const COMMIT_BYTES = 64 * 1024 * 1024
-/** While it writes, it makes sure this often that nobody has emptied the store. */
+/** While it writes, it makes sure this often that nobody has emptied the store, or begun a later timeline. */
 const CHECK_MS = 60_000
 /** Logs expire in batches. */
 const EXPIRY_MS = 10 * 60_000
@@ -91,6 +91,8 @@ export class TimelineWriter {
   readonly catalog: Catalog
   /** Those of the last round that has ended. At rest, they grow without a manifest. */
   restorable: readonly Span[]
+  /** The number of a timeline that another mesh has begun since, as of the last check. */
+  later: number | undefined
   readonly #init: TimelineWriterInit
   /** As the next manifest will say. */
   #spans: readonly Span[]
@@ -157,6 +159,7 @@ export class TimelineWriter {
     this.#init = init
     this.#all = all
     this.timeline = timeline
+    this.later = all.find(({ number }) => number > timeline.number)?.number
     this.catalog = catalog
     this.#checkedAt = init.clock.now()
     const { position, spans = [] } = catalog.summary ?? {}
@@ -400,7 +403,9 @@ export class TimelineWriter {
     const present = new Set(await manifestsIn(this.catalog.store))
     const [base] = this.catalog.chain
     if (!this.catalog.chain.every((n) => present.has(n))) this.catalog.beginAnew()
-    if (!(await timelines.isThere(this.timeline))) {
+    const numbers = await timelines.numbers()
+    this.later = numbers.find((number) => number > this.timeline.number)
+    if (!numbers.includes(this.timeline.number)) {
       // If the first manifests are gone too, all was deleted, and only what has been written since is left.
       if (!present.has(base ?? 0)) await timelines.remove(this.timeline)
       throw new Overtaken()

@@ -2,7 +2,7 @@
 
 import { inParallel } from '../../../checkpoint/archive/in-parallel.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
-import type { LogStore } from '../../../checkpoint/store/port.ts'
+import type { ImportedLog, LogStore } from '../../../checkpoint/store/port.ts'
 import { firstOf } from '../../../mesh/generation.ts'
 import { bootId, type LogKey, type PeerId } from '../../../mesh/ids.ts'
 import { NO_ANCESTORS } from '../../../mesh/lineage.ts'
@@ -27,11 +27,13 @@ export interface Restored {
   /** See RegistryState. */
   readonly succeeds?: string | undefined
   readonly randomId: string
+  /** The store has all journals, but is in no mesh yet. If this rejects, it gives them up again. */
+  readonly beforeFounding?: (() => Promise<void>) | undefined
 }
 
 export async function foundRestoredMesh(
   store: LogStore,
-  { self, moment: { at, registry: table }, blocksOf, succeeds, randomId }: Restored,
+  { self, moment: { at, registry: table }, blocksOf, succeeds, randomId, beforeFounding }: Restored,
 ): Promise<RestoreOutcome> {
   // The owners have counted the actors of cold segments already.
   async function* counted(journal: JournalEntry): Blocks {
@@ -43,13 +45,20 @@ export async function foundRestoredMesh(
     }
   }
   // The logs get new keys: a journal that is cut or filtered is not the one that its writer has signed.
-  const imported = await inParallel([...table.journals.values()], IMPORTS_AT_ONCE, async (journal) => {
-    const length = lengthOf(journal)
-    return [journal.key, { ...(await store.importLog(length, counted(journal))), length }] as const
-  })
+  const imported = new Map<LogKey, ImportedLog & { readonly length: number }>()
+  try {
+    await inParallel([...table.journals.values()], IMPORTS_AT_ONCE, async (journal) => {
+      const length = lengthOf(journal)
+      imported.set(journal.key, { ...(await store.importLog(length, counted(journal))), length })
+    })
+    await beforeFounding?.()
+  } catch (error) {
+    await Promise.allSettled(imported.values().map(({ key }) => store.drop(key)))
+    throw error
+  }
   const key = await store.createLog()
   const replica = { peer: self, store: store.hardState.storeId }
-  restoreRegistry(table, { meshId: key, replica, logs: new Map(imported), succeeds })
+  restoreRegistry(table, { meshId: key, replica, logs: imported, succeeds })
   const term = firstOf(table.lostOrders.length)
   const hardState = (log: LogKey, logClass: LogHardState['class'], order: number): LogHardState => ({
     key: log,

@@ -429,7 +429,12 @@ export const messages: Variants<MeshMessage, 'kind'> = {
   campaigning: { log, ballot },
   offer: { log },
   suggest: { ...shardEpoch, to: peer },
-  vote: { store, n: count, for: optional(object<Candidacy>({ peer, store, n: count })) },
+  vote: {
+    store,
+    n: count,
+    for: optional(object<Candidacy>({ peer, store, n: count })),
+    isChosen: optional(oneOf(true)),
+  },
   survey: { id: count },
   surveyed: {
     id: count,

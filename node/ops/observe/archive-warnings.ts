@@ -61,6 +61,7 @@ export class ArchiveWarnings {
     return [
       ...behind(registry, status, isLate),
       ...(isLate ? firstUpload(status) : []),
+      ...takenOver(status),
       ...this.#newGaps(status, this.#since, now),
       ...this.#disagreements(registry, now),
     ]
@@ -143,6 +144,19 @@ function whyBehind(
   if (status?.problem !== undefined) return status.problem
   if (!isLate || status?.firstUpload !== undefined) return undefined
   return `${archiver} is catching up, or its store is slow or does not answer. Calls go on. If that lasts, check the store, and the network to it`
+}
+
+function takenOver(status: ArchiveStatus | undefined): readonly Warning[] {
+  if (status?.laterTimeline === undefined) return []
+  const { address, timeline, laterTimeline: later } = status
+  return [
+    {
+      key: 'archive taken over',
+      code: 'ARCHIVE_TAKEN_OVER',
+      text: `another mesh has begun timeline ${later} in the archive ${address}. This one goes on in timeline ${timeline}, so a restore needs --timeline. If the other is a copy, stop it, give it another address, and delete "${later}/" and "timelines/${later}" there`,
+      over: 'the timeline of this mesh is the newest in its archive again',
+    },
+  ]
 }
 
 const firstUpload = (status: ArchiveStatus | undefined): readonly Warning[] =>

@@ -10,7 +10,7 @@ import { FEATURES, quoted } from '../../../mesh/features.ts'
 import { DataDirectoryError } from '../../api/errors.ts'
 import type { DiskWatch } from '../../driver/disk-watch.ts'
 import { readOrDiscard, writeCheckedFile } from '../../net/transport/checked-file.ts'
-import { isStoreGone, openOwnStore, storeIn, storeIsGone } from './own-store.ts'
+import { isStoreGone, openOwnStore, storeIn, storeIsGone, tidyAfterRestore } from './own-store.ts'
 import { IDENTITY_FILE, type Past, readMembership } from './peer-file.ts'
 
 export interface DataDirectory extends Past {
@@ -22,6 +22,8 @@ export interface DataDirectory extends Past {
   /** The file with the IDs of the encryption keys with which the peer was last admitted. */
   readonly keyId: string
   readonly store: LogStore
+  /** A restore into it was interrupted. */
+  readonly wasRestoring: boolean
   /** Features that a release needs to read this directory, and to take part in its mesh. */
   readonly usedFeatures: readonly string[]
   /** Adds to them, for good. */
@@ -37,6 +39,8 @@ export interface DirectoryOpening {
   readonly writeBufferBytes?: number
   /** The peer was told where to find a mesh. */
   readonly isJoining: boolean
+  /** The address of its archive, for advice. */
+  readonly archive?: string | undefined
   readonly warn: (text: string) => void
 }
 
@@ -47,7 +51,7 @@ const FEATURES_FILE = 'features.json'
 /** Creates or opens the directory, and holds the store's lock from then on. Throws {@link DataDirectoryError}. */
 export async function openDataDirectory(
   path: string,
-  { disk, isJoining, warn, ...forStore }: DirectoryOpening,
+  { disk, isJoining, archive, warn, ...forStore }: DirectoryOpening,
 ): Promise<DataDirectory> {
   try {
     await mkdir(path, { recursive: true, mode: 0o700 })
@@ -69,14 +73,20 @@ export async function openDataDirectory(
   const past = await readMembership(path, warn)
   const { wasMember, hasOthers } = past
   // Fails before an empty store is created where the operator would put the old one back.
-  if (wasMember && !hasOthers && !isJoining && (await isStoreGone(path))) throw storeIsGone(path)
+  if (wasMember && !hasOthers && !isJoining && (await isStoreGone(path))) throw storeIsGone(path, archive)
+  const store = disk.around(await openOwnStore(path, { ...forStore, hasOthers, warn }))
+  const wasRestoring = await tidyAfterRestore(path, store).catch(async (error: unknown) => {
+    await store.close()
+    throw error
+  })
   return {
     path,
     identity: join(path, IDENTITY_FILE),
     secret: join(path, 'mesh.secret'),
     access: join(path, 'access.json'),
     keyId: join(path, 'key.id'),
-    store: disk.around(await openOwnStore(path, { ...forStore, hasOthers, warn })),
+    store,
+    wasRestoring,
     ...past,
     get usedFeatures() {
       return used

@@ -6,7 +6,8 @@
 //   promised nothing.
 // - [keep-damaged-store] A damaged store is never deleted, and the only store of a mesh is not even moved.
 
-import { mkdir, readdir, realpath, rename } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { mkdir, readdir, realpath, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import {
   codeOf,
@@ -19,12 +20,16 @@ import { openHypercoreStore } from '../../../checkpoint/store/hypercore-store.ts
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import { untilRoom } from '../../../checkpoint/store/room.ts'
 import { type DataDirectoryCode, DataDirectoryError } from '../../api/errors.ts'
+import { writePrivateFile } from '../../net/transport/private-file.ts'
 import { realRandom } from '../../ports/real-world.ts'
 
 /** Files that a file system or a desktop puts into an empty directory. */
 export const STRAYS = new Set(['lost+found', '.DS_Store'])
 
 export const storeIn = (dataDir: string): string => join(dataDir, 'store')
+
+/** This file is there while a restore fills the store, and stays if that is killed. */
+const restoringIn = (dataDir: string): string => join(dataDir, 'store.restoring')
 
 export interface StoreOpening {
   readonly moved: boolean
@@ -75,6 +80,26 @@ async function setAside(directory: string, damage: StoreDamagedError): Promise<s
   }
 }
 
+/** Runs a restore into the store of this directory, whose lock the caller holds. */
+export async function asRestore<Result>(dataDir: string, restore: () => Promise<Result>): Promise<Result> {
+  const marker = restoringIn(dataDir)
+  if (!existsSync(marker)) await writePrivateFile(marker, new Uint8Array())
+  return restore().finally(() => rm(marker, { recursive: true, force: true }))
+}
+
+/** Removes what a killed restore has left in a store that was just opened. True if the restore is still to be done. */
+export async function tidyAfterRestore(dataDir: string, store: LogStore): Promise<boolean> {
+  if (!existsSync(restoringIn(dataDir))) return false
+  for (const log of store.orphans ?? []) await store.drop(log)
+  if (store.hardState.pointer === undefined) return true
+  await rm(restoringIn(dataDir), { recursive: true, force: true })
+  return false
+}
+
+/** Whether a peer or a restore has begun to use the directory. */
+export const hasBegun = (dataDir: string): boolean =>
+  existsSync(join(storeIn(dataDir), 'segments')) || existsSync(restoringIn(dataDir))
+
 export async function isStoreGone(dataDir: string): Promise<boolean> {
   try {
     return (await readdir(storeIn(dataDir))).every((name) => STRAYS.has(name))
@@ -83,14 +108,16 @@ export async function isStoreGone(dataDir: string): Promise<boolean> {
   }
 }
 
-/** What a person can do if no peer has a store of the mesh. */
-export const WITHOUT_ANY_STORE =
-  'put the store back, or use an empty data directory: for "mesh restore" of a backup, or for a new mesh'
+/** What a person can do if no peer has a store of the mesh. `archive`: its address, if the peer has one. */
+export const withoutAnyStore = (archive: string | undefined): string =>
+  archive === undefined
+    ? 'put the store back, or use an empty data directory: for "mesh restore" of an archive or a backup, or for a new mesh'
+    : `put the store back, or restore the archive ${archive} into an empty data directory: by "mesh restore" with --take-over, or by a start with --archive-restore`
 
 /** [lost-store-never-founds] */
-export const storeIsGone = (dataDir: string): DataDirectoryError =>
+export const storeIsGone = (dataDir: string, archive?: string): DataDirectoryError =>
   unreadable(
-    `${dataDir} is of a member of a mesh, but its store is gone, and it knows of no other member. If one runs, start this peer with an invite. Otherwise ${WITHOUT_ANY_STORE}`,
+    `${dataDir} is of a member of a mesh, but its store is gone, and it knows of no other member. If one runs, start this peer with an invite. Otherwise ${withoutAnyStore(archive)}`,
   )
 
 const unreadable = (text: string, cause?: unknown): DataDirectoryError =>

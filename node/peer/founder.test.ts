@@ -1,0 +1,250 @@
+// Peers with empty disks and an archive. sim/founding.test.ts has the races of the vote, and cli/self-restore.test.ts the kills.
+
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pino } from 'pino'
+import { afterEach, expect, test, vi } from 'vitest'
+import { openHypercoreStore } from '../../checkpoint/store/hypercore-store.ts'
+import { Actor, createNode, type MeshNode, type NodeOptions, restoreBackup } from '../index.ts'
+import { realRandom } from '../ports/real-world.ts'
+import { ReservedPorts } from './platform/reserved-ports.ts'
+
+class Notes extends Actor<{ all: string[] }> {
+  override state = { all: [] as string[] }
+  add(note: string): void {
+    this.state.all.push(note)
+  }
+  list(): readonly string[] {
+    return [...this.state.all]
+  }
+}
+
+const secret = '5'.repeat(64)
+const encryption = { key: '7'.repeat(64) }
+const open: MeshNode[] = []
+const dirs: string[] = []
+const logged: string[] = []
+const logger = pino({ level: 'info' }, { write: (line) => logged.push(line) })
+const reserved = new ReservedPorts()
+afterEach(async () => {
+  await Promise.all(open.splice(0).map((node) => node.close()))
+  for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true, force: true })
+  logged.length = 0
+  reserved.release()
+})
+
+function tempDir(): string {
+  dirs.push(mkdtempSync(join(tmpdir(), 'founder-')))
+  return dirs.at(-1)!
+}
+
+async function start(options: Partial<NodeOptions>): Promise<MeshNode> {
+  const node = await createNode({ dataDir: tempDir(), actors: { Notes }, logger, ...options })
+  open.push(node)
+  return node
+}
+
+const failure = (options: Partial<NodeOptions>) => start(options).catch((error) => error)
+const notes = (node: MeshNode) => node.actor(Notes, 'ada')
+const restoring = (url: string) => ({ archive: { url, restore: true } })
+const archived = (node: MeshNode, time = Date.now()) =>
+  vi.waitFor(() => expect(node.status().archive?.newest).toBeGreaterThan(time), 20_000)
+const filesIn = (directory: string): readonly string[] =>
+  (readdirSync(directory, { recursive: true }) as string[])
+    .map((name) => join(directory, name))
+    .filter((path) => statSync(path).isFile())
+    .sort()
+
+/** The archive of a mesh that is gone. */
+async function filled(options: Partial<NodeOptions> = {}): Promise<string> {
+  const archive = join(tempDir(), 'archive')
+  const node = await start({ archive, ...options })
+  await notes(node).add('old')
+  await node.close()
+  return archive
+}
+
+/** Starts one of three identical peers. */
+async function identical() {
+  const addresses = (await reserved.takeMany(3)).map((port) => `127.0.0.1:${port}`)
+  return (index: number, options: Partial<NodeOptions>) =>
+    start({ listen: [addresses[index]!], join: addresses, secret, expect: 3, ...options })
+}
+
+test('[no-empty-mesh-beside-archive]: a founder refuses, also without the key, and both pieces of advice work', async () => {
+  const [archive, dataDir, other] = [await filled({ encryption }), tempDir(), tempDir()]
+  for (const options of [{ dataDir, secret, encryption }, { dataDir: other }])
+    expect(await failure({ archive, ...options })).toMatchObject({
+      code: 'DATA_DIR_EMPTY',
+      message: expect.stringContaining(`mesh restore ${archive} --take-over --data-dir ${options.dataDir}`),
+    })
+  expect(await notes(await start({ dataDir: other, archive: tempDir() })).list()).toEqual([])
+
+  await expect(restoreBackup(archive, dataDir)).rejects.toThrow('needs its encryption key')
+  await restoreBackup(archive, dataDir, { takeOver: true, encryption })
+  await expect(restoreBackup(archive, dataDir, { encryption })).rejects.toThrow('is not empty')
+  const node = await start({ archive, dataDir, secret, encryption })
+  expect(await notes(node).list()).toEqual(['old'])
+  await archived(node)
+})
+
+test('a founder has to see the archive, but a peer that joins or returns does not', async () => {
+  const [mount, dataDir] = [join(tempDir(), 'mount'), tempDir()]
+  const archive = join(mount, 'archive')
+  expect(await failure({ archive, dataDir, joinTimeoutMs: 0 })).toMatchObject({
+    code: 'MESH_UNAVAILABLE',
+    message: expect.stringContaining(`${mount} is not there`),
+  })
+  const starting = start({ archive, dataDir })
+  mkdirSync(mount)
+  await (await starting).close()
+  rmSync(mount, { recursive: true })
+  writeFileSync(mount, '')
+  const returned = await start({ archive, dataDir })
+  await notes(returned).add('served')
+  const joined = await start({ ...restoring(archive), invite: await returned.invite() })
+  expect(await notes(joined).list()).toEqual(['served'])
+})
+
+test('a timeline without a moment keeps nobody out', async () => {
+  const archive = await filled()
+  for (const file of filesIn(join(archive, '1', 'manifests')).slice(1)) rmSync(file)
+  const node = await start({ archive })
+  await notes(node).add('new')
+  await node.close()
+  expect(await notes(await start(restoring(archive))).list()).toEqual(['new'])
+})
+
+test('a member that has lost its store is told of its archive', async () => {
+  const dataDir = tempDir()
+  const archive = await filled({ dataDir })
+  rmSync(join(dataDir, 'store'), { recursive: true })
+  await expect(start({ dataDir, ...restoring(archive) })).rejects.toThrow(`restore the archive ${archive}`)
+})
+
+test('[restored-peer-awaits-moment]: a single peer loses its disk again and again, and no answered call', async () => {
+  const archive = join(tempDir(), 'archive')
+  const services = vi.fn(() => ({}))
+  const all: string[] = []
+  for (const note of [undefined, 'a', undefined, 'b', 'c']) {
+    const node = await start({ ...restoring(archive), encryption, services })
+    const { paused, archive: status } = node.status()
+    expect(paused).toBe(services.mock.calls.length > 1)
+    if (paused) expect(status?.newest).toBeDefined()
+    if (note) await notes(node).add(note)
+    if (note) all.push(note)
+    if (note) expect(await notes(node).list()).toEqual(all)
+    else if (!paused) await archived(node)
+    await node.close()
+  }
+  expect(services).toHaveBeenCalledTimes(5)
+  expect(logged.join()).toContain('It is paused')
+})
+
+test('nothing is founded if the restore fails, and the same directory serves once that is mended', async () => {
+  const [archive, dataDir] = [await filled({ encryption }), tempDir()]
+  const options = { ...restoring(archive), dataDir }
+  await expect(start(options)).rejects.toThrow('needs its encryption key')
+  await expect(start({ ...options, encryption: { key: '8'.repeat(64) } })).rejects.toThrow('Give that key')
+  const second = await start({ ...restoring(archive), encryption })
+  await notes(second).add('second')
+  await second.close()
+  // The first timeline is whole, but must not stand in for the second.
+  const [, withMoment] = filesIn(join(archive, '2', 'manifests'))
+  const chunks = filesIn(join(archive, '2', 'logs'))
+  for (const files of [[withMoment!], chunks]) {
+    const contents = files.map((file) => readFileSync(file))
+    for (const file of files) writeFileSync(file, 'spoiled')
+    await expect(start({ ...options, encryption })).rejects.toThrow("can't be restored")
+    for (const [n, file] of files.entries()) writeFileSync(file, contents[n]!)
+  }
+  expect(await notes(await start({ ...options, encryption })).list()).toEqual(['old', 'second'])
+})
+
+test.each(['by itself', 'by hand'])('an interrupted restore is cleaned up, and repeated %s', async (how) => {
+  const [archive, dataDir] = [await filled(), tempDir()]
+  const store = await openHypercoreStore({ directory: join(dataDir, 'store'), random: realRandom.id })
+  writeFileSync(join(dataDir, 'store.restoring'), '')
+  async function* blocks() {
+    yield [Buffer.from('a block')]
+  }
+  await store.importLog(1, blocks())
+  const [orphan] = filesIn(join(dataDir, 'store', 'segments'))
+  for (const second of [
+    () => start({ dataDir, ...restoring(archive) }),
+    () => restoreBackup(archive, dataDir),
+  ])
+    await expect(second()).rejects.toMatchObject({ code: 'DATA_DIR_IN_USE' })
+  expect(existsSync(orphan!)).toBe(true)
+  await store.close()
+
+  if (how === 'by hand') {
+    await expect(start({ dataDir })).rejects.toThrow('was interrupted')
+    await restoreBackup(archive, dataDir)
+  }
+  expect(await notes(await start({ dataDir, ...restoring(archive) })).list()).toEqual(['old'])
+  expect([orphan!, join(dataDir, 'store.restoring')].filter(existsSync)).toEqual([])
+})
+
+test('of three identical peers, the chosen one refuses, and the others join it after its restore', async () => {
+  const [archive, peer] = [await filled(), await identical()]
+  const dataDirs = [tempDir(), tempDir(), tempDir()]
+  const starts = dataDirs.map((dataDir, index) => peer(index, { dataDir, archive }))
+  const [chosen, error] = await Promise.race(
+    starts.map((each, index) => each.then(String, (thrown) => thrown).then((end) => [index, end] as const)),
+  )
+  expect(error).toMatchObject({ code: 'DATA_DIR_EMPTY' })
+  await restoreBackup(archive, dataDirs[chosen]!, { takeOver: true })
+  const nodes = await Promise.all(starts.with(chosen, peer(chosen, { dataDir: dataDirs[chosen]!, archive })))
+  for (const node of nodes) expect(await notes(node).list()).toEqual(['old'])
+})
+
+test('three identical peers found a mesh, restore it once, get three copies again, and take in a successor', async () => {
+  const [options, peer] = [restoring(join(tempDir(), 'archive')), await identical()]
+  const first = await Promise.all([0, 1, 2].map((index) => peer(index, options)))
+  await notes(first[0]!).add('old')
+  await archived(first[0]!)
+  await Promise.all(first.map((node) => node.close()))
+
+  const nodes = await Promise.all([0, 1, 2].map((index) => peer(index, options)))
+  for (const node of nodes) expect(await notes(node).list()).toEqual(['old'])
+  await vi.waitFor(() => expect(nodes[0]!.status().risks).toEqual([]), 30_000)
+  const restorer = nodes.findIndex(({ peerId }) => peerId === nodes[0]!.status().head?.peerId)
+  await nodes[restorer]!.close()
+  const successor = await peer(restorer, options)
+  expect(successor.status().meshId).toBe(nodes[(restorer + 1) % 3]!.status().meshId)
+  expect(await notes(successor).list()).toEqual(['old'])
+  expect(logged.filter((line) => line.includes('so it restores'))).toHaveLength(1)
+})
+
+test('an origin that still runs says that a copy has taken over, and goes on in its own timeline', async () => {
+  const [archive, dataDir] = [tempDir(), tempDir()]
+  const origin = await start({ archive, dataDir })
+  await notes(origin).add('old')
+  await archived(origin)
+  await (await start(restoring(archive))).close()
+  const now = performance.now.bind(performance)
+  const later = vi.spyOn(performance, 'now').mockImplementation(() => now() + 60_000)
+  try {
+    await notes(origin).add('new')
+    await vi.waitFor(() => expect(logged.join()).toContain('another mesh has begun timeline 2'), 20_000)
+    expect(origin.status().archive).toMatchObject({ timeline: 1, laterTimeline: 2 })
+    await notes(origin).add('last')
+    await origin.close()
+  } finally {
+    later.mockRestore()
+  }
+  await expect(start(restoring(archive))).rejects.toThrow('two meshes have used this address')
+  for (const name of ['2', 'timelines/2']) rmSync(join(archive, name), { recursive: true })
+  expect(await notes(await start(restoring(archive))).list()).toEqual(['old', 'new', 'last'])
+})

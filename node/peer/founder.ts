@@ -1,0 +1,192 @@
+// What a peer does before it founds a mesh. All disks of a shop are lost, and its containers start again with empty ones.
+// A new mesh would greet every customer as a stranger, although the archive has them all. So the founder looks there first,
+// and refuses to start, or restores the mesh if its options allow that.
+//
+//     alone          looks ──▶ restores into its store ─────────────────▶ writes the pointer ──▶ starts again
+//     with `expect`  wins the vote ──▶ looks ──▶ restores ──▶ wins again ──▶ writes the pointer ──▶ starts again
+//
+// The mesh exists from the pointer on. Whoever is killed before that has founded nothing (mesh/founding.ts).
+//
+// - [no-empty-mesh-beside-archive] A peer founds an empty mesh only if it has seen that its archive has no moment.
+// - [restored-peer-awaits-moment] A peer that has restored the mesh is not started before its own timeline has a moment. Until
+//   then no call could be archived, and even an orderly stop would lose it.
+
+import { stat } from 'node:fs/promises'
+import { dirname, isAbsolute } from 'node:path'
+import { openObjects } from '../../checkpoint/archive/address.ts'
+import { type ObjectStore, StoreUnavailable } from '../../checkpoint/archive/object-store.ts'
+import { BadObject } from '../../checkpoint/archive/parts.ts'
+import { idOf, type Timeline, Timelines } from '../../checkpoint/archive/timelines.ts'
+import type { Keyring } from '../../checkpoint/records/keyring.ts'
+import type { FoundingStage } from '../../mesh/founding.ts'
+import { ArchiveReader, reachOf, readSource } from '../actors/archive/archive-reader.ts'
+import type { Archiver } from '../actors/archive/archiver.ts'
+import type { Progress } from '../api/archive.ts'
+import { DataDirectoryError, MeshUnavailableError } from '../api/errors.ts'
+import type { Logger } from '../api/logger.ts'
+import type { NodeOptions } from '../api/node.ts'
+import type { MeshDriver } from '../driver/driver.ts'
+import { until } from '../ports/real-world.ts'
+import type { CheckedArchive } from './archive-option.ts'
+import type { DataDirectory } from './directory/data-directory.ts'
+import { asRestore } from './directory/own-store.ts'
+import { fill, keysOf } from './restoring.ts'
+import { quote } from './shell-quote.ts'
+
+/** A mount or the network of a container may come a few seconds after its process. */
+const LOOK_MS = 10_000
+const LOOK_AGAIN_MS = 500
+const REPORT_EVERY_MS = 5000
+
+export interface FounderParts {
+  readonly options: NodeOptions
+  readonly archive: CheckedArchive | undefined
+  readonly directory: DataDirectory
+  readonly driver: MeshDriver
+  readonly isVoted: boolean
+  readonly logger: Logger
+  /** Aborted if the start has failed for another reason. */
+  readonly signal: AbortSignal
+}
+
+/** The peer has found a mesh to join, or its start has failed. */
+class NoFounder extends Error {}
+
+/**
+ * Founds the mesh when it is this peer's turn, if ever. Resolves with true if it has restored the mesh instead: then the
+ * driver has stopped, and the peer has to start again.
+ */
+export async function foundOrRestore(parts: FounderParts): Promise<boolean> {
+  const { archive, directory, driver, logger } = parts
+  try {
+    await reach('chosen', parts)
+    const { hasMoment = false, last } = archive ? await look(archive, parts) : {}
+    if (hasMoment && !archive!.restore) throw filledArchive(archive!, parts) // [no-empty-mesh-beside-archive]
+    if (hasMoment) await restore(archive!, parts)
+    if (hasMoment) return true
+    if (directory.wasRestoring) throw interrupted(directory.path)
+    if (last) logger.warn(`the first upload to ${archive!.url} has never ended, so a new mesh begins there`)
+    await winAgain(parts)
+    driver.found(last && idOf(last))
+  } catch (error) {
+    if (!isOver(parts)) throw error
+  }
+  return false
+}
+
+/** [restored-peer-awaits-moment]. If the archive has a problem, the mesh serves all the same. */
+export async function firstMoment(archiver: Archiver, logger: Logger, signal: AbortSignal): Promise<void> {
+  const hasEnded = () => (archiver.status?.newest ?? archiver.status?.problem) !== undefined || signal.aborted
+  while (!(await until(hasEnded, REPORT_EVERY_MS)))
+    logger.warn('still starting: the restored mesh is being uploaded into its own timeline')
+}
+
+const isOver = ({ driver, signal }: FounderParts): boolean => driver.pointer !== undefined || signal.aborted
+
+function goOn(parts: FounderParts): void {
+  if (isOver(parts)) throw new NoFounder()
+}
+
+async function reach(stage: FoundingStage, parts: FounderParts): Promise<void> {
+  if (parts.isVoted)
+    await until(() => parts.driver.foundingStage === stage || isOver(parts), Number.POSITIVE_INFINITY)
+  goOn(parts)
+}
+
+function winAgain(parts: FounderParts): Promise<void> {
+  parts.driver.prepared()
+  return reach('elected', parts)
+}
+
+interface Seen {
+  /** Also if that cannot be ruled out, because of damage or a missing key. */
+  readonly hasMoment: boolean
+  readonly last?: Timeline | undefined
+}
+
+async function look(archive: CheckedArchive, parts: FounderParts): Promise<Seen> {
+  const { encryption, joinTimeoutMs = LOOK_MS } = parts.options
+  const deadline = performance.now() + Math.min(LOOK_MS, joinTimeoutMs)
+  for (;;) {
+    const objects = await openObjects(archive)
+    try {
+      await checkMounted(archive.url)
+      return await seenIn(objects, keysOf(encryption))
+    } catch (cause) {
+      if (cause instanceof BadObject) return { hasMoment: true }
+      if (!(cause instanceof StoreUnavailable)) throw cause
+      if (performance.now() >= deadline)
+        throw new MeshUnavailableError(
+          `the archive ${archive.url} cannot be read: ${cause.message}. It may have a mesh, so no new one is founded. Start again when it can be read`,
+          { executed: 'no', cause },
+        ) // [no-empty-mesh-beside-archive]
+    } finally {
+      await objects.close()
+    }
+    await until(() => isOver(parts), LOOK_AGAIN_MS)
+    goOn(parts)
+  }
+}
+
+/** The last folder is made by the first upload. If more is missing, the archive may be on a disk that is not there. */
+async function checkMounted(url: string): Promise<void> {
+  if (isAbsolute(url) && !(await stat(dirname(url)).catch(() => undefined)))
+    throw new StoreUnavailable(`${dirname(url)} is not there. Mount its disk, or create it for a first start`)
+}
+
+async function seenIn(objects: ObjectStore, keys: Keyring | undefined): Promise<Seen> {
+  const timelines = new Timelines(objects, { keys })
+  const all = await timelines.all()
+  for (const each of all.toReversed()) {
+    const { catalog } = await ArchiveReader.of(timelines.storeOf(each), each)
+    if (catalog.problems.length > 0 || reachOf(catalog).newest !== undefined) return { hasMoment: true }
+  }
+  return { hasMoment: false, last: all.at(-1) }
+}
+
+async function restore(archive: CheckedArchive, parts: FounderParts): Promise<void> {
+  const { options, directory, driver, logger } = parts
+  logger.warn(`this peer has no mesh, so it restores the newest moment of ${archive.url}`)
+  let reportedAt = performance.now()
+  const onProgress = ({ doneBytes, totalBytes }: Progress): void => {
+    goOn(parts)
+    if (performance.now() - reportedAt < REPORT_EVERY_MS) return
+    reportedAt = performance.now()
+    logger.warn(`still restoring: ${Math.round(doneBytes / 1e6)} of ${Math.round(totalBytes / 1e6)} MB`)
+  }
+  const beforeFounding = async (): Promise<void> => {
+    await winAgain(parts)
+    goOn(parts)
+    driver.stop() // It must not take the pointer of another mesh now.
+  }
+  const { at, actors } = await asRestore(directory.path, () =>
+    readSource(archive, 'restored', (objects) =>
+      fill(directory.store, objects, {
+        self: driver.self,
+        keys: keysOf(options.encryption),
+        takeOver: true,
+        onProgress,
+        beforeFounding,
+      }),
+    ),
+  )
+  logger.warn(
+    { code: 'RESTORED' },
+    `the mesh is restored with ${actors} actors, as of ${new Date(at).toISOString()}. It is paused: no alarm, job, workflow, consumer or daemon runs until "mesh resume"`,
+  )
+}
+
+function filledArchive({ url }: CheckedArchive, { directory, options }: FounderParts): DataDirectoryError {
+  const key = options.encryption === undefined ? '' : ' --encryption-key-file <file>'
+  const command = `mesh restore ${quote(url)} --take-over --data-dir ${quote(directory.path)}${key}`
+  return new DataDirectoryError(
+    'DATA_DIR_EMPTY',
+    `${directory.path} has no mesh, but the archive ${url} has one, so no empty mesh is founded. If that mesh still runs, join it. If it is gone, run "${command}" and start again, or start with --archive-restore (restore: true). To begin anew on purpose, give the archive another address`,
+  )
+}
+
+const interrupted = (path: string): DataDirectoryError =>
+  new DataDirectoryError(
+    'DATA_DIR_EMPTY',
+    `a restore into ${path} was interrupted, so no empty mesh is founded there. Repeat the restore. To begin anew on purpose, use an empty data directory`,
+  )
