@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import { readdirSync, rmSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:http'
+import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -46,6 +46,12 @@ async function addArchived(node: MeshNode): Promise<number> {
   const time = Date.now()
   await vi.waitFor(() => expect(node.status().archive?.newest).toBeGreaterThan(time), PATIENCE_MS)
   return time
+}
+
+async function bucketAt(store: Server): Promise<string> {
+  await once(store.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void store.close().closeAllConnections())
+  return `s3://shop/mesh?endpoint=http://127.0.0.1:${(store.address() as AddressInfo).port}`
 }
 
 const iso = (time: number): string => new Date(time).toISOString()
@@ -149,9 +155,7 @@ test('a store that refuses is reported, the peer stays ready, and no credential 
       .writeHead(403)
       .end(`<Error><Code>SignatureDoesNotMatch</Code><Message>${message}</Message></Error>`)
   })
-  await once(store.listen(0, '127.0.0.1'), 'listening')
-  onTestFinished(() => void store.close().closeAllConnections())
-  const url = `s3://shop/mesh?endpoint=http://127.0.0.1:${(store.address() as AddressInfo).port}`
+  const url = await bucketAt(store)
   const founder = await start({})
   await founder.node.close()
   const { dataDir } = founder.node
@@ -185,6 +189,16 @@ test('a store that refuses is reported, the peer stays ready, and no credential 
   ]
   const all = inspect(shown, { depth: null, maxStringLength: null })
   for (const secret of Object.values(credentials)) expect(all).not.toContain(secret)
+})
+
+test('a peer shows its archive before the store has answered', async () => {
+  const store = createServer(() => {})
+  const url = await bucketAt(store)
+  const { node } = await start({})
+  await node.close()
+  const credentials = { accessKeyId: 'a', secretAccessKey: 'b' }
+  const { mesh } = await start({ dataDir: node.dataDir, archive: { url, credentials } })
+  expect(unwrapped((await mesh('status')).out)).toContain(`archive ${url} newest none known yet`)
 })
 
 test('a mesh without an archive says so calmly', async () => {

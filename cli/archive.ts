@@ -21,7 +21,7 @@ import { count, facts, wrap } from './helpers/output.ts'
 import { peerNames } from './helpers/peers.ts'
 
 const NONE =
-  'No archiver has reported to this peer. To back the mesh up continuously, start its hosts with --archive <directory or s3://bucket/prefix>.'
+  'This peer knows of no archive. To back the mesh up continuously, start its hosts with --archive <directory or s3://bucket/prefix>.'
 const UNCONDITIONAL =
   "warning: this store ignores conditional writes (If-None-Match). So two peers or two meshes can overwrite each other's manifests, for example when the archiver changes. Use a store or a version of it that supports them"
 
@@ -82,8 +82,8 @@ async function show(run: Run): Promise<undefined> {
     return undefined
   }
   const { address, timeline, problem } = archive
-  const archiver = (await peerNames(run, []))(archive.archiver)
-  const note = `note: unless all hosts share that directory, only the one on ${archiver} is current`
+  const archiver = archive.archiver === undefined ? 'none yet' : (await peerNames(run, []))(archive.archiver)
+  const note = `note: unless all hosts share that directory, only the archiver's is current`
   run.print(
     archive,
     () =>

@@ -36,7 +36,7 @@ export const gapText = ({ from, to, why }: ArchiveGap): string => `from ${iso(fr
 export function newestText({ newest, firstUpload }: ArchiveStatus): string {
   if (newest !== undefined) return `${iso(newest)} (${duration(Math.max(0, Date.now() - newest))} ago)`
   return firstUpload === undefined
-    ? 'none yet'
+    ? 'none known yet'
     : `none yet, the first upload is at ${Math.floor(100 * firstUpload)} %`
 }
 
@@ -44,7 +44,7 @@ export function newestText({ newest, firstUpload }: ArchiveStatus): string {
 export function archiveFacts(archive: ArchiveStatus): readonly (readonly [string, string])[] {
   const { address, bytes, oldest, gaps } = archive
   return [
-    ['archive', `${address}, ${size(bytes)}`],
+    ['archive', bytes > 0 ? `${address}, ${size(bytes)}` : address],
     ['  newest', newestText(archive)],
     ...(oldest === undefined ? [] : [['  oldest', iso(oldest)] as const]),
     ...gaps.map((gap) => ['  gap', gapText(gap)] as const),

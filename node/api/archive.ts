@@ -41,8 +41,8 @@ export interface ArchiveReach {
 export interface ArchiveStatus extends ArchiveReach {
   /** Without credentials. */
   readonly address: string
-  /** ID of the peer that uploads. */
-  readonly archiver: string
+  /** ID of the peer that uploads. Undefined until this peer knows of one. */
+  readonly archiver?: string | undefined
   /** The number of the mesh's timeline at that address. Undefined until it has one. */
   readonly timeline?: number | undefined
   /** The number of its newest manifest. */

@@ -218,7 +218,7 @@ export interface NodeStatus {
   readonly deadLetters: number
   /** The mesh was restored, and begins no work by itself until {@link MeshNode.resume}. */
   readonly paused: boolean
-  /** How far the continuous backup has got. Left out if no archiver has reported to this peer. */
+  /** How far the continuous backup has got. Left out if this peer lacks the option, and no archiver has reported to it. */
   readonly archive?: ArchiveStatus
   /** While live peers with the same classes run different releases, such as `1 of 3 on v2, 2 on v1`; left out otherwise. */
   readonly rollOut?: string

@@ -38,7 +38,7 @@ const GAPS_TOLD = 10
 
 const status = object<ArchiveStatus>({
   address: text(),
-  archiver: text(),
+  archiver: optional(text()),
   timeline: optional(count),
   manifest: optional(count),
   oldest: optional(count),
@@ -113,6 +113,13 @@ export class Archiver {
   /** Whether this peer has the option. */
   get isSet(): boolean {
     return this.#archive !== undefined
+  }
+
+  /** {@link status}, or until the first report what this peer knows by itself. */
+  get shown(): ArchiveStatus | undefined {
+    const { registry } = this.#parts.mesh
+    const [address, archiver] = [this.address, registry && archiverOf(registry)?.peer]
+    return this.status ?? (address ? { address, archiver, gaps: [], bytes: 0 } : undefined)
   }
 
   /** That of this peer's option, without credentials. */

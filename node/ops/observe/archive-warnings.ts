@@ -121,7 +121,7 @@ function behind(
   const why = whyBehind(archiverOf(registry)?.name, status, isLate)
   if (why === undefined) return []
   const reach =
-    status?.newest === undefined ? 'has no moment of this mesh' : `has nothing after ${iso(status.newest)}`
+    status?.newest === undefined ? 'is not being written' : `has nothing after ${iso(status.newest)}`
   return [
     {
       key: 'archive',

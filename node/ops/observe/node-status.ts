@@ -65,6 +65,7 @@ export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): 
   const shards = [...(registry?.shards.values() ?? [])].filter(isCounted)
   const encryption = registry && encryptionStatus(registry)
   const rollOut = rollOutOf(live(driver))
+  const archive = runtime.archiver.shown
   const migrations = (registry ? migrationsIn(registry) : []).filter(
     ({ phase, isDowngrade }) => phase !== 'done' || isDowngrade,
   )
@@ -93,7 +94,7 @@ export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): 
     risks: risksOf(driver),
     deadLetters: countLetters(driver),
     paused: registry?.isPaused === true,
-    ...(runtime.archiver.status && { archive: runtime.archiver.status }),
+    ...(archive && { archive }),
     ...(rollOut !== undefined && { rollOut }),
     ...(migrations.length > 0 && { migrations }),
     ...indexNotices(runtime.queries.replicas.statuses, { peerId: driver.self, name }),

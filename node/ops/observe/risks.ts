@@ -157,7 +157,10 @@ export function risksOf(mesh: MeshHandle): readonly Risk[] {
     return inSentences([...logs.flatMap((log) => ofLog(log, seen)), ...ofOwners(seen)], seen)
   const { peer } = keeping[0]!
   const name = seen.nameOf(peer)
-  const text = `only ${name} keeps copies. While it is down, actors wait, and if its disk is lost, so are they. Make backups, or run three peers`
+  const ifLost = keeping[0]!.canArchive
+    ? 'they have to be restored from the archive. Three peers avoid both'
+    : 'so are they. Give it an archive (--archive), or run three peers'
+  const text = `only ${name} keeps copies. While it is down, actors wait, and if its disk is lost, ${ifLost}`
   const ofHosts = ofOwners(seen).filter(({ peers }) => !peers.includes(peer))
   return [{ peers: [{ peerId: peer, name }], text }, ...inSentences(ofHosts, seen)].map((risk) => ({
     ...risk,

@@ -113,7 +113,7 @@ function Archive({ archive }) {
   if (!archive) return null
   const { address, newest, oldest, firstUpload, gaps } = archive
   const none =
-    firstUpload === undefined ? 'none yet' : `none yet: ${Math.floor(100 * firstUpload)} % are uploaded`
+    firstUpload === undefined ? 'none known yet' : `none yet: ${Math.floor(100 * firstUpload)} % are uploaded`
   const age = () => duration(Math.max(1000, Date.now() - newest))
   return html`<section>
     <div class="row spread"><h2>Archive</h2><span class="soft">${address}</span></div>
