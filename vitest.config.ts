@@ -25,7 +25,7 @@ const LONG_SIDE_BY_SIDE = [
   'checkpoint/archive/bucket.test.ts',
   'checkpoint/store/{damage,hypercore-store,hypercore-store.crash}.test.ts',
   'sim/{half-broken,overload,scenarios,slow-take-over,storms,swarm}.test.ts',
-  'sim/{archive,consistent-cuts,damaged-disks,hand-over,keys,placement,recoveries,relays,rescue,shards,upgrades}.test.ts',
+  'sim/{archive,consistent-cuts,damaged-disks,hand-over,keys,placement,recoveries,relays,rescue,restoring,shards,upgrades}.test.ts',
   'sim/actors-{blame,edges,existence,history,isolation,lifecycle,promises,repairs,sends,stops,task-queue}.test.ts',
   'mesh/membership/simulation.test.ts',
   'cli/bad-input.test.ts',
@@ -39,7 +39,7 @@ const LONG_SIDE_BY_SIDE = [
 
 /** Small meshes that start many processes or threads. Each start takes a second or two. */
 const LONG_MESHES = [
-  'cli/{check,membership,migrate,node-http,process,rescue,self-restore,testnet,testnet-background}.test.ts',
+  'cli/{check,membership,migrate,node-http,process,rescue,self-restore,rewind,testnet,testnet-background}.test.ts',
   'examples/{basket,chat,examples,tracker,tutorial,workflows}.test.ts',
   'node/actors/*/{backup,hostile-workers,index-files,isolation,type-names}.real.test.ts',
   'node/web/client/browser.test.ts',

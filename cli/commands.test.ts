@@ -208,6 +208,22 @@ test.each([
   expect((await cli(argv, { node, isInteractive: true, input: 'y' })).code).not.toBe(2)
 })
 
+test('a rewind to a time shows its plan before it asks, and then goes to the same moment', async () => {
+  const node = await fakeNode()
+  const argv = ['rewind', 'Counter', '--at', '1970-01-01T00:00:05Z', '--from-name', 'a']
+  const { out, err } = await cli(argv, { node, isInteractive: true, input: 'y' })
+  expect(err).toMatch(/1 to be changed: a\n +a.count: 0 → 7\n.*--delete-created.*states of 1 actor\./s)
+  expect(out).toMatch(/as of 1970-01-01T00:00:01.000Z.*To undo it.*--at 1970-01-01T00:00:09.000Z/s)
+  expect(node.asked.map((line) => JSON.parse(line.replace('restore Counter ', '')))).toEqual([
+    { at: 5000, gte: 'a', dryRun: true },
+    { at: 1000, gte: 'a' },
+  ])
+  expect((await cli(['rewind', 'Counter'], { node })).err).toContain('--at 15m')
+  expect((await cli(['rewind', 'Counter/a', '3', '--dry-run', '-y'], { node })).err).toContain(
+    'either a record',
+  )
+})
+
 test('history, rewind and terminate', async () => {
   const node = await fakeNode()
   const { out } = await cli(['history', 'Counter/a', '--limit', '7', '--before', '9'], { node })

@@ -1,28 +1,171 @@
-// `mesh rewind`: gives an actor the state of an earlier record.
+// `mesh rewind`: gives an actor the state of an earlier record, or many actors their states of an earlier time.
 
-import { argument, type CommandSpec } from './helpers/command.ts'
+import { randomUUID } from 'node:crypto'
+import { resolve } from 'node:path'
+import type { Counted, RestoredActors } from '../node/api/restoring.ts'
+import type { RequestOf } from '../node/ops/control/routes.ts'
+import { printable } from '../node/ops/observe/printable.ts'
+import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
-import { parseRecord } from './helpers/parse.ts'
+import { UsageError } from './helpers/errors.ts'
+import { EXIT, type ExitCode } from './helpers/exit-codes.ts'
+import { count, wrap } from './helpers/output.ts'
+import { parseRecord, parseTime } from './helpers/parse.ts'
 import { findActor } from './helpers/peers.ts'
 
+interface Options extends CommonOptions {
+  readonly at?: number
+  readonly prefix?: string
+  readonly fromName?: string
+  readonly toName?: string
+  readonly source?: string
+  readonly deleteCreated?: boolean
+  readonly dryRun?: boolean
+  readonly yes?: boolean
+}
+
+type Request = Omit<RequestOf<'POST /v1/restore-actors'>, 'id'>
+
+/** Between two looks at the progress. */
+const LOOK_MS = 1000
+const NAMES_SHOWN = 5
+
 export const rewindCommand: CommandSpec = {
-  usage: 'rewind <actor> <record>',
-  summary: 'Give an actor the state of an earlier record.',
-  details:
-    '<actor> is <type>/<name>, and "mesh history" lists the records. The state is written as a new record. You can undo that as long as the history has the current one. Calls that were answered stay answered.',
+  usage: 'rewind <actors> [record]',
+  summary: 'Take an actor, a range of names or a type back to an earlier state.',
+  details: `<actors> is <type> or <type>/<name>. Each earlier state is written as a new record, so you can undo it. Calls that were answered stay answered, and other types keep their newer changes. "mesh history" lists the records of one actor.
+
+  mesh rewind Account --at 15m --dry-run
+  mesh rewind Account --prefix eu- --at 2026-03-01T14:30:00Z
+  mesh rewind Account/ada 8`,
   destroys: true,
-  async run(run) {
-    const record = parseRecord(argument(run, 1))
-    const { type, name } = await findActor(run, argument(run, 0))
-    const key = `${type}/${name}`
-    await confirm(run, `replaces the state of ${key} by that of record ${record}`)
-    const { record: written } = await run.services
-      .control(run.options().dataDir)
-      .send('POST /v1/rewind', { type, name, record })
-    run.print(
-      { rewound: key, record, written },
-      () => `${key} has its state of record ${record} again, as record ${written}\n`,
+  options: (command) => {
+    command.option('--at <time>', 'an ISO 8601 time, or how long ago, such as 15m', (text) =>
+      parseTime(text, '--at'),
     )
-    return undefined
+    command.option('--prefix <text>', 'only the names that begin with it')
+    command.option('--from-name <name>', 'only this name and those after it')
+    command.option('--to-name <name>', 'only this name and those before it')
+    command.option('--source <address>', 'read a backup file or an archive, not the past of this mesh')
+    command.option('--delete-created', 'delete the actors that were created after that time')
+    command.option('--dry-run', 'only show what would change')
+  },
+  async run(run) {
+    const {
+      at,
+      prefix,
+      fromName: gte,
+      toName: lte,
+      source: given,
+      deleteCreated,
+      dryRun,
+    } = run.options<Options>()
+    const source = given === undefined || given.includes('://') ? given : resolve(run.io.cwd, given)
+    const asked = { at, prefix, gte, lte, source, deleteCreated, dryRun }
+    const actors = argument(run, 0)
+    if (typeof run.args[1] === 'string') {
+      if (Object.values(asked).every((value) => value === undefined)) return toRecord(run)
+      throw new UsageError('give either a record, or --at with its options')
+    }
+    if (at === undefined && source === undefined)
+      throw new UsageError(`say where to go back to, for example "mesh rewind ${actors} --at 15m"`)
+    return toTime(run, {
+      ...asked,
+      ...(actors.includes('/') ? await findActor(run, actors) : { type: actors }),
+    })
   },
 }
+
+async function toRecord(run: Run): Promise<undefined> {
+  const record = parseRecord(argument(run, 1))
+  const { type, name } = await findActor(run, argument(run, 0))
+  const key = `${type}/${name}`
+  await confirm(run, `replaces the state of ${key} by that of record ${record}`)
+  const { record: written } = await run.services
+    .control(run.options().dataDir)
+    .send('POST /v1/rewind', { type, name, record })
+  run.print(
+    { rewound: key, record, written },
+    () => `${key} has its state of record ${record} again, as record ${written}\n`,
+  )
+  return undefined
+}
+
+async function toTime(run: Run, request: Request): Promise<ExitCode | undefined> {
+  let { at } = request
+  if (!request.dryRun && !run.options<Options>().yes) {
+    const plan = await send(run, { ...request, dryRun: true })
+    const deleted = request.deleteCreated ? `, and deletes ${plan.createdSince.count}` : ''
+    run.io.err(textOf(plan, { ...request, dryRun: true }))
+    await confirm(
+      run,
+      `replaces the states of ${count(plan.changed.count + plan.broughtBack.count, 'actor')}${deleted}`,
+    )
+    at = plan.at // A source may have got a newer moment meanwhile.
+  }
+  const result = await send(run, { ...request, at })
+  run.print(
+    result,
+    () => textOf(result, request) + (request.dryRun ? 'Nothing was changed\n' : undoOf(result)),
+  )
+  await run.io.flushed()
+  return result.failed.count > 0 ? EXIT.failed : undefined
+}
+
+async function send(run: Run, request: Request): Promise<RestoredActors> {
+  const { dataDir, json } = run.options()
+  const control = run.services.control(dataDir)
+  const id = randomUUID()
+  let hasWarned = false
+  const look = async (): Promise<void> => {
+    const { progress } = await control.send('POST /v1/restore-progress', { id })
+    if (progress === undefined) return
+    const { compared, toWrite, written } = progress
+    if (!hasWarned && !request.dryRun) run.io.err('Ctrl-C ends only the wait. The peer goes on\n')
+    hasWarned = true
+    run.io.err(
+      written > 0 ? `${written} of ${toWrite} written\n` : `${compared} compared, ${toWrite} to write\n`,
+    )
+  }
+  // The request itself reports a peer that is gone.
+  const timer = json ? undefined : setInterval(() => look().catch(() => {}), LOOK_MS)
+  return control.send('POST /v1/restore-actors', { ...request, id }).finally(() => clearInterval(timer))
+}
+
+const iso = (time: number): string => new Date(time).toISOString()
+
+function textOf(result: RestoredActors, { type, dryRun, deleteCreated }: Request): string {
+  const line = <Item>(
+    { count, first }: Counted<Item>,
+    what: string,
+    show: (item: Item) => string = String,
+  ): string => {
+    const names = first.slice(0, NAMES_SHOWN).map(show).join(', ') + (count > NAMES_SHOWN ? ', …' : '')
+    return count === 0 ? '' : wrap(printable(`${count} ${what}: ${names}`), '      ', '  ')
+  }
+  const send = ({ from, to, method }: RestoredActors['sentAgain']['first'][number]) =>
+    `${method} from ${from} to ${to}`
+  const done = (verb: string): string => (dryRun ? `to be ${verb}` : verb)
+  return [
+    `${printable(type)} as of ${iso(result.at)}\n`,
+    line(result.changed, done('changed')),
+    ...result.examples.map(
+      ({ name, field, before, after }) => `    ${printable(`${name}.${field}: ${before} → ${after}`)}\n`,
+    ),
+    line(result.broughtBack, done('brought back')),
+    line(
+      result.createdSince,
+      `created since, and ${deleteCreated ? done('deleted') : 'kept (--delete-created deletes them)'}`,
+    ),
+    `  ${result.unchanged.count} unchanged\n`,
+    line(result.sentAgain, `on their way at that time, and ${done('sent again')}`, send),
+    line(result.stillUnderWay, 'on their way now (repeat the command when they have arrived)', send),
+    result.failed.count > 0 ? `  ${result.failed.count} failed:\n` : '',
+    ...result.failed.first.map(({ name, why }) => wrap(printable(`${name}: ${why}`), '      ', '    ')),
+  ].join('')
+}
+
+const undoOf = ({ undoAt, broughtBack }: RestoredActors): string =>
+  wrap(
+    `To undo it, rewind the same actors with --at ${iso(undoAt)}${broughtBack.count > 0 ? ' --delete-created' : ''}`,
+  )

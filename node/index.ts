@@ -220,6 +220,15 @@ export type { Ends } from './api/pair-names.ts'
 export { endsOf, pair, pairsOf } from './api/pair-names.ts'
 export type { PairState } from './api/relation.ts'
 export { Relation } from './api/relation.ts'
+export type {
+  Counted,
+  RestoreActorsOptions,
+  RestoredActors,
+  RestoredField,
+  RestoreFailure,
+  RestoreProgress,
+  SendBetween,
+} from './api/restoring.ts'
 export type { CronOptions, Schedule, ScheduledCall, ScheduleOptions } from './api/schedule-types.ts'
 export type { Services, ServicesOption } from './api/services.ts'
 export { snapshot } from './api/snapshot.ts'

@@ -293,7 +293,7 @@ describe.each<[string, ActorOptions]>([
       const read = code(at.send(app, 'a', 'all'))
       await mesh.clock.run(ms)
       await crash('a')
-      await mesh.await(restoring)
+      await withFiles(restoring)
       expect(await mesh.await(read)).toMatch(/NOT_FOUND|\["x"\]/)
       expect(await tokens('a')).toEqual(['x'])
     }

@@ -313,7 +313,12 @@ export class Runtime {
     this.deadLetters = new DeadLetters(parts)
     this.workflows = new OpenWorkflows(parts)
     this.archiver = new Archiver(parts, init.archive)
-    this.backups = new Backups({ ...parts, directory, target: (...actor) => this.#appTarget(...actor) })
+    this.backups = new Backups({
+      ...parts,
+      target: (...actor) => this.#appTarget(...actor),
+      remove: (target, keepName) => this.#order(target, DELETE, { keepName }),
+      openArchive: () => this.archiver.open(),
+    })
     const firstActors = async (type: string, limit: number) => {
       const { actors, unreadable } = await directory.list({ prefix: `${type}/`, after: '', limit })
       if (actors.length === 0 && unreadable.length > 0) throw new Error(unreadable.join('; '))

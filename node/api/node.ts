@@ -29,6 +29,7 @@ import type {
 } from './membership.ts'
 import type { PeerMetrics } from './metrics.ts'
 import type { MigrateOptions } from './migrations.ts'
+import type { RestoreActorsOptions, RestoredActors } from './restoring.ts'
 import type { Services } from './services.ts'
 import type { ActorName, CopyStatus, GroupStatus, IndexNotice, PeerRef, Risk } from './status.ts'
 import type { TransactionOptions, TransactionWork } from './transactions.ts'
@@ -754,9 +755,16 @@ export interface MeshNode {
    */
   backupPeer(file: string): Promise<void>
   /**
-   * Gives an actor its state from a backup of the mesh, as a new record. Creates the actor if it does not exist.
-   * If it was deleted since, it also gets its alarms back. Answered calls stay answered, and sends are not restored. It
-   * works even if the actor cannot start. Rejects with BAD_INPUT if the actor is not in the file.
+   * Gives the actors of a type, or some of them, the states that they had at a time, while calls go on. Each gets a new
+   * record, even if it cannot start. One that was deleted since comes back, with its alarms and workflows. Answered calls stay
+   * answered. It is not atomic, but can be repeated. Resolves also if some actors fail: the result names them.
+   * Rejects before any change with BAD_INPUT if that time is gone, and with MESH_UNAVAILABLE if its logs are out of reach.
+   * MESH_UNAVAILABLE with `executed: 'unknown'` means that it was cut short.
+   */
+  restoreActors(type: ActorClass | string, options: RestoreActorsOptions): Promise<RestoredActors>
+  /**
+   * Short for {@link restoreActors} with `{ source: backup, name }`. Rejects with the error of the actor if that fails, and
+   * with BAD_INPUT if it is not in the file.
    */
   restoreActor(backup: string, type: ActorClass | string, name: string): Promise<void>
   /**

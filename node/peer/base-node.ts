@@ -38,6 +38,7 @@ import type {
   NodeStatus,
 } from '../api/node.ts'
 import { checkNames } from '../api/option-names.ts'
+import type { RestoreActorsOptions, RestoredActors } from '../api/restoring.ts'
 import { needed, type Services } from '../api/services.ts'
 import type { GroupStatus } from '../api/status.ts'
 import type { TransactionOptions, TransactionWork } from '../api/transactions.ts'
@@ -217,6 +218,10 @@ export abstract class BaseNode {
     options: ImportOptions = {},
   ): Promise<boolean> {
     return this.#parts.runtime.import(type, actor, options)
+  }
+  async restoreActors(type: string | ActorClass, options: RestoreActorsOptions): Promise<RestoredActors> {
+    const { runtime } = this.#parts
+    return runtime.backups.restoreActors(runtime.typeName(type), options)
   }
   async restartActor(type: string | ActorClass, name: string, options: RestartOptions = {}): Promise<void> {
     checkNames(options, { force: true }, 'options')

@@ -47,7 +47,7 @@ import type { Job } from './jobs.ts'
 import { keepEntries } from './kept-entries.ts'
 import { errorType, type Failure, publishRun } from './measured.ts'
 import { type Gate, once, type ReadState } from './output-gate.ts'
-import { encodeWithin, endOf, replacementIn, replacing, withAlarms } from './system-calls.ts'
+import { encodeWithin, endOf, endTrial, replacementIn, replacing, withAlarms } from './system-calls.ts'
 
 /** Replaces the result of a send, which nobody gets. A target may have many senders, and remembers a call of each. */
 const NOTHING = new Uint8Array()
@@ -285,7 +285,12 @@ export class Execution {
   }
 
   /** Throws or rejects if the indexes refuse the call's change. Its claim ends with {@link run}. */
-  #check(job: Job, patches: Uint8Array | undefined, taskQueue: readonly TaskQueueChange[] = []): Later {
+  #check(
+    job: Job,
+    patches: Uint8Array | undefined,
+    taskQueue: readonly TaskQueueChange[] = [],
+    partners?: readonly string[],
+  ): Later {
     const { isOver, services } = this.#init
     const isWanted = (): boolean => {
       if (services.clock.now() >= job.deadline) job.cancellation.cancel() // [cancel-when-nobody-waits]
@@ -299,6 +304,7 @@ export class Execution {
       taskQueue,
       isWanted,
       isPatient,
+      partners,
       awaitMove: () => Object.assign(job, { awaitsMove: true }),
     })?.then((end) => {
       job.endClaim = end
@@ -468,7 +474,8 @@ export class Execution {
       const replacement = await replacementIn(frame, this.#init)
       const initial = decodeUser(executor.initial, services.makeRef) as object
       const patches = encodeWithin(services, replacing(withNewFields(replacement.stored, initial).state))
-      await this.#check(job, patches)
+      await this.#check(job, patches, [], replacement.partners)
+      endTrial(replacement)
       return { replacement, patches }
     }
     const { replacement, patches } = await this.#busy(prepare, job, true)

@@ -25,6 +25,7 @@ import {
   EXISTS,
   encodeWithin,
   endOf,
+  endTrial,
   isRewind,
   optionsOfOrder,
   type Replacement,
@@ -105,8 +106,10 @@ async function restore(job: Job, parts: Parts, signal: AbortSignal): Promise<voi
   const endClaim = await checkRestore({ ...parts, entry }, log.living, stored.state, {
     isWanted,
     isPatient: false,
+    partners: replacement.partners,
   })
   try {
+    endTrial(replacement)
     if (log.living === undefined) {
       await services.reports.reserve(entry, signal)
       await log.written() // [tombstone-before-next-life]

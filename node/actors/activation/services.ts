@@ -40,8 +40,8 @@ export interface Claimant {
   readonly isPatient: boolean
   /** Called if only the shard's next owner can make the claim. The move must not wait for it. */
   readonly awaitMove?: () => void
-  /** In a transaction: the names whose keys it changes, too. Their present keys are no obstacle. */
-  readonly partners?: readonly string[]
+  /** In a transaction or a restore: the names whose keys it changes, too. Their present keys are no obstacle. */
+  readonly partners?: readonly string[] | undefined
   /** How long it waits for a rival, in milliseconds. Default: as long as it is wanted. */
   readonly rivalMs?: number
 }

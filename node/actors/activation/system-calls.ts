@@ -16,7 +16,7 @@ import {
 } from '../../../checkpoint/records/task-queue.ts'
 import { bytes, count, flag, list, object, optional, text, tryRead } from '../../../checkpoint/shapes.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { BadInputError, MeshError } from '../../api/errors.ts'
 import { tooLarge } from '../execute/method-errors.ts'
 import { UnfitState, whySchemaRefuses } from '../execute/migration.ts'
 import type { CallFrame } from '../messages/frames.ts'
@@ -72,9 +72,19 @@ export interface SentState extends Omit<StoredState, 'state'> {
   readonly alarms?: readonly TaskQueueChange[] | undefined
   /** False: only if there is no such actor. Otherwise the call fails with the code {@link EXISTS}. */
   readonly mayReplace?: boolean | undefined
+  /** The names of actors that are restored with it. Their present unique values are no obstacle [swaps-go-together]. */
+  readonly partners?: readonly string[] | undefined
+  /** Nothing is written. If all checks pass, the call fails with the code {@link FITS}. */
+  readonly isTrial?: boolean | undefined
 }
 
 export const EXISTS = 'EXISTS'
+export const FITS = 'FITS'
+
+/** Follows the last check of a restore. */
+export function endTrial({ isTrial }: Replacement): void {
+  if (isTrial) throw new MeshError(FITS, 'the state would fit', { executed: 'no' })
+}
 
 const sentState = object<SentState>({
   state: bytes,
@@ -83,6 +93,8 @@ const sentState = object<SentState>({
   fields: list(text()),
   alarms: optional(list(taskQueueChange)),
   mayReplace: optional(flag),
+  partners: optional(list(text())),
+  isTrial: optional(flag),
 })
 
 export const toSend = ({
@@ -117,7 +129,7 @@ interface Actor {
 }
 
 /** What `#restore` or `#import` gives an actor. */
-export interface Replacement extends Pick<SentState, 'mayReplace'> {
+export interface Replacement extends Pick<SentState, 'mayReplace' | 'partners' | 'isTrial'> {
   /** For the history. */
   readonly did: string
   /** In the shape of the class. */
@@ -136,16 +148,24 @@ export async function replacementIn(frame: CallFrame, actor: Actor): Promise<Rep
   }
   const sent = unwrapped(entry.key, source, cipher)
   if (sent === undefined) throw new BadInputError(`restoring ${entry.key} needs the number of a record`)
-  const { version, fields, init, alarms = [], mayReplace } = sent
+  const { version, fields, init, alarms = [], mayReplace, partners, isTrial } = sent
   const state = decodeUser(sent.state, makeRef) as object
   const stored = await currentOf(actor, { state, version, fields, init })
   const refusal = frame.method === IMPORT ? whySchemaRefuses(actor.info, stored.state) : undefined
   if (refusal !== undefined) throw new BadInputError(refusal)
   const did = frame.method === IMPORT ? '#restore import' : '#restore backup'
-  return { did, stored, alarms, mayReplace }
+  return { did, stored, alarms, mayReplace, partners, isTrial }
 }
 
-async function currentOf({ entry, info, services: { shapes } }: Actor, earlier: Stored): Promise<Stored> {
+/** An earlier state in the shape of the class. Rejects with BadInputError. */
+export async function currentOf(
+  {
+    entry,
+    info,
+    services: { shapes },
+  }: Omit<Actor, 'services'> & { readonly services: Pick<HostServices, 'shapes'> },
+  earlier: Stored,
+): Promise<Stored> {
   try {
     return shapes.fits(info, earlier) ? earlier : await shapes.preview(info, entry.key, earlier)
   } catch (error) {

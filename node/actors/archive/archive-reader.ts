@@ -234,7 +234,7 @@ export class ArchiveReader {
   }
 }
 
-const iso = (time: number): string => new Date(time).toISOString()
+export const iso = (time: number): string => new Date(time).toISOString()
 
 function ambiguous({ number }: Timeline, all: readonly Timeline[]): Unrestorable {
   const listed = all.map((each) => `${each.number} (mesh ${each.meshId.slice(0, 8)}, since ${iso(each.at)})`)

@@ -42,10 +42,17 @@ export interface Replayer {
   readonly pause: () => Promise<void>
 }
 
+export type PastActor = Replayed & { readonly entry: ActorEntry }
+
+/** Opens a backup, or the timeline of an archive that has that time. Rejects like ArchiveReader. */
+export async function readerOf(objects: ObjectStore, keys: Keyring | undefined, at?: number) {
+  if (await isPeerBackup(objects)) throw new Unrestorable('it is the backup of one peer and has no actors')
+  return ArchiveReader.open(objects, { keys }, { at })
+}
+
 /** The newest moment of a backup. Rejects like ArchiveReader. */
 export async function momentIn(objects: ObjectStore, keys: Keyring | undefined) {
-  if (await isPeerBackup(objects)) throw new Unrestorable('it is the backup of one peer and has no actors')
-  const reader = await ArchiveReader.open(objects, { keys })
+  const reader = await readerOf(objects, keys)
   return { reader, moment: await reader.moment() }
 }
 
@@ -53,12 +60,18 @@ export async function momentIn(objects: ObjectStore, keys: Keyring | undefined) 
  * The newest state in the blocks with records of the actor, which are in the order of the backup. Undefined if it has none,
  * or has ended. Rejects if it cannot be read.
  */
-export async function newestIn(
+export async function newestIn(...actor: Parameters<typeof lastIn>): Promise<PastActor | undefined> {
+  const last = await lastIn(...actor)
+  return isTombstone(last) ? undefined : last
+}
+
+/** The same, but it may be a tombstone, which has the calls of its actor. */
+export async function lastIn(
   blocks: readonly PlacedBlock[],
   actor: ActorKey,
   shard: ShardEntry,
   { makeRef, cipher, pause }: Replayer,
-): Promise<(Replayed & { readonly entry: ActorEntry }) | undefined> {
+): Promise<PastActor | undefined> {
   const byLog = Map.groupBy(blocks, ({ log }) => log)
   const segments = newestFirst(shard.segments.filter(({ journal }) => byLog.has(journal))).map(
     ({ journal, epoch, length }) => ({
@@ -71,7 +84,6 @@ export async function newestIn(
       .flatMap((block) => headerOf(block).get(actor) ?? [])
       .findLast((each) => each.epoch >= epoch && each.part === each.parts - 1)
     if (last === undefined) continue
-    if (isTombstone(last.tags)) return undefined
     const entry = entryIn(shard, actor, last.incarnation)
     const oldestFirst = segments
       .slice(n)

@@ -7,42 +7,27 @@ import { PartStore } from '../../../checkpoint/archive/parts.ts'
 import { emptyLog, LogUpload } from '../../../checkpoint/archive/stored-log.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
-import type { Replayed } from '../../../checkpoint/records/replay.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
-import type { ActorKey } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import { snapshotBlocks } from '../../../mesh/registry/blocks.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { JournalEntry } from '../../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
 import type { BackupOutcome } from '../../api/node.ts'
+import type { RestoreActorsOptions, RestoredActors } from '../../api/restoring.ts'
 import { checkHost } from '../../driver/rights.ts'
-import { toSend, wrapped } from '../activation/system-calls.ts'
-import type { Directory } from '../admin/directory.ts'
-import { readSource } from '../archive/archive-reader.ts'
 import { lengthOf, type Moment } from '../archive/moment.ts'
 import { type Blocks, blocksOf } from '../archive/terms.ts'
-import type { Target } from '../call/target.ts'
-import type { RuntimeParts } from '../host/runtime-parts.ts'
-import { setTo } from '../task-queue/alarms.ts'
-import type { ActorEntry } from '../type/actor-entry.ts'
-import { RESTORE } from '../type/reserved.ts'
-import { momentIn, newestIn, type PlacedBlock } from './backed-up-actors.ts'
 import { BackupFilter } from './backup-filter.ts'
 import { ConsistentCuts, KEEP_MS } from './consistent-cut.ts'
-
-export interface BackupsInit extends RuntimeParts {
-  readonly directory: Directory
-  /** Throws for an actor of the mesh's own. */
-  readonly target: (type: string, name: string) => Target
-}
+import { type RestoringParts, restoreActors } from './restore-actors.ts'
 
 export class Backups {
-  readonly #init: BackupsInit
+  readonly #init: RestoringParts
   readonly consistentCuts: ConsistentCuts
   #keptAt = Number.NEGATIVE_INFINITY
 
-  constructor(init: BackupsInit) {
+  constructor(init: RestoringParts) {
     this.#init = init
     this.consistentCuts = new ConsistentCuts(init)
   }
@@ -97,51 +82,18 @@ export class Backups {
     return writeMoment(file, moment, filtered, this.keys)
   }
 
-  /** Restores the actor's state from the backup. If the actor was deleted since, its alarms and workflows come back too. */
-  async restoreActor(file: string, type: string, name: string): Promise<void> {
-    const { mesh, client, directory, cipher } = this.#init
-    checkHost(mesh, 'restoring an actor')
-    const target = this.#init.target(type, name)
-    const { entry, taskQueue, ...stored } = await this.#stateIn(file, target.key)
-    await mesh.catchUp()
-    const now = (await directory.has(target.key)) ? await directory.entryOf(target.key) : undefined
-    const isOver = now === undefined || now.isStopped
-    // Its sends stay out: they were delivered since, and their targets would take them for new ones.
-    const alarms = [...taskQueue.alarms()].map((alarm) => setTo(alarm, alarm.plannedAt ?? alarm.at))
-    // The numbers of steps belong to the old incarnation. A failed workflow fails again, and so gets a new dead letter.
-    for (const { head, steps } of taskQueue.workflows.all()) {
-      alarms.push(['finished', head.id], ['workflow', { ...head, failure: undefined }])
-      for (const step of steps.values()) alarms.push(['step', head.id, { ...step, n: 0 }])
-    }
-    const first = { ...toSend(stored), alarms: isOver || now.incarnation !== entry.incarnation ? alarms : [] }
-    await client.call(target, RESTORE, [wrapped(target.key, first, cipher)], {}, 'system')
+  restoreActors(type: string, options: RestoreActorsOptions = {}): Promise<RestoredActors> {
+    return restoreActors(this.#init, type, options)
   }
 
-  async #stateIn(file: string, actor: ActorKey): Promise<Replayed & { readonly entry: ActorEntry }> {
-    const { mesh, cipher } = this.#init
-    if (mesh.registry?.keyId !== undefined && cipher === undefined)
-      throw new BadInputError(
-        'this mesh is encrypted, and only its key shows that a backup is genuine. Restore the actor on a peer that has the key',
-      )
-    const { shard, blocks } = await readSource(file, 'restored', async (objects) => {
-      const { reader, moment } = await momentIn(objects, cipher)
-      const shard = moment.registry.shards.of(actor)
-      const blocks: PlacedBlock[] = []
-      for (const log of new Set(shard?.segments.map(({ journal }) => journal)))
-        for await (const rows of reader.log(log).names({ from: actor, to: `${actor}\0` }))
-          for (const [, indexes] of rows)
-            for (const [n, block] of (await reader.log(log).read(indexes)).entries())
-              blocks.push({ log, index: indexes[n]!, block })
-      return { shard, blocks }
-    })
-    const found = await (shard && newestIn(blocks, actor, shard, this.#init))?.catch((cause: unknown) => {
-      throw new BadInputError(`the state of ${actor} in ${file} cannot be read: ${reasonOf(cause)}`, {
-        cause,
-      })
-    })
-    if (found === undefined || found.absence !== undefined)
-      throw new BadInputError(`${file} has no actor ${actor}`)
-    return found
+  /** Rejects if the backup does not have the actor, or the actor fails. */
+  async restoreActor(file: string, type: string, name: string): Promise<void> {
+    const { key } = this.#init.target(type, name)
+    const errors: unknown[] = []
+    const done = await restoreActors(this.#init, type, { source: file, name }, (error) => errors.push(error))
+    if (errors.length > 0) throw errors[0]
+    if (done.changed.count + done.broughtBack.count + done.unchanged.count === 0)
+      throw new BadInputError(`${file} has no actor ${key}`)
   }
 
   async *#scan(journal: JournalEntry): Blocks {

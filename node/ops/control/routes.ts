@@ -21,6 +21,7 @@ import { CallCancelledError } from '../../api/errors.ts'
 import type { IndexRange } from '../../api/indexes.ts'
 import type { KvEntry } from '../../api/kv.ts'
 import type { MeshNode } from '../../api/node.ts'
+import type { RestoreProgress } from '../../api/restoring.ts'
 import { role } from '../../driver/registry-shapes.ts'
 import { handOver } from './hand-over.ts'
 import { columnsOf } from './index-columns.ts'
@@ -77,6 +78,7 @@ export type ControlledNode = Pick<
   | 'verifyArchive'
   | 'takeOverArchive'
   | 'restoreActor'
+  | 'restoreActors'
   | 'importActor'
   | 'rescueRegistry'
   | 'rescueActors'
@@ -141,6 +143,10 @@ const key = text()
 const ofIndex = { type: filled, index: filled }
 const bound = optional(anything)
 const range = { ...ofIndex, prefix: list(anything), gt: bound, gte: bound, lt: bound, lte: bound }
+const someName = optional(text())
+
+/** The running restores of actors, by the IDs that their clients have chosen. */
+const restores = new Map<string, RestoreProgress>()
 
 /** Results, states and values are readable JSON (readable.ts). */
 export const ROUTES = {
@@ -328,6 +334,29 @@ export const ROUTES = {
   'POST /v1/restore-actor': operation({ ...actor, file }, COPY_MS, (node, { file, type, name }) =>
     node.restoreActor(file, type, name),
   ),
+  'POST /v1/restore-actors': operation(
+    {
+      id: filled,
+      type: filled,
+      at: optional(number),
+      name: someName,
+      prefix: someName,
+      gte: someName,
+      lte: someName,
+      source: optional(filled),
+      deleteCreated: optional(flag),
+      dryRun: optional(flag),
+    },
+    COPY_MS,
+    (node, { id, type, ...options }) =>
+      node
+        .restoreActors(type, { ...options, onProgress: (progress) => restores.set(id, progress) })
+        .finally(() => restores.delete(id)),
+  ),
+  /** `progress` is left out before the first actors are compared, and after the end. */
+  'POST /v1/restore-progress': operation({ id: filled }, ANSWER_MS, (_, { id }) => ({
+    progress: restores.get(id),
+  })),
   /** Answers when every boot is recovered, or after half a minute with the current state. */
   'POST /v1/rescue-registry': operation({ acceptLoss: flag }, GIVE_UP_MS, (node, options) =>
     node.rescueRegistry(options),

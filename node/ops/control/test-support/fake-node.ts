@@ -24,6 +24,7 @@ import type {
   NodeStatus,
   RegistryRescue,
 } from '../../../api/node.ts'
+import type { RestoreActorsOptions, RestoredActors } from '../../../api/restoring.ts'
 import type { ActorStatus, GroupStatus } from '../../../api/status.ts'
 import type { WorkflowPage } from '../../../api/workflow-types.ts'
 import { fakeKv } from './fake-kv.ts'
@@ -326,6 +327,25 @@ export class FakeNode implements MeshNode {
   }
   async restoreActor(backup: string, type: string, name: string): Promise<void> {
     this.asked.push(`restore ${backup} ${type}/${name}`)
+  }
+  async restoreActors(
+    type: string,
+    { onProgress: _, ...options }: RestoreActorsOptions,
+  ): Promise<RestoredActors> {
+    const none = { count: 0, first: [] }
+    this.asked.push(`restore ${type} ${JSON.stringify(options)}`)
+    return {
+      at: 1000,
+      undoAt: 9000,
+      changed: { count: 1, first: ['a'] },
+      broughtBack: none,
+      createdSince: { count: 1, first: ['b'] },
+      unchanged: none,
+      failed: none,
+      sentAgain: none,
+      stillUnderWay: none,
+      examples: [{ name: 'a', field: 'count', before: '0', after: '7' }],
+    }
   }
   async leave(): Promise<LeaveOutcome> {
     this.asked.push('leave')

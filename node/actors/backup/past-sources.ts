@@ -1,0 +1,129 @@
+// Finds the two moments that a restore of actors compares, and where their journals are: on the disks of the peers, in the
+// archive of the mesh, or in a source that somebody has named.
+
+import { StoreUnavailable } from '../../../checkpoint/archive/object-store.ts'
+import { peerOfBoot } from '../../../mesh/ids.ts'
+import { stampAt } from '../../../mesh/registry/stamps.ts'
+import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
+import { Backoff, sleep } from '../../ports/timing.ts'
+import { type ArchiveReader, iso, reachOf, Unrestorable } from '../archive/archive-reader.ts'
+import { lengthOf, type Moment, MomentGone, momentAt, pastOfMesh } from '../archive/moment.ts'
+import { takeWatermark, watermarkBeyond } from '../archive/watermark.ts'
+import type { RuntimeParts } from '../host/runtime-parts.ts'
+import { TAIL } from '../messages/query-requests.ts'
+import { type FindCopy, PastActors } from './past-actors.ts'
+
+/** The clock of whoever names a time may be ahead by this much. */
+const AHEAD_MS = 10_000
+const FLUSH_MS = 3000
+/** A journal ends, or a host is recovered, within this time. */
+const PATIENCE_MS = 30_000
+
+export class PastSources {
+  readonly #parts: RuntimeParts
+  readonly #openArchive: () => Promise<ArchiveReader | undefined>
+  #archive: Promise<ArchiveReader | undefined> | undefined
+
+  constructor(parts: RuntimeParts, openArchive: () => Promise<ArchiveReader | undefined>) {
+    this.#parts = parts
+    this.#openArchive = openArchive
+  }
+
+  /** A moment with every call of the type that was answered so far. All that this peer orders afterwards is beyond it. */
+  async present(type: string): Promise<PastActors> {
+    const { mesh } = this.#parts
+    const moment = await this.#patiently(async () => {
+      await mesh.catchUp()
+      const open = mesh.registry!.journals.recent().filter(({ status }) => status.kind === 'open')
+      // A relaxed checkpoint defers changes. A writer that does not answer has lost them, or holds up the watermark.
+      await Promise.allSettled(
+        open.map(({ key, boot }) =>
+          mesh.ask(peerOfBoot(boot), TAIL, { journal: key, type, flush: true }, FLUSH_MS),
+        ),
+      )
+      await takeWatermark(this.#parts) // The answers bring the stamps of all hosts.
+      const stamp = mesh.stamps.pass()
+      const found = await this.#onDisks(stamp)
+      if (found.stamp < stamp) throw new MeshUnavailableError('a host was recovered just now. Try again')
+      return found
+    })
+    return new PastActors(this.#parts, moment, this.#find)
+  }
+
+  /** The mesh at that time. Rejects with an error for `userErrorOf`. */
+  async at(time: number, present: Moment): Promise<PastActors> {
+    if (time > present.at + AHEAD_MS)
+      throw new BadInputError(`${iso(time)} is in the future: the time of the mesh is ${iso(present.at)}`)
+    const stamp = Math.min(present.stamp, stampAt(present.registry.clockSteps, Math.floor(time)))
+    const moment = await this.#patiently(() => this.#onDisks(stamp)).catch(async (error: unknown) => {
+      if (!(error instanceof MomentGone || error instanceof StoreUnavailable)) throw error
+      const archive = await this.#opened()
+      const { oldest = Infinity, newest = 0 } = archive ? reachOf(archive.catalog) : {}
+      if (oldest <= time && time <= newest) return wholeMomentIn(archive!, time)
+      throw error instanceof MomentGone ? await this.#gone(error.message) : error
+    })
+    // All actors would count as created since.
+    if (moment.registry.stamp === 0) throw new BadInputError(`the mesh did not exist yet at ${iso(time)}`)
+    return new PastActors(this.#parts, moment, this.#find)
+  }
+
+  async #onDisks(stamp: number): Promise<Moment> {
+    return momentAt(pastOfMesh(this.#parts, await watermarkBeyond(this.#parts, stamp)), stamp)
+  }
+
+  async #patiently(find: () => Promise<Moment>): Promise<Moment> {
+    const { clock, checkOpen } = this.#parts
+    const until = clock.now() + PATIENCE_MS
+    for (const pause = new Backoff(50, 1000); ; await sleep(clock, pause.next())) {
+      checkOpen()
+      try {
+        return await find()
+      } catch (error) {
+        if (!(error instanceof MeshUnavailableError) || clock.now() >= until) throw error
+      }
+    }
+  }
+
+  #opened(): Promise<ArchiveReader | undefined> {
+    this.#archive ??= this.#openArchive()
+    return this.#archive
+  }
+
+  readonly #find: FindCopy = async (journal) => {
+    const { mesh, journalCopies, pastLogs } = this.#parts
+    const { key, order } = journal
+    const length = lengthOf(journal)
+    // The replicas may have dropped a journal of whose retirement this peer has yet to learn.
+    await mesh.catchUp()
+    if (mesh.registry!.journals.has(key)) return journalCopies.live({ journal: key, order, length })
+    const retained = await pastLogs.open(key, length).catch((error: Error) => error)
+    if (retained !== undefined && !(retained instanceof Error)) return retained
+    const archive = await this.#opened()
+    const archived = archive?.catalog.logs.get(key)
+    if (archived && archived.length >= length) return archive!.log(key, length)
+    throw retained ?? (await this.#gone(`journal ${key.slice(0, 8)} is gone`)) // [missing-log-is-no-absence]
+  }
+
+  async #gone(why: string): Promise<Unrestorable> {
+    const archive = await this.#opened()
+    const { oldest, newest } = archive ? reachOf(archive.catalog) : {}
+    const since = this.#parts.mesh.retained.status?.since
+    const reach = [
+      since === undefined ? 'This peer retains no logs' : `This peer retains logs since ${iso(since)}`,
+      oldest === undefined
+        ? 'knows no archive'
+        : `the archive reaches from ${iso(oldest)} to ${iso(newest!)}`,
+    ]
+    return new Unrestorable(why, `${reach.join(', and ')}. Choose another time, or a backup as the source`)
+  }
+}
+
+/** Refuses a time in a gap, because the moment before that may be much older than anybody wants. */
+export async function wholeMomentIn(reader: ArchiveReader, time: number | undefined): Promise<Moment> {
+  const { gap, ...moment } = await reader.moment(time)
+  if (gap === undefined) return moment
+  throw new Unrestorable(
+    `the archive has a gap at that time (${gap.why})`,
+    `Choose one up to ${iso(gap.from)}, or from ${iso(gap.to)} on`,
+  )
+}

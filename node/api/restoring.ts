@@ -1,0 +1,81 @@
+// The public types of `restoreActors`, which takes actors of a running mesh back to a time (docs/guide/history.md).
+
+import type { ArchiveAddress } from './archive.ts'
+
+/** Without `name`, `prefix` or a bound, it means all actors of the type. Names are compared like JavaScript's strings. */
+export interface RestoreActorsOptions {
+  /** A Date, or wall-clock milliseconds. With a `source` it may be left out, and is then the newest moment of that. */
+  readonly at?: Date | number | undefined
+  readonly name?: string | undefined
+  readonly prefix?: string | undefined
+  readonly gt?: string | undefined
+  readonly gte?: string | undefined
+  readonly lt?: string | undefined
+  readonly lte?: string | undefined
+  /** A backup file, or the address of any archive. Default: the disks of the peers, and then the archive of this mesh. */
+  readonly source?: string | ArchiveAddress | undefined
+  /** Deletes the actors that were created after that time. Default: they stay as they are. */
+  readonly deleteCreated?: boolean | undefined
+  /** Changes nothing, and says what would change. It cannot foresee that a unique value is taken. */
+  readonly dryRun?: boolean | undefined
+  readonly onProgress?: ((progress: RestoreProgress) => void) | undefined
+}
+
+/** All actors are compared before the first one is written. */
+export interface RestoreProgress {
+  readonly compared: number
+  readonly toWrite: number
+  readonly written: number
+}
+
+export interface Counted<Item = string> {
+  readonly count: number
+  /** The first hundred. */
+  readonly first: readonly Item[]
+}
+
+/** An actor that has not got its earlier state, or has not got a send again. */
+export interface RestoreFailure {
+  readonly name: string
+  /** That of a MeshError. */
+  readonly code: string
+  readonly why: string
+}
+
+/** A send from one actor of the range to another, by their names. */
+export interface SendBetween {
+  readonly from: string
+  readonly to: string
+  readonly method: string
+}
+
+/** A top-level field that the restore changes. The values are shortened texts for people. */
+export interface RestoredField {
+  readonly name: string
+  readonly field: string
+  readonly before: string
+  readonly after: string
+}
+
+/** What `restoreActors` has done, or would do. The lists have the names of actors. Times are wall-clock milliseconds. */
+export interface RestoredActors {
+  /** The moment that it has got: the wanted time, or the last one before it that the source has. */
+  readonly at: number
+  /** The moment just before its first change. A restore to this one undoes it. */
+  readonly undoAt: number
+  /** They have their earlier state again. */
+  readonly changed: Counted
+  /** They were deleted or stopped since, and exist again, with their alarms and workflows. */
+  readonly broughtBack: Counted
+  /** They did not exist at that moment. Only `deleteCreated` deletes them. */
+  readonly createdSince: Counted
+  /** They have that state already, and are neither written nor started. */
+  readonly unchanged: Counted
+  readonly failed: Counted<RestoreFailure>
+  /** They had left their senders at that moment, and had not arrived. So they are delivered once more. */
+  readonly sentAgain: Counted<SendBetween>
+  /** They had not arrived when the restore began, and may take effect after it. Repeat it when they have ended. */
+  readonly stillUnderWay: Counted<SendBetween>
+  /** A few fields of the first changed actors. */
+  readonly examples: readonly RestoredField[]
+}
