@@ -116,12 +116,14 @@ async function send(run: Run, request: Request): Promise<RestoredActors> {
   const { dataDir, json } = run.options()
   const control = run.services.control(dataDir)
   const id = randomUUID()
+  const same = request.at === undefined ? '' : ` with --at ${iso(request.at)}`
   let hasWarned = false
   const look = async (): Promise<void> => {
     const { progress } = await control.send('POST /v1/restore-progress', { id })
     if (progress === undefined) return
     const { compared, toWrite, written } = progress
-    if (!hasWarned && !request.dryRun) run.io.err('Ctrl-C ends only the wait. The peer goes on\n')
+    if (!hasWarned && !request.dryRun)
+      run.io.err(`Ctrl-C ends only the wait. If the peer is lost, repeat the command${same}\n`)
     hasWarned = true
     run.io.err(
       written > 0 ? `${written} of ${toWrite} written\n` : `${compared} compared, ${toWrite} to write\n`,

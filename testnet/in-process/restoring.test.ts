@@ -173,6 +173,31 @@ test('changes that a relaxed checkpoint has not written yet are taken back, too'
   expect(await it.cents('a')).toEqual([5])
 })
 
+test('daemons go back, and a watch sees that', async () => {
+  class Meter extends Actor<{ count: number }> {
+    static readonly options = { daemon: true, readOnly: ['count'] } as const
+    override state = { count: 0 }
+    add() {
+      this.state.count++
+    }
+    count() {
+      return this.state.count
+    }
+  }
+  const { mesh, mark } = await stage({ peers: 3, actors: { Meter } })
+  const at = await mark()
+  const { ref } = mesh.node.daemons(Meter)[0]!
+  await ref.add()
+  const counts = ref.watch.count()[Symbol.asyncIterator]()
+  expect((await counts.next()).value).toBe(1)
+  expect(await mesh.node.restoreActors(Meter, { at })).toMatchObject({
+    changed: { count: 1 },
+    unchanged: { count: 2 },
+  })
+  expect((await counts.next()).value).toBe(0)
+  await counts.return?.()
+})
+
 test('an actor that cannot start with its spoiled state is mended', async () => {
   class Fussy extends Account {
     protected override onActivate() {

@@ -1,0 +1,46 @@
+// The archive of another mesh as the source, in a real directory.
+
+import { expect, onTestFinished, test } from 'vitest'
+import { temporaryDirectory } from '../../../checkpoint/store/test-support/temporary-directory.ts'
+import { Actor } from '../../api/actor.ts'
+import type { NodeOptions } from '../../api/node.ts'
+import { createNode } from '../../peer/create-node.ts'
+
+class Account extends Actor<{ cents: number }> {
+  override state = { cents: 0 }
+  pay(cents: number): number {
+    this.state.cents += cents
+    return this.state.cents
+  }
+}
+
+async function start(options: Partial<NodeOptions> = {}) {
+  const node = await createNode({ dataDir: await temporaryDirectory(), actors: { Account }, ...options })
+  onTestFinished(() => node.close())
+  return node
+}
+
+test('actors come from any moment of an archive that another mesh has written', async () => {
+  const source = await temporaryDirectory()
+  const origin = await start({ archive: source })
+  const archivedAfter = async (cents: number): Promise<number> => {
+    await origin.actor(Account, 'ada').pay(cents)
+    const at = Date.now() + 100
+    await expect.poll(() => origin.status().archive?.newest ?? 0, { timeout: 20_000 }).toBeGreaterThan(at)
+    return origin.status().archive!.newest!
+  }
+  const at = await archivedAfter(500)
+  await archivedAfter(1)
+  await origin.close()
+
+  const node = await start()
+  const cents = () => node.actor(Account, 'ada').pay(0)
+  expect(await node.restoreActors(Account, { source, at })).toMatchObject({
+    at,
+    broughtBack: { first: ['ada'] },
+  })
+  expect(await cents()).toBe(500)
+  await node.restoreActors(Account, { source })
+  expect(await cents()).toBe(501)
+  await expect(node.restoreActors(Account, { source, at: at - 3600_000 })).rejects.toThrow('Choose one from')
+})
