@@ -23,6 +23,7 @@ import { watchers } from './cases/watchers.ts'
 import { workflows } from './cases/workflows.ts'
 import { gigabytes, replacement } from './data/gigabytes.ts'
 import { migration } from './data/migration.ts'
+import { restoring } from './data/restore.ts'
 import { rooms } from './data/rooms.ts'
 import type { Case } from './harness/case.ts'
 import { program } from './harness/program.ts'
@@ -73,4 +74,5 @@ export const allCases = (
   rooms,
   replacement(storedBytes, dayOptions.hostFlags),
   gigabytes(dayOptions, storedBytes),
+  restoring(storedBytes),
 ]

@@ -3,7 +3,7 @@
 
 import { writeFileSync } from 'node:fs'
 import { etcdSystem } from '../day/etcd.ts'
-import { meshSystem } from '../day/mesh.ts'
+import { archivedMeshSystem, meshSystem } from '../day/mesh.ts'
 import { type DayPlan, type Phase, runPhases } from '../day/phases.ts'
 import { plot } from '../day/plot.ts'
 import { postgresSystem } from '../day/postgres.ts'
@@ -12,7 +12,13 @@ import { type Bench, type Case, type NoteRow, type Row, runCase } from '../harne
 import { short, tables } from '../harness/table.ts'
 
 const SMALL_SIZE = 1000
-const STARTS = { mesh: meshSystem, 'small-mesh': meshSystem, postgres: postgresSystem, etcd: etcdSystem }
+const STARTS = {
+  mesh: meshSystem,
+  'small-mesh': meshSystem,
+  'archived-mesh': archivedMeshSystem,
+  postgres: postgresSystem,
+  etcd: etcdSystem,
+}
 
 export interface DayOptions extends DayPlan {
   readonly systems: readonly SystemName[]

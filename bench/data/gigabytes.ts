@@ -16,8 +16,8 @@ import { processorUs, writtenBytes } from '../harness/processor.ts'
 import { tables } from '../harness/table.ts'
 import { DOCUMENT_BYTES, DOCUMENT_TYPES } from './host.ts'
 
-const HOST = new URL('./host.ts', import.meta.url)
-const IN_FLIGHT = 32
+export const HOST = new URL('./host.ts', import.meta.url)
+export const IN_FLIGHT = 32
 const PARTS = 4
 const LIGHT_LOAD = 20
 const ERASED = 10
@@ -29,7 +29,7 @@ const COMPARED = [
   ['kill', 'maxMs', 'the longest call through a kill', 'ms'],
 ] as const
 
-const addressOf = (n: number) => [DOCUMENT_TYPES[n % DOCUMENT_TYPES.length]!, `${n}`] as const
+export const addressOf = (n: number) => [DOCUMENT_TYPES[n % DOCUMENT_TYPES.length]!, `${n}`] as const
 
 export const gigabytes = (plan: DayPlan, bytes: number): Case => ({
   name: 'gigabytes',
@@ -143,7 +143,7 @@ async function replaceMachine(mesh: MeshSystem, bytes: number, postgresSeconds: 
   return { seconds, rows }
 }
 
-async function secondsOf(work: Promise<unknown>): Promise<number> {
+export async function secondsOf(work: Promise<unknown>): Promise<number> {
   const since = performance.now()
   await work
   return (performance.now() - since) / 1000

@@ -4,7 +4,7 @@ import { hash, randomBytes } from 'node:crypto'
 import { Actor } from '../../node/index.ts'
 import { type HostOptions, start as startWith } from '../day/host.ts'
 
-export { backup, invite, leave, sample } from '../day/host.ts'
+export { archivedUpTo, backup, invite, leave, restoreOne, sample } from '../day/host.ts'
 
 export const DOCUMENT_BYTES = 100_000
 export const DOCUMENT_TYPES = Array.from({ length: 10 }, (_, n) => `Document${n}`)

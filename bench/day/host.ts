@@ -1,6 +1,13 @@
 // The jobs of a process that hosts the actors of the day, with default settings.
 
-import { Actor, type ActorClass, createNode, type MeshNode, type NodeOptions } from '../../node/index.ts'
+import {
+  Actor,
+  type ActorClass,
+  type ArchiveAddress,
+  createNode,
+  type MeshNode,
+  type NodeOptions,
+} from '../../node/index.ts'
 import { measuredNodes } from '../../node/ops/metrics/offer.ts'
 
 export class User extends Actor {
@@ -29,6 +36,9 @@ export async function start(options: HostOptions, more: Record<string, ActorClas
 export const invite = () => node.invite({ uses: 3, role: 'admin' })
 export const leave = () => node.leave()
 export const migrate = (type: string) => node.migrate(type)
+export const archivedUpTo = (): number => node.status().archive?.newest ?? 0
+export const restoreOne = (type: string, name: string, source: ArchiveAddress) =>
+  node.restoreActors(type, { name, source })
 export const backup = (file: string) => node.backup(file)
 
 export async function sample() {

@@ -2,9 +2,10 @@
 
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { hasSeaweed, startSeaweed } from '../../checkpoint/archive/test-support/seaweed.ts'
 import { createNode, type MeshNode } from '../../node/index.ts'
 import { built } from '../harness/built.ts'
-import type { Tools } from '../harness/case.ts'
+import type { NoteRow, Tools } from '../harness/case.ts'
 import type { Worker } from '../harness/worker.ts'
 import { reservePorts } from '../peers/foreign.ts'
 import { type HostOptions, User } from './host.ts'
@@ -28,11 +29,12 @@ export interface MeshSystem extends System {
   whole(): Promise<void>
 }
 
-/** `flags` are for the Node.js of the hosts. `jobs` has the jobs of host.ts. */
+/** `flags` are for the Node.js of the hosts. `jobs` has the jobs of host.ts. Each host gets the `common` options. */
 export async function meshSystem(
   bench: Tools,
   flags: readonly string[],
   jobs = new URL('./host.ts', import.meta.url),
+  common: Partial<HostOptions> = {},
 ): Promise<MeshSystem> {
   const directory = bench.directory()
   const ports = await reservePorts(bench, SERVERS.length)
@@ -44,7 +46,13 @@ export async function meshSystem(
     const host = await fork()
     hosts[n] = host
     bench.say(`${name} is process ${host.pid}`)
-    await host.run('start', { name, dataDir: join(directory, name), metrics: `${ports[n]}`, ...more })
+    await host.run('start', {
+      name,
+      dataDir: join(directory, name),
+      metrics: `${ports[n]}`,
+      ...common,
+      ...more,
+    })
   }
   const ready = (n: number) => healthy(`http://127.0.0.1:${ports[n]}/readyz`)
   await start(0)
@@ -89,4 +97,23 @@ export async function meshSystem(
     },
     backup: () => hosts[0]!.run('backup', join(directory, 'backup')),
   }
+}
+
+/** The same with a continuous backup. The S3 server shares the machine, but its processor time is not counted. */
+export async function archivedMeshSystem(
+  bench: Tools,
+  flags: readonly string[],
+): Promise<MeshSystem | NoteRow> {
+  if (!hasSeaweed) return { kind: 'note', text: 'archived-mesh needs `weed`, the program of SeaweedFS.' }
+  const bucket = await startSeaweed()
+  bench.teardown(() => bucket.stop())
+  const since = performance.now()
+  bench.teardown(() => {
+    const { requests, bytesUp } = bucket.counts
+    const perSecond = (1000 * requests) / (performance.now() - since)
+    bench.say(`the bucket got ${perSecond.toFixed(1)} requests a second, and ${Math.round(bytesUp / 1e6)} MB`)
+  })
+  return meshSystem(bench, flags, undefined, {
+    archive: { url: bucket.url('day'), credentials: bucket.credentials },
+  })
 }

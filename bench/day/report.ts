@@ -5,8 +5,8 @@ import { spread } from '../harness/statistics.ts'
 import { aligned, short } from '../harness/table.ts'
 import type { Phase, PhaseName } from './phases.ts'
 
-/** `small-mesh` shows which costs follow the number of actors. */
-export const SYSTEMS = ['mesh', 'small-mesh', 'postgres', 'etcd'] as const
+/** `small-mesh` shows which costs follow the number of actors, and `archived-mesh` what a continuous backup costs. */
+export const SYSTEMS = ['mesh', 'small-mesh', 'archived-mesh', 'postgres', 'etcd'] as const
 export type SystemName = (typeof SYSTEMS)[number]
 export type Days = ReadonlyMap<SystemName, readonly Phase[]>
 
