@@ -54,7 +54,9 @@ export const restoring = (bytes: number): Case => ({
     // An empty mesh has nothing of it on its disks.
     const other = await meshSystem(bench, [], HOST)
     const [type, name] = addressOf(count >> 1)
-    const one = await downloaded(() => other.processes()[0]!.run('restoreOne', type, name, archive))
+    const one = await downloaded(() =>
+      other.processes()[0]!.run('restoreOne', { type, name, source: archive }),
+    )
     return [
       metric('the upload', 'for each new byte', 'bytes', uploaded / bytes),
       metric('the upload', 'behind, after writing at full speed', 's', lag),

@@ -37,8 +37,8 @@ export const invite = () => node.invite({ uses: 3, role: 'admin' })
 export const leave = () => node.leave()
 export const migrate = (type: string) => node.migrate(type)
 export const archivedUpTo = (): number => node.status().archive?.newest ?? 0
-export const restoreOne = (type: string, name: string, source: ArchiveAddress) =>
-  node.restoreActors(type, { name, source })
+export const restoreOne = ({ type, ...options }: { type: string; name: string; source: ArchiveAddress }) =>
+  node.restoreActors(type, options)
 export const backup = (file: string) => node.backup(file)
 
 export async function sample() {
