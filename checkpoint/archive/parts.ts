@@ -8,10 +8,10 @@
 // - [keys-require-tags] A reader with keys takes only parts that one of them has encrypted, because a forger can write plain ones.
 
 import { createHash } from 'node:crypto'
-import { promisify } from 'node:util'
-import { constants, zstdCompress, zstdCompressSync, zstdDecompress, zstdDecompressSync } from 'node:zlib'
+import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
 import { decode, encode } from '../records/codec.ts'
 import type { Keyring } from '../records/keyring.ts'
+import { release } from '../release.ts'
 import { bytes, count, type Reader, text, tryRead, tuple } from '../shapes.ts'
 import type { ObjectStore } from './object-store.ts'
 
@@ -23,16 +23,18 @@ const ENCRYPTED = 2
 const KEY_ID_BYTES = 16
 /** A forger needs a second preimage, so half of SHA-256 is enough. */
 export const HASH_BYTES = 16
-/** Below this size, the way to another thread costs more than the work. */
-const THREAD_BYTES = 16 * 1024
 /** Parts with no more than this between them are fetched with one request. */
 const SKIPPED_BYTES = 16 * 1024
-const FASTEST = { params: { [constants.ZSTD_c_compressionLevel]: 1 }, chunkSize: 128 * 1024 }
+const FASTEST = { [constants.ZSTD_c_compressionLevel]: 1 }
 /** Far above the largest block, and the catalog of a week of heavy writing. Without a key, a forger chooses the size. */
-const BOUNDED = { maxOutputLength: 256 * 1024 * 1024 }
+const MOST_BYTES = 256 * 1024 * 1024
+/** Smaller buffers may be parts of a pool. */
+const OWN_BUFFER_BYTES = 64 * 1024
 
-const compressBeside = promisify(zstdCompress)
-const decompressBeside = promisify(zstdDecompress)
+/** For a step on the way, which has its buffer to itself. Otherwise most of the time would go to garbage collections. */
+function free({ buffer, length }: Uint8Array): void {
+  if (length >= OWN_BUFFER_BYTES) release(new Uint8Array(buffer))
+}
 
 /** An object of an archive cannot be used. */
 export class BadObject extends Error {
@@ -83,29 +85,39 @@ export class PartStore {
     this.options = options
   }
 
-  /** The stored form of a part. With a key, it can be unwrapped only with the same `label`. */
-  async wrap(content: Uint8Array, label = ''): Promise<Uint8Array> {
-    const { keys, isSimulated } = this.options
-    const packed =
-      isSimulated || content.length < THREAD_BYTES
-        ? zstdCompressSync(content, FASTEST)
-        : await compressBeside(content, FASTEST)
-    if (keys === undefined) return Buffer.concat([Uint8Array.of(PLAIN), packed])
-    const key = keys.present
-    const encrypted = key.encrypt({ what: 'archived', label }, packed)
-    return Buffer.concat([Uint8Array.of(ENCRYPTED), Buffer.from(key.keyId, 'hex'), encrypted])
+  /**
+   * The stored form of a value. `bytes` is at least its encoded size, if that is large. With a key, it can be read only with
+   * the same `label`.
+   */
+  wrap(value: unknown, bytes = 0, label = ''): Uint8Array {
+    const content = encode(value, bytes)
+    const { length } = content
+    // With the size, zstd takes less than half the time. Another thread would cost more than it saves.
+    const packed = zstdCompressSync(content, {
+      params: FASTEST,
+      pledgedSrcSize: length,
+      chunkSize: length + 1024,
+    })
+    const key = this.options.keys?.present
+    const body = key?.encrypt({ what: 'archived', label }, packed) ?? packed
+    const head = key ? [Uint8Array.of(ENCRYPTED), Buffer.from(key.keyId, 'hex')] : [Uint8Array.of(PLAIN)]
+    const stored = Buffer.concat([...head, body])
+    for (const step of [content, packed, body]) free(step)
+    return stored
   }
 
-  /** The inverse of {@link wrap}. Rejects with BadObject. */
-  async unwrap(object: string, stored: Uint8Array, label = ''): Promise<Uint8Array> {
+  /** The inverse of {@link wrap}. Throws BadObject. */
+  #unwrap<Value>(object: string, stored: Uint8Array, reader: Reader<Value>, label = ''): Value {
     const packed = this.#decrypted(object, stored, label)
-    try {
-      return this.options.isSimulated || packed.length < THREAD_BYTES
-        ? zstdDecompressSync(packed, BOUNDED)
-        : await decompressBeside(packed, { ...BOUNDED, chunkSize: 256 * 1024 })
-    } catch {
-      throw this.bad(object, 'is damaged')
-    }
+    const value = tryRead(() => {
+      const chunkSize = Math.max(packed.length + 1024, Math.min(4 * packed.length, 256 * 1024))
+      const content = zstdDecompressSync(packed, { maxOutputLength: MOST_BYTES, chunkSize })
+      const decoded = decode(content)
+      free(content)
+      return reader(decoded)
+    }, packed)
+    if (value === undefined) throw this.bad(object, 'is damaged, or this release cannot read it')
+    return value
   }
 
   #decrypted(object: string, stored: Uint8Array, label: string): Uint8Array {
@@ -127,7 +139,7 @@ export class PartStore {
   }
 
   /**
-   * Writes wrapped parts as one object. Its name is `stem` with a hash of its content, so two writers never disagree
+   * Writes wrapped parts as one object, and frees them. Its name is `stem` with a hash of its content, so two writers never disagree
    * about an object, and a repeated upload does no harm.
    */
   async write(stem: string, wrapped: readonly Uint8Array[]): Promise<readonly Part[]> {
@@ -141,17 +153,20 @@ export class PartStore {
       await this.objects.put(name, content)
     }
     let end = 0
-    return wrapped.map(({ length }, n) => {
+    const parts = wrapped.map(({ length }, n): Part => {
       end += length
       return [object, end - length, length, hashes[n]!]
     })
+    for (const each of [content, ...wrapped]) free(each)
+    return parts
   }
 
   /** Writes plain values as the parts of one object. */
-  async writeValues(stem: string, values: readonly unknown[]): Promise<readonly Part[]> {
-    const wrapped: Uint8Array[] = []
-    for (const value of values) wrapped.push(await this.wrap(encode(value)))
-    return this.write(stem, wrapped)
+  writeValues(stem: string, values: readonly unknown[]): Promise<readonly Part[]> {
+    return this.write(
+      stem,
+      values.map((value) => this.wrap(value)),
+    )
   }
 
   /** The values in those parts, all fetched at once. Rejects with BadObject. */
@@ -163,14 +178,12 @@ export class PartStore {
     const [object, from] = run[0]!
     const fetched = await this.objects.get(this.path + object, [from, endOf(run.at(-1)!) - from])
     if (fetched === undefined) throw this.bad(object, 'is missing')
-    return Promise.all(
-      run.map(async ([, offset, length, hash]) => {
-        const stored = fetched.subarray(offset - from, offset - from + length)
-        if (stored.length < length) throw this.bad(object, 'has lost its end')
-        if (Buffer.compare(hashOf(stored), hash) !== 0) throw this.bad(object, 'is damaged or forged') // [parent-has-hash]
-        return this.#valueIn(object, await this.unwrap(object, stored), reader)
-      }),
-    )
+    return run.map(([, offset, length, hash]) => {
+      const stored = fetched.subarray(offset - from, offset - from + length)
+      if (stored.length < length) throw this.bad(object, 'has lost its end')
+      if (Buffer.compare(hashOf(stored), hash) !== 0) throw this.bad(object, 'is damaged or forged') // [parent-has-hash]
+      return this.#unwrap(object, stored, reader)
+    })
   }
 
   /**
@@ -178,7 +191,7 @@ export class PartStore {
    * name. Resolves with that hash, or with undefined if the name is taken.
    */
   async putValue(object: string, value: unknown): Promise<Uint8Array | undefined> {
-    const stored = await this.wrap(encode(value), this.path + object)
+    const stored = this.wrap(value, 0, this.path + object)
     const hash = hashOf(stored)
     return (await this.objects.put(this.path + object, Buffer.concat([hash, stored]))) ? hash : undefined
   }
@@ -190,14 +203,8 @@ export class PartStore {
     const stored = fetched.subarray(HASH_BYTES)
     const hash = hashOf(stored)
     if (Buffer.compare(hash, fetched.subarray(0, HASH_BYTES)) !== 0) throw this.bad(object, 'is damaged')
-    const value = this.#valueIn(object, await this.unwrap(object, stored, this.path + object), reader)
+    const value = this.#unwrap(object, stored, reader, this.path + object)
     return { value, hash, keyId: stored[0] === ENCRYPTED ? keyIdIn(stored) : undefined }
-  }
-
-  #valueIn<Value>(object: string, content: Uint8Array, reader: Reader<Value>): Value {
-    const value = tryRead(() => reader(decode(content)), content)
-    if (value === undefined) throw this.bad(object, 'is damaged, or this release cannot read it')
-    return value
   }
 
   /** Removes all objects below that path, which ends with `/`. */

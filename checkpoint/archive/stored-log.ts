@@ -9,7 +9,6 @@
 // The format is the same in a bucket, in a backup file, and for the retained logs in a data directory.
 
 import type { ActorKey, LogKey } from '../mesh-types.ts'
-import { encode } from '../records/codec.ts'
 import { readHeader, stampOf, UnreadableBlock } from '../records/records.ts'
 import { anything, bytes, count, type Fields, list, object, optional, text, tuple, where } from '../shapes.ts'
 import { type Part, type PartStore, part } from './parts.ts'
@@ -145,7 +144,7 @@ export class LogUpload {
   /** Writes a chunk whenever one is full. */
   async add(blocks: readonly Uint8Array[]): Promise<void> {
     for (const block of blocks) {
-      if (this.#frameBytes + block.length > FRAME_BYTES) await this.#endFrame()
+      if (this.#frameBytes + block.length > FRAME_BYTES) this.#endFrame()
       if (this.#chunkBytes >= CHUNK_BYTES) await this.flush()
       if (this.#isJournal) this.#stamp = Math.max(this.#stamp, this.#names.add(block) ?? 0)
       else this.#names.length++
@@ -154,9 +153,9 @@ export class LogUpload {
     }
   }
 
-  async #endFrame(): Promise<void> {
+  #endFrame(): void {
     if (this.#blocks.length === 0) return
-    const wrapped = await this.#store.wrap(encode(this.#blocks, this.#frameBytes))
+    const wrapped = this.#store.wrap(this.#blocks, this.#frameBytes + 16 * (this.#blocks.length + 1))
     this.#frames.push([wrapped, this.length, this.#stamp])
     this.#chunkBytes += this.#frameBytes
     this.#blocks = []
@@ -165,7 +164,7 @@ export class LogUpload {
 
   /** Writes all that was added. */
   async flush(): Promise<LogEntry> {
-    await this.#endFrame()
+    this.#endFrame()
     const [before, frames] = [this.#entry, this.#frames]
     if (frames.length === 0) return before
     const wrapped = frames.map(([each]) => each)

@@ -5,6 +5,7 @@ import { ftruncateSync, openSync, readFileSync, writeFileSync, writeSync } from 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
+import { zstdCompressSync } from 'node:zlib'
 import Hypercore from 'hypercore'
 import Verifier from 'hypercore/lib/verifier.js'
 import { Catalog } from '../../../checkpoint/archive/catalog.ts'
@@ -249,7 +250,7 @@ const manifest = encode((await archive.getValue(FIRST_MANIFEST, (value) => value
 /** Without a key, anybody can give a manifest the right hash. */
 async function readManifest(content: Uint8Array): Promise<unknown> {
   const store = new PartStore(new MemoryObjects(), '')
-  const wrapped = await store.wrap(content)
+  const wrapped = Buffer.concat([Uint8Array.of(1), zstdCompressSync(content)])
   await store.objects.put(FIRST_MANIFEST, Buffer.concat([hashOf(wrapped), wrapped]))
   return reachOf(await Catalog.read(store))
 }
