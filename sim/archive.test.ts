@@ -3,6 +3,7 @@
 
 import { expect, test, vi } from 'vitest'
 import { MemoryObjects } from '../checkpoint/archive/object-store.ts'
+import { type Timeline, Timelines } from '../checkpoint/archive/timelines.ts'
 import { Cipher } from '../checkpoint/records/cipher.ts'
 import { Keyring } from '../checkpoint/records/keyring.ts'
 import { stampOf } from '../checkpoint/records/records.ts'
@@ -517,4 +518,98 @@ test('a verification finds a store that ignores conditional writes, and leaves n
   const names = [...objects.objects.keys()]
   expect(await verify()).toMatchObject({ problems: [], ignoresConditions: true })
   expect([...objects.objects.keys()]).toEqual(names)
+})
+
+test('[writer-ends-with-boot]: an archiver that was frozen for long does not write among the manifests that were removed meanwhile', async () => {
+  const mesh = await archivedMesh(3)
+  const { at, objects } = mesh
+  const [zero, one] = at.ids as [PeerId, PeerId]
+  const put = objects.put.bind(objects)
+  const release = hangPuts(objects, /logs/)
+  await write(mesh, 'first', 1)
+  await at.mesh.clock.run(3000)
+  at.mesh.freeze(zero)
+  objects.put = put
+  await at.recovered(at.boot(zero))
+  for (let n = 0; n < 520; n++) {
+    await at.mesh.await(at.runtimes.get(one)!.kv.put('n', n))
+    await at.mesh.await(at.runtimes.get(one)!.archiver.flush())
+  }
+  const boot = at.boot(zero)
+  at.mesh.thaw(zero)
+  await at.mesh.until('it is back', () => at.boot(zero) !== boot && at.mesh.peers.get(zero)!.driver.admitted)
+  release()
+  await write(mesh, 'last', 1)
+  await mesh.caughtUp()
+  expect((await restored(at, await mesh.open(), undefined, 'a')).tokens).toEqual([['first0', 'last0']])
+})
+
+test('a copy of one disk that is rescued elsewhere adds nothing to the timeline of its origin', async () => {
+  const mesh = await archivedMesh(3)
+  const { at, objects } = mesh
+  const [zero] = at.ids as [PeerId]
+  const [[, time]] = (await write(mesh, 'origin', 1)) as [[string, number]]
+  await mesh.caughtUp()
+  const namesInFirst = async () => (await objects.list('1/')).map(({ name }) => name)
+  for (const id of at.ids) at.mesh.kill(id)
+  const before = await namesInFirst()
+  const { driver } = await at.mesh.start(zero)
+  expect(await at.mesh.await(driver.rescue(true))).toMatchObject({ ok: true })
+  await write(mesh, 'rescued', 1)
+  await mesh.caughtUp()
+  expect(await namesInFirst()).toEqual(before)
+  expect((await restored(at, await mesh.open(), undefined, 'a')).tokens).toEqual([['origin0', 'rescued0']])
+  const earlier = (await at.runtimes.get(zero)!.archiver.open(time))!
+  expect((await restored(at, earlier, time, 'a')).tokens).toEqual([['origin0']])
+})
+
+test('[strays-expire]: what was uploaded without a manifest leaves the archive, although the mesh has forgotten its log', async () => {
+  const mesh = await archivedMesh(1, { settings: { journalMaxBlocks: 8 } }, 20_000)
+  const { at, objects } = mesh
+  at.mesh.retainedBytes = 0
+  await mesh.caughtUp()
+  const release = hangPuts(objects, /manifests/)
+  await write(mesh, 'stray', 3)
+  await at.mesh.clock.run(3000)
+  const strays = [...objects.objects.keys()].filter((name) => /logs\/\w{64}/.test(name))
+  expect(strays).not.toEqual([])
+  objects.isAway = true
+  release()
+  await write(mesh, 'away', 30)
+  for (let n = 0; n < 4; n++) await deploy(at)
+  await at.mesh.clock.run(5000)
+  objects.isAway = false
+  await at.mesh.clock.run(40_000)
+  expect(strays.filter((name) => objects.objects.has(name))).toEqual([])
+  expect((await verifyObjects(objects, SIMULATED)).problems).toEqual([])
+})
+
+test('an erasure waits for a store that fails for a few seconds, and leaves no gap', async () => {
+  const mesh = await archivedMesh(3, { settings: { journalMaxBlocks: 8 } })
+  const { at, objects } = mesh
+  const runtime = at.runtimes.get(at.ids[1]!)!
+  await mesh.caughtUp()
+  objects.isAway = true
+  await write(mesh, 'erased', 20)
+  await at.mesh.await(runtime.delete('Ledger', 'a'))
+  at.mesh.clock.set(15_000, () => {
+    objects.isAway = false
+  })
+  await at.mesh.clock.run(3000)
+  expect(await at.mesh.await(runtime.eraser.erase())).toMatchObject({ done: true })
+  await mesh.caughtUp()
+  expect(mesh.status().gaps).toEqual([])
+})
+
+test('a timeline that is still written does not pass for ended when the one after it has expired', async () => {
+  const timelines = new Timelines(new MemoryObjects(), SIMULATED)
+  const begin = async (last?: Timeline) => (await timelines.begin(last, { meshId: 'mesh', at: 0 }))!
+  const addManifest = (timeline: Timeline) => timelines.storeOf(timeline).putValue('manifests/0000000001', 0)
+  const first = await begin()
+  const second = await begin(first)
+  await addManifest(first)
+  await addManifest(second)
+  await begin(second)
+  await timelines.remove(second)
+  expect(await timelines.hasEnded(first, await timelines.all())).toBe(false)
 })

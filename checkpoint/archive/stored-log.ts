@@ -67,6 +67,12 @@ export const emptyLog = (key: LogKey): LogEntry => ({
 /** All objects of a log are below this path. */
 export const pathOf = (key: LogKey): string => `logs/${key}/`
 
+/** The keys of the logs that have any object. */
+export async function logsIn({ objects, path }: PartStore): Promise<ReadonlySet<LogKey>> {
+  const found = await objects.list(`${path}logs/`)
+  return new Set(found.flatMap(({ name }) => (/logs\/(\w+)\//.exec(name)?.[1] as LogKey | undefined) ?? []))
+}
+
 interface Index {
   readonly frames: Part
   readonly pages: readonly (readonly [first: string, page: Part])[]

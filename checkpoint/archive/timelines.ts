@@ -73,9 +73,9 @@ export class Timelines {
     return (await this.#markers.putValue(markerOf(number), value)) && { ...value, number }
   }
 
-  /** Whether its mesh has written nothing since the next timeline began. */
+  /** Whether its mesh has written nothing since the next timeline began. Only that one's marker can tell. */
   async hasEnded(timeline: Timeline, all: readonly Timeline[]): Promise<boolean> {
-    const next = all.find(({ number }) => number > timeline.number)
+    const next = all.find(({ number }) => number === timeline.number + 1)
     return next !== undefined && (await this.#newestOf(timeline)) <= next.after
   }
 

@@ -317,7 +317,7 @@ export class Runtime {
       ...parts,
       target: (...actor) => this.#appTarget(...actor),
       remove: (target, keepName) => this.#order(target, DELETE, { keepName }),
-      openArchive: () => this.archiver.open(),
+      openArchive: (at) => this.archiver.open(at),
     })
     const firstActors = async (type: string, limit: number) => {
       const { actors, unreadable } = await directory.list({ prefix: `${type}/`, after: '', limit })
@@ -328,7 +328,7 @@ export class Runtime {
     this.eraser = new Eraser({
       ...parts,
       purgeRows: () => this.queries.replicas.purge(),
-      flushArchive: (timeoutMs) => this.archiver.flush(timeoutMs),
+      flushArchive: (timeoutMs) => this.archiver.flushPatiently(timeoutMs),
     })
     this.culprits = new Culprits(mesh, clock)
     this.services = init.services

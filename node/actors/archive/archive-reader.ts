@@ -211,7 +211,7 @@ export class ArchiveReader {
 
   journals(): readonly { readonly order: number; readonly log: StoredLog }[] {
     return [...this.catalog.logs.values()]
-      .filter((log) => log.class === 'journal' && !this.catalog.isExpired(log))
+      .filter((log) => log.class === 'journal' && log.length > 0 && !this.catalog.isExpired(log))
       .map(({ key, order }) => ({ order, log: this.log(key) }))
   }
 

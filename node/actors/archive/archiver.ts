@@ -18,7 +18,7 @@ import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 import { checkHost } from '../../driver/rights.ts'
-import { Signal } from '../../ports/timing.ts'
+import { Signal, sleep } from '../../ports/timing.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import type { ArchivedJournals } from '../storage/read/journal-copies.ts'
 import { ArchiveReader, reachOf, userErrorOf } from './archive-reader.ts'
@@ -136,18 +136,36 @@ export class Archiver {
     void this.#archive?.objects.close()
   }
 
-  /** Resolves when all that was answered so far is uploaded, or after that time. Never rejects. */
-  async flush(timeoutMs = FLUSH_MS): Promise<void> {
-    if (this.status?.problem === undefined) await this.#askForRound({}, timeoutMs).catch(() => {})
+  /** Resolves when all that was answered so far is uploaded, or after a few seconds. Never rejects. */
+  async flush(): Promise<void> {
+    if (this.status?.problem === undefined) await this.#askForRound({}, FLUSH_MS).catch(() => {})
   }
 
-  /** The archive of this mesh, as of its last manifest. Undefined if this peer lacks the option. Rejects like ArchiveReader. */
-  async open(): Promise<ArchiveReader | undefined> {
+  /** Like {@link flush}, but it tries again for that long while the archiver changes, or fails to add to its timeline. */
+  async flushPatiently(timeoutMs: number): Promise<void> {
+    const { clock, closed } = this.#parts
+    const until = clock.now() + timeoutMs
+    while (clock.now() < until && !closed()) {
+      const isAnswered = await this.#askForRound({}, until - clock.now()).then(
+        () => true,
+        () => false,
+      )
+      if (isAnswered && (this.status?.problem === undefined || this.status.timeline === undefined)) return
+      await sleep(clock, ROUND_MS)
+    }
+  }
+
+  /**
+   * The archive of this mesh, as of its last manifest: the present timeline, or the one that it wrote at that wall-clock time.
+   * Undefined if this peer lacks the option. Rejects like ArchiveReader.
+   */
+  async open(at = Number.POSITIVE_INFINITY): Promise<ArchiveReader | undefined> {
     if (this.#archive === undefined) return undefined
     const own = (await this.#timelines.all()).filter(
       ({ meshId }) => meshId === this.#parts.mesh.registry?.meshId,
     )
-    const timeline = own.find(({ number }) => number === this.status?.timeline) ?? own.at(-1)
+    const present = own.find(({ number }) => number === this.status?.timeline) ?? own.at(-1)
+    const timeline = own.findLast((each) => each.number <= present!.number && each.at <= at) ?? present
     return timeline && ArchiveReader.of(this.#timelines.storeOf(timeline), timeline)
   }
 

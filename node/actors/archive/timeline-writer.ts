@@ -12,7 +12,11 @@
 // - [position-follows-uploads] The catalog's position passes the retirement of a journal only when that is uploaded, or known to be
 //   gone. Otherwise the next archiver would never hear of it.
 // - [timeline-follows-lineage] A mesh that lacks something which its timeline has comes from an old copy of its disks. It
-//   writes nothing, because that would mix two histories.
+//   writes nothing, because that would mix two histories. A rescued mesh begins a new timeline, because its origin may still run.
+// - [writer-ends-with-boot] Other peers have archived while this one was taken for dead. They may have removed the manifest
+//   with its next number as too old, so the conditional put would not tell.
+// - [strays-expire] An upload that was cut short leaves objects without a manifest. Usually the next replay comes across
+//   their log. If the registry of that time is gone, they are listed as retired logs, or they would keep erased data for ever.
 // - [horizon-before-removal] A log is removed only after a manifest has given up the moments that need it.
 
 import {
@@ -29,11 +33,12 @@ import {
   emptyLog,
   type LogEntry,
   LogUpload,
+  logsIn,
   pathOf,
   StoredLog,
 } from '../../../checkpoint/archive/stored-log.ts'
 import { idOf, type Timeline, type Timelines } from '../../../checkpoint/archive/timelines.ts'
-import type { LogKey } from '../../../mesh/ids.ts'
+import type { BootId, LogKey } from '../../../mesh/ids.ts'
 import { stampAt } from '../../../mesh/registry/stamps.ts'
 import type { JournalEntry } from '../../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
@@ -51,7 +56,6 @@ const CHECK_MS = 60_000
 const EXPIRY_MS = 10 * 60_000
 
 const NOT_RETAINED = 'logs were retired before they could be uploaded, and no host had retained them'
-const RESCUED = 'the registry was rescued'
 
 /** The address has the archive of another mesh, or of another history of this one. The message says what to do. */
 export class ForeignArchive extends Error {
@@ -94,13 +98,15 @@ export class TimelineWriter {
   /** The number of a timeline that another mesh has begun since, as of the last check. */
   later: number | undefined
   readonly #init: TimelineWriterInit
+  readonly #boot: BootId
   /** As the next manifest will say. */
   #spans: readonly Span[]
   #position: Position
   #replay = new RegistryReplay()
   #depth: number
-  /** Why no moment before the next complete snapshot, or the end of the replay, can be restored. */
-  #break: { readonly why: string; readonly upTo: 'snapshot' | 'end' } | undefined
+  /** No moment before the next complete snapshot, or the end of the replay, can be restored. */
+  #breakUpTo: 'snapshot' | 'end' | undefined
+  #mayHaveStrays = false
   /** The logs that the replay has passed since the position. */
   readonly #passed = new Map<LogKey, Wanted>()
   /** Uploaded, but in no manifest yet. */
@@ -143,8 +149,9 @@ export class TimelineWriter {
       // A person may still mend it, so nothing is written over it. But the backup has to go on.
       if (catalog.summary === undefined && catalog.problems.length > 0 && timeline === last) return begin()
       const terms = await presentTerms(init) // Only now, because the former archiver may have written a moment ago.
-      if (continues(terms, catalog.summary?.position))
-        return new TimelineWriter(init, terms, all, timeline, catalog)
+      const position = catalog.summary?.position
+      if (continues(terms, position)) return new TimelineWriter(init, terms, all, timeline, catalog)
+      if (timeline === last && position!.generation < terms.generation) return begin()
     }
     throw new ForeignArchive(own.length > 0 ? ANOTHER_HISTORY : `the mesh ${last.meshId.slice(0, 8)}`)
   }
@@ -157,6 +164,7 @@ export class TimelineWriter {
     catalog: Catalog,
   ) {
     this.#init = init
+    this.#boot = init.mesh.boot
     this.#all = all
     this.timeline = timeline
     this.later = all.find(({ number }) => number > timeline.number)?.number
@@ -164,10 +172,9 @@ export class TimelineWriter {
     this.#checkedAt = init.clock.now()
     const { position, spans = [] } = catalog.summary ?? {}
     this.restorable = this.#spans = spans
-    const goesOn = position?.generation === terms.generation
-    this.#position = goesOn ? position : positionOf(terms)
+    this.#position = position ?? positionOf(terms)
     this.#depth = this.#position.depth
-    if (!goesOn) this.#break = { why: RESCUED, upTo: 'end' }
+    if (position === undefined) this.#breakUpTo = 'end'
     init.mesh.stamps.witness((newestCut(spans)?.stamp ?? 0) + 1)
   }
 
@@ -191,6 +198,7 @@ export class TimelineWriter {
   /** One round, up to a watermark that was taken after {@link open}. After ForeignArchive or Overtaken, the writer is of no more use. After other errors, it goes on where it was. */
   async advance({ stamp, lengths, terms }: MeshWatermark): Promise<void> {
     if (terms.generation !== this.#position.generation) throw new Overtaken()
+    this.#checkBoot()
     await this.#replayAll(terms)
     const table = this.#replay.table!
     const journals = [...table.journals.values()].map((journal) =>
@@ -203,6 +211,7 @@ export class TimelineWriter {
     if (due.length > 0) await this.#checkStore()
     await inParallel(due, UPLOADS_AT_ONCE, (log) => this.#upload(log))
 
+    if (this.#mayHaveStrays) await this.#adoptStrays()
     const inUse = new Set([terms.at(terms.depth)!.mark, ...table.journals.keys()])
     this.#retireAllBut(inUse)
     this.#passed.clear()
@@ -210,8 +219,12 @@ export class TimelineWriter {
     this.#position = positionOf(terms) // [position-follows-uploads]
     const newest = this.#extendSpan(stamp, terms)
     const committed = this.catalog.summary!
+    const [before, cut] = [newestCut(committed.spans), newestCut(this.#spans)]
+    // A peer with a slow clock stamps a command below the cut, so the stamps do not show all changes.
     const isBehind =
-      (newestCut(committed.spans)?.stamp ?? -1) < Math.min(newest, newestCut(this.#spans)?.stamp ?? -1)
+      (before?.stamp ?? -1) < Math.min(newest, cut?.stamp ?? -1) ||
+      before?.order !== cut?.order ||
+      before?.blocks !== cut?.blocks
     const isNewSpan = committed.spans.at(-1)?.to === undefined && this.#spans.at(-1)?.to !== undefined
     if (this.#changed.size > 0 || isBehind || isNewSpan || this.catalog.isBaseWanted) await this.#commit()
     this.restorable = this.#spans
@@ -230,7 +243,10 @@ export class TimelineWriter {
               this.#passed.set(journal.key, { ...this.#wantedOf(journal), unneededAt: replay.table!.stamp })
       const isNewest = this.#depth === terms.depth
       if (replay.table) this.#passTerm(term, replay, isNewest)
-      if (replay.length < term.length) this.#break = { why: NOT_RETAINED, upTo: 'snapshot' }
+      if (replay.length < term.length) {
+        this.#breakUpTo = 'snapshot'
+        this.#mayHaveStrays = true
+      }
       if (isNewest && !replay.table) throw new MeshUnavailableError('the mesh is changing its head')
       if (isNewest) return
       this.#depth++
@@ -243,14 +259,14 @@ export class TimelineWriter {
     { table, begunAt, length }: RegistryReplay,
     isNewest: boolean,
   ): void {
-    if (this.#break) this.#beginSpan(this.#break.upTo === 'end' ? table!.stamp : begunAt, this.#break.why)
-    this.#break = undefined
+    if (this.#breakUpTo) this.#beginSpan(this.#breakUpTo === 'end' ? table!.stamp : begunAt)
+    this.#breakUpTo = undefined
     const known = this.#entryOf(key) ?? this.#passed.get(key)
     const orders = (): number[] =>
       [...this.catalog.logs.values(), ...this.#changed.values(), ...this.#passed.values()].flatMap((log) =>
         log.class === 'registry' ? log.order : [],
       )
-    const order = known?.order ?? Math.max(0, ...orders()) + 1
+    const order = known?.class === 'registry' ? known.order : Math.max(0, ...orders()) + 1
     this.#passed.set(key, { key, class: 'registry', order, begunAt, length, hasEnded: !isNewest, blocks })
   }
 
@@ -288,7 +304,7 @@ export class TimelineWriter {
   #isDue({ key, length, hasEnded }: Wanted): boolean {
     const entry = this.#entryOf(key)
     if (entry === undefined) return length > 0
-    // A rescue can bring back a journal that was retired.
+    // A log that another archiver had just begun may have been taken for a stray.
     return (
       entry.length < length ||
       (hasEnded && !entry.index) ||
@@ -340,14 +356,24 @@ export class TimelineWriter {
     // The next replay finds out when.
     if (unneededAt === undefined && !this.#passed.has(key))
       throw new MeshUnavailableError(`journal ${key.slice(0, 8)} was retired meanwhile`)
-    this.#beginSpan(unneededAt ?? this.#replay.table!.stamp, NOT_RETAINED)
+    this.#beginSpan(unneededAt ?? this.#replay.table!.stamp)
   }
 
-  #beginSpan(from: number, why: string): void {
+  #beginSpan(from: number): void {
     const ended = this.#spans.filter(({ to }) => to !== undefined)
-    const { from: pending = 0, gap = why } = this.#spans.find(({ to }) => to === undefined) ?? {}
+    const pending = this.#spans.find(({ to }) => to === undefined)?.from ?? 0
     const after = (newestCut(ended)?.stamp ?? -1) + 1
-    this.#spans = [...ended, { from: Math.max(from, pending, after), ...(ended.length > 0 && { gap }) }]
+    this.#spans = [
+      ...ended,
+      { from: Math.max(from, pending, after), ...(ended.length > 0 && { gap: NOT_RETAINED }) },
+    ]
+  }
+
+  /** [strays-expire]. They are not removed at once, because only a manifest shows that this peer is still the archiver. */
+  async #adoptStrays(): Promise<void> {
+    for (const key of await logsIn(this.catalog.store))
+      if (!this.#entryOf(key)) this.#changed.set(key, { ...emptyLog(key), class: 'journal', order: 0 })
+    this.#mayHaveStrays = false
   }
 
   #retireAllBut(inUse: ReadonlySet<LogKey>): void {
@@ -384,6 +410,7 @@ export class TimelineWriter {
       const summary: Summary = { meshId, clockSteps, spans: this.#spans, position: this.#position }
       const [changed, isBase, [formerBase]] = [[...this.#changed.values()], catalog.isBaseDue, catalog.chain]
       this.#uncommittedBytes = 0
+      this.#checkBoot()
       if (!(await catalog.commit(summary, changed, removed))) throw new Overtaken()
       for (const log of changed) if (this.#changed.get(log.key) === log) this.#changed.delete(log.key)
       // The former base stays, in case the new one gets damaged.
@@ -394,6 +421,10 @@ export class TimelineWriter {
     const done = this.#committing.then(commit)
     this.#committing = done.catch(() => {})
     return done
+  }
+
+  #checkBoot(): void {
+    if (this.#init.mesh.boot !== this.#boot) throw new Overtaken() // [writer-ends-with-boot]
   }
 
   /** Otherwise it would go on building on what a person or a rule of the bucket has deleted, and report that all is well. */
@@ -456,9 +487,10 @@ function positionOf(terms: Terms): Position {
   return { mark, depth, generation, blocks }
 }
 
-/** [timeline-follows-lineage]. A rescue gives up a part of the history on purpose. */
+/** [timeline-follows-lineage] */
 function continues(terms: Terms, position: Position | undefined): boolean {
-  if (position === undefined || position.generation < terms.generation) return true
+  if (position === undefined) return true
+  if (position.generation !== terms.generation) return false
   const term = terms.at(position.depth)
   return term?.mark === position.mark && term.length >= position.blocks
 }

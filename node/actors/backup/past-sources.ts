@@ -4,6 +4,7 @@
 import { StoreUnavailable } from '../../../checkpoint/archive/object-store.ts'
 import { peerOfBoot } from '../../../mesh/ids.ts'
 import { stampAt } from '../../../mesh/registry/stamps.ts'
+import type { JournalEntry } from '../../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
 import { Backoff, sleep } from '../../ports/timing.ts'
 import { type ArchiveReader, iso, reachOf, Unrestorable } from '../archive/archive-reader.ts'
@@ -11,7 +12,7 @@ import { lengthOf, type Moment, MomentGone, momentAt, pastOfMesh } from '../arch
 import { takeWatermark, watermarkBeyond } from '../archive/watermark.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import { TAIL } from '../messages/query-requests.ts'
-import { type FindCopy, PastActors } from './past-actors.ts'
+import { type Copy, PastActors } from './past-actors.ts'
 
 /** The clock of whoever names a time may be ahead by this much. */
 const AHEAD_MS = 10_000
@@ -21,10 +22,11 @@ const PATIENCE_MS = 30_000
 
 export class PastSources {
   readonly #parts: RuntimeParts
-  readonly #openArchive: () => Promise<ArchiveReader | undefined>
-  #archive: Promise<ArchiveReader | undefined> | undefined
+  readonly #openArchive: (at?: number) => Promise<ArchiveReader | undefined>
+  /** By time, because a mesh that was rescued has several timelines. */
+  readonly #archives = new Map<number | undefined, Promise<ArchiveReader | undefined>>()
 
-  constructor(parts: RuntimeParts, openArchive: () => Promise<ArchiveReader | undefined>) {
+  constructor(parts: RuntimeParts, openArchive: (at?: number) => Promise<ArchiveReader | undefined>) {
     this.#parts = parts
     this.#openArchive = openArchive
   }
@@ -47,7 +49,7 @@ export class PastSources {
       if (found.stamp < stamp) throw new MeshUnavailableError('a host was recovered just now. Try again')
       return found
     })
-    return new PastActors(this.#parts, moment, this.#find)
+    return new PastActors(this.#parts, moment, (journal) => this.#find(journal))
   }
 
   /** The mesh at that time. Rejects with an error for `userErrorOf`. */
@@ -57,14 +59,14 @@ export class PastSources {
     const stamp = Math.min(present.stamp, stampAt(present.registry.clockSteps, Math.floor(time)))
     const moment = await this.#patiently(() => this.#onDisks(stamp)).catch(async (error: unknown) => {
       if (!(error instanceof MomentGone || error instanceof StoreUnavailable)) throw error
-      const archive = await this.#opened()
+      const archive = await this.#opened(time)
       const { oldest = Infinity, newest = 0 } = archive ? reachOf(archive.catalog) : {}
       if (oldest <= time && time <= newest) return wholeMomentIn(archive!, time)
-      throw error instanceof MomentGone ? await this.#gone(error.message) : error
+      throw error instanceof MomentGone ? await this.#gone(error.message, time) : error
     })
     // All actors would count as created since.
     if (moment.registry.stamp === 0) throw new BadInputError(`the mesh did not exist yet at ${iso(time)}`)
-    return new PastActors(this.#parts, moment, this.#find)
+    return new PastActors(this.#parts, moment, (journal) => this.#find(journal, time))
   }
 
   async #onDisks(stamp: number): Promise<Moment> {
@@ -84,12 +86,12 @@ export class PastSources {
     }
   }
 
-  #opened(): Promise<ArchiveReader | undefined> {
-    this.#archive ??= this.#openArchive()
-    return this.#archive
+  #opened(time: number | undefined): Promise<ArchiveReader | undefined> {
+    if (!this.#archives.has(time)) this.#archives.set(time, this.#openArchive(time))
+    return this.#archives.get(time)!
   }
 
-  readonly #find: FindCopy = async (journal) => {
+  async #find(journal: JournalEntry, time?: number): Promise<Copy> {
     const { mesh, journalCopies, pastLogs } = this.#parts
     const { key, order } = journal
     const length = lengthOf(journal)
@@ -98,14 +100,14 @@ export class PastSources {
     if (mesh.registry!.journals.has(key)) return journalCopies.live({ journal: key, order, length })
     const retained = await pastLogs.open(key, length).catch((error: Error) => error)
     if (retained !== undefined && !(retained instanceof Error)) return retained
-    const archive = await this.#opened()
+    const archive = await this.#opened(time)
     const archived = archive?.catalog.logs.get(key)
     if (archived && archived.length >= length) return archive!.log(key, length)
-    throw retained ?? (await this.#gone(`journal ${key.slice(0, 8)} is gone`)) // [missing-log-is-no-absence]
+    throw retained ?? (await this.#gone(`journal ${key.slice(0, 8)} is gone`, time)) // [missing-log-is-no-absence]
   }
 
-  async #gone(why: string): Promise<Unrestorable> {
-    const archive = await this.#opened()
+  async #gone(why: string, time: number | undefined): Promise<Unrestorable> {
+    const archive = await this.#opened(time)
     const { oldest, newest } = archive ? reachOf(archive.catalog) : {}
     const since = this.#parts.mesh.retained.status?.since
     const reach = [

@@ -81,7 +81,7 @@ const OPTIONS: Record<keyof RestoreActorsOptions, true> = {
 export interface RestoringParts extends RuntimeParts {
   readonly target: (type: string, name: string) => Target
   readonly remove: (target: Target, keepName: boolean) => Promise<void>
-  readonly openArchive: () => Promise<ArchiveReader | undefined>
+  readonly openArchive: (at?: number) => Promise<ArchiveReader | undefined>
 }
 
 /** `node.restoreActors`. `onFailure` gets the error of each actor that fails. */
