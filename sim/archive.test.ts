@@ -19,7 +19,7 @@ import { leave } from '../node/peer/leave.ts'
 import { EPOCH } from '../testnet/in-process/mesh.ts'
 import type { ActorMesh, ActorMeshOptions } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
-import type { LedgerState } from './ledger.ts'
+import { Ledger, type LedgerState } from './ledger.ts'
 
 const SIMULATED = { isSimulated: true }
 const DAY_MS = 86_400_000
@@ -612,4 +612,34 @@ test('a timeline that is still written does not pass for ended when the one afte
   await begin(second)
   await timelines.remove(second)
   expect(await timelines.hasEnded(first, await timelines.all())).toBe(false)
+})
+
+class SingleLedger extends Ledger {
+  static readonly actorName = 'Ledger'
+  static override readonly options = { ...Ledger.options, replicas: 1 }
+}
+
+test('[span-needs-all-logs]: the time before an accepted loss is a gap, because answered calls of it are missing', async () => {
+  const mesh = await archivedMesh(3, { types: [SingleLedger] })
+  const { at, objects, status } = mesh
+  const [zero, , two] = at.ids as [PeerId, PeerId, PeerId]
+  await at.place('a', two, 'kept')
+  await mesh.caughtUp()
+  objects.isAway = true
+  const [[, time]] = (await write(mesh, 'lost', 1)) as [[string, number]]
+  const boot = at.boot(two)
+  at.mesh.wipe(two)
+  await at.mesh.clock.run(20_000)
+  const { driver } = at.mesh.peers.get(zero)!
+  expect(await at.mesh.await(driver.command({ kind: 'acceptLoss', boot, refusal: null }))).toMatchObject({
+    ok: true,
+  })
+  await at.recovered(boot)
+  objects.isAway = false
+  await mesh.caughtUp()
+  expect(await restored(at, await mesh.open(), time, 'a')).toMatchObject({
+    gap: { why: expect.stringContaining('loss') },
+    tokens: [['kept']],
+  })
+  expect(status().problem).toBeUndefined()
 })

@@ -92,7 +92,8 @@ export function pastOfMesh(parts: RuntimeParts, { terms, lengths }: MeshWatermar
     for (let term = unread.next(); !term.done; term = unread.next()) {
       const replay = new RegistryReplay()
       for await (const blocks of term.value.blocks(0))
-        for (const journal of blocks.flatMap((block) => replay.add(block))) retired.set(journal.key, journal)
+        for (const journal of blocks.flatMap((block) => replay.add(block).retired))
+          retired.set(journal.key, journal)
       for (const journal of replay.table?.journals.values() ?? [])
         if (journal.status.kind !== 'open') retired.set(journal.key, journal)
       if (retired.has(key)) break

@@ -97,6 +97,15 @@ export async function presentTerms(sources: Sources): Promise<Terms> {
   return new Terms(sources)
 }
 
+/** What a block has done to journals. */
+interface Replayed {
+  /** As they were before. */
+  readonly retired: readonly JournalEntry[]
+  /** It has ended one with an accepted loss. */
+  readonly hasLoss: boolean
+}
+const NOTHING: Replayed = { retired: [], hasLoss: false }
+
 /** Replays one log of the registry, up to a stamp. */
 export class RegistryReplay {
   /** Undefined until the snapshot is complete. */
@@ -114,27 +123,29 @@ export class RegistryReplay {
     this.#upTo = upTo
   }
 
-  /** Returns the journals that the block has retired, as they were. */
-  add(block: Uint8Array): readonly JournalEntry[] {
-    if (this.isOver) return []
+  add(block: Uint8Array): Replayed {
+    if (this.isOver) return NOTHING
     const read = this.#reader.next(block)
     this.length++
-    if (read === undefined) return []
+    if (read === undefined) return NOTHING
     if ('table' in read) {
       this.table = read.table
       this.begunAt = read.table.stamp
       this.isOver = this.begunAt > this.#upTo
-      return []
+      return NOTHING
     }
     const table = this.table!
-    return read.commands.flatMap((issued) => {
+    let hasLoss = false
+    const retired = read.commands.flatMap((issued) => {
       this.isOver ||= (issued.stamp ?? 0) > this.#upTo
       if (this.isOver) return []
       const { command } = issued
       const named =
         command.kind === 'retire' ? command.journals.flatMap((key) => table.journals.get(key) ?? []) : []
       applyIssued(table, issued)
+      hasLoss ||= command.kind === 'recover' && Object.values(command.journals).some(({ loss }) => loss)
       return named.filter(({ key }) => !table.journals.has(key))
     })
+    return { retired, hasLoss }
   }
 }

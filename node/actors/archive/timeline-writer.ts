@@ -9,6 +9,7 @@
 //
 // - [span-needs-all-logs] A span of restorable moments grows only after each log is uploaded that the registry has had
 //   since. If one is gone, the span ends, and the next one begins where that log is not needed any more.
+//   An accepted loss ends it, too: the journal has become shorter than earlier moments need it.
 // - [position-follows-uploads] The catalog's position passes the retirement of a journal only when that is uploaded, or known to be
 //   gone. Otherwise the next archiver would never hear of it.
 // - [timeline-follows-lineage] A mesh that lacks something which its timeline has comes from an old copy of its disks. It
@@ -56,6 +57,8 @@ const CHECK_MS = 60_000
 const EXPIRY_MS = 10 * 60_000
 
 const NOT_RETAINED = 'logs were retired before they could be uploaded, and no host had retained them'
+const LOSS_ACCEPTED =
+  'changes were lost with their disks before they could be uploaded, and the loss was accepted'
 
 /** The address has the archive of another mesh, or of another history of this one. The message says what to do. */
 export class ForeignArchive extends Error {
@@ -237,10 +240,13 @@ export class TimelineWriter {
       const replay = this.#replay
       const known = this.#depth === this.#position.depth ? this.#position.blocks : 0
       for await (const blocks of this.#blocksOfTerm(term, replay.length))
-        for (const block of blocks)
-          for (const journal of replay.add(block))
-            if (replay.length > known)
-              this.#passed.set(journal.key, { ...this.#wantedOf(journal), unneededAt: replay.table!.stamp })
+        for (const block of blocks) {
+          const { retired, hasLoss } = replay.add(block)
+          if (replay.length <= known) continue
+          for (const journal of retired)
+            this.#passed.set(journal.key, { ...this.#wantedOf(journal), unneededAt: replay.table!.stamp })
+          if (hasLoss) this.#beginSpan(replay.table!.stamp, LOSS_ACCEPTED) // [span-needs-all-logs]
+        }
       const isNewest = this.#depth === terms.depth
       if (replay.table) this.#passTerm(term, replay, isNewest)
       if (replay.length < term.length) {
@@ -359,14 +365,11 @@ export class TimelineWriter {
     this.#beginSpan(unneededAt ?? this.#replay.table!.stamp)
   }
 
-  #beginSpan(from: number): void {
+  #beginSpan(from: number, why = NOT_RETAINED): void {
     const ended = this.#spans.filter(({ to }) => to !== undefined)
-    const pending = this.#spans.find(({ to }) => to === undefined)?.from ?? 0
+    const { from: pending = 0, gap = why } = this.#spans.find(({ to }) => to === undefined) ?? {}
     const after = (newestCut(ended)?.stamp ?? -1) + 1
-    this.#spans = [
-      ...ended,
-      { from: Math.max(from, pending, after), ...(ended.length > 0 && { gap: NOT_RETAINED }) },
-    ]
+    this.#spans = [...ended, { from: Math.max(from, pending, after), ...(ended.length > 0 && { gap }) }]
   }
 
   /** [strays-expire]. They are not removed at once, because only a manifest shows that this peer is still the archiver. */
