@@ -102,7 +102,7 @@ export class SecondPeer {
 
   /** calls.md: the answer to a frame of the service `call`. */
   async call(frame: Message): Promise<Message> {
-    this.#frame(Lane.service, plain.encode({ service: 'call', body: { kind: 'call', ...frame } }))
+    this.#frame(Lane.service, plain.encode({ service: 'call', body: { kind: 'call', ...frame }, stamp: 0 }))
     const { body } = await this.#next(
       ({ body }) => (body as Message | undefined)?.['token'] === frame['token'],
     )
@@ -173,7 +173,7 @@ export class SecondPeer {
 /** wire.md, "Service frames", and calls.md, "Packed frames": a result. */
 function unpacked(frame: Buffer): Message {
   const service = frame.toString('latin1', 1, 1 + frame[0]!)
-  const body = frame.subarray(1 + frame[0]!)
+  const body = frame.subarray(1 + frame[0]! + 6) // after the stamp
   const end = 3 + body.readUInt16BE(1)
   const answer = { kind: 'result', result: body.subarray(end) }
   return { service, body: { kind: 'answer', token: body.toString('utf8', 3, end), answer } }

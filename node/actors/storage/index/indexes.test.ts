@@ -49,6 +49,7 @@ async function stage() {
     admitted: true,
     settings: defaultMeshSettings,
     background,
+    stamps: { witness: () => {} },
   } as unknown as MeshHandle
   const coldSegment = (extent: Extent): Extent => {
     const { journal, order, length } = extent

@@ -31,7 +31,7 @@ const stopped: Clock = {
 const nothing = async (): Promise<void> => {}
 const indexesOf = (store: LogStore): Indexes =>
   new Indexes({
-    mesh: {} as MeshHandle,
+    mesh: { stamps: { witness: () => {} } } as unknown as MeshHandle,
     store,
     table: new MemoryTable(),
     clock: stopped,
