@@ -101,16 +101,12 @@ test('a restore says which moment it got, and its advice for taking the archive 
     `\u001b[J${dataDir} is a new mesh with 1 actor, as of ${iso(between)}.\nStart`,
   )
   expect(unwrapped(restored.out)).toContain(`It is a copy, and writes nothing to ${archive}.`)
-  const late = await cli([
-    'restore',
-    archive,
-    '--at',
-    '2999-01-01T00:00Z',
-    '--take-over',
-    '--data-dir',
-    tempDir(),
-  ])
-  expect(late.out).toMatch(/That is .+ before 2999/)
+  const takeOver = (at: string) =>
+    cli(['restore', archive, '--at', at, '--take-over', '--data-dir', tempDir()])
+  expect((await takeOver('2999-01-01T00:00Z')).err).toContain('is in the future. Check the time zone')
+  const soon = iso(Date.now() + 30_000)
+  const late = await takeOver(soon)
+  expect(late.out).toMatch(new RegExp(`That is .+ before ${soon}`))
   expect(late.out).toContain(`--actors <module> --archive ${archive}\n`)
   const asJson = await cli(['restore', archive, '--json', '--data-dir', tempDir()], { isTty: true })
   expect(JSON.parse(asJson.out)).toMatchObject({ kind: 'mesh', actors: 1 })

@@ -60,7 +60,7 @@ const takeOverCommand: CommandSpec = {
   async run(run) {
     await confirm(
       run,
-      'makes this mesh the successor of the one whose archive is at its address. Restores then give the state of this mesh, and the former timeline is deleted after the retention. The other mesh must be gone for good',
+      'makes this mesh the successor of the one whose archive is at its address. Restores then give the state of this mesh, and the former timeline is deleted after the retention. The other mesh must be gone for good. To get its data back, use "mesh restore" instead',
     )
     await run.services.control(run.options().dataDir).send('POST /v1/archive/take-over')
     return show(run)
@@ -101,7 +101,7 @@ function verifiedText(
   isRunning: boolean,
 ): string {
   const advice = isRunning
-    ? 'The mesh uploads again what it still uses: verify once more in a minute. Moments that need the others cannot be restored until you put them back'
+    ? 'The mesh now uploads again those that it still uses. Any that a second verification still names are needed only by earlier moments, which cannot be restored until you put them back'
     : 'Moments that need them cannot be restored until you put them back. If the mesh runs, "mesh archive verify" without an address has it upload again what it still uses'
   return [
     ...timelines.map(timelineText),

@@ -25,7 +25,7 @@ export const deleteCommand: CommandSpec = {
     if (all) {
       if (keepName) throw new UsageError('--all keeps no names: leave out --keep-name')
       const type = argument(run, 0)
-      await confirm(run, `deletes all actors of the type ${type} with their states, histories and alarms`)
+      await confirm(run, `deletes all actors of the type ${type} with their states and alarms`)
       await run.services.control(dataDir).send('POST /v1/delete-type', { type })
       run.print({ deleted: type }, () => `all actors of the type ${type} are deleted\n`)
       return undefined

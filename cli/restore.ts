@@ -72,9 +72,17 @@ export const restoreCommand: CommandSpec = {
   },
 }
 
+/** How far the clocks of the former hosts may have been ahead of this one. */
+const SKEW_MS = 60_000
+
 async function restoreAll(run: Run): Promise<undefined> {
   const options = run.options<Options>()
   const { dataDir, at, timeline, takeOver, json } = options
+  // With a wrong time zone, the restore would bring back just what it was meant to undo.
+  if (at !== undefined && at > Date.now() + SKEW_MS)
+    throw new UsageError(
+      `--at: ${iso(at)} is in the future. Check the time zone, or leave it out for the newest moment`,
+    )
   const source = sourceOf(run, argument(run, 0))
   // The first process of a container ignores signals for which it has no listener.
   const unlisten = run.io.onSignal(() => {

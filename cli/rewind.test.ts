@@ -40,5 +40,7 @@ test('a bad release spoils 10,000 actors and is rolled back; one command mends t
   const { code, out } = await mesh(`rewind Account --at ${at} --yes --json`)
   expect([code, JSON.parse(out)]).toMatchObject([0, { changed: { count: ACCOUNTS }, failed: { count: 0 } }])
   expect(await net.call(0, 'Payroll', 'all', 'runs')).toBe((2 * ACCOUNTS) / AT_ONCE)
+  const typo = await mesh(`rewind Account/nobody --at ${at} --yes`)
+  expect([typo.code, typo.out]).toEqual([1, expect.stringContaining('no such actor')])
   expect(await payAll(0)).toBe(500 * ACCOUNTS)
 }, 600_000)

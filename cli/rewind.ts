@@ -95,6 +95,7 @@ async function toTime(run: Run, request: Request): Promise<ExitCode | undefined>
   let { at } = request
   if (!request.dryRun && !run.options<Options>().yes) {
     const plan = await send(run, { ...request, dryRun: true })
+    if (isNone(plan)) return toTime(run, { ...request, dryRun: true })
     const deleted = request.deleteCreated ? `, and deletes ${plan.createdSince.count}` : ''
     run.io.err(textOf(plan, { ...request, dryRun: true }))
     await confirm(
@@ -106,10 +107,11 @@ async function toTime(run: Run, request: Request): Promise<ExitCode | undefined>
   const result = await send(run, { ...request, at })
   run.print(
     result,
-    () => textOf(result, request) + (request.dryRun ? 'Nothing was changed\n' : undoOf(result)),
+    () =>
+      textOf(result, request) + (request.dryRun || isNone(result) ? 'Nothing was changed\n' : undoOf(result)),
   )
   await run.io.flushed()
-  return result.failed.count > 0 ? EXIT.failed : undefined
+  return result.failed.count > 0 || isNone(result) ? EXIT.failed : undefined
 }
 
 async function send(run: Run, request: Request): Promise<RestoredActors> {
@@ -136,6 +138,9 @@ async function send(run: Run, request: Request): Promise<RestoredActors> {
 
 const iso = (time: number): string => new Date(time).toISOString()
 
+const isNone = ({ changed, broughtBack, createdSince, unchanged, failed }: RestoredActors): boolean =>
+  [changed, broughtBack, createdSince, unchanged, failed].every(({ count }) => count === 0)
+
 function textOf(result: RestoredActors, { type, dryRun, deleteCreated }: Request): string {
   const line = <Item>(
     { count, first }: Counted<Item>,
@@ -159,7 +164,7 @@ function textOf(result: RestoredActors, { type, dryRun, deleteCreated }: Request
       result.createdSince,
       `created since, and ${deleteCreated ? done('deleted') : 'kept (--delete-created deletes them)'}`,
     ),
-    `  ${result.unchanged.count} unchanged\n`,
+    isNone(result) ? '  no such actor, neither then nor now\n' : `  ${result.unchanged.count} unchanged\n`,
     line(result.sentAgain, `on their way at that time, and ${done('sent again')}`, send),
     line(result.stillUnderWay, 'on their way now (repeat the command when they have arrived)', send),
     result.failed.count > 0 ? `  ${result.failed.count} failed:\n` : '',

@@ -53,7 +53,7 @@ export abstract class AppRun {
     this.peers = peers
     this.#trace = trace
     this.archive = hasArchive ? new MemoryObjects() : undefined
-    const archive = this.archive && { objects: this.archive, retentionMs: 24 * 3600_000, isSimulated: true }
+    const archive = this.archive && { objects: this.archive, retentionMs: 24 * 3600_000 }
     this.mesh = new SimMesh({
       ...options,
       describe: (id) => ({ types: this.runtimes.get(id)!.types, ...(hasArchive && { canArchive: true }) }),
@@ -119,7 +119,7 @@ export abstract class AppRun {
 
   /** The same from the archive. `at` is a time of the virtual clock. Resolves with the one that it got. */
   protected async restoreArchive(at: number): Promise<number> {
-    const reader = await ArchiveReader.open(this.archive!, { isSimulated: true })
+    const reader = await ArchiveReader.open(this.archive!, {})
     const moment = await reader.moment(Math.max(EPOCH + at, reachOf(reader.catalog).oldest!))
     await this.#restore(moment, (journal) => reader.log(journal.key).scan(0, lengthOf(journal)))
     return moment.at - EPOCH

@@ -21,12 +21,11 @@ import type { ActorMesh, ActorMeshOptions } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
 import { Ledger, type LedgerState } from './ledger.ts'
 
-const SIMULATED = { isSimulated: true }
 const DAY_MS = 86_400_000
 
 async function archivedMesh(peers: number, options: ActorMeshOptions = {}, retentionMs = 7 * DAY_MS) {
   const objects = new MemoryObjects()
-  const at = await meshOf(peers, { ...options, archive: { objects, retentionMs, ...SIMULATED } })
+  const at = await meshOf(peers, { ...options, archive: { objects, retentionMs } })
   const now = (): number => Math.floor(EPOCH + at.mesh.clock.now)
   const status = () => at.runtimes.get(at.others()[0]!)!.archiver.status!
   return {
@@ -34,7 +33,7 @@ async function archivedMesh(peers: number, options: ActorMeshOptions = {}, reten
     objects,
     now,
     status,
-    open: () => ArchiveReader.open(objects, SIMULATED),
+    open: () => ArchiveReader.open(objects, {}),
     caughtUp: (time = now()) =>
       at.mesh.until('the archive has caught up', () => (status()?.newest ?? 0) > time),
   }
@@ -195,7 +194,7 @@ test('[span-needs-all-logs]: what was retired in an outage and not retained is a
     tokens: [before.map(([token]) => token)],
   })
   expect((await restored(at, reader, undefined, 'a')).tokens[0]).toHaveLength(62)
-  expect((await verifyObjects(objects, SIMULATED)).problems).toEqual([])
+  expect((await verifyObjects(objects, {})).problems).toEqual([])
   await at.mesh.clock.run(2000)
   for (const id of at.ids) expect(texts(id)).toMatch(/^the archive has a gap from .+ no host had retained/)
 })
@@ -263,7 +262,7 @@ test('after a change of the key, the newest moment and the archiver need only th
   await mesh.caughtUp()
   expect(status()).toMatchObject({ gaps: [], problem: undefined, timeline: 1 })
   const readerWith = (...keys: Cipher[]) =>
-    ArchiveReader.open(objects, { ...SIMULATED, keys: new Keyring(keys, () => undefined) })
+    ArchiveReader.open(objects, { keys: new Keyring(keys, () => undefined) })
   expect((await restored(at, await readerWith(newer), undefined, 'a')).tokens[0]).toHaveLength(4)
   await expect(restored(at, await readerWith(newer), before, 'a')).rejects.toThrow(older.keyId)
   expect((await restored(at, await readerWith(newer, older), before, 'a')).tokens[0]).toHaveLength(3)
@@ -295,7 +294,7 @@ test('[horizon-before-removal]: old logs expire, also at rest, and the oldest mo
   const seen: (readonly unknown[])[] = []
   objects.remove = async (names) => {
     await remove(names)
-    seen.push((await verifyObjects(objects, SIMULATED)).problems)
+    seen.push((await verifyObjects(objects, {})).problems)
   }
   await write(mesh, 'old', 60)
   await at.mesh.clock.run(10_000)
@@ -358,7 +357,7 @@ test('[one-manifest-per-number]: an archiver that was frozen in a round finds th
   thawed.resolve()
   await write(mesh, 'third', 1)
   await mesh.caughtUp()
-  expect((await verifyObjects(objects, SIMULATED)).problems).toEqual([])
+  expect((await verifyObjects(objects, {})).problems).toEqual([])
   expect((await restored(at, await mesh.open(), undefined, 'a')).tokens).toEqual([
     ['first0', 'first1', 'second', 'third0'],
   ])
@@ -478,7 +477,7 @@ test('a long first upload is a warning with its progress', async () => {
   expect([...shown]).toEqual([])
   const objects = new MemoryObjects()
   const release = hangPuts(objects, /logs/)
-  options.archive = { objects, retentionMs: DAY_MS, ...SIMULATED }
+  options.archive = { objects, retentionMs: DAY_MS }
   await deploy(at)
   await at.mesh.clock.run(35_000)
   release()
@@ -490,7 +489,7 @@ test('a long first upload is a warning with its progress', async () => {
 })
 
 test('hosts warn if they differ in their archives, and if none can write it any more', async () => {
-  const archive = { objects: new MemoryObjects(), retentionMs: DAY_MS, ...SIMULATED }
+  const archive = { objects: new MemoryObjects(), retentionMs: DAY_MS }
   const options: { archive?: ArchiveInit } = { archive }
   const at = await meshOf(3, options)
   const { texts, shown } = watchWarnings(at)
@@ -581,7 +580,7 @@ test('[strays-expire]: what was uploaded without a manifest leaves the archive, 
   objects.isAway = false
   await at.mesh.clock.run(40_000)
   expect(strays.filter((name) => objects.objects.has(name))).toEqual([])
-  expect((await verifyObjects(objects, SIMULATED)).problems).toEqual([])
+  expect((await verifyObjects(objects, {})).problems).toEqual([])
 })
 
 test('an erasure waits for a store that fails for a few seconds, and leaves no gap', async () => {
@@ -602,16 +601,17 @@ test('an erasure waits for a store that fails for a few seconds, and leaves no g
 })
 
 test('a timeline that is still written does not pass for ended when the one after it has expired', async () => {
-  const timelines = new Timelines(new MemoryObjects(), SIMULATED)
-  const begin = async (last?: Timeline) => (await timelines.begin(last, { meshId: 'mesh', at: 0 }))!
+  const timelines = new Timelines(new MemoryObjects(), {})
+  const begin = async () => (await timelines.begin(await timelines.all(), { meshId: 'mesh', at: 0 }))!
   const addManifest = (timeline: Timeline) => timelines.storeOf(timeline).putValue('manifests/0000000001', 0)
   const first = await begin()
-  const second = await begin(first)
+  const second = await begin()
   await addManifest(first)
   await addManifest(second)
-  await begin(second)
+  const third = await begin()
   await timelines.remove(second)
-  expect(await timelines.hasEnded(first, await timelines.all())).toBe(false)
+  await timelines.storeOf(first).putValue('manifests/0000000002', 0)
+  expect(await timelines.hasEnded(first, third)).toBe(false)
 })
 
 class SingleLedger extends Ledger {

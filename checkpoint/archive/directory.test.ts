@@ -9,9 +9,16 @@ import { conformsToObjectStore, namesIn, textOf } from './test-support/conforman
 
 const BYTES = Buffer.from('bytes')
 
+test('a share that is not mounted gets no directory in its place', async () => {
+  const path = join(await temporaryDirectory(), 'mesh', 'shop')
+  await expect(new DirectoryObjects(path).put('a', BYTES)).rejects.toThrow(
+    'mesh is not there. Mount its disk',
+  )
+})
+
 describe.each([true, false])('a directory, with hard links: %s', (hasLinks) => {
   conformsToObjectStore(async () => {
-    const path = join(await temporaryDirectory(), 'not', 'yet')
+    const path = join(await temporaryDirectory(), 'not-yet')
     return () => new DirectoryObjects(path, { hasLinks })
   })
 

@@ -30,15 +30,25 @@ const LANES = 2
 const NO_LINKS = ['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EMLINK', 'EISDIR']
 const NOT_EMPTY = ['ENOTEMPTY', 'EEXIST']
 
+export const missingParent = (parent: string): StoreUnavailable =>
+  new StoreUnavailable(`${parent} is not there. Mount its disk, or create it for a first start`)
+
 export class DirectoryObjects implements ObjectStore {
   readonly address: string
+  readonly isMounted = true
   readonly #requests: TimedRequests
+  readonly #isExpendable: boolean
+  #wasThere = false
   #hasLinks: boolean
   #sweptAt = Number.NEGATIVE_INFINITY
 
-  /** `path` is absolute, and is created by the first `put`. That finds out by itself if there are no hard links. */
-  constructor(path: string, { hasLinks = true } = {}) {
+  /**
+   * `path` is absolute, and is created by the first `put`. That finds out by itself if there are no hard links.
+   * `isExpendable`: it is created again if somebody deletes it.
+   */
+  constructor(path: string, { hasLinks = true, isExpendable = false } = {}) {
     this.address = path
+    this.#isExpendable = isExpendable
     this.#hasLinks = hasLinks
     this.#requests = new TimedRequests(
       LANES,
@@ -51,8 +61,7 @@ export class DirectoryObjects implements ObjectStore {
     const path = this.#pathOf(name)
     return this.#run(async ({ expect }) => {
       expect(bytes.length)
-      const created = await mkdir(this.address, { recursive: true, mode: 0o700 })
-      if (created !== undefined) await syncUpwards(dirname(this.address), dirname(created))
+      await this.#createTop()
       await this.#sweep()
       const draft = this.#unfinished(randomUUID())
       try {
@@ -72,6 +81,7 @@ export class DirectoryObjects implements ObjectStore {
     return this.#run(async ({ expect }) => {
       const file = await unless(['ENOENT', 'EISDIR'], openFile(path, 'r'))
       if (file === undefined) return undefined
+      this.#wasThere = true
       try {
         const found = await file.stat()
         if (!found.isFile()) return undefined
@@ -118,6 +128,19 @@ export class DirectoryObjects implements ObjectStore {
 
   async close(): Promise<void> {
     this.#requests.close()
+  }
+
+  /** A share that is not mounted looks like a missing directory. Creating it would put the backup on the very disk that it is to protect. */
+  async #createTop(): Promise<void> {
+    if (!(await exists(this.address))) {
+      const parent = dirname(this.address)
+      if (this.#wasThere && !this.#isExpendable)
+        throw new StoreUnavailable('it has vanished. Mount its disk, or create it to begin anew')
+      if (!(await exists(parent))) throw missingParent(parent)
+      await mkdir(this.address, { recursive: true, mode: 0o700 })
+      await syncDirectory(parent)
+    }
+    this.#wasThere = true
   }
 
   /** Gives the draft its real name. False if that is taken. */
@@ -203,6 +226,7 @@ export class DirectoryObjects implements ObjectStore {
   #run<Result>(work: (deadline: Deadline) => Promise<Result>): Promise<Result> {
     return this.#requests.run((deadline) =>
       work(deadline).catch((cause: unknown) => {
+        if (cause instanceof StoreUnavailable) throw cause
         const advice = 'It must be a directory that this user can read and write, on a disk with free space'
         throw new StoreUnavailable(`${reasonOf(cause)}. ${advice}`, { cause })
       }),

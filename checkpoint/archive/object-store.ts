@@ -24,6 +24,8 @@ export interface StoredObject {
 export interface ObjectStore {
   /** For messages. It never has credentials. */
   readonly address: string
+  /** Whether it is in a file system, where a request costs next to nothing, and a mount can put another store in its place. */
+  readonly isMounted?: boolean
   /**
    * Creates an object, durably and as a whole. Resolves with false, and changes nothing, if the name is taken. Of two
    * concurrent calls for one name, at most one gets true.

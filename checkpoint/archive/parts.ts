@@ -68,8 +68,6 @@ export const hexOf = (content: Uint8Array): string => Buffer.from(content).toStr
 
 export interface PartStoreOptions {
   readonly keys?: Keyring | undefined
-  /** A simulation has to do without other threads, which would make it depend on real time. */
-  readonly isSimulated?: boolean | undefined
 }
 
 /** The objects below one path of a store. All names are relative to it. Methods also reject with StoreUnavailable. */

@@ -7,20 +7,20 @@
 // - [own-timeline-only] A mesh writes only into a timeline that it has begun. It begins one after another's only if a
 //   person has said that the other mesh is gone, or if that has no moment. Otherwise a copy for staging would pass for the newest state.
 
-import { count, object, text } from '../shapes.ts'
+import { count, list, object, text, tuple } from '../shapes.ts'
 import { manifestsIn } from './catalog.ts'
 import type { ObjectStore } from './object-store.ts'
-import { PartStore, type PartStoreOptions } from './parts.ts'
+import { BadObject, PartStore, type PartStoreOptions } from './parts.ts'
 
 /** It is not encrypted, so that a peer without the key sees whose archive it is. The manifests vouch for `meshId`. */
 interface Marker {
   readonly meshId: string
   /** When it began, in wall-clock milliseconds. */
   readonly at: number
-  /** The newest manifest of the timeline before it, at that time. */
-  readonly after: number
+  /** The newest manifest of each timeline before it, at that time. */
+  readonly after: readonly (readonly [timeline: number, manifest: number])[]
 }
-const marker = object<Marker>({ meshId: text(), at: count, after: count })
+const marker = object<Marker>({ meshId: text(), at: count, after: list(tuple(count, count)) })
 
 export interface Timeline extends Marker {
   readonly number: number
@@ -61,22 +61,40 @@ export class Timelines {
     return found.flatMap(({ name }) => /^timelines\/(\d+)$/.exec(name)?.slice(1).map(Number) ?? [])
   }
 
+  /** Whether the store may have been exchanged since the last request, and asking costs nothing. */
+  get isMounted(): boolean {
+    return this.#objects.isMounted === true
+  }
+
+  /** Whether the store has the marker of that timeline, another one under its number, or none that can be read. */
+  async find(timeline: Timeline): Promise<'same' | 'other' | 'none'> {
+    try {
+      const { value } = await this.#markers.getValue(markerOf(timeline.number), marker)
+      return idOf({ ...timeline, ...value }) === idOf(timeline) ? 'same' : 'other'
+    } catch (error) {
+      if (error instanceof BadObject) return 'none'
+      throw error
+    }
+  }
+
   storeOf({ number }: Pick<Timeline, 'number'>): PartStore {
     return new PartStore(this.#objects, `${number}/`, this.#options)
   }
 
-  /** Begins the timeline after `last`. Undefined if another peer or mesh was faster. */
-  async begin(last: Timeline | undefined, own: Omit<Marker, 'after'>): Promise<Timeline | undefined> {
-    const after = last ? await this.#newestOf(last) : 0
-    const number = (last?.number ?? 0) + 1
+  /** Begins the timeline after these, which are all. Undefined if another peer or mesh was faster. */
+  async begin(all: readonly Timeline[], own: Omit<Marker, 'after'>): Promise<Timeline | undefined> {
+    const after = await Promise.all(
+      all.map(async (each) => [each.number, await this.#newestOf(each)] as const),
+    )
+    const number = (all.at(-1)?.number ?? 0) + 1
     const value = { ...own, after }
     return (await this.#markers.putValue(markerOf(number), value)) && { ...value, number }
   }
 
-  /** Whether its mesh has written nothing since the next timeline began. Only that one's marker can tell. */
-  async hasEnded(timeline: Timeline, all: readonly Timeline[]): Promise<boolean> {
-    const next = all.find(({ number }) => number === timeline.number + 1)
-    return next !== undefined && (await this.#newestOf(timeline)) <= next.after
+  /** Whether its mesh has written nothing since the later timeline began. */
+  async hasEnded(timeline: Timeline, later: Timeline): Promise<boolean> {
+    const [, known = 0] = later.after.find(([number]) => number === timeline.number) ?? []
+    return (await this.#newestOf(timeline)) <= known
   }
 
   /** Its manifests go first, so that what is left is never taken for an archive. Its marker goes last, so that this is repeated. */

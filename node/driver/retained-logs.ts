@@ -61,7 +61,6 @@ export interface RetentionOptions {
   readonly objects: ObjectStore
   /** What all retained logs may take together. It is asked often, because a disk can grow. */
   readonly mostBytes: () => number
-  readonly isSimulated?: boolean
 }
 
 export interface RetainingPeer {
@@ -102,17 +101,13 @@ export class RetainedLogs {
   constructor(options: RetentionOptions, peer: RetainingPeer) {
     this.#options = options
     this.#peer = peer
-    this.#parts = new PartStore(options.objects, '', { isSimulated: options.isSimulated })
+    this.#parts = new PartStore(options.objects, '')
     this.#hurry = new Signal(peer.clock)
   }
 
   /** What the logs take on the disk, and when the oldest was retired. Undefined if there is none. */
   get status(): { readonly bytes: number; readonly since: number } | undefined {
     return this.#oldest && { bytes: this.#bytes, since: this.#oldest.retiredAt }
-  }
-
-  get isSimulated(): boolean {
-    return this.#options.isSimulated === true
   }
 
   get #oldest(): RetainedLog | undefined {

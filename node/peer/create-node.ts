@@ -170,7 +170,7 @@ async function start(options: NodeOptions, restored?: OpenServices): Promise<Mes
         'COPIED',
         `${directory.path} was copied from a peer that was running or had crashed, so the last changes may be missing. A peer without others continues from it. In a mesh, the others treat it as a new disk and fill it again; if all peers were copied like this, start them with moved: true (--moved)`,
       )
-    const retainedObjects = new DirectoryObjects(retainedDir)
+    const retainedObjects = new DirectoryObjects(retainedDir, { isExpendable: true })
     // An erasure would not find them. A folder that is damaged is reported when it is used.
     await watch.wait(retainedObjects.removeDrafts().catch(() => {}))
     const authorizer = new Authorizer(credentials, identity)

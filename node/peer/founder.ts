@@ -14,6 +14,7 @@
 import { stat } from 'node:fs/promises'
 import { dirname, isAbsolute } from 'node:path'
 import { openObjects } from '../../checkpoint/archive/address.ts'
+import { missingParent } from '../../checkpoint/archive/directory.ts'
 import { type ObjectStore, StoreUnavailable } from '../../checkpoint/archive/object-store.ts'
 import { BadObject } from '../../checkpoint/archive/parts.ts'
 import { idOf, type Timeline, Timelines } from '../../checkpoint/archive/timelines.ts'
@@ -130,8 +131,7 @@ async function look(archive: CheckedArchive, parts: FounderParts): Promise<Seen>
 
 /** The last folder is made by the first upload. If more is missing, the archive may be on a disk that is not there. */
 async function checkMounted(url: string): Promise<void> {
-  if (isAbsolute(url) && !(await stat(dirname(url)).catch(() => undefined)))
-    throw new StoreUnavailable(`${dirname(url)} is not there. Mount its disk, or create it for a first start`)
+  if (isAbsolute(url) && !(await stat(dirname(url)).catch(() => undefined))) throw missingParent(dirname(url))
 }
 
 async function seenIn(objects: ObjectStore, keys: Keyring | undefined): Promise<Seen> {

@@ -220,6 +220,12 @@ export class Node extends BaseNode implements MeshNode {
     metrics.stop()
     await Promise.all([runtime.finish(reason), driver.announceStop()])
     await runtime.archiver.flush()
+    const { address, newest, problem } = runtime.archiver.status ?? {}
+    if (problem !== undefined && newest !== undefined)
+      driver.warning(
+        'ARCHIVE_BEHIND',
+        `this peer stops while the archive ${address} has nothing after ${new Date(newest).toISOString()}. Later changes are only on the disks of the mesh, so keep those`,
+      )
     runtime.close()
     driver.stop()
     this.#page?.close()

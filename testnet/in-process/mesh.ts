@@ -192,7 +192,7 @@ export class SimMesh {
       codec: registryCodec,
       self: id,
       store,
-      retention: { objects: retained, mostBytes: () => this.retainedBytes, isSimulated: true },
+      retention: { objects: retained, mostBytes: () => this.retainedBytes },
       clock,
       random: { id: () => randomHex(bootDraws), number: draws('chance') },
       settings: this.settings,

@@ -137,19 +137,30 @@ export class ArchiveReader {
     if (objects instanceof BackupFile) return ArchiveReader.of(new PartStore(objects, '', options))
     const timelines = new Timelines(objects, options)
     if (timeline !== undefined) {
-      const all = await timelines.all().catch(() => [])
-      return ArchiveReader.of(
-        timelines.storeOf({ number: timeline }),
-        all.find(({ number }) => number === timeline),
-      )
+      const all = await timelines.all().catch(() => undefined)
+      const found = all?.find(({ number }) => number === timeline)
+      const reader = await ArchiveReader.of(timelines.storeOf({ number: timeline }), found)
+      if (all === undefined || found || reader.catalog.summary) return reader
+      if (all.length === 0) throw new Unrestorable(...NOTHING_THERE)
+      throw new Unrestorable(`it has no timeline ${timeline}`, await choiceOf(timelines, all))
     }
     const all = await timelines.all().catch((error: unknown) => {
       if (!(error instanceof BadObject)) throw error
       throw new Unrestorable(error.message, 'Put it back, or choose a timeline by its number (--timeline)')
     })
     if (all.length === 0) throw new Unrestorable(...NOTHING_THERE)
-    for (const each of all.slice(0, -1))
-      if (!(await timelines.hasEnded(each, all))) throw ambiguous(each, all) // [restore-never-guesses]
+    const chosen = await ArchiveReader.#choose(timelines, all, at)
+    const { number } = chosen.timeline!
+    for (const each of all)
+      if (each.number < number && !(await timelines.hasEnded(each, chosen.timeline!)))
+        throw new Unrestorable(
+          `timeline ${each.number} was still written after timeline ${number} had begun, so two meshes have used this address`,
+          await choiceOf(timelines, all),
+        ) // [restore-never-guesses]
+    return chosen
+  }
+
+  static async #choose(timelines: Timelines, all: readonly Timeline[], at: number): Promise<ArchiveReader> {
     let oldest: ArchiveReader | undefined
     for (const each of all.toReversed()) {
       const reader = await ArchiveReader.of(timelines.storeOf(each), each)
@@ -236,12 +247,14 @@ export class ArchiveReader {
 
 export const iso = (time: number): string => new Date(time).toISOString()
 
-function ambiguous({ number }: Timeline, all: readonly Timeline[]): Unrestorable {
-  const listed = all.map((each) => `${each.number} (mesh ${each.meshId.slice(0, 8)}, since ${iso(each.at)})`)
-  return new Unrestorable(
-    `timeline ${number} was still written after the next one had begun, so two meshes have used this address`,
-    `Choose one with --timeline: ${listed.join(', ')}`,
-  )
+async function choiceOf(timelines: Timelines, all: readonly Timeline[]): Promise<string> {
+  const listed = all.map(async (each) => {
+    const { newest } = await Catalog.read(timelines.storeOf(each)).then(reachOf, () => ({
+      newest: undefined,
+    }))
+    return `${each.number} (mesh ${each.meshId.slice(0, 8)}, from ${iso(each.at)}${newest === undefined ? '' : ` to ${iso(newest)}`})`
+  })
+  return `Choose one with "mesh restore --timeline": ${(await Promise.all(listed)).join(', ')}`
 }
 
 export function reachOf(

@@ -1,6 +1,16 @@
 // A mesh with a directory as its archive, as an app uses it.
 
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -167,6 +177,9 @@ test('[own-timeline-only]: a restored mesh writes nothing at the address of its 
   )
   expect(await restoredNotes(archive)).toEqual(['good', 'bad', 'of the copy'])
   expect(await restoredNotes(archive, { at: between })).toEqual(['good'])
+  await expect(copy.restoreActors(Notes, { at: between })).rejects.toThrow(`give ${archive} as the source`)
+  await copy.restoreActors(Notes, { at: between, source: archive })
+  expect(await notes(copy).list()).toEqual(['good'])
 })
 
 test('the timeline of a predecessor expires, unless its mesh lives on, and then a restore asks which one is meant', async () => {
@@ -181,11 +194,48 @@ test('the timeline of a predecessor expires, unless its mesh lives on, and then 
   await filled(archive)
   const second = await successor(1 / 86_400)
   await vi.waitFor(() => expect(readdirSync(archive).sort()).toEqual(['2', 'timelines']), 20_000)
-  await successor(7)
+  const third = await successor(7)
   await notes(second).add('still here')
   await archived(second)
   await expect(restoreBackup(archive, tempDir())).rejects.toThrow('two meshes have used this address')
   expect(await restoredNotes(archive, { timeline: 2 })).toEqual(['good', 'bad', 'still here'])
+  await expect(restoredNotes(archive, { timeline: 9 })).rejects.toThrow(
+    /no timeline 9.*: 2 \(mesh .* to .*, 3 \(/,
+  )
+
+  await third.close()
+  await second.takeOverArchive()
+  await vi.waitFor(() => expect(second.status().archive?.timeline).toBe(4), 20_000)
+  await archived(second)
+  expect(await restoredNotes(archive)).toEqual(['good', 'bad', 'still here'])
+})
+
+test.each([
+  ['below a mount point', 'shop'],
+  ['a mount point', ''],
+])('an archive that is %s gets all that has happened while its share was not mounted', async (_, below) => {
+  const top = tempDir()
+  const [mount, share, bare] = ['mount', 'share', 'bare'].map((name) => join(top, name)) as [
+    string,
+    string,
+    string,
+  ]
+  for (const path of [mount, bare]) mkdirSync(path)
+  const archive = join(mount, below)
+  const node = await start({ archive })
+  await notes(node).add('before')
+  await archived(node)
+  renameSync(mount, share)
+  renameSync(bare, mount)
+  await notes(node).add('meanwhile')
+  // Nothing tells a bare mount point from a directory that somebody has emptied.
+  await (below ? refused(node, 'it has vanished') : archived(node))
+  if (below) expect(readdirSync(mount)).toEqual([])
+  renameSync(mount, bare)
+  renameSync(share, mount)
+  await archived(node)
+  expect(await restoredNotes(archive)).toEqual(['before', 'meanwhile'])
+  expect((await verifyArchive(archive)).problems).toEqual([])
 })
 
 test('[timeline-follows-lineage]: an old copy of the disk does not write over what came later', async () => {

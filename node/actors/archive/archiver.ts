@@ -61,7 +61,6 @@ const ARCHIVE_NOW = requestType(
 export interface ArchiveInit {
   readonly objects: ObjectStore
   readonly retentionMs: number
-  readonly isSimulated?: boolean
 }
 
 const isLive = ({ boots }: RegistryState, { boot }: PeerEntry): boolean => boots.get(boot)?.status === 'live'
@@ -228,7 +227,7 @@ export class Archiver {
   }
 
   get #options() {
-    return { keys: this.#parts.cipher, isSimulated: this.#archive!.isSimulated }
+    return { keys: this.#parts.cipher }
   }
 
   get #timelines(): Timelines {

@@ -51,7 +51,7 @@ import type { MeshWatermark } from './watermark.ts'
 const UPLOADS_AT_ONCE = 4
 /** A long round commits after this much, so that a restart does not repeat it all. */
 const COMMIT_BYTES = 64 * 1024 * 1024
-/** While it writes, it makes sure this often that nobody has emptied the store, or begun a later timeline. */
+/** While it writes, it makes sure this often that nobody has emptied or exchanged the store, or begun a later timeline. */
 const CHECK_MS = 60_000
 /** Logs expire in batches. */
 const EXPIRY_MS = 10 * 60_000
@@ -65,7 +65,7 @@ export class ForeignArchive extends Error {
   override name = 'ForeignArchive'
   constructor(whose: string) {
     super(
-      `it has the archive of ${whose}, so this mesh writes nothing there. If this is a copy, give it another address or none. If the other one is gone for good, run "mesh archive take-over"`,
+      `it has the archive of ${whose}, so this mesh writes nothing there. To get that data back, stop this mesh and run "mesh restore". If this is a copy, give it another address or none. If this one is to replace the other for good, run "mesh archive take-over"`,
     )
   }
 }
@@ -135,7 +135,7 @@ export class TimelineWriter {
     const all = await timelines.all()
     const last = all.at(-1)
     const begin = async (): Promise<TimelineWriter> => {
-      const begun = await timelines.begin(last, { meshId, at: Math.round(clock.wall()) })
+      const begun = await timelines.begin(all, { meshId, at: Math.round(clock.wall()) })
       if (begun === undefined) throw new Overtaken()
       return new TimelineWriter(
         init,
@@ -211,7 +211,7 @@ export class TimelineWriter {
     this.#wanted = wanted
     if (this.catalog.summary === undefined) await this.#commit() // [position-follows-uploads]
     const due = wanted.filter((log) => this.#isDue(log))
-    if (due.length > 0) await this.#checkStore()
+    await this.#checkStore(due.length > 0)
     await inParallel(due, UPLOADS_AT_ONCE, (log) => this.#upload(log))
 
     if (this.#mayHaveStrays) await this.#adoptStrays()
@@ -431,9 +431,12 @@ export class TimelineWriter {
   }
 
   /** Otherwise it would go on building on what a person or a rule of the bucket has deleted, and report that all is well. */
-  async #checkStore(): Promise<void> {
+  async #checkStore(isWriting: boolean): Promise<void> {
     const { clock, timelines } = this.#init
-    if (clock.now() - this.#checkedAt < CHECK_MS) return
+    const isDue = isWriting && clock.now() - this.#checkedAt >= CHECK_MS
+    const marker = isDue || timelines.isMounted ? await timelines.find(this.timeline) : 'same'
+    if (marker === 'other') throw new Overtaken()
+    if (marker === 'same' && !isDue) return
     const present = new Set(await manifestsIn(this.catalog.store))
     const [base] = this.catalog.chain
     if (!this.catalog.chain.every((n) => present.has(n))) this.catalog.beginAnew()
@@ -466,13 +469,14 @@ export class TimelineWriter {
       await inParallel(expired, UPLOADS_AT_ONCE, (key) => catalog.store.removeAll(pathOf(key)))
       await this.#commit(expired)
     }
-    for (const [n, former] of this.#all.entries()) {
-      const isDue = former.number < this.timeline.number && this.#all[n + 1]!.at <= now - retentionMs
-      if (isDue && (await timelines.hasEnded(former, this.#all))) await timelines.remove(former)
-    }
-    this.#all = this.#all.filter(
-      (each, n, all) => each.number >= this.timeline.number || all[n + 1]!.at > now - retentionMs,
+    const old = this.#all.filter(
+      ({ number, at }) => number <= this.timeline.number && at <= now - retentionMs,
     )
+    for (const former of old.slice(0, -1)) {
+      if (!(await timelines.hasEnded(former, old.at(-1)!))) continue
+      await timelines.remove(former)
+      this.#all = this.#all.filter((each) => each !== former)
+    }
     this.#expiredAt = now
   }
 }

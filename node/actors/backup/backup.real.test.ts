@@ -528,7 +528,7 @@ test.each([false, true])(
       await node.deleteActor(Profile, name, { keepName: name === 'stopped' })
     await node.actor(Profile, 'again').set('new')
     const [file, dataDir] = [join(tempDir(), 'backup'), tempDir()]
-    expect(await node.backup(file)).toMatchObject({ actors: 2 }) // with that of the dead letters
+    expect(await node.backup(file)).toMatchObject({ actors: 1 })
     const content = await contentOf(file, keysOf(options.encryption))
     expect([secret, 'Profile/large', 'Profile/again'].map((each) => content.includes(each))).toEqual([
       false,

@@ -18,6 +18,7 @@ import type { RestoreActorsOptions, RestoredActors } from '../../api/restoring.t
 import { checkHost } from '../../driver/rights.ts'
 import { lengthOf, type Moment } from '../archive/moment.ts'
 import { type Blocks, blocksOf } from '../archive/terms.ts'
+import { isCounted } from '../type/reserved.ts'
 import { BackupFilter } from './backup-filter.ts'
 import { ConsistentCuts, KEEP_MS } from './consistent-cut.ts'
 import { type RestoringParts, restoreActors } from './restore-actors.ts'
@@ -62,7 +63,7 @@ export class Backups {
     return {
       file,
       at,
-      actors: livingIn(table.shards.values()),
+      actors: livingIn(table.shards.values().filter(isCounted)),
       bytes,
       busy: busy.map((peer) => ({ peerId: peer, name: knownNames(this.#init.mesh)(peer) })),
     }

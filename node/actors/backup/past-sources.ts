@@ -116,7 +116,12 @@ export class PastSources {
         ? 'knows no archive'
         : `the archive reaches from ${iso(oldest)} to ${iso(newest!)}`,
     ]
-    return new Unrestorable(why, `${reach.join(', and ')}. Choose another time, or a backup as the source`)
+    const choose = 'Choose another time, or a backup as the source'
+    // Only a person knows whether their mesh had the same actors.
+    const former = archive?.timeline?.after.length
+      ? `. For the timelines of former meshes, give ${archive.catalog.store.objects.address} as the source (--source)`
+      : ''
+    return new Unrestorable(why, `${reach.join(', and ')}. ${choose}${former}`)
   }
 }
 

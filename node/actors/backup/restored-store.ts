@@ -14,6 +14,7 @@ import type { JournalEntry } from '../../../mesh/registry/types.ts'
 import type { RestoreOutcome } from '../../api/node.ts'
 import { lengthOf, type Moment } from '../archive/moment.ts'
 import type { Blocks } from '../archive/terms.ts'
+import { isCounted } from '../type/reserved.ts'
 import { countActors } from './backup-filter.ts'
 
 /** Downloads, the threads that decompress, and the disk all have work then. Each holds some megabytes. */
@@ -80,5 +81,11 @@ export async function foundRestoredMesh(
   }
   const all = [hardState(key, 'registry', term), ...logs]
   await store.persist({ pointer, logs: Object.fromEntries(all.map((each) => [each.key, each])) })
-  return { kind: 'mesh', peerId: self, meshId: key, at, actors: livingIn(table.shards.values()) }
+  return {
+    kind: 'mesh',
+    peerId: self,
+    meshId: key,
+    at,
+    actors: livingIn(table.shards.values().filter(isCounted)),
+  }
 }

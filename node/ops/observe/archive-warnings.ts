@@ -153,7 +153,7 @@ function takenOver(status: ArchiveStatus | undefined): readonly Warning[] {
     {
       key: 'archive taken over',
       code: 'ARCHIVE_TAKEN_OVER',
-      text: `another mesh has begun timeline ${later} in the archive ${address}. This one goes on in timeline ${timeline}, so a restore needs --timeline. If the other is a copy, stop it, give it another address, and delete "${later}/" and "timelines/${later}" there`,
+      text: `another mesh has begun timeline ${later} in the archive ${address}. This one goes on in timeline ${timeline}, so a restore needs --timeline. If the other is a copy, stop it, give it another address, and then run "mesh archive take-over" here`,
       over: 'the timeline of this mesh is the newest in its archive again',
     },
   ]

@@ -163,8 +163,7 @@ export class PastLogs {
   }
 
   async #journalsAt(host: PeerId, key: LogKey | null): Promise<readonly RetainedCopy[]> {
-    const { isSimulated } = this.#mesh.retained
-    const parts = new PartStore(new HostObjects(this.#mesh, host), '', { isSimulated })
+    const parts = new PartStore(new HostObjects(this.#mesh, host), '')
     const copies: RetainedCopy[] = []
     for (let below = Number.MAX_SAFE_INTEGER; ; below = copies.at(-1)!.order) {
       const logs = await askHost(this.#mesh, host, RETAINED, { below, key })

@@ -33,7 +33,7 @@ class Spoiling extends Account {
 async function stage(names: string, init: NodeInit = {}) {
   const mesh = runtimeMesh()
   const objects = new MemoryObjects()
-  const parts = new PartStore(objects, '', { isSimulated: true })
+  const parts = new PartStore(objects, '')
   const archived: { order: number; entry: StoredLog['entry'] }[] = []
   const archivedJournals = vi.fn<ArchivedJournals>(async () =>
     archived.map(({ order, entry }) => ({ order, log: new StoredLog(parts, entry) })),
