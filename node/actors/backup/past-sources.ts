@@ -113,7 +113,9 @@ export class PastSources {
     const reach = [
       since === undefined ? 'This peer retains no logs' : `This peer retains logs since ${iso(since)}`,
       oldest === undefined
-        ? 'knows no archive'
+        ? archive
+          ? 'the archive has no moment of this mesh yet'
+          : 'knows no archive'
         : `the archive reaches from ${iso(oldest)} to ${iso(newest!)}`,
     ]
     const choose = 'Choose another time, or a backup as the source'

@@ -140,7 +140,10 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
       'stopping',
       ...(role === 'keep' ? ['stored'] : []),
     ])
-    for (const kind of 'find names summary due blocks length history cut actor save recovery'.split(' '))
+    const ofThePast = 'scanLog retainedJournals retainedObject watermark archived archiveNow'
+    for (const kind of `places names summary due blocks length cut actor save recovery ${ofThePast}`.split(
+      ' ',
+    ))
       await expect(
         driver.ask(host.self, requestType(kind, anything, anything), {}, 10_000),
         kind,
