@@ -72,11 +72,10 @@ export function removeTestnet(dir: string): void {
   const { peers = 0 } = readTestnet(dir) ?? {}
   for (let index = 0; index < peers; index++) {
     killFrozen(peerDir(dir, index))
-    forgetSocket(peerDir(dir, index))
     rmSync(peerDir(dir, index), { recursive: true, force: true, maxRetries: 3 })
     rmSync(peerLog(dir, index), { force: true })
   }
-  forgetSocket(dir)
+  removeLocation(dir)
   rmSync(supervisorLog(dir), { force: true })
   rmSync(fileOf(dir), { force: true })
   try {
@@ -102,10 +101,4 @@ function killFrozen(dir: string): void {
   } catch {
     // The process is gone, or the system does not say.
   }
-}
-
-/** A socket with a long path is in a directory of its own elsewhere. */
-function forgetSocket(dir: string): void {
-  const socket = readLocation(dir)?.socket
-  if (socket !== undefined) removeLocation(dir, socket)
 }

@@ -1,6 +1,5 @@
 import { once } from 'node:events'
 import {
-  chownSync,
   copyFileSync,
   existsSync,
   mkdirSync,
@@ -8,15 +7,14 @@ import {
   renameSync,
   rmSync,
   statSync,
-  symlinkSync,
   writeFileSync,
 } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { expect, expectTypeOf, onTestFinished, test, vi } from 'vitest'
 import { ControlClient } from './client.ts'
-import { readLocation, writeLocation } from './location.ts'
+import { readLocation, socketIn } from './location.ts'
 import { toReadable } from './readable.ts'
 import type { AnswerOf } from './routes.ts'
 import type { ControlServer } from './serve.ts'
@@ -169,8 +167,8 @@ test('bad requests are refused with BAD_INPUT and leave the server working', asy
 
 test('[socket-is-private]: the socket and its description are for the owner alone', async () => {
   const dir = dataDir()
-  const { server } = await serve(dir)
-  expect(statSync(server.socket).mode & 0o777).toBe(0o600)
+  await serve(dir)
+  expect(statSync(socketIn(dir)).mode & 0o777).toBe(0o600)
   expect(statSync(join(dir, 'control.json')).mode & 0o777).toBe(0o600)
 })
 
@@ -187,33 +185,6 @@ test('[keep-live-socket]: the socket of a killed node is replaced', async () => 
   const { client } = await serve(dir)
   expect((await client.send('GET /v1/status')).name).toBe('shop-1')
 })
-
-test('[keep-live-socket]: with a long path, the private directory of a killed node is removed, and that of a running one stays', async () => {
-  const dir = dataDir('y'.repeat(100))
-  const dead = mkdtempSync(join(tmpdir(), 'actor-mesh-'))
-  writeLocation(dir, { socket: join(dead, 'control.sock'), pid: 1, startedAt: 0 })
-  const { client } = await serve(dir)
-  expect(existsSync(dead)).toBe(false)
-  expect(await code(startControlServer(new FakeNode(dir)))).toBe('DATA_DIR_IN_USE')
-  expect((await client.send('GET /v1/status')).name).toBe('shop-1')
-})
-
-test.for(['a link', 'a directory of another user'])(
-  '%s in the place of the private directory of a killed node hears nothing',
-  async (what, { skip }) => {
-    skip(what !== 'a link' && process.geteuid?.() !== 0, 'only root can give a directory away')
-    const [dir, strangers] = [dataDir(), dataDir()]
-    const stranger = await serve(strangers)
-    const place = what === 'a link' ? join(dataDir(), 'planted') : strangers
-    if (what === 'a link') symlinkSync(strangers, place)
-    else chownSync(strangers, 65_534, 65_534)
-    writeLocation(dir, { socket: join(place, 'control.sock'), pid: 1, startedAt: 0 })
-    expect(await code(new ControlClient(dir).send('POST /v1/leave'))).toBe('NOT_RUNNING')
-    await serve(dir)
-    expect(stranger.node.asked).toEqual([])
-    expect(existsSync(stranger.server.socket)).toBe(true)
-  },
-)
 
 test.each(['short', 'long'.repeat(25)])(
   'a copy of a data directory does not lead to the node of the original: %s',
@@ -256,18 +227,7 @@ test('[close-without-waiting]: a leave that closes the server is answered', asyn
   node.onLeave = () => server.close()
   await client.send('POST /v1/leave')
   expect(node.asked).toEqual(['leave'])
-  expect(existsSync(server.socket)).toBe(false)
-})
-
-test('a data directory with a long path gets a socket in a private directory', async () => {
-  const dir = dataDir('x'.repeat(100))
-  const { server, client } = await serve(dir)
-  expect(dirname(server.socket)).not.toBe(dir)
-  expect(statSync(dirname(server.socket)).mode & 0o777).toBe(0o700)
-  expect((await client.send('GET /v1/status')).name).toBe('shop-1')
-  await server.close()
-  expect(existsSync(dirname(server.socket))).toBe(false)
-  expect(readLocation(dir)).toBeUndefined()
+  expect(existsSync(socketIn(node.dataDir))).toBe(false)
 })
 
 test('without a node: NOT_RUNNING, and the message says how to start one', async () => {

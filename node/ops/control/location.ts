@@ -1,30 +1,39 @@
-// The path of a node's control socket. Normally it is `control.sock` in the data directory. The path of a Unix socket
-// can have only about 104 bytes, so a longer one is replaced by one in a private directory below the system's temporary
-// directory. Either way, `control.json` in the data directory names it, and only the owner can open both.
+// Where the local socket of a directory is, and how to reach it.
+//
+// It is `control.sock` in the directory itself, so containers that share nothing but the volume reach each other.
+// On Windows it is a named pipe (pipe.ts), whose name and passwords are in `control.json`.
 //
 // `control.json` counts only in the directory for which it was written. A copy must not lead to the original's node.
 
-import { lstatSync, mkdtempSync, readFileSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { once } from 'node:events'
+import {
+  closeSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { createConnection, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
-import { basename, dirname, join, relative, resolve } from 'node:path'
-import { number, object, text } from '../../../checkpoint/shapes.ts'
+import { basename, dirname, join, resolve } from 'node:path'
+import { number, object, optional, text } from '../../../checkpoint/shapes.ts'
+import { isServerOf, type Pipe, pipeShape, usesPipes } from './pipe.ts'
 
 /** The system's buffer has 104 bytes on macOS and 108 on Linux, including a final zero. */
 const MAX_SOCKET_PATH_BYTES = 103
-const SOCKET = 'control.sock'
 
 /** The content of `control.json`. */
 export interface ControlLocation {
-  readonly socket: string
   readonly pid: number
-  /** Wall-clock milliseconds at which the node started. */
-  readonly startedAt: number
+  readonly pipe?: Pipe
 }
 
 const content = object<ControlLocation & { readonly directory: string }>({
-  socket: text(),
   pid: number,
-  startedAt: number,
+  pipe: optional(pipeShape),
   directory: text(),
 })
 
@@ -38,54 +47,66 @@ export function identityOf(path: string): string | undefined {
   }
 }
 
-const file = (dataDir: string): string => join(dataDir, 'control.json')
-const isInside = (dataDir: string, socket: string): boolean => dirname(socket) === resolve(dataDir)
+const fileIn = (directory: string): string => join(directory, 'control.json')
+export const socketIn = (directory: string): string => resolve(directory, 'control.sock')
 
-/** Chooses the path for a new socket, and creates a private directory for it if necessary. */
-export function chooseSocketPath(dataDir: string): string {
-  const inside = resolve(dataDir, SOCKET)
-  if (Buffer.byteLength(inside) <= MAX_SOCKET_PATH_BYTES) return inside
-  return join(mkdtempSync(join(tmpdir(), 'actor-mesh-')), SOCKET) // mkdtemp makes it 0700
+export const isForbidden = (error: unknown): boolean =>
+  ['EACCES', 'EPERM'].includes((error as NodeJS.ErrnoException).code ?? '')
+
+export function writeLocation(directory: string, location: ControlLocation): void {
+  const written = { ...location, directory: identityOf(directory) }
+  writeFileSync(fileIn(directory), `${JSON.stringify(written)}\n`, { mode: 0o600 })
 }
 
-export function writeLocation(dataDir: string, location: ControlLocation): void {
-  // A relative path stays right if the directory is renamed, or seen from outside its container.
-  const socket = isInside(dataDir, location.socket) ? relative(dataDir, location.socket) : location.socket
-  const written = { ...location, socket, directory: identityOf(dataDir) }
-  writeFileSync(file(dataDir), `${JSON.stringify(written)}\n`, { mode: 0o600 })
-}
-
-/**
- * The private directory of a killed node is removed sooner or later, and any user can then make one of that name. A
- * socket in there would hear the commands, and could answer them.
- */
-function isOfTheNode(dataDir: string, socket: string): boolean {
-  if (basename(socket) !== SOCKET) return false // The file is damaged.
-  if (isInside(dataDir, socket)) return true
-  const found = lstatSync(dirname(socket), { throwIfNoEntry: false })
-  return found?.isDirectory() === true && found.uid === statSync(file(dataDir)).uid
-}
-
-/** The last location, or undefined if no node ever ran there or the file is unreadable. */
-export function readLocation(dataDir: string): ControlLocation | undefined {
+/** The last location, or undefined if no node ever ran there or the file is damaged. Throws if it is another user's. */
+export function readLocation(directory: string): ControlLocation | undefined {
   try {
-    const { directory, socket, ...rest } = content(JSON.parse(readFileSync(file(dataDir), 'utf8')))
-    if (directory !== identityOf(dataDir)) return undefined
-    const path = resolve(dataDir, socket)
-    return { ...rest, socket: isOfTheNode(dataDir, path) ? path : resolve(dataDir, SOCKET) }
-  } catch {
+    const found = content(JSON.parse(readFileSync(fileIn(directory), 'utf8')))
+    return found.directory === identityOf(directory) ? found : undefined
+  } catch (error) {
+    if (isForbidden(error)) throw error
     return undefined
   }
 }
 
-/** Removes the socket, `control.json`, and the private directory if there was one. */
-export function removeLocation(dataDir: string, socket: string): void {
-  rmSync(socket, { force: true })
-  if (readLocation(dataDir)?.socket === socket) rmSync(file(dataDir), { force: true })
-  if (isInside(dataDir, socket)) return
-  try {
-    rmdirSync(dirname(socket)) // never recursive, because nobody has checked the path in control.json
-  } catch {
-    // The directory is gone already, or has other files.
+export function removeLocation(directory: string): void {
+  rmSync(fileIn(directory), { force: true })
+  rmSync(socketIn(directory), { force: true })
+}
+
+/** Calls `use` with a path to the same place that fits into the address of a socket, and is valid until `use` returns. */
+export function withShortPath<Result>(path: string, use: (short: string) => Result): Result {
+  if (Buffer.byteLength(path) <= MAX_SOCKET_PATH_BYTES) return use(path)
+  if (process.platform === 'linux') {
+    // Unlike a link, this works in a container that may write to nothing but its volume.
+    const descriptor = openSync(dirname(path), 'r')
+    try {
+      return use(`/proc/self/fd/${descriptor}/${basename(path)}`)
+    } finally {
+      closeSync(descriptor)
+    }
   }
+  const links = mkdtempSync(join(tmpdir(), 'mesh-'))
+  try {
+    symlinkSync(dirname(path), join(links, 'to'))
+    return use(join(links, 'to', basename(path)))
+  } finally {
+    rmSync(links, { recursive: true })
+  }
+}
+
+/** Connects to whoever serves the directory now. Rejects with the system's error. The signal destroys the connection. */
+export async function connectTo(directory: string, signal: AbortSignal): Promise<Socket> {
+  const connect = async (path: string): Promise<Socket> => {
+    const socket = createConnection({ path, signal })
+    await once(socket, 'connect')
+    return socket
+  }
+  if (!usesPipes()) return withShortPath(socketIn(directory), connect)
+  const pipe = readLocation(directory)?.pipe
+  if (pipe !== undefined) {
+    const socket = await connect(pipe.name)
+    if (await isServerOf(pipe, socket)) return socket
+  }
+  throw Object.assign(new Error(`nobody serves ${directory}`), { code: 'ECONNREFUSED' })
 }

@@ -1,6 +1,6 @@
 // A local socket with routes: HTTP/1.1 with JSON bodies. Only the owner can open it (mode 0600), and may do everything.
 //
-// - [socket-is-private] The socket never exists with a wider mode than 0600.
+// - [socket-is-private] The socket is never open to other users. On Windows, passwords see to that (pipe.ts).
 // - [keep-live-socket] A live socket is never taken over: only a socket on which nobody answers is removed.
 // - [close-without-waiting] Closing never waits for a request, because `leave` is a request that closes the node and
 //   this server too.
@@ -8,17 +8,29 @@
 //   lead to another one.
 
 import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
 import { chmodSync, renameSync } from 'node:fs'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
-import { createConnection } from 'node:net'
-import { dirname, join } from 'node:path'
+import { resolve } from 'node:path'
+import type { Duplex } from 'node:stream'
 import { type Reader, WrongShape } from '../../../checkpoint/shapes.ts'
 import { createPeerServer } from '../../net/http/http-turns.ts'
-import { chooseSocketPath, identityOf, readLocation, removeLocation, writeLocation } from './location.ts'
-import { errorToWire, MAX_BODY_BYTES } from './wire.ts'
+import {
+  connectTo,
+  identityOf,
+  readLocation,
+  removeLocation,
+  socketIn,
+  withShortPath,
+  writeLocation,
+} from './location.ts'
+import { demandPassword, newPipe, usesPipes } from './pipe.ts'
+import { errorToWire, MAX_BODY_BYTES, UPGRADE_PROTOCOL, upgraded } from './wire.ts'
+
+/** How long a silent stranger on the pipe of a dead server delays the next one. */
+const PROBE_MS = 2000
 
 export interface ControlServer {
-  readonly socket: string
   /** Stops listening and removes the socket. Running requests may still answer [close-without-waiting]. */
   close(): Promise<void>
 }
@@ -47,45 +59,72 @@ export function bodyOf<Body>(read: Reader<Body>, body: unknown): Body {
 /** The handlers, by `<METHOD> <path>`. A handler that begins the response itself must also end it. */
 export type Routes = Readonly<Record<string, (body: unknown, response: ServerResponse) => unknown>>
 
-/** Serves the socket of a directory. `inUse`: the error if another server already answers on it. */
+/**
+ * Serves the socket of a directory. `inUse`: the error if another server already answers on it. `upgrade` gets the
+ * connection of each `ControlSocket.upgrade()`, and owns it: closing the server leaves it open.
+ */
 export async function serve(
   directory: string,
   routes: Routes,
   inUse: () => RequestError,
+  upgrade?: (socket: Duplex) => void,
 ): Promise<ControlServer> {
-  const old = readLocation(directory)?.socket
-  if (old !== undefined && (await answers(old))) throw inUse()
-  if (old !== undefined) removeLocation(directory, old) // [keep-live-socket]: left behind by a kill
-  const socket = chooseSocketPath(directory)
+  if (await answers(directory)) throw inUse()
+  removeLocation(directory) // [keep-live-socket]: left behind by a kill
   const server = createPeerServer((request, response) => void respond(routes, request, response))
-  // [remove-only-own-socket]: a closing server removes the path on which it began to listen, whoever has it by then.
-  const first = join(dirname(socket), `.${randomBytes(4).toString('hex')}`)
-  await listen(server, first)
-  renameSync(first, socket)
-  const own = identityOf(socket)
-  writeLocation(directory, { socket, pid: process.pid, startedAt: Date.now() })
+  if (upgrade)
+    server.on('upgrade', (request, socket, head) => {
+      if (request.headers.upgrade !== UPGRADE_PROTOCOL || !server.listening) return void socket.destroy()
+      socket.write(
+        `HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${UPGRADE_PROTOCOL}\r\n\r\n`,
+      )
+      upgrade(upgraded(socket, head))
+    })
+  const isOwn = await (usesPipes() ? listenOnPipe : listenOnSocket)(server, directory).catch((error) => {
+    server.close()
+    throw error
+  })
 
   let closing: Promise<void> | undefined
   const close = async (): Promise<void> => {
-    if (identityOf(socket) === own) removeLocation(directory, socket) // [remove-only-own-socket]
+    if (isOwn()) removeLocation(directory) // [remove-only-own-socket]
     server.close() // not awaited: [close-without-waiting]
     server.closeIdleConnections()
     server.unref()
   }
-  return { socket, close: () => (closing ??= close()) }
+  return { close: () => (closing ??= close()) }
 }
 
-function listen(server: Server, socket: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.once('error', reject)
+/** Whether the directory still leads to this server. */
+type IsOwn = () => boolean
+
+async function listenOnSocket(server: Server, directory: string): Promise<IsOwn> {
+  // [remove-only-own-socket]: a closing server removes the path on which it began to listen, whoever has it by then.
+  const first = resolve(directory, `.${randomBytes(4).toString('hex')}`)
+  await withShortPath(first, (path) => {
     const before = restrictMode()
-    server.listen(socket, () => {
-      chmodSync(socket, 0o600)
-      server.off('error', reject)
-      resolve()
-    })
-    if (before !== undefined) process.umask(before) // the socket file is made inside listen()
+    const listening = listen(server, path) // makes the file before it returns
+    if (before !== undefined) process.umask(before)
+    return listening
   })
+  chmodSync(first, 0o600)
+  const own = identityOf(first)
+  renameSync(first, socketIn(directory))
+  writeLocation(directory, { pid: process.pid })
+  return () => identityOf(socketIn(directory)) === own
+}
+
+async function listenOnPipe(server: Server, directory: string): Promise<IsOwn> {
+  const pipe = newPipe()
+  demandPassword(server, pipe) // [socket-is-private]
+  await listen(server, pipe.name)
+  writeLocation(directory, { pid: process.pid, pipe })
+  return () => readLocation(directory)?.pipe?.name === pipe.name
+}
+
+/** Without `exclusive`, a worker of node:cluster would ask its primary to listen. */
+async function listen(server: Server, path: string): Promise<void> {
+  await once(server.listen({ path, exclusive: true }), 'listening')
 }
 
 /**
@@ -94,21 +133,16 @@ function listen(server: Server, socket: string): Promise<void> {
  */
 function restrictMode(): number | undefined {
   try {
-    return process.umask(0o177)
+    return process.umask(0o077)
   } catch {
     return undefined
   }
 }
 
-function answers(socket: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const probe = createConnection(socket)
-    probe.once('connect', () => {
-      probe.destroy()
-      resolve(true)
-    })
-    probe.once('error', () => resolve(false))
-  })
+async function answers(directory: string): Promise<boolean> {
+  const probe = await connectTo(directory, AbortSignal.timeout(PROBE_MS)).catch(() => undefined)
+  probe?.destroy()
+  return probe !== undefined
 }
 
 async function respond(table: Routes, request: IncomingMessage, response: ServerResponse): Promise<void> {

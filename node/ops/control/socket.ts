@@ -1,9 +1,13 @@
 // The client's side of a local socket (serve.ts): one request per connection, and errors as ControlError with the server's code.
 
-import { type ClientRequest, request } from 'node:http'
+import { type ClientRequest, type RequestOptions, request } from 'node:http'
 import { resolve } from 'node:path'
-import { readLocation } from './location.ts'
-import { ControlError, errorFromWire } from './wire.ts'
+import type { Duplex } from 'node:stream'
+import { connectTo, isForbidden } from './location.ts'
+import { ControlError, errorFromWire, UPGRADE_PROTOCOL, upgraded } from './wire.ts'
+
+/** A server agrees to an upgrade as soon as its event loop turns. */
+const UPGRADE_WAIT_MS = 10_000
 
 /** The expected server, in words for errors. */
 export interface SocketDelegate {
@@ -18,27 +22,40 @@ interface Listener {
   heard(value: unknown): unknown
   ended(): void
   fail(error: unknown): void
+  /** Makes it a request for an upgrade. */
+  upgrade?(socket: Duplex): void
 }
 
 export class ControlSocket {
-  readonly #path: string
+  readonly #directory: string
   readonly #delegate: SocketDelegate
 
   /** `directory`: where the socket is served. */
   constructor(directory: string, delegate: SocketDelegate) {
-    this.#path = readLocation(directory)?.socket ?? resolve(directory, 'control.sock')
+    this.#directory = resolve(directory)
     this.#delegate = delegate
   }
 
   /** Resolves with the body of the answer. Rejects with a ControlError: the server's, NOT_RUNNING, NOT_ALLOWED or NO_ANSWER. */
   send(route: string, body: unknown, waitMs: number): Promise<unknown> {
     return new Promise((done, fail) => {
-      const outgoing = this.#request(route, body, { heard: done, ended: () => done(undefined), fail })
-      const deadline = setTimeout(() => {
-        fail(this.#noAnswer(`did not answer within ${waitMs} ms`))
-        outgoing.destroy()
-      }, waitMs)
-      outgoing.on('close', () => clearTimeout(deadline))
+      this.#requestWithin(waitMs, route, body, { heard: done, ended: () => done(undefined), fail })
+    })
+  }
+
+  /**
+   * Resolves with a connection to the server's `upgrade`, which has no time limit. Its bytes wait until they are read.
+   * Rejects like {@link send}.
+   */
+  upgrade(waitMs = UPGRADE_WAIT_MS): Promise<Duplex> {
+    return new Promise((upgrade, fail) => {
+      const refused = () => fail(this.#noAnswer('did not upgrade the connection'))
+      this.#requestWithin(waitMs, 'GET /v1/upgrade', undefined, {
+        heard: refused,
+        ended: refused,
+        fail,
+        upgrade,
+      })
     })
   }
 
@@ -49,19 +66,35 @@ export class ControlSocket {
   lines(route: string, body: unknown, heard: (line: unknown) => unknown, signal: AbortSignal): Promise<void> {
     return new Promise((done, fail) => {
       const ended = () => fail(this.#noAnswer('ended its answer'))
-      const outgoing = this.#request(route, body, { heard, ended, fail })
-      signal.addEventListener('abort', () => {
-        done()
-        outgoing.destroy()
-      })
+      signal.addEventListener('abort', () => done())
+      if (signal.aborted) done()
+      else this.#request(route, body, { heard, ended, fail }, signal)
     })
   }
 
-  #request(route: string, body: unknown, { heard, ended, fail }: Listener): ClientRequest {
+  #requestWithin(waitMs: number, route: string, body: unknown, listener: Listener): void {
+    const late = new AbortController()
+    const outgoing = this.#request(route, body, listener, late.signal)
+    const deadline = setTimeout(() => {
+      listener.fail(this.#noAnswer(`did not answer within ${waitMs} ms`))
+      late.abort()
+    }, waitMs)
+    for (const event of ['close', 'error']) outgoing.on(event, () => clearTimeout(deadline))
+  }
+
+  #request(route: string, body: unknown, listener: Listener, signal: AbortSignal): ClientRequest {
+    const { heard, ended, fail, upgrade } = listener
     const [method, path] = route.split(' ')
     const sent = JSON.stringify(body) ?? ''
-    const headers = { 'content-length': Buffer.byteLength(sent) }
-    const outgoing = request({ socketPath: this.#path, agent: false, method, path, headers }, (response) => {
+    const headers = upgrade
+      ? { connection: 'upgrade', upgrade: UPGRADE_PROTOCOL }
+      : { 'content-length': Buffer.byteLength(sent) }
+    const createConnection: RequestOptions['createConnection'] = (_, created) =>
+      void connectTo(this.#directory, signal).then(
+        (socket) => created(null, socket),
+        created as (error: Error) => void,
+      )
+    const outgoing = request({ createConnection, method, path, headers }, (response) => {
       const read = (line: string): unknown => {
         if (response.statusCode !== 200) throw errorFromWire(line && this.#parse(line))
         return line === '' ? undefined : heard(this.#parse(line))
@@ -89,6 +122,7 @@ export class ControlSocket {
         ended()
       })
     })
+    if (upgrade) outgoing.on('upgrade', (_, socket, head) => upgrade(upgraded(socket, head)))
     return outgoing.on('error', (error) => fail(this.#failure(error))).end(sent)
   }
 
@@ -101,20 +135,13 @@ export class ControlSocket {
   }
 
   #failure(error: NodeJS.ErrnoException): ControlError {
-    switch (error.code) {
-      case 'ENOENT':
-      case 'ENOTDIR':
-      case 'ECONNREFUSED':
-        return new ControlError({ code: 'NOT_RUNNING', message: this.#delegate.notRunning })
-      case 'EACCES':
-      case 'EPERM':
-        return new ControlError({
-          code: 'NOT_ALLOWED',
-          message: `${this.#delegate.what} belongs to another user. Run this command as the user that started it`,
-        })
-      default:
-        return this.#noAnswer(`broke off: ${error.message}`)
-    }
+    if (['ENOENT', 'ENOTDIR', 'ECONNREFUSED'].includes(error.code ?? ''))
+      return new ControlError({ code: 'NOT_RUNNING', message: this.#delegate.notRunning })
+    if (!isForbidden(error)) return this.#noAnswer(`broke off: ${error.message}`)
+    return new ControlError({
+      code: 'NOT_ALLOWED',
+      message: `${this.#delegate.what} belongs to another user. Run this command as the user that started it`,
+    })
   }
 
   #noAnswer(what: string): ControlError {

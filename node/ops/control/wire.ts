@@ -1,6 +1,7 @@
 // What client and server of the control socket share besides the table of routes.ts: the watch, whose answer has no end,
 // and errors. These carry their stable code, so that the command line can choose its exit code and say what to do.
 
+import type { Duplex } from 'node:stream'
 import type { ArchiveVerified, Progress } from '../../api/archive.ts'
 import { toReadable } from './readable.ts'
 
@@ -106,4 +107,16 @@ export function errorFromWire(body: unknown): ControlError {
   const wire = (body as { error?: WireError } | null)?.error
   if (typeof wire?.code === 'string' && typeof wire.message === 'string') return new ControlError(wire)
   return new ControlError({ code: 'INTERNAL', message: `unexpected answer: ${JSON.stringify(body)}` })
+}
+
+export const UPGRADE_PROTOCOL = 'actor-mesh'
+
+/**
+ * A connection after its upgrade, on either side. `head`: what came together with the headers. However it breaks, it
+ * emits `close`, and needs no listener for errors.
+ */
+export function upgraded(socket: Duplex, head: Buffer): Duplex {
+  socket.allowHalfOpen = false
+  if (head.length > 0) socket.unshift(head)
+  return socket.on('error', () => socket.destroy())
 }

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { TransportError } from '../../../node/net/transport/errors.ts'
 import { decodeInvite, encodeInvite } from '../../../node/net/transport/invite.ts'
+import { socketIn } from '../../../node/ops/control/location.ts'
 import { ROUTES } from '../../../node/ops/control/routes.ts'
 import { startControlServer } from '../../../node/ops/control/server.ts'
 import { fakeKv } from '../../../node/ops/control/test-support/fake-kv.ts'
@@ -19,7 +20,7 @@ const node = new FakeNode(mkdtempSync(join(tmpdir(), 'node-')))
 node.onCall = (_type, _name, _method, args) => args
 for (const method of ['withdrawInvite', 'rotateSecret', 'expel', 'setRole'])
   Reflect.set(node, method, () => ({}))
-const { socket } = await startControlServer(node)
+await startControlServer(node)
 
 /** Has the fields of all requests. */
 const body = Buffer.from(
@@ -48,7 +49,7 @@ function ask(request: Buffer): Promise<string> {
   Object.assign(node.kv, fakeKv())
   let answer = ''
   return new Promise((resolve) =>
-    createConnection(socket)
+    createConnection(socketIn(node.dataDir))
       .on('data', (bytes) => {
         answer += bytes
       })
