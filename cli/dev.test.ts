@@ -109,9 +109,3 @@ test('a consumer goes on at its cursor with the code of each save, and the comma
   expect([await next(), await next()]).toEqual(['copy: reset', 'copy: second 2'])
   await mesh('consumers').prints(/^log of Counter: /)
 })
-
-test.each(['@/label', '$app/env'])('the alias %s of a bundler is refused with advice', async (alias) => {
-  const dev = project({ 'mesh.ts': `import '${alias}'` }).run([MESH, 'dev', 'mesh.ts'])
-  expect(await dev.prints(/mesh\.ts imports .*write a relative path/)).toContain(alias)
-  expect(await dev.ended).not.toBe(0)
-})

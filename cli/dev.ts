@@ -7,6 +7,7 @@ import { AppPeer } from '../node/adapters/app-peer.ts'
 import { AppSource } from '../node/adapters/app-source.ts'
 import { LEAVE_TIMEOUT_MS } from '../node/adapters/environment.ts'
 import { listenAt, placeOf } from '../node/net/http/http-listening.ts'
+import { refuseForeignHosts } from '../node/net/http/own-hosts.ts'
 import { servePage } from '../node/web/http/page.ts'
 import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { ActorsModuleError } from './helpers/errors.ts'
@@ -50,6 +51,7 @@ export const devCommand: CommandSpec = {
     peer.node.on('warning', ({ text }) => log.warn(text))
     try {
       peer.gateway.attach(server)
+      refuseForeignHosts(server, place && [place.host])
       if (place !== undefined) log.info(`serving at ${await listenAt(server, place)}`)
       source.follow(peer, log)
       log.info(`running ${Object.keys(app.actors).join(', ')}; save a file to load it, Ctrl-C stops`)

@@ -30,8 +30,13 @@ export class Cart extends Actor<{ items: Record<string, number> }> {
 export function createApp(node: MeshNode): Server {
   return createServer(async (request, response) => {
     const answer = (status: number, body: unknown): void => {
-      response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body))
+      response
+        .writeHead(status, { 'content-type': 'application/json', 'cache-control': 'no-store' })
+        .end(JSON.stringify(body))
     }
+    // Any site can point its own name at 127.0.0.1, and would then reach the carts through your browser.
+    if (!/^(127\.0\.0\.1|localhost)(:\d+)?$/.test(request.headers.host ?? ''))
+      return answer(403, { error: 'this server is only for localhost' })
     try {
       const [, kind, id] = (request.url ?? '').split('/')
       if (kind === 'health') return answer(node.status().admitted ? 200 : 503, node.status())

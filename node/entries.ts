@@ -16,6 +16,7 @@ export const ENTRIES = {
   testnet: 'testnet/index.ts',
   worker: 'node/actors/worker/main.ts',
   'index-in-worker': 'node/actors/worker/entry.ts',
+  framework: 'node/actors/loader/framework.ts',
   check: 'cli/helpers/check-main.ts',
   'peer-process': 'testnet/peer-process.ts',
   supervisor: 'testnet/background/supervisor.ts',

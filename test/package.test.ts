@@ -33,7 +33,8 @@ export class Apart extends Actor {
   async ask() { return this.context.actor(Notes, 'a').nothing().catch((error) => error instanceof MeshError) }
 }`
 
-const IMPORTED_PACKAGE = /(?:^(?:im|ex)port .*?from |\bawait import\()['"]((?:@[\w-]+\/)?[\w-]+)(?![\w:-])/gm
+const IMPORTED_PACKAGE =
+  /(?:^(?:im|ex)port .*?from |\b(?:await import|require)\()['"]((?:@[\w-]+\/)?[\w-]+)(?![\w:-])/gm
 
 beforeAll(async () => {
   installed = await install(app, ROOT, ['@types/node', '@opentelemetry/api'])

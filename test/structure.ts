@@ -49,7 +49,8 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
   'node/ops': { observe: [], metrics: ['observe'], otel: ['metrics'], control: [], dash: ['control'] },
   'node/peer': { platform: [], directory: [] },
   'node/actors': {
-    type: [],
+    loader: [],
+    type: ['loader'],
     messages: [],
     storage: ['type', 'messages'],
     call: ['type', 'messages'],
@@ -264,7 +265,7 @@ const INSPECTING: readonly (readonly [RegExp, string, readonly string[]])[] = [
     // Without types, a function is known only by the usual names.
     /\bFunction\.(prototype\.)?toString\b|\bString\((of|fn|listener|handler)\)|\b(of|fn|listener|handler|method|type|constructor)\.toString\(\)/,
     'tools rewrite source text, so let the app declare it',
-    ['node/actors/type/indexes.ts'],
+    [],
   ],
   [
     /\.(stack|remoteStack)\b|\{ stack \}|\b(captureStackTrace|prepareStackTrace|getCallSites)\b/,

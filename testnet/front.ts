@@ -5,6 +5,7 @@ import { createServer, request as httpRequest, type IncomingMessage, type Server
 import { type AddressInfo, connect } from 'node:net'
 import { type Duplex, pipeline } from 'node:stream'
 import { listenAt } from '../node/net/http/http-listening.ts'
+import { refuseForeignHosts } from '../node/net/http/own-hosts.ts'
 import { servePage } from '../node/web/http/page.ts'
 import type { Peer } from './peer.ts'
 
@@ -33,6 +34,7 @@ export class Front {
       if (/^\/mesh([/?]|$)/.test(request.url!)) this.#pass(request, response)
       else page(request, response)
     })
+    refuseForeignHosts(this.#server)
   }
 
   /** Of the page. The gateway is at `<url>/mesh`. */

@@ -8,6 +8,7 @@ import { pino } from 'pino'
 import { importApp } from '../node/actors/type/actors-module.ts'
 import type { MeshNode, NodeEvents } from '../node/api/node.ts'
 import { listenAt, placeOf } from '../node/net/http/http-listening.ts'
+import { refuseForeignHosts } from '../node/net/http/own-hosts.ts'
 import { errorToWire } from '../node/ops/control/wire.ts'
 import { measuredNodes } from '../node/ops/metrics/offer.ts'
 import { exitNow } from '../node/peer/platform/exit.ts'
@@ -98,6 +99,7 @@ async function serve({ actors }: { readonly actors: string }): Promise<number> {
   const { createGateway } = await import('../node/web/http/gateway.ts')
   const server = createServer()
   createGateway(running(), (await importApp(actors)).gateway as GatewayOptions).attach(server)
+  refuseForeignHosts(server)
   return Number(new URL(await listenAt(server, placeOf('the gateway', '0'))).port)
 }
 

@@ -7,8 +7,9 @@ module.exports = (entry) => {
     throw new Error(
       `${entry} runs only in Node.js. A page imports actor-mesh/client and actor-mesh/react, and from your app only types: write "import type"`,
     )
-  // Next.js writes the value into the bundle, which is all that a standalone server has of the config.
+  // Next.js writes the values into the bundle, which is all that a standalone server has of the config.
   Reflect.set(node.env, 'ACTOR_MESH_MODULE', process.env.ACTOR_MESH_MODULE)
+  Reflect.set(node.env, 'ACTOR_MESH_SETTINGS', process.env.ACTOR_MESH_SETTINGS)
   const load = node.getBuiltinModule('node:module').createRequire(`${node.cwd()}/package.json`)
   return load(entry)
 }

@@ -13,7 +13,7 @@ import { openFile, syncDirectory } from '../store/files.ts'
 import type { ByteRange, ObjectStore, StoredObject } from './object-store.ts'
 import { HASH_BYTES, hashOf } from './parts.ts'
 
-const MAGIC = Buffer.from('ACTOR-MESH BACKUP 3\n')
+export const BACKUP_MAGIC = Buffer.from('ACTOR-MESH BACKUP 3\n')
 const END_BYTES = 4 + HASH_BYTES
 
 type Line = readonly [name: string, bytes: number]
@@ -28,7 +28,7 @@ export class BackupFile implements ObjectStore {
   readonly address: string
   readonly #handle: FileHandle
   readonly #places = new Map<string, ByteRange>()
-  #size = MAGIC.length
+  #size = BACKUP_MAGIC.length
 
   private constructor(address: string, handle: FileHandle) {
     this.address = address
@@ -45,7 +45,7 @@ export class BackupFile implements ObjectStore {
     const handle = await openFile(begun, 'wx+', 0o600)
     try {
       const backup = new BackupFile(name, handle)
-      await handle.writeFile(MAGIC)
+      await handle.writeFile(BACKUP_MAGIC)
       await fill(backup)
       const lines = encode([...backup.#places].map(([each, [, length]]): Line => [each, length]))
       const end = Buffer.concat([lines, Buffer.alloc(4), hashOf(lines)])
@@ -77,12 +77,12 @@ export class BackupFile implements ObjectStore {
 
   async #readTable(): Promise<void> {
     const { size } = await this.#handle.stat()
-    if (!(await this.#read(0, MAGIC.length)).equals(MAGIC))
+    if (!(await this.#read(0, BACKUP_MAGIC.length)).equals(BACKUP_MAGIC))
       throw new NoBackup('it is not a backup, or this release cannot read it')
     const damaged = new NoBackup('it is damaged, or its end is missing')
     const end = await this.#read(size - END_BYTES, END_BYTES)
     const from = size - END_BYTES - end.readUInt32BE(0)
-    if (from < MAGIC.length) throw damaged
+    if (from < BACKUP_MAGIC.length) throw damaged
     const lines = await this.#read(from, end.readUInt32BE(0))
     if (!end.subarray(4).equals(hashOf(lines))) throw damaged
     for (const [name, length] of tryRead(() => table(decode(lines)), lines) ?? []) this.#add(name, length)

@@ -13,7 +13,7 @@ import type { ExposedActors, ExposedLists } from '../web/http/expose.ts'
 import type { Gateway } from '../web/http/gateway.ts'
 import { AppPeer } from './app-peer.ts'
 import { AppSource, notLoaded, type Reporter } from './app-source.ts'
-import { isBuild, LEAVE_TIMEOUT_MS, optionsIn } from './environment.ts'
+import { isBuild, LEAVE_TIMEOUT_MS, optionsIn, SECRET_VARIABLES } from './environment.ts'
 import { AppRequests, closeServer } from './requests.ts'
 
 /** Options of `startMesh`. Those of the node override the environment. */
@@ -162,7 +162,7 @@ function start(
       settings: { ...given.settings, leaveTimeoutMs },
     })
     // Programs that the server starts must not inherit them.
-    for (const name of ['MESH_SECRET', 'MESH_INVITE']) delete process.env[name]
+    for (const name of SECRET_VARIABLES) delete process.env[name]
     const { node, gateway } = peer
     const servers = new Set<Server>()
     let stopping: Promise<void> | undefined

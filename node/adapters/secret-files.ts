@@ -3,6 +3,7 @@
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { BadInputError } from '../api/errors.ts'
 import type { Logger } from '../api/logger.ts'
+import { markPrivate } from '../web/http/private-files.ts'
 
 /** Refuses a key that other users can read, because it protects nothing. */
 export function readKeys(flag: string, file: string): { key: string; previous: string[] } {
@@ -29,6 +30,7 @@ function isPrivate(file: string): boolean {
 
 function readTextFile(flag: string, file: string): string {
   if (!existsSync(file)) throw new BadInputError(`${flag}: there is no file ${file}`)
+  markPrivate(file)
   let text: string
   try {
     text = readFileSync(file, 'utf8').trim()

@@ -8,8 +8,14 @@
 import '#node-version'
 
 import type { Server } from 'node:http'
-import { resolve } from 'node:path'
-import type { Plugin } from 'vite'
+import { join, resolve } from 'node:path'
+import { unescape as decode } from 'node:querystring'
+import type { Plugin, ResolvedConfig, ViteDevServer } from 'vite'
+import { useFramework } from '../actors/loader/framework.ts'
+import { BadInputError } from '../api/errors.ts'
+import { refuseForeignHosts } from '../net/http/own-hosts.ts'
+import { checkPublicFolder, isPrivateFile } from '../web/http/private-files.ts'
+import { loadEnvFiles } from './env-files.ts'
 import { dataDirIn } from './environment.ts'
 import { type Mesh, type StartOptions, startFrom } from './process-peer.ts'
 
@@ -21,29 +27,74 @@ export function mesh(module: string, options: StartOptions = {}): { readonly nam
   let running: Mesh | undefined
   const plugin: Plugin = {
     name: 'actor-mesh',
-    async config(config, { command }) {
+    async config(config, { command, mode }) {
+      if (config.envDir !== false) await loadEnvFiles(resolve(config.root ?? '.', config.envDir ?? '.'), mode)
       // Vite would inline a linked package, and server code would get a second copy.
       const ssr = config.ssr?.external === true ? {} : { external: ['actor-mesh'] }
       if (command === 'build') return { ssr }
-      const { normalizePath, resolveConfig } = await import('vite')
+      const { normalizePath } = await import('vite')
       const folder = normalizePath(resolve(options.dataDir ?? dataDirIn(process.env)))
       const data = `${folder.replace(/[()[\]{}*?!+@|]/g, '\\$&')}/**`
-      // The dev server serves all files of the project, and would serve the secret. A list here replaces Vite's own.
-      const usual = config.server?.fs?.deny
-        ? []
-        : (await resolveConfig({ configFile: false, envDir: false }, 'serve')).server.fs.deny
-      return { ssr, server: { fs: { deny: [...usual, data] }, watch: { ignored: [data] } } }
+      return { ssr, server: { watch: { ignored: [data] } } }
     },
-    async configureServer({ httpServer, environments }) {
+    configResolved({ command, publicDir }) {
+      if (command === 'build' && publicDir) checkPublicFolder(publicDir)
+    },
+    load: {
+      order: 'pre',
+      handler(id) {
+        const file = id.split('?')[0]!
+        if (isPrivateFile(resolve(file)))
+          this.error(
+            `${file} holds a secret or data, so it cannot be imported. Read it on the server, with node:fs`,
+          )
+      },
+    },
+    async configureServer(server) {
+      const { httpServer, environments, config, middlewares } = server
       // Test runners make a server that serves nobody.
       if (process.env['VITEST'] && httpServer === null) return
+      // The dev server serves all files of the project.
+      middlewares.use(({ url = '' }, response, next) => {
+        if (filesAt(url, config).some(isPrivateFile)) response.writeHead(403).end()
+        else next()
+      })
+      useFramework(
+        config.resolve.alias.map(({ find, replacement }) => ({ find, replacement })),
+        (specifier, importer) => importWith(server, specifier, importer),
+      )
       running = await startFrom(resolve(module), options, { isDev: true })
       servers.add(environments.client)
-      if (httpServer !== null) running.gateway.attach(httpServer as Server)
+      if (httpServer === null) return
+      running.gateway.attach(httpServer as Server)
+      // The gateway comes before Vite's own check. With TLS, the certificate refuses other names.
+      const { allowedHosts, host, https } = config.server
+      if (allowedHosts !== true && !https)
+        refuseForeignHosts(httpServer as Server, [
+          ...allowedHosts,
+          ...(typeof host === 'string' ? [host] : []),
+        ])
     },
     async closeBundle() {
       if (servers.delete(this.environment) && servers.size === 0) await running?.stop()
     },
   }
   return plugin
+}
+
+/** The files that Vite may send as they are for a URL. Those that it turns into modules pass the hook `load`. */
+function filesAt(url: string, { base, root, publicDir }: ResolvedConfig): readonly string[] {
+  // Its parts differ in whether they remove dot segments, and in what they decode.
+  const inBase = url.startsWith(base) ? url.slice(base.length - 1) : url
+  const spellings = [inBase.split(/[?#]/)[0]!, URL.parse(inBase, 'http://localhost')?.pathname ?? '']
+  return spellings
+    .flatMap((path) => [path, decode(path), decode(decode(path))])
+    .flatMap((path) => [join(root, path), join(publicDir, path), resolve('/', path.slice('/@fs/'.length))])
+    .map((file) => resolve(file))
+}
+
+async function importWith(server: ViteDevServer, specifier: string, importer: string): Promise<object> {
+  const found = await server.environments.ssr.pluginContainer.resolveId(specifier, importer)
+  if (found === null) throw new BadInputError(`${importer} imports ${specifier}, which Vite does not find`)
+  return server.ssrLoadModule(found.id)
 }

@@ -1,10 +1,11 @@
 // Workloads by module and name.
 
+import { importModule } from '../../node/actors/loader/import-module.ts'
 import type { Workload } from './workload.ts'
 
 /** Rejects with an error that says what the module should have. */
 export async function loadWorkloads(url: string, names: readonly string[]): Promise<readonly Workload[]> {
-  const exported: Readonly<Record<string, unknown>> = await import(url)
+  const { exports: exported } = await importModule(url)
   const all = [exported['workloads'] ?? exported['workload']].flat().filter(isWorkload)
   if (all.length === 0)
     throw new Error(

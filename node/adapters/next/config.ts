@@ -5,13 +5,17 @@
 // files have Node.js load them.
 
 import { realpathSync } from 'node:fs'
-import { dirname, join, relative, resolve, sep } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { isFile } from '../../actors/type/actors-module.ts'
+import { isFile, isInside } from '../../actors/loader/paths.ts'
+import { Project } from '../../actors/loader/project.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { PACKAGE_ROOT } from '../../entries.ts'
+import { checkPublicFolder } from '../../web/http/private-files.ts'
 import { dataDirIn } from '../environment.ts'
-import { completeStandalone, isInside } from './standalone.ts'
+import { aliasesOf, type PeerSettings } from './settings.ts'
+import { prepareStandalone, relativePath } from './standalone.ts'
+import { checkImports } from './trace.ts'
 
 interface Built {
   readonly projectDir: string
@@ -25,10 +29,11 @@ interface WebpackConfig {
 /** The parts that are changed here. */
 interface NextConfig {
   readonly output?: string
-  readonly env?: object
+  readonly env?: PeerSettings['env']
+  readonly allowedDevOrigins?: PeerSettings['hosts']
   readonly outputFileTracingRoot?: string
   readonly outputFileTracingExcludes?: Readonly<Record<string, readonly string[]>>
-  readonly turbopack?: { readonly root?: string; readonly resolveAlias?: object }
+  readonly turbopack?: { readonly root?: string; readonly resolveAlias?: PeerSettings['aliases'] }
   readonly webpack?: ((config: WebpackConfig, context: unknown) => WebpackConfig) | null
   readonly compiler?: { readonly runAfterProductionCompile?: (built: Built) => Promise<void> }
 }
@@ -59,7 +64,7 @@ export function withMesh<const Config extends object>(
       `withMesh finds no ${module ?? 'mesh.ts'} in ${project}. Run next in the project's folder, and name the file that exports your app: withMesh(config, './lib/mesh.ts')`,
     )
   const own = realpathSync(fileURLToPath(PACKAGE_ROOT))
-  const fromProject = (path: string): string => `./${relative(project, path).replaceAll(sep, '/')}`
+  const fromProject = (path: string): string => relativePath(project, path)
   const aliases = (key: (name: string) => string, path: (file: string) => string): object =>
     Object.fromEntries(
       Object.entries(STAND_INS).map(([name, file]) => [key(name), path(join(own, `bin/next/${file}.cjs`))]),
@@ -67,8 +72,18 @@ export function withMesh<const Config extends object>(
   const hasRoot = (given.outputFileTracingRoot ?? given.turbopack?.root) !== undefined
   const excludes = given.outputFileTracingExcludes
   const data = resolve(dataDirIn(process.env))
+  checkPublicFolder(join(project, 'public'))
+  const settings: PeerSettings = {
+    aliases: given.turbopack?.resolveAlias,
+    env: given.env,
+    hosts: given.allowedDevOrigins,
+  }
   const changes: NextConfig = {
-    env: { ...given.env, ACTOR_MESH_MODULE: fromProject(resolve(app)) },
+    env: {
+      ...given.env,
+      ACTOR_MESH_MODULE: fromProject(resolve(app)),
+      ACTOR_MESH_SETTINGS: JSON.stringify(settings),
+    },
     // Turbopack sees no file outside of its root.
     ...(!hasRoot && !isInside(project, own) && { outputFileTracingRoot: folderOfBoth(project, own) }),
     // One computed path in the app's code has Next.js trace the whole project, and so the secret.
@@ -90,10 +105,17 @@ export function withMesh<const Config extends object>(
       ...given.compiler,
       async runAfterProductionCompile(built) {
         await given.compiler?.runAfterProductionCompile?.(built)
+        const paths = {
+          folder: project,
+          distDir: resolve(project, built.distDir),
+          app: resolve(project, app),
+        }
+        const sources = new Project(paths.app, aliasesOf(settings))
+        checkImports(sources, paths.app)
         if (given.output !== 'standalone') return
+        const complete = await prepareStandalone(sources, paths)
         // Next.js has no hook after it has written that folder.
-        const paths = { project, distDir: resolve(project, built.distDir), app: resolve(app), data }
-        process.once('exit', (code) => code === 0 && completeStandalone(paths))
+        process.once('exit', (code) => code === 0 && complete())
       },
     },
   }

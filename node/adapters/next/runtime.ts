@@ -1,19 +1,22 @@
 // The peer in a running server of Next.js.
 
-import { subscribe } from 'node:diagnostics_channel'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { Server } from 'node:http'
 import { createRequire } from 'node:module'
 import { connect, type Socket } from 'node:net'
 import { isAbsolute, resolve, sep } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
+import { useFramework } from '../../actors/loader/framework.ts'
+import { isInside } from '../../actors/loader/paths.ts'
 import { whyNotImported } from '../../actors/type/actors-module.ts'
 import type { MeshDefinition } from '../../api/definition.ts'
 import { BadInputError, MeshError, MeshUnavailableError } from '../../api/errors.ts'
+import { FOREIGN_HOST, isOwnHost, refuseForeignHosts } from '../../net/http/own-hosts.ts'
 import { exitNow } from '../../peer/platform/exit.ts'
 import { dataDirIn, isBuild } from '../environment.ts'
 import { type Mesh, runningMesh, type StartOptions, startFrom } from '../process-peer.ts'
 import { closeServer } from '../requests.ts'
-import { isInside } from './standalone.ts'
+import { aliasesOf, peerSettings } from './settings.ts'
 
 /**
  * Starts the peer: export it from the file `instrumentation`, or call it in your own `register`. Requests wait until it has
@@ -27,6 +30,10 @@ export async function register(options: StartOptions = {}): Promise<void> {
     if (!ACTOR_MESH_MODULE)
       throw new BadInputError('next.config lacks the adapter: write export default withMesh({ … })')
     checkDataDir(options.dataDir ?? dataDirIn(process.env), !!__NEXT_PRIVATE_STANDALONE_CONFIG)
+    const settings = peerSettings()
+    for (const [name, value] of Object.entries(settings.env ?? {})) process.env[name] = value
+    useFramework(aliasesOf(settings))
+    if (isDev) onServer((server) => refuseForeignHosts(server, devHosts()))
     // `next dev` kills its server a moment after a signal. A lone peer loses nothing by that.
     const exits = options.exits ?? !isDev
     const drain = exits ? takeOverShutdown() : undefined
@@ -45,6 +52,8 @@ function checkDataDir(dataDir: string, isStandalone: boolean): void {
     throw new BadInputError(
       `set MESH_DATA_DIR to the absolute path of a lasting directory outside of ${resolve()}, which the next build replaces`,
     )
+  if (isInside(resolve('public'), path))
+    throw new BadInputError(`Next.js would serve ${path}: set MESH_DATA_DIR to a place outside of public`)
   if (path.split(sep).includes('.next'))
     throw new BadInputError(
       `the next build would delete ${path}: set MESH_DATA_DIR to a place outside of .next`,
@@ -53,37 +62,77 @@ function checkDataDir(dataDir: string, isStandalone: boolean): void {
 
 /**
  * The peer, for route handlers, server actions and server components. Call it for each request. It makes a page dynamic,
- * because there is no peer in a build. Rejects with MESH_UNAVAILABLE if `register` has not run.
+ * so nothing is cached unless you ask for it. Rejects with MESH_UNAVAILABLE if `register` has not run.
  */
 export async function getMesh<Definition extends MeshDefinition>(app: Definition): Promise<Mesh<Definition>> {
-  if (isBuild(process)) await createRequire(resolve('package.json'))('next/server').connection()
+  await stayDynamic()
   return needed(await runningMesh(app))
+}
+
+/**
+ * Next.js prerenders in a build, but also in the running server, as after `revalidatePath`. This stops both. Unlike
+ * `connection`, these two functions are allowed where the app asks for a cache, as with "use cache".
+ */
+function stayDynamic(): Promise<void> | undefined {
+  const load = createRequire(resolve('package.json'))
+  const { unstable_noStore, io = load('next/server').connection } = load('next/cache')
+  unstable_noStore() // without Cache Components
+  try {
+    return io()
+  } catch {
+    return undefined // It refuses where nothing is rendered, as in `after`.
+  }
 }
 
 function needed<T>(mesh: T | undefined): T {
   if (mesh !== undefined) return mesh
   throw new MeshUnavailableError(
     isBuild(process)
-      ? 'no peer runs during "next build": use the mesh only in what is rendered for a request'
+      ? 'no peer runs during "next build": use the mesh only in what is rendered for a request. Before you call a cached function that uses it, write: await connection()'
       : "no peer runs in this process. Add to instrumentation.ts: export { register } from 'actor-mesh/next'",
   )
 }
 
 /** The gateway, for `app/mesh/[[...path]]/route.ts`. */
-export const GET = async (request: Request): Promise<Response> =>
-  needed(await runningMesh()).gateway.fetch(request)
+export async function GET(request: Request): Promise<Response> {
+  // A custom server is unknown here, and some requests arrive before `register` has run.
+  if (process.env['NODE_ENV'] === 'development' && !isOwnHost(request.headers.get('host'), devHosts()))
+    return new Response(FOREIGN_HOST, { status: 403 })
+  return needed(await runningMesh()).gateway.fetch(request)
+}
 /** The same as {@link GET}. */
 export const POST: typeof GET = GET
 /** The same as {@link GET}. */
 export const OPTIONS: typeof GET = GET
+
+/** A custom server has none. */
+const ownOrigin = (): URL | null => URL.parse(process.env['__NEXT_PRIVATE_ORIGIN'] ?? '')
+
+const devHosts = (): readonly string[] => [ownOrigin()?.hostname ?? [], peerSettings().hosts ?? []].flat()
+
+/** Next.js does not give its server to the app, but a new connection knows it. Others may be from before this moment. */
+function onServer(found: (server: Server) => void): void {
+  const origin = ownOrigin()
+  if (origin === null) return
+  const port = Number(origin.port || 80)
+  const onSocket = (message: unknown): void => {
+    const { socket } = message as { socket: Socket & { server?: unknown } }
+    if (!(socket.server instanceof Server) || socket.localPort !== port) return
+    queueMicrotask(() => unsubscribe('net.server.socket', onSocket))
+    found(socket.server)
+  }
+  subscribe('net.server.socket', onSocket)
+  connect(port, origin.hostname.replace(/[[\]]/g, ''))
+    .on('error', () => {})
+    .end()
+}
 
 /**
  * At a signal, Next.js closes its server, waits for the tasks of `after`, and exits. Nothing can be added before that exit.
  * So its listener is removed, and the returned function does the first two steps.
  */
 function takeOverShutdown(): () => Promise<void> {
-  const origin = URL.parse(process.env['__NEXT_PRIVATE_ORIGIN'] ?? '') // A custom server has none.
-  if (origin !== null && !process.env['NEXT_MANUAL_SIG_HANDLE']) removeSignalListener()
+  if (ownOrigin() !== null && !process.env['NEXT_MANUAL_SIG_HANDLE']) removeSignalListener()
 
   // The way that Next.js documents for platforms.
   const tasks = new Set<Promise<unknown>>()
@@ -94,18 +143,10 @@ function takeOverShutdown(): () => Promise<void> {
   const key = Symbol.for('@next/request-context')
   if (!(key in globalThis)) Reflect.set(globalThis, key, { get: () => ({ waitUntil }) })
 
-  // Next.js does not give its server to the app, but a new connection knows it. Others may be from before this moment.
   let server: Server | undefined
-  if (origin !== null) {
-    const port = Number(origin.port || 80)
-    subscribe('net.server.socket', (message) => {
-      const { socket } = message as { socket: Socket & { server?: unknown } }
-      if (socket.server instanceof Server && socket.localPort === port) server ??= socket.server
-    })
-    connect(port, origin.hostname.replace(/[[\]]/g, ''))
-      .on('error', () => {})
-      .end()
-  }
+  onServer((found) => {
+    server = found
+  })
 
   return async () => {
     if (server !== undefined) await closeServer(server)

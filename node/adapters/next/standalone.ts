@@ -1,130 +1,141 @@
-// Adds to the output of `output: 'standalone'` what Node.js loads for the peer, and Next.js therefore does not know: the
-// app's module, the files that it imports, and their packages. Packages are copied whole, because no tracer finds
-// native addons, the programs of threads and the dashboard's page.
+// Completes the output of `output: 'standalone'` with what the peer loads, and clears it of secrets and data.
+//
+// The app's files and packages are traced. This package and its dependencies come with all their code, because no tracer
+// finds their native addons, the programs of threads and the dashboard's page.
 
 import fs from 'node:fs'
-import { createRequire, isBuiltin } from 'node:module'
-import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path'
-import { isFile, spellingsOf } from '../../actors/type/actors-module.ts'
+import { basename, dirname, join, relative, resolve, sep } from 'node:path'
+import { parseEnv } from 'node:util'
+import { createPathsMatcher, type TsConfigResult } from 'get-tsconfig'
+import { foldersAbove, isFile, isInside } from '../../actors/loader/paths.ts'
+import type { Project } from '../../actors/loader/project.ts'
 import { BadInputError } from '../../api/errors.ts'
+import { isPrivateFile } from '../../web/http/private-files.ts'
+import { SECRET_VARIABLES } from '../environment.ts'
+import { trace } from './trace.ts'
 
 interface Manifest {
   readonly name?: string
   readonly files?: readonly string[]
   readonly dependencies?: object
   readonly optionalDependencies?: object
-  readonly peerDependencies?: object
-  readonly peerDependenciesMeta?: Readonly<Record<string, { readonly optional?: boolean }>>
 }
 
-/** It also matches in comments. That is harmless, because what does not exist is left out. */
-const IMPORT = /\b(?:from|import|require|new URL)\s*\(?\s*['"]([^'"\n]+)['"]/g
-const TYPE_IMPORT = /\b(?:import|export)\s+type\s+(?:\{[^}]*\}|\*\s+as\s+\w+|\w+)\s*from\s*['"][^'"]+['"]/g
-const UNUSED = /^(node_modules|\.git)$|\.(map|d\.[cm]?ts)$/
+/** Next.js itself puts these two into the output, as the project's settings for production. */
+const SETTINGS = ['.env', '.env.production']
+/** What `getMesh` loads of Next.js. */
+const OF_NEXT = ['next/cache', 'next/server']
+const ONLY_FOR_BUILDS = '@vercel/nft'
+const NO_CODE = /^(node_modules$|\.)|\.(map|[cm]?ts)$|^(?!licen[cs]e).*\.md$/i
 
-export function isInside(folder: string, path: string): boolean {
-  const way = relative(folder, path)
-  return way.split(sep)[0] !== '..' && !isAbsolute(way)
+/**
+ * Resolves with the step that is left for when Next.js has written the output. All paths are absolute. Both throw
+ * BadInputError.
+ */
+export async function prepareStandalone(
+  project: Project,
+  { folder, distDir, app }: Readonly<Record<'folder' | 'distDir' | 'app', string>>,
+): Promise<() => void> {
+  const settings = SETTINGS.map((name) => join(folder, name)).filter(isFile)
+  settings.forEach(checkSettings)
+  if (isPrivateFile(app))
+    throw new BadInputError(`${app} is inside a data directory: move the data into a folder of its own`)
+  const ofNext = OF_NEXT.flatMap((name) => project.resolve(name, app, ['node', 'require']) ?? [])
+  const traced = await trace(project, [app, ...ofNext], folder)
+  return () => {
+    const built = JSON.parse(fs.readFileSync(join(distDir, 'required-server-files.json'), 'utf8'))
+    const root: string = built.config.outputFileTracingRoot
+    const output = join(distDir, 'standalone')
+    const placeOf = (path: string): string => {
+      if (!isInside(root, path))
+        throw new BadInputError(`the peer needs ${path}: set outputFileTracingRoot to a folder that has it`)
+      const place = join(output, relative(root, path))
+      fs.mkdirSync(dirname(place), { recursive: true })
+      return place
+    }
+    // Such as /etc/os-release: what the code only reads outside of the root belongs to the machine.
+    const needed = new Set([...traced.code, ...traced.others.filter((path) => isInside(root, path))])
+    // They say how a file is loaded, and what its package exports.
+    for (const each of new Set(traced.code.flatMap(foldersAbove)))
+      if (isInside(root, each) && isFile(join(each, 'package.json'))) needed.add(join(each, 'package.json'))
+    for (const path of [...needed, ...packageFiles('actor-mesh', app)])
+      if (!isInside(output, path)) copy(path, placeOf)
+    for (const [path, config] of project.configs) fs.writeFileSync(placeOf(path), standingAlone(config))
+    // One computed path in a route has Next.js trace whole folders, so all of the output is looked through.
+    for (const place of filesIn(output)) {
+      const original = join(root, relative(output, place))
+      if (!settings.includes(original) && isPrivateFile(original)) fs.rmSync(place)
+    }
+  }
 }
 
-/** All paths are absolute. `data`: the data directory of this machine. Throws BadInputError. */
-export function completeStandalone(
-  paths: Readonly<Record<'project' | 'distDir' | 'app' | 'data', string>>,
-): void {
-  const { project, distDir, app, data } = paths
-  const built = JSON.parse(fs.readFileSync(join(distDir, 'required-server-files.json'), 'utf8'))
-  const root: string = built.config.outputFileTracingRoot
-  const placeOf = (path: string): string => {
-    if (isInside(root, path)) return join(distDir, 'standalone', relative(root, path))
-    throw new BadInputError(`the peer needs ${path}: set outputFileTracingRoot to a folder that has it`)
-  }
-  const needs = new Needs()
-  needs.addModule(app)
-  needs.addPackage('actor-mesh', join(project, 'package.json'))
-  for (const file of needs.files) {
-    fs.mkdirSync(dirname(placeOf(file)), { recursive: true })
-    fs.copyFileSync(file, placeOf(file))
-  }
-  for (const [link, target] of needs.links) {
-    const place = placeOf(link)
-    if (fs.existsSync(place)) continue
-    fs.mkdirSync(dirname(place), { recursive: true })
-    fs.symlinkSync(relative(dirname(place), placeOf(target)), place, 'junction')
-  }
-  if (isInside(project, data) && data !== project) fs.rmSync(placeOf(data), { recursive: true, force: true })
-}
-
-class Needs {
-  readonly files = new Set<string>()
-  /** From a place in node_modules to the real folder, as with pnpm and linked packages. */
-  readonly links = new Map<string, string>()
-  readonly #packages = new Set<string>()
-
-  addModule(file: string): void {
-    if (this.files.has(file)) return
-    this.files.add(file)
-    if (!/\.[cm]?[jt]s$/.test(file)) return
-    // It says whether the file is an ES module.
-    const manifest = foldersAbove(file)
-      .map((folder) => join(folder, 'package.json'))
-      .find(isFile)
-    if (manifest !== undefined) this.files.add(manifest)
-    for (const [, specifier] of fs.readFileSync(file, 'utf8').replace(TYPE_IMPORT, '').matchAll(IMPORT))
-      this.#addImport(specifier!, file)
-  }
-
-  /** As the file `importer` finds it. One that is not installed is an optional one. */
-  addPackage(name: string, importer: string): void {
-    const found = foldersAbove(importer)
-      .map((folder) => join(folder, 'node_modules', name))
-      .find((folder) => isFile(join(folder, 'package.json')))
-    if (found === undefined) return
-    const folder = fs.realpathSync(found)
-    if (folder !== found) this.links.set(found, folder)
-    if (this.#packages.has(folder)) return
-    this.#packages.add(folder)
-    const file = join(folder, 'package.json')
-    const manifest: Manifest = JSON.parse(fs.readFileSync(file, 'utf8'))
-    // A linked clone has much more than the package.
-    const parts = manifest.name === 'actor-mesh' ? manifest.files!.filter((part) => /^\w/.test(part)) : ['.']
-    for (const part of ['package.json', ...parts]) this.#addAll(join(folder, part))
-    const { dependencies, optionalDependencies, peerDependencies, peerDependenciesMeta } = manifest
-    const peers = Object.keys(peerDependencies ?? {}).filter(
-      (peer) => !peerDependenciesMeta?.[peer]?.optional,
+function checkSettings(file: string): void {
+  const variables = parseEnv(fs.readFileSync(file, 'utf8'))
+  const secret = SECRET_VARIABLES.find((name) => variables[name])
+  if (secret !== undefined)
+    throw new BadInputError(
+      `Next.js would copy ${file} into the output, with ${secret}. Move that to .env.local, and set it in the environment of your server`,
     )
-    for (const each of [...Object.keys({ ...dependencies, ...optionalDependencies }), ...peers])
-      this.addPackage(each, file)
-  }
-
-  #addImport(specifier: string, importer: string): void {
-    if (specifier.startsWith('.')) {
-      const file = spellingsOf(resolve(dirname(importer), specifier)).find(isFile)
-      if (file !== undefined) this.addModule(file)
-    } else if (specifier.startsWith('#')) {
-      const file = subpathImport(specifier, importer)
-      if (file !== undefined) this.addModule(file)
-    } else if (!isBuiltin(specifier)) this.addPackage(/^(@[^/]+\/)?[^/]*/.exec(specifier)![0], importer)
-  }
-
-  #addAll(path: string): void {
-    const name = basename(path)
-    const isForeign =
-      basename(dirname(path)) === 'prebuilds' &&
-      !(name.includes(process.platform) && name.includes(process.arch))
-    if (UNUSED.test(name) || isForeign) return
-    if (isFile(path)) this.files.add(path)
-    else if (fs.lstatSync(path, { throwIfNoEntry: false })?.isDirectory())
-      for (const child of fs.readdirSync(path)) this.#addAll(join(path, child))
-  }
 }
 
-function subpathImport(specifier: string, importer: string): string | undefined {
-  try {
-    return createRequire(importer).resolve(specifier)
-  } catch {
-    return undefined
+function copy(path: string, placeOf: (path: string) => string): void {
+  const place = placeOf(path)
+  if (fs.lstatSync(place, { throwIfNoEntry: false }) !== undefined) return
+  if (!fs.lstatSync(path).isSymbolicLink()) {
+    if (isFile(path)) fs.copyFileSync(path, place)
+    return
   }
+  const target = relative(dirname(place), placeOf(fs.realpathSync(path)))
+  fs.symlinkSync(target, place, isFile(path) ? 'file' : 'junction')
 }
 
-const foldersAbove = (path: string): string[] =>
-  dirname(path) === path ? [] : [dirname(path), ...foldersAbove(dirname(path))]
+/** The text of a tsconfig.json that extends nothing, and means the same wherever the output is moved. */
+function standingAlone(tsconfig: TsConfigResult): string {
+  const { compilerOptions = {} } = tsconfig.config
+  const folder = dirname(tsconfig.path)
+  const base = resolve(folder, compilerOptions.baseUrl ?? '.')
+  const paths = Object.keys(compilerOptions.paths ?? {}).map((pattern) => [
+    pattern,
+    createPathsMatcher(tsconfig)?.(pattern).map((target) => relativePath(base, target)),
+  ])
+  return JSON.stringify({
+    ...tsconfig.config,
+    compilerOptions: { ...compilerOptions, paths: Object.fromEntries(paths) },
+  })
+}
+
+export const relativePath = (from: string, to: string): string =>
+  `./${relative(from, to).replaceAll(sep, '/')}`
+
+/** The code of a package and its dependencies, with the links that lead there. One that is not installed is optional. */
+function* packageFiles(name: string, importer: string, seen = new Set<string>()): Generator<string> {
+  const found = foldersAbove(importer)
+    .map((folder) => join(folder, 'node_modules', name))
+    .find((folder) => isFile(join(folder, 'package.json')))
+  if (found === undefined || name === ONLY_FOR_BUILDS) return
+  const folder = fs.realpathSync(found)
+  if (folder !== found) yield found
+  if (seen.has(folder)) return
+  seen.add(folder)
+  const file = join(folder, 'package.json')
+  const manifest: Manifest = JSON.parse(fs.readFileSync(file, 'utf8'))
+  // A linked clone has much more than the package.
+  const parts = manifest.name === 'actor-mesh' ? ['package.json', ...manifest.files!] : ['.']
+  for (const part of parts) yield* filesIn(join(folder, part), isUnused)
+  for (const each of Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies }))
+    yield* packageFiles(each, file, seen)
+}
+
+function isUnused(path: string): boolean {
+  const name = basename(path)
+  if (basename(dirname(path)) !== 'prebuilds') return NO_CODE.test(name)
+  return !(name.includes(process.platform) && name.includes(process.arch))
+}
+
+/** It does not follow symbolic links. */
+function* filesIn(path: string, isSkipped = (_: string) => false): Generator<string> {
+  const stats = fs.lstatSync(path, { throwIfNoEntry: false })
+  if (stats === undefined || isSkipped(path)) return
+  if (!stats.isDirectory()) yield path
+  else for (const child of fs.readdirSync(path)) yield* filesIn(join(path, child), isSkipped)
+}

@@ -2,9 +2,9 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { onTestFinished, vi } from 'vitest'
 import { createClient } from '../../web/client/index.ts'
 
@@ -34,7 +34,10 @@ export const app = defineMesh({
 export function project(files: Readonly<Record<string, string>>) {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), 'project-')))
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }))
-  const save = (name: string, text: string): void => writeFileSync(join(folder, name), text)
+  const save = (name: string, text: string): void => {
+    mkdirSync(dirname(join(folder, name)), { recursive: true })
+    writeFileSync(join(folder, name), text)
+  }
   for (const [name, text] of Object.entries({ 'package.json': '{ "type": "module" }', ...files }))
     save(name, text)
 

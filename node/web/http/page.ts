@@ -5,6 +5,7 @@ import type { RequestListener } from 'node:http'
 import { pipeline } from 'node:stream'
 import send from '@fastify/send'
 import { inTurns } from '../../net/http/http-turns.ts'
+import { isPrivateFile } from './private-files.ts'
 
 /** Only the page knows where its scripts come from: it can say so in a <meta>. HSTS belongs to whoever ends TLS. */
 const PROTECTIONS = new Map([
@@ -17,7 +18,7 @@ const PROTECTIONS = new Map([
 ])
 
 /**
- * Hidden files, such as `.env`, are not served. Without a folder, nothing is. Symbolic links are followed. A client that
+ * Hidden files, secrets and data are not served. Without a folder, nothing is. Symbolic links are followed. A client that
  * reads nothing for `patienceMs` is cut off, because it keeps a file open.
  */
 export const servePage = (folder: string | undefined, patienceMs = 30_000): RequestListener =>
@@ -42,4 +43,5 @@ export const servePage = (folder: string | undefined, patienceMs = 30_000): Requ
 /** Opening a named pipe would block one of the few threads that do all work on files. */
 function onFile(path: string, stats: Stats): void {
   if (!stats.isFile()) throw new Error(`${path} is no regular file`)
+  if (isPrivateFile(path)) throw new Error(`${path} is private`)
 }
