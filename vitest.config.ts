@@ -64,7 +64,7 @@ const ALONE = [
 const IN_CONTEXT = ['node/peer/other-realm.test.ts']
 
 /** Replaces modules, which files that share a process have loaded already. */
-const WITH_MOCKS = ['checkpoint/store/write-ahead-file.test.ts']
+const WITH_MOCKS = ['checkpoint/store/{windows,write-ahead-file}.test.ts']
 
 /** Examples that are projects have an `npm test` of their own, which a long test in examples/ runs. */
 const OF_PROJECTS = ['examples/*/server.test.ts']

@@ -180,7 +180,7 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
     })
     reportStart(run, options, node, Object.keys(app?.actors ?? {}), archive, log)
     if (gateway !== undefined) log.command.info(`the gateway is at ${gateway.url}`)
-    if (options.invite !== undefined)
+    if (options.invite !== undefined && process.platform !== 'win32')
       log.command.warn(
         '--invite shows the invite to other users of this machine. Use MESH_INVITE or --invite-file',
       )

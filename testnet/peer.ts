@@ -32,6 +32,8 @@ const LOG_TAIL_BYTES = 2_000
 
 const PROGRAM = fileURLToPath(entryUrl('peer-process'))
 
+export const canFreeze = (): boolean => process.platform !== 'win32'
+
 export type PeerState =
   | { readonly kind: 'stopped'; readonly why: string }
   | { readonly kind: 'running'; readonly child: ChildProcess }
@@ -103,6 +105,7 @@ export class Peer {
       execPath: execPath!,
       execArgv,
       serialization: 'advanced',
+      windowsHide: true, // In the background, each peer would open a console.
       stdio: ['ignore', log, log, 'ipc'],
     })
     closeSync(log)
@@ -149,6 +152,10 @@ export class Peer {
   }
 
   freeze(): void {
+    if (!canFreeze())
+      throw new UnsupportedPlatformError(
+        'Windows has no signal that freezes a process. Cut the peer off or kill it instead, or run the testnet in WSL',
+      )
     if (this.#state.kind !== 'running') throw new Error(`peer ${this.index} is not running`)
     this.#state.child.kill('SIGSTOP')
     this.#state = { kind: 'frozen', child: this.#state.child }

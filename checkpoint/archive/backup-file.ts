@@ -5,11 +5,11 @@
 // The hash at the end shows that the file is complete. All else is vouched for by its manifest, as in any archive.
 
 import { randomBytes } from 'node:crypto'
-import { type FileHandle, open, realpath, rename, rm, stat } from 'node:fs/promises'
+import { type FileHandle, open, realpath, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { decode, encode } from '../records/codec.ts'
 import { count, list, text, tryRead, tuple } from '../shapes.ts'
-import { openFile, syncDirectory } from '../store/files.ts'
+import { openFile, renameWhenFree, syncDirectory } from '../store/files.ts'
 import type { ByteRange, ObjectStore, StoredObject } from './object-store.ts'
 import { HASH_BYTES, hashOf } from './parts.ts'
 
@@ -53,7 +53,7 @@ export class BackupFile implements ObjectStore {
       await handle.writeFile(end)
       await handle.sync()
       await handle.close()
-      await rename(begun, file)
+      await renameWhenFree(begun, file)
       await syncDirectory(dirname(file))
       return backup.#size + end.length
     } catch (error) {

@@ -171,23 +171,25 @@ export class DirectoryObjects implements ObjectStore {
     const name = path.slice(this.address.length)
     const claim = this.#unfinished(createHash('sha256').update(name).digest('hex'))
     const own = `${draft}-claim`
-    const release = async (held: string): Promise<void> => {
-      await unless(['ENOENT'], rename(join(claim, held), join(this.address, held)))
+    // Windows renames over no directory, not even an empty one.
+    const taken = process.platform === 'win32' ? ['EPERM', ...NOT_EMPTY] : NOT_EMPTY
+    const release = async (drafts: readonly string[]): Promise<void> => {
+      for (const held of drafts) await unless(['ENOENT'], rename(join(claim, held), join(this.address, held)))
       await unless(['ENOENT', ...NOT_EMPTY], rmdir(claim))
     }
     await mkdir(own, { mode: 0o700 })
     try {
       await rename(draft, join(own, basename(draft)))
-      for (let since = performance.now(); !(await succeeds(NOT_EMPTY, rename(own, claim))); await sleep(5)) {
+      for (let since = performance.now(); !(await succeeds(taken, rename(own, claim))); await sleep(5)) {
         if (performance.now() - since < CLAIM_MS) continue
-        for (const held of (await unless(['ENOENT'], readdir(claim))) ?? []) await release(held)
+        await release((await unless(['ENOENT'], readdir(claim))) ?? [])
         since = performance.now()
       }
       if (await exists(path)) return false
       await rename(join(claim, basename(draft)), path)
       return true
     } finally {
-      await release(basename(draft))
+      await release([basename(draft)])
       await rm(own, { recursive: true, force: true })
     }
   }

@@ -58,7 +58,8 @@ export async function prepareDirectory(path: string): Promise<StoreDirectory> {
 
 /** Corestore has a lock of its own, but holds it only while it is open, and a damaged one does not open. */
 export async function lockDirectory({ path }: Pick<StoreDirectory, 'path'>): Promise<FDLock> {
-  const lock = new FDLock(await promisify(open)(join(path, 'lock'), 'a', 0o600))
+  // Windows locks no file that is open only for appending.
+  const lock = new FDLock(await promisify(open)(join(path, 'lock'), 'a+', 0o600))
   await lock.ready()
   return lock
 }
@@ -78,11 +79,16 @@ export async function syncCorestore({ path, logs }: StoreDirectory): Promise<voi
 }
 
 const LOCKED = /could not be locked|lock hold by current process|Resource temporarily unavailable/i
-const FORBIDDEN = /permission denied|operation not permitted|read-only file system/i
+const FORBIDDEN = /permission denied|operation not permitted|read-only file system|access (is )?denied/i
 const FULL = /no space left|quota exceeded|file too large/i
 /** How rocksdb begins the message about a system call that was to change something. */
 const WRITING =
   /While (append|pwrite|f(data)?sync|sync|fallocate|ftruncate|renam|mkdir|clos|open a file for app)/i
+/** The same on Windows, where the rest of the message is in the user's language. */
+const WRITING_ON_WINDOWS =
+  /Failed to (create|write|Write|Flush|rename|delete|remove|truncate|Set end|pre-allocate)|(WriteFile|FlushFileBuffers) failed/
+/** Such as a virus scanner, on Windows. */
+const OPEN_ELSEWHERE = /used by another process|sharing violation/i
 
 /** Translates an error at the opening into a StoreError. StoreErrors stay as they are. */
 export function meaningOf(error: unknown, path: string): StoreError {
@@ -105,7 +111,9 @@ export function isDamage(error: unknown): boolean {
   if (error.cause !== undefined) return isDamage(error.cause)
   return (
     codeOf(error) !== '' &&
-    ![LOCKED, FORBIDDEN, FULL, SHORTAGE, WRITING].some((text) => text.test(error.message))
+    ![LOCKED, FORBIDDEN, FULL, SHORTAGE, WRITING, WRITING_ON_WINDOWS, OPEN_ELSEWHERE].some((text) =>
+      text.test(error.message),
+    )
   )
 }
 

@@ -1,11 +1,16 @@
 // Small file operations that must be durable. A file is durable once both the file and its directory are synced.
 
-import { constants, fdatasync, fsync } from 'node:fs'
+import { fdatasync, fsync } from 'node:fs'
 import { type FileHandle, open, readFile, rename } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { codeOf } from './errors.ts'
 import { untilRoom } from './room.ts'
+
+/** A virus scanner or an indexer lets go of a file within this time. */
+const IN_USE_MS = 3000
+const IN_USE_PAUSE_MS = 20
 
 /** Opens a file that can be synced. Yarn's Plug'n'Play replaces the handles of Node.js by its own, which cannot. */
 export async function openFile(...how: Parameters<typeof open>): Promise<FileHandle> {
@@ -27,17 +32,17 @@ export async function readIfThere(path: string): Promise<Buffer | undefined> {
   }
 }
 
+/** Windows syncs only through a handle that may write. */
+export const openToSync = (path: string): Promise<FileHandle> =>
+  openFile(path, process.platform === 'win32' ? 'r+' : 'r')
+
+/** Windows has no documented way to do it. Like rocksdb and SQLite, we leave names to the journal of NTFS there. */
 export async function syncDirectory(directory: string): Promise<void> {
-  const handle = await openFile(directory, constants.O_RDONLY)
-  try {
-    await handle.sync()
-  } finally {
-    await handle.close()
-  }
+  if (process.platform !== 'win32') await syncFile(directory)
 }
 
 export async function syncFile(path: string): Promise<void> {
-  const handle = await openFile(path, constants.O_RDONLY)
+  const handle = await openToSync(path)
   try {
     await handle.sync()
   } finally {
@@ -54,14 +59,32 @@ export async function writeAll(handle: FileHandle, bytes: Uint8Array, position: 
   }
 }
 
-/** Replaces the file at `path` by a new one, durably or not at all. Returns the new file, still open. */
+/** Windows replaces no open file, and renames no directory that has one. So this waits for readers to finish. */
+export async function renameWhenFree(from: string, to: string): Promise<void> {
+  for (const since = performance.now(); ; await sleep(IN_USE_PAUSE_MS)) {
+    try {
+      return await rename(from, to)
+    } catch (error) {
+      if (process.platform !== 'win32' || !['EPERM', 'EACCES', 'EBUSY'].includes(codeOf(error))) throw error
+      if (performance.now() - since < IN_USE_MS) continue
+      const advice =
+        'If another program has it open, such as a virus scanner or OneDrive, exclude the folder there'
+      throw Object.assign(error as Error, { message: `${(error as Error).message}. ${advice}` })
+    }
+  }
+}
+
+/**
+ * Replaces the file at `path` by a new one, durably or not at all. Returns the new file, still open. The old one must
+ * be closed, for the sake of Windows.
+ */
 export async function replaceFile(path: string, bytes: Uint8Array): Promise<FileHandle> {
   const next = `${path}.next`
   const handle = await untilRoom(() => openFile(next, 'w+', 0o600))
   try {
     await untilRoom(() => writeAll(handle, bytes, 0))
     await handle.sync()
-    await untilRoom(() => rename(next, path))
+    await untilRoom(() => renameWhenFree(next, path))
     await syncDirectory(dirname(path))
     return handle
   } catch (error) {

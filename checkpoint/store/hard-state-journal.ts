@@ -85,8 +85,8 @@ export class HardStateJournal {
 
   async #rewrite(): Promise<void> {
     const bytes = frame(this.#version, { kind: 'snapshot', hardState: this.table.snapshot() })
-    const results = await Promise.allSettled(this.#paths.map((path) => replaceFile(path, bytes)))
     await this.close()
+    const results = await Promise.allSettled(this.#paths.map((path) => replaceFile(path, bytes)))
     this.#files = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
     for (const result of results) {
       if (result.status === 'fulfilled') continue

@@ -37,6 +37,7 @@ import {
   treeOf,
   verifyProofs,
 } from './hypercore-proof.ts'
+import { markerIn } from './place.ts'
 import { RepairGate } from './repair-gate.ts'
 import { needsReopening } from './rocks-table.ts'
 import { isNoRoom, pauseForRoom, untilRoom } from './room.ts'
@@ -69,8 +70,10 @@ export class HypercoreLogs {
   readonly #directory: string
   readonly #options: Options
   #store: Corestore
+  #marker: number
 
-  private constructor(store: Corestore, directory: string, options: Options) {
+  private constructor(store: Corestore, marker: number, directory: string, options: Options) {
+    this.#marker = marker
     this.#store = store
     this.#directory = directory
     this.#options = options
@@ -78,7 +81,8 @@ export class HypercoreLogs {
 
   /** Throws corestore's own errors, which the caller translates. */
   static async open(directory: string, options: Options): Promise<HypercoreLogs> {
-    return new HypercoreLogs(await openCorestore(directory, options), directory, options)
+    const marker = await markerBeforeOpen(directory, options)
+    return new HypercoreLogs(await openCorestore(directory, options), marker, directory, options)
   }
 
   /** False if the directory is a copy, according to corestore's own record of its place. Opens no database. */
@@ -116,6 +120,11 @@ export class HypercoreLogs {
   /** The size of the open logs, which are all that are in use. */
   get openBytes(): number {
     return this.#shared.opened.values().reduce((sum, log) => sum + log.byteLength, 0)
+  }
+
+  /** The checksum of the file with which the corestore was opened [damage-is-no-copy]. */
+  get marker(): number {
+    return this.#marker
   }
 
   get walDirectory(): string {
@@ -199,6 +208,7 @@ export class HypercoreLogs {
     const unreadable = await next.#copy(cores.values()).finally(() => next.close())
     await closeCorestore(this.#store)
     await swap()
+    this.#marker = await markerBeforeOpen(this.#directory, this.#options)
     this.#store = await openCorestore(this.#directory, this.#options)
     for (const log of this.#shared.opened) log.core = await this.#core(log.core.key)
     return unreadable
@@ -261,6 +271,11 @@ export class HypercoreLogs {
     }
     return core
   }
+}
+
+async function markerBeforeOpen(directory: string, { readOnly }: Options): Promise<number> {
+  if (!readOnly) await HypercoreLogs.isInPlace(directory) // It writes the file of a new corestore.
+  return markerIn(directory)
 }
 
 async function openCorestore(directory: string, options: Options): Promise<Corestore> {

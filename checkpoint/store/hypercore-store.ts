@@ -342,7 +342,7 @@ class HypercoreStore implements LogStore {
       await this.#journal.close()
       await this.#logs.close()
       await this.#files.wal.close()
-      if (!this.#failure) await writePlace(this.#files.directory.path, this.#journal.table.storeId, true)
+      if (!this.#failure) await this.#writePlace(true)
     } finally {
       await this.#files.lock.close()
     }
@@ -368,7 +368,12 @@ class HypercoreStore implements LogStore {
     const wanted = this.#lengths.logs.filter((log) => this.#segments.get(log) === undefined)
     this.#report(await replaceInUse(directory, this.#logs, wal, wanted))
     // So that damage is not taken for a copy later [damage-is-no-copy].
-    await writePlace(directory.path, this.#journal.table.storeId, false)
+    await this.#writePlace(false)
+  }
+
+  #writePlace(stopped: boolean): Promise<void> {
+    const store = this.#journal.table.storeId
+    return writePlace(this.#files.directory.path, { store, stopped, marker: this.#logs.marker })
   }
 
   #report(unreadable: Unreadable): void {

@@ -152,7 +152,7 @@ class Opening {
       repairs.push(`The logs in ${directory.logs} were damaged (${usable}), and were copied anew. ${outcome}`)
     }
     if (owing.length === 0) await removeDamaged(directory) // [keep-damaged-corestore]: until then, it may have the only copy of a block
-    await writePlace(directory.path, found.hardState.storeId, false)
+    await writePlace(directory.path, { store: found.hardState.storeId, stopped: false, marker: logs.marker })
     const ahead = await WriteAhead.begin(
       directory.ahead,
       () => logs.gate.pass(() => wal.sync()),

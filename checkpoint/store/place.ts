@@ -37,8 +37,8 @@ const content = object<Omit<Place, 'stopped'> & { readonly stopped: unknown }>({
   marker: anything,
 })
 
-export async function writePlace(directory: string, store: string, stopped: boolean): Promise<void> {
-  const place: Place = { store, path: await realpath(directory), stopped, marker: await markerIn(directory) }
+export async function writePlace(directory: string, facts: Omit<Place, 'path'>): Promise<void> {
+  const place: Place = { ...facts, path: await realpath(directory) }
   await (await replaceFile(join(directory, FILE), Buffer.from(`${JSON.stringify(place)}\n`))).close()
 }
 
@@ -46,11 +46,12 @@ export async function writePlace(directory: string, store: string, stopped: bool
 export async function isMarkerDamaged(directory: string): Promise<boolean> {
   const place = await readPlace(directory)
   if (typeof place?.marker !== 'number' || place.path !== (await realpath(directory))) return false
-  return place.marker !== (await markerIn(directory))
+  return place.marker !== (await markerIn(join(directory, 'logs')))
 }
 
-async function markerIn(directory: string): Promise<number> {
-  return crc32((await readIfThere(join(directory, 'logs', 'CORESTORE'))) ?? '')
+/** Only while that corestore is closed: it locks the file, and on Windows a lock keeps readers out. */
+export async function markerIn(logs: string): Promise<number> {
+  return crc32((await readIfThere(join(logs, 'CORESTORE'))) ?? '')
 }
 
 /**

@@ -8,7 +8,7 @@ import { isError } from '../realms.ts'
 
 const AGAIN_MS = 200
 /** rocksdb has one code for all errors of the system, so its message decides. */
-const NO_ROOM = /no space left|quota exceeded/i
+const NO_ROOM = /no space left|quota exceeded|not enough space on the disk/i
 
 export function isNoRoom(error: unknown): boolean {
   if (!isError(error) || ('syscall' in error && String(error.syscall).endsWith('sync'))) return false

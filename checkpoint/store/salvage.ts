@@ -6,11 +6,11 @@
 // - [salvage-restarts] While `logs.salvage` exists, the new corestore is incomplete. After a crash, the salvage begins
 //   again.
 
-import { readdir, rename, rm, writeFile } from 'node:fs/promises'
+import { readdir, rm, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import type { LogKey } from '../mesh-types.ts'
 import { exists, type StoreDirectory, syncCorestore, unlessDamage } from './directory.ts'
-import { syncDirectory } from './files.ts'
+import { renameWhenFree, syncDirectory } from './files.ts'
 import { HypercoreLogs, type Unreadable } from './hypercore-logs.ts'
 import type { WalSync } from './wal-sync.ts'
 
@@ -26,7 +26,7 @@ export async function replaceInUse(
   const unreadable = await logs.moveAll(wanted, directory.scratch, async () => {
     await wal.close()
     await setAside(directory)
-    await rename(directory.scratch, directory.logs)
+    await renameWhenFree(directory.scratch, directory.logs)
   })
   await wal.sync()
   await syncCorestore(directory)
@@ -38,7 +38,7 @@ export async function replaceInUse(
 export async function setAside(directory: StoreDirectory): Promise<void> {
   if (await exists(directory.salvage))
     await rm(directory.logs, { recursive: true, force: true }) // [salvage-restarts]
-  else await rename(directory.logs, directory.salvage)
+  else await renameWhenFree(directory.logs, directory.salvage)
   await syncDirectory(directory.path)
 }
 
@@ -56,7 +56,7 @@ export async function salvage(
 export async function endSalvage(directory: StoreDirectory): Promise<string> {
   const numbers = (await keptIn(directory)).map((path) => Number(basename(path).slice(KEPT.length)) || 0)
   const kept = join(directory.path, `${KEPT}${Math.max(0, ...numbers) + 1}`)
-  await rename(directory.salvage, kept)
+  await renameWhenFree(directory.salvage, kept)
   await syncDirectory(directory.path)
   return kept
 }

@@ -16,14 +16,14 @@
 // - [unfinished-segment-is-checked] A crash can leave an entry without its block. So beyond the length that the store has
 //   recorded, a block counts only after it was read.
 
-import { type FileHandle, rename, rm, truncate, writeFile } from 'node:fs/promises'
+import { type FileHandle, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { crc32 } from 'node:zlib'
 import type { LogKey } from '../mesh-types.ts'
 import { release } from '../release.ts'
 import { codeOf, DamagedCopyError } from './errors.ts'
-import { openFile, syncDirectory, syncFile, writeAll } from './files.ts'
+import { openFile, renameWhenFree, syncDirectory, syncFile, writeAll } from './files.ts'
 import {
   blockOf,
   encodeProof,
@@ -408,7 +408,7 @@ export class SegmentFile {
   async #rename(stage: Stage): Promise<void> {
     const before = this.path
     this.#stage = stage
-    await untilRoom(() => rename(before, this.path))
+    await untilRoom(() => renameWhenFree(before, this.path))
   }
 
   /** The file is open only meanwhile, because there may be more segments than file descriptors. */

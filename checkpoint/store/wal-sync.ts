@@ -11,7 +11,7 @@
 import { type FileHandle, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { codeOf } from './errors.ts'
-import { openFile, syncDirectory } from './files.ts'
+import { openToSync, syncDirectory } from './files.ts'
 
 /** The disk operations of a sync. Tests record them, and discard what was not synced. */
 export interface WalDisk {
@@ -106,7 +106,7 @@ export class RealWalDisk implements WalDisk {
 
 async function openOrGone(path: string): Promise<FileHandle | undefined> {
   try {
-    return await openFile(path, 'r')
+    return await openToSync(path)
   } catch (error) {
     if (codeOf(error) === 'ENOENT') return undefined
     throw error

@@ -104,10 +104,8 @@ export class WriteAheadFile {
   async beginAnew(dropping: Iterable<LogKey>): Promise<void> {
     const bytes = beginning(dropping)
     await this.#waiting
-    const old = this.#file
+    await this.close()
     this.#file = await replaceFile(this.#path, bytes)
-    await old.close()
-    await this.#disk.release(this.#path)
     await this.#disk.sync(this.#path) // From here on, this file reports errors of the disk.
     this.#size = bytes.byteLength
     this.#synced = bytes.byteLength

@@ -24,7 +24,9 @@ const invocation = (env: Env): string => (env['npm_command'] === 'exec' ? 'npx m
  */
 export function inviteCommandLine(invite: string, env: Env, actors?: string, dataDir?: string): string {
   const where = dataDir === undefined ? LISTEN_FOR_ALL : `--data-dir ${quote(dataDir)}`
-  return `MESH_INVITE=${invite} ${invocation(env)} node ${where}${actors ? ` --actors ${quote(actors)}` : ''}`
+  const command = `${invocation(env)} node ${where}${actors ? ` --actors ${quote(actors)}` : ''}`
+  // Each shell of Windows sets a variable in another way, and only administrators see the arguments of others there.
+  return process.platform === 'win32' ? `${command} --invite ${invite}` : `MESH_INVITE=${invite} ${command}`
 }
 
 const isLoopback = (address: string): boolean =>

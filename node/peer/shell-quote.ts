@@ -1,4 +1,7 @@
 // For commands in advice, which people paste into a shell.
 
-export const quote = (text: string): string =>
-  /^[\w./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`
+export function quote(text: string): string {
+  if (/^[\w./:@-]+$/.test(text)) return text
+  // cmd.exe knows only double quotes, and no path on Windows has one.
+  return process.platform === 'win32' ? `"${text}"` : `'${text.replaceAll("'", `'\\''`)}'`
+}

@@ -47,7 +47,8 @@ export async function upInBackground({ teardown, ...request }: UpOptions): Promi
     })
   })
   teardown?.(async () => {
-    child.kill('SIGTERM')
+    // On Windows, a signal would kill it before it has removed its files.
+    child.send('cancel', (error) => error && child.kill('SIGTERM'))
     await gone
   })
   const answered = new Promise<UpAnswer>((resolve) => child.once('message', resolve))

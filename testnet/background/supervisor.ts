@@ -41,7 +41,8 @@ async function up({ dir, peers, actors, http }: UpRequest): Promise<void> {
     return ending
   }
   const ends: (() => Promise<void>)[] = []
-  for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => void end())
+  // A second message cancels the start.
+  for (const event of ['SIGTERM', 'SIGINT', 'message']) process.on(event, () => void end())
   // The process that started it has ended too early: nobody would know of this testnet.
   process.on('disconnect', () => {
     if (net === undefined) void end()

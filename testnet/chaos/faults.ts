@@ -15,6 +15,7 @@ import { MAX_TIMEOUT_MS } from '../../node/ports/timing.ts'
 import { DAMAGES, damageStore } from '../disk/damage.ts'
 import { canFillDisk } from '../disk/full.ts'
 import type { LinkChange } from '../links/links.ts'
+import { canFreeze } from '../peer.ts'
 import type { Testnet } from '../testnet.ts'
 import { answering, isWhole, isWholeNow } from '../view.ts'
 import { LINK_FAULTS } from './link-faults.ts'
@@ -129,12 +130,16 @@ const CHOOSE: Readonly<Record<FaultKind, Choose>> = {
   },
   'kill-all': ({ net, away }) =>
     away.size > 0 ? 'another fault is under way' : killed(net.peers.map(({ index }) => index)),
-  freeze: one((peer) => ({
-    begin: (net) => net.freeze(peer),
-    end: async (net) => {
-      if (net.peer(peer).state.kind === 'frozen') net.thaw(peer)
-    },
-  })),
+  freeze: (target, draws) => {
+    if (!canFreeze()) return 'this system has no SIGSTOP, with which it is done'
+    const chosen = one((peer) => ({
+      begin: (net) => net.freeze(peer),
+      end: async (net) => {
+        if (net.peer(peer).state.kind === 'frozen') net.thaw(peer)
+      },
+    }))
+    return chosen(target, draws)
+  },
   stop: one((peer) => ({
     begin: (net) => net.stop(peer),
     end: (net) => startAll(net, [peer]),

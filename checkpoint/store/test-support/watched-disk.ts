@@ -64,14 +64,15 @@ export async function losePower(
 /** Copies a store as a kill at this moment would leave it. */
 export async function afterKill(directory: string): Promise<string> {
   const copy = join(await temporaryDirectory(), 'copy')
+  // CORESTORE would show that the store is a copy, and Windows copies no locked file.
+  const filter = (path: string): boolean => !/\b(CORESTORE|LOCK|lock)$/.test(path)
   // rocksdb works in the background, so this copies until nothing has changed meanwhile.
   for (let before = ''; ; ) {
     const files = await readdir(join(directory, 'logs', 'db'))
     if (before === files.join()) break
     await rm(copy, { recursive: true, force: true })
-    await cp(directory, copy, { recursive: true }).catch(() => {})
+    await cp(directory, copy, { recursive: true, filter }).catch(() => {})
     before = files.join()
   }
-  await rm(join(copy, 'logs', 'CORESTORE'), { force: true }) // This file would show that the store is a copy.
   return copy
 }

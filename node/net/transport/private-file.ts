@@ -1,9 +1,9 @@
 // Small secret files: written whole or not at all, readable by their owner only.
 
 import { randomBytes } from 'node:crypto'
-import { chmod, mkdir, readFile, rename, rm, stat } from 'node:fs/promises'
+import { chmod, mkdir, readFile, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { openFile, syncDirectory } from '../../../checkpoint/store/files.ts'
+import { openFile, renameWhenFree, syncDirectory } from '../../../checkpoint/store/files.ts'
 
 const OWNER_ONLY = 0o600
 
@@ -16,7 +16,7 @@ export const writePrivateFile = async (path: string, bytes: Uint8Array): Promise
     await file.writeFile(bytes)
     await file.sync()
     await file.close()
-    await rename(temporary, path)
+    await renameWhenFree(temporary, path)
     await syncDirectory(dirname(path))
   } catch (error) {
     await file.close().catch(() => {})

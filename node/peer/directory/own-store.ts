@@ -7,7 +7,7 @@
 // - [keep-damaged-store] A damaged store is never deleted, and the only store of a mesh is not even moved.
 
 import { existsSync } from 'node:fs'
-import { mkdir, readdir, realpath, rename, rm } from 'node:fs/promises'
+import { mkdir, readdir, realpath, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import {
   codeOf,
@@ -16,6 +16,7 @@ import {
   StoreError,
   type StoreErrorCode,
 } from '../../../checkpoint/store/errors.ts'
+import { renameWhenFree } from '../../../checkpoint/store/files.ts'
 import { openHypercoreStore } from '../../../checkpoint/store/hypercore-store.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import { untilRoom } from '../../../checkpoint/store/room.ts'
@@ -69,7 +70,7 @@ async function setAside(directory: string, damage: StoreDamagedError): Promise<s
   try {
     const real = await realpath(directory)
     const aside = `${real}.damaged-${new Date().toISOString().replace(/\W/g, '')}`
-    await rename(real, aside)
+    await renameWhenFree(real, aside)
     await mkdir(real, { mode: 0o700 })
     return aside
   } catch (cause) {
