@@ -46,7 +46,7 @@ async function start(checkout: string, index: number): Promise<Subject> {
   const dataDir = join(directory, `${index}`)
   mkdirSync(dataDir)
   const host = (name: string, more: object) =>
-    createNode({ dataDir: join(dataDir, name), name, actors: { Cell, Echo }, ...more })
+    createNode({ dataDir: join(dataDir, name), name, actors: { Cell, Echo }, keep: true, ...more })
   const first = await host('a', {})
   const invite = await first.invite({ uses: 3 })
   await host('b', { invite })

@@ -29,6 +29,7 @@ async function start(options: Partial<NodeOptions>) {
     actors: { Counter },
     control: true,
     logger,
+    keep: true,
     ...options,
   })
   onTestFinished(() => node.close())

@@ -45,7 +45,7 @@ function moduleWith(source: string): string {
 
 async function stage(options: Partial<NodeOptions> = {}) {
   const dataDir = tempDir()
-  const node = await createNode({ dataDir, actors: { Account }, control: true, ...options })
+  const node = await createNode({ dataDir, actors: { Account }, control: true, keep: true, ...options })
   onTestFinished(() => node.close())
   await node.actor(Account, 'ada', 'gold').set('ada@example.com', 36)
   await node.actor(Account, 'bob').set('Bob@example.com', 17)
@@ -315,7 +315,13 @@ test('it is too early for a higher version while the last one is rolled out', as
 test('a peer without the class does not pass its indexes off as new', async () => {
   const { node } = await stage()
   const dataDir = tempDir()
-  const other = await createNode({ dataDir, actors: {}, control: true, invite: await node.invite() })
+  const other = await createNode({
+    dataDir,
+    actors: {},
+    control: true,
+    keep: true,
+    invite: await node.invite(),
+  })
   onTestFinished(() => other.close())
   const argv = ['check', moduleWith(account()), '--data-dir', dataDir]
   expect(await cli(argv)).toMatchObject({ code: 2, err: expect.stringContaining('no class of Account') })

@@ -97,7 +97,7 @@ export const inviteCommand: CommandSpec = {
     // Standard output has the command alone, so that it can go through a pipe.
     if (!json && run.io.isTty)
       run.io.err(
-        `This invite admits ${count(uses, 'peer')} with the role ${role}, and expires in ${duration(expiresInMs)}. Add your other options, such as --http.\n`,
+        `This invite admits ${count(uses, 'peer')} with the role ${role}, and expires in ${duration(expiresInMs)}. Add your other options, such as --http. A server that embeds its peer needs the option keep: true.\n`,
       )
     return undefined
   },

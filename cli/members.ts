@@ -36,6 +36,7 @@ const roles = (member: MemberStatus): string =>
     member.role ?? false,
     member.self && 'this peer',
     member.head && 'head',
+    member.visitor === true && 'visitor',
     isChoice(member, 'host') && !member.host && 'hosts nothing',
     isChoice(member, 'keep') && !member.keep && 'keeps nothing',
   ]

@@ -18,7 +18,7 @@ test('a peer is invited, the secret is changed, and a peer is expelled', async (
   })
   const start = async (name: string, invite?: string): Promise<void> => {
     const options = { dataDir: join(dir, name), name, control: true, logger: pino({ level: 'silent' }) }
-    nodes.push(await createNode({ ...options, ...(invite && { invite }) }))
+    nodes.push(await createNode({ keep: true, ...options, ...(invite && { invite }) }))
   }
   const mesh = (on: string, ...argv: string[]) => cli([...argv, '--data-dir', join(dir, on)])
   const invite = async (on: string, ...argv: string[]): Promise<string> =>

@@ -8,6 +8,7 @@ import type { GroupStatus } from '../node/api/status.ts'
 import type { ControlClient } from '../node/ops/control/client.ts'
 import { ControlError } from '../node/ops/control/wire.ts'
 import { printable } from '../node/ops/observe/printable.ts'
+import { visitorAdvice } from '../node/ops/observe/visitors.ts'
 import { copiesOf, notWhole } from '../testnet/view.ts'
 import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
@@ -47,10 +48,11 @@ export const waitCommand: CommandSpec = {
   usage: 'wait',
   summary: 'Wait until the mesh is ready for the next step of a script.',
   details: `Conditions, with commas between them; all have to hold at the same moment:
-  members=<n>  the node sees exactly n live peers, itself included
+  members=<n>  the node sees exactly n live peers, itself included; visitors do not count
   head         there is a head, and it is alive
   replicas-ok  every actor runs, and as many live peers keep it as it asks for (or as there are);
                the registry is kept by as many as it can be; no copy is behind or damaged;
+               the node is no visitor; if the registry has one copy, it is here, and no visitor runs;
                the node's classes do not fail for many stored states (a few unfit ones do not count)
   migrated     every state has the version and the fields of its class
 
@@ -135,13 +137,19 @@ function parseConditions(text: string): readonly Condition[] {
 const members = (wanted: number): Condition => ({
   name: `members=${wanted}`,
   lacks: (seen) => {
-    const alive = seen.members.filter(({ liveness }) => liveness === 'alive')
+    const alive = seen.members.filter(({ liveness, visitor }) => liveness === 'alive' && !visitor)
     const others = seen.members.filter(({ liveness }) => liveness !== 'alive' && liveness !== 'left')
     if (alive.length === wanted) return undefined
     const missing = others.length > 0 ? `; not alive: ${some(others.map(({ name }) => name))}` : ''
-    return `it sees ${count(alive.length, 'live peer')}: ${alive.map(({ name }) => name).join(', ')}${missing}`
+    const sees = `it sees ${count(alive.length, 'live peer')}: ${alive.map(({ name }) => name).join(', ')}${missing}`
+    return [sees, aboutVisitor(seen)].filter(Boolean).join('; ')
   },
 })
+
+function aboutVisitor({ members }: MeshAnswers): string | undefined {
+  const found = members.find(({ liveness, visitor }) => liveness === 'alive' && visitor)
+  return found && visitorAdvice(found.name)
+}
 
 function headless({ status, members }: MeshAnswers): string | undefined {
   const { head } = status
@@ -153,7 +161,8 @@ function headless({ status, members }: MeshAnswers): string | undefined {
 /** As with `/readyz`, a roll-out stops at the first host with a broken release. */
 async function notReady(seen: MeshAnswers, control: ControlClient): Promise<string | undefined> {
   const { why } = await control.send('POST /v1/trials')
-  return why ?? lackingCopies(seen)
+  // Whoever waits beside a single copy may take the visitor for a second one [only-copy-stays].
+  return why ?? lackingCopies(seen) ?? (seen.status.registryReplicas === 1 ? aboutVisitor(seen) : undefined)
 }
 
 async function unmigrated({ status }: MeshAnswers, control: ControlClient): Promise<string | undefined> {

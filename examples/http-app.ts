@@ -65,6 +65,7 @@ export async function main(env: NodeJS.ProcessEnv): Promise<void> {
   const node = await createNode({
     dataDir: env['DATA_DIR'] ?? './mesh-data',
     actors: { Cart },
+    keep: true, // each instance is a server, and keeps copies
     control: true, // for `mesh status`, `mesh invite`, … beside the app
     ...(env['INVITE'] !== undefined && { invite: env['INVITE'] }),
   })

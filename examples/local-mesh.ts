@@ -24,7 +24,7 @@ export async function startLocalMesh(size: number, actors: ActorClasses): Promis
   const founder = await createNode(options(0))
   const nodes = [founder]
   for (let i = 1; i < size; i += 1) {
-    nodes.push(await createNode({ ...options(i), invite: await founder.invite() }))
+    nodes.push(await createNode({ ...options(i), invite: await founder.invite(), keep: true }))
   }
   const together = (node: MeshNode): boolean => node.status().members === size
   while (!nodes.every(together)) await sleep(20)

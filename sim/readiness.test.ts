@@ -6,6 +6,7 @@ import type { ReplicaStatus } from '../node/actors/query/index-service.ts'
 import type { Verdict } from '../node/actors/query/trials.ts'
 import { Readiness } from '../node/ops/observe/readiness.ts'
 import { risksOf } from '../node/ops/observe/risks.ts'
+import { nameOf } from '../testnet/in-process/mesh.ts'
 import { meshOf } from './actor-stage.ts'
 
 /** With an actor on the first peer, which says that the mesh is ready. */
@@ -181,4 +182,22 @@ test('[broken-release-is-not-ready]: a host waits briefly for its trial, and a b
   ])
   expect(await whyNotReady()).toBe('its class B fails')
   expect([await whyNotServing(), await whyNotReady(ids[1])]).toEqual([undefined, undefined])
+})
+
+test('[only-copy-stays]: a second server serves once it has the journals, and is not ready', async () => {
+  const { at, ids, whyNotReady, whyNotServing } = await readyMesh(1)
+  at.mesh.network.fate = (_from, to, message) =>
+    to !== ids[0] && message.kind === 'append' && message.class !== 'registry' ? 'lost' : 0
+  await at.mesh.start(nameOf(1))
+  const { driver, clock } = at.live[1]!
+  const second = new Readiness(driver, clock, () => false)
+  await at.mesh.clock.run(1000)
+  expect(await at.mesh.await(second.whyNotServing())).toEqual(expect.stringMatching(/the last copy/))
+  expect(await whyNotServing()).toBeUndefined()
+  at.mesh.network.fate = undefined
+  await at.mesh.clock.run(10_000)
+  expect([await at.mesh.await(second.whyNotServing()), await whyNotReady()]).toEqual([undefined, undefined])
+  expect(await at.mesh.await(second.whyNotReady())).toEqual(
+    expect.stringMatching(/only peer-00 keeps the registry/),
+  )
 })

@@ -112,3 +112,12 @@ test('peers whose copies a recovery waits for are not forgotten', async () => {
   await at.mesh.start(away[1]!)
   expect(await at.tokens(at.head, 'a')).toEqual(['before'])
 })
+
+test('a killed peer that only called leaves no report, and is forgotten', async () => {
+  const describe = (id: PeerId) => (id === LOWER ? { canHost: false, canKeep: false } : {})
+  const at = await serverWith(LOWER, { ...forgetful, describe })
+  await at.call(LOWER, 'here', 'add', 'script')
+  at.mesh.kill(LOWER)
+  await at.mesh.clock.run(2 * FORGET_MS)
+  expect([listed(at), at.registry().reports]).toEqual([[SERVER], []])
+})

@@ -79,7 +79,7 @@ function print(line: string): void {
 async function start({ actors, routes, ...options }: PeerOptions): Promise<PeerSnapshot> {
   if (routes !== undefined) redirect(routes)
   const logger = pino({ level: process.env['TESTNET_LOG_LEVEL'] ?? 'info', base: null }, { write: print })
-  node = await createNode({ ...options, ...(await importApp(actors)), logger })
+  node = await createNode({ keep: true, ...options, ...(await importApp(actors)), logger })
   started.resolve(node)
   for (const event of EVENTS) {
     node.on(

@@ -25,7 +25,7 @@ export class Counter extends Actor {
 const APP = `import { createNode } from 'actor-mesh'
 import { Counter } from './actors.mjs'
 const [dataDir, invite] = process.argv.slice(2)
-const node = await createNode({ dataDir, actors: { Counter }, invite })
+const node = await createNode({ dataDir, actors: { Counter }, invite, keep: true })
 await node.actor(Counter, 'a').increment()
 const { user, system } = process.cpuUsage()
 console.log('is up after ' + (user + system))

@@ -31,7 +31,7 @@ export type HostOptions = Omit<NodeOptions, 'actors' | 'logger'>
 let node: MeshNode
 
 export async function start(options: HostOptions, more: Record<string, ActorClass> = {}): Promise<void> {
-  node = await createNode({ ...options, actors: { User, ...more } })
+  node = await createNode({ keep: true, ...options, actors: { User, ...more } })
 }
 export const invite = () => node.invite({ uses: 3, role: 'admin' })
 export const leave = () => node.leave()

@@ -33,7 +33,7 @@ const FIT_FOR_JSON: Values = {
 async function start(dataDir: string): Promise<readonly MeshNode[]> {
   const nodes: MeshNode[] = []
   for (const name of ['a', 'b', 'c', 'client']) {
-    const role = name === 'client' ? { host: false, keep: false } : {}
+    const role = name === 'client' ? { host: false, keep: false } : { keep: true }
     const invite = nodes[0] === undefined ? {} : { invite: await nodes[0].invite() }
     nodes.push(await createNode({ dataDir: join(dataDir, name), name, actors: { Echo }, ...role, ...invite }))
   }

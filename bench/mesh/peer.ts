@@ -42,7 +42,7 @@ const until = async (
 
 /** Resolves with the peer's ID. */
 export async function start(options: Omit<NodeOptions, 'actors' | 'logger'>): Promise<string> {
-  node = await createNode({ ...options, actors: { ...actors, ...shapedActors, ...seatedActors } })
+  node = await createNode({ keep: true, ...options, actors: { ...actors, ...shapedActors, ...seatedActors } })
   return node.peerId
 }
 

@@ -45,7 +45,7 @@ class Views extends Actor {
 }
 
 export async function start(options: NodeOptions): Promise<void> {
-  node = await createNode({ ...options, actors: { Author, Article, Views } })
+  node = await createNode({ keep: true, ...options, actors: { Author, Article, Views } })
 }
 export const invite = () => node.invite({ uses: 3 })
 export const hasThreeCopies = (): boolean => node.status().registryReplicas >= 3

@@ -54,7 +54,7 @@ const newest = (user: string) => ({ prefix: [user], reverse: true, limit: PAGE }
 /** `isIndexed`: the release in which `Many` has an index. */
 export async function start({ isIndexed, ...options }: NodeOptions & { isIndexed: boolean }): Promise<void> {
   const Many = class extends (isIndexed ? Few : Plain) {}
-  node = await createNode({ ...options, actors: { Plain, Twice, Few, Many } })
+  node = await createNode({ keep: true, ...options, actors: { Plain, Twice, Few, Many } })
 }
 export const invite = () => node.invite({ uses: 3 })
 export const close = () => node.close()

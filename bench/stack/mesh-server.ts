@@ -42,7 +42,7 @@ let node: MeshNode
 
 /** The peer's name is the number of its server. Resolves with the port for HTTP. */
 export async function start(options: NodeOptions): Promise<number> {
-  node = await createNode({ ...options, actors: { Account } })
+  node = await createNode({ keep: true, ...options, actors: { Account } })
   return (await serve(app)).port
 }
 

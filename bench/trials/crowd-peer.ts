@@ -42,7 +42,7 @@ let calling: { isOn: boolean; over?: Promise<unknown> } | undefined
 const user = (n: number) => node.actor(User, `user-${n}`).with(PATIENT)
 
 export async function start(options: Omit<NodeOptions, 'actors'>): Promise<void> {
-  node = await createNode({ ...options, actors: { User } })
+  node = await createNode({ keep: true, ...options, actors: { User } })
   node.on('peer:lost', () => losses++)
   node.on('fenced', () => losses++)
   node.on('actor:activated', () => starts++)

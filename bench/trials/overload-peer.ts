@@ -60,7 +60,7 @@ let made = 0
 let open = 0
 
 export async function start(options: Omit<NodeOptions, 'actors'>): Promise<void> {
-  node = await createNode({ ...options, actors: { Tally } })
+  node = await createNode({ keep: true, ...options, actors: { Tally } })
   node.on('peer:lost', ({ name }) => losses.push(`${options.name} lost ${name}`))
   node.on('fenced', () => losses.push(`${options.name} was fenced`))
 }

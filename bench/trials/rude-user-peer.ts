@@ -51,7 +51,7 @@ const losses: string[] = []
 let peakBytes = 0
 
 export async function start(options: Omit<NodeOptions, 'actors'>): Promise<void> {
-  node = await createNode({ ...options, actors: { Room } })
+  node = await createNode({ keep: true, ...options, actors: { Room } })
   node.on('peer:lost', ({ name }) => losses.push(`${options.name} lost ${name}`))
   node.on('fenced', () => losses.push(`${options.name} was fenced`))
   setInterval(() => {

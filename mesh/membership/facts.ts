@@ -88,6 +88,7 @@ const canonical = (d: PeerDescription): string =>
     d.release ?? '',
     d.canHost,
     d.canKeep,
+    d.visitor === true,
     d.canArchive === true,
     d.damaged === true,
     d.torn === true,

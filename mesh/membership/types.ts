@@ -30,6 +30,8 @@ export interface PeerDescription {
   readonly previousKeyIds?: readonly string[]
   readonly canHost: boolean
   readonly canKeep: boolean
+  /** Nobody has said whether it is to keep copies, so it keeps none. Only warnings and health checks read this. */
+  readonly visitor?: boolean
   /** It has the address of an archive; left out otherwise. */
   readonly canArchive?: boolean
   /** Its store has a damaged copy that the mesh needs; left out if it has none. */

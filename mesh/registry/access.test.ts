@@ -142,3 +142,13 @@ test('a host lets a dead peer leave, which stays listed only if it was invited',
   }
   expect([...'ae'].map(roleOf)).toEqual([undefined, 'host'])
 })
+
+test('scripts that come and go do not push a former replica out of the members', () => {
+  const { table, admit, redeem, leave, roleOf } = meshWith()
+  for (const name of ['server', ...Array.from({ length: 30 }, (_, n) => `script${n}`)]) {
+    redeem('secret', name)
+    admit(name, name, { canKeep: name === 'server' })
+    leave(name)
+  }
+  expect([roleOf('server'), table.access.members.length]).toEqual(['admin', 11])
+})

@@ -82,10 +82,12 @@ function change(table: RegistryTable, changes: Partial<Access>): CommandResult {
 /** Adds a member, or replaces its entry. */
 export function enter(table: RegistryTable, entry: MemberEntry): CommandResult {
   const members = [...table.access.members.filter(({ peer }) => peer !== entry.peer), entry]
-  const absent = members.filter((each) => each !== entry && !table.peers.has(each.peer))
+  // Former replicas are dropped last, so that scripts do not push them out.
+  const expendable = members.toSorted((a, b) => Number(a.left?.kept ?? false) - Number(b.left?.kept ?? false))
+  const absent = expendable.filter((each) => each !== entry && !table.peers.has(each.peer))
   const dropped = new Set([
     ...absent.slice(0, Math.max(0, members.length - MAX_MEMBERS)),
-    ...members.filter(({ left, invitedBy }) => left && !invitedBy).slice(0, -MAX_LEFT_WITH_SECRET),
+    ...expendable.filter(({ left, invitedBy }) => left && !invitedBy).slice(0, -MAX_LEFT_WITH_SECRET),
   ])
   return change(table, { members: members.filter((each) => !dropped.has(each)) })
 }

@@ -83,7 +83,11 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
   table.issued.delete(command.boot)
   forgetOldBoots(table, command.boot)
   followClasses(table)
-  addReport(table, { kind: 'lost', at: command.at, boot: command.boot, cause: command.cause }, reports)
+  // Killed scripts would otherwise push the reports about servers out of the list.
+  const peer = table.peers.get(peerOfBoot(command.boot))
+  const onlyCalled = peer && !peer.canHost && !peer.canKeep && due.length + reports.length === 0
+  if (!onlyCalled)
+    addReport(table, { kind: 'lost', at: command.at, boot: command.boot, cause: command.cause }, reports)
   return { ok: true }
 }
 

@@ -81,7 +81,7 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
   readonly transports?: readonly ((components: never) => object)[]
   /**
    * Addresses of peers of the mesh. This peer tries them, and looks up their names again, as long as a peer is missing.
-   * A peer with this option founds no mesh, unless it has `expect`.
+   * A peer with this option founds no mesh, unless it has `expect`. One that finds itself at one of them is a server: see `keep`.
    */
   readonly join?: readonly string[]
   /**
@@ -102,10 +102,7 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
    * directory, or a new one for a new mesh.
    */
   readonly secret?: string
-  /**
-   * The actor classes that can run here, by the names of their types: `{ Counter, Cart }`. A peer without `actors`, `host`
-   * and `keep` that joins a mesh with classes only calls, so it can end at any time.
-   */
+  /** The actor classes that can run here, by the names of their types: `{ Counter, Cart }`. */
   readonly actors?: ActorClasses
   /** For placement: `zone`, or any other label that actors ask for. */
   readonly labels?: Readonly<Record<string, string>>
@@ -113,9 +110,13 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
   readonly resources?: Readonly<Record<string, number>>
   /** Find peers of the same mesh on the local network. Default false. */
   readonly mdns?: boolean
-  /** Run actors here. Default true. */
+  /** Run actors here. Default true, except for a visitor: see `keep`. */
   readonly host?: boolean
-  /** Keep replicas of other peers' logs. Default true. */
+  /**
+   * Keep copies, and count for the quorum. Say `true` for a server that joins, and never for a script.
+   * Default true for the founder, for a peer whose own address is in `join` or whose role is `keep`, and for a directory that
+   * was one of these or had `true` before. Any other peer without this option is a visitor: it only calls, and can end at any time.
+   */
   readonly keep?: boolean
   /**
    * The memory that this peer plans with, in bytes, at least 256 MiB: for Node.js itself, actors, calls, caches and RocksDB.
@@ -316,6 +317,8 @@ export interface MemberStatus {
   readonly actors: number
   readonly host: boolean
   readonly keep: boolean
+  /** It has joined without saying whether it keeps copies, so it keeps none. See the option `keep`. */
+  readonly visitor?: true
   /** ID of its encryption key; left out if it has none. */
   readonly keyId?: string
   /** For how many milliseconds it has had this liveness; 0 if that is unknown. */

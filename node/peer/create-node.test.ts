@@ -40,7 +40,7 @@ function tempDir(): string {
 }
 
 async function start(options: Partial<NodeOptions> = {}): Promise<MeshNode> {
-  const node = await createNode({ dataDir: tempDir(), actors: { Counter }, ...options })
+  const node = await createNode({ dataDir: tempDir(), actors: { Counter }, keep: true, ...options })
   open.push(node)
   return node
 }
@@ -458,17 +458,6 @@ test('an actor that fits nowhere waits and says for what, and status shows offer
   await node.deleteActor('Trainer', 'a', { keepName: true })
   expect(await node.actor(Trainer, 'b').increment()).toBe(1)
   expect((await fails({ resources: { gpu: -1 } })).code).toBe('BAD_INPUT')
-})
-
-test('a server outlives the scripts that join it and end, also one that brings the class', async () => {
-  const server = await start()
-  const invite = await server.invite({ uses: 3 })
-  const scripts = [await start({ invite })]
-  for (const dataDir of [tempDir(), tempDir()]) scripts.push(await createNode({ dataDir, invite }))
-  for (const script of scripts) await script.actor(Counter, 'x').increment()
-  expect(server.members().filter(({ keep }) => keep)).toHaveLength(2)
-  await Promise.all(scripts.map((script) => script.close()))
-  expect(await server.actor(Counter, 'x').increment()).toBe(4)
 })
 
 test('a class that does not fit its shards fails a restart, and the advice works', async () => {

@@ -42,6 +42,7 @@ import { actorStatusOf, missingLinksOf, peerRef } from '../ops/observe/node-stat
 import { relayWarnings } from '../ops/observe/relayed-links.ts'
 import { releaseOf } from '../ops/observe/releases.ts'
 import { risksOf } from '../ops/observe/risks.ts'
+import { visitorAdvice } from '../ops/observe/visitors.ts'
 import { Warnings } from '../ops/observe/warnings.ts'
 import {
   collectWithin,
@@ -60,8 +61,9 @@ import { watchDisk } from './directory/disk-probe.ts'
 import { storeIn } from './directory/own-store.ts'
 import { identityIn, meshOf, PeerFile } from './directory/peer-file.ts'
 import { Reserve, retainedFor } from './directory/reserve.ts'
+import { Duties } from './duties.ts'
 import { firstMoment, foundOrRestore } from './founder.ts'
-import { join, onlyCalls, planJoining } from './joining.ts'
+import { join, planJoining } from './joining.ts'
 import { DEFAULT_LISTEN, listenAgain } from './listening.ts'
 import { Node } from './node.ts'
 import { NodeEventSource } from './node-events.ts'
@@ -140,7 +142,8 @@ async function start(options: NodeOptions, restored?: OpenServices): Promise<Mes
     const mayFound = joining.kind === 'found' || joining.kind === 'vote'
     const prepares = mayFound && (archive !== undefined || directory.wasRestoring)
     const identity = await watch.wait(identityIn(dataDir, directory.record, warnFile))
-    const peerFile = new PeerFile(dataDir, identity, directory.record)
+    const duties = new Duties(options, directory, joining.kind === 'found')
+    const peerFile = new PeerFile(dataDir, identity, directory.record, () => duties.neverKept)
     const self = peerIdOf(identity)
     const name = options.name ?? `${hostname()}-${self.slice(-6)}`
     const events = new NodeEventSource(
@@ -272,7 +275,7 @@ async function start(options: NodeOptions, restored?: OpenServices): Promise<Mes
     })
     undo.push(() => runtime.close())
     const stopWatchdog =
-      options.host === false || Object.keys(options.actors ?? {}).length === 0
+      (!duties.offer.canHost && !duties.mayBeListed) || Object.keys(options.actors ?? {}).length === 0
         ? () => {}
         : watchProcess(
             Math.max(LEAST_HANG_MS, settings.busyTimeoutMs / 2),
@@ -286,8 +289,7 @@ async function start(options: NodeOptions, restored?: OpenServices): Promise<Mes
       directory
         .rememberFeatures(state.usedFeatures)
         .catch((err) => logger.warn({ err }, 'cannot write features.json'))
-      if (!driver.admitted && onlyCalls(options, state, self))
-        driver.describe({ canHost: false, canKeep: false })
+      duties.followRole(driver, state)
       if (!driver.admitted) return // Until then, the state may be an old one.
       peerFile.save(meshOf(state, self)).catch((err) => logger.warn({ err }, 'cannot write peer.json'))
       if (isCompared) return
@@ -307,8 +309,7 @@ async function start(options: NodeOptions, restored?: OpenServices): Promise<Mes
       ...(release !== undefined && { release }),
       ...(options.resources && { resources: options.resources }),
       ...describeKeys(ciphers),
-      canHost: options.host !== false,
-      canKeep: options.keep !== false,
+      ...duties.offer,
       ...(archive && { canArchive: true }),
     }
     const startedAt = performance.now()
@@ -394,6 +395,9 @@ async function start(options: NodeOptions, restored?: OpenServices): Promise<Mes
       // join.
       await watch.wait(peerFile.save(undefined))
       await watch.wait(credentials.save())
+    } else if (joining.kind === 'join' && duties.neverKept) {
+      // A script that is killed while it joins must not return as a replica [replicas-are-declared].
+      await watch.wait(peerFile.save(undefined))
     }
     await watch.wait(
       reserve.keep(
@@ -416,6 +420,7 @@ async function start(options: NodeOptions, restored?: OpenServices): Promise<Mes
         ...parts,
         network,
         credentials,
+        duties,
         capabilities: runtime.capabilities,
         archive: archive?.url,
         timeoutMs: options.joinTimeoutMs,
@@ -436,6 +441,7 @@ async function start(options: NodeOptions, restored?: OpenServices): Promise<Mes
       const addresses = Object.values(store.hardState.peers).flat()
       await watch.wait(peerFile.save({ id: driver.pointer.meshId, addresses }))
     }
+    if (duties.isVisitor) warn('VISITOR', visitorAdvice('this peer'))
     started = true
     for (const [code, text] of early) logger.warn({ code }, text)
     if (options.control === true || options.dashboard === true) {

@@ -22,7 +22,7 @@ class Spread extends Counter {
 async function start(options: Partial<NodeOptions> = {}) {
   const dataDir = mkdtempSync(join(tmpdir(), 'extreme-'))
   onTestFinished(() => rmSync(dataDir, { recursive: true }))
-  const node = await createNode({ dataDir, actors: { Counter, Spread }, ...options })
+  const node = await createNode({ dataDir, actors: { Counter, Spread }, keep: true, ...options })
   onTestFinished(() => node.close())
   return node
 }

@@ -112,7 +112,7 @@ test('a founder has to see the archive, but a peer that joins or returns does no
   writeFileSync(mount, '')
   const returned = await start({ archive, dataDir })
   await notes(returned).add('served')
-  const joined = await start({ ...restoring(archive), invite: await returned.invite() })
+  const joined = await start({ ...restoring(archive), invite: await returned.invite(), keep: true })
   expect(await notes(joined).list()).toEqual(['served'])
 })
 

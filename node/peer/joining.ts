@@ -6,12 +6,10 @@
 import { existsSync } from 'node:fs'
 import { isError } from '../../checkpoint/realms.ts'
 import type { Capabilities } from '../../mesh/capabilities.ts'
-import type { BootId, PeerId } from '../../mesh/ids.ts'
+import type { BootId } from '../../mesh/ids.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
 import { mayKeep } from '../../mesh/placement/replicas.ts'
 import { tolerance } from '../../mesh/quorum.ts'
-import { roleIn } from '../../mesh/registry/access.ts'
-import type { RegistryState } from '../../mesh/registry/types.ts'
 import { isReserved } from '../actors/type/reserved.ts'
 import { BadInputError, DataDirectoryError, JoinFailedError, WrongSecretError } from '../api/errors.ts'
 import type { Logger } from '../api/logger.ts'
@@ -28,9 +26,11 @@ import {
 } from '../net/transport/index.ts'
 import { SigningKey } from '../net/transport/secret.ts'
 import type { Credentials } from '../net/trust/credentials.ts'
+import { visitorAdvice } from '../ops/observe/visitors.ts'
 import { until } from '../ports/real-world.ts'
 import type { DataDirectory } from './directory/data-directory.ts'
 import { storeIsGone, withoutAnyStore } from './directory/own-store.ts'
+import type { Duties } from './duties.ts'
 
 export interface Joining {
   readonly kind: 'found' | 'join' | 'vote' | 'return' | 'rejoin'
@@ -93,9 +93,10 @@ export function planJoining(
   }
   const toJoin = addresses.length > 0 || (options.mdns === true && (given ?? invite) !== undefined)
   if (!toJoin && directory.wasMember) throw storeIsGone(directory.path, archive) // [lost-store-never-founds]: in a new mesh, callers would get empty actors in place of theirs
-  if ((!toJoin || options.expect !== undefined) && options.host === false && options.keep === false)
+  const hasNoDuties = options.host === false && options.keep === false
+  if (!toJoin && hasNoDuties)
     throw new BadInputError(
-      'a peer that neither hosts nor keeps cannot found a mesh. Give it an invite, or the secret and an address to join, without "expect"',
+      'a peer that neither hosts nor keeps cannot found a mesh. Give it an invite, or the secret and an address to join',
     )
   const secret = invite ? undefined : (given ?? stored ?? (toJoin ? undefined : createSecret()))
   if (!secret && !(invite && toJoin))
@@ -106,28 +107,15 @@ export function planJoining(
   credentials.give(secret, invite)
   const mayVote = options.expect !== undefined && !directory.wasMember // [lost-store-never-founds]: a former member must not found an empty mesh
   return toJoin
-    ? { kind: mayVote ? 'vote' : 'join', meshId: invite?.meshId, addresses }
+    ? { kind: mayVote && !hasNoDuties ? 'vote' : 'join', meshId: invite?.meshId, addresses }
     : { kind: 'found', meshId: undefined, addresses }
-}
-
-/**
- * A peer with no classes and no explicit duties that joins a mesh with classes only calls. As replicas, two such
- * scripts would cost a single server its quorum when they exit. The first admission decides.
- */
-export function onlyCalls(
-  { actors, host, keep, expect }: NodeOptions,
-  state: RegistryState,
-  self: PeerId,
-): boolean {
-  if ((actors ?? host ?? keep ?? expect) !== undefined || roleIn(state, self) === 'keep') return false
-  const own = state.peers.get(self)
-  return own ? !own.canKeep : [...state.peers.values()].some(({ types }) => !types.every(isReserved))
 }
 
 export interface JoiningParts {
   readonly driver: MeshDriver
   readonly network: LibP2pNetwork
   readonly credentials: Credentials
+  readonly duties: Duties
   readonly logger: Logger
   readonly capabilities: Capabilities
   /** The address of the archive, for advice. */
@@ -140,14 +128,17 @@ export interface JoiningParts {
 
 /** Resolves when the peer takes part in the mesh, as createNode promises for this kind of start. */
 export async function join({ kind, addresses }: Joining, parts: JoiningParts): Promise<void> {
-  const { driver, network, credentials, logger, timeoutMs = JOIN_TIMEOUT_MS, signal } = parts
+  const { driver, network, credentials, duties, logger, timeoutMs = JOIN_TIMEOUT_MS, signal } = parts
   let refusal: unknown
   const reporting = reportWhy(() => whyNotYet(kind, parts), logger)
   const contact =
     addresses.length === 0
       ? undefined
       : network
-          .connectTo(addresses, { inMesh: () => driver.pointer !== undefined })
+          .connectTo(addresses, {
+            inMesh: () => driver.pointer !== undefined,
+            onListed: duties.mayBeListed ? () => duties.listed(driver) : undefined,
+          })
           .catch((error: unknown) => {
             refusal = error
           })
@@ -160,7 +151,7 @@ export async function join({ kind, addresses }: Joining, parts: JoiningParts): P
     if (mayConflict(parts.capabilities)) await until(() => driver.admitted || signal.aborted, VERDICT_MS)
     return
   }
-  const calling = kind === 'vote' ? callTheRoll(driver, network) : undefined
+  const calling = kind === 'vote' ? callTheRoll(parts) : undefined
   const hasJoined = (): boolean => driver.admitted && credentials.version > 0
   let since = performance.now()
   const isLate = (): boolean => {
@@ -178,7 +169,13 @@ export async function join({ kind, addresses }: Joining, parts: JoiningParts): P
     throw new JoinFailedError(
       whyNotYet(kind, parts) || 'the mesh has lost its head during the start. Try again',
     )
-  await until(() => hasCopies(driver), SPREAD_MS)
+  await until(() => hasDuties(parts) && hasCopies(driver), SPREAD_MS)
+}
+
+/** The registry knows what this peer offers. A peer can be admitted a moment before it finds its own address listed. */
+function hasDuties({ driver, duties }: JoiningParts): boolean {
+  const keeps = duties.offer.canKeep && driver.roleOf(driver.self) !== 'call'
+  return !duties.mayBeListed && driver.registry?.peers.get(driver.self)?.canKeep === keeps
 }
 
 /** The registry and the actors would survive the loss of any one peer, as far as the mesh has the peers for that. */
@@ -198,14 +195,17 @@ function hasCopies({ registry, pointer, registrySafe }: MeshDriver): boolean {
 const mayConflict = (capabilities: Capabilities): boolean =>
   Object.entries(capabilities).some(([type, { layout }]) => layout !== 'hashed' && !isReserved(type))
 
-const callTheRoll = (driver: MeshDriver, network: LibP2pNetwork): NodeJS.Timeout =>
+/** A visitor does not vote, or a script could found the mesh [replicas-are-declared]. */
+const callTheRoll = ({ driver, network, duties }: JoiningParts): NodeJS.Timeout =>
   setInterval(() => {
     const call = network.rollCall()
-    driver.named(call?.silent.length === 0 ? call.peers : undefined)
+    driver.named(call?.silent.length === 0 && !duties.isVisitor ? call.peers : undefined)
   }, ROLL_CALL_MS)
 
-function whyNotFounded(driver: MeshDriver, network: LibP2pNetwork): string {
+function whyNotFounded(driver: MeshDriver, network: LibP2pNetwork, duties: Duties): string {
   const silent = network.rollCall()?.silent ?? []
+  if (silent.length === 0 && duties.isVisitor)
+    return `there is no mesh yet, and only servers found one: ${visitorAdvice('this peer')}`
   return silent.length === 0
     ? withNames(driver.whyNotFounded() ?? '', knownNames(driver))
     : `no peer with this secret answers at ${silent.join(', ')}. There may be a mesh already, so none is founded. Start a peer there, or remove the address from those to join`
@@ -214,10 +214,10 @@ function whyNotFounded(driver: MeshDriver, network: LibP2pNetwork): string {
 const isStop = (error: Error): boolean => error instanceof TransportError && error.code === 'STOPPED'
 
 /** Empty if there is nothing to report. */
-function whyNotYet(kind: Joining['kind'], { driver, network, archive }: JoiningParts): string {
+function whyNotYet(kind: Joining['kind'], { driver, network, duties, archive }: JoiningParts): string {
   const isReached = network.connected().length > 0
   if (isReached && driver.admitted) return ''
-  if (kind === 'vote' && driver.pointer === undefined) return whyNotFounded(driver, network)
+  if (kind === 'vote' && driver.pointer === undefined) return whyNotFounded(driver, network, duties)
   if (kind === 'rejoin' && driver.pointer === undefined)
     return `this peer has lost its store, and ${isReached ? 'so have the peers that answer' : 'no other member answers'}. Start a member that has its store. If none has, stop all peers, and ${withoutAnyStore(archive)}`
   if (isReached && driver.pointer === undefined)

@@ -48,7 +48,7 @@ function tempDir(): string {
 
 async function start(options: Partial<NodeOptions> = {}): Promise<MeshNode> {
   const logger = pino({ level: 'warn' }, { write: (line) => void log.push(JSON.parse(line).msg) })
-  const node = await createNode({ dataDir: tempDir(), actors: { Counter }, logger, ...options })
+  const node = await createNode({ dataDir: tempDir(), actors: { Counter }, logger, keep: true, ...options })
   open.push(node)
   return node
 }

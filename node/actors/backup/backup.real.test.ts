@@ -62,7 +62,7 @@ function tempDir(): string {
 }
 
 async function start(options: Partial<NodeOptions> = {}): Promise<MeshNode> {
-  const node = await createNode({ dataDir: tempDir(), actors: { Account }, ...options })
+  const node = await createNode({ dataDir: tempDir(), actors: { Account }, keep: true, ...options })
   open.add(node)
   return node
 }

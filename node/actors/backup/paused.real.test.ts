@@ -27,7 +27,13 @@ test('a restored mesh says that it is paused, until a host resumes it', async ()
     }
   }
   const start = async (name: string, options: Partial<NodeOptions> = {}) => {
-    const node = await createNode({ actors: { Order }, name, dataDir: join(folder, name), ...options })
+    const node = await createNode({
+      actors: { Order },
+      name,
+      dataDir: join(folder, name),
+      keep: true,
+      ...options,
+    })
     onTestFinished(() => node.close())
     return node
   }

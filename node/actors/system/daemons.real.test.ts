@@ -27,7 +27,7 @@ afterEach(async () => {
 async function start(options: Partial<NodeOptions> = {}): Promise<MeshNode> {
   const dataDir = options.dataDir ?? mkdtempSync(join(tmpdir(), 'daemons-'))
   dirs.push(dataDir)
-  const node = await createNode({ actors: { Probe }, ...options, dataDir })
+  const node = await createNode({ actors: { Probe }, keep: true, ...options, dataDir })
   open.push(node)
   return node
 }

@@ -60,7 +60,7 @@ import { probe } from './links/probe.ts'
 import { Redialer } from './links/redial.ts'
 import { RelaySearch } from './links/relay-search.ts'
 import { serviceTagOf } from './secret.ts'
-import { type RollCall, Seeds } from './seeds.ts'
+import { type RollCall, Seeds, type SeedsInit } from './seeds.ts'
 import type { Trust } from './trust.ts'
 import { WarningThrottle } from './warnings.ts'
 
@@ -337,11 +337,15 @@ export class LibP2pNetwork implements Network {
    * long as a peer is missing. Resolves with the first peer that it meets. Rejects with a TransportError: WRONG_SECRET,
    * OTHER_MESH or INCOMPATIBLE_VERSION at once if a peer answers so and no other accepts this one; BAD_ADDRESS; with
    * `timeoutMs`, also the result of {@link unreached}. While this peer is not `inMesh`, all peers that it has met may
-   * be joiners too, so a member is missing.
+   * be joiners too, so a member is missing. `onListed`: see {@link SeedsInit}.
    */
   async connectTo(
     addresses: readonly string[],
-    { timeoutMs = 0, inMesh = (): boolean => true } = {},
+    {
+      timeoutMs = 0,
+      inMesh = () => true,
+      onListed,
+    }: { timeoutMs?: number; inMesh?: () => boolean } & Pick<SeedsInit, 'onListed'> = {},
   ): Promise<PeerId> {
     const targets = addresses.map(parseAddress)
     if (targets.length > 0 && !targets.some(this.#canDial))
@@ -353,6 +357,8 @@ export class LibP2pNetwork implements Network {
     this.#seeds?.stop()
     const seeds = new Seeds({
       addresses: targets,
+      own: () => this.addresses().map(parseAddress),
+      onListed,
       isConnected: (peer) => this.#links.get(peer) !== undefined,
       isWhole: () => inMesh() && this.#links.all().length > 0 && this.#redialer.missing().size === 0,
       isRedialled: (target) => inMesh() && this.#redialer.dials(target),
@@ -365,7 +371,7 @@ export class LibP2pNetwork implements Network {
 
   /** The peers that answer at the addresses of {@link connectTo}. */
   rollCall(): RollCall | undefined {
-    return this.#seeds?.rollCall(this.addresses().map(parseAddress))
+    return this.#seeds?.rollCall()
   }
 
   /** Why no peer was reached at the addresses of {@link connectTo}, and what to check: UNREACHABLE or NOT_A_MESH_PEER. */

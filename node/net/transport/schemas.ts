@@ -127,6 +127,7 @@ const description = object<PeerDescription>({
   previousKeyIds,
   canHost: flag,
   canKeep: flag,
+  visitor: optional(flag),
   canArchive: optional(flag),
   release: optional(text(MAX_RELEASE_LENGTH)),
   damaged: optional(flag),

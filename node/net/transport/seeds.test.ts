@@ -3,7 +3,7 @@ import { type PeerId, peerId } from '../../../mesh/ids.ts'
 import { parseAddress } from './addresses.ts'
 import { TransportError, type TransportErrorCode } from './errors.ts'
 import type { Attempt } from './links/meeting.ts'
-import { Seeds } from './seeds.ts'
+import { Seeds, type SeedsInit } from './seeds.ts'
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] }))
 afterEach(() => {
@@ -24,6 +24,7 @@ function seek(
   addresses: readonly string[],
   answer: (address: string) => Attempt | undefined,
   isRedialled = () => false,
+  itself: Pick<SeedsInit, 'own' | 'onListed'> = { own: () => [] },
 ) {
   const dials: string[] = []
   const linked = new Set<PeerId>()
@@ -32,6 +33,7 @@ function seek(
     isConnected: (each) => linked.has(each),
     isWhole: () => linked.size > 0,
     isRedialled,
+    ...itself,
     dial: async (target) => {
       dials.push(target.toString())
       const outcome = answer(target.toString())
@@ -99,4 +101,34 @@ it('[leave-members-to-redial] after the first contact, an address is not dialled
   isRedialled = false
   await vi.advanceTimersByTimeAsync(2000)
   expect(dials).toHaveLength(2)
+})
+
+it.each([
+  ['is its own, although a router keeps it from answering', false, 1],
+  ['is not its own once another peer has answered there', true, 0],
+])('[replicas-are-declared] an address that this peer announces %s', async (_, isTaken, times) => {
+  const onListed = vi.fn()
+  const answers: Attempt[] = isTaken ? [{ kind: 'linked', peer }] : []
+  const own = () => [parseAddress('10.0.0.1:1')]
+  const { linked } = seek(['10.0.0.1:1'], () => answers.pop() ?? failed('UNREACHABLE'), undefined, {
+    own,
+    onListed,
+  })
+  await vi.advanceTimersByTimeAsync(1000)
+  linked.clear()
+  await vi.advanceTimersByTimeAsync(60_000)
+  expect(onListed).toHaveBeenCalledTimes(times)
+})
+
+it('[replicas-are-declared] a peer goes on looking for itself when nobody is missing', async () => {
+  const onListed = vi.fn()
+  const own: string[] = []
+  const answer = (address: string): Attempt =>
+    address.includes('10.0.0.1') ? { kind: 'linked', peer } : failed('UNREACHABLE')
+  seek(['10.0.0.1:1', '10.0.0.2:1'], answer, undefined, { own: () => own.map(parseAddress), onListed })
+  await vi.advanceTimersByTimeAsync(60_000)
+  expect(onListed).not.toHaveBeenCalled()
+  own.push('10.0.0.2:1')
+  await vi.advanceTimersByTimeAsync(60_000)
+  expect(onListed).toHaveBeenCalledOnce()
 })

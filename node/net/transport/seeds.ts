@@ -21,6 +21,8 @@ interface Place {
   isDialling: boolean
   patience: number
   last?: Attempt
+  /** Another peer has answered here. */
+  isTaken?: true
 }
 
 export interface RollCall {
@@ -30,6 +32,9 @@ export interface RollCall {
 
 export interface SeedsInit {
   readonly addresses: readonly Multiaddr[]
+  own(): readonly Multiaddr[]
+  /** Called once if an address leads to this peer itself. Until then, the names are looked up again and again. */
+  readonly onListed?: (() => void) | undefined
   isConnected(peer: PeerId): boolean
   /** At least one peer is there, and no wanted peer is missing. */
   isWhole(): boolean
@@ -46,11 +51,13 @@ export class Seeds {
   #attempt = 0
   #since = 0
   #timer: NodeJS.Timeout | undefined
+  #onListed: SeedsInit['onListed']
   #hasMet = false
   #isStopped = false
 
   constructor(init: SeedsInit) {
     this.#init = init
+    this.#onListed = init.onListed
     this.#targets = init.addresses.map((address) => [address])
     this.#met.promise.catch(() => {}) // not everybody waits for it
     this.hurry()
@@ -68,13 +75,13 @@ export class Seeds {
     this.#schedule(0)
   }
 
-  /** The other peers that answer at the seeds, and the silent seeds. Behind NAT, a peer may not reach its `own`. */
-  rollCall(own: readonly Multiaddr[]): RollCall {
+  /** The other peers that answer at the seeds, and the silent seeds. */
+  rollCall(): RollCall {
     const lastAt = (target: Multiaddr) => this.#places.get(target.toString())?.last
     const isSilent = (target: Multiaddr): boolean => {
       const last = lastAt(target)
       if (last?.kind === 'linked') return !this.#init.isConnected(last.peer)
-      return !(last && metItself(last)) && !own.map(inWords).includes(inWords(target))
+      return !this.#isOwn(target, last)
     }
     const silent = this.#targets.flatMap((targets) => {
       // A name may list each machine with IPv4 and IPv6, while its peer listens on only one of them.
@@ -106,6 +113,18 @@ export class Seeds {
     this.#met.reject(new TransportError('STOPPED', 'this peer is stopping'))
   }
 
+  /** Behind NAT, a peer may not reach the address that it announces. */
+  #isOwn(target: Multiaddr, last: Attempt | undefined): boolean {
+    return (last !== undefined && metItself(last)) || this.#init.own().map(inWords).includes(inWords(target))
+  }
+
+  /** A script may have inherited the address that its server announces, so one at which another peer has answered never counts. */
+  #lookForItself({ target, last, isTaken }: Place): void {
+    if (!this.#onListed || this.#isStopped || isTaken || !this.#isOwn(target, last)) return
+    this.#onListed()
+    this.#onListed = undefined
+  }
+
   #schedule(delayMs: number): void {
     clearTimeout(this.#timer)
     if (this.#isStopped) return
@@ -116,7 +135,7 @@ export class Seeds {
   async #round(): Promise<void> {
     this.#schedule(pauseBefore(this.#attempt++, performance.now() - this.#since) * (0.5 + Math.random()))
     const isAsked = this.#places.size > 0
-    if (isAsked && this.#init.isWhole()) return // [dial-seeds-while-missing]
+    if (isAsked && this.#init.isWhole() && !this.#onListed) return // [dial-seeds-while-missing]
     this.#targets = await Promise.all(this.#init.addresses.map(placesOf)) // [dial-all-dns-addresses]
     const places = this.#targets.flat().map((target): [string, Place] => {
       const key = target.toString()
@@ -130,14 +149,19 @@ export class Seeds {
     const { last } = place
     const isThere = last?.kind === 'linked' && this.#init.isConnected(last.peer)
     if (place.isDialling || isThere || this.#isStopped) return // [skip-linked-seeds]
-    if (this.#hasMet && this.#init.isRedialled(place.target)) return // [leave-members-to-redial]
+    const mayBeOwn = this.#onListed !== undefined && last === undefined // a new machine can get the address of a lost one
+    if (!mayBeOwn && this.#hasMet && this.#init.isRedialled(place.target)) return // [leave-members-to-redial]
     place.isDialling = true
     const outcome = await this.#init.dial(place.target, place.patience)
     place.isDialling = false
     place.last = outcome
     place.patience = nextPatience(place.patience, outcome.kind === 'failed' && outcome.late)
     this.#hasMet ||= outcome.kind === 'linked'
-    if (outcome.kind === 'linked') return this.#met.resolve(outcome.peer)
+    if (outcome.kind === 'linked') {
+      place.isTaken = true
+      return this.#met.resolve(outcome.peer)
+    }
+    this.#lookForItself(place)
     const ends = [...this.#places.values()].map((each) => each.last)
     const refusal = ends.find((end) => end?.kind === 'failed' && end.error.code in refusalText)
     if (refusal?.kind === 'failed' && !ends.includes(undefined)) this.#met.reject(refusal.error)

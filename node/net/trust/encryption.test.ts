@@ -45,7 +45,7 @@ function tempDir(): string {
   return dir
 }
 async function start(options: Partial<NodeOptions> = {}): Promise<MeshNode> {
-  const node = await createNode({ dataDir: tempDir(), actors: { Vault }, ...options })
+  const node = await createNode({ dataDir: tempDir(), actors: { Vault }, keep: true, ...options })
   open.push(node)
   return node
 }

@@ -52,7 +52,14 @@ describe.skipIf(CHROMIUM === undefined)('the table of states', () => {
   async function start(name: string, options: Partial<NodeOptions>): Promise<MeshNode> {
     const logger = { warn() {}, debug() {}, info() {}, error() {}, fatal() {} }
     nodes.push(
-      await createNode({ dataDir: join(directory, name), name, dashboard: true, logger, ...options }),
+      await createNode({
+        dataDir: join(directory, name),
+        name,
+        dashboard: true,
+        logger,
+        keep: true,
+        ...options,
+      }),
     )
     return nodes.at(-1)!
   }

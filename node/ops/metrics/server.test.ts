@@ -50,7 +50,14 @@ async function start(options: Partial<NodeOptions> = {}): Promise<{ node: MeshNo
     url ||= JSON.parse(line).url ?? ''
   }
   const logger: Logger = pino({ level: 'info' }, { write })
-  const node = await createNode({ dataDir: dir, actors: { Counter }, metrics: '0', logger, ...options })
+  const node = await createNode({
+    dataDir: dir,
+    actors: { Counter },
+    metrics: '0',
+    logger,
+    keep: true,
+    ...options,
+  })
   open.push({ node, dir })
   return { node, url }
 }

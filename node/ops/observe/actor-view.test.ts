@@ -49,7 +49,7 @@ afterEach(async () => {
 async function start(options: Partial<NodeOptions> = {}): Promise<MeshNode> {
   const dataDir = mkdtempSync(join(tmpdir(), 'actor-view-'))
   dirs.push(dataDir)
-  const node = await createNode({ dataDir, actors: { Cart, Broken, Picky }, ...options })
+  const node = await createNode({ dataDir, actors: { Cart, Broken, Picky }, keep: true, ...options })
   open.push(node)
   return node
 }

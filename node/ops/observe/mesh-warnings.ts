@@ -18,6 +18,7 @@ import { roughly, type Warning } from './lasting-warnings.ts'
 import { migrationWarnings } from './migration-warnings.ts'
 import { isUnfit, type PlacedActor, partsOf } from './placed-actor.ts'
 import { risksOf } from './risks.ts'
+import { visitorWarnings } from './visitors.ts'
 
 /** The first peer that returns has to reach the others. After this long it shows which ones are missing. */
 const REACHING_MS = 5000
@@ -99,6 +100,7 @@ export function meshWarnings(driver: MeshDriver, uptimeMs: number): readonly War
     ...migrationWarnings(registry),
     ...emptiedTypes(driver),
     ...unintendedRisks(driver),
+    ...visitorWarnings(driver),
   ].map((warning) => ({
     ...warning,
     text: withNames(warning.text, nameOf),

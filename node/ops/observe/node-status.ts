@@ -1,6 +1,7 @@
 // The answers of `status()` and `members()`, and the status of an actor: the registry and the view in the app's terms.
 
 import { generationOf, withinGeneration } from '../../../mesh/generation.ts'
+import { mayLead } from '../../../mesh/head/election.ts'
 import {
   type ActorKey,
   type BootId,
@@ -8,6 +9,7 @@ import {
   isHashed,
   nameOfActor,
   type PeerId,
+  peerId,
   peerOfBoot,
   typeOfActor,
 } from '../../../mesh/ids.ts'
@@ -129,7 +131,13 @@ export const missingLinksOf = ({
     members: driver.members(),
     dials: network.missing(),
     refOf: (peer) => peerRef(driver, peer),
-  })
+  }).filter(({ to, lost }) => !lost || !onlyCalls(driver, to))
+
+/** Such a peer may be a script that has ended, and nobody misses it. */
+function onlyCalls({ registry }: MeshDriver, ref: PeerRef): boolean {
+  const entry = registry?.peers.get(peerId(ref.peerId))
+  return entry !== undefined && !mayLead(entry)
+}
 
 export function memberStatuses(driver: MeshDriver): MemberStatus[] {
   const head = driver.head()
@@ -173,6 +181,7 @@ export function memberStatuses(driver: MeshDriver): MemberStatus[] {
       ...indexesAt(registry?.peers.get(peer)),
       actors: livingIn(hosted.get(boot) ?? []),
       ...dutiesOf(peer, boot, description),
+      ...(description.visitor && { visitor: true }),
       ...(description.keyId !== undefined && { keyId: description.keyId }),
       sinceMs: Math.max(0, Math.round(now - since)),
     }),

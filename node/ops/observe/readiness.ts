@@ -9,6 +9,8 @@
 //   that is ready nowhere, or whose build fails, delays nothing.
 // - [broken-release-is-not-ready] A host is not ready until its classes have been tried on stored states, nor if they
 //   fail for many. So a roll-out stops at its first host. That host still serves: the other types and states work.
+// - [only-copy-stays] No peer is ready while another one has the only copy of the registry. A visitor is never ready and
+//   does not serve, or a roll-out would replace servers by peers that keep nothing.
 // - [risk-stops-no-serving] A peer that has begun to serve does not stop for a mere risk. Before that, it waits for
 //   what the mesh repairs by itself.
 // - [serving-needs-head] A peer serves only while a head with a majority answers it, and most actors have the replicas
@@ -18,6 +20,7 @@ import { anything, count, flag, list, object, text, tuple } from '../../../check
 import { SharedRun } from '../../../checkpoint/store/shared-run.ts'
 import type { BootId, LogKey, PeerId } from '../../../mesh/ids.ts'
 import { hasFullDisk, isLive, isLost } from '../../../mesh/membership/facts.ts'
+import { knownNames } from '../../../mesh/peer-names.ts'
 import { majorityLength } from '../../../mesh/quorum.ts'
 import { isOnDisks } from '../../../mesh/registry/cold-segments.ts'
 import type { PeerEntry } from '../../../mesh/registry/types.ts'
@@ -28,6 +31,7 @@ import { requestType } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { pollUntil, sleep } from '../../ports/timing.ts'
 import { type Obstacle, obstaclesOf, outageOf } from './risks.ts'
+import { visitorAdvice, visitorsOf } from './visitors.ts'
 
 /** For all steps of a check together, so that it ends within the five seconds of a usual probe. */
 const CHECK_MS = 4000
@@ -98,13 +102,28 @@ export class Readiness {
       : 'the mesh has not admitted this peer yet. Its log says what it waits for'
   }
 
-  /** Why the release of this host must not replace another one yet [broken-release-is-not-ready]. Asking begins its trials. */
+  /** Why this peer, or its release [broken-release-is-not-ready], must not replace another one yet. Asking begins its trials. */
   get whyUnproven(): string | undefined {
     if (this.whyAbsent !== undefined) return this.whyAbsent
     const verdicts = this.#verdicts()
     const failed = verdicts.find(({ why }) => why !== '')
     if (failed !== undefined) return failed.why
-    return verdicts[0] && `it is still trying its class ${verdicts[0].type} on stored states`
+    return verdicts[0]
+      ? `it is still trying its class ${verdicts[0].type} on stored states`
+      : this.#whyDependent
+  }
+
+  get #whyVisitor(): string | undefined {
+    const isVisitor = visitorsOf(this.#driver).some(({ peer }) => peer === this.#driver.self)
+    return isVisitor && this.whyAbsent === undefined ? visitorAdvice('this peer') : undefined
+  }
+
+  /** [only-copy-stays] */
+  get #whyDependent(): string | undefined {
+    const [only, second] = this.#driver.pointer?.replicas ?? []
+    if (this.#whyVisitor || !only || second || only.peer === this.#driver.self) return this.#whyVisitor
+    const name = knownNames(this.#driver)(only.peer)
+    return `only ${name} keeps the registry, so it must stay. Run three servers, or move everything to a second one with "mesh remove ${name}"`
   }
 
   /** Why the mesh could not bear the loss of some other peer now. */
@@ -113,11 +132,13 @@ export class Readiness {
     const hasVerdict = (): boolean => this.#verdicts().every(({ why }) => why !== '')
     if (!hasVerdict()) await pollUntil(this.#clock, hasVerdict, TRIAL_MS, this.#isEnding)
     const [obstacle] = await this.#checks.request()
-    return obstacle?.text ?? this.whyUnproven
+    if (obstacle?.isPassing) return obstacle.text
+    return this.#whyDependent ?? obstacle?.text ?? this.whyUnproven
   }
 
   /** Why this peer should get no requests. A rolling deployment that knows only this answer waits for the copies, too. */
   async whyNotServing(): Promise<string | undefined> {
+    if (this.#whyVisitor !== undefined) return this.#whyVisitor // [only-copy-stays]
     const why = this.#hasServed // [risk-stops-no-serving]
       ? (this.whyAbsent ?? (await this.#whyNoHead()))
       : (await this.#checks.request()).find(({ isPassing }) => isPassing)?.text

@@ -341,10 +341,12 @@ function whyTooFew(
   )
   const isCopied =
     (log.isRenewed || log.what[0] === BEING_COPIED) && readable.length >= majority(log.replicas.length)
+  // A second server gets a copy of each journal, and may be there to replace the first.
+  const awaitsSecond = registry.copies === 1 && log.what[0] !== REGISTRY && sound.length < able
   const said = (remedy: string, otherwise = '') => ({
     why: `${[...flawed, ...apart].join('; ') || otherwise}. ${remedy}`,
     intended: false,
-    isPassing: isCopied && !isShort && apart.length === 0,
+    isPassing: isCopied && (!isShort || awaitsSecond) && apart.length === 0,
   })
   const away = having('lost', 'left')
   const another = isPicky ? 'a peer that their options allow as a replica' : 'a peer'
@@ -357,7 +359,8 @@ function whyTooFew(
     return said(`Start ${listed(away)} again, or add ${another}${fewer}`)
   }
   if (away.length > 0 && !log.isRenewed) return said(`If that lasts, start ${listed(away)} again`)
-  if (isShort) return said(`Add ${another}`, 'fewer than three peers can keep copies')
+  if (isShort && !(awaitsSecond && isCopied))
+    return said(`Add ${another}`, 'fewer than three peers can keep copies')
   if (apart.length > 0) return said('"mesh doctor" says why')
   if (having('damaged').length > 0) return said('"mesh status" there says more')
   if (having('behind').length > 0) return said('If that lasts, run "mesh doctor" there')

@@ -31,7 +31,7 @@ function tempDir(parent = tmpdir()): string {
 }
 
 async function start(dataDir: string, options: Partial<NodeOptions> = {}): Promise<MeshNode> {
-  const node = await createNode({ dataDir, actors: { Counter }, control: true, ...options })
+  const node = await createNode({ dataDir, actors: { Counter }, control: true, keep: true, ...options })
   open.add(node)
   return node
 }

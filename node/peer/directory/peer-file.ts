@@ -4,7 +4,7 @@
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { list, object, optional, text } from '../../../checkpoint/shapes.ts'
+import { flag, list, object, optional, text } from '../../../checkpoint/shapes.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
 import type { PeerEntry, RegistryState } from '../../../mesh/registry/types.ts'
 import { DataDirectoryError } from '../../api/errors.ts'
@@ -35,13 +35,16 @@ export interface OwnMesh {
 export interface PeerRecord {
   /** The content of `identity.key`, in base64. */
   readonly identity: string
-  /** Absent while the peer is about to found a mesh. */
+  /** Absent while the peer is about to found or join a mesh. */
   readonly mesh?: OwnMesh
+  /** Nobody has said yet that this peer keeps copies [replicas-are-declared]. */
+  readonly neverKept?: boolean
 }
 
 const peerRecord = object<PeerRecord>({
   identity: text(),
   mesh: optional(object<OwnMesh>({ id: text(), addresses: list(text()) })),
+  neverKept: optional(flag),
 })
 
 export interface Past {
@@ -108,10 +111,17 @@ export async function identityIn(
 export class PeerFile {
   readonly #path: string
   readonly #identity: string
+  readonly #neverKept: () => boolean
   #wanted: string | undefined
   #writing = Promise.resolve()
 
-  constructor(directory: string, identity: Identity, stored: PeerRecord | undefined) {
+  constructor(
+    directory: string,
+    identity: Identity,
+    stored: PeerRecord | undefined,
+    neverKept = () => false,
+  ) {
+    this.#neverKept = neverKept
     this.#path = join(directory, PEER_FILE)
     this.#identity = Buffer.from(encodeIdentity(identity)).toString('base64')
     this.#wanted = JSON.stringify(stored)
@@ -119,7 +129,11 @@ export class PeerFile {
 
   /** Resolves when the file has this content. If the disk refuses that, it rejects, and the next call tries again. */
   save(mesh: OwnMesh | undefined): Promise<void> {
-    const record: PeerRecord = { identity: this.#identity, ...(mesh && { mesh }) }
+    const record: PeerRecord = {
+      identity: this.#identity,
+      ...(mesh && { mesh }),
+      ...(this.#neverKept() && { neverKept: true }),
+    }
     const wanted = JSON.stringify(record)
     if (wanted === this.#wanted) return this.#writing
     this.#wanted = wanted

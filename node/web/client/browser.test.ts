@@ -81,6 +81,7 @@ test.skipIf(CHROMIUM === undefined)(
       nodes[at] = await createNode({
         dataDir: join(root, `${at}`),
         actors: { Room },
+        keep: true,
         ...(invite && { invite }),
       })
       servers[at] = createServer(app)

@@ -35,7 +35,7 @@ export function tempDir(): string {
 export async function start(options: Partial<NodeOptions> = {}): Promise<MeshNode> {
   vi.spyOn(MeshDriver.prototype, 'start')
   const logger = pino({ level: 'silent' })
-  const node = await createNode({ dataDir: tempDir(), actors: { Counter }, logger, ...options })
+  const node = await createNode({ dataDir: tempDir(), actors: { Counter }, logger, keep: true, ...options })
   onTestFinished(() => node.close())
   return node
 }
