@@ -3,6 +3,7 @@
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { APP, openPage, PATIENT, project } from '../node/adapters/test-support/project.ts'
+import { statusesAt } from '../node/test-support/statuses.ts'
 
 const MESH = join(import.meta.dirname, '../bin/mesh.mjs')
 
@@ -108,4 +109,18 @@ test('a consumer goes on at its cursor with the code of each save, and the comma
   expect(await mesh('consumers', 'reset', 'log', '--yes').ended).toBe(0)
   expect([await next(), await next()]).toEqual(['copy: reset', 'copy: second 2'])
   await mesh('consumers').prints(/^log of Counter: /)
+})
+
+test('it has the settings of the .env files, and answers only its own host names', async () => {
+  const { run } = project({
+    ...APP,
+    '.env': 'A=general\nB=general\nC=general\nMESH_ALLOWED_HOSTS=tunnel.example',
+    '.env.development': 'B=$A-dev',
+    '.env.production': 'A=production',
+    'label.ts': "const { A, B, C } = process.env; export const label = [A, B, C].join(' ')",
+  })
+  const origin = await run([MESH, 'dev', 'mesh.ts', '--http', '0'], { C: 'given', NODE_ENV: '' }).origin()
+  await expect.poll(openPage(origin).shown, PATIENT).toBe('general general-dev given 0')
+  expect(await statusesAt(origin, 'evil.example')).toEqual([403, 403])
+  expect(await statusesAt(origin, 'tunnel.example')).toEqual([200, 101])
 })

@@ -60,9 +60,7 @@ test.skipIf(CHROMIUM === undefined)(
     for (const tool of ['node', 'vite', 'tsc'])
       symlinkSync(join(ROOT, 'node_modules/.bin', tool), join(bin, tool))
     for (const { file, code } of BLOCKS) if (file) writeFileSync(join(folder, file), code)
-    await run(
-      'npx tsc --noEmit --strict --skipLibCheck --allowImportingTsExtensions --module nodenext --types node *.ts',
-    )
+    await run('npx tsc --noEmit --strict --skipLibCheck --module preserve --types node *.ts')
     expect(await run(next('--test'))).toContain('pass 1')
     await run(next('vite build'))
 

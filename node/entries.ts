@@ -11,6 +11,7 @@ export const ENTRIES = {
   server: 'node/adapters/index.ts',
   next: 'node/adapters/next/index.ts',
   vite: 'node/adapters/vite.ts',
+  register: 'node/adapters/register.ts',
   otel: 'node/ops/otel/index.ts',
   test: 'testnet/in-process/index.ts',
   testnet: 'testnet/index.ts',

@@ -51,7 +51,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
   'node/actors': {
     loader: [],
     type: ['loader'],
-    messages: [],
+    messages: ['loader'],
     storage: ['type', 'messages'],
     call: ['type', 'messages'],
     execute: ['call'],

@@ -3,9 +3,9 @@
 import { defineMesh } from 'actor-mesh'
 import { defineGateway } from 'actor-mesh/http'
 import { z } from 'zod'
-import { PRIORITIES, Reports, Ticket, User } from './server/actors.ts'
-import { userOf } from './server/login.ts'
-import { createWebhooks } from './server/webhooks.ts'
+import { PRIORITIES, Reports, Ticket, User } from '@/server/actors'
+import { userOf } from '@/server/login'
+import { createWebhooks } from '@/server/webhooks'
 
 const status = z.enum(['open', 'closed'])
 const text = (max: number) => z.string().trim().min(1).max(max)

@@ -82,11 +82,12 @@ test('JSON and CommonJS have the exports that a bundler gives them', async () =>
   const { load } = app(
     `import limits, { most } from './limits.json'
     import same from './limits.json' with { type: 'json' }
-    import main, { hidden, hasCache } from 'old'
+    import main, { hasCache } from 'old'
+    import * as old from 'old'
     import { plain } from './plain'
     import typed from './typed.cjs'`,
     `[most, limits === same, (await import('./limits.json', { with: { type: 'json' } })).default.most,
-      main, hidden, hasCache, plain, typed, require('./late').late, __dirname.slice(-3)]`,
+      main, old.hidden, hasCache, plain, typed, require('./late').late, __dirname.slice(-3)]`,
     {
       'src/limits.json': '{ "most": 3 }',
       'src/plain.js': "module.exports = { plain: require('./limits.json').most }",
@@ -112,6 +113,16 @@ test('the digest and the kept output follow the contents of the files, and not t
   here.save('src/n.ts', 'export const n = 2')
   const second = await here.load()
   expect([second.seen, second.digest === first.digest]).toEqual([2, false])
+})
+
+test('an error has its line also where a framework formats stack traces', async () => {
+  const { load } = app(
+    `Error.prepareStackTrace = (error, frames) => [error, ...frames].join('\\n at ')
+    enum Size { Small, Large }
+    throw new Error('size ' + Size.Large)`,
+    '1',
+  )
+  expect((await load()).error).toMatch(/size 1 \(.*mesh\.ts:3\)/)
 })
 
 test('a tsconfig.json without its base is refused with advice', async () => {

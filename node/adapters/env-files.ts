@@ -3,17 +3,22 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseEnv } from 'node:util'
+import { expand } from 'dotenv-expand'
 import { isFile } from '../actors/loader/paths.ts'
 
+/** What the last call has set. Vite restarts in its process when a file is edited. */
+let loaded: readonly string[] = []
+
 /** A variable that is set stays. Otherwise the first file that has it wins. `$NAME` in a value stands for another one. */
-export async function loadEnvFiles(folder: string, mode: string | undefined): Promise<void> {
+export function loadEnvFiles(folder: string, mode: string | undefined): void {
+  for (const name of loaded) delete process.env[name]
   const files = [mode && `.env.${mode}.local`, '.env.local', mode && `.env.${mode}`, '.env']
     .flatMap((name) => (name ? join(folder, name) : []))
     .filter(isFile)
-  if (files.length === 0) return
   const parsed = Object.assign({}, ...files.reverse().map(variablesIn))
-  for (const name of Object.keys(process.env)) delete parsed[name]
-  const { expand } = await import('dotenv-expand')
+  // NODE_ENV chooses among the files, so none of them can set it.
+  for (const name of ['NODE_ENV', ...Object.keys(process.env)]) delete parsed[name]
+  loaded = Object.keys(parsed)
   expand({ parsed })
 }
 

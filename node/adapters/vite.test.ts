@@ -1,21 +1,34 @@
 // The plugin in a real process of Vite.
 
-import { existsSync } from 'node:fs'
+import { existsSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { BACKUP_MAGIC } from '../../checkpoint/archive/backup-file.ts'
+import { statusesAt, statusOf } from '../test-support/statuses.ts'
 import { APP, openPage, PATIENT, project } from './test-support/project.ts'
 
 const programWith = (
   text: string,
 ): string => `import { build, createServer } from '${import.meta.resolve('vite')}'
 import { mesh } from '${import.meta.resolve('./vite.ts')}'
-const config = { configFile: false, plugins: [mesh('./mesh.ts')], server: { host: '127.0.0.1', port: 0 } }
+const config = { configFile: false, plugins: [mesh('./mesh.ts')], resolve: { alias: { '~': process.cwd() } },
+  server: { host: '127.0.0.1', port: 0, allowedHosts: ['tunnel.example'] } }
 ${text}`
 
 test('the dev server serves the gateway and loads edits, also after its restart, and keeps secrets', async () => {
   const { run, save, folder } = project({
     ...APP,
-    '.env': 'KEY=1',
+    '.env': 'KEY=1\nMESH_SECRET_FILE=words',
+    words: 'ab'.repeat(32),
+    'other peer/identity.key': '',
+    'other peer/store/1.log': '',
+    'other peer/access.json': '{}',
+    'public/open.txt': 'raw',
+    'public/monday': `${BACKUP_MAGIC}`,
+    'mail.txt': 'raw',
+    'key.ts': 'export const key = import.meta.env.KEY',
+    'label.ts':
+      "import text from './mail.txt?raw'; import { key } from '~/key'; export const label = text + key",
     'main.js': programWith(`const server = await (await createServer(config)).listen()
       await server.restart()
       server.printUrls()
@@ -25,12 +38,30 @@ test('the dev server serves the gateway and loads edits, also after its restart,
   const origin = await vite.origin()
   const page = openPage(origin)
   await page.add()
+  await expect.poll(page.shown, PATIENT).toBe('raw1 1')
+  save('mail.txt', 'edited')
+  await expect.poll(page.shown, PATIENT).toBe('edited1 1')
   save('label.ts', "export const label = 'second'")
   await expect.poll(page.shown, PATIENT).toBe('second 1')
 
-  expect(existsSync(join(folder, 'mesh-data/mesh.secret'))).toBe(true)
-  for (const path of ['/mesh-data/mesh.secret', `/@fs${folder}/mesh-data/mesh.secret?raw`, '/.env'])
-    expect((await fetch(origin + path)).status, path).toBe(403)
+  symlinkSync(join(folder, 'mesh-data'), join(folder, 'link'), 'junction')
+  const files = [
+    'mesh-data/mesh.secret',
+    '.env',
+    'words',
+    'link/access.json',
+    'other%20peer/store/1.log',
+    'public/monday',
+  ]
+  for (const path of [
+    '/monday',
+    ...files.flatMap((file) => [`/${file}`, `/x/../${file}?import&raw`, `/@fs/${folder}/${file}?raw`]),
+  ])
+    expect(await statusOf(origin, path), path).toBe(403)
+  expect(await statusOf(origin, '/@id/~/words?import&raw')).toBe(500)
+  expect(await statusOf(origin, '/open.txt')).toBe(200)
+  expect(await statusesAt(origin, 'evil.example')).toEqual([403, 403])
+  expect(await statusesAt(origin, 'tunnel.example')).toEqual([200, 101])
 
   vite.child.stdin.end()
   expect(await vite.ended).toBe(0)

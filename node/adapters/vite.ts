@@ -23,19 +23,28 @@ import { type Mesh, type StartOptions, startFrom } from './process-peer.ts'
 const servers = new Set<object>()
 
 /** `module`: the file that exports the app, relative to the working directory. `options`: as for `startMesh`. */
-export function mesh(module: string, options: StartOptions = {}): { readonly name: string } {
-  let running: Mesh | undefined
-  const plugin: Plugin = {
-    name: 'actor-mesh',
-    async config(config, { command, mode }) {
-      if (config.envDir !== false) await loadEnvFiles(resolve(config.root ?? '.', config.envDir ?? '.'), mode)
-      // Vite would inline a linked package, and server code would get a second copy.
-      const ssr = config.ssr?.external === true ? {} : { external: ['actor-mesh'] }
-      if (command === 'build') return { ssr }
-      const { normalizePath } = await import('vite')
-      const folder = normalizePath(resolve(options.dataDir ?? dataDirIn(process.env)))
-      const data = `${folder.replace(/[()[\]{}*?!+@|]/g, '\\$&')}/**`
-      return { ssr, server: { watch: { ignored: [data] } } }
+export function mesh(module: string, options: StartOptions = {}): { readonly name: string }[] {
+  return [projectFiles(options), peer(module, options)]
+}
+
+/** It comes before other plugins, because they read the environment and serve files, too. */
+function projectFiles(options: StartOptions): Plugin {
+  return {
+    name: 'actor-mesh:files',
+    enforce: 'pre',
+    config: {
+      order: 'pre',
+      async handler(config, { command, mode }) {
+        if (config.envDir !== false && mode !== 'test')
+          loadEnvFiles(resolve(config.root ?? '.', config.envDir ?? '.'), mode)
+        // Vite would inline a linked package, and server code would get a second copy.
+        const ssr = config.ssr?.external === true ? {} : { external: ['actor-mesh'] }
+        if (command === 'build') return { ssr }
+        const { normalizePath } = await import('vite')
+        const folder = normalizePath(resolve(options.dataDir ?? dataDirIn(process.env)))
+        const data = `${folder.replace(/[()[\]{}*?!+@|]/g, '\\$&')}/**`
+        return { ssr, server: { watch: { ignored: [data] } } }
+      },
     },
     configResolved({ command, publicDir }) {
       if (command === 'build' && publicDir) checkPublicFolder(publicDir)
@@ -50,15 +59,25 @@ export function mesh(module: string, options: StartOptions = {}): { readonly nam
           )
       },
     },
-    async configureServer(server) {
-      const { httpServer, environments, config, middlewares } = server
-      // Test runners make a server that serves nobody.
-      if (process.env['VITEST'] && httpServer === null) return
-      // The dev server serves all files of the project.
+    configureServer({ config, middlewares }) {
       middlewares.use(({ url = '' }, response, next) => {
         if (filesAt(url, config).some(isPrivateFile)) response.writeHead(403).end()
         else next()
       })
+    },
+  }
+}
+
+/** It comes after other plugins, because they may generate what the app needs, as SvelteKit does a tsconfig.json. */
+function peer(module: string, options: StartOptions): Plugin {
+  let running: Mesh | undefined
+  return {
+    name: 'actor-mesh',
+    enforce: 'post',
+    async configureServer(server) {
+      const { httpServer, environments, config } = server
+      // Test runners make a server that serves nobody.
+      if (process.env['VITEST'] && httpServer === null) return
       useFramework(
         config.resolve.alias.map(({ find, replacement }) => ({ find, replacement })),
         (specifier, importer) => importWith(server, specifier, importer),
@@ -79,7 +98,6 @@ export function mesh(module: string, options: StartOptions = {}): { readonly nam
       if (servers.delete(this.environment) && servers.size === 0) await running?.stop()
     },
   }
-  return plugin
 }
 
 /** The files that Vite may send as they are for a URL. Those that it turns into modules pass the hook `load`. */

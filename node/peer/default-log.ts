@@ -1,6 +1,7 @@
 // The log of an app without a `logger`: only warnings and errors, in words, on stderr.
 
 import { isError } from '../../checkpoint/realms.ts'
+import { withSourceLines } from '../actors/loader/source-lines.ts'
 import type { ActorError } from '../api/errors.ts'
 import type { Logger } from '../api/logger.ts'
 import { logText } from '../ops/observe/printable.ts'
@@ -17,7 +18,7 @@ function print(first: object | string, text?: string): void {
     typeof first === 'string' ? {} : first
   const why =
     typeof err?.message === 'string'
-      ? { message: messageOf(err), stack: `${err.remoteStack ?? err.stack}` }
+      ? { message: messageOf(err), stack: withSourceLines(`${err.remoteStack ?? err.stack}`) }
       : undefined
   console.error(logText({ msg: typeof first === 'string' ? first : text, actor, err: why }))
 }

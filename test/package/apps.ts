@@ -202,12 +202,27 @@ ${HANDLERS}`
 
 export const NEXT = {
   ...APP,
-  'mesh.js': APP['mesh.js'].replaceAll('{ Counter }', '{ Apart, Counter }'),
+  'mesh.js': APP['mesh.js']
+    .replaceAll('{ Counter }', '{ Apart, Counter }')
+    .replace("'./counter.js'", "'@/counter'; import 'server-only'"),
+  'jsconfig.json': '{ "compilerOptions": { "paths": { "@/*": ["./*"] } } }',
   'next.config.js': `import { withMesh } from 'actor-mesh/next'
-export default withMesh({ output: process.env.OUTPUT })`,
+export default withMesh({ output: process.env.OUTPUT, cacheComponents: !!process.env.CACHE })`,
   'instrumentation.js': "export { register } from 'actor-mesh/next'",
   'app/mesh/[[...path]]/route.js': "export { GET, OPTIONS, POST } from 'actor-mesh/next'",
-  'app/layout.js': 'export default ({ children }) => <html><body>{children}</body></html>',
+  'app/layout.js': `import { Suspense } from 'react'
+export default ({ children }) => <html><body>{process.env.CACHE ? <Suspense>{children}</Suspense> : children}</body></html>`,
+  'app/next/page.js': `${IN_NEXT}
+export default async () => <p>{'number ' + (await (await getMesh(app)).node.actor(Counter, 'pages').increment())}</p>`,
+  'app/fresh/route.js': `import { revalidatePath } from 'next/cache'
+export const POST = () => new Response(revalidatePath('/next'))
+export async function GET({ headers }) {
+  const ask = async (path, method) => (await fetch('http://' + headers.get('host') + path, { method })).text()
+  await ask('/fresh', 'POST')
+  const seen = new Set()
+  for (let i = 0; i < 5; i++) seen.add(/number \\d+/.exec(await ask('/next'))[0])
+  return Response.json([...seen], { status: seen.size === 5 ? 200 : 500 })
+}`,
   'app/count/route.js': `${IN_NEXT}
 export const GET = async () => new Response(await count((await getMesh(app)).node))`,
   'app/slow/route.js': `${IN_NEXT}

@@ -79,7 +79,7 @@ const withNext = (name: string, build: string | undefined, app: string): Setup =
   files: apps.NEXT,
   steps: build === undefined ? [] : [build, 'test ! -e mesh-data'],
   app,
-  visit: ['/count', READ, '/rendered', '/live/1'],
+  visit: ['/count', READ, '/rendered', '/live/1', '/fresh'],
   ...(build === undefined ? { edit: 'counter.js' } : { slow: '/slow' }),
 })
 
@@ -168,6 +168,11 @@ export const SETUPS: readonly Setup[] = [
   { ...withVite('Vite', '{}'), note: '`vite build --ssr` leaves packages external' },
   { ...withVite('Vite, not external', '{ ssr: { noExternal: true } }'), refusal: BUNDLED },
   withNext('Next.js', 'next build', 'next start --hostname 127.0.0.1 --port 0'),
+  withNext(
+    'Next.js, Cache Components',
+    'CACHE=1 next build',
+    'env CACHE=1 next start --hostname 127.0.0.1 --port 0',
+  ),
   standalone('Next.js, standalone', ''),
   standalone('Next.js, standalone by webpack', '--webpack'),
   withNext('Next.js, `next dev`', undefined, 'next dev --hostname 127.0.0.1 --port 0'),

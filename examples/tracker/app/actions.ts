@@ -5,9 +5,9 @@ import { getMesh } from 'actor-mesh/next'
 import { cookies, headers } from 'next/headers'
 import { redirect } from 'next/navigation'
 import { z } from 'zod'
-import { app } from '@/mesh.ts'
-import * as login from '@/server/login.ts'
-import { requireUser } from './user.ts'
+import { app } from '@/mesh'
+import * as login from '@/server/login'
+import { requireUser } from './user'
 
 const Credentials = z.object({
   email: z.email('That is no address.').max(254).toLowerCase(),

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { Actor, index, NotFoundError, PublicError, unique, type Workflow } from 'actor-mesh'
-import { deliver, type Event, type Webhook } from './webhooks.ts'
+import { deliver, type Event, type Webhook } from './webhooks'
 
 const MINUTE = 60_000
 const DAY = 24 * 60 * MINUTE

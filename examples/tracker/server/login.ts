@@ -3,7 +3,7 @@
 import { hash, randomBytes, randomUUID, scrypt, timingSafeEqual } from 'node:crypto'
 import { promisify } from 'node:util'
 import { type MeshNode, PublicError, TakenError } from 'actor-mesh'
-import { ifMissing, User } from './actors.ts'
+import { ifMissing, User } from './actors'
 
 export const COOKIE = 'session'
 const SESSION = new RegExp(`(?:^|; *)${COOKIE}=([0-9a-f-]{36})\\.([\\w-]{43})(?:;|$)`)

@@ -2,14 +2,15 @@
 // runs on every platform, but takes a third of a second to start. So the results are kept in node_modules/.cache, and a
 // later process or thread does not load it.
 
-import { hash, randomUUID } from 'node:crypto'
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { hash } from 'node:crypto'
+import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import type { ModuleItem, Options } from '@swc/wasm'
+import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads'
+import type { MemberExpression, ModuleItem, Options } from '@swc/wasm'
 import type { TsConfigJson } from 'get-tsconfig'
-import { entryUrl } from '../../entries.ts'
+import { PACKAGE_ROOT } from '../../entries.ts'
 import { foldersAbove } from './paths.ts'
 
 export interface Compiled {
@@ -28,7 +29,7 @@ export interface Source {
   readonly isModule: boolean
 }
 
-const require = createRequire(entryUrl('index'))
+const require = createRequire(PACKAGE_ROOT)
 
 export const isCode = (file: string): boolean => /\.([cm]?[jt]s|[jt]sx)$/.test(file)
 export const isLoadable = (file: string): boolean => isCode(file) || file.endsWith('.json')
@@ -44,29 +45,46 @@ const OF_BUNDLERS = {
   'import.meta.env': `({ MODE: ${IS_DEV} ? 'development' : 'production', ...globalThis.process.env, DEV: ${IS_DEV}, PROD: !(${IS_DEV}), SSR: true })`,
 }
 
+interface Kept {
+  /** A hash of all that the output depends on. */
+  readonly key: string
+  readonly compiled: Compiled
+}
+
+const KEPT = 'actor-mesh: compiled'
+/** By file. Worker threads inherit it, so they need no compiler even if the disk is read-only. */
+const inMemory = (getEnvironmentData(KEPT) as Map<string, Kept> | undefined) ?? new Map<string, Kept>()
+
 /** Throws a SyntaxError that names the place. */
 export function compile(source: Source): Compiled {
-  const { version } = require('@swc/wasm/package.json')
-  const key = hash('sha256', JSON.stringify([version, source, swcOptions(source, 'module', OF_BUNDLERS)]))
-  const installed = foldersAbove(source.file)
-    .map((folder) => join(folder, 'node_modules'))
-    .find(existsSync)
-  if (installed === undefined) return transform(source, OF_BUNDLERS)
-  // One entry for each file, so that edits do not pile up.
-  const entry = join(installed, '.cache/actor-mesh', hash('sha256', source.file))
-  try {
-    const kept = JSON.parse(readFileSync(entry, 'utf8'))
-    if (kept.key === key) return kept.compiled
-  } catch {} // There is none yet.
-  const compiled = transform(source, OF_BUNDLERS)
-  try {
-    const draft = `${entry}.${randomUUID()}`
-    mkdirSync(dirname(entry), { recursive: true })
-    writeFileSync(draft, JSON.stringify({ key, compiled }), { mode: 0o600 })
-    renameSync(draft, entry)
-  } catch {} // On a read-only disk, each start compiles.
-  return compiled
+  const versions = [require('./package.json').version, require('@swc/wasm/package.json').version]
+  const key = hash('sha256', JSON.stringify([versions, source, swcOptions(source, 'module', OF_BUNDLERS)]))
+  const known = inMemory.get(source.file)
+  const kept = known?.key === key ? known : throughDisk(source, key)
+  setEnvironmentData(KEPT, inMemory.set(source.file, kept))
+  return kept.compiled
 }
+
+function throughDisk(source: Source, key: string): Kept {
+  const make = (): Kept => ({ key, compiled: transform(source, OF_BUNDLERS) })
+  // Not that of another user, who could put any code there.
+  const project = foldersAbove(source.file).find((folder) => isMine(join(folder, 'node_modules')))
+  if (project === undefined) return make()
+  // One entry for each file, so that edits do not pile up.
+  const entry = join(project, 'node_modules/.cache/actor-mesh', hash('sha256', source.file))
+  try {
+    const kept: Kept = JSON.parse(readFileSync(entry, 'utf8'))
+    if (kept.key === key) return kept
+  } catch {} // There is none, or it is half written.
+  const made = make()
+  try {
+    mkdirSync(dirname(entry), { recursive: true })
+    writeFileSync(entry, JSON.stringify(made), { mode: 0o600 })
+  } catch {} // On a read-only disk, each start compiles.
+  return made
+}
+
+const isMine = (path: string): boolean => existsSync(path) && statSync(path).uid === (process.getuid?.() ?? 0)
 
 /** `globals`: expressions that replace these names in an ES module. */
 export function transform(source: Source, globals: Record<string, string> = {}): Compiled {
@@ -78,7 +96,7 @@ export function transform(source: Source, globals: Record<string, string> = {}):
     if (!/\.c[jt]s$/.test(file)) {
       const code = run('module')
       const { body } = swc.parseSync(code, { syntax: 'ecmascript', isModule: 'unknown' } as never)
-      const imports = (body as ModuleItem[]).flatMap(importOf)
+      const imports = (body as ModuleItem[]).flatMap((item) => importOf(item, body))
       const hasExports = body.some((item) => item.type.startsWith('Export'))
       if (source.isModule || imports.length > 0 || hasExports) return { code, format: 'module', imports }
     }
@@ -134,12 +152,22 @@ function swcOptions(source: Source, format: Compiled['format'], vars: Record<str
   } as unknown as Options
 }
 
-function importOf(item: ModuleItem): Compiled['imports'] {
+function importOf(item: ModuleItem, body: object): Compiled['imports'] {
   if (!('source' in item) || !item.source) return []
   const names = ('specifiers' in item ? item.specifiers : []).flatMap((each) => {
     if (each.type === 'ImportSpecifier') return (each.imported ?? each.local).value
+    if (each.type === 'ImportNamespaceSpecifier') return membersOf(each.local.value, body)
     if (each.type === 'ExportSpecifier') return each.orig.value
     return each.type === 'ImportDefaultSpecifier' ? 'default' : []
   })
   return [[item.source.value, names]]
+}
+
+/** Each `b` of an `a.b` in this part of a syntax tree, where `name` is `a`. */
+function membersOf(name: string, tree: unknown): string[] {
+  if (typeof tree !== 'object' || tree === null) return []
+  const { type, object, property } = tree as MemberExpression
+  const isMember = type === 'MemberExpression' && object.type === 'Identifier' && object.value === name
+  if (isMember && property.type === 'Identifier') return [property.value]
+  return Object.values(tree).flatMap((part) => membersOf(name, part))
 }

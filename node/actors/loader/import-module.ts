@@ -38,9 +38,24 @@ export async function importModule(
   registerHooks(main)
   const real = import.meta.resolve(url)
   if (!real.startsWith('file:')) return { exports: await import(real), digest: hash('sha256', real) }
-  const app = imports.get(real) ?? new AppImport(real, onFile)
+  const app = importAt(real, onFile)
   return { exports: await import(real), digest: app.digest() }
 }
+
+/** The same for the main module of the process, which Node.js has yet to load. */
+export function loadProgramAsApp(): void {
+  registerHooks('index')
+  modules.registerHooks({
+    resolve(specifier, context, next) {
+      const found = next(specifier, context)
+      if (context.parentURL === undefined && found.url.startsWith('file:')) importAt(found.url)
+      return found
+    },
+  })
+}
+
+const importAt = (url: string, onFile?: (path: string) => void): AppImport =>
+  imports.get(url) ?? new AppImport(url, onFile)
 
 class AppImport {
   /** The query of the module's URL. All own files get it, so that Node.js reads them again for a new one. */
@@ -98,8 +113,10 @@ class AppImport {
   load(url: string): LoadFnOutput | undefined {
     const file = fileURLToPath(url)
     if (!isOwn(file)) return undefined
-    const { code, format } = this.#read(file)
-    if (code === undefined || (format === 'commonjs' && !isTypeScript(file))) return undefined
+    const { code, format, text, isModule } = this.#read(file)
+    // The output of another compiler keeps its own source map.
+    const isReady = format === 'commonjs' || (isModule && /^\/\/# sourceMappingURL=/m.test(text))
+    if (code === undefined || (isReady && !isTypeScript(file))) return undefined
     // Otherwise stack traces would have the lines of the compiled code.
     if (!modules.getSourceMapsSupport().enabled) modules.setSourceMapsSupport(true)
     return { format, source: code, shortCircuit: true }

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import type { Resolver } from 'enhanced-resolve'
 import { createFilesMatcher, createPathsMatcher, parseTsconfig, type TsConfigResult } from 'get-tsconfig'
 import { BadInputError } from '../../api/errors.ts'
-import { entryUrl, PACKAGE_ROOT } from '../../entries.ts'
+import { PACKAGE_ROOT } from '../../entries.ts'
 import { isTypeScript, type Source } from './compile.ts'
 import { foldersAbove, isFile, isInside, isInstalled } from './paths.ts'
 
@@ -18,7 +18,7 @@ export interface Alias {
   readonly replacement: string
 }
 
-const require = createRequire(entryUrl('index'))
+const require = createRequire(PACKAGE_ROOT)
 const inPackage = (path: string): string => fileURLToPath(new URL(path, PACKAGE_ROOT))
 
 /** In a clone or a linked package, they are not in node_modules. */

@@ -41,6 +41,7 @@ import {
   UnserialisableStateError,
   WorkflowCancelledError,
 } from '../../api/errors.ts'
+import { withSourceLines } from '../loader/source-lines.ts'
 import { attempt, describe, isError, nameOf, PlainCopies, property, textIn } from './thrown.ts'
 
 export interface ErrorFrame {
@@ -105,7 +106,9 @@ class Framing {
     }
     if (thrown instanceof ActorError) {
       const { name, remoteStack, data } = thrown
-      const stack = this.#copies.text(isPublic && remoteStack === '' ? textIn(thrown, 'stack') : remoteStack)
+      const stack = this.#copies.text(
+        isPublic && remoteStack === '' ? withSourceLines(textIn(thrown, 'stack')) : remoteStack,
+      )
       const bytes = this.#copies.properties(data, Object.keys(data))
       return { ...about, kind: 'user', name, stack, data: bytes, executed: undefined }
     }
@@ -113,7 +116,7 @@ class Framing {
       ...about,
       kind: isMesh ? 'mesh' : 'user',
       name: nameOf(thrown),
-      stack: this.#copies.text(textIn(thrown, 'stack')),
+      stack: this.#copies.text(withSourceLines(textIn(thrown, 'stack'))),
       data: this.#copies.properties(thrown, ownKeys(thrown)),
       executed: isMesh ? thrown.executed : undefined,
     }

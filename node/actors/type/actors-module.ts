@@ -4,6 +4,7 @@ import type { ActorClass } from '../../api/actor.ts'
 import { definitionOf, type MeshDefinition } from '../../api/definition.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { importModule } from '../loader/import-module.ts'
+import { withSourceLines } from '../loader/source-lines.ts'
 import { remember } from './modules.ts'
 import { namedExports } from './type-names.ts'
 
@@ -28,7 +29,7 @@ export function whyNotImported(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
   if (error instanceof BadInputError) return error.message
   // Syntax errors show the place in the first line of their stack, others in the first frame.
-  const stack = (error.stack ?? '').replace(error.message, '')
+  const stack = withSourceLines(error.stack ?? '').replace(error.message, '')
   const [, file, line] = /(?:file:\/\/|\()?([^\s()]+\.[cm]?[jt]sx?)(?:\?[\w=]+)?:(\d+)/.exec(stack) ?? []
   const what = `${error.name}: ${error.message}`
   // A place in the loader helps nobody.

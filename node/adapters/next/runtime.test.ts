@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { statusOf } from '../../test-support/statuses.ts'
 import { APP, project } from '../test-support/project.ts'
 
 const IMPORT = `import { register } from '${import.meta.resolve('./runtime.ts')}'`
@@ -22,6 +23,27 @@ test.each([
   const server = run(['server.js'], { ...STANDALONE, MESH_DATA_DIR: dataDir.replace('PROJECT', folder) })
   await server.prints(advice)
   expect([await server.ended, existsSync(join(folder, '.next/data'))]).toEqual([1, false])
+})
+
+test('in development, the server of Next.js answers only its own host names', async () => {
+  const origin = await project({
+    ...APP,
+    'server.js': `${IMPORT}
+      import { createServer } from 'node:http'
+      const server = createServer((_, response) => response.end()).listen(0, '127.0.0.1', async () => {
+        const origin = (process.env.__NEXT_PRIVATE_ORIGIN = 'http://127.0.0.1:' + server.address().port)
+        await register()
+        console.log(origin)
+      })`,
+  })
+    .run(['server.js'], {
+      NODE_ENV: 'development',
+      ACTOR_MESH_MODULE: './mesh.ts',
+      ACTOR_MESH_SETTINGS: '{ "hosts": ["*.team.example"] }',
+    })
+    .origin()
+  expect(await statusOf(origin, '/', { host: 'evil.example' })).toBe(403)
+  expect(await statusOf(origin, '/', { host: 'a.team.example' })).toBe(200)
 })
 
 const IN_NEXT = { ACTOR_MESH_MODULE: './mesh.ts', __NEXT_PRIVATE_ORIGIN: 'http://127.0.0.1:1' }

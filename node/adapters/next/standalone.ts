@@ -26,6 +26,8 @@ const SETTINGS = ['.env', '.env.production']
 /** What `getMesh` loads of Next.js. */
 const OF_NEXT = ['next/cache', 'next/server']
 const ONLY_FOR_BUILDS = '@vercel/nft'
+/** A data directory has hundreds of files. */
+const MOST_SHOWN = 10
 const NO_CODE = /^(node_modules$|\.)|\.(map|[cm]?ts)$|^(?!licen[cs]e).*\.md$/i
 
 /**
@@ -62,10 +64,18 @@ export async function prepareStandalone(
       if (!isInside(output, path)) copy(path, placeOf)
     for (const [path, config] of project.configs) fs.writeFileSync(placeOf(path), standingAlone(config))
     // One computed path in a route has Next.js trace whole folders, so all of the output is looked through.
-    for (const place of filesIn(output)) {
-      const original = join(root, relative(output, place))
-      if (!settings.includes(original) && isPrivateFile(original)) fs.rmSync(place)
-    }
+    const left = [...filesIn(output)]
+      .map((place) => relative(output, place))
+      .filter((path) => !settings.includes(join(root, path)) && isPrivateFile(join(root, path)))
+    for (const path of left) fs.rmSync(join(output, path))
+    const shown = left
+      .sort((a, b) => a.length - b.length)
+      .slice(0, MOST_SHOWN)
+      .join(', ')
+    if (left.length > 0)
+      console.error(
+        `actor-mesh: secrets and data are left out of the output: ${shown} (${left.length} in all). If the server reads one, provide it there`,
+      )
   }
 }
 

@@ -48,14 +48,17 @@ test.each([
   ['GET', '/../secret', 404],
   ['GET', '/..%2fsecret', 404],
   ['GET', '/device', 404],
+  ['GET', '/settings', 404],
+  ['GET', '/tls.key', 404],
   ['GET', 'http://elsewhere/../..', 404],
   ['GET', '/%00', 404],
   ['GET', '/%', 404],
 ])('%s %s is answered with %i', async (method, path, status) => {
   const outside = await mkdtemp(join(tmpdir(), 'mesh-page-'))
   await mkdir(join(outside, 'page/.git'), { recursive: true })
-  for (const file of ['secret', 'page/index.html', 'page/.git/config'])
+  for (const file of ['secret', '.env', 'page/tls.key', 'page/index.html', 'page/.git/config'])
     await writeFile(join(outside, file), 'text')
+  await symlink(join(outside, '.env'), join(outside, 'page/settings'))
   await symlink('/dev/null', join(outside, 'page/device'))
   const server = createServer(servePage(join(outside, 'page'))).listen(0, '127.0.0.1')
   onTestFinished(async () => {

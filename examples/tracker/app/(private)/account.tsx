@@ -2,7 +2,7 @@
 
 import { useWatch } from 'actor-mesh/react'
 import { useEffect } from 'react'
-import { client } from '../client.ts'
+import { client } from '../client'
 
 /** Shows who is signed in, and whether the page is live. It leaves the page when the login has ended. */
 export function Account({ user }: { user: string }) {

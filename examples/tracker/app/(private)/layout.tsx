@@ -1,9 +1,9 @@
 import Link from 'next/link'
 import type { ReactNode } from 'react'
-import { signOut } from '../actions.ts'
-import { Form } from '../form.tsx'
-import { requireUser } from '../user.ts'
-import { Account } from './account.tsx'
+import { signOut } from '../actions'
+import { Form } from '../form'
+import { requireUser } from '../user'
+import { Account } from './account'
 
 export default async function Layout({ children }: { children: ReactNode }) {
   const user = await requireUser()

@@ -1,5 +1,5 @@
-import { requireUser } from '../user.ts'
-import { Tickets } from './tickets.tsx'
+import { requireUser } from '../user'
+import { Tickets } from './tickets'
 
 export default async function Page() {
   return <Tickets user={await requireUser()} />

@@ -3,10 +3,10 @@
 import { useWatch } from 'actor-mesh/react'
 import Link from 'next/link'
 import { useState } from 'react'
-import type { Priority, Status } from '@/server/actors.ts'
-import { client } from '../client.ts'
-import { Form } from '../form.tsx'
-import { Time } from './time.tsx'
+import type { Priority, Status } from '@/server/actors'
+import { client } from '../client'
+import { Form } from '../form'
+import { Time } from './time'
 
 export function Tickets({ user }: { user: string }) {
   const [status, setStatus] = useState<Status>('open')

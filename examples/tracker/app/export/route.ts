@@ -1,7 +1,7 @@
 import { getMesh } from 'actor-mesh/next'
-import { app } from '@/mesh.ts'
-import { Ticket, User } from '@/server/actors.ts'
-import { requireUser } from '../user.ts'
+import { app } from '@/mesh'
+import { Ticket, User } from '@/server/actors'
+import { requireUser } from '../user'
 
 /** All data of the user, as JSON lines. It is read as fast as the browser takes it. */
 export async function GET() {

@@ -1,6 +1,6 @@
 import Link from 'next/link'
-import { enter } from '../actions.ts'
-import { Form } from '../form.tsx'
+import { enter } from '../actions'
+import { Form } from '../form'
 
 export default async function Login({ searchParams }: PageProps<'/login'>) {
   const isNew = 'new' in (await searchParams)

@@ -1,7 +1,7 @@
-import { deleteAccount } from '../../actions.ts'
-import { Form } from '../../form.tsx'
-import { requireUser } from '../../user.ts'
-import { Webhook } from './webhook.tsx'
+import { deleteAccount } from '../../actions'
+import { Form } from '../../form'
+import { requireUser } from '../../user'
+import { Webhook } from './webhook'
 
 export default async function Page() {
   return (

@@ -1,8 +1,8 @@
 'use client'
 
 import { useWatch } from 'actor-mesh/react'
-import { client } from '../../client.ts'
-import { Form } from '../../form.tsx'
+import { client } from '../../client'
+import { Form } from '../../form'
 
 export function Webhook({ user }: { user: string }) {
   const me = client.actor('User', user)

@@ -2,9 +2,9 @@
 
 import { useWatch } from 'actor-mesh/react'
 import { use } from 'react'
-import { client } from '../../../client.ts'
-import { Form } from '../../../form.tsx'
-import { Time } from '../../time.tsx'
+import { client } from '../../../client'
+import { Form } from '../../../form'
+import { Time } from '../../time'
 
 export default function Page({ params }: PageProps<'/tickets/[id]'>) {
   const ticket = client.actor('Ticket', use(params).id)
