@@ -8,10 +8,12 @@
 import '#node-version'
 
 import type { Server } from 'node:http'
-import { join, resolve } from 'node:path'
+import { join, normalize, resolve } from 'node:path'
 import { unescape as decode } from 'node:querystring'
 import type { Plugin, ResolvedConfig, ViteDevServer } from 'vite'
 import { useFramework } from '../actors/loader/framework.ts'
+import { isInstalled } from '../actors/loader/paths.ts'
+import type { Alias } from '../actors/loader/project.ts'
 import { BadInputError } from '../api/errors.ts'
 import { refuseForeignHosts } from '../net/http/own-hosts.ts'
 import { checkPublicFolder, isPrivateFile } from '../web/http/private-files.ts'
@@ -20,7 +22,8 @@ import { dataDirIn } from './environment.ts'
 import { type Mesh, type StartOptions, startFrom } from './process-peer.ts'
 
 /** The open servers, by their client environments. At a restart, Vite makes the next before it closes the last. */
-const servers = new Set<object>()
+const servers = new Map<object, ViteDevServer>()
+let running: Mesh | undefined
 
 /** `module`: the file that exports the app, relative to the working directory. `options`: as for `startMesh`. */
 export function mesh(module: string, options: StartOptions = {}): { readonly name: string }[] {
@@ -68,37 +71,48 @@ function projectFiles(options: StartOptions): Plugin {
   }
 }
 
-/** It comes after other plugins, because they may generate what the app needs, as SvelteKit does a tsconfig.json. */
+/** It starts after other plugins and before the server listens, because they may generate what the app imports. */
 function peer(module: string, options: StartOptions): Plugin {
-  let running: Mesh | undefined
   return {
     name: 'actor-mesh',
-    enforce: 'post',
-    async configureServer(server) {
-      const { httpServer, environments, config } = server
+    configureServer(server) {
       // Test runners make a server that serves nobody.
-      if (process.env['VITEST'] && httpServer === null) return
-      useFramework(
-        config.resolve.alias.map(({ find, replacement }) => ({ find, replacement })),
-        (specifier, importer) => importWith(server, specifier, importer),
-      )
-      running = await startFrom(resolve(module), options, { isDev: true })
-      servers.add(environments.client)
-      if (httpServer === null) return
-      running.gateway.attach(httpServer as Server)
-      // The gateway comes before Vite's own check. With TLS, the certificate refuses other names.
-      const { allowedHosts, host, https } = config.server
-      if (allowedHosts !== true && !https)
-        refuseForeignHosts(httpServer as Server, [
-          ...allowedHosts,
-          ...(typeof host === 'string' ? [host] : []),
-        ])
+      if (process.env['VITEST'] && server.httpServer === null) return
+      servers.set(server.environments.client, server)
+    },
+    buildStart: {
+      order: 'post',
+      sequential: true,
+      async handler() {
+        const server = servers.get(this.environment)
+        if (server === undefined) return
+        useFramework(aliasesIn(server.config), (specifier, importer) =>
+          importWith(server, specifier, importer),
+        )
+        running = await startFrom(resolve(module), options, { isDev: true })
+        serveGateway(running, server)
+      },
     },
     async closeBundle() {
       if (servers.delete(this.environment) && servers.size === 0) await running?.stop()
     },
   }
 }
+
+function serveGateway({ gateway }: Mesh, { httpServer, config }: ViteDevServer): void {
+  if (httpServer === null) return
+  gateway.attach(httpServer as Server)
+  // The gateway comes before Vite's own check. With TLS, the certificate refuses other names.
+  const { allowedHosts, host, https } = config.server
+  if (allowedHosts === true || https) return
+  refuseForeignHosts(httpServer as Server, allowedHosts.concat(typeof host === 'string' ? host : []))
+}
+
+/** Those that lead into a package, such as `$app`, are left to Vite, because that code needs its plugins. */
+const aliasesIn = (config: ResolvedConfig): readonly Alias[] =>
+  config.resolve.alias
+    .filter(({ replacement }) => typeof replacement === 'string' && !isInstalled(normalize(replacement)))
+    .map(({ find, replacement }) => ({ find, replacement }))
 
 /** The files that Vite may send as they are for a URL. Those that it turns into modules pass the hook `load`. */
 function filesAt(url: string, { base, root, publicDir }: ResolvedConfig): readonly string[] {
