@@ -76,7 +76,7 @@ test.each([
   ['throws.js', "throw new Error('no database')", 'throws.js fails to load: Error: no database ('],
   ['syntax.js', 'export const = 1', 'syntax.js fails to load: SyntaxError: Unexpected token'],
   ['missing.js', "import './nowhere.js'", 'missing.js fails to load: Error: Cannot find module'],
-  ['enum.ts', 'export enum A { B }', 'enum.ts fails to load: SyntaxError'],
+  ['typo.ts', 'const a: = 1', 'typo.ts fails to load: SyntaxError'],
   ['none.js', 'export class Plain {}; export const n = 1', 'exports no class that extends Actor'],
 ])('the actors module %s: exit 8 and one line', async (file, source, says) => {
   const cwd = tempDir()

@@ -11,7 +11,7 @@ const programWith = (
   text: string,
 ): string => `import { build, createServer } from '${import.meta.resolve('vite')}'
 import { mesh } from '${import.meta.resolve('./vite.ts')}'
-const config = { configFile: false, plugins: [mesh('./mesh.ts')], resolve: { alias: { '~': process.cwd() } },
+const config = { configFile: false, plugins: [mesh('./mesh.ts')], resolve: { alias: { '~': process.cwd(), '/all': process.cwd() } },
   server: { host: '127.0.0.1', port: 0, allowedHosts: ['tunnel.example'] } }
 ${text}`
 
@@ -55,10 +55,11 @@ test('the dev server serves the gateway and loads edits, also after its restart,
   ]
   for (const path of [
     '/monday',
+    '/all/mesh-data/mesh.secret',
     ...files.flatMap((file) => [`/${file}`, `/x/../${file}?import&raw`, `/@fs/${folder}/${file}?raw`]),
   ])
     expect(await statusOf(origin, path), path).toBe(403)
-  expect(await statusOf(origin, '/@id/~/words?import&raw')).toBe(500)
+  expect(await statusOf(origin, '/@id/~/link/access?import')).toBe(500)
   expect(await statusOf(origin, '/open.txt')).toBe(200)
   expect(await statusesAt(origin, 'evil.example')).toEqual([403, 403])
   expect(await statusesAt(origin, 'tunnel.example')).toEqual([200, 101])

@@ -115,13 +115,23 @@ const aliasesIn = (config: ResolvedConfig): readonly Alias[] =>
     .map(({ find, replacement }) => ({ find, replacement }))
 
 /** The files that Vite may send as they are for a URL. Those that it turns into modules pass the hook `load`. */
-function filesAt(url: string, { base, root, publicDir }: ResolvedConfig): readonly string[] {
+function filesAt(url: string, config: ResolvedConfig): readonly string[] {
+  const { base, root, publicDir } = config
   // Its parts differ in whether they remove dot segments, and in what they decode.
   const inBase = url.startsWith(base) ? url.slice(base.length - 1) : url
   const spellings = [inBase.split(/[?#]/)[0]!, URL.parse(inBase, 'http://localhost')?.pathname ?? '']
   return spellings
     .flatMap((path) => [path, decode(path), decode(decode(path))])
-    .flatMap((path) => [join(root, path), join(publicDir, path), resolve('/', path.slice('/@fs/'.length))])
+    .flatMap((path) => [
+      path,
+      ...config.resolve.alias.map((each) => path.replace(each.find, each.replacement)),
+    ])
+    .flatMap((path) => [
+      path,
+      join(root, path),
+      join(publicDir, path),
+      resolve('/', path.slice('/@fs/'.length)),
+    ])
     .map((file) => resolve(file))
 }
 
