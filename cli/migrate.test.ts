@@ -12,7 +12,7 @@ const PATIENCE = { timeout: 30_000, interval: 200 }
 const ACCOUNTS = 30
 const flat = (text: string): string => text.replace(/\s+/g, ' ')
 
-/** Accounts `a0`, `a1`, … with as many euros. The peers after the hosts run no actors. */
+/** Accounts `a0`, `a1`, … with as many euros. The peers after the hosts only call. */
 async function stage(hosts: number, others = 0) {
   const reserved = new ReservedPorts()
   onTestFinished(() => reserved.release())
@@ -26,6 +26,7 @@ async function stage(hosts: number, others = 0) {
         import.meta.url,
       ).href,
       host: index < hosts,
+      keep: index < hosts,
       control: true,
       metrics: `${ports[index]}`,
     }),
