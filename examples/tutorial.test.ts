@@ -52,6 +52,7 @@ test.skipIf(CHROMIUM === undefined)(
     const run = (command: string) => start(command, folder).output()
 
     await run(next('npm init'))
+    await run(next('npm pkg'))
     // Tests have no registry, so the packages are our own copies.
     const installed = await install(folder, ROOT, next('npm install').split(' ').slice(3))
     const bin = join(folder, 'node_modules/.bin')

@@ -16,6 +16,7 @@ import { NOT_METHODS } from '../node/actors/call/ref.ts'
 import type { ActorClass, ActorRef, AnyActor } from '../node/api/actor.ts'
 import type { DeleteOptions } from '../node/api/actor-options.ts'
 import type { CallOptions } from '../node/api/call-options.ts'
+import { refuseOtherRuntimes } from '../node/api/runtimes.ts'
 import { entryUrl } from '../node/entries.ts'
 import { ReservedPorts } from '../node/peer/platform/reserved-ports.ts'
 import type { OperationEvent } from './chaos/workload.ts'
@@ -103,6 +104,7 @@ interface Start {
 
 /** Resolves when all peers are up, admitted, see each other and agree on a head. */
 export async function createTestnet(size: number, options: TestnetOptions = {}): Promise<Testnet> {
+  refuseOtherRuntimes()
   const net = new Testnet(size, options, await linksFor(size, options))
   options.teardown?.(() => net.end())
   try {

@@ -14,14 +14,26 @@ concurrency:
 
 jobs:
   test:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - name: All tests, as root for their network namespaces
+        run: sudo env "PATH=$PATH" CI=true bash .ci/run
+
+  # Many of the tests need signals, modes and tools of Linux. So each system does what its users do.
+  develop:
     strategy:
       fail-fast: false
       matrix:
-        os: [ubuntu-latest, macos-latest, windows-latest]
+        os: [ubuntu-latest, ubuntu-24.04-arm, macos-latest, windows-latest]
     runs-on: ${{ matrix.os }}
-    # Only Linux is known to work (docs/reference/compatibility.md).
-    continue-on-error: ${{ matrix.os != 'ubuntu-latest' }}
-    timeout-minutes: 60
+    timeout-minutes: 40
     defaults:
       run:
         shell: bash
@@ -33,9 +45,7 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 24
-      - name: All tests, as root for their network namespaces
-        if: runner.os == 'Linux'
-        run: sudo env "PATH=$PATH" CI=true bash .ci/run
-      - name: The two commands of the README
-        if: runner.os != 'Linux'
-        run: npm ci && npm run demo && npm test
+      - run: npm ci
+      - run: npm run demo
+      - run: npx vitest run node/ops/control/socket.test.ts
+      - run: node test/package/main.ts 'this system'

@@ -5,7 +5,7 @@
 // A restore holds the lock of the store, as a peer does, and writes the pointer last. Until then the directory is in no mesh.
 
 import { existsSync } from 'node:fs'
-import { mkdir, readdir, rm } from 'node:fs/promises'
+import { mkdir, readdir, rm, rmdir } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { BackupFile } from '../../checkpoint/archive/backup-file.ts'
 import type { ObjectStore } from '../../checkpoint/archive/object-store.ts'
@@ -122,10 +122,13 @@ async function empty(path: string): Promise<void> {
   const lock = await lockDirectory({ path: storeIn(path) })
   const remove = (name: string) => rm(join(path, name), { recursive: true, force: true })
   try {
-    for (const name of ['mesh.secret', 'key.id', PEER_FILE, IDENTITY_FILE, 'store']) await remove(name)
+    for (const name of ['mesh.secret', 'key.id', PEER_FILE, IDENTITY_FILE]) await remove(name)
+    const inStore = (await readdir(storeIn(path))).filter((name) => name !== 'lock')
+    for (const name of [...inStore, 'lock']) await remove(join('store', name))
   } finally {
     await lock.close()
   }
+  await rmdir(storeIn(path)) // Windows may keep the name of the lock until it is closed.
 }
 
 export interface Filling

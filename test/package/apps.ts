@@ -32,12 +32,14 @@ export const wrong = (node: import('actor-mesh').MeshNode) => node.actor(Counter
 export const EVERYTHING = {
   'actors.mjs': `${IMPORT}\nexport ${PLAIN}\nCounter.options = { isolation: { worker: import.meta.url } }`,
   'app.mjs': `${IMPORT}
+import { get } from 'node:http'
 import { createTestnet } from 'actor-mesh/testnet'
 import { Counter } from './actors.mjs'
 const net = await createTestnet(1, { actors: import.meta.resolve('./actors.mjs') })
 await net.call(0, 'Counter', 'a', 'increment').finally(() => net.end())
 const node = await createNode({ dataDir: './data', actors: { Counter }, dashboard: true })
-if (!(await fetch(node.dashboard + 'lib/preact.js')).ok) throw new Error('no web page')
+const page = await new Promise((resolve) => get(node.dashboard + 'lib/preact.js', { agent: false }, resolve))
+if (page.resume().statusCode !== 200) throw new Error('no web page')
 console.log('count ' + (await node.actor(Counter, 'visits').increment()))`,
 }
 

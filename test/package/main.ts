@@ -1,7 +1,7 @@
 // `npm run test:package [parts of names…]`: packs the package, tries the tarball in the setups of setups.ts, and writes
 // their rows in docs/reference/compatibility.md. It downloads the tools, so it is not part of `npm test`.
 
-import { execFileSync } from 'node:child_process'
+import { execSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { availableParallelism, tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -26,15 +26,18 @@ async function work(tarball: string): Promise<void> {
   for (let setup = waiting.shift(); setup !== undefined; setup = waiting.shift()) {
     const project = mkdtempSync(join(folder, 'trial-'))
     const error = await attempt(setup, tarball, project).catch((error: Error) => error)
-    rmSync(project, { recursive: true })
-    rows.set(setup.name, rowOf(setup, error === undefined, [`node@${process.versions.node}`]))
+    rmSync(project, { recursive: true, maxRetries: 5 })
+    rows.set(
+      setup.name,
+      rowOf(setup, error === undefined, setup.platform ? [] : [`node@${process.versions.node}`]),
+    )
     process.stdout.write(error ? `FAILED ${setup.name}: ${error.message}\n` : `ok     ${setup.name}\n`)
     if (error) process.exitCode = 1
   }
 }
 
 try {
-  execFileSync('npm', ['pack', '--loglevel=error', '--pack-destination', folder], { cwd: ROOT })
+  execSync(`npm pack --loglevel=error --pack-destination "${folder}"`, { cwd: ROOT })
   const tarball = join(folder, readdirSync(folder)[0]!)
   await Promise.all(Array.from({ length: availableParallelism() }, () => work(tarball)))
 } finally {

@@ -9,6 +9,8 @@ export interface Setup {
   readonly name: string
   /** Packages with exact versions. Their commands are on the PATH. */
   readonly tools?: readonly string[]
+  /** The packages are installed for this emulated platform. Its Node.js is among the tools. */
+  readonly platform?: { readonly os: string; readonly cpu: string }
   /** Installs `actor-mesh.tgz`, if npm does not. */
   readonly install?: string
   readonly files: Readonly<Record<string, string>>
@@ -28,8 +30,10 @@ export interface Setup {
   readonly note?: string
 }
 
-/** A first build of Next.js on a busy machine takes minutes. */
-const TIMEOUT_MS = 300_000
+/** On a busy machine, a first build of Next.js takes minutes, and so does a program in an emulator. */
+const TIMEOUT_MS = 600_000
+
+const HAS_GROUPS = process.platform !== 'win32'
 
 const EDIT =
   "\nCounter.prototype.increment = function () { console.log('edited'); return ++this.state.count }"
@@ -45,11 +49,14 @@ export async function attempt(setup: Setup, tarball: string, folder: string): Pr
   mkdirSync(join(folder, 'tools'))
   writeFileSync(join(folder, 'tools/package.json'), '{}')
   copyFileSync(tarball, join(app, 'actor-mesh.tgz'))
-  const { tools = [], install, refusal } = setup
+  const { tools = [], install, platform, refusal } = setup
   // Other package managers must find a project that npm has not touched.
   const place = install === undefined ? app : join(folder, 'tools')
   const start = (command: string) => new Running(command, app, join(place, 'node_modules/.bin'))
-  const npm = `npm install --no-audit --no-fund --prefer-offline ${tools.join(' ')}`
+  const foreign = platform
+    ? `--os=${platform.os} --cpu=${platform.cpu} --force --ignore-scripts --no-bin-links`
+    : ''
+  const npm = `npm install --no-audit --no-fund --prefer-offline ${foreign} ${tools.join(' ')}`
   await start(install ? `${npm} --prefix ../tools && ${install}` : `${npm} ./actor-mesh.tgz`).succeeds()
   const outcome = use(setup, start, app)
   if (refusal === undefined) return outcome
@@ -117,7 +124,13 @@ class Running {
       YARN_ENABLE_TELEMETRY: '0',
       DO_NOT_TRACK: '1',
     }
-    const child = spawn(command, { cwd, env, shell: true, detached: true, stdio: ['ignore', 'pipe', 'pipe'] })
+    const child = spawn(command, {
+      cwd,
+      env,
+      shell: true,
+      detached: HAS_GROUPS,
+      stdio: ['ignore', 'pipe', 'pipe'],
+    })
     for (const stream of [child.stdout, child.stderr])
       stream.on('data', (text) => {
         this.#output += text
@@ -152,7 +165,7 @@ class Running {
   }
 
   async kill(): Promise<void> {
-    if (this.#exit === undefined) process.kill(-this.#pid, 'SIGKILL')
+    if (this.#exit === undefined) process.kill(HAS_GROUPS ? -this.#pid : this.#pid, 'SIGKILL')
     await this.#ended
   }
 

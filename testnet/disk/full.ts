@@ -5,6 +5,7 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { UnsupportedPlatformError } from '../../node/api/errors.ts'
 
 /** Needs Linux with util-linux's prlimit. */
 export const canFillDisk = (): boolean =>
@@ -15,6 +16,10 @@ export const canFillDisk = (): boolean =>
  * store need.
  */
 export function fillDisk(pid: number, dataDir: string, spareBytes: number): void {
+  if (!canFillDisk())
+    throw new UnsupportedPlatformError(
+      'filling a disk needs Linux with prlimit. Install util-linux, or use slowDisk instead',
+    )
   const bytes = statSync(join(dataDir, 'store', 'write-ahead')).size + spareBytes
   execFileSync('prlimit', ['--pid', String(pid), `--fsize=${bytes}:unlimited`])
 }

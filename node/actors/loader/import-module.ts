@@ -9,6 +9,7 @@ import { realpathSync } from 'node:fs'
 // Not `{ registerHooks }`: a Node.js that lacks it would fail here, before it is told that it is too old.
 import modules, { type LoadFnOutput, type ResolveFnOutput, type ResolveHookSync } from 'node:module'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { refuseOtherRuntimes } from '../../api/runtimes.ts'
 import { ENTRIES, type Entry, entryUrl } from '../../entries.ts'
 import { type Compiled, compile, isCode, isLoadable, isTypeScript, type Source } from './compile.ts'
 import { frameworkAliases, importByFramework } from './framework.ts'
@@ -35,6 +36,7 @@ export async function importModule(
   main: Entry = 'index',
   onFile?: (path: string) => void,
 ): Promise<Imported> {
+  refuseOtherRuntimes()
   registerHooks(main)
   const real = import.meta.resolve(url)
   if (!real.startsWith('file:')) return { exports: await import(real), digest: hash('sha256', real) }
