@@ -2,7 +2,7 @@
 
 import { isAbsolute } from 'node:path'
 import type { ArchiveVerified, VerifiedTimeline } from '../node/api/archive.ts'
-import { verifyArchive } from '../node/peer/on-demand.ts'
+import { verifyArchive } from '../node/on-demand.ts'
 import {
   archiveFacts,
   encryptionOf,

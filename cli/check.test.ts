@@ -303,6 +303,7 @@ test('it is too early for a higher version while the last one is rolled out', as
   const next = await createNode({
     dataDir: tempDir(),
     actors: { Account: Next },
+    keep: true,
     invite: await node.invite(),
   })
   onTestFinished(() => next.close())

@@ -3,7 +3,7 @@
 import { statSync } from 'node:fs'
 import { checkAddress } from '../checkpoint/archive/address.ts'
 import type { RestoreOutcome } from '../node/api/node.ts'
-import { restoreBackup } from '../node/peer/on-demand.ts'
+import { restoreBackup } from '../node/on-demand.ts'
 import { quote } from '../node/peer/shell-quote.ts'
 import {
   encryptionOf,

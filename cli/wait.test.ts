@@ -2,8 +2,12 @@
 
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { startControlServer } from '../node/ops/control/server.ts'
-import { FAKE_ACTORS, FAKE_MEMBERS, FakeNode } from '../node/ops/control/test-support/fake-node.ts'
+import {
+  FAKE_ACTORS,
+  FAKE_MEMBERS,
+  FakeNode,
+  startControlServer,
+} from '../node/ops/control/test-support/fake-node.ts'
 import { cli, fakeNode, startCli, tempDir } from './test-support/run-cli.ts'
 
 const SOON = ['--timeout', '150ms']

@@ -263,4 +263,4 @@ export type {
   WorkflowTimeline,
   WorkflowWait,
 } from './api/workflow-types.ts'
-export { createNode, restoreBackup, verifyArchive } from './peer/on-demand.ts'
+export { createNode, restoreBackup, verifyArchive } from './on-demand.ts'

@@ -26,7 +26,8 @@ test('services are closed with their node, and after a start that has failed', a
   let closed = 0
   const services = () => ({ [Symbol.asyncDispose]: async () => void closed++ })
   const node = await createNode({ dataDir, services })
-  await expect(createNode({ dataDir, services })).rejects.toMatchObject({ code: 'DATA_DIR_IN_USE' })
+  const inFile = createNode({ dataDir: join(dataDir, 'peer.json'), services })
+  await expect(inFile).rejects.toMatchObject({ code: 'DATA_DIR_UNREADABLE' })
   expect(closed).toBe(1)
   await node.leave()
   expect(closed).toBe(2)

@@ -31,7 +31,7 @@ import { redirect } from './links/redirect.ts'
 import { Load } from './load.ts'
 
 // At once, so that the peers of a testnet load side by side while they wait for the founder.
-const { createNode } = await importNative(() => import('../node/peer/create-node.ts'))
+const { createNode } = await importNative(() => import('../node/attach/process-node.ts'))
 
 const EVENTS: readonly (keyof NodeEvents)[] = [
   'peer:joined',

@@ -23,6 +23,7 @@
 import { whoLacks, whyTooOld } from '../features.ts'
 import { type BootId, peerOfBoot, type StoreId } from '../ids.ts'
 import { arrive, expel, invite, nominate, redeem, roleIn, rotate, setRole, withdraw } from './access.ts'
+import { attach, detach } from './attached.ts'
 import { sameClass } from './class.ts'
 import { markCold, rekeep, stored, surveyed } from './cold-segments.ts'
 import { raiseCopies } from './copies.ts'
@@ -108,6 +109,10 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
       return use(table, command)
     case 'admit':
       return admit(table, command)
+    case 'attach':
+      return attach(table, command.boot)
+    case 'detach':
+      return detach(table, command.boot)
     case 'leaving':
       return leaving(table, command)
     case 'stopping':

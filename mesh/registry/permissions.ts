@@ -23,6 +23,8 @@ export const COMMAND_ROLES: Readonly<Record<Command['kind'], Role | 'head' | 'pr
 
   noop: 'call',
   admit: 'call',
+  attach: 'call',
+  detach: 'call',
   stopping: 'call',
   leaving: 'call',
   left: 'call',

@@ -28,6 +28,7 @@ export function rescueRegistry(table: RegistryTable, { generation, boot, at, cau
     table.lostOrders.push(lost === known ? table.nextOrder : firstOf(lost))
   table.nextOrder = firstOf(generation)
   resetCopies(table)
+  table.attached.clear() // The lost end of the registry may have taken any of them off [detached-is-final].
   for (const entry of table.peers.values()) table.peers.set(entry.peer, { ...entry, outdated: true })
   const writers = new Set([...table.journals.values()].map((journal) => journal.boot))
   for (const entry of table.boots.values()) {

@@ -51,6 +51,7 @@ export function cutRegistry(table: RegistryTable, lengths: ReadonlyMap<LogKey, n
   }
   table.access = NO_ACCESS
   table.peers.clear()
+  table.attached.clear()
   table.issued.clear()
   table.cutJournals.clear()
   table.reports.length = 0

@@ -150,6 +150,8 @@ export interface RuntimeInit {
   /** For histories. Default: those of `archive`. */
   readonly archivedJournals?: ArchivedJournals
   readonly harness?: Harness
+  /** Makes stored and received references usable. Default: they end with this runtime. */
+  readonly makeRef?: MakeRef
   /** Answers `status()` of references. Without it, they return undefined. */
   readonly statusOf?: (actor: ActorKey) => ActorStatus | undefined
 }
@@ -165,6 +167,7 @@ export class Runtime {
   readonly directory: Directory
   readonly #cycles: Cycles
   readonly #client: Client
+  readonly #makeRef: MakeRef
   readonly #coordinator: Coordinator
   readonly transactions: AppTransactions
   /** The number of runs that could wait for calls. */
@@ -203,6 +206,7 @@ export class Runtime {
     mesh.stamps.follow(clock.wall)
     this.#mesh = mesh
     this.#clock = clock
+    this.#makeRef = init.makeRef ?? ((referent) => this.#refTo(this.targetOf(referent)))
     this.#statusOf = init.statusOf ?? (() => undefined)
     const limits = { ...defaultLimits, ...init.limits }
     const cipher = init.ciphers?.length ? new Keyring(init.ciphers, () => mesh.registry?.keyId) : undefined
@@ -407,6 +411,16 @@ export class Runtime {
   get journalCopies(): JournalCopies {
     return this.#parts.journalCopies
   }
+  /** Whether the app has open calls or sends that would end with this peer. */
+  get hasOwnCalls(): boolean {
+    return this.#client.ofApp().some((call) => !call.isForwarded)
+  }
+  get client(): Client {
+    return this.#client
+  }
+  get subscriptions(): Subscriptions {
+    return this.#subscriptions
+  }
   /** The actors of the current boot. */
   get host(): Hosting['host'] {
     return this.#hosting.host
@@ -435,12 +449,16 @@ export class Runtime {
 
   readonly index = ((type: string | ActorClass, name: string) => {
     const invoke = this.queries.index(type, name)
-    return makeIndexRef(this.#harness?.invokeIndex(invoke) ?? invoke, invoke.name)
+    return makeIndexRef(this.#harness?.invokeIndex(invoke) ?? invoke)
   }) as IndexOf
 
   /** The index rows that the classes here make of the states in a backup. */
   readonly rowsIn = (file: string, types: readonly string[], signal: AbortSignal) =>
     runningRows(this.#parts, file, types, signal)
+
+  infoOf(type: string): Target['info'] {
+    return this.#types.find(type)
+  }
 
   /** The name under which actors of the class are stored. */
   nameOf(type: string | ActorClass): string {
@@ -562,7 +580,9 @@ export class Runtime {
     const open = (): readonly object[] => [...ofApp(), ...this.#hosting.host.reads()]
     const first = new Set(open())
     await until(() => !this.consumers.isFinishing && !open().some((work) => first.has(work)))
-    await until(() => ofApp().length === 0, LAST_CALLS_MS)
+    // Attached processes go on through the next holder.
+    const isIdle = () => this.transactions.open.size === 0 && !this.hasOwnCalls
+    await until(isIdle, LAST_CALLS_MS)
     this.#client.shut()
     await until(() => ofApp().length === 0)
   }
@@ -607,7 +627,12 @@ export class Runtime {
   }
 
   #refTo(target: Target): AnyRef {
-    const invoke: Invoke = {
+    const invoke = this.invokeOn(target)
+    return makeRef(target, this.#harness?.invoke(invoke) ?? invoke)
+  }
+
+  invokeOn(target: Target): Invoke {
+    return {
       call: (method, args, options) => this.#client.call(target, method, args, options),
       send: async (method, args, options) => {
         this.#checkOpen()
@@ -626,7 +651,6 @@ export class Runtime {
       status: () => this.#statusOf(target.key),
       ...this.#membersOf(target),
     }
-    return makeRef(target, this.#harness?.invoke(invoke) ?? invoke)
   }
 
   #membersOf(target: Target): Pick<Invoke, 'history' | 'rewind'> {
@@ -666,10 +690,7 @@ export class Runtime {
 
   readonly #lookForCycle = (waits: Waits): void => this.#cycles.look(waits)
 
-  /** Makes a stored or received reference usable. */
-  readonly #makeRef: MakeRef = (referent) => this.#refTo(this.#kept(referent))
-
-  #kept({ type, name, init }: Referent): Target {
+  targetOf({ type, name, init }: Referent): Target {
     return { ...makeTarget(type, name, this.#types.find(type), []), init }
   }
 
@@ -677,7 +698,7 @@ export class Runtime {
   #callsOfWorkers(): PeerCalls {
     const target = (referent: Referent): Target => {
       this.#checkOpen()
-      return this.#kept(referent)
+      return this.targetOf(referent)
     }
     return {
       call: (to, method, args, options) => this.#client.callBytes(target(to), method, args, options),
@@ -688,7 +709,7 @@ export class Runtime {
         this.queries.states(this.#types.find(type)?.type ?? (type as never), names, options),
       changes: (type, options) => this.queries.changes(type, options),
       members: (of) => this.#membersOf(target(of)),
-      status: (of) => this.#statusOf(this.#kept(of).key),
+      status: (of) => this.#statusOf(this.targetOf(of).key),
     }
   }
 

@@ -1,27 +1,15 @@
-// A peer with its gateway, whose app can be replaced (ADR 0064). The node then leaves, and another starts on its directory.
+// A peer with its gateway, whose app can be replaced (ADR 0064). The peer then leaves, and starts again on its directory.
 // So an edit takes the path of every deployment, and needs no rules of its own.
 
 import type { App } from '../actors/type/actors-module.ts'
 import { rememberNames } from '../actors/type/modules.ts'
-import type { MeshNode, NodeEvents, NodeOptions } from '../api/node.ts'
+import type { MeshNode, NodeOptions } from '../api/node.ts'
 import type { ServicesOption } from '../api/services.ts'
-import { handOver } from '../ops/control/hand-over.ts'
-import { createNode } from '../peer/on-demand.ts'
+import type { ReloadableNode } from '../attach/process-node.ts'
+import { createNode } from '../on-demand.ts'
 import { type Gateway, gatewayOver } from '../web/http/gateway.ts'
 import { Guard } from '../web/http/guard.ts'
 import { type GatewayOptions, settingsOf } from '../web/http/options.ts'
-
-interface Running {
-  readonly app: App
-  readonly node: MeshNode
-  readonly guard: Guard
-}
-
-interface Subscription {
-  readonly event: keyof NodeEvents
-  readonly listener: (detail: never) => void
-  end: () => void
-}
 
 const NO_GATEWAY: GatewayOptions = {
   actors: () => ({}),
@@ -31,13 +19,13 @@ const NO_GATEWAY: GatewayOptions = {
 }
 
 export class AppPeer {
-  /** Always the present node. Its listeners and `closed` outlast replacements; references to actors do not. */
+  /** Its `leave` and `close` wait for a replacement that is under way. */
   readonly node: MeshNode
   readonly gateway: Gateway
+  readonly #node: ReloadableNode
   readonly #options: NodeOptions
-  readonly #closed = Promise.withResolvers<void>()
-  readonly #subscriptions = new Set<Subscription>()
-  #running: Running
+  #app: App
+  #guard: Guard
   #phase: 'serving' | 'replacing' | 'over' = 'serving'
   /** Replacements and the end, one after the other. Never rejects. */
   #turns: Promise<unknown> = Promise.resolve()
@@ -45,26 +33,28 @@ export class AppPeer {
 
   /** Rejects like `createNode`. */
   static async start(app: App, options: NodeOptions): Promise<AppPeer> {
-    return new AppPeer(await run(app, options), options)
+    gatewayOf(app)
+    const node = (await createNode({ ...app, ...options })) as ReloadableNode
+    try {
+      return new AppPeer(node, app, options)
+    } catch (error) {
+      await node.close()
+      throw error
+    }
   }
 
-  private constructor(running: Running, options: NodeOptions) {
+  private constructor(node: ReloadableNode, app: App, options: NodeOptions) {
+    this.#node = node
     this.#options = options
-    this.#running = running
-    this.#adopt(running)
-    const lasting: Partial<MeshNode> = {
-      closed: this.#closed.promise,
-      on: (event, listener) => this.#subscribe(event, listener),
-      leave: () => this.#end((node) => node.leave()),
-      close: () => this.#end((node) => node.close()),
-    }
-    this.node = new Proxy(lasting as MeshNode, {
-      get: (_, key) => {
-        const value = Reflect.get(Object.hasOwn(lasting, key) ? lasting : this.#running.node, key)
-        return typeof value === 'function' ? value.bind(this.#running.node) : value
-      },
+    this.#app = app
+    this.#guard = guardOf(node, app)
+    const [leave, close] = [node.leave.bind(node), node.close.bind(node)]
+    this.node = Object.assign(node, { leave: () => this.#end(leave), close: () => this.#end(close) })
+    void node.closed.then(() => {
+      this.#phase = 'over'
+      return this.#guard.close()
     })
-    const gateway = gatewayOver(() => this.#running.guard)
+    const gateway = gatewayOver(() => this.#guard)
     this.gateway = {
       ...gateway,
       fetch: (request) => this.settled().then(() => gateway.fetch(request)),
@@ -81,55 +71,38 @@ export class AppPeer {
   replace(app: App): Promise<void> {
     return this.#inTurn(async (overtaken) => {
       if (this.#phase === 'over') return
-      const last = this.#running
+      gatewayOf(app)
+      const [last, next] = [
+        { ...this.#app, ...this.#options },
+        { ...app, ...this.#options },
+      ]
       this.#phase = 'replacing'
-      await last.guard.close()
-      await handOver(last.node)
+      await this.#guard.close()
+      let isLoaded = false
       try {
-        this.#adopt(await run(app, this.#options, overtaken))
-      } catch (error) {
-        await run(last.app, this.#options).then(
-          (running) => this.#adopt(running),
-          (cause) => this.#fail(`neither the edited app nor the last one starts: ${cause}`),
+        await this.#node.reload(
+          { ...next, ...(next.services && { services: unless(overtaken, next.services) }) },
+          last,
         )
+        isLoaded = true
+        this.#guard = guardOf(this.#node, app)
+        this.#app = app
+      } catch (error) {
+        if (isLoaded) await this.#node.reload(last, last)
+        if (this.#phase === 'replacing') this.#guard = guardOf(this.#node, this.#app)
         throw error
+      } finally {
+        if (this.#phase === 'replacing') this.#phase = 'serving'
       }
     })
   }
 
-  #adopt(running: Running): void {
-    this.#running = running
-    this.#phase = 'serving'
-    for (const each of this.#subscriptions) each.end = running.node.on(each.event, each.listener as never)
-    void running.node.closed.then(() => {
-      if (this.#running !== running || this.#phase === 'replacing') return
-      this.#phase = 'over'
-      this.#closed.resolve()
-    })
-  }
-
-  #fail(text: string): void {
-    this.#phase = 'over'
-    for (const { event, listener } of this.#subscriptions)
-      if (event === 'warning') listener({ code: 'STOPPED', text } as never)
-    this.#closed.resolve()
-  }
-
-  #subscribe(event: Subscription['event'], listener: Subscription['listener']): () => void {
-    const subscription = { event, listener, end: this.#running.node.on(event, listener as never) }
-    this.#subscriptions.add(subscription)
-    return () => {
-      this.#subscriptions.delete(subscription)
-      subscription.end()
-    }
-  }
-
   /** Does not wait for an earlier end, because `close` cuts a `leave` short. */
-  async #end<T>(how: (node: MeshNode) => Promise<T>): Promise<T> {
+  async #end<T>(how: () => Promise<T>): Promise<T> {
     await this.#inTurn(async () => {
       this.#phase = 'over'
     })
-    return how(this.#running.node)
+    return how()
   }
 
   /** `overtaken` resolves when the next turn waits. */
@@ -143,22 +116,13 @@ export class AppPeer {
   }
 }
 
-async function run(app: App, options: NodeOptions, overtaken?: Promise<void>): Promise<Running> {
-  const settings = settingsOf((app.gateway as GatewayOptions | undefined) ?? NO_GATEWAY)
-  const { services, ...rest } = { ...app, ...options }
-  const node = await createNode({
-    ...rest,
-    ...(services && { services: overtaken ? unless(overtaken, services) : services }),
-  })
-  try {
-    const guard = new Guard(node, settings)
-    void node.closed.then(() => guard.close())
-    rememberNames(app.actors)
-    return { app, node, guard }
-  } catch (error) {
-    await node.close()
-    throw error
-  }
+/** Throws BadInputError. */
+const gatewayOf = (app: App) => settingsOf((app.gateway as GatewayOptions | undefined) ?? NO_GATEWAY)
+
+function guardOf(node: MeshNode, app: App): Guard {
+  const guard = new Guard(node, gatewayOf(app))
+  rememberNames(app.actors)
+  return guard
 }
 
 /** Services that wait for ever, as for a database that is down, must block neither the next edit nor the end. */

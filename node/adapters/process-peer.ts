@@ -37,7 +37,7 @@ type GatewayOf<Definition> = Definition extends {
 
 /** The peer of this process. */
 export interface Mesh<Definition = unknown> {
-  /** It stays valid when an edit is loaded. References to actors do not, so make them for each request. */
+  /** It stays valid when an edit is loaded, and so do its references and watches. */
   readonly node: MeshNode
   readonly gateway: GatewayOf<Definition>
   /** Serves the gateway on this server, with WebSockets, and lets `stop` close the server. */

@@ -40,7 +40,10 @@ export type NodeSettings = Partial<MeshSettings>
 
 /** Options of `createNode`. */
 export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
-  /** The peer's directory with identity, secret and logs. Created if missing. One process per directory (`DATA_DIR_IN_USE`). */
+  /**
+   * The peer's directory with identity, secret and logs. Created if missing. If another process holds it, this one attaches
+   * to that, and takes over when it ends (docs/operating/one-machine.md).
+   */
   readonly dataDir: string
   /**
    * The directory is a copy, and its original will never run again. Only needed if the peer cannot find that out itself
@@ -55,8 +58,8 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
   /** A name for people, which need not be unique. Default: the host name and the end of the peer ID. */
   readonly name?: string
   /**
-   * Names the release of the app, such as a version or a commit, in up to 128 characters. It is only shown. Default:
-   * `MESH_RELEASE` of the environment.
+   * Names the release of the app, such as a version or a commit, in up to 128 characters. Of the processes on
+   * one data directory, that with the newest release runs the actors. Default: `MESH_RELEASE` of the environment.
    */
   readonly release?: string
   /** Multiaddresses or `host:port`. Default `/ip4/127.0.0.1/tcp/0`: this machine only, on the last port or any free one. */
@@ -176,6 +179,10 @@ export interface NodeStatus {
   readonly peerId: string
   readonly name: string
   readonly boot: string
+  /** The processes on this data directory: its holder, then the others in the order of succession. Left out if there is only one. */
+  readonly processes?: readonly { readonly pid: number; readonly release?: string }[]
+  /** This process is not the holder. All else here is the holder's status, from up to a second ago. */
+  readonly attached?: true
   /** ID of the mesh; empty until the peer has seen the registry. */
   readonly meshId: string
   readonly head: PeerRef | null

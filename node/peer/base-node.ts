@@ -86,7 +86,11 @@ export abstract class BaseNode {
   get closed(): Promise<void> {
     return this.#closed.promise
   }
-  protected get isEnding(): boolean {
+  /** From now on, what is under way fails because of the end. */
+  get isClosing(): boolean {
+    return this.#closing !== undefined
+  }
+  get isEnding(): boolean {
     return (this.#leaving ?? this.#closing) !== undefined
   }
 

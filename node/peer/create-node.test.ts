@@ -271,12 +271,6 @@ test('a port that is taken: PORT_IN_USE with the port', async () => {
   expect(error.message).toContain(String(port))
 })
 
-test('one node per data directory: the second is refused, the first goes on', async () => {
-  const a = await start()
-  expect(await fails({ dataDir: a.dataDir })).toMatchObject({ code: 'DATA_DIR_IN_USE' })
-  expect(await a.actor(Counter, 'x').increment()).toBe(1)
-})
-
 test('a data directory stays with its mesh: neither invite nor secret of another one is taken', async () => {
   const a = await start()
   const b = await start()

@@ -1,4 +1,4 @@
-// Puts a peer together: data directory, identity, secret, network, protocol, actors, control socket. Every error that
+// Puts a peer together: data directory, identity, secret, network, protocol, actors. Every error that
 // it throws is in the catalogue (api/errors.ts). If it fails, it closes everything that it has opened.
 
 import { rm } from 'node:fs/promises'
@@ -6,18 +6,17 @@ import { hostname } from 'node:os'
 import { resolve } from 'node:path'
 import { openObjects } from '../../checkpoint/archive/address.ts'
 import { DirectoryObjects } from '../../checkpoint/archive/directory.ts'
+import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import { RocksTable } from '../../checkpoint/store/rocks-table.ts'
 import { peerId } from '../../mesh/ids.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
-import { watchStrayErrors } from '../actors/execute/stray-errors.ts'
 import { Runtime } from '../actors/runtime.ts'
-import { fileOf } from '../actors/type/modules.ts'
 import { checkLabels, checkResources } from '../actors/type/placement.ts'
 import { checkLastingNames } from '../actors/type/type-names.ts'
 import { threadsEnded } from '../actors/worker/thread.ts'
 import type { Audit } from '../api/membership.ts'
-import type { MeshNode, NodeOptions } from '../api/node.ts'
-import { CLOSE_SERVICES_MS, type OpenServices, openServices } from '../api/services.ts'
+import type { NodeOptions } from '../api/node.ts'
+import type { Services } from '../api/services.ts'
 import { MeshDriver } from '../driver/driver.ts'
 import { live, majorityHasRoom } from '../driver/presence.ts'
 import { isHost } from '../driver/rights.ts'
@@ -29,7 +28,7 @@ import { Authorizer } from '../net/trust/authorizer.ts'
 import { Credentials } from '../net/trust/credentials.ts'
 import { checkKeyOf, ciphersOf, describeKeys, rememberKeys } from '../net/trust/encryption-key.ts'
 import { offerMetrics } from '../ops/metrics/offer.ts'
-import { peerState } from '../ops/metrics/peer-state.ts'
+import { type MeasuredNode, peerState } from '../ops/metrics/peer-state.ts'
 import { ActorView } from '../ops/observe/actor-view.ts'
 import { ArchiveWarnings } from '../ops/observe/archive-warnings.ts'
 import { consumerWarnings } from '../ops/observe/consumer-warnings.ts'
@@ -52,7 +51,6 @@ import {
   realPause,
   realRandom,
 } from '../ports/real-world.ts'
-import { within } from '../ports/timing.ts'
 import { archiveOf } from './archive-option.ts'
 import { checkOptions, settingsOf } from './checked-options.ts'
 import { defaultLog } from './default-log.ts'
@@ -65,7 +63,7 @@ import { Duties } from './duties.ts'
 import { firstMoment, foundOrRestore } from './founder.ts'
 import { join, planJoining } from './joining.ts'
 import { DEFAULT_LISTEN, listenAgain } from './listening.ts'
-import { Node } from './node.ts'
+import { Node, type NodeParts } from './node.ts'
 import { NodeEventSource } from './node-events.ts'
 import { meshErrorOf } from './transport-errors.ts'
 import { typesWithoutClass } from './types-without-class.ts'
@@ -74,40 +72,38 @@ import { watchProcess } from './watchdog.ts'
 /** Code that blocks this long is reported while the other peers still wait for this one. */
 const LEAST_HANG_MS = 1000
 
-/** Apps call it through on-demand.ts, which describes it. */
-export const createNode = (options: NodeOptions): Promise<MeshNode> => start(options)
+/** What a peer gets from its process, which may outlast it. */
+export interface Surroundings extends Pick<NodeParts, 'processes'> {
+  readonly services: Services | undefined
+  readonly makeRef: MakeRef
+  /** Is called before the peer joins. Actors may run and health checks may come while it does. */
+  readonly assembled: (node: Node, measured: MeasuredNode) => void
+}
 
-/** `restored`: the peer has just restored its mesh, and starts again with the services that it has opened before. */
-async function start(options: NodeOptions, restored?: OpenServices): Promise<MeshNode> {
+/** What follows from the options. Opens nothing. Throws BadInputError. */
+export function readOptions(options: NodeOptions) {
   checkOptions(options)
   const settings = settingsOf(options.settings, options.expect)
   if (options.resources !== undefined) checkResources(options.resources, 'resources of createNode')
   if (options.labels !== undefined) checkLabels(options.labels, 'labels of createNode')
   const memory = memoryBudget(options.memoryBytes, realMemoryLimits())
-  if (options.memoryBytes !== undefined) collectWithin(options.memoryBytes)
   const ciphers = ciphersOf(options.encryption)
   const archive = archiveOf(options)
   checkLastingNames(options.actors ?? {})
   const release = releaseOf(options.release ?? process.env['MESH_RELEASE'])
   const logger = options.logger ?? defaultLog
+  return { settings, memory, ciphers, archive, release, logger, dataDir: resolve(options.dataDir) }
+}
+
+/** Resolves as on-demand.ts says for `createNode`. `restored`: the peer has just restored its mesh, and starts again. */
+export async function startPeer(options: NodeOptions, around: Surroundings, restored = false): Promise<Node> {
+  const { settings, memory, ciphers, archive, release, logger, dataDir } = readOptions(options)
+  if (options.memoryBytes !== undefined) collectWithin(options.memoryBytes)
   const warnFile = (text: string) => logger.warn(text)
-  const dataDir = resolve(options.dataDir)
-  const { services, close } = restored ?? (await openServices(options.services))
-  const closeServices = async (): Promise<void> => {
-    const closing = close().catch((err) => logger.warn({ err }, 'the services have failed to close'))
-    const [isLate] = await Promise.all([within(realClock, closing, CLOSE_SERVICES_MS, true), threadsEnded()])
-    if (isLate === true) logger.warn(`the services have not closed within ${CLOSE_SERVICES_MS} ms`)
-  }
   const watch = watchDisk(storeIn(dataDir), settings.diskTimeoutMs)
   const reserve = new Reserve(storeIn(dataDir), options.diskReserveBytes)
   const retainedDir = resolve(dataDir, 'retained')
-  const unwatch = watchStrayErrors()
-  const undo: (() => unknown)[] = [
-    unwatch,
-    closeServices,
-    () => watch.stop(),
-    () => watch.wait(reserve.stop()),
-  ]
+  const undo: (() => unknown)[] = [threadsEnded, () => watch.stop(), () => watch.wait(reserve.stop())]
   try {
     await watch.wait(reserve.look())
     if (reserve.space.level === 'exhausted') {
@@ -260,7 +256,8 @@ async function start(options: NodeOptions, restored?: OpenServices): Promise<Mes
       clock: realClock,
       pause: realPause,
       types: options.actors ?? {},
-      services,
+      services: around.services,
+      makeRef: around.makeRef,
       jobs: options.jobs,
       consumers: options.consumers,
       ciphers,
@@ -362,6 +359,8 @@ async function start(options: NodeOptions, restored?: OpenServices): Promise<Mes
       authorizer,
       identity,
       startedAt,
+      failure: () => fatal,
+      processes: around.processes,
       closeDisk: async () => {
         // A disk that has failed cannot be closed cleanly. Its lock ends with the process.
         await finishFiles().catch(() => {})
@@ -370,8 +369,7 @@ async function start(options: NodeOptions, restored?: OpenServices): Promise<Mes
         await watch.wait(reserve.stop()).catch(() => {})
         watch.stop()
         stopWatchdog()
-        await closeServices()
-        unwatch() // Last, because the end of the runtime rejects calls that actors may have left behind.
+        await threadsEnded()
       },
     })
     const { readiness } = node
@@ -387,9 +385,11 @@ async function start(options: NodeOptions, restored?: OpenServices): Promise<Mes
         diskReserveBytes: reserve.space.reserveBytes,
         risks: () => risksOf(driver),
       })
-    const endMetrics = await offerMetrics({ peer: self, name, readiness, state }, options.metrics, logger)
+    const measured = { peer: self, name, readiness, state }
+    const endMetrics = offerMetrics(measured)
     undo.push(endMetrics)
     void node.closed.then(endMetrics)
+    around.assembled(node, measured)
     if (mayFound) {
       // Saved before the mesh exists. After a crash, peer.json lets the peer still found it, and the secret lets others
       // join.
@@ -430,8 +430,8 @@ async function start(options: NodeOptions, restored?: OpenServices): Promise<Mes
     const joined = joinMesh()
     const hasRestored = await Promise.race([founding, joined.then(() => founding), failed.promise])
     if (hasRestored) {
-      await undoAll(undo.splice(0).filter((step) => step !== closeServices))
-      return await start(options, { services, close })
+      await undoAll(undo.splice(0))
+      return await startPeer(options, around, true)
     }
     await Promise.race([joined, failed.promise])
     await watch.wait(credentials.save())
@@ -444,18 +444,7 @@ async function start(options: NodeOptions, restored?: OpenServices): Promise<Mes
     if (duties.isVisitor) warn('VISITOR', visitorAdvice('this peer'))
     started = true
     for (const [code, text] of early) logger.warn({ code }, text)
-    if (options.control === true || options.dashboard === true) {
-      const { startControlServer } = await import('../ops/control/server.ts')
-      const control = await startControlServer(node, fileOf(options.actors ?? {}), runtime.rowsIn)
-      undo.push(() => control.close())
-      node.controlledBy(control)
-    }
-    if (options.dashboard === true) {
-      const { serveDash } = await import('../ops/dash/serve-dash.ts')
-      const page = await serveDash({ dataDir: node.dataDir, changed: (text) => logger.warn(text) })
-      undo.push(() => page.close())
-      node.shownOn(page)
-    }
+    if (options.control === true || options.dashboard === true) metrics.keep()
     if (fatal) throw fatal // The caller could not listen for it yet.
     return node
   } catch (error) {

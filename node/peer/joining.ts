@@ -40,7 +40,7 @@ export interface Joining {
 }
 
 /** The default limit of a first join: long enough for machines that start at the same time, short enough for a wrong address. */
-const JOIN_TIMEOUT_MS = 45_000
+export const JOIN_TIMEOUT_MS = 45_000
 const ROLL_CALL_MS = 50
 /** If a start takes longer, the log says what it waits for… */
 const REPORT_AFTER_MS = 3_000

@@ -48,6 +48,20 @@ const EVENTS: Readonly<Record<keyof NodeEvents, true>> = {
   warning: true,
 }
 
+/** Runs the listener outside of the call or the protocol step that emits the event, and catches its errors. Throws BadInputError. */
+export function guardedListener<E extends keyof NodeEvents>(
+  event: E,
+  listener: (detail: NodeEvents[E]) => void,
+  warn: (detail: object, text: string) => void,
+): (detail: NodeEvents[E]) => void {
+  if (!Object.hasOwn(EVENTS, event))
+    throw new BadInputError(
+      `there is no event ${String(event)}. The events are ${Object.keys(EVENTS).join(', ')}`,
+    )
+  const failed = (err: unknown): void => warn({ err }, `a listener of ${event} failed`)
+  return (detail) => void outside(async () => listener(detail)).catch(failed)
+}
+
 export class NodeEventSource {
   readonly #emitter = new EventEmitter()
   readonly #self: PeerId
@@ -70,16 +84,8 @@ export class NodeEventSource {
     this.#emitter.setMaxListeners(0)
   }
 
-  /** Runs the listener outside of the call or the protocol step that emits the event, and catches its errors. */
   on<E extends keyof NodeEvents>(event: E, listener: (detail: NodeEvents[E]) => void): () => void {
-    if (!Object.hasOwn(EVENTS, event))
-      throw new BadInputError(
-        `there is no event ${String(event)}. The events are ${Object.keys(EVENTS).join(', ')}`,
-      )
-    const failed = (err: unknown): void => this.#unheard({ err }, `a listener of ${event} failed`)
-    const hear = (detail: NodeEvents[E]): void => {
-      outside(async () => listener(detail)).catch(failed)
-    }
+    const hear = guardedListener(event, listener, this.#unheard)
     this.#emitter.on(event, hear)
     return () => this.#emitter.off(event, hear)
   }

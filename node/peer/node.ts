@@ -1,10 +1,11 @@
-// A running peer, as its app sees it.
+// A running peer, in the process that holds its data directory. Apps reach it through attach/process-node.ts.
 
 import { resolve } from 'node:path'
 import type { PeerDescription } from '../../mesh/membership/types.ts'
 import { keepsAnything } from '../../mesh/registry/copies.ts'
 import { allows, type Role } from '../../mesh/registry/roles.ts'
 import { type PeerBackup, writePeerBackup } from '../actors/backup/peer-backup.ts'
+import type { Runtime } from '../actors/runtime.ts'
 import type { ActorClass, DeactivateReason } from '../api/actor.ts'
 import type { ArchiveVerified } from '../api/archive.ts'
 import { MeshUnavailableError } from '../api/errors.ts'
@@ -18,15 +19,20 @@ import type {
   RotateOutcome,
 } from '../api/membership.ts'
 import type { PeerMetrics } from '../api/metrics.ts'
-import type { ActorsRescue, BackupOutcome, MeshNode, RegistryRescue, VerifyOptions } from '../api/node.ts'
+import type {
+  ActorsRescue,
+  BackupOutcome,
+  MeshNode,
+  NodeStatus,
+  RegistryRescue,
+  VerifyOptions,
+} from '../api/node.ts'
 import { encodeIdentity, type Identity } from '../net/transport/identity.ts'
 import type { LibP2pNetwork } from '../net/transport/index.ts'
 import type { Authorizer } from '../net/trust/authorizer.ts'
 import { inviteStatuses, makeInvite, withdrawInvite } from '../net/trust/invites.ts'
 import { changeRole, expelPeer, removePeer, rotateSecret } from '../net/trust/members.ts'
 import { handOver } from '../ops/control/hand-over.ts'
-import type { ControlServer } from '../ops/control/serve.ts'
-import type { DashServer } from '../ops/dash/serve-dash.ts'
 import { LastingGaps } from '../ops/observe/lasting-gaps.ts'
 import { inSentences } from '../ops/observe/link-sentences.ts'
 import type { Metrics } from '../ops/observe/metrics.ts'
@@ -48,6 +54,8 @@ export interface NodeParts extends BaseParts {
   readonly description: PeerDescription
   readonly authorizer: Authorizer
   readonly identity: Identity
+  readonly failure: () => Error | undefined
+  readonly processes: () => NodeStatus['processes']
   /** Finishes what is being written, and closes the store. Resolves also if the disk has failed or hangs. */
   readonly closeDisk: () => Promise<void>
 }
@@ -58,7 +66,7 @@ const LOOK_EVERY_MS = 1000
 /** Of the members that have left, it dials this many that kept replicas, and as many others. */
 const DEPARTED = 3
 
-export class Node extends BaseNode implements MeshNode {
+export class Node extends BaseNode implements Omit<MeshNode, 'dashboard'> {
   readonly readiness: Readiness
   readonly #parts: NodeParts
   readonly #looking: NodeJS.Timeout
@@ -67,8 +75,6 @@ export class Node extends BaseNode implements MeshNode {
     this.#parts.driver.warning('NO_LINK', `over: this peer does not miss its link to ${to.name} any more`),
   )
   #addresses: string
-  #control: ControlServer | undefined
-  #page: DashServer | undefined
 
   constructor(parts: NodeParts) {
     super(parts)
@@ -87,6 +93,17 @@ export class Node extends BaseNode implements MeshNode {
 
   get dataDir(): string {
     return this.#parts.directory.path
+  }
+  /** Why it has stopped by itself, such as a failed disk. */
+  get failure(): Error | undefined {
+    return this.#parts.failure()
+  }
+  get runtime(): Runtime {
+    return this.#parts.runtime
+  }
+  override status(): NodeStatus {
+    const processes = this.#parts.processes()
+    return { ...super.status(), ...(processes && { processes }) }
   }
   metrics(): Promise<readonly PeerMetrics[]> {
     return this.#parts.metrics.all()
@@ -156,21 +173,6 @@ export class Node extends BaseNode implements MeshNode {
     return recoverBoot(this.#parts.driver, target, acceptLoss)
   }
 
-  get dashboard(): string | undefined {
-    return this.#page?.url
-  }
-
-  /** The page lives as long as the node. */
-  shownOn(page: DashServer): void {
-    this.#page = page
-  }
-
-  /** The control socket lives as long as the node. */
-  controlledBy(control: ControlServer): void {
-    this.#control = control
-    this.#parts.metrics.keep()
-  }
-
   #look(): void {
     const { driver, runtime, metrics, warnings } = this.#parts
     driver.load(runtime.load())
@@ -228,8 +230,6 @@ export class Node extends BaseNode implements MeshNode {
       )
     runtime.close()
     driver.stop()
-    this.#page?.close()
-    await this.#control?.close()
     await network.stop()
     await closeDisk()
   }

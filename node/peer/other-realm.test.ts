@@ -45,7 +45,9 @@ test('a peer runs, restarts and reports errors in a test runner with its own rea
   const items = [Buffer.from('bytes'), new Map([[1, new Set(['x'])]]), { list: [new Date(5)] }, ...cloned]
   for (const [index, item] of items.entries()) expect(await shelf.put(`${index}`, item)).toBe(index + 1)
   await expect(shelf.break()).rejects.toMatchObject({ name: 'RangeError', message: 'broken' })
-  await expect(createNode({ dataDir })).rejects.toMatchObject({ code: 'DATA_DIR_IN_USE' })
+  const attached = await start(dataDir)
+  expect(await attached.actor(Shelf, 'b').put('cloned', cloned)).toBe(1)
+  await attached.close()
   await node.close()
   const all = await (await start(dataDir)).actor(Shelf, 'a').all()
   expect(inspect(all, { depth: 9 })).toBe(inspect([...items, new Date(0)], { depth: 9 }))

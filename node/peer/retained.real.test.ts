@@ -7,7 +7,7 @@ import { temporaryDirectory } from '../../checkpoint/store/test-support/temporar
 import { Actor } from '../api/actor.ts'
 import type { NodeOptions } from '../api/node.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
-import { createNode } from './create-node.ts'
+import { createNode } from '../on-demand.ts'
 
 class Account extends Actor<{ cents: number }> {
   override state = { cents: 0 }

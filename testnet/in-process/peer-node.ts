@@ -113,7 +113,12 @@ export class PeerNode extends BaseNode implements MeshNode {
           }),
         invokeIndex: (invoke) => {
           const { select, status } = driven(wait, invoke)
-          return { select, status, watch: (...watched) => drivenWatch(wait, invoke.watch(...watched)) }
+          return {
+            select,
+            status,
+            changedRows: () => invoke.changedRows?.(),
+            watch: (...watched) => drivenWatch(wait, invoke.watch(...watched)),
+          }
         },
         nameOf,
         holdAlarm: (at) => time.holdAlarm(at),

@@ -19,7 +19,7 @@ export type Standing = 'live' | 'over' | 'unknown'
 export function standingOf(registry: RegistryState, caller: CallerId): Standing {
   if (isBoot(caller)) {
     const boot = registry.boots.get(caller)
-    if (boot === undefined) return 'unknown'
+    if (boot === undefined) return registry.attached.has(caller) ? 'live' : 'unknown' // [attached-outlives-holder]
     return boot.status === 'dead' ? 'over' : 'live'
   }
   const { digests } = registry.endedSenders

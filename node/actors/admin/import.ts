@@ -7,6 +7,7 @@ import type { ImportedActor, ImportOptions } from '../../api/inspection.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { checkHost } from '../../driver/rights.ts'
 import { EXISTS, type SentState, wrapped } from '../activation/system-calls.ts'
+import { isForwardedAgain } from '../call/forwarded.ts'
 import type { Target } from '../call/target.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import { IMPORT } from '../type/reserved.ts'
@@ -36,7 +37,7 @@ export async function importActor(
       return mayReplace
     }
     // The owner decides that, too. But an order would first end the object of a running actor.
-    if (!mayReplace && (await directory.has(target.key))) return false
+    if (!mayReplace && !isForwardedAgain() && (await directory.has(target.key))) return false
     await client.call(target, IMPORT, [wrapped(target.key, sent, cipher)], { maxRetries: -1 }, 'system')
     return true
   } catch (error) {

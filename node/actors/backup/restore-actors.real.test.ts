@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { temporaryDirectory } from '../../../checkpoint/store/test-support/temporary-directory.ts'
 import { Actor } from '../../api/actor.ts'
 import type { NodeOptions } from '../../api/node.ts'
-import { createNode } from '../../peer/create-node.ts'
+import { createNode } from '../../on-demand.ts'
 
 class Account extends Actor<{ cents: number }> {
   override state = { cents: 0 }

@@ -28,6 +28,7 @@ import { checkMethod, type How } from '../type/type-info.ts'
 import { about, cancelled, tooDeep, tooManyCalls } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import { anySignal, unlessAborted } from './cancellation.ts'
+import { takeForwarded } from './forwarded.ts'
 import { keyOf, ownerOf, refuseKey } from './keys.ts'
 import { REFUSAL_PAUSE_MS } from './outage.ts'
 import { type OnCallEnd, OutgoingCall, type OutgoingCallInit, type Result } from './outgoing-call.ts'
@@ -170,7 +171,7 @@ export class Client {
           )
       const prepared = this.#prepare(scope, how, target, method, args, options)
       const span =
-        how === 'call' && target.type !== LIMITS_TYPE
+        how === 'call' && target.type !== LIMITS_TYPE && !prepared.forwarded
           ? tracing.tracer?.call({ type: target.type, method })
           : undefined
       const call = span === undefined ? prepared : { ...prepared, trace: span.headers }
@@ -251,20 +252,29 @@ export class Client {
       ...(options.mustExist && { mustExist: true as const }),
       ...(options.durability && { durability: options.durability }),
       ...(key ? { key } : options.keyOwner !== undefined && { owner: ownerOf(options) }),
+      ...(scope === undefined && takeForwarded(target.key)),
     }
   }
 
   /**
    * Makes a one-way call. Inside a method, it becomes part of the actor's task queue, and this resolves when it is there.
    * Elsewhere it is sent at once, and nobody waits for its answer. So neither has a time limit.
+   * `ended` is called when the send is in that queue, has been answered, or has failed.
    */
-  async send(target: Target, method: string, args: Arguments, options: CallOptions = {}): Promise<void> {
+  async send(
+    target: Target,
+    method: string,
+    args: Arguments,
+    options: CallOptions = {},
+    ended = nothing,
+  ): Promise<void> {
     const scope = currentScope()
     if (scope !== undefined)
       return scope.sending((taskQueue) => {
         checkSendOptions(options, `${target.key}.${method}`)
         this.#checkMethod(target, method, 'call')
         taskQueue.send(target, method, this.#encode(target, method, args))
+        ended()
       })
     refuseLateCall()
     checkSendOptions(options, `${target.key}.${method}`)
@@ -272,7 +282,7 @@ export class Client {
       ...options,
       timeoutMs: NO_LIMIT_MS,
     })
-    if (prepared.isTooLate) throw isLeaving('Send')
+    if (prepared.isTooLate && !prepared.forwarded) throw isLeaving('Send')
     const { quota } = this.#services.mesh
     // Sends that wait for room must leave memory for reads and deletions.
     if (quota.isFull && this.#pendingBytes >= this.#limits.pendingBytes / 2) {
@@ -281,8 +291,9 @@ export class Client {
       throw about(target.key, error)
     }
     if (this.#isFull(prepared)) throw about(target.key, await this.#refuse())
-    const call = { ...prepared, trace: tracing.tracer?.later() }
-    this.#start(undefined, call, nothing, (error, sent) =>
+    const call = { trace: tracing.tracer?.later(), ...prepared }
+    this.#start(undefined, call, ended, (error, sent) => {
+      if (call.forwarded && this.#services.closed()) return // Its process repeats it through the next holder.
       this.#services.sendFailed(
         target,
         method,
@@ -290,8 +301,9 @@ export class Client {
         about(target.key, error),
         sent?.seed,
         sent?.failure?.isInterrupted === true,
-      ),
-    )
+      )
+      ended()
+    })
   }
 
   /** Calls of the runtime are exempt: they store dead letters, and free the slots of step limits. */
@@ -337,7 +349,7 @@ export class Client {
     call: SystemCall,
   ): Promise<{ readonly answer?: Result | ErrorAnswer | undefined; readonly error?: unknown }> {
     const init = { ...call, system: true, chain: [], retries: -1, signal: undefined } as const
-    const outgoing = new OutgoingCall(this.#services, init)
+    const outgoing = new OutgoingCall(this.#services, { ...init, ...takeForwarded(call.target.key) })
     return new Promise((resolve) =>
       this.#send(outgoing, this.#calls, false, (result, error) =>
         resolve({ answer: result ?? outgoing.failure, error }),
@@ -359,11 +371,7 @@ export class Client {
   }
 
   #encode(target: Target, method: string, args: Arguments, maxBytes = this.#limits.maxBytes): Uint8Array {
-    const encoded = isBytes(args) ? args : encodeArguments(args, `${target.key}.${method}`)
-    if (encoded.length <= maxBytes) return encoded
-    throw new TooLargeError(
-      `the arguments of ${target.key}.${method} take ${encoded.length} bytes, over the limit of ${maxBytes}. Send them in several calls, or store them in the actor first`,
-    )
+    return encodedWithin(target, method, args, maxBytes)
   }
 
   /** A call from inside an actor leaves once others may see the state that its method has seen [output-gate]. */
@@ -467,10 +475,19 @@ export class Client {
   }
 }
 
+/** Throws if the arguments are no plain data, or too large. */
+export function encodedWithin(target: Target, method: string, args: Arguments, maxBytes: number): Uint8Array {
+  const encoded = isBytes(args) ? args : encodeArguments(args, `${target.key}.${method}`)
+  if (encoded.length <= maxBytes) return encoded
+  throw new TooLargeError(
+    `the arguments of ${target.key}.${method} take ${encoded.length} bytes, over the limit of ${maxBytes}. Send them in several calls, or store them in the actor first`,
+  )
+}
+
 /**
  * Adds the place where the app waits for the call to the stack. Otherwise it would only show where the frame was read.
  */
-function throwHere(error: unknown): never {
+export function throwHere(error: unknown): never {
   // Refusals for load come in thousands, and each stack costs as much as a call.
   if (isError(error) && !(error instanceof OverloadedError)) {
     const { stack } = error

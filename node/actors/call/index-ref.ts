@@ -29,7 +29,6 @@ import { BEYOND, type PartType, partsOf, sortable, spanOf, typeOfPart } from '..
 import type { ActorTypes } from '../type/known-types.ts'
 import { refuseReserved } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import { currentScope } from './scope.ts'
 import { earlier, later, textOfRow } from './selection.ts'
 import { checkType, makeTarget } from './target.ts'
 
@@ -89,18 +88,19 @@ export interface InvokeIndex {
   select(selection: Selection, options: QueryOptions): Promise<unknown>
   watch(selection: Selection, options: QueryOptions): Watch<unknown>
   status(options: QueryOptions): Promise<IndexStatus>
+  /** In a transaction: the rows of the actors that it has changed, by their names. */
+  changedRows?(): Promise<ReadonlyMap<string, readonly IndexRow[]>> | undefined
 }
 
-/** `name`: for the changes of a transaction. A worker has none. */
-export function makeIndexRef(invoke: InvokeIndex, name?: IndexName, options: QueryOptions = {}): IndexRef {
+export function makeIndexRef(invoke: InvokeIndex, options: QueryOptions = {}): IndexRef {
   const page = (async (query: IndexQuery = {}) => invoke.select(pageOf(query), options)) as IndexRef['page']
   return {
     page,
     get: async (key) => {
       const prefix = partsOf(key) as readonly KeyPart[]
       if (prefix.length === 0) throw new BadInputError('get needs a key, and the list is empty')
-      const { transaction } = currentScope() ?? {}
-      const own = name && transaction && (await transaction.changedRows(name.type, name.index))
+      const changed = invoke.changedRows?.()
+      const own = changed && (await changed)
       // With a second row, the replica notices a unique value that is just changing hands.
       const { rows } = await page({ prefix, limit: 2 + (own?.size ?? 0) })
       return own?.size ? firstAmong(rows, own, prefix) : rows[0]
@@ -119,7 +119,7 @@ export function makeIndexRef(invoke: InvokeIndex, name?: IndexName, options: Que
     status: () => invoke.status(options),
     with: (more) => {
       checkNames(more, { timeoutMs: true, signal: true, onCost: true }, 'options')
-      return makeIndexRef(invoke, name, { ...options, ...more })
+      return makeIndexRef(invoke, { ...options, ...more })
     },
   }
 }

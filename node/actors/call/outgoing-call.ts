@@ -82,6 +82,8 @@ export interface OutgoingCallInit extends Outgoing {
    * is sent.
    */
   readonly identity?: CallIdentity
+  /** The identity is that of an attached process (forwarded.ts). `again`: an earlier holder has had the call. */
+  readonly forwarded?: 'first' | 'again'
   /** True once the run that has made the call was given up [abandoned-run-stops-calling]. */
   readonly isOrphan?: (() => boolean) | undefined
   /** -1: no limit except the time. */
@@ -213,6 +215,9 @@ export class OutgoingCall implements Waiting, Listener {
   get to(): ActorKey {
     return this.#init.target.key
   }
+  get isForwarded(): boolean {
+    return this.#init.forwarded !== undefined
+  }
   get method(): string {
     return this.#init.method
   }
@@ -335,6 +340,11 @@ export class OutgoingCall implements Waiting, Listener {
       throw new MeshUnavailableError('this node was closed during the call', { executed: this.#executed })
     if (this.#services.clock.now() >= this.#deadline) throw this.#outage.timedOut(this.#init, this.#executed)
     if (this.#reliesOnKey && this.#ageMs >= REPEAT_MS) throw repeatedTooLate(this.#init.target)
+    if (
+      this.isForwarded &&
+      !this.#services.mesh.registry?.attached.has(this.#init.identity!.id.caller as BootId)
+    )
+      return this.#expire('the mesh has forgotten the process that made this call. Make a new one', 'unknown')
     if (this.#init.isTooLate) return this.#unavailable('this peer is leaving its mesh', PAUSE_MOST_MS)
     if (this.#expired === this.#services.mesh.boot) return this.#awaitBoot()
     const located = locate(this.#services.mesh, this.to)
@@ -589,7 +599,7 @@ export class OutgoingCall implements Waiting, Listener {
   /** The host refuses this peer's boot [new-id-only-if-unexecuted], [keyed-call-survives-fencing]. */
   #expire(why: string, executed: Executed): void {
     const mayHaveRun = executed === 'unknown' || this.#hadOthers || this.#reliesOnKey
-    if (this.#mayBeRepeat || (mayHaveRun && this.#init.key === undefined)) {
+    if (this.#init.identity !== undefined || (mayHaveRun && this.#init.key === undefined)) {
       this.#isFinal = true
       throw new CallExpiredError(why, { executed: 'unknown' })
     }
@@ -660,7 +670,7 @@ export class OutgoingCall implements Waiting, Listener {
 
   /** Calls of actors get the same ID in each run of their method, so an earlier run may have made this one. */
   get #mayBeRepeat(): boolean {
-    return this.#init.identity !== undefined
+    return this.#init.identity !== undefined && this.#init.forwarded !== 'first'
   }
 
   get #executed(): Executed {

@@ -114,10 +114,13 @@ export function refuseLateCall(): void {
   const call = running.getStore()
   if (call?.open !== false || !(call instanceof CallScope)) return
   if (call.transaction?.isCommitted !== false || mayBeSharedCallback()) return
-  throw new StateError(
+  throw lateCall()
+}
+
+export const lateCall = (): StateError =>
+  new StateError(
     'this call comes from code of a transaction that has returned or failed, so it is not made. Await all work inside the transaction, or use ref.send',
   )
-}
 
 type Outbox = Pick<TaskQueueView, 'send'>
 

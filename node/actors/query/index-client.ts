@@ -77,6 +77,10 @@ export class IndexClient implements InvokeIndex {
       : { ...found, next: found.next && pageCursor(found.next, orders) }
   }
 
+  changedRows() {
+    return currentScope()?.transaction?.changedRows(this.name.type, this.name.index)
+  }
+
   async status(options: QueryOptions): Promise<IndexStatus> {
     return this.#query(undefined, options)
   }

@@ -16,6 +16,7 @@ import { hashOf, keyOf } from '../call/keys.ts'
 import { checkedOptions } from '../call/ref.ts'
 import { type CallScope, currentScope, refuseLateCall } from '../call/scope.ts'
 import type { Target } from '../call/target.ts'
+import type { Attempt } from '../messages/transaction-frames.ts'
 import { BUILT_IN, COMMIT, RECEIPTS_TYPE } from '../type/reserved.ts'
 import { CONFLICT, type Failure, fatal, TransactionCalls } from './calls.ts'
 import { type Coordinator, Transaction } from './coordinator.ts'
@@ -30,6 +31,24 @@ const HELD_MS = 10
 type Send = readonly [to: Pick<Target, 'key' | 'init'>, method: string, args: Uint8Array]
 type Returned = { readonly value: unknown }
 type Outcome = Returned | { readonly error: unknown }
+
+/** The call that asks the primary to commit. */
+export interface Commit {
+  readonly primary: ActorKey
+  readonly args: Uint8Array
+  readonly attempt: Attempt
+  readonly timeoutMs: number
+}
+
+/** Resolves with undefined if the attempt has committed, and with its setback if another one may. Otherwise it rejects. */
+export type Committer = (commit: Commit) => Promise<Failure | undefined>
+
+/** Throws BadInputError. */
+export function checkTransaction(work: unknown, options: TransactionOptions): void {
+  checkNames(options, { timeoutMs: true, signal: true, idempotencyKey: true, keyOwner: true }, 'options')
+  if (typeof work !== 'function') throw new BadInputError('write node.transaction(async () => { … })')
+  checkedOptions(options)
+}
 
 /**
  * A function has no actor that could keep its idempotency key and deliver its sends. So one that needs either makes this
@@ -68,11 +87,15 @@ export class AppTransactions {
     this.#coordinator = coordinator
   }
 
-  async run<Result>(work: TransactionWork<Result>, options: TransactionOptions = {}): Promise<Result> {
+  /** `commit`: an attached process makes that call itself, so that it learns the outcome even if this peer dies. */
+  async run<Result>(
+    work: TransactionWork<Result>,
+    options: TransactionOptions = {},
+    commit = this.commit,
+  ): Promise<Result> {
     const { mesh, clock, client } = this.#coordinator.init
-    checkNames(options, { timeoutMs: true, signal: true, idempotencyKey: true, keyOwner: true }, 'options')
-    if (typeof work !== 'function') throw new BadInputError('write node.transaction(async () => { … })')
-    const { signal } = checkedOptions(options)
+    checkTransaction(work, options)
+    const { signal } = options
     const key = keyOf(options, '', new Uint8Array())?.name
     refuseLateCall()
     const outer = currentScope()
@@ -100,7 +123,7 @@ export class AppTransactions {
     this.open.add(transaction)
     try {
       const receipt = actorKey(RECEIPTS_TYPE, key ?? seed.id)
-      return (await this.#insist(transaction, work, receipt, key !== undefined, deadline)) as Result
+      return (await this.#insist(transaction, work, receipt, key !== undefined, deadline, commit)) as Result
     } finally {
       signal?.removeEventListener('abort', cancel)
       this.open.delete(transaction)
@@ -114,6 +137,7 @@ export class AppTransactions {
     receipt: ActorKey,
     isKeyed: boolean,
     deadline: number,
+    commit: Committer,
   ): Promise<unknown> {
     const { clock } = this.#coordinator.init
     while (this.#isHeld() && !transaction.calls.failure && clock.now() < deadline) await sleep(clock, HELD_MS) // [drain-before-cut]
@@ -121,7 +145,7 @@ export class AppTransactions {
       const { calls } = transaction
       const returned = calls.failure ? undefined : this.#perform(transaction, work, receipt, isKeyed)
       const outcome = returned && (await calls.outcomeOf(returned))
-      const failure = outcome ? await this.#conclude(transaction, outcome, deadline) : calls.failure!
+      const failure = outcome ? await this.#conclude(transaction, outcome, deadline, commit) : calls.failure!
       calls.isCommitted = failure === undefined
       if (failure === undefined) return (outcome as Returned).value
       calls.fail(failure)
@@ -167,6 +191,7 @@ export class AppTransactions {
     transaction: Transaction,
     outcome: Outcome,
     deadline: number,
+    commit: Committer,
   ): Promise<Failure | undefined> {
     const { init, steps } = this.#coordinator
     const { calls } = transaction
@@ -176,18 +201,25 @@ export class AppTransactions {
     transaction.isVoting = true
     if (thrown) return new Voting(steps, calls).refuse(thrown.error)
     if (primary === undefined) return new Voting(steps, calls).validate()
-    const { answer, error } = await init.client.system({
-      target: init.target(primary.actor),
+    const args = encode({ participants, workMs: 0 })
+    const timeoutMs = deadline - init.clock.now()
+    return commit({ primary: primary.actor, args, attempt: calls.attempt, timeoutMs }).catch(fatal)
+  }
+
+  readonly commit: Committer = async ({ primary, attempt, ...call }) => {
+    const { client, target } = this.#coordinator.init
+    const { answer, error } = await client.system({
+      ...call,
+      target: target(primary),
       method: COMMIT,
-      args: encode({ participants, workMs: 0 }),
-      transaction: calls.attempt,
-      timeoutMs: deadline - init.clock.now(),
+      transaction: attempt,
     })
     if (answer?.kind === 'result') return undefined
     const { setback = 'error', obstacle } = answer?.report ?? {}
     if (setback !== 'error') return { setback, obstacle }
     // The primary was to be created, and its lock is lost.
-    return error instanceof NotFoundError || error instanceof ActorDiedError ? CONFLICT : fatal(error)
+    if (error instanceof NotFoundError || error instanceof ActorDiedError) return CONFLICT
+    throw error
   }
 }
 

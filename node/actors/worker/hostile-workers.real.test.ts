@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { ActorError, ReentrantCallError } from '../../api/errors.ts'
 import type { MeshNode } from '../../api/node.ts'
-import { createNode } from '../../peer/create-node.ts'
+import { createNode } from '../../on-demand.ts'
 import { Fragile, Hostile, HostileHere } from '../test-support/hostile.ts'
 import { ODD } from '../test-support/odd.ts'
 

@@ -15,7 +15,7 @@ import {
   MeshError,
 } from '../../api/errors.ts'
 import type { MeshNode } from '../../api/node.ts'
-import { createNode } from '../../peer/create-node.ts'
+import { createNode } from '../../on-demand.ts'
 import {
   Doomed,
   Fields,

@@ -77,7 +77,9 @@ export const startLibp2p = async (init: NodeInit): Promise<StartedNode> => {
     filter,
     listens: (address, actual) => listeners.set(address.toString(), actual),
   }
-  const factories = [tcp({ dialOpts: { lookup: filter.lookUp } as object }), ...added]
+  // In a worker of node:cluster, the port would otherwise belong to the primary, and say nothing about this process.
+  const listenOpts = { exclusive: true } as object
+  const factories = [tcp({ dialOpts: { lookup: filter.lookUp } as object, listenOpts }), ...added]
   const node = await createLibp2p({
     start: false,
     privateKey: init.identity,

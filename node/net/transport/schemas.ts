@@ -315,6 +315,8 @@ export const commands: Variants<Command, 'kind'> = {
   compacted: { term: count },
   purged: { round: count, retains: flag },
   dropKey: { keyId: anyKeyId },
+  attach: { boot },
+  detach: { boot },
   clockSetBack: { aheadMs: count },
   succeed: { timeline: text(64) },
   resume: {},

@@ -18,8 +18,7 @@ import { readLocation, socketIn } from './location.ts'
 import { toReadable } from './readable.ts'
 import type { AnswerOf } from './routes.ts'
 import type { ControlServer } from './serve.ts'
-import { startControlServer } from './server.ts'
-import { FAKE_MEMBERS, FAKE_STATUS, FakeNode } from './test-support/fake-node.ts'
+import { FAKE_MEMBERS, FAKE_STATUS, FakeNode, startControlServer } from './test-support/fake-node.ts'
 
 function dataDir(suffix = ''): string {
   const dir = mkdtempSync(join(tmpdir(), `control-test-${suffix}`))

@@ -95,6 +95,19 @@ export async function serve(
   return { close: () => (closing ??= close()) }
 }
 
+/** The same for the holder of a data directory. Without routes, it only lets processes attach. */
+export const serveNode = (
+  dataDir: string,
+  routes: Routes = {},
+  upgrade?: (socket: Duplex) => void,
+): Promise<ControlServer> =>
+  serve(
+    dataDir,
+    routes,
+    () => new RequestError(409, 'DATA_DIR_IN_USE', `another program serves ${dataDir}. Stop it first`),
+    upgrade,
+  )
+
 /** Whether the directory still leads to this server. */
 type IsOwn = () => boolean
 
@@ -150,6 +163,12 @@ async function respond(table: Routes, request: IncomingMessage, response: Server
   let answer: unknown
   try {
     const route = `${request.method} ${request.url}`
+    if (Object.keys(table).length === 0)
+      throw new RequestError(
+        404,
+        'NOT_RUNNING',
+        'this node takes no commands: give createNode the option control: true',
+      )
     if (!Object.hasOwn(table, route))
       throw new RequestError(
         404,

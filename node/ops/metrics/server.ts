@@ -1,7 +1,8 @@
 // The HTTP server for Prometheus and for the health checks of orchestrators. It listens while the
 // peer is still joining, because that can take long.
 
-import type { ServerResponse } from 'node:http'
+import { PortInUseError } from '../../api/errors.ts'
+import type { Logger } from '../../api/logger.ts'
 import { listenAt, placeOf } from '../../net/http/http-listening.ts'
 import { createPeerServer } from '../../net/http/http-turns.ts'
 import { report } from './instruments.ts'
@@ -9,9 +10,10 @@ import type { MeasuredNode } from './peer-state.ts'
 import { reportProcess } from './process.ts'
 import { PrometheusMeter } from './prometheus.ts'
 
-export interface MetricsServer {
-  /** Such as `http://127.0.0.1:9464`. */
-  readonly url: string
+export type Page = readonly [status: number, text: string, contentType?: string]
+
+export interface MetricsPages {
+  answer(path: string): Promise<Page>
   close(): void
 }
 
@@ -21,42 +23,65 @@ const IDLE_MS = 30_000
 const TEXT = 'text/plain; charset=utf-8'
 const METRICS = 'text/plain; version=0.0.4; charset=utf-8'
 
-/** `listen`: `host:port`, or only a port of the loopback address. Rejects with PORT_IN_USE or BAD_INPUT if it cannot listen. */
-export async function serveMetrics(listen: string, node: MeasuredNode): Promise<MetricsServer> {
-  const place = placeOf('metrics', listen)
+/** How often a process tries again to get a port that another one on its data directory has. */
+const LISTEN_AGAIN_MS = 500
+
+const PATHS = ['/metrics', '/livez', '/readyz', '/servingz']
+const OK: Page = [200, 'ok\n']
+
+export const unavailablePage = (why: string): Page => [503, `${why}\n`]
+
+/** Measuring has a cost, so without `isWanted` it begins at the first request. */
+export function pagesOf(node: MeasuredNode, isWanted: boolean): MetricsPages {
   const meter = new PrometheusMeter()
-  const answer = (response: ServerResponse, status: number, text: string, type = TEXT): void => {
+  const measure = () => [report(meter, () => [node]), reportProcess(meter)]
+  let stops = isWanted ? measure() : undefined
+  return {
+    async answer(path) {
+      stops ??= measure()
+      if (path === '/metrics') return [200, await meter.text(), METRICS]
+      const why = await (path === '/readyz' ? node.readiness.whyNotReady() : node.readiness.whyNotServing())
+      return why === undefined ? OK : unavailablePage(why)
+    },
+    close() {
+      for (const stop of stops?.splice(0) ?? []) stop()
+    },
+  }
+}
+
+/**
+ * `listen`: `host:port`, or only a port of the loopback address. Resolves with the function that ends the server. Rejects with
+ * BAD_INPUT or PORT_IN_USE. But if the data directory `isShared`, its other processes give the same answers, so this one
+ * takes the port when it becomes free.
+ */
+export async function serveMetrics(
+  listen: string,
+  page: MetricsPages['answer'],
+  isShared: () => Promise<boolean>,
+  logger: Logger,
+): Promise<() => void> {
+  const place = placeOf('metrics', listen)
+  const answer = async (method: string | undefined, path: string): Promise<Page> => {
+    if (!PATHS.includes(path)) return [404, `there is ${PATHS.join(', ')}\n`]
+    if (method !== 'GET' && method !== 'HEAD') return [405, 'only GET is possible here\n']
+    if (path === '/livez') return OK
+    return page(path).catch((error: Error) => [500, `the peer cannot be measured: ${error.message}\n`])
+  }
+  const server = createPeerServer(async ({ method, url = '' }, response) => {
+    const [status, text, type = TEXT] = await answer(method, url.split('?', 1)[0]!)
     response.writeHead(status, { 'content-type': type, 'cache-control': 'no-store' }).end(text)
-  }
-  const verdict = (response: ServerResponse, why: string | undefined): void =>
-    answer(response, why === undefined ? 200 : 503, `${why ?? 'ok'}\n`)
-  const pages: Readonly<Record<string, (response: ServerResponse) => void | Promise<void>>> = {
-    '/metrics': async (response) => answer(response, 200, await meter.text(), METRICS),
-    '/livez': (response) => verdict(response, undefined),
-    '/readyz': async (response) => verdict(response, await node.readiness.whyNotReady()),
-    '/servingz': async (response) => verdict(response, await node.readiness.whyNotServing()),
-  }
-  const server = createPeerServer(async (request, response) => {
-    const path = request.url?.split('?', 1)[0] ?? ''
-    const page = Object.hasOwn(pages, path) ? pages[path] : undefined
-    if (page === undefined) return answer(response, 404, `there is ${Object.keys(pages).join(', ')}\n`)
-    if (request.method !== 'GET' && request.method !== 'HEAD')
-      return answer(response, 405, 'only GET is possible here\n')
-    try {
-      await page(response)
-    } catch (error) {
-      answer(response, 500, `the peer cannot be measured: ${(error as Error).message}\n`)
-    }
   })
   server.setTimeout(IDLE_MS)
-  const url = await listenAt(server, place)
-  const stops = [report(meter, () => [node]), reportProcess(meter)]
-  return {
-    url,
-    close() {
-      for (const stop of stops.splice(0)) stop()
-      server.close()
-      server.closeAllConnections()
-    },
+  let timer: NodeJS.Timeout | undefined
+  try {
+    logger.info({ url: await listenAt(server, place) }, 'serves metrics')
+  } catch (error) {
+    if (!(error instanceof PortInUseError && (await isShared()))) throw error
+    timer = setInterval(() => server.listen(place.port, place.host), LISTEN_AGAIN_MS).unref()
+    server.once('listening', () => clearInterval(timer))
+  }
+  return () => {
+    clearInterval(timer)
+    server.close().closeAllConnections()
   }
 }

@@ -15,7 +15,6 @@ import {
   SimpleSpanProcessor,
   TracerProvider,
 } from '@opentelemetry/sdk-trace'
-import { pino } from 'pino'
 import { afterAll, afterEach, beforeEach, expect, test } from 'vitest'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Counter } from '../../actors/test-support/types.ts'
@@ -236,11 +235,10 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
     watches: runtime.watches,
     disk: { used: { journals: 1, registry: 1, retained: 0, other: 1 }, free: 9 },
   })
-  const logger = pino({ enabled: false })
   const none = async () => undefined
   const readiness = { whyAbsent: undefined, whyUnproven: undefined, whyNotReady: none, whyNotServing: none }
   const node = { peer: peer.self, name: 'a', readiness, state }
-  const endOffer = await offerMetrics(node, undefined, logger)
+  const endOffer = offerMetrics(node)
   const call = () => mesh.await(runtime.ref(Counter, 'x').increment())
   const read = async () => {
     measured.reset()

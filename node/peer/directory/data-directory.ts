@@ -1,8 +1,6 @@
 // The files in a peer's data directory, and errors about the directory in words.
 
-import { mkdir, readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { isError } from '../../../checkpoint/realms.ts'
 import { count, list, object, record, text } from '../../../checkpoint/shapes.ts'
 import { hasOlderFormat } from '../../../checkpoint/store/hard-state-journal.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
@@ -48,23 +46,11 @@ const byAddress = record(text(), count)
 const features = object<{ readonly used: readonly string[] }>({ used: list(text()) })
 const FEATURES_FILE = 'features.json'
 
-/** Creates or opens the directory, and holds the store's lock from then on. Throws {@link DataDirectoryError}. */
+/** Opens the directory, and holds the store's lock from then on. Throws {@link DataDirectoryError}. */
 export async function openDataDirectory(
   path: string,
   { disk, isJoining, archive, warn, ...forStore }: DirectoryOpening,
 ): Promise<DataDirectory> {
-  try {
-    await mkdir(path, { recursive: true, mode: 0o700 })
-    // It will hold the secret, and is often inside a project. One that is not empty may hold the user's files, too.
-    if ((await readdir(path)).length === 0) await writeFile(join(path, '.gitignore'), '*\n')
-  } catch (cause) {
-    const why = isError(cause) ? cause.message : String(cause)
-    throw new DataDirectoryError(
-      'DATA_DIR_UNREADABLE',
-      `cannot use the data directory ${path}: ${why}. Choose another with --data-dir.`,
-      { cause },
-    )
-  }
   await refuseOlder(path)
   let used = await readFeatures(path, warn)
   let written = Promise.resolve()

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { temporaryDirectory } from '../../../checkpoint/store/test-support/temporary-directory.ts'
+import { createNode } from '../../on-demand.ts'
 import { problemOf } from '../../web/http/problems.ts'
-import { createNode } from '../create-node.ts'
 import { ReservedPorts } from '../platform/reserved-ports.ts'
 import { levelOf, reserveFor } from './reserve.ts'
 

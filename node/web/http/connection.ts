@@ -7,7 +7,6 @@ import { hash } from 'node:crypto'
 import type { Writable } from 'node:stream'
 import { BadInputError } from '../../api/errors.ts'
 import type { Presence, PresenceIdentity, Watch, WatchState } from '../../api/watch.ts'
-import { missingRegistryReplicas } from '../../driver/presence.ts'
 import type { Budget } from './budget.ts'
 import { decodeClientMessage } from './decode.ts'
 import { patchText, wholeText } from './encode.ts'
@@ -17,6 +16,7 @@ import { problemOf, RequestRefused } from './problems.ts'
 import { type ClientMessage, encodeBody, isPassing } from './protocol.ts'
 import type { Seat } from './seats.ts'
 import { type Socket, StreamSocket } from './stream-socket.ts'
+import { Streams } from './streams.ts'
 import { Visit } from './visit.ts'
 
 type Message<Kind> = Extract<ClientMessage, { kind: Kind }>
@@ -99,8 +99,7 @@ export class ClientConnection {
   }
 
   #beat(): void {
-    const { mesh } = this.#guard
-    const isCutOff = !mesh.admitted || missingRegistryReplicas(mesh).length > 0
+    const isCutOff = Streams.of(this.#guard.node).route.isCutOff()
     this.#socket.send({ kind: 'beat', ...(isCutOff && { isCutOff }) })
   }
 

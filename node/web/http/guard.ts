@@ -14,7 +14,6 @@ import type { IndexQuery } from '../../api/indexes.ts'
 import type { MeshNode } from '../../api/node.ts'
 import { snapshot } from '../../api/snapshot.ts'
 import type { Watch } from '../../api/watch.ts'
-import { MESH, type MeshHandle } from '../../driver/mesh-handle.ts'
 import { ANSWER_BYTES, type Budget, BYTES_OF } from './budget.ts'
 import { decodeValue, type Encoding } from './decode.ts'
 import { encodeValue } from './encode.ts'
@@ -109,10 +108,6 @@ export class Guard {
       this.#types.set(name, { exposed, info: checkedType(node, name, exposed) })
     for (const [name, exposed] of Object.entries(settings.lists))
       this.#lists.set(name, new ServedList(node, name, exposed))
-  }
-
-  get mesh(): MeshHandle {
-    return Reflect.get(this.node, MESH)
   }
 
   close(): Promise<void> {

@@ -137,7 +137,7 @@ async function serveDescription(guard: Guard, request: Request, seat: Seat): Pro
 async function serveStream(guard: Guard, request: Request, read: ReadBody, seat: Seat): Promise<Reply> {
   const { url, headers } = request
   const { limits } = guard.settings
-  const streams = Streams.of(guard.mesh)
+  const streams = Streams.of(guard.node)
   const address = headers.get(STREAM_HEADER)
   if (address !== null) {
     const { user } = await guard.identify(request)

@@ -5,12 +5,13 @@
 
 import { randomUUID } from 'node:crypto'
 import { count, object, text, where } from '../../../checkpoint/shapes.ts'
-import { type MeshHandle, requestType } from '../../driver/mesh-handle.ts'
+import { MESH, type MeshHandle, requestType } from '../../driver/mesh-handle.ts'
+import { missingRegistryReplicas } from '../../driver/presence.ts'
 import { RequestRefused } from './problems.ts'
 import { BEAT_MS, STREAM_HEADER } from './protocol.ts'
 import { RECEIPTS, type Receipt, StreamSocket } from './stream-socket.ts'
 
-interface Batch {
+export interface Batch {
   readonly stream: string
   readonly user: string
   readonly n: number
@@ -27,32 +28,59 @@ export const BATCH = requestType(
 /** Longer than a stream lets a batch wait, and shorter than a client waits. */
 const FORWARD_MS = 2 * BEAT_MS
 
+/** What a gateway needs of its peer, besides the API of its node. */
+export interface StreamRoute {
+  self(): string
+  /** The peer has lost most of its mesh, so another gateway may reach more actors. */
+  isCutOff(): boolean
+  onBatch(receive: (batch: Batch) => Receipt | Promise<Receipt>): void
+  /** Undefined if there is no such peer. Rejects if it does not answer. */
+  forward(peer: string, batch: Batch): Promise<Receipt | undefined>
+}
+
+/** The key under which a node has its route, if its peer can be in another process. */
+export const ROUTE = Symbol.for('actor-mesh.route')
+
+export const routeOf = (mesh: MeshHandle): StreamRoute => ({
+  self: () => mesh.self,
+  isCutOff: () => !mesh.admitted || missingRegistryReplicas(mesh).length > 0,
+  onBatch: (receive) => mesh.answer(BATCH, receive),
+  async forward(named, batch) {
+    const peer = mesh.members().find(({ peer }) => peer === named)?.peer
+    return peer && mesh.ask(peer, BATCH, batch, FORWARD_MS)
+  },
+})
+
 export class Streams {
-  static readonly #ofPeers = new WeakMap<MeshHandle, Streams>()
-  readonly #mesh: MeshHandle
+  static readonly #ofNodes = new WeakMap<object, Streams>()
+  readonly route: StreamRoute
   readonly #open = new Map<
     string,
     { readonly socket: StreamSocket; readonly user: () => string | undefined }
   >()
 
-  /** All gateways of a peer share one. */
-  static of(mesh: MeshHandle): Streams {
-    if (!Streams.#ofPeers.has(mesh)) Streams.#ofPeers.set(mesh, new Streams(mesh))
-    return Streams.#ofPeers.get(mesh)!
+  /** All gateways of a node share one. */
+  static of(node: object): Streams {
+    const route: StreamRoute | undefined = Reflect.get(node, ROUTE)
+    const key = route ?? Reflect.get(node, MESH)
+    if (!Streams.#ofNodes.has(key)) Streams.#ofNodes.set(key, new Streams(route ?? routeOf(key)))
+    return Streams.#ofNodes.get(key)!
   }
 
-  private constructor(mesh: MeshHandle) {
-    this.#mesh = mesh
-    mesh.answer(BATCH, ({ stream, user, n, messages }) => {
-      const open = this.#open.get(stream)
-      return open?.user() === user ? open.socket.receive(n, messages) : 'gone' // [stream-has-one-user]
-    })
+  private constructor(route: StreamRoute) {
+    this.route = route
+    route.onBatch((batch) => this.#receive(batch))
+  }
+
+  async #receive({ stream, user, n, messages }: Batch): Promise<Receipt> {
+    const open = this.#open.get(stream)
+    return open?.user() === user ? open.socket.receive(n, messages) : 'gone' // [stream-has-one-user]
   }
 
   /** `user` gives the ID of its user, once that is known. */
   open(user: () => string | undefined): StreamSocket {
     const stream = randomUUID()
-    const socket = new StreamSocket(`${this.#mesh.self},${stream}`)
+    const socket = new StreamSocket(`${this.route.self()},${stream}`)
     this.#open.set(stream, { socket, user })
     return socket.once('close', () => this.#open.delete(stream))
   }
@@ -62,9 +90,11 @@ export class Streams {
     const [, named, stream, n] = /^([^,]+),([\w-]{36}),(\d{1,15})$/.exec(header) ?? []
     if (stream === undefined)
       throw new RequestRefused('BAD_REQUEST', `Write ${STREAM_HEADER} as <address>,<n>.`)
-    const peer = this.#mesh.members().find(({ peer }) => peer === named)?.peer
     const batch = { stream, user, n: Number(n), messages }
-    const receipt = peer && (await this.#mesh.ask(peer, BATCH, batch, FORWARD_MS).catch(() => undefined))
+    const receipt = await (this.#open.has(stream)
+      ? this.#receive(batch)
+      : this.route.forward(named!, batch)
+    ).catch(() => undefined)
     if (receipt === undefined) throw new RequestRefused('UNAVAILABLE', 'The stream cannot be reached now.')
     if (receipt === 'busy') throw new RequestRefused('TOO_MANY_REQUESTS', 'The stream is still busy.')
     if (receipt === 'gone')

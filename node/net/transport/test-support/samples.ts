@@ -125,6 +125,8 @@ export const commands = [
   { kind: 'purged', round: 2, retains: false },
   { kind: 'dropKey', keyId: 'decade' },
   { kind: 'clockSetBack', aheadMs: 86_400_000 },
+  { kind: 'attach', boot },
+  { kind: 'detach', boot },
   { kind: 'succeed', timeline: 'c0ffee' },
   { kind: 'resume' },
   { kind: 'notice', boot, notices: [{ actor: 'A/b', epoch: 1, status: 'running', text: '1 dead letter' }] },

@@ -27,6 +27,8 @@ import type {
 import type { RestoreActorsOptions, RestoredActors } from '../../../api/restoring.ts'
 import type { ActorStatus, GroupStatus } from '../../../api/status.ts'
 import type { WorkflowPage } from '../../../api/workflow-types.ts'
+import { serveNode } from '../serve.ts'
+import { controlRoutes } from '../server.ts'
 import { fakeKv } from './fake-kv.ts'
 
 export const FAKE_STATUS: NodeStatus = {
@@ -375,3 +377,7 @@ export class FakeNode implements MeshNode {
 function notFaked(): never {
   throw new Error('cli/membership.test.ts tries this with real nodes')
 }
+
+/** Serves the control socket of a node that has no holder to do that. */
+export const startControlServer = (...given: Parameters<typeof controlRoutes>) =>
+  serveNode(given[0].dataDir, controlRoutes(...given))

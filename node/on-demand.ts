@@ -1,11 +1,11 @@
 // The exports that need libp2p or hypercore. They load them at their first call, so that a module which only defines
 // actors is imported at once.
 
-import type { ActorClasses } from '../api/actor.ts'
-import type { ArchiveAddress, ArchiveVerified } from '../api/archive.ts'
-import type { WithCheckedClasses } from '../api/class-checks.ts'
-import type { MeshNode, NodeOptions, RestoreOptions, RestoreOutcome, VerifyOptions } from '../api/node.ts'
-import { importNative } from './platform/native.ts'
+import type { ActorClasses } from './api/actor.ts'
+import type { ArchiveAddress, ArchiveVerified } from './api/archive.ts'
+import type { WithCheckedClasses } from './api/class-checks.ts'
+import type { MeshNode, NodeOptions, RestoreOptions, RestoreOutcome, VerifyOptions } from './api/node.ts'
+import { importNative } from './peer/platform/native.ts'
 
 /**
  * Starts a peer. Resolves when the peer takes part in the mesh: a founder when its mesh exists, a joiner when it is
@@ -19,7 +19,7 @@ import { importNative } from './platform/native.ts'
 export async function createNode<Actors extends ActorClasses>(
   options: WithCheckedClasses<NodeOptions, Actors>,
 ): Promise<MeshNode> {
-  return (await importNative(() => import('./create-node.ts'))).createNode(options as NodeOptions)
+  return (await importNative(() => import('./attach/process-node.ts'))).createNode(options as NodeOptions)
 }
 
 /**
@@ -35,7 +35,7 @@ export async function restoreBackup(
   dataDir: string,
   options?: RestoreOptions,
 ): Promise<RestoreOutcome> {
-  return (await importNative(() => import('./restoring.ts'))).restoreBackup(source, dataDir, options)
+  return (await importNative(() => import('./peer/restoring.ts'))).restoreBackup(source, dataDir, options)
 }
 
 /**
@@ -46,5 +46,5 @@ export async function verifyArchive(
   source: string | ArchiveAddress,
   options?: VerifyOptions,
 ): Promise<ArchiveVerified> {
-  return (await importNative(() => import('./restoring.ts'))).verifyArchive(source, options)
+  return (await importNative(() => import('./peer/restoring.ts'))).verifyArchive(source, options)
 }

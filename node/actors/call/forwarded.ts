@@ -1,0 +1,44 @@
+// A call that this peer makes for a process which is attached to it (ADR 0078). It keeps the ID that this process has given
+// it. So its actor takes a repeat through the next holder for an ordinary retry [stable-call-id].
+
+import { AsyncLocalStorage } from 'node:async_hooks'
+import type { CallId, CallLowWaterMarks } from '../../../checkpoint/records/call-table.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import type { TraceHeaders } from '../../ports/tracing.ts'
+
+/** What stays with a call from one holder to the next. */
+export interface Forwarded {
+  readonly actor: ActorKey
+  readonly id: CallId
+  readonly lowWaterMarks: CallLowWaterMarks
+  /** When it was made, in wall-clock milliseconds. */
+  readonly at: number
+  /** An earlier holder has had it, so it may have run. */
+  readonly isRepeat: boolean
+  /** How many of those have crashed, perhaps because of it. */
+  readonly lost: number
+  readonly trace: TraceHeaders | undefined
+}
+
+const current = new AsyncLocalStorage<{ call: Forwarded | undefined }>()
+
+/** The first call that `work` makes to that actor gets its ID. A deletion, for example, makes it only after a look at the registry. */
+export function forwarding<Result>(call: Forwarded, work: () => Promise<Result>): Promise<Result> {
+  const slot: { call: Forwarded | undefined } = { call }
+  return current.run(slot, work).finally(() => {
+    slot.call = undefined
+  })
+}
+
+/** Whether the running code repeats what an earlier holder may have done. */
+export const isForwardedAgain = (): boolean => current.getStore()?.call?.isRepeat === true
+
+/** The fields for the call to that actor which begins now. Undefined if it is this peer's own. */
+export function takeForwarded(actor: ActorKey) {
+  const slot = current.getStore()
+  if (slot?.call?.actor !== actor) return undefined
+  const { id, lowWaterMarks, at, isRepeat, lost, trace } = slot.call
+  slot.call = undefined
+  const identity = { id, lowWaterMarks: () => lowWaterMarks }
+  return { identity, seed: { id: '', at }, lost, trace, forwarded: isRepeat ? 'again' : 'first' } as const
+}

@@ -1,0 +1,315 @@
+// Several nodes on one data directory, with its real lock and socket. Those that get killed are processes of their own.
+
+import { fork } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, onTestFinished, test } from 'vitest'
+import { temporaryDirectory } from '../../checkpoint/store/test-support/temporary-directory.ts'
+import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
+import { Actor, createNode, type MeshNode, type NodeOptions, PublicError, type RefOf } from '../index.ts'
+import { ControlSocket } from '../ops/control/socket.ts'
+import { createClient } from '../web/client/index.ts'
+import { balance, listening } from '../web/client/test-support/balancer.ts'
+import { createGateway } from '../web/http/index.ts'
+import { Purse } from './test-support/app.ts'
+
+const soon = <T>(read: () => T) => expect.poll(read, { timeout: 20_000 })
+const holds = (node: MeshNode): boolean => node.status().attached === undefined
+const meshOf = (node: MeshNode): MeshHandle => Reflect.get(node, MESH)
+
+async function machine(shared: Partial<NodeOptions> = {}) {
+  const dataDir = await temporaryDirectory()
+  return {
+    dataDir,
+    async start(options: Partial<NodeOptions> = {}) {
+      const node = await createNode({ dataDir, actors: { Purse }, ...shared, ...options })
+      onTestFinished(() => node.close())
+      return node
+    },
+    async spawn() {
+      const child = fork(
+        join(import.meta.dirname, 'test-support/server.ts'),
+        [JSON.stringify({ dataDir, ...shared })],
+        { execArgv: [] },
+      )
+      const ended = once(child, 'exit')
+      const end = async (signal: NodeJS.Signals = 'SIGKILL') => void (child.kill(signal) && (await ended))
+      onTestFinished(() => end())
+      await once(child, 'message')
+      return { child, end }
+    },
+  }
+}
+
+test('an attached node has the API of its holder, and is no member of its own', async () => {
+  const { start, dataDir } = await machine()
+  const [holder, node] = [await start(), await start()]
+  expect(node.status()).toMatchObject({
+    attached: true,
+    peerId: holder.peerId,
+    members: 1,
+    processes: [{}, {}],
+  })
+  const purse = node.actor(Purse, 'ada')
+  expect([await holder.actor(Purse, 'ada').add(), await purse.add()]).toEqual([1, 2])
+  await expect(purse.refuse()).rejects.toBeInstanceOf(PublicError)
+  await expect(node.actor(Purse, 'nobody').with({ mustExist: true }).add()).rejects.toMatchObject({
+    code: 'NOT_FOUND',
+    executed: 'no',
+  })
+  const slow = node.actor(Purse, 'slow').with({ signal: AbortSignal.timeout(50) })
+  await expect(slow.addTo('other', 300)).rejects.toMatchObject({ code: 'CALL_CANCELLED' })
+  await purse.send.add(40)
+  expect(await purse.add(0)).toBe(42)
+  expect(await node.index(Purse, 'byCoins').page({ gte: 42, states: true })).toMatchObject({
+    rows: [{ name: 'ada', state: { coins: 42 } }],
+  })
+  expect(await node.states(Purse, ['ada'])).toEqual(await holder.states(Purse, ['ada']))
+  expect(await purse.history()).toEqual(await holder.actor(Purse, 'ada').history())
+  await node.kv.put('key', new Date(1))
+  expect((await holder.kv.get('key'))?.value).toEqual(new Date(1))
+  await soon(() => purse.status()).toMatchObject({ name: 'ada', status: 'running' })
+  expect((await node.actors({ type: Purse })).actors).toContainEqual(expect.objectContaining({ name: 'ada' }))
+  await node.invite()
+  expect(node.invites()).toHaveLength(1)
+  const { file } = await node.backup(join(dataDir, 'backup'))
+  await node.deleteActor(Purse, 'ada')
+  expect(await node.hasActor(Purse, 'ada')).toBe(false)
+  await node.restoreActor(file, Purse, 'ada')
+  await purse.send.add()
+  await node.leave()
+  expect(await holder.actor(Purse, 'ada').coins()).toBe(43)
+  await expect(purse.add()).rejects.toMatchObject({ code: 'MESH_UNAVAILABLE', executed: 'no' })
+  await soon(() => meshOf(holder).registry!.attached.size).toBe(0)
+})
+
+test('its transactions commit together or not at all', async () => {
+  const { start } = await machine()
+  const [, node] = [await start(), await start()]
+  const [ada, bob] = [node.actor(Purse, 'ada'), node.actor(Purse, 'bob')]
+  const pay = async () => {
+    await ada.add(-1)
+    return node.transaction(() => bob.add())
+  }
+  await Promise.all(Array.from({ length: 10 }, () => node.transaction(pay)))
+  const mistake = new RangeError('no')
+  let late: Promise<unknown> | undefined
+  const failing = node.transaction(async () => {
+    await pay()
+    await bob.send.add()
+    expect((await node.index(Purse, 'byCoins').get(11))?.name).toBe('bob')
+    late = sleep(200)
+      .then(() => bob.add())
+      .catch((error) => error.code)
+    throw mistake
+  })
+  await expect(failing).rejects.toBe(mistake)
+  expect(await late).toBe('BAD_STATE_CHANGE')
+  for (const _ of [1, 2]) expect(await node.transaction(pay, { idempotencyKey: 'once' })).toBe(11)
+  expect(await node.transaction(async () => (await ada.coins()) + (await bob.coins()))).toBe(0)
+})
+
+/** Keeps a node busy with every kind of change. The returned function ends that, and checks that each took effect once. */
+function load(node: MeshNode, prefix = ''): () => Promise<void> {
+  const purse = (name: string) => node.actor(Purse, prefix + name)
+  let isStopped = false
+  const loop = async (step: (n: number) => Promise<unknown>): Promise<number> => {
+    let n = 0
+    while (!isStopped) await step(n++)
+    return n
+  }
+  const counts = Promise.all([
+    loop((n) =>
+      Promise.all([
+        purse('list').note(3 * n),
+        purse('list').send.note(3 * n + 1),
+        purse('list').note(3 * n + 2),
+      ]),
+    ),
+    loop(() => purse('outer').addTo(`${prefix}inner`, 20)),
+    loop(() => node.transaction(() => Promise.all([purse('from').add(-1), purse('to').add()]))),
+    loop((n) =>
+      node.createActor(Purse, `${prefix}${n}`).then(() => node.deleteActor(Purse, `${prefix}${n}`)),
+    ),
+  ])
+  counts.catch(() => {})
+  return async () => {
+    isStopped = true
+    const [notes, nested, transfers] = await counts
+    expect(await purse('list').tokens()).toEqual(Array.from({ length: 3 * notes }, (_, n) => n))
+    const coins = ['outer', 'inner', 'from', 'to'].map((name) => purse(name).coins())
+    expect(await Promise.all(coins)).toEqual([nested, nested, -transfers, transfers])
+  }
+}
+
+test.each([1, 3])(
+  '[forwarded-keeps-id], [process-owns-commit]: nothing is lost or doubled when holders end, in a mesh of %i',
+  { timeout: 120_000 },
+  async (machines) => {
+    const { start, spawn } = await machine()
+    let holder = await spawn()
+    const script = await start({ host: false })
+    for (let n = 1; n < machines; n++)
+      await (await machine()).start({ invite: await script.invite(), keep: true })
+    const checks = [load(script)]
+    for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
+      const next = await spawn()
+      await holder.end(signal)
+      holder = next
+    }
+    const worker = await start()
+    checks.push(load(worker, 'worker '))
+    await worker.actor(Purse, 'up').addTo('also up', 300)
+    await holder.end()
+    await soon(() => holds(worker)).toBe(true)
+    for (const check of checks) await check()
+    expect([holds(script), worker.members().length]).toEqual([false, machines])
+  },
+)
+
+test('[step-down-loses-nothing]: a new release takes over, and all that the old one has open goes on', async () => {
+  class Next extends Purse {
+    double() {
+      return this.add(this.state.coins)
+    }
+  }
+  const { start } = await machine({ settings: { leaveTimeoutMs: 300 } })
+  const old = await start()
+  const purse = (await old.actor(Purse, 'bob').friend('ada')) as RefOf<typeof Purse>
+  await purse.add(1_000_000)
+  const seen = { coins: 0 as unknown, rich: 0 as unknown, fed: 0 as unknown, activations: 0 }
+  const watch = purse.watch.coins()
+  watch.subscribe(({ value }) => Object.assign(seen, { coins: value }))
+  old
+    .index(Purse, 'byCoins')
+    .watchCount({ gt: 1_000_000 })
+    .subscribe(({ value }) => Object.assign(seen, { rich: value }))
+  old.on('actor:activated', ({ name }) => name === 'fresh' && seen.activations++)
+  const feed = (async () => {
+    for await (const { name, state } of old.changes(Purse)) if (name === 'ada') seen.fed = state?.coins
+  })().catch((error) => error.code)
+  const presence = purse.presence('first')
+  const check = load(old)
+  const long = old.actor(Purse, 'long').addTo('longer', 1000)
+
+  const next = await start({ actors: { Purse: Next } })
+  expect(await next.actor(Next, 'ada').double()).toBe(2_000_000)
+  await watch.fresh()
+  expect([seen.coins, await long, holds(old), holds(next)]).toEqual([2_000_000, 1, false, true])
+  presence.set('second')
+  await old.actor(Purse, 'fresh').add()
+  await soon(() => seen).toEqual({ coins: 2_000_000, rich: 1, fed: 2_000_000, activations: 1 })
+  await soon(() => purse.here()).toEqual(['second'])
+
+  await next.leave()
+  await purse.add(-2_000_000)
+  await soon(() => seen).toMatchObject({ coins: 0, rich: 0, fed: 0 })
+  await check()
+  await old.close()
+  expect(await feed).toBe('MESH_UNAVAILABLE')
+})
+
+test('neither an old release nor a script displaces a server, but a server displaces a script', async () => {
+  class Report extends Actor {}
+  const { start } = await machine()
+  const script = await start()
+  const v1 = await start({ release: 'v1', services: {} })
+  const v2 = await start({ release: 'v2', services: {} })
+  const others = [
+    await start({ release: 'v1', services: {} }),
+    await start({ release: 'v3', services: {}, actors: { Report } }),
+  ]
+  const second = await start({ release: 'v2', services: {} })
+  await soon(() => [script, v1, v2, ...others, second].filter(holds)).toEqual([v2])
+  await v2.leave()
+  await soon(() => holds(second)).toBe(true)
+})
+
+test('a release that cannot start leaves the directory to the one before', async () => {
+  const { start } = await machine()
+  const old = await start({ release: 'v1' })
+  const check = load(old)
+  const { host } = new URL((await listening(createServer())).url)
+  await expect(start({ release: 'v2', listen: [host] })).rejects.toMatchObject({ code: 'PORT_IN_USE' })
+  await check()
+  expect(holds(old)).toBe(true)
+})
+
+test('nodes that start together found one mesh, and "mesh leave" ends them all', async () => {
+  const { start, dataDir } = await machine({ control: true })
+  const nodes = await Promise.all([start(), start(), start()])
+  expect((await Promise.all(nodes.map((node) => node.actor(Purse, 'a').add()))).sort()).toEqual([1, 2, 3])
+  await new ControlSocket(dataDir, { what: 'the node', notRunning: 'no node' }).send(
+    'POST /v1/leave',
+    {},
+    20_000,
+  )
+  await Promise.all(nodes.map(({ closed }) => closed))
+})
+
+test('a process without the key, or with the invite of another mesh, does not attach', async () => {
+  const { start } = await machine()
+  const encryption = { key: randomBytes(32) }
+  await start({ encryption })
+  await expect(start()).rejects.toMatchObject({ code: 'WRONG_KEY' })
+  const invite = await (await (await machine()).start()).invite()
+  await expect(start({ encryption, invite })).rejects.toMatchObject({ code: 'DATA_DIR_OTHER_MESH' })
+})
+
+test('[lock-makes-holder]: a frozen holder keeps the directory, and calls keep their limits', async () => {
+  const { start, spawn } = await machine()
+  const { child } = await spawn()
+  const purse = (await start()).actor(Purse, 'ada')
+  await purse.add()
+  child.kill('SIGSTOP')
+  await expect(purse.with({ timeoutMs: 200 }).coins()).rejects.toThrow(/holds .* does not answer/)
+  child.kill('SIGCONT')
+  await expect(purse.with({ maxRetries: 0 }).crash()).rejects.toMatchObject({
+    code: 'ACTOR_UNAVAILABLE',
+    executed: 'unknown',
+  })
+  expect(await purse.add()).toBe(2)
+})
+
+test('[detached-is-final]: a process that the mesh has forgotten repeats no call, and makes new ones', async () => {
+  const { start } = await machine()
+  const [holder, node] = [await start(), await start()]
+  const open = node
+    .actor(Purse, 'outer')
+    .addTo('inner', 20_000)
+    .catch((error) => error.code)
+  await soon(() => node.actor(Purse, 'inner').coins()).toBe(1)
+  for (const boot of meshOf(holder).registry!.attached) await meshOf(holder).command({ kind: 'detach', boot })
+  await holder.close()
+  expect(await open).toBe('CALL_EXPIRED')
+  expect(await node.actor(Purse, 'inner').add()).toBe(2)
+})
+
+test('the gateways of all processes share their event streams, and each process answers health checks', async () => {
+  const { start } = await machine()
+  const port = await listening(createServer())
+  port.kill()
+  const metrics = new URL(port.url).host
+  const nodes = [await start(), await start({ metrics }), await start({ metrics })]
+  const servers = nodes.map((node) => {
+    const server = createServer()
+    createGateway(node, {
+      user: () => ({ id: 'ada' }),
+      actors: (expose) => ({ Purse: expose(Purse, { allow: () => true, methods: { add: [] } }) }),
+    }).attach(server)
+    return server
+  })
+  const { url, seen } = await balance(servers, 'refuse')
+  const client = createClient({ url, transport: 'http' })
+  onTestFinished(client.close)
+  const purse = client.actor('Purse' as never, 'ada') as unknown as RefOf<typeof Purse>
+  for (let n = 1; n <= 6; n++) expect(await purse.add()).toBe(n)
+  expect(seen.streams).toBe(1)
+  const health = async () => (await fetch(`http://${metrics}/servingz`)).status
+  await soon(health).toBe(200)
+  await nodes[1]!.leave()
+  await soon(health).toBe(200)
+})

@@ -1,0 +1,218 @@
+// The holder's side of one attached process: carries out its requests with the peer.
+//
+// - [closing-holder-is-silent] A request that fails because the peer closes gets no answer. Its process takes it to the next
+//   holder, as after a crash. So a planned stop and `kill -9` take one path.
+
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { once } from 'node:events'
+import { type BootId, bootId } from '../../mesh/ids.ts'
+import { forwarding } from '../actors/call/forwarded.ts'
+import { lateCall } from '../actors/call/scope.ts'
+import { toFrame } from '../actors/messages/remote-error.ts'
+import type { Committer } from '../actors/transaction/app-transactions.ts'
+import type { CallOptions } from '../api/call-options.ts'
+import { MeshError, MeshUnavailableError } from '../api/errors.ts'
+import type { TransactionWork } from '../api/transactions.ts'
+import { MESH } from '../driver/mesh-handle.ts'
+import type { Page } from '../ops/metrics/server.ts'
+import type { Node } from '../peer/node.ts'
+import { realRandom } from '../ports/real-world.ts'
+import { routeOf } from '../web/http/streams.ts'
+import type { Asked, Channel } from './channel.ts'
+import {
+  ASK_NEXT_HOLDER,
+  type Envelope,
+  type Kind,
+  METHODS,
+  REGISTER_AGAIN,
+  type Requests,
+} from './protocol.ts'
+import { ServedWatch, typeAt } from './watches.ts'
+
+/** A process that has not confirmed this many events misses further ones. Otherwise a frozen one would fill the holder's memory. */
+const MOST_EVENTS = 10_000
+/** Shorter than a call waits, so that its error can name the cause. */
+const REGISTER_MS = 5000
+
+type Handlers = {
+  readonly [K in Kind]: (body: Requests[K][0], options: CallOptions, asked: Asked<Requests[K][1]>) => unknown
+}
+
+export interface AttachmentInit {
+  readonly peer: Node
+  readonly channel: Channel
+  readonly page: (path: string) => Promise<Page>
+  /** Sends the process a new view. */
+  readonly show: () => void
+}
+
+export class Attachment {
+  /** The ID under which the process calls, once it has registered here. */
+  caller: BootId | undefined
+  /** Its running requests that the next holder could not repeat. */
+  unrepeatable = 0
+  readonly #init: AttachmentInit
+  readonly #handlers: Handlers
+  readonly #watches = new Map<number, ServedWatch>()
+  /** The asynchronous contexts of the running functions of transactions. */
+  readonly #runs = new Map<number, ReturnType<typeof AsyncLocalStorage.snapshot>>()
+  readonly #calls = new Set<Promise<unknown>>()
+  #lastRun = 0
+
+  constructor(init: AttachmentInit) {
+    const { peer, page } = init
+    const { runtime } = peer
+    const { client, queries } = runtime
+    this.#init = init
+    this.#handlers = {
+      register: (known) => this.#register(known),
+      call: ({ target, method, args }, options) =>
+        client.callBytes(runtime.targetOf(target), method, args, options),
+      send: (...request) => this.#send(...request),
+      history: ({ target, given }) => runtime.invokeOn(runtime.targetOf(target)).history(given as never),
+      rewind: ({ target, given }, options) =>
+        runtime.invokeOn(runtime.targetOf(target)).rewind(given as never, options),
+      method: (...request) => this.#method(request[0], request[1]),
+      select: ({ type, index, selection }, options) => {
+        const invoke = queries.index(typeAt(runtime, type, selection?.states === true), index)
+        return selection ? invoke.select(selection, options) : invoke.status(options)
+      },
+      changedRows: ({ type, index }) => queries.index(typeAt(runtime, type, false), index).changedRows(),
+      states: ({ type, names }, options) =>
+        queries.states(typeAt(runtime, type, true) as never, names, options),
+      changes: async ({ type, ...from }, options, { back }) => {
+        for await (const change of queries.changes(typeAt(runtime, type, true), { ...from, ...options }))
+          await back(change)
+      },
+      transaction: (_, options, asked) => this.#transaction(options, asked),
+      commit: (commit, { timeoutMs = commit.timeoutMs }) =>
+        runtime.transactions.commit({ ...commit, timeoutMs }),
+      watch: (body, _, asked) => {
+        const watch = new ServedWatch(peer, body, asked)
+        this.#watches.set(body.id, watch)
+        return watch.run().finally(() => this.#watches.delete(body.id))
+      },
+      fresh: async ({ id, present }) => {
+        await this.#watches.get(id)?.fresh(present)
+        if (peer.isClosing) await init.channel.closed // The end of a subscription also ends that wait.
+      },
+      events: (event, _, asked) => this.#events(event, asked),
+      batch: (body) => routeOf(peer[MESH]).forward(body.peer, body.batch),
+      page,
+    }
+  }
+
+  /** A call has begun when this returns [forwarded-keeps-order]. */
+  async handle(kind: Kind, { body, options: sent, call, run }: Envelope, asked: Asked): Promise<unknown> {
+    const { peer, channel } = this.#init
+    if (
+      peer.isEnding &&
+      run === undefined &&
+      call === undefined &&
+      (kind === 'transaction' || isUnrepeatable(kind, body))
+    )
+      throw new MeshError(ASK_NEXT_HOLDER, 'this holder is ending')
+    if (call && !peer[MESH].registry?.attached.has(call.id.caller as BootId))
+      throw new MeshError(REGISTER_AGAIN, 'the caller is not listed')
+    const { callback, ...rest } = sent
+    const options = {
+      ...rest,
+      ...(asked.signal && { signal: asked.signal }),
+      ...(callback && { [callback]: (value: unknown) => void asked.back(value).catch(() => {}) }),
+    }
+    const work = async () => this.#handlers[kind](body as never, options, asked)
+    const inRun = run === undefined ? undefined : this.#runs.get(run)
+    if (run !== undefined && inRun === undefined) throw lateCall()
+    const answer = inRun ? inRun(work) : call ? forwarding(call, work) : work()
+    if (call) this.#calls.add(answer)
+    try {
+      return await answer
+    } catch (error) {
+      if (peer.isClosing) await channel.closed // [closing-holder-is-silent]
+      throw error
+    } finally {
+      this.#calls.delete(answer)
+    }
+  }
+
+  /** The process has ended. Its last calls and sends still need its ID. */
+  async end(): Promise<void> {
+    if (this.#calls.size > 0) await Promise.allSettled(this.#calls)
+    if (this.caller !== undefined) detach(this.#init.peer, this.caller)
+  }
+
+  async #register(known: BootId | undefined): Promise<BootId> {
+    const mesh = this.#init.peer[MESH]
+    const isListed = (): boolean => mesh.registry?.attached.has(known!) === true
+    this.caller = known
+    if (known !== undefined) {
+      if (!isListed()) await mesh.catchUp(REGISTER_MS)
+      if (isListed()) return known
+    }
+    const boot = bootId(mesh.self, realRandom.id()) // [detached-is-final]
+    this.caller = boot
+    const result = await mesh.command({ kind: 'attach', boot }, REGISTER_MS)
+    if (!result.ok) throw new MeshUnavailableError(result.detail)
+    return boot
+  }
+
+  async #send(
+    { target, method, args }: Requests['send'][0],
+    options: CallOptions,
+    { back }: Asked<undefined>,
+  ): Promise<void> {
+    const { runtime } = this.#init.peer
+    const { promise, resolve } = Promise.withResolvers<void>()
+    await runtime.client.send(runtime.targetOf(target), method, args, options, () => resolve())
+    back(undefined).catch(() => {})
+    await promise
+  }
+
+  async #method({ name, args, hasOptions }: Requests['method'][0], options: CallOptions): Promise<unknown> {
+    const { peer, show } = this.#init
+    const count = Number(METHODS[name] === 'fail')
+    this.unrepeatable += count
+    try {
+      return await Reflect.apply(peer[name], peer, hasOptions ? [...args, options] : args)
+    } finally {
+      this.unrepeatable -= count
+      if (count > 0 || ['invite', 'resume', 'migrate'].includes(name)) show() // The next `status()` shows what it has done.
+    }
+  }
+
+  #transaction(options: CallOptions, { back }: Asked<Requests['transaction'][1]>): Promise<unknown> {
+    const work: TransactionWork<unknown> = ({ signal }) => {
+      const run = ++this.#lastRun
+      this.#runs.set(run, AsyncLocalStorage.snapshot())
+      return back(run, signal).finally(() => this.#runs.delete(run))
+    }
+    return this.#init.peer.runtime.transactions.run(work, options, back as Committer)
+  }
+
+  async #events(event: Requests['events'][0], { signal, back }: Asked<Requests['events'][1]>): Promise<void> {
+    const { peer, channel, show } = this.#init
+    let unconfirmed = 0
+    const stop = peer.on(event, async (detail) => {
+      if (channel.isLocal) return back([detail])
+      // These tell an app that its own node ends.
+      if ('code' in detail && ['STOPPED', 'NOT_HANDED_OVER'].includes(detail.code)) return
+      if (unconfirmed >= MOST_EVENTS) return
+      if (/^(peer|head):/.test(event)) show()
+      unconfirmed++
+      await back(
+        'error' in detail ? [{ ...detail, error: undefined }, toFrame(detail.error)] : [detail],
+      ).catch(() => {})
+      return unconfirmed--
+    })
+    signal!.addEventListener('abort', stop)
+    await once(signal!, 'abort')
+  }
+}
+
+const isUnrepeatable = (kind: Kind, body: unknown): boolean =>
+  kind === 'method' && METHODS[(body as Requests['method'][0]).name] === 'fail'
+
+/** If it fails, the holder's next look for dead processes repeats it. */
+export function detach(peer: Node, boot: BootId): void {
+  peer[MESH].command({ kind: 'detach', boot }).catch(() => {})
+}

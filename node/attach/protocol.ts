@@ -1,0 +1,178 @@
+// What the holder of a data directory and the processes that are attached to it ask each other (ADR 0078).
+
+import type { Referent } from '../../checkpoint/records/reference.ts'
+import type { BootId } from '../../mesh/ids.ts'
+import type { Forwarded } from '../actors/call/forwarded.ts'
+import type { Selection } from '../actors/messages/query-requests.ts'
+import type { ErrorFrame } from '../actors/messages/remote-error.ts'
+import type { Commit } from '../actors/transaction/app-transactions.ts'
+import type { ActorClass } from '../api/actor.ts'
+import type { CallOptions } from '../api/call-options.ts'
+import type { Change, ChangesOptions } from '../api/indexes.ts'
+import type { MeshNode, NodeEvents } from '../api/node.ts'
+import type { PresenceIdentity, WatchState } from '../api/watch.ts'
+import type { Batch } from '../web/http/streams.ts'
+import type { Candidate } from './succession.ts'
+
+/** Rises with each change here that an earlier release of actor-mesh would misread. */
+export const VERSION = 1
+
+export interface Hello {
+  readonly version: number
+  readonly candidate: Candidate
+  readonly keyIds: readonly string[]
+  /** That of its invite. */
+  readonly meshId: string | undefined
+}
+
+/** The methods that answer at once. An attached process answers them from a {@link View}. */
+export const VIEWED = ['status', 'members', 'groups', 'reports', 'invites', 'migrations'] as const
+export type Viewed = (typeof VIEWED)[number]
+
+export type View = { readonly [Name in Viewed]: ReturnType<MeshNode[Name]> } & {
+  readonly dashboard: string | undefined
+  readonly isCutOff: boolean
+}
+
+/** What a holder tells an attached process. */
+export interface Notices {
+  readonly view: View
+  /** How many come before it in the succession. Infinity if it must not take over. */
+  readonly place: number
+  /** `process`: the holder ends on purpose. `member`: an operator has ended the peer, so all its processes go. */
+  readonly ending: 'process' | 'member'
+  readonly batch: Batch
+}
+
+/**
+ * The asynchronous methods of a node, and what becomes of each if the holder ends before its answer.
+ *
+ * - `repeat`: it reads, or a second time does no harm. The next holder gets it.
+ * - `call`: it is a call to the actor of its first two arguments, and is repeated under its ID.
+ * - `fail`: an operator has to look before repeating it.
+ */
+export const METHODS = {
+  actors: 'repeat',
+  hasActor: 'repeat',
+  actorState: 'repeat',
+  explainActor: 'repeat',
+  metrics: 'repeat',
+  workflows: 'repeat',
+  consumers: 'repeat',
+  deadLetters: 'repeat',
+  deadLetterGroups: 'repeat',
+  jobs: 'repeat',
+  resume: 'repeat',
+  migrate: 'repeat',
+  erase: 'repeat',
+  verifyArchive: 'repeat',
+  invite: 'repeat',
+
+  createActor: 'call',
+  restartActor: 'call',
+  deleteActor: 'call',
+  importActor: 'call',
+  terminateWorkflow: 'call',
+
+  resetConsumer: 'fail',
+  retryDeadLetters: 'fail',
+  dropDeadLetters: 'fail',
+  runJob: 'fail',
+  withdrawInvite: 'fail',
+  rotateSecret: 'fail',
+  setRole: 'fail',
+  removePeer: 'fail',
+  expel: 'fail',
+  deleteType: 'fail',
+  backup: 'fail',
+  backupPeer: 'fail',
+  takeOverArchive: 'fail',
+  restoreActors: 'fail',
+  restoreActor: 'fail',
+  rescueRegistry: 'fail',
+  rescueActors: 'fail',
+} as const satisfies Partial<Record<keyof MeshNode, string>>
+export type Method = keyof typeof METHODS
+
+/** Options without their signal and their callback, which the channel carries. `callback`: the name of that. */
+export type SentOptions = Omit<CallOptions, 'signal' | 'onCost'> & {
+  readonly callback?: 'onCost' | 'onProgress'
+}
+
+/** The type of a query. A class cannot leave its process, so it becomes its name and its version. */
+export type Queried = string | ActorClass | readonly [name: string, version: number]
+
+export interface Called {
+  readonly target: Referent
+  readonly method: string
+  readonly args: Uint8Array
+}
+
+export interface Indexed {
+  readonly type: Queried
+  readonly index: string
+}
+
+/** What a watch follows. */
+export type Source =
+  | Called
+  | (Indexed & { readonly selection: Selection })
+  | { readonly target: Referent; readonly identity: PresenceIdentity }
+
+/** The next state of a watch, with a patch in place of its value; or processor time that it has cost. */
+export type WatchNews =
+  | number
+  | readonly [state: Omit<WatchState<unknown>, 'value'>, patch: Uint8Array | undefined]
+
+/** Comes with every request. */
+export interface Envelope<Body = unknown> {
+  readonly body: Body
+  readonly options: SentOptions
+  /** For a call. */
+  readonly call: Forwarded | undefined
+  /** The run of a transaction's function that has made it. */
+  readonly run: number | undefined
+}
+
+/** The requests of an attached process, each with its body, and with what the holder asks back. */
+export interface Requests {
+  /** Answers with the ID under which the process calls: the given one if it is still listed, or a new one. */
+  readonly register: [BootId | undefined, never]
+  readonly call: [Called, never]
+  /** Asks back when the send is under way, and answers when it is over. */
+  readonly send: [Called, undefined]
+  readonly history: [{ readonly target: Referent; readonly given: unknown }, never]
+  readonly rewind: [{ readonly target: Referent; readonly given: unknown }, never]
+  /** `hasOptions`: they are its last argument. */
+  readonly method: [
+    { readonly name: Method; readonly args: readonly unknown[]; readonly hasOptions: boolean },
+    never,
+  ]
+  readonly select: [Indexed & { readonly selection: Selection | undefined }, never]
+  readonly changedRows: [Indexed, never]
+  readonly states: [{ readonly type: Queried; readonly names: readonly string[] }, never]
+  readonly changes: [{ readonly type: Queried } & Pick<ChangesOptions, 'after' | 'follow'>, Change]
+  /** Asks back for a run of the function, by its number, and for the commit. */
+  readonly transaction: [undefined, number | Commit]
+  readonly commit: [Commit, never]
+  readonly watch: [
+    {
+      readonly id: number
+      readonly source: Source
+      readonly isRelay: boolean
+      readonly present: Uint8Array | undefined
+    },
+    WatchNews,
+  ]
+  readonly fresh: [{ readonly id: number; readonly present: Uint8Array | undefined }, never]
+  readonly events: [keyof NodeEvents, readonly [detail: object, error?: ErrorFrame]]
+  readonly batch: [{ readonly peer: string; readonly batch: Batch }, never]
+  readonly page: [string, never]
+}
+export type Kind = keyof Requests
+
+/** Codes with which a holder refuses a request that it has not begun: it is ending, or the caller has to register again. */
+export const ASK_NEXT_HOLDER = 'ASK_NEXT_HOLDER'
+export const REGISTER_AGAIN = 'REGISTER_AGAIN'
+/** Stands at the holder for what the function of a transaction has thrown. That itself stays in its process. */
+export const WORK_THREW = 'WORK_THREW'

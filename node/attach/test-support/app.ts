@@ -1,0 +1,41 @@
+// An app for several processes on one data directory.
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { Actor, index, PublicError } from '../../index.ts'
+
+export class Purse extends Actor {
+  static readonly options = { readOnly: ['coins', 'tokens', 'here', 'friend'] }
+  static readonly indexes = { byCoins: index((state: { coins: number }) => ({ key: state.coins })) }
+  override state = { coins: 0, tokens: [] as number[] }
+
+  add(coins = 1) {
+    this.state.coins += coins
+    return this.state.coins
+  }
+  note(token: number) {
+    return this.state.tokens.push(token)
+  }
+  async addTo(name: string, pauseMs = 0): Promise<number> {
+    await this.context.actor(Purse, name).add()
+    await sleep(pauseMs)
+    return this.add()
+  }
+  refuse(): void {
+    throw new PublicError('EMPTY', 'no coins', { data: { since: new Date(5) } })
+  }
+  crash(): void {
+    process.kill(process.pid, 'SIGKILL')
+  }
+  coins() {
+    return this.state.coins
+  }
+  tokens() {
+    return this.state.tokens
+  }
+  here() {
+    return [...this.context.present.values()]
+  }
+  friend(name: string): unknown {
+    return this.context.actor(Purse, name)
+  }
+}

@@ -1,0 +1,234 @@
+// Watches and presences that go on from one holder to the next. Each holder begins them anew. Its first value is as fresh as
+// a read [first-value-is-fresh], so values never go back.
+//
+// Between two processes, only one state is under way at a time, as a patch. So a slow process skips values, and the holder
+// keeps no queue for it.
+
+import { encode } from '../../checkpoint/records/codec.ts'
+import { VALUE } from '../../checkpoint/records/patches.ts'
+import type { MakeRef } from '../../checkpoint/records/reference.ts'
+import { difference } from '../actors/execute/diff.ts'
+import type { Runtime } from '../actors/runtime.ts'
+import type { Following, Relay } from '../actors/watch/reader.ts'
+import { NOT_BEGUN } from '../actors/watch/subscription.ts'
+import { nextValue } from '../actors/watch/values.ts'
+import type { ActorClass } from '../api/actor.ts'
+import { BadInputError } from '../api/errors.ts'
+import { outside } from '../api/running-call.ts'
+import type { WatchState } from '../api/watch.ts'
+import type { Node } from '../peer/node.ts'
+import { type Asked, type Channel, ChannelClosed } from './channel.ts'
+import { type Forwarder, nodeClosed } from './forwarder.ts'
+import type { Queried, Requests, Source, WatchNews } from './protocol.ts'
+
+type State = WatchState<unknown>
+type Listener = (state: State) => void
+
+export interface Watcher {
+  readonly listener: Listener
+  readonly relay?: Relay | undefined
+  /** For a presence: its newest value. */
+  readonly present?: () => Uint8Array | undefined
+}
+
+/** The holder's own class for that of another process. `readsStates`: throws if its states would have another shape. */
+export function typeAt(runtime: Runtime, type: Queried, readsStates: boolean): string | ActorClass {
+  if (typeof type !== 'object') return type
+  const [name, version] = type
+  const own = runtime.infoOf(name)
+  if (own === undefined || !readsStates) return name
+  if (own.version === version) return own.type
+  throw new BadInputError(
+    `this process has version ${version} of ${name}, but the one that runs the actors has version ${own.version}. Read the states with that release, or by a method`,
+  )
+}
+
+/** Follows the source in the holder's own process. Throws if it is invalid. The listener hears nothing of the peer's end. */
+function followAt(peer: Node, source: Source, { listener, relay, present }: Watcher): Following {
+  const { runtime } = peer
+  const hear: Listener = (state) => (state.isOver && peer.isClosing) || listener(state)
+  if ('index' in source) {
+    const index = runtime.queries.index(typeAt(runtime, source.type, false), source.index)
+    return outside(() => index.follow(source.selection, hear, relay))
+  }
+  const target = runtime.targetOf(source.target)
+  return 'identity' in source
+    ? runtime.subscriptions.announce(target, source.identity, hear, () => present!()!)
+    : runtime.subscriptions.follow(
+        target,
+        runtime.client.queryOf(target, source.method, source.args),
+        hear,
+        relay,
+      )
+}
+
+/** The holder's side of another process's watch. */
+export class ServedWatch {
+  readonly #ended = Promise.withResolvers<void>()
+  readonly #back: Asked<WatchNews>['back']
+  readonly #following: Following
+  #present: Uint8Array | undefined
+  #newest: State = NOT_BEGUN
+  #sent: State = NOT_BEGUN
+  #unconfirmed = 0
+
+  constructor(
+    peer: Node,
+    { source, isRelay, present }: Requests['watch'][0],
+    { signal, back }: Asked<WatchNews>,
+  ) {
+    this.#back = (news) => back(news).catch(() => {})
+    this.#present = present
+    this.#following = followAt(peer, source, {
+      present: () => this.#present,
+      relay: isRelay ? { onCost: this.#back } : undefined,
+      listener: (state) => {
+        if (!state.isOver) this.#newest = state
+        if (state.isOver || this.#unconfirmed === 0) this.#send()
+        if (state.error !== undefined) this.#ended.reject(state.error)
+        else if (state.isOver) this.#ended.resolve()
+      },
+    })
+    signal?.addEventListener('abort', () => this.#ended.resolve())
+  }
+
+  /** Rejects with the error of the watch. */
+  run(): Promise<void> {
+    return this.#ended.promise.finally(() => this.#following.stop())
+  }
+
+  async fresh(present: Uint8Array | undefined): Promise<void> {
+    this.#present = present
+    await this.#following.fresh()
+    this.#send()
+  }
+
+  #send(): void {
+    if (this.#sent === this.#newest) return
+    const { value, ...state } = this.#newest
+    const patch = this.#sent.hasValue ? difference(this.#sent.value, value) : [VALUE, value]
+    this.#sent = this.#newest
+    this.#unconfirmed++
+    void this.#back([state, patch && encode(patch)]).then(() => --this.#unconfirmed === 0 && this.#send())
+  }
+}
+
+export interface Holders {
+  readonly forwarder: Forwarder
+  readonly makeRef: MakeRef
+  /** The peer, while this process holds the directory. */
+  readonly peer: () => Node | undefined
+}
+
+let watches = 0
+
+/** The side of the process that watches. */
+export class LastingWatch implements Following {
+  readonly #holders: Holders
+  readonly #source: (channel: Channel) => Source
+  readonly #watcher: Watcher
+  readonly #awaitingFresh = new Set<() => void>()
+  /** `restarts`: what to add to this holder's count; undefined before its first value. */
+  #at: { readonly channel: Channel; following?: Following; restarts?: number } | undefined
+  #state: State = NOT_BEGUN
+  #isLive = false
+
+  constructor(holders: Holders, source: (channel: Channel) => Source, watcher: Watcher) {
+    this.#holders = holders
+    this.#source = source
+    this.#watcher = watcher
+    holders.forwarder.listeners.add(this.#look)
+    this.#look()
+  }
+
+  fresh(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#awaitingFresh.add(resolve)
+      if (this.#at?.restarts !== undefined) this.#refresh(resolve)
+    })
+  }
+
+  why(): string | Error {
+    const { forwarder } = this.#holders
+    return forwarder.channel && !forwarder.isSilent ? (this.#at?.following?.why() ?? '') : forwarder.why
+  }
+
+  stop(): void {
+    this.#holders.forwarder.listeners.delete(this.#look)
+    this.#at?.following?.stop()
+    this.#at = undefined
+  }
+
+  readonly #look = (): void => {
+    const { channel, isClosed, isSilent } = this.#holders.forwarder
+    if (isClosed) return this.#fail(nodeClosed('no'))
+    if (channel !== undefined && channel !== this.#at?.channel) this.#begin(channel)
+    else if (this.#isLive !== (this.#state.live && !isSilent)) this.#show(this.#state)
+  }
+
+  #begin(channel: Channel): void {
+    this.#at?.following?.stop()
+    this.#at = { channel }
+    const at = this.#at
+    const listener: Listener = (state) => {
+      if (this.#at !== at) return
+      const isFirst = at.restarts === undefined
+      at.restarts ??= this.#state.hasValue ? this.#state.restarts - state.restarts : 0
+      const waiting = isFirst ? [...this.#awaitingFresh] : []
+      this.#show(at.restarts === 0 ? state : { ...state, restarts: state.restarts + at.restarts })
+      for (const resolve of waiting) this.#refresh(resolve)
+    }
+    const peer = channel.isLocal ? this.#holders.peer() : undefined
+    if (peer?.isClosing) return
+    try {
+      const source = this.#source(channel)
+      at.following = peer
+        ? followAt(peer, source, { ...this.#watcher, listener })
+        : this.#followOver(channel, source, listener)
+    } catch (error) {
+      this.#fail(error as Error)
+    }
+  }
+
+  #followOver(channel: Channel, source: Source, listener: Listener): Following {
+    const { relay, present } = this.#watcher
+    const [id, stopped] = [++watches, new AbortController()]
+    const back = (news: WatchNews): void => {
+      if (typeof news === 'number') return relay?.onCost?.(news)
+      const [[state, patch], { value }] = [news, this.#state]
+      listener({ ...state, value: patch ? nextValue(value, patch, this.#holders.makeRef) : value })
+    }
+    const end = (error: unknown): void => {
+      if (!(error instanceof ChannelClosed)) listener({ ...this.#state, isOver: true, error: error as Error })
+    }
+    const body: Requests['watch'][0] = { id, source, isRelay: relay !== undefined, present: present?.() }
+    channel.ask('watch', { body, options: {} }, { signal: stopped.signal, back }).then(end, end)
+    return {
+      fresh: async () =>
+        void (await channel.ask('fresh', { body: { id, present: present?.() }, options: {} })),
+      why: () => '',
+      stop: () => stopped.abort(),
+    }
+  }
+
+  /** If this holder ends first, the next one is asked. */
+  #refresh(resolve: () => void): void {
+    const at = this.#at
+    const done = (): void => {
+      if (!at?.channel.isOpen || (at.channel.isLocal && this.#holders.peer()?.isClosing)) return
+      this.#awaitingFresh.delete(resolve)
+      resolve()
+    }
+    at?.following?.fresh().then(done, () => {})
+  }
+
+  #show(state: State): void {
+    this.#state = state
+    this.#isLive = state.live && !this.#holders.forwarder.isSilent
+    this.#watcher.listener(this.#isLive === state.live ? state : { ...state, live: false })
+  }
+
+  #fail(error: Error): void {
+    queueMicrotask(() => this.#show({ ...this.#state, isOver: true, error }))
+  }
+}
