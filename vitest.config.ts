@@ -42,6 +42,7 @@ const LONG_MESHES = [
   'cli/{check,membership,migrate,node-http,process,rescue,self-restore,rewind,testnet,testnet-background}.test.ts',
   'examples/{basket,chat,examples,tracker,tutorial,workflows}.test.ts',
   'node/actors/*/{backup,hostile-workers,index-files,isolation,type-names}.real.test.ts',
+  'node/attach/*.test.ts',
   'node/web/client/browser.test.ts',
   'node/net/trust/{roles,trust}.test.ts',
   'testnet/{archive,backup,culprits,faults,history,isolation,kv,live-list,missing-links,task-queue,testnet,upgrade}.test.ts',

@@ -120,7 +120,7 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
         false,
       )
       .option('--name <name>', 'for people (default: the host name and the end of the peer id)')
-      .option('--release <name>', 'the release of the app, for people (default: MESH_RELEASE)')
+      .option('--release <name>', 'the release of the app (default: MESH_RELEASE)')
       .option('--labels <k=v,…>', 'for placement, for example zone=a,disk=ssd', parseLabels)
       .option('--resources <k=n,…>', 'what the actors here share, for example gpu=2,slots=10', parseResources)
       .option('--mdns', 'find peers of the same mesh on the local network', false)

@@ -5,13 +5,13 @@ import { pino } from 'pino'
 import { expect, onTestFinished, test } from 'vitest'
 import { createNode, type MeshNode, type NodeOptions } from '../node/index.ts'
 import { Counter, soon } from '../node/net/trust/test-support/nodes.ts'
-import type { Node } from '../node/peer/node.ts'
+import { measuredNodes } from '../node/ops/metrics/offer.ts'
 import { ReservedPorts } from '../node/peer/platform/reserved-ports.ts'
 import { cli, tempDir } from './test-support/run-cli.ts'
 
 const ADVICE = /is a visitor.*keep: true.*MESH_JOIN/s
 
-async function start(options: Partial<NodeOptions> = {}): Promise<Node> {
+async function start(options: Partial<NodeOptions> = {}): Promise<MeshNode> {
   const logger = pino({ level: 'silent' })
   const node = await createNode({
     dataDir: tempDir(),
@@ -21,7 +21,7 @@ async function start(options: Partial<NodeOptions> = {}): Promise<Node> {
     ...options,
   })
   onTestFinished(() => node.close())
-  return node as Node
+  return node
 }
 
 async function freeAddresses(count: number): Promise<string[]> {
@@ -33,6 +33,8 @@ async function freeAddresses(count: number): Promise<string[]> {
 const mesh = ({ dataDir }: MeshNode, command: string) => cli([...command.split(' '), '--data-dir', dataDir])
 const succeeds = async (node: MeshNode, command: string) =>
   expect(await mesh(node, command)).toMatchObject({ code: 0, err: '' })
+const readinessOf = ({ peerId }: MeshNode) =>
+  [...measuredNodes].find(({ peer }) => peer === peerId)!.readiness
 const add = (node: MeshNode) => node.actor(Counter, 'visits').increment()
 const withDuties = (node: MeshNode) =>
   node
@@ -62,7 +64,7 @@ test('[replicas-are-declared]: a single server outlives its scripts, which take 
       missingLinks: [],
     }),
   )
-  expect(await server.readiness.whyNotReady()).toBeUndefined()
+  expect(await readinessOf(server).whyNotReady()).toBeUndefined()
 })
 
 test('[replicas-are-declared]: scripts with the settings of three servers neither found the mesh nor replace a server', async () => {
@@ -89,8 +91,8 @@ test('[only-copy-stays]: a new container beside the only server is told what to 
   const logger = pino({ level: 'warn' }, { write: (line) => void lines.push(line) })
   const visitor = await start({ invite: await old.invite({ role: 'admin' }), logger })
   expect(lines.join()).toMatch(ADVICE)
-  expect(await visitor.readiness.whyNotReady()).toMatch(ADVICE)
-  expect(await visitor.readiness.whyNotServing()).toMatch(ADVICE)
+  expect(await readinessOf(visitor).whyNotReady()).toMatch(ADVICE)
+  expect(await readinessOf(visitor).whyNotServing()).toMatch(ADVICE)
   for (const node of [old, visitor]) {
     await soon(() => expect(node.status().warnings.join()).toMatch(ADVICE))
     for (const condition of ['members=2', 'replicas-ok'])
@@ -99,12 +101,12 @@ test('[only-copy-stays]: a new container beside the only server is told what to 
 
   await visitor.leave()
   const next = await start({ dataDir: visitor.dataDir, keep: true })
-  await soon(async () => expect(await next.readiness.whyNotServing()).toBeUndefined())
-  await soon(async () => expect(await next.readiness.whyNotReady()).toContain('"mesh remove old"'))
+  await soon(async () => expect(await readinessOf(next).whyNotServing()).toBeUndefined())
+  await soon(async () => expect(await readinessOf(next).whyNotReady()).toContain('"mesh remove old"'))
   expect((await mesh(next, 'wait --for replicas-ok --timeout 1ms')).err).toContain('only old keeps')
   await succeeds(next, 'remove old --yes')
   await old.closed
-  await soon(async () => expect(await next.readiness.whyNotReady()).toBeUndefined())
+  await soon(async () => expect(await readinessOf(next).whyNotReady()).toBeUndefined())
   expect(await add(next)).toBe(2)
 })
 

@@ -50,6 +50,10 @@ function describe(status: NodeStatus, consumers: readonly ConsumerStatus[], name
       `${head}, term ${status.term}${status.generation > 0 ? ` after ${count(status.generation, 'rescue')}` : ''}`,
     ],
     ['members', status.members],
+    ...(status.processes ?? []).map(
+      ({ pid, release }, n) =>
+        [n === 0 ? 'holder' : 'attached', `process ${pid}${release ? `, release ${release}` : ''}`] as const,
+    ),
     ...(status.rollOut ? ([['roll-out', status.rollOut]] as const) : []),
     ...(status.migrations ?? []).map((each) => ['migration', migrationText(each)] as const),
     ...Array.from(

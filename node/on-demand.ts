@@ -8,7 +8,8 @@ import type { MeshNode, NodeOptions, RestoreOptions, RestoreOutcome, VerifyOptio
 import { importNative } from './peer/platform/native.ts'
 
 /**
- * Starts a peer. Resolves when the peer takes part in the mesh: a founder when its mesh exists, a joiner when it is
+ * Starts a peer, or attaches to the process that runs the peer of this directory (docs/operating/one-machine.md).
+ * Resolves when the peer takes part in the mesh: a founder when its mesh exists, a joiner when it is
  * admitted, and a returning peer at once (its mesh may still be starting). A joiner also waits up to two seconds for the
  * replicas that let the mesh survive a lost peer. A returning peer with classes that need dedicated shards waits up to five
  * seconds for the head to accept them; a later refusal closes the node. Rejects with DATA_DIR_IN_USE,

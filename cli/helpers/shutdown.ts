@@ -42,10 +42,10 @@ export async function untilStopped(node: Stopping, io: Io, log: Logger): Promise
 }
 
 async function stop(node: Stopping, log: Logger, failed: () => void): Promise<void> {
-  const { actorsHere } = node.status()
+  const { actorsHere, attached } = node.status()
   const others = node.members().filter((member) => !member.self && member.liveness === 'alive')
   log.info(
-    others.length === 0
+    others.length === 0 || attached
       ? 'stopping; everything is kept in the data directory'
       : `leaving: handing ${count(actorsHere, 'actor')} over to ${count(others.length, 'other peer')} (Ctrl-C again stops at once)`,
   )

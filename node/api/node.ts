@@ -153,7 +153,7 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
   readonly settings?: NodeSettings
   /** Default: warnings on stderr. */
   readonly logger?: Logger
-  /** Serve the local control socket that the `mesh` commands use. Default false. */
+  /** Answer the `mesh` commands on the local control socket. Default false. */
   readonly control?: boolean
   /**
    * Serve a web page about the mesh on this machine (docs/operating/observing.md), at the address {@link MeshNode.dashboard}. Also

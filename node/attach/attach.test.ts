@@ -6,8 +6,9 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { temporaryDirectory } from '../../checkpoint/store/test-support/temporary-directory.ts'
+import { AppTransactions } from '../actors/transaction/app-transactions.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
 import { Actor, createNode, type MeshNode, type NodeOptions, PublicError, type RefOf } from '../index.ts'
 import { ControlSocket } from '../ops/control/socket.ts'
@@ -110,6 +111,23 @@ test('its transactions commit together or not at all', async () => {
   expect(await late).toBe('BAD_STATE_CHANGE')
   for (const _ of [1, 2]) expect(await node.transaction(pay, { idempotencyKey: 'once' })).toBe(11)
   expect(await node.transaction(async () => (await ada.coins()) + (await bob.coins()))).toBe(0)
+})
+
+test('[process-owns-commit]: a transaction whose holder ends just after the commit does not run again', async () => {
+  const { start } = await machine()
+  const [holder, node] = [await start(), await start()]
+  // The holder has the outcome, and never passes it on.
+  const { run } = AppTransactions.prototype
+  using _ = vi.spyOn(AppTransactions.prototype, 'run').mockImplementationOnce(async function (
+    this: AppTransactions,
+    ...args
+  ) {
+    await run.apply(this, args)
+    await holder.close()
+  })
+  const purses = ['ada', 'bob'].map((name) => node.actor(Purse, name))
+  expect(await node.transaction(() => Promise.all(purses.map((purse) => purse.add())))).toEqual([1, 1])
+  expect(await purses[1]!.coins()).toBe(1)
 })
 
 /** Keeps a node busy with every kind of change. The returned function ends that, and checks that each took effect once. */

@@ -28,6 +28,7 @@ import { ControlSocket } from '../ops/control/socket.ts'
 import { ControlError } from '../ops/control/wire.ts'
 import type { MeasuredNode } from '../ops/metrics/peer-state.ts'
 import { type MetricsPages, type Page, pagesOf, unavailablePage } from '../ops/metrics/server.ts'
+import { NOT_ADMITTED } from '../ops/observe/readiness.ts'
 import { readOptions, startPeer } from '../peer/create-node.ts'
 import type { HolderLock } from '../peer/directory/holder-lock.ts'
 import { JOIN_TIMEOUT_MS } from '../peer/joining.ts'
@@ -127,7 +128,8 @@ export class Tenancy {
   readonly page = async (path: string): Promise<Page> => {
     if (this.#pages !== undefined) return this.#pages.answer(path)
     const { forwarder } = this.#init
-    if (!this.#hasStarted || this.#end) return unavailablePage('this process is starting or ending')
+    if (!this.#hasStarted) return unavailablePage(NOT_ADMITTED)
+    if (this.#end) return unavailablePage('this process is ending')
     const asking = forwarder.ask({
       kind: 'page',
       body: () => path,

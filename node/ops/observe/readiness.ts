@@ -33,6 +33,8 @@ import { pollUntil, sleep } from '../../ports/timing.ts'
 import { type Obstacle, obstaclesOf, outageOf } from './risks.ts'
 import { visitorAdvice, visitorsOf } from './visitors.ts'
 
+export const NOT_ADMITTED = 'the mesh has not admitted this peer yet. Its log says what it waits for'
+
 /** For all steps of a check together, so that it ends within the five seconds of a usual probe. */
 const CHECK_MS = 4000
 /** The rest of those five seconds. */
@@ -97,9 +99,7 @@ export class Readiness {
   /** Why this peer does not take part in its mesh. Here and below: a sentence, or undefined if all is well. */
   get whyAbsent(): string | undefined {
     if (this.#isEnding()) return 'the peer is leaving its mesh'
-    return this.#driver.admitted
-      ? undefined
-      : 'the mesh has not admitted this peer yet. Its log says what it waits for'
+    return this.#driver.admitted ? undefined : NOT_ADMITTED
   }
 
   /** Why this peer, or its release [broken-release-is-not-ready], must not replace another one yet. Asking begins its trials. */
