@@ -99,6 +99,16 @@ describe('commands', { skip: process.argv[2] !== 'commands' }, () => {
     }
   })
 
+  test('a second server attaches to the first, and takes over after its kill', async () => {
+    const first = start('server.js', 'shared')
+    await first.answers('/count', /^count 1$/)
+    const second = start('server.js', 'shared')
+    await second.answers('/count', /^count 2$/)
+    await first.kill('SIGKILL')
+    await second.answers('/count', /^count 3$/)
+    await counts(4, 'shared')
+  })
+
   test('mesh dev loads an edit', async () => {
     const dev = start(`${MESH} dev mesh.js`, 'dev')
     await dev.prints(/save a file/)
