@@ -812,4 +812,4 @@ export class Runtime {
 const DAEMON_MS = 2000
 
 /** How long a peer that leaves goes on making calls for an app that always has some open. */
-const LAST_CALLS_MS = 1000
+export const LAST_CALLS_MS = 1000

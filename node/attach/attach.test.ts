@@ -15,6 +15,7 @@ import { ControlSocket } from '../ops/control/socket.ts'
 import { createClient } from '../web/client/index.ts'
 import { balance, listening } from '../web/client/test-support/balancer.ts'
 import { createGateway } from '../web/http/index.ts'
+import type { ReloadableNode } from './process-node.ts'
 import { Purse } from './test-support/app.ts'
 
 const soon = <T>(read: () => T) => expect.poll(read, { timeout: 20_000 })
@@ -254,6 +255,39 @@ test('a release that cannot start leaves the directory to the one before', async
   await expect(start({ release: 'v2', listen: [host] })).rejects.toMatchObject({ code: 'PORT_IN_USE' })
   await check()
   expect(holds(old)).toBe(true)
+})
+
+test('a process with a broken declaration fails at its start, and not at its take-over', async () => {
+  const { start } = await machine()
+  await start({ control: true })
+  for (const broken of [{ jobs: { nightly: {} } }, { consumers: { search: {} } }])
+    await expect(start(broken as never)).rejects.toMatchObject({ code: 'BAD_INPUT' })
+})
+
+test('a script of a newer release that has found the lock free makes way for the server', async () => {
+  const { start } = await machine()
+  await (await start({ release: 'v1' })).close()
+  await start({ release: 'v2', host: false })
+  expect(holds(await start({ release: 'v1' }))).toBe(true)
+})
+
+test('a busy attached node loses no call to an edit, and leaves without one in doubt', async () => {
+  const { start, dataDir } = await machine()
+  const [holder, node] = [await start(), (await start()) as ReloadableNode]
+  const options = { dataDir, actors: { Purse } }
+  const check = load(node)
+  const long = node.actor(Purse, 'long').addTo('longer', 500)
+  await node.actor(Purse, 'up').addTo('also up', 100)
+  await node.reload(options, options)
+  await check()
+  expect(await long).toBe(1)
+
+  let coins = 0
+  const busy = (async () => {
+    for (;;) coins = await node.actor(Purse, 'ada').add()
+  })().catch((error) => error.executed)
+  await node.leave()
+  expect([await busy, await holder.actor(Purse, 'ada').coins()]).toEqual(['no', coins])
 })
 
 test('nodes that start together found one mesh, and "mesh leave" ends them all', async () => {

@@ -66,6 +66,9 @@ export class Attachment {
     this.#init = init
     this.#handlers = {
       register: (known) => this.#register(known),
+      keepId: () => {
+        this.caller = undefined
+      },
       call: ({ target, method, args }, options) =>
         client.callBytes(runtime.targetOf(target), method, args, options),
       send: (...request) => this.#send(...request),

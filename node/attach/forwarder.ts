@@ -103,6 +103,8 @@ export class Forwarder {
   #silence: NodeJS.Timeout | undefined
   #isSilent = false
   #isClosed = false
+  /** Set by {@link shut}, and resolved by {@link close}. */
+  #shut: PromiseWithResolvers<void> | undefined
 
   constructor(dataDir: string) {
     this.#dataDir = dataDir
@@ -157,8 +159,21 @@ export class Forwarder {
     this.#planned.add(channel)
   }
 
+  /** This process is about to close its channel, and to attach again with its calls still open [forwarded-keeps-id]. */
+  keepId(): void {
+    if (this.channel === undefined) return
+    this.expectEnd(this.channel)
+    this.channel.ask('keepId', { options: {} }).catch(() => {})
+  }
+
+  /** Like `Client.shut`: later work is not sent, and fails at the close. Transactions that have begun go on. */
+  shut(): void {
+    this.#shut ??= Promise.withResolvers()
+  }
+
   close(): void {
     this.#isClosed = true
+    this.#shut?.resolve()
     clearTimeout(this.#silence)
     for (const open of this.#open) open.reject(nodeClosed(executedOf(open)))
     this.#notify()
@@ -170,6 +185,8 @@ export class Forwarder {
     const { to, run, weight = 0, options = {}, what } = request
     const { signal } = options
     timeoutOf(options)
+    const isNewWork = run === undefined && request.kind !== 'commit' && !request.isSubscription
+    if (this.#shut && isNewWork && !this.#isClosed) await this.#shut.promise
     if (this.#isClosed) throw nodeClosed('no')
     if (signal?.aborted) throw cancelled(what, signal, 'no')
     if (weight > 0 && this.#weight >= defaultLimits.pendingBytes) {

@@ -5,11 +5,12 @@
 // with that peer. All others go to forwarder.ts.
 
 import { randomUUID } from 'node:crypto'
-import { resolve } from 'node:path'
+import { isAbsolute, resolve } from 'node:path'
 import { checkUser, decodeUser } from '../../checkpoint/records/codec.ts'
 import type { MakeRef, Referent } from '../../checkpoint/records/reference.ts'
 import { parseActorKey } from '../../mesh/ids.ts'
 import { shardIndexOf } from '../../mesh/registry/shard-table.ts'
+import { checkedAddress } from '../actors/archive/archive-reader.ts'
 import { about } from '../actors/call/call-errors.ts'
 import { encodedWithin, throwHere } from '../actors/call/client.ts'
 import { feedLoops, type OpenFeed } from '../actors/call/feed-loops.ts'
@@ -32,6 +33,7 @@ import type { CallOptions } from '../api/call-options.ts'
 import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { Change, ChangesOptions, IndexOf, QueryOptions, StatesOf } from '../api/indexes.ts'
 import type { LeaveOutcome, MeshNode, NodeEvents, NodeOptions } from '../api/node.ts'
+import type { RestoreActorsOptions } from '../api/restoring.ts'
 import { outside } from '../api/running-call.ts'
 import { needed, type Services } from '../api/services.ts'
 import type { ActorStatus } from '../api/status.ts'
@@ -544,6 +546,7 @@ class ProcessNode {
       typeof type === 'function' ? this.#tenancy.types.find(type as ActorClass)!.name : type
     const args = given.map(nameOf)
     if (WITH_FILE.includes(name)) args[0] = resolve(args[0] as string)
+    if (name === 'restoreActors' && args[1]) args[1] = withAbsoluteSource(args[1])
     if (name === 'actors' && args[0])
       args[0] = { ...args[0], type: nameOf(Reflect.get(Object(args[0]), 'type')) }
     const last = Object(args.at(-1))
@@ -590,6 +593,14 @@ class ProcessNode {
       stopped.abort()
     }
   }
+}
+
+/** For the same reason as {@link WITH_FILE}. */
+function withAbsoluteSource({ source, ...options }: RestoreActorsOptions): RestoreActorsOptions {
+  if (source === undefined) return options
+  const address = typeof source === 'string' ? { url: source } : { ...source }
+  const url = checkedAddress(address)
+  return { ...options, source: isAbsolute(url) ? url : source }
 }
 
 const referentOf = ({ type, name, init }: Referent): Referent => ({ type, name, init })

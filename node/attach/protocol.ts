@@ -138,6 +138,8 @@ export interface Envelope<Body = unknown> {
 export interface Requests {
   /** Answers with the ID under which the process calls: the given one if it is still listed, or a new one. */
   readonly register: [BootId | undefined, never]
+  /** The ID stays listed when this channel closes, because the process will attach again. */
+  readonly keepId: [undefined, never]
   readonly call: [Called, never]
   /** Asks back when the send is under way, and answers when it is over. */
   readonly send: [Called, undefined]

@@ -76,14 +76,19 @@ export function outranks(other: Candidate, holder: Candidate, releases: readonly
   if (!covers(other, holder)) return false
   if (releases.indexOf(other.release) > releases.indexOf(holder.release)) return true
   // An older release that has more is no reason: the new one may have dropped a class on purpose.
+  // But a holder without any is a script that has found the lock free during a restart.
   const isOlder =
+    (holder.versions.size > 0 || other.versions.size === 0) &&
     holder.duties.includes('release') &&
     (holder.releaseName === undefined || other.releaseName !== holder.releaseName) &&
     other.release !== holder.release
   return !isOlder && !covers(holder, other)
 }
 
-/** Those that may follow the holder, the best first. One that would run no actors or keep no copies would only be in the way. */
+/**
+ * Those that may follow the holder, the best first. One that would run no actors or keep no copies would only be in the way,
+ * and a script under `sudo` would leave files that the server cannot open.
+ */
 export function lineOf(
   others: readonly Candidate[],
   holder: Candidate,
@@ -92,6 +97,7 @@ export function lineOf(
   const merit = (each: Candidate): number =>
     Number(outranks(each, holder, releases)) + Number(covers(each, holder))
   return others
+    .filter(({ uid }) => uid === holder.uid)
     .filter(({ versions }) => versions.size > 0 || holder.versions.size === 0)
     .filter(({ duties }) => duties.includes('keep') || !holder.duties.includes('keep'))
     .sort(

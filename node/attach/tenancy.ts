@@ -16,6 +16,9 @@
 import type { Duplex } from 'node:stream'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import { DEFAULT_TIMEOUT_MS } from '../actors/call/client.ts'
+import { checkConsumers } from '../actors/consumer/declaration.ts'
+import { LAST_CALLS_MS } from '../actors/runtime.ts'
+import { checkJobs } from '../actors/system/declared-jobs.ts'
 import { RecheckLog } from '../actors/system/recheck-log.ts'
 import { ActorTypes } from '../actors/type/known-types.ts'
 import { RECHECKS_TYPE } from '../actors/type/reserved.ts'
@@ -90,6 +93,9 @@ export class Tenancy {
   constructor(options: NodeOptions, init: TenancyInit) {
     this.checked = readOptions(options)
     this.types = new ActorTypes(options.actors ?? {}, [RecheckLog])
+    // Otherwise a broken release would attach, and fail only when the working one has gone.
+    checkJobs(options.jobs ?? {}, this.types)
+    checkConsumers(options.consumers ?? {}, this.types)
     const { [RECHECKS_TYPE]: _, ...classes } = this.types.capabilities
     this.#options = options
     this.#init = init
@@ -141,17 +147,25 @@ export class Tenancy {
 
   /** Lets the open requests finish first, if need be by taking over. */
   async leave(): Promise<LeaveOutcome> {
-    const { forwarder } = this.#init
-    const { leaveTimeoutMs } = this.checked.settings
-    // A request often needs several calls in a row, so an app that is idle for one look may not be finished.
-    let idleLooks = 0
-    const isFinished = (): boolean => {
-      idleLooks = forwarder.work.length === 0 ? idleLooks + 1 : 0
-      return idleLooks > 1 || this.#end !== undefined || this.direct !== undefined
-    }
-    if (!isFinished()) await until(isFinished, leaveTimeoutMs)
+    if (this.direct === undefined) await this.#finishRequests()
     await this.stop('leave')
     return (await this.peer?.leave()) ?? { handedOver: true }
+  }
+
+  /** What `Runtime.finishCalls` does for the app of a holder. */
+  async #finishRequests(): Promise<void> {
+    const { forwarder } = this.#init
+    const deadline = performance.now() + this.checked.settings.leaveTimeoutMs
+    const finish = (counts: (request: object) => boolean, mostMs = Infinity) =>
+      until(
+        () => this.#end !== undefined || this.direct !== undefined || !forwarder.work.some(counts),
+        Math.min(mostMs, deadline - performance.now()),
+      )
+    const first = new Set(forwarder.work)
+    await finish((request) => first.has(request))
+    await finish(() => true, LAST_CALLS_MS)
+    forwarder.shut()
+    await finish(() => true)
   }
 
   /** Never rejects. `close` cuts the others short. */
@@ -163,7 +177,10 @@ export class Tenancy {
 
   #carryOutEnd(): void {
     const phase = this.#phase
-    if (phase.kind === 'attached') phase.channel.close()
+    if (phase.kind === 'attached') {
+      if (this.#end === 'reload') this.#init.forwarder.keepId()
+      phase.channel.close()
+    }
     if (!('peer' in phase)) return
     phase.holder.announceEnd('process')
     if (this.#end === 'reload') this.#phase = { ...phase, kind: 'stepping down' }
@@ -217,7 +234,7 @@ export class Tenancy {
       hasReported = true
       logger.warn(
         this.#place === Infinity
-          ? `this process would run no actors or keep no copies, so it waits for a server on ${dataDir}. Start one, or restart this one`
+          ? `this process would run no actors, keep no copies or write files as another user, so it waits for a server on ${dataDir}. Start one, or restart this one`
           : silent,
       )
     }
@@ -314,7 +331,8 @@ export class Tenancy {
       },
       ending: (who) => {
         forwarder.expectEnd(channel)
-        if (who === 'member') this.#end = 'close'
+        // A process that has not started yet was not meant, and `createNode` must not resolve with a closed node.
+        if (who === 'member' && this.#hasStarted) this.#end = 'close'
       },
       batch: receive,
     }
