@@ -264,6 +264,21 @@ test('a process with a broken declaration fails at its start, and not at its tak
     await expect(start(broken as never)).rejects.toMatchObject({ code: 'BAD_INPUT' })
 })
 
+test('[planned-move-is-free]: without retries, only the calls that a leave has not begun go on', async () => {
+  const { start } = await machine({ settings: { leaveTimeoutMs: 1000 } })
+  const [holder, node] = [await start(), await start()]
+  const purse = (name: string) => node.actor(Purse, name).with({ maxRetries: 0 })
+  const cut = purse('called')
+    .addTo('inner', 20_000)
+    .catch((error) => error.executed)
+  await purse('sent').send.addTo('inner', 20_000)
+  await soon(() => purse('inner').coins()).toBe(2)
+  const left = holder.leave()
+  while (!holds(node)) await purse('busy').add()
+  await left
+  expect([await cut, await purse('sent').add()]).toEqual(['unknown', 1])
+})
+
 test('a script of a newer release that has found the lock free makes way for the server', async () => {
   const { start } = await machine()
   await (await start({ release: 'v1' })).close()

@@ -1,12 +1,13 @@
 // The holder's side of one attached process: carries out its requests with the peer.
 //
 // - [closing-holder-is-silent] A request that fails because the peer closes gets no answer. Its process takes it to the next
-//   holder, as after a crash. So a planned stop and `kill -9` take one path.
+//   holder, as after a crash. So a planned stop and `kill -9` take one path. The exception is a call that may have run,
+//   and allows no retry.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { once } from 'node:events'
 import { type BootId, bootId } from '../../mesh/ids.ts'
-import { forwarding } from '../actors/call/forwarded.ts'
+import { forwarding, goesToNextHolder } from '../actors/call/forwarded.ts'
 import { lateCall } from '../actors/call/scope.ts'
 import { toFrame } from '../actors/messages/remote-error.ts'
 import type { Committer } from '../actors/transaction/app-transactions.ts'
@@ -131,7 +132,7 @@ export class Attachment {
     try {
       return await answer
     } catch (error) {
-      if (peer.isClosing) await channel.closed // [closing-holder-is-silent]
+      if (peer.isClosing && (!call || goesToNextHolder(sent.maxRetries, error))) await channel.closed // [closing-holder-is-silent]
       throw error
     } finally {
       this.#calls.delete(answer)

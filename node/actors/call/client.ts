@@ -28,7 +28,7 @@ import { checkMethod, type How } from '../type/type-info.ts'
 import { about, cancelled, tooDeep, tooManyCalls } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import { anySignal, unlessAborted } from './cancellation.ts'
-import { takeForwarded } from './forwarded.ts'
+import { goesToNextHolder, takeForwarded } from './forwarded.ts'
 import { keyOf, ownerOf, refuseKey } from './keys.ts'
 import { REFUSAL_PAUSE_MS } from './outage.ts'
 import { type OnCallEnd, OutgoingCall, type OutgoingCallInit, type Result } from './outgoing-call.ts'
@@ -293,7 +293,7 @@ export class Client {
     if (this.#isFull(prepared)) throw about(target.key, await this.#refuse())
     const call = { trace: tracing.tracer?.later(), ...prepared }
     this.#start(undefined, call, ended, (error, sent) => {
-      if (call.forwarded && this.#services.closed()) return // Its process repeats it through the next holder.
+      if (call.forwarded && this.#services.closed() && goesToNextHolder(call.retries, error)) return
       this.#services.sendFailed(
         target,
         method,

@@ -4,6 +4,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { CallId, CallLowWaterMarks } from '../../../checkpoint/records/call-table.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { TraceHeaders } from '../../ports/tracing.ts'
 
 /** What stays with a call from one holder to the next. */
@@ -29,6 +30,10 @@ export function forwarding<Result>(call: Forwarded, work: () => Promise<Result>)
     slot.call = undefined
   })
 }
+
+/** Whether a call that the end of its holder has failed goes on to the next one [planned-move-is-free]. */
+export const goesToNextHolder = (maxRetries: number | undefined, error: unknown): boolean =>
+  maxRetries !== 0 || (error instanceof MeshError && error.executed === 'no')
 
 /** Whether the running code repeats what an earlier holder may have done. */
 export const isForwardedAgain = (): boolean => current.getStore()?.call?.isRepeat === true
