@@ -9,10 +9,15 @@ import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import type { Readable } from 'node:stream'
 
-/** `ip` and `nft` are in directories that only root has on its path, but everybody may run them. */
+/**
+ * `ip` and `nft` are in directories that only root has on its path, but everybody may run them. Programs of npm packages are
+ * left out: @vercel/nft has an `nft` too, which would take each rule without an error, and cut nothing.
+ */
 export const withSystemPath = (env: NodeJS.ProcessEnv): NodeJS.ProcessEnv => ({
   ...env,
-  PATH: `${env['PATH'] ?? ''}:/usr/sbin:/sbin`,
+  PATH: [...(env['PATH']?.split(':') ?? []), '/usr/sbin', '/sbin']
+    .filter((path) => !path.endsWith('node_modules/.bin'))
+    .join(':'),
 })
 
 const env = (): NodeJS.ProcessEnv => withSystemPath(process.env)
