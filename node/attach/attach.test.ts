@@ -322,7 +322,9 @@ test('a process without the key, or with the invite of another mesh, does not at
   const encryption = { key: randomBytes(32) }
   await start({ encryption })
   await expect(start()).rejects.toMatchObject({ code: 'WRONG_KEY' })
-  const invite = await (await (await machine()).start()).invite()
+  const plain = await machine()
+  const invite = await (await plain.start()).invite()
+  await expect(plain.start({ encryption })).rejects.toMatchObject({ code: 'WRONG_KEY' })
   await expect(start({ encryption, invite })).rejects.toMatchObject({ code: 'DATA_DIR_OTHER_MESH' })
 })
 

@@ -146,7 +146,9 @@ export class Holder {
     const own = this.#init.hello
     const peer = await this.#started.promise
     if (version !== VERSION) return 'version'
-    if (own.keyIds.length > 0 && !keyIds.some((id) => own.keyIds.includes(id))) return 'key'
+    // A peer that only keeps copies needs no key. Any other would store in the clear what the process means to be encrypted.
+    const needsKey = own.keyIds.length > 0 || (keyIds.length > 0 && own.candidate.versions.size > 0)
+    if (needsKey && !keyIds.some((id) => own.keyIds.includes(id))) return 'key'
     if (meshId !== undefined && meshId !== (peer[MESH].pointer?.meshId ?? meshId)) return 'mesh'
     if (!channel.isOpen) return undefined
     this.#releases.meet(candidate)

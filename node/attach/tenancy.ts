@@ -360,7 +360,7 @@ const REFUSALS: Readonly<Record<Refusal, (dataDir: string) => Error>> = {
     ),
   key: (dataDir) =>
     new WrongKeyError(
-      `the process that holds ${dataDir} has an encryption key that this one lacks. Give both the same`,
+      `the process that holds ${dataDir} and this one have no encryption key in common. Give both the same, or stop that one first`,
     ),
   mesh: (dataDir) =>
     new DataDirectoryError(
