@@ -67,6 +67,12 @@ export class AppPeer {
     if (this.#phase === 'replacing') await this.#turns
   }
 
+  /** Ends the WebSockets and event streams of the gateway. It still answers calls. */
+  async drain(): Promise<void> {
+    await this.settled()
+    await this.#guard.seats.drain()
+  }
+
   /** Rejects if the app does not start. The last one then runs again. */
   replace(app: App): Promise<void> {
     return this.#inTurn(async (overtaken) => {

@@ -80,6 +80,38 @@ test('at SIGTERM a server that is not attached ends in order, too, and the healt
   expect(await program.ended).toBe(0)
 })
 
+test('a worker of a cluster that stops still answers a call on an idle connection, and then ends that', async () => {
+  const program = project({
+    'main.js': `${PRELUDE}
+      import cluster from 'node:cluster'
+      import { once } from 'node:events'
+      import { request } from 'node:http'
+      if (cluster.isPrimary) {
+        const worker = cluster.fork()
+        const [port] = await once(worker, 'message')
+        const call = async () => {
+          const url = 'http://127.0.0.1:' + port + '/mesh/Counter/a/add'
+          const [response] = await once(request(url, { method: 'POST' }).end(), 'response')
+          return [response.statusCode, await response.toArray(), response.headers.connection].join()
+        }
+        const first = await call()
+        worker.process.kill('SIGINT')
+        await once(worker, 'message')
+        console.log('result', first, await call().catch(String), (await once(worker, 'exit'))[0])
+      } else {
+        const app = appOf(1, { gateway: {
+          user: () => ({ id: 'guest' }),
+          actors: (expose) => ({ Counter: expose(app.actors.Counter, { allow: () => true, methods: { add: [] } }) }),
+        } })
+        const mesh = await startMesh(app)
+        const server = createServer().listen(0, '127.0.0.1', () => process.send(server.address().port))
+        mesh.attach(server)
+        process.on('SIGINT', () => setTimeout(() => process.send('stopping'), 100))
+      }`,
+  }).run(['main.js'])
+  expect(await program.prints(/result.*\n/)).toBe('result 200,1,keep-alive 200,2,close 0\n')
+})
+
 test.each([{ SVELTEKIT_FORK: 'true' }, { NEXT_PHASE: 'phase-production-build' }])(
   'a build with %j starts no peer, and is told what to do',
   async (env) => {

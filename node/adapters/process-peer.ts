@@ -43,8 +43,8 @@ export interface Mesh<Definition = unknown> {
   /** Serves the gateway on this server, with WebSockets, and lets `stop` close the server. */
   attach(server: Server): void
   /**
-   * Closes the gateway and the attached servers, lets their requests finish, and leaves the mesh. Requests and leaving each
-   * get `settings.leaveTimeoutMs`, which is 5,000 here. Never rejects.
+   * Closes the attached servers, lets their requests finish, closes the gateway, and leaves the mesh. Requests and leaving
+   * each get `settings.leaveTimeoutMs`, which is 5,000 here. Never rejects.
    */
   stop(): Promise<void>
 }
@@ -167,13 +167,9 @@ function start(
     const servers = new Set<Server>()
     let stopping: Promise<void> | undefined
     const stop = async (others?: Promise<void>): Promise<void> => {
-      const requests = Promise.allSettled([
-        gateway.close(),
-        drain?.(),
-        others,
-        ...[...servers].map(closeServer),
-      ])
+      const requests = Promise.allSettled([peer.drain(), drain?.(), others, ...[...servers].map(closeServer)])
       await Promise.race([requests, sleep(leaveTimeoutMs, undefined, { ref: false })])
+      void gateway.close()
       await handOver(node, (why) => terminal.error(`handing over failed: ${why}`))
       forget()
     }

@@ -157,6 +157,7 @@ function upgrade(guard: Guard, incoming: IncomingMessage, raw: Duplex, head: Buf
         .some((name) => name.trim() === SUBPROTOCOL)
     )
       throw new RequestRefused('BAD_REQUEST', `Offer the subprotocol ${SUBPROTOCOL}.`)
+    guard.seats.checkOpen()
     const seat = guard.seats.take(incoming.socket.remoteAddress)
     const free = (): void => guard.seats.free(seat)
     raw.once('close', free) // ws may refuse the handshake

@@ -51,21 +51,22 @@ export class Seats {
     interval: 'second',
   })
   #sweepAt = FIRST_SWEEP
-  #isClosed = false
+  #phase: 'open' | 'draining' | 'closed' = 'open'
 
   constructor(settings: Settings) {
     this.#settings = settings
     this.#refusals.content = PROMPT_REFUSALS_PER_SECOND
   }
 
+  /** For a connection that would last. */
   checkOpen(): void {
-    if (this.#isClosed) throw closed()
+    if (this.#phase !== 'open') throw closed()
   }
 
   /** `address`: undefined if a framework has the connection, or it is a Unix socket. */
   take(address: string | undefined): Seat {
     const { maxConnections, maxStrangers } = this.#settings.limits
-    this.checkOpen()
+    if (this.#phase === 'closed') throw closed()
     const seat: Seat = { budget: undefined, end: undefined }
     const network = address && networkOf(address)
     if (network) this.#makeRoom(network)
@@ -114,8 +115,14 @@ export class Seats {
     refusals.content = Math.max(refusals.content - bytes / REFUSAL_BYTES, -refusals.bucketSize)
   }
 
-  async close(): Promise<void> {
-    this.#isClosed = true
+  close(): Promise<void> {
+    this.#phase = 'closed'
+    return this.drain()
+  }
+
+  /** Ends the connections that would last, and refuses new ones. Their clients connect again, but that of a call may not. */
+  async drain(): Promise<void> {
+    if (this.#phase === 'open') this.#phase = 'draining'
     const why = closed()
     await Promise.all([...this.#taken].map((seat) => seat.end?.(why)))
   }
