@@ -10,6 +10,7 @@ export const ENTRIES = {
   react: 'node/web/react/index.ts',
   server: 'node/adapters/index.ts',
   next: 'node/adapters/next/index.ts',
+  'next-cluster': 'node/adapters/next/cluster.ts',
   vite: 'node/adapters/vite.ts',
   register: 'node/adapters/register.ts',
   otel: 'node/ops/otel/index.ts',

@@ -7,6 +7,9 @@ import type { WithCheckedClasses } from './api/class-checks.ts'
 import type { MeshNode, NodeOptions, RestoreOptions, RestoreOutcome, VerifyOptions } from './api/node.ts'
 import { importNative } from './peer/platform/native.ts'
 
+/** @internal */
+export const loadPeerCode = () => importNative(() => import('./attach/process-node.ts'))
+
 /**
  * Starts a peer, or attaches to the process that runs the peer of this directory (docs/operating/one-machine.md).
  * Resolves when the peer takes part in the mesh: a founder when its mesh exists, a joiner when it is
@@ -20,7 +23,7 @@ import { importNative } from './peer/platform/native.ts'
 export async function createNode<Actors extends ActorClasses>(
   options: WithCheckedClasses<NodeOptions, Actors>,
 ): Promise<MeshNode> {
-  return (await importNative(() => import('./attach/process-node.ts'))).createNode(options as NodeOptions)
+  return (await loadPeerCode()).createNode(options as NodeOptions)
 }
 
 /**

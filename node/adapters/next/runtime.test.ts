@@ -66,3 +66,30 @@ test("the listener of Next.js for signals goes, and the app's own stays, whateve
   await server.prints(/heard/)
   expect(await server.ended).toBe(0)
 })
+
+test('a prepared worker leaves connections to the others until its peer runs, and then tells pm2', async () => {
+  const program = project({
+    ...APP,
+    'server.js': `${IMPORT}
+      import cluster from 'node:cluster'
+      import { once } from 'node:events'
+      import { createServer } from 'node:http'
+      import { prepareWorker } from '${import.meta.resolve('./cluster.ts')}'
+      if (cluster.isPrimary) {
+        const workers = [cluster.fork(), cluster.fork()]
+        const [[{ port }]] = await Promise.all(workers.map((worker) => once(worker, 'listening')))
+        const ask = async () => (await fetch('http://127.0.0.1:' + port, { headers: { connection: 'close' } })).text()
+        const answering = async () => [...new Set([await ask(), await ask(), await ask(), await ask()])].sort().join()
+        const before = await answering()
+        workers[1].send('register')
+        console.log('result', before, (await once(workers[1], 'message'))[0], await answering())
+        for (const worker of workers) worker.process.kill()
+      } else {
+        if (cluster.worker.id === 2) await prepareWorker()
+        process.once('message', () => register())
+        createServer((_, response) => response.end(String(cluster.worker.id))).listen(0, '127.0.0.1')
+      }`,
+  }).run(['server.js'], { ACTOR_MESH_MODULE: './mesh.ts', wait_ready: 'true' })
+  expect(await program.prints(/result.*\n/)).toBe('result 1 ready 1,2\n')
+  expect(await program.ended).toBe(0)
+})

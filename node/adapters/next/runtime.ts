@@ -16,6 +16,7 @@ import { exitNow } from '../../peer/platform/exit.ts'
 import { dataDirIn, isBuild } from '../environment.ts'
 import { type Mesh, runningMesh, type StartOptions, startFrom } from '../process-peer.ts'
 import { closeServer } from '../requests.ts'
+import { announceReady, workerServer } from './cluster.ts'
 import { aliasesOf, peerSettings } from './settings.ts'
 
 /**
@@ -38,6 +39,7 @@ export async function register(options: StartOptions = {}): Promise<void> {
     const exits = options.exits ?? !isDev
     const drain = exits ? takeOverShutdown() : undefined
     await startFrom(resolve(ACTOR_MESH_MODULE), { ...options, exits }, { isDev, ...(drain && { drain }) })
+    announceReady()
   } catch (error) {
     const why = error instanceof MeshError ? error.message : whyNotImported(error)
     console.error(`actor-mesh: the peer does not start: ${why}`)
@@ -143,10 +145,11 @@ function takeOverShutdown(): () => Promise<void> {
   const key = Symbol.for('@next/request-context')
   if (!(key in globalThis)) Reflect.set(globalThis, key, { get: () => ({ waitUntil }) })
 
-  let server: Server | undefined
-  onServer((found) => {
-    server = found
-  })
+  let server = workerServer()
+  if (server === undefined)
+    onServer((found) => {
+      server = found
+    })
 
   return async () => {
     if (server !== undefined) await closeServer(server)

@@ -56,7 +56,7 @@ test('the output has what the app loads and nothing private, and runs elsewhere'
     .filter((entry) => entry.isFile())
     .map(({ parentPath, name }) => relative(image, join(parentPath, name)).replaceAll(sep, '/'))
     .filter((file) => !file.startsWith('node_modules/shared/'))
-  expect(new Set(files)).toEqual(new Set(Object.keys(shipped)))
+  expect(new Set(files)).toEqual(new Set([...Object.keys(shipped), 'web/cluster.mjs']))
   await run(['--import', import.meta.resolve('../register.ts'), 'image/web/mesh.ts']).prints(/hello!/)
 })
 

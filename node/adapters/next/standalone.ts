@@ -10,6 +10,7 @@ import { createPathsMatcher, type TsConfigResult } from 'get-tsconfig'
 import { foldersAbove, isFile, isInside } from '../../actors/loader/paths.ts'
 import type { Project } from '../../actors/loader/project.ts'
 import { BadInputError } from '../../api/errors.ts'
+import { entryUrl, PACKAGE_ROOT } from '../../entries.ts'
 import { isPrivateFile } from '../../web/http/private-files.ts'
 import { SECRET_VARIABLES } from '../environment.ts'
 import { trace } from './trace.ts'
@@ -29,6 +30,17 @@ const ONLY_FOR_BUILDS = '@vercel/nft'
 /** A data directory has hundreds of files. */
 const MOST_SHOWN = 10
 const NO_CODE = /^(node_modules$|\.)|\.(map|[cm]?ts)$|^(?!licen[cs]e).*\.md$/i
+
+const CLUSTER_ENTRY = entryUrl('next-cluster', true).slice(PACKAGE_ROOT.href.length)
+/** Its imports would otherwise be loaded when Next.js listens already. */
+const CLUSTER_PROGRAM = `// Under pm2 or node:cluster, start this instead of server.js. It leaves connections to other workers until it is ready.
+import 'actor-mesh'
+import 'actor-mesh/http'
+import 'actor-mesh/next'
+const { prepareWorker } = await import(new URL('${CLUSTER_ENTRY}', import.meta.resolve('actor-mesh/package.json')))
+await prepareWorker()
+await import('./server.js')
+`
 
 /**
  * Resolves with the step that is left for when Next.js has written the output. All paths are absolute. Both throw
@@ -63,6 +75,7 @@ export async function prepareStandalone(
     for (const path of [...needed, ...packageFiles('actor-mesh', app)])
       if (!isInside(output, path)) copy(path, placeOf)
     for (const [path, config] of project.configs) fs.writeFileSync(placeOf(path), standingAlone(config))
+    fs.writeFileSync(placeOf(join(folder, 'cluster.mjs')), CLUSTER_PROGRAM)
     // One computed path in a route has Next.js trace whole folders, so all of the output is looked through.
     const left = [...filesIn(output)]
       .map((place) => relative(output, place))
