@@ -22,6 +22,7 @@
 //   node bench/trials.ts crowd --minutes 60 --memory 512 --only deploy
 //                                                     a rolling restart of hosts that have a budget, in MiB
 //   node bench/trials.ts tracker --seconds 10         the Next.js example behind nginx: a roll-out, a kill and a rollback
+//   node bench/trials.ts pm2 --times 10               the same app under pm2, on one data directory: reloads, a kill and scripts
 //
 // With --json, stdout gets only the numbers, as JSON. Exits with 1 if a trial broke a promise.
 
@@ -34,6 +35,7 @@ import { headAndHost } from './trials/head-and-host.ts'
 import { idle } from './trials/idle.ts'
 import { manyPeers } from './trials/many-peers.ts'
 import { overload } from './trials/overload.ts'
+import { pm2 } from './trials/pm2.ts'
 import { replacement } from './trials/replacement.ts'
 import { rudeUser } from './trials/rude-user.ts'
 import { scenarios } from './trials/scenarios.ts'
@@ -60,6 +62,7 @@ const TRIALS: Readonly<Record<string, Entry>> = {
   chaos: { peers: 5, run: chaosSeeds },
   crowd: { peers: 3, run: crowd },
   overload: { peers: 3, run: overload },
+  pm2: { peers: 1, times: 10, seconds: 3, run: pm2 },
   'rude-user': { peers: 3, minutes: 1, run: rudeUser },
   scenarios: { peers: 5, run: scenarios },
   soak: { peers: 3, times: 10, minutes: 60, actors: 100_000, run: soak },

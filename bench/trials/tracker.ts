@@ -1,88 +1,23 @@
 // The tracker's standalone build, three times behind nginx. Under load, a release with a new index is rolled out, the
 // instance that serves the browser is killed, and the release is rolled back.
 // It needs nginx, Chromium and the npm registry.
-//
-// Each user does one thing after the other, and writes it into a ledger when it is acknowledged. So the ledger says exactly
-// what all lists must show. The first user also has a browser, whose page is compared after each step and never reloaded.
 
 import { spawn } from 'node:child_process'
-import { randomBytes, randomInt, randomUUID } from 'node:crypto'
-import { once } from 'node:events'
-import { appendFileSync, cpSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
-import { tmpdir } from 'node:os'
+import { randomBytes } from 'node:crypto'
+import { appendFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { json } from 'node:stream/consumers'
-import { isDeepStrictEqual } from 'node:util'
-import { type Browser, chromium, type Page } from 'playwright-core'
-import {
-  addTicket,
-  buildTracker,
-  edit,
-  enter,
-  freePorts,
-  installTracker,
-  listOf,
-  startTracker,
-  stop,
-} from '../../examples/test-support/tracker.ts'
-import { CHROMIUM } from '../../node/test-support/chromium.ts'
-import { type Outcome, round, sleep, spread, type Trial } from './trial.ts'
+import { enter, freePorts, startTracker, stop } from '../../examples/test-support/tracker.ts'
+import { Load, prepare, until } from './tracker-load.ts'
+import { type Outcome, sleep, type Trial } from './trial.ts'
 
-const USERS = 8
-const PRIORITIES = ['low', 'normal', 'urgent']
-const STATUSES = ['open', 'closed']
-const PATIENCE_MS = 60_000
-
-interface Ticket {
-  readonly id: string
-  readonly title: string
-  readonly priority: string
-  readonly notes: string[]
-  status: string
-}
-
-interface User {
-  readonly id: string
-  readonly cookie: string
-  /** The ledger, in the order of the lists: the latest change of status comes first. */
-  tickets: Ticket[]
-}
-
-interface Phase {
-  readonly name: string
-  readonly ms: number[]
-  /** Why requests had to be repeated. */
-  readonly repeats: string[]
-}
-
-export async function tracker({ seconds, pace, say, teardown }: Trial): Promise<Outcome> {
-  if (CHROMIUM === undefined) throw new Error('this trial needs Chromium')
-  const folder = realpathSync(mkdtempSync(join(tmpdir(), 'tracker-')))
-  const ends: (() => unknown)[] = []
-  let ok = false
-  teardown(async () => {
-    for (const end of ends.toReversed()) await end()
-    if (ok) rmSync(folder, { recursive: true })
-    else say(`the logs are in ${folder}`)
-  })
-
-  say('building two releases')
-  await buildReleases(folder)
+export async function tracker(trial: Trial): Promise<Outcome> {
+  const stage = await prepare(trial)
+  const { folder, ends, browser } = stage
   const site = await startSite(folder, ends)
-  const browser = await chromium.launch({ executablePath: CHROMIUM, args: ['--no-sandbox'] })
-  ends.push(() => browser.close())
-  const load = new Load(site.url)
-  ends.push(() => load.stop().catch(() => {}))
-  await load.start(browser, pace, ends)
+  const load = new Load(site.url, trial)
+  await load.start(stage)
 
   const exitCodes: (number | null)[] = []
-  const phase = async (name: string, event: () => Promise<unknown>): Promise<void> => {
-    say(name)
-    load.phases.push({ name, ms: [], repeats: [] })
-    await Promise.race([event().then(() => sleep(seconds * 1000)), load.running])
-  }
   const deploy = async (release: string): Promise<void> => {
     // A form of the former release must still find its server action.
     const visitor = await browser.newPage()
@@ -93,60 +28,16 @@ export async function tracker({ seconds, pace, say, teardown }: Trial): Promise<
     await visitor.close()
   }
 
-  await phase('calm', async () => {})
-  await phase('roll-out', () => deploy('second'))
-  await phase('new index', () => load.compare({ withNewIndex: true }))
-  await phase('kill -9', () => site.replace(load.instanceOfBrowser(), 'SIGKILL', 'second'))
-  await phase('after the kill', () => load.compare({ withNewIndex: true }))
-  await phase('rollback', () => deploy('first'))
-  await load.stop()
-  await load.compare({ withNewIndex: false })
-  await load.compareBrowser()
-  await load.compareWebhooks()
+  await load.phase('calm', async () => {})
+  await load.phase('roll-out', () => deploy('second'))
+  await load.phase('new index', () => load.compare({ withNewIndex: true }))
+  await load.phase('kill -9', () => site.replace(load.instanceOfBrowser(), 'SIGKILL', 'second'))
+  await load.phase('after the kill', () => load.compare({ withNewIndex: true }))
+  await load.phase('rollback', () => deploy('first'))
+  await load.finish({ withNewIndex: false })
 
-  const { wrong, users, phases } = load
-  ok = wrong.length === 0 && exitCodes.every((code) => code === 0)
-  const figures = phases.map(({ name, ms, repeats }) => {
-    const p99 = round(ms.toSorted((a, b) => a - b)[Math.floor(ms.length * 0.99)] ?? 0)
-    return [`${name}, ms`, { ...spread(ms), p99, repeats }]
-  })
-  return {
-    ok,
-    wrong: wrong.slice(0, 10),
-    exitCodes,
-    requests: phases.reduce((sum, { ms }) => sum + ms.length, 0),
-    writes: load.writes,
-    sentTwice: load.sentTwice,
-    tickets: users.reduce((sum, { tickets }) => sum + tickets.length, 0),
-    webhooks: { events: load.events.length, posts: load.posts },
-    'browser behind, ms': spread(load.lags),
-    ...Object.fromEntries(figures),
-  }
-}
-
-/** The second has a new index with its list, and another text in its page. */
-async function buildReleases(folder: string): Promise<void> {
-  const project = await installTracker(folder)
-  // The IDs of server actions follow from this key.
-  const env = { NEXT_SERVER_ACTIONS_ENCRYPTION_KEY: randomBytes(32).toString('base64') }
-  await buildTracker(project, join(folder, 'first'), env)
-  edit(
-    join(project, 'server/actors.ts'),
-    'byOwner: index(',
-    'byPriority: index((s: TicketState, name) => ({ key: [ownerOf(name), s.priority, s.since] })), byOwner: index(',
-  )
-  edit(
-    join(project, 'mesh.ts'),
-    'tickets: exposeIndex(',
-    `byPriority: exposeIndex(Ticket, 'byPriority', {
-      args: [z.enum(PRIORITIES)], range: (user, priority) => ({ prefix: [user.id, priority], reverse: true }),
-    }), tickets: exposeIndex(`,
-  )
-  edit(join(project, 'app/(private)/tickets.tsx'), 'What needs doing?', 'What is next?')
-  await buildTracker(project, join(folder, 'second'), env)
-  // A page of one release may ask an instance of the other for its scripts. So nginx serves those of both.
-  for (const release of ['first', 'second'])
-    cpSync(join(folder, release, '.next/static'), join(folder, 'static'), { recursive: true })
+  stage.ok = load.wrong.length === 0 && exitCodes.every((code) => code === 0)
+  return { ok: stage.ok, exitCodes, ...load.figures() }
 }
 
 async function startSite(folder: string, ends: (() => unknown)[]) {
@@ -227,249 +118,3 @@ http {
     }
   }
 }`
-
-async function until(what: string, isSo: () => Promise<boolean> | boolean): Promise<void> {
-  const end = performance.now() + PATIENCE_MS
-  while (!(await isSo())) {
-    if (performance.now() > end) throw new Error(`waited in vain for ${what}`)
-    await sleep(50)
-  }
-}
-
-class Load {
-  readonly users: User[] = []
-  readonly phases: Phase[] = []
-  readonly wrong: string[] = []
-  /** From an acknowledgement until the browser shows it. */
-  readonly lags: number[] = []
-  /** The webhooks that are due. */
-  readonly events: string[] = []
-  writes = 0
-  sentTwice = 0
-  posts = 0
-  running: Promise<unknown> = Promise.resolve()
-  readonly #url: string
-  /** Webhooks by their IDs. */
-  readonly #received = new Map<unknown, string>()
-  readonly #turns = new Map<User, Promise<unknown>>()
-  #page!: Page
-  #streamsFrom: string | undefined
-  #isStopped = false
-
-  constructor(url: string) {
-    this.#url = url
-  }
-
-  async start(browser: Browser, pace: number, ends: (() => unknown)[]): Promise<void> {
-    const receiver = createServer(async (request, response) => {
-      const event = (await json(request).catch(() => undefined)) as { type: string; data: Ticket } | undefined
-      if (event?.type.startsWith('ticket')) {
-        this.posts++
-        this.#received.set(request.headers['webhook-id'], `${event.type} ${event.data.id}`)
-      }
-      response.end()
-    })
-    await once(receiver.listen(0, '127.0.0.1'), 'listening')
-    ends.push(() => receiver.close())
-
-    for (let n = 0; n < USERS; n++) {
-      const page = await browser.newPage()
-      await page.goto(`${this.#url}/login?new`)
-      await enter(page, `user-${n}@example.com`)
-      await page.locator('.account.live').waitFor()
-      const { name, value } = (await page.context().cookies())[0]!
-      const user = { id: value.split('.')[0]!, cookie: `${name}=${value}`, tickets: [] }
-      this.users.push(user)
-      await this.#call(
-        user,
-        `User/${user.id}/setWebhook`,
-        `http://127.0.0.1:${(receiver.address() as AddressInfo).port}`,
-      )
-      if (n === 0) this.#page = page
-      else await page.close()
-    }
-    this.#page.on('load', () => this.wrong.push('the page was reloaded'))
-    this.#page.on('response', (response) => {
-      const headers = response.headers()
-      if (headers['content-type']?.includes('event-stream')) this.#streamsFrom = headers['x-instance']
-    })
-    this.#page.on('pageerror', (error) => this.wrong.push(`the page threw ${error}`))
-    this.running = Promise.all(
-      this.users.map(async (user) => {
-        while (!this.#isStopped) {
-          await this.#inTurn(user, () => this.#step(user))
-          await sleep(randomInt(pace * 4))
-        }
-      }),
-    )
-  }
-
-  instanceOfBrowser(): number {
-    if (this.#streamsFrom === undefined) throw new Error('the browser has opened no event stream')
-    return Number(this.#streamsFrom)
-  }
-
-  async stop(): Promise<void> {
-    this.#isStopped = true
-    await this.running
-  }
-
-  /** Every list, count and ticket. The other users go on meanwhile. */
-  async compare({ withNewIndex }: { withNewIndex: boolean }): Promise<void> {
-    for (const user of this.users)
-      await this.#inTurn(user, async () => {
-        for (const status of STATUSES) await this.#compareList(user, 'tickets', 'status', status)
-        for (const priority of withNewIndex ? PRIORITIES : [])
-          await this.#compareList(user, 'byPriority', 'priority', priority)
-        const [, ...lines] = (await this.#request(user, '/export')).trim().split('\n')
-        const exported = lines
-          .map((line) => JSON.parse(line))
-          .map(({ since: _, notes, ...rest }) => ({
-            ...rest,
-            notes: notes.map(({ text }: { text: string }) => text),
-          }))
-        this.#expect(
-          'an export',
-          exported,
-          user.tickets.toSorted((a, b) => (a.id < b.id ? -1 : 1)),
-        )
-      })
-  }
-
-  /** Turns all pages of both lists. */
-  async compareBrowser(): Promise<void> {
-    for (const status of STATUSES) {
-      await this.#page.locator('nav button', { hasText: status }).click()
-      for (let from = 0; from < having(this.users[0]!, 'status', status).length; from += 10) {
-        if (from > 0) await this.#page.getByRole('button', { name: 'Older' }).click()
-        await this.#shown(status, from)
-      }
-    }
-  }
-
-  async compareWebhooks(): Promise<void> {
-    await until('all webhooks', () => this.#received.size >= this.events.length)
-    this.#expect('the webhooks', [...this.#received.values()].sort(), this.events.toSorted())
-  }
-
-  async #step(user: User): Promise<void> {
-    const hasBrowser = user === this.users[0]
-    const ticket = user.tickets[randomInt(user.tickets.length || 1)]
-    const dice = randomInt(20)
-    if (ticket === undefined || dice < 4) await this.#open(user, hasBrowser)
-    else if (dice < 7) {
-      const status = ticket.status === 'open' ? 'closed' : 'open'
-      await this.#call(user, `Ticket/${ticket.id}/setStatus`, status)
-      ticket.status = status
-      user.tickets = [ticket, ...user.tickets.filter((other) => other !== ticket)]
-      this.events.push(`ticket.${status === 'open' ? 'reopened' : 'closed'} ${ticket.id}`)
-    } else if (dice < 15) {
-      const note = randomUUID() // Unlike the other writes, a note that ran twice would show.
-      await this.#call(user, `Ticket/${ticket.id}/addNote`, note)
-      ticket.notes.push(note)
-    } else if (dice < 19) return this.#compareList(user, 'tickets', 'status', ticket.status)
-    else {
-      const scripts = (await this.#request(user, '/')).match(/\/_next\/static\/[^"\\]+\.js/g)!
-      return void (await this.#request(user, scripts.at(-1)!))
-    }
-    this.writes++
-    if (hasBrowser) this.lags.push(await this.#shown('open', 0))
-  }
-
-  async #open(user: User, byBrowser: boolean): Promise<void> {
-    const [title, priority] = [`Ticket ${user.tickets.length}`, PRIORITIES[randomInt(3)]!]
-    let id = `${user.id}_${randomUUID()}`
-    if (byBrowser) {
-      await addTicket(this.#page, title, priority)
-      id = (await this.#page.getByRole('link', { name: title, exact: true }).getAttribute('href'))!.split(
-        '/',
-      )[2]!
-    } else await this.#call(user, `Ticket/${id}/open`, title, priority)
-    user.tickets.unshift({ id, title, priority, status: 'open', notes: [] })
-    this.events.push(`ticket.opened ${id}`)
-  }
-
-  /** Waits until the browser shows what the ledger has. Resolves with the milliseconds. */
-  async #shown(status: string, from: number): Promise<number> {
-    const began = performance.now()
-    const user = this.users[0]!
-    const titles = having(user, 'status', status)
-      .slice(from, from + 10)
-      .map(({ title }) => title)
-    const counts = STATUSES.map((each) => having(user, 'status', each).length).join()
-    await until(`the browser to show ${titles}`, async () =>
-      isDeepStrictEqual(await listOf(this.#page), { titles, counts }),
-    )
-    return performance.now() - began
-  }
-
-  async #compareList(user: User, list: string, field: keyof Ticket, value: string): Promise<void> {
-    const read = async (what: string, ...args: unknown[]) =>
-      JSON.parse(
-        await this.#request(
-          user,
-          `/mesh/lists/${list}/${what}?args=${encodeURIComponent(JSON.stringify(args))}`,
-        ),
-      )
-    const names: string[] = []
-    let after: string | undefined
-    do {
-      const { rows, next } = await read('page', { limit: 100, after }, value)
-      names.push(...rows.map(({ name }: { name: string }) => name))
-      after = next ?? undefined
-    } while (after)
-    const expected = having(user, field, value).map(({ id }) => id)
-    this.#expect(`the list of ${value} tickets`, names, expected)
-    this.#expect(`the count of ${value} tickets`, await read('count', value), expected.length)
-  }
-
-  #expect(what: string, found: unknown, expected: unknown): void {
-    if (!isDeepStrictEqual(found, expected))
-      this.wrong.push(
-        `${this.phases.at(-1)?.name}: ${what} is ${JSON.stringify(found)}, not ${JSON.stringify(expected)}`,
-      )
-  }
-
-  #inTurn(user: User, work: () => Promise<void>): Promise<void> {
-    const done = (this.#turns.get(user) ?? Promise.resolve()).then(work)
-    this.#turns.set(user, done)
-    return done
-  }
-
-  #call(user: User, path: string, ...args: unknown[]): Promise<string> {
-    return this.#request(user, `/mesh/${path}`, JSON.stringify(args))
-  }
-
-  /** Repeats it with the same key, as the guide to the gateway says. Its time includes the repeats. */
-  async #request({ cookie }: User, path: string, body?: string): Promise<string> {
-    const phase = this.phases.at(-1)
-    const began = performance.now()
-    const init =
-      body === undefined
-        ? { headers: { cookie } }
-        : { method: 'POST', body, headers: { cookie, 'idempotency-key': randomUUID() } }
-    // Few writes are under way at the moment of a kill. So some more answers are ignored, as if they were lost.
-    let losesAnswer = body !== undefined && randomInt(10) === 0
-    for (;;) {
-      const { status, text } = await fetch(this.#url + path, { ...init, redirect: 'manual' })
-        .then(async (response) => ({ status: response.status, text: await response.text() }))
-        .catch((error) => ({ status: 0, text: String(error) }))
-      if (status >= 200 && status < 300) {
-        if (losesAnswer) {
-          losesAnswer = false
-          this.sentTwice++
-          continue
-        }
-        phase?.ms.push(performance.now() - began)
-        return text
-      }
-      if (![0, 429, 502, 503, 504].includes(status) || performance.now() - began > PATIENCE_MS)
-        throw new Error(`${path} gave ${status}: ${text}`)
-      phase?.repeats.push(`${status} ${text.match(/"code":"(\w+)"/)?.[1] ?? ''}`.trim())
-      await sleep(200)
-    }
-  }
-}
-
-const having = (user: User, field: keyof Ticket, value: string): Ticket[] =>
-  user.tickets.filter((ticket) => ticket[field] === value)

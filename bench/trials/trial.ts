@@ -8,7 +8,7 @@ export interface Trial {
   readonly times: number
   readonly peers: number
   readonly minutes: number
-  /** For overload: how long each kind of work is offered. For tracker: the calm after each event. */
+  /** For overload: how long each kind of work is offered. For tracker and pm2: the calm after each event. */
   readonly seconds: number
   /** For crowd and soak: how many they make. */
   readonly actors: number
