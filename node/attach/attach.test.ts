@@ -231,6 +231,26 @@ test('[step-down-loses-nothing]: a new release takes over, and all that the old 
   expect(await feed).toBe('MESH_UNAVAILABLE')
 })
 
+test('after a migration, the old release reads states in its own shape', async () => {
+  type State = Purse['state']
+  class InCents extends Purse {
+    static readonly version = 1
+    static migrate = (state: State) => ({ ...state, coins: state.coins * 100 })
+    static downgrade = (state: State) => ({ ...state, coins: state.coins / 100 })
+  }
+  const { start } = await machine()
+  const old = await start()
+  await old.actor(Purse, 'ada').add(2)
+  const script = await start({ actors: { Purse: InCents }, host: false })
+  await expect(script.states(InCents, ['ada'])).rejects.toThrow('Deploy this release first')
+  await start({ actors: { Purse: InCents } })
+  expect(await script.states(InCents, ['ada'])).toMatchObject([{ coins: 200 }])
+  expect(await old.states(Purse, ['ada'])).toMatchObject([{ coins: 2 }])
+  const page = await old.index(Purse, 'byCoins').page({ states: true })
+  expect(page.rows).toMatchObject([{ state: { coins: 2 } }])
+  await expect(old.changes(Purse)[Symbol.asyncIterator]().next()).rejects.toThrow('with the newer class')
+})
+
 test('neither an old release nor a script displaces a server, but a server displaces a script', async () => {
   class Report extends Actor {}
   const { start } = await machine()

@@ -78,15 +78,18 @@ export class Attachment {
         runtime.invokeOn(runtime.targetOf(target)).rewind(given as never, options),
       method: (...request) => this.#method(request[0], request[1]),
       select: ({ type, index, selection }, options) => {
-        const invoke = queries.index(typeAt(runtime, type, selection?.states === true), index)
+        const [own, version] = typeAt(runtime, type, selection?.states)
+        const invoke = queries.index(own, index, version)
         return selection ? invoke.select(selection, options) : invoke.status(options)
       },
-      changedRows: ({ type, index }) => queries.index(typeAt(runtime, type, false), index).changedRows(),
-      states: ({ type, names }, options) =>
-        queries.states(typeAt(runtime, type, true) as never, names, options),
+      changedRows: ({ type, index }) => queries.index(typeAt(runtime, type)[0], index).changedRows(),
+      states: ({ type, names }, options) => {
+        const [own, version] = typeAt(runtime, type, true)
+        return queries.readStates(own, names, options, version)
+      },
       changes: async ({ type, ...from }, options, { back }) => {
-        for await (const change of queries.changes(typeAt(runtime, type, true), { ...from, ...options }))
-          await back(change)
+        const [own, version] = typeAt(runtime, type, true)
+        for await (const change of queries.changes(own, { ...from, ...options }, version)) await back(change)
       },
       transaction: (_, options, asked) => this.#transaction(options, asked),
       commit: (commit, { timeoutMs = commit.timeoutMs }) =>

@@ -65,7 +65,7 @@ export function candidateOf(
   }
 }
 
-/** Whether `a` can do all that `b` does. The files of another user, such as root, would be closed to `b`. */
+/** Whether `a` can do all that `b` does, and as the same user. */
 const covers = (a: Candidate, b: Candidate): boolean =>
   a.uid === b.uid &&
   b.duties.every((duty) => a.duties.includes(duty)) &&

@@ -13,7 +13,6 @@ import type { Following, Relay } from '../actors/watch/reader.ts'
 import { NOT_BEGUN } from '../actors/watch/subscription.ts'
 import { nextValue } from '../actors/watch/values.ts'
 import type { ActorClass } from '../api/actor.ts'
-import { BadInputError } from '../api/errors.ts'
 import { outside } from '../api/running-call.ts'
 import type { WatchState } from '../api/watch.ts'
 import type { Node } from '../peer/node.ts'
@@ -31,16 +30,16 @@ export interface Watcher {
   readonly present?: () => Uint8Array | undefined
 }
 
-/** The holder's own class for that of another process. `readsStates`: throws if its states would have another shape. */
-export function typeAt(runtime: Runtime, type: Queried, readsStates: boolean): string | ActorClass {
-  if (typeof type !== 'object') return type
+/** The holder's own class for that of another process, with the version of that. Without states, the name will do. */
+export function typeAt(
+  runtime: Runtime,
+  type: Queried,
+  readsStates = false,
+): readonly [type: string | ActorClass, version?: number] {
+  if (typeof type !== 'object') return [type]
   const [name, version] = type
-  const own = runtime.infoOf(name)
-  if (own === undefined || !readsStates) return name
-  if (own.version === version) return own.type
-  throw new BadInputError(
-    `this process has version ${version} of ${name}, but the one that runs the actors has version ${own.version}. Read the states with that release, or by a method`,
-  )
+  const own = readsStates ? runtime.infoOf(name) : undefined
+  return own ? [own.type, version] : [name]
 }
 
 /** Follows the source in the holder's own process. Throws if it is invalid. The listener hears nothing of the peer's end. */
@@ -48,7 +47,7 @@ function followAt(peer: Node, source: Source, { listener, relay, present }: Watc
   const { runtime } = peer
   const hear: Listener = (state) => (state.isOver && peer.isClosing) || listener(state)
   if ('index' in source) {
-    const index = runtime.queries.index(typeAt(runtime, source.type, false), source.index)
+    const index = runtime.queries.index(typeAt(runtime, source.type)[0], source.index)
     return outside(() => index.follow(source.selection, hear, relay))
   }
   const target = runtime.targetOf(source.target)

@@ -4,6 +4,7 @@ import { EncryptedTable } from '../../../checkpoint/records/encrypted-table.ts'
 import type { SortedTable } from '../../../checkpoint/store/sorted-table.ts'
 import { type PeerId, typeOfActor } from '../../../mesh/ids.ts'
 import type { ActorClass } from '../../api/actor.ts'
+import { BadInputError } from '../../api/errors.ts'
 import type { Change, ChangesOptions, QueryOptions, StatesOf } from '../../api/indexes.ts'
 import { outside } from '../../api/running-call.ts'
 import type { WatchState } from '../../api/watch.ts'
@@ -36,6 +37,16 @@ const PARTITION_COST = 5
 /** Enough for some thousand states. */
 const FINISH_MS = 1500
 
+/** An older reader gets what an older peer would: downgraded states, to which the index functions here do not apply. */
+function inVersion<Named extends Pick<Followed, 'info'>>(named: Named, version: number | undefined): Named {
+  const { info } = named
+  if (info === undefined || version === undefined || version === info.version) return named
+  if (version < info.version) return { ...named, info: { ...info, version, indexes: [] } }
+  throw new BadInputError(
+    `this process has version ${version} of ${info.name}, but the one that runs the actors has version ${info.version}. Deploy this release first, or read the states by a method`,
+  )
+}
+
 export class Queries {
   readonly replicas: IndexService
   readonly indexing: Indexing
@@ -65,22 +76,32 @@ export class Queries {
     }
   }
 
-  /** Throws BadInputError. */
-  index(given: string | ActorClass, index: string): IndexClient {
+  /** Throws BadInputError. Here and below, `version` is that of the reader's class, if that is in an attached process. */
+  index(given: string | ActorClass, index: string, version?: number): IndexClient {
     const nextId = (): string => `${this.#parts.mesh.boot} ${this.#watches++}`
-    return new IndexClient(this.#parts, queriedIndex(this.#parts.types, given, index), nextId)
+    return new IndexClient(
+      this.#parts,
+      inVersion(queriedIndex(this.#parts.types, given, index), version),
+      nextId,
+    )
   }
 
   /** Throws BadInputError. */
-  changes(given: string | ActorClass, options: ChangesOptions = {}): AsyncIterable<Change> {
-    return changesOf(this.#parts, this.#followed(given), options)
+  changes(given: string | ActorClass, options: ChangesOptions = {}, version?: number): AsyncIterable<Change> {
+    return changesOf(this.#parts, inVersion(this.#followed(given), version), options)
   }
 
-  readonly states = (async (
+  async readStates(
     given: string | ActorClass,
     names: Iterable<string>,
     options: QueryOptions = {},
-  ) => readStates(this.#parts, this.#followed(given), names, options)) as StatesOf
+    version?: number,
+  ) {
+    return readStates(this.#parts, inVersion(this.#followed(given), version), names, options)
+  }
+
+  readonly states = ((given: string | ActorClass, names: Iterable<string>, options?: QueryOptions) =>
+    this.readStates(given, names, options)) as StatesOf
 
   /** For an input of live queries. */
   followState(
