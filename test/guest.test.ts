@@ -50,7 +50,10 @@ test('globals and listeners are as before when the last node has closed, also af
     const listen = ['/ip4/127.0.0.1/tcp/0']
     const one = await createNode({ dataDir: dataDir('one'), actors, listen, control: true })
     const two = await createNode({ dataDir: dataDir('two'), actors, listen, invite: await one.invite(), keep: true })
-    await createNode({ dataDir: dataDir('two'), actors, listen }).then(() => process.exit(3), () => {})
+    await createNode({ dataDir: dataDir('three'), actors, listen: ['nowhere'] }).then(() => process.exit(3), () => {})
+    const attached = await createNode({ dataDir: dataDir('two'), actors, listen })
+    await attached.actor(Clock, 'x').now()
+    await attached.leave()
     await two.actor(Clock, 'x').now()
     await two.leave()
     await one.close()`

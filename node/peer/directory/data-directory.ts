@@ -7,7 +7,7 @@ import type { LogStore } from '../../../checkpoint/store/port.ts'
 import { FEATURES, quoted } from '../../../mesh/features.ts'
 import { DataDirectoryError } from '../../api/errors.ts'
 import type { DiskWatch } from '../../driver/disk-watch.ts'
-import { readOrDiscard, writeCheckedFile } from '../../net/transport/checked-file.ts'
+import { readCheckedFile, readOrDiscard, writeCheckedFile } from '../../net/transport/checked-file.ts'
 import { isStoreGone, openOwnStore, storeIn, storeIsGone, tidyAfterRestore } from './own-store.ts'
 import { IDENTITY_FILE, type Past, readMembership } from './peer-file.ts'
 
@@ -51,8 +51,8 @@ export async function openDataDirectory(
   path: string,
   { disk, isJoining, archive, warn, ...forStore }: DirectoryOpening,
 ): Promise<DataDirectory> {
-  await refuseOlder(path)
-  let used = await readFeatures(path, warn)
+  await refuseOtherRelease(path)
+  let used = (await readOrDiscard(join(path, FEATURES_FILE), features, warn))?.used ?? []
   let written = Promise.resolve()
   const ports = join(path, 'listen.json')
   const lastPorts = (await readOrDiscard(ports, byAddress, warn)) ?? {}
@@ -95,10 +95,11 @@ export async function openDataDirectory(
  * Runs before anything else in the directory is touched, because a newer release may have changed any format. If the
  * file is lost, the registry has the list too, and the other peers refuse a release that is too old.
  */
-async function readFeatures(path: string, warn: (text: string) => void): Promise<readonly string[]> {
-  const used = (await readOrDiscard(join(path, FEATURES_FILE), features, warn))?.used ?? []
-  const unknown = used.filter((feature) => !FEATURES.includes(feature))
-  if (unknown.length === 0) return used
+export async function refuseOtherRelease(path: string): Promise<void> {
+  await refuseOlder(path)
+  const found = await readCheckedFile(join(path, FEATURES_FILE), features)
+  const unknown = typeof found === 'object' ? found.used.filter((feature) => !FEATURES.includes(feature)) : []
+  if (unknown.length === 0) return
   throw new DataDirectoryError(
     'DATA_DIR_TOO_NEW',
     `${path} was written by a newer release of actor-mesh, and needs ${quoted(unknown)}, which this release lacks. Nothing was changed. Start the peer with that release or a later one`,
