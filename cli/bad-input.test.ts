@@ -144,7 +144,6 @@ const CASES: readonly (readonly [
     5,
     'different mesh secrets',
   ],
-  ['a data directory in use', ['node', ...up], 4, /in use|already running/],
   ['a data directory that is a file', ['node', '--data-dir', 'a-file'], 4, 'a-file'],
   ['a damaged data directory', ['node', '--data-dir', 'garbage'], 4, 'identity'],
   [

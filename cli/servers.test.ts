@@ -7,7 +7,7 @@ import { createNode, type MeshNode, type NodeOptions } from '../node/index.ts'
 import { Counter, soon } from '../node/net/trust/test-support/nodes.ts'
 import { measuredNodes } from '../node/ops/metrics/offer.ts'
 import { ReservedPorts } from '../node/peer/platform/reserved-ports.ts'
-import { cli, tempDir } from './test-support/run-cli.ts'
+import { cli, startCli, tempDir } from './test-support/run-cli.ts'
 
 const ADVICE = /is a visitor.*keep: true.*MESH_JOIN/s
 
@@ -140,4 +140,11 @@ test('the role "keep" and an earlier start declare a replica, and the role "call
   await start({ invite: await a.invite({ role: 'call' }) })
   await soon(() => expect(a.status()).toMatchObject({ members: 4, registryReplicas: 3, warnings: [] }))
   expect(withDuties(a)).toEqual(['a', 'b', 'c'])
+})
+
+test('a second "mesh node" on one data directory says that it is no second peer', async () => {
+  const server = await start()
+  const run = startCli(['node', '--data-dir', server.dataDir], { createNode: start })
+  await soon(() => expect(run.out()).toMatch(/is attached to it.*another --data-dir/s))
+  expect((await mesh(server, 'status')).out).toMatch(/members +1\n.*holder +process.*attached +process/s)
 })
