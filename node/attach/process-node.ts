@@ -47,7 +47,7 @@ import { HolderLock } from '../peer/directory/holder-lock.ts'
 import type { Node } from '../peer/node.ts'
 import { guardedListener } from '../peer/node-events.ts'
 import { meshErrorOf } from '../peer/transport-errors.ts'
-import { realClock } from '../ports/real-world.ts'
+import { realClock, realPause } from '../ports/real-world.ts'
 import { tracing } from '../ports/tracing.ts'
 import { ROUTE, routeOf, type StreamRoute } from '../web/http/streams.ts'
 import { type Channel, ChannelClosed } from './channel.ts'
@@ -197,6 +197,7 @@ class ProcessNode {
 
   async #finish(): Promise<void> {
     this.#forwarder.close()
+    await realPause() // Event streams pass the end of their watches on, before an app closes its server or exits.
     await this.#forTenancy.lock.release()
     for (const stop of this.#stops.splice(0)) stop()
     this.#closed.resolve()
