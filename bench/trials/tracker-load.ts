@@ -363,7 +363,9 @@ export class Load {
     // Few writes are under way at the moment of a kill. So some more answers are ignored, as if they were lost.
     let losesAnswer = body !== undefined && randomInt(10) === 0
     for (;;) {
-      const { status, text } = await fetch(this.#url + path, { ...init, redirect: 'manual' })
+      // node:cluster leaves a connection open for ever if the worker to which it is passing it gets killed.
+      const signal = AbortSignal.timeout(PATIENCE_MS / 3)
+      const { status, text } = await fetch(this.#url + path, { ...init, signal, redirect: 'manual' })
         .then(async (response) => ({ status: response.status, text: await response.text() }))
         .catch((error) => ({ status: 0, text: JSON.stringify({ code: error.cause?.code ?? error.name }) }))
       if (status >= 200 && status < 300) {
